@@ -179,7 +179,7 @@ pub(super) async fn join(edit: &mut Editor<'_>, parent_id: u32, id: u32, bound: 
         subtree(edit, id)?.into_iter().try_for_each(|id| index::must_rest(&table(edit, id)?.descriptor))?;
     }
 
-    bound::enter(&mut parent, id, bound);
+    bound::enter(&mut parent, id, bound)?;
     own.partition_of = Some(Box::new(PartitionOf { parent_id, ..Default::default() }));
     edit.put_table(parent_id, parent.clone()).await?;
     edit.put_table(id, own.clone()).await?;

@@ -13,7 +13,7 @@ use planner::bind::{Style, index::shown_key};
 use planner::parse::ast::{Expr, ExprKind};
 use planner::parse::partitions::{BoundValues, WrittenBound};
 use planner::partitions::sql::{Printer, Reader};
-use tables::error::SqlResult;
+use tables::error::{SqlError, SqlResult};
 
 /// What a bound means for the new partition `name` of `parent`.
 ///
@@ -129,11 +129,7 @@ fn check_siblings(
     bound: &Bound,
     at: usize,
 ) -> SqlResult<()> {
-    let siblings = parent
-        .members()
-        .iter()
-        .map(|member| Ok((member.table_id, parent.compared_bound(member.bound()?)?)))
-        .collect::<SqlResult<Vec<_>>>()?;
+    let siblings = compared_bounds(parent)?;
     let name_of = |id| table(edit, id).map(|sibling| sibling.descriptor.name.clone());
 
     for (id, other) in &siblings {
@@ -159,15 +155,23 @@ fn check_siblings(
 }
 
 /// Lists a partition at its place among the members.
-pub fn enter(parent: &mut TableDescriptor, table_id: u32, bound: &Bound) {
-    let types = parent.partition_key_types();
-    let own = parent.compared_bound(bound.clone()).ok();
-    let at = parent.members().partition_point(|member| {
-        let other = member.bound().ok().and_then(|other| parent.compared_bound(other).ok());
-        other.zip(own.as_ref()).is_some_and(|(other, own)| other.order(own, &types).is_lt())
-    });
-    let Some(by) = &mut parent.partitioning else { return };
+///
+/// # Errors
+/// The descriptor is malformed.
+pub fn enter(parent: &mut TableDescriptor, table_id: u32, bound: &Bound) -> SqlResult<()> {
+    let (types, own) = (parent.partition_key_types(), parent.compared_bound(bound.clone())?);
+    let others = compared_bounds(parent)?;
+    let at = others.partition_point(|(_, other)| other.order(&own, &types).is_lt());
+
+    let by = parent.partitioning.as_mut().ok_or_else(|| SqlError::internal("a parent has no partition key"))?;
     by.members.insert(at, Member { table_id, bound: bound.encode() });
+    Ok(())
+}
+
+/// The id of each partition, with its bound as that is compared.
+fn compared_bounds(parent: &TableDescriptor) -> SqlResult<Vec<(u32, Bound)>> {
+    let members = parent.members().iter();
+    members.map(|member| Ok((member.table_id, parent.compared_bound(member.bound()?)?))).collect()
 }
 
 /// Which rows may violate the checks that `renew_checks` writes.
@@ -206,4 +210,21 @@ pub async fn renew_checks(edit: &mut Editor<'_>, id: u32, rows: Rows) -> SqlResu
         }
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use catalog::partitioning::Partitioning;
+
+    #[test]
+    fn no_partition_is_listed_beside_a_bound_that_cannot_be_read() {
+        let mut parent = TableDescriptor { partitioning: Some(Box::default()), ..Default::default() };
+        enter(&mut parent, 7, &Bound::Default).unwrap();
+
+        let members = vec![Member { table_id: 7, bound: kv::Bytes::from_static(b"?") }];
+        parent.partitioning = Some(Box::new(Partitioning { members, ..Default::default() }));
+        assert!(enter(&mut parent, 8, &Bound::Default).is_err());
+        assert_eq!(parent.members().len(), 1);
+    }
 }
