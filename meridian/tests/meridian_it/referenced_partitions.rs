@@ -189,3 +189,31 @@ async fn a_restricted_database_looks_at_each_partition(demo: &Demo) {
     let far = r#"create table far partition of t for values in (2) locality regional by table in "us-east""#;
     refused(&client, far, "42P16", "out of their region").await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_policy_of_one_partition_keeps_its_keys_out_of_errors() {
+    let demo = Demo::start();
+    let database = r#"create database bank primary region "eu-west" regions "us-east""#;
+    run(&session(&demo, 0, "app").await.0, database).await;
+    let (eu, us) = (session(&demo, 0, "bank").await.0, session(&demo, 1, "bank").await.0);
+    let tables = r#"create policy module m from builtin 'by-country' with ('eu-west' = 'DE', 'us-east' = 'US', stay = 'iban');
+        create table plans (id int primary key);
+        create table t (kind int, iban text, land text, plan int references plans on delete cascade, primary key (kind, iban))
+            partition by list (kind);
+        create table upper partition of t for values in (2) partition by list (kind);
+        create table kept partition of upper for values in (2) residency m(land);
+        create table plain partition of t for values in (3);
+        create table cards (kind int not null, iban text, foreign key (kind, iban) references t on delete set null (kind))
+            locality regional by table in "us-east";
+        grant select on t, plain, upper, kept, cards to public;
+        insert into plans values (1);
+        insert into t values (3, 'open', 'DE', 1), (2, 'secret', 'US', 1);
+        insert into cards values (2, 'secret')"#;
+    run_each(&us, tables).await;
+
+    for (sql, code) in [("delete from plans", "23502"), ("alter table t detach partition upper", "23503")] {
+        let error = eu.batch_execute(sql).await.unwrap_err();
+        assert_eq!(code_of(&error), code, "{sql}: {error:?}");
+        assert!(!format!("{error:?}").contains("secret"), "{sql}: {error:?}");
+    }
+}

@@ -12,7 +12,7 @@ use super::link::{Link, Scope, Side};
 use crate::error::{SqlError, SqlResult};
 use crate::policy::{self, Purpose};
 use crate::snapshot::{CatalogSnapshot, Object};
-use catalog::{DatabaseDescriptor, Descriptor, DescriptorKind};
+use catalog::{DatabaseDescriptor, Descriptor, DescriptorKind, TableDescriptor};
 use kv::DomicileId;
 use prost::Message;
 use session::TaskSession;
@@ -197,11 +197,18 @@ pub fn is_needed(scope: &Scope, link: &Link, domicile: DomicileId) -> bool {
 }
 
 /// Whether PLACEMENT RESTRICTED or a residency policy keeps rows of the constraint in their regions.
+///
+/// The policy of any partition of the parent counts, whichever the link goes through: one pass carries the keys of all of them.
 pub fn is_confined(scope: &Scope, link: &Link) -> bool {
-    let mut policies =
-        [&link.child, &link.parent].into_iter().flat_map(|end| policy::uses(end.codec.descriptor()));
+    let catalog = &scope.links.catalog;
+    let has_policy =
+        |table: &TableDescriptor| policy::uses(table).any(|(_, used)| used.purpose == Purpose::Region);
+
     database(scope, link).is_some_and(|database| database.restricted)
-        || policies.any(|(_, used)| used.purpose == Purpose::Region)
+        || [&link.child, &link.parent].into_iter().any(|end| has_policy(end.codec.descriptor()))
+        || catalog.subtree(link.key.parent_id).iter().any(|table| has_policy(&table.descriptor))
+        // A partition that is not loaded may have one.
+        || catalog.check_answered().is_err()
 }
 
 fn database<'s>(scope: &'s Scope, link: &Link) -> Option<&'s DatabaseDescriptor> {
