@@ -189,6 +189,7 @@ pub fn pg_attribute(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             };
             attribute(rows, &a, c.sql_type());
         }
+        granted_tableoid(rows, catalog, id, t);
         for index in shown_indexes(t) {
             for (i, id) in index_columns(index).enumerate() {
                 let key = index.columns.get(i).map(catalog::IndexColumn::declared);
@@ -225,6 +226,18 @@ pub fn pg_attribute(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
         }
     }
 }
+
+/// System columns have no rows, but a grant on `tableoid` needs one to show, and to get into a dump.
+fn granted_tableoid(rows: &mut Rows<'_>, catalog: &SessionCatalog, relation: u32, table: &TableDescriptor) {
+    const NUMBER: i16 = -6;
+
+    let access_list = print::column_access_list(&catalog.snapshot, table, planner::partitions::TABLEOID_ID);
+    if access_list.is_some() {
+        let a = Attribute { relation, name: "tableoid", number: NUMBER, not_null: true, access_list, ..Attribute::default() };
+        attribute(rows, &a, T::OID.plain());
+    }
+}
+
 /// Key columns, then stored ones; 0 stands for an expression.
 fn index_columns(index: &IndexDescriptor) -> impl Iterator<Item = u32> {
     index.columns.iter().map(|c| c.declared_column_id()).chain(index.stored_column_ids.iter().copied())
@@ -434,6 +447,12 @@ fn index_dependencies(
     if let Some(parent) = partitions::parent_element(catalog, table, index.oid) {
         row!(rows, { classid: PG_CLASS, objid: index.oid, refclassid: PG_CLASS, refobjid: parent, deptype: b'P' });
         row!(rows, { classid: PG_CLASS, objid: index.oid, refclassid: PG_CLASS, refobjid: id, deptype: b'S' });
+
+        // pg_dump orders constraints by these rows, and not by those of their indexes.
+        if is_constraint && catalog.snapshot.index_by_oid(parent).is_some_and(|(_, above)| above.constraint) {
+            row!(rows, { classid: PG_CONSTRAINT, objid: index.oid, refclassid: PG_CONSTRAINT, refobjid: parent, deptype: b'P' });
+            row!(rows, { classid: PG_CONSTRAINT, objid: index.oid, refclassid: PG_CLASS, refobjid: id, deptype: b'S' });
+        }
     }
 }
 

@@ -210,3 +210,8 @@ select a from pc where a < 'a' collate "C" order by a
 drop table pc
 create table pc (a text) partition by range (a collate "missing")
 create table pc (a int) partition by range (a collate "C")
+create table keyed (a int primary key) partition by list (a)
+create table keyed1 partition of keyed for values in (1)
+select d.deptype, d.refclassid::regclass::text from pg_depend d join pg_constraint c on c.oid = d.objid where d.classid = 'pg_constraint'::regclass and c.conname = 'keyed1_pkey' order by 1
+grant select (tableoid) on keyed to public
+select attname, attnum, attacl::text like '{=r/%' from pg_attribute where attrelid = 'keyed'::regclass and attacl is not null
