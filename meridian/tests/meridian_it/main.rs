@@ -46,6 +46,7 @@ mod partitions;
 mod referenced_partitions;
 mod past;
 mod pauses;
+mod printed_views;
 mod schema_changes;
 mod schema_waits;
 mod session_defaults;

@@ -92,7 +92,7 @@ impl Printer<'_> {
             ExprKind::Unary { op, expr } => {
                 Ok(parentheses.around(format!("{} {}", op.name, self.expr(expr)?.operand()), Shape::Operator))
             }
-            ExprKind::Binary { op, left, right } => match field_by_field(left, &op.name, right) {
+            ExprKind::Binary { op, left, right } => match field_by_field(left, &op.name, right, |field| self.is_row(field)) {
                 Some(comparisons) => self.expr(&comparisons),
                 None => self.binary(e, &op.name, left, right),
             },
@@ -203,6 +203,10 @@ impl Printer<'_> {
                 Err(PlanError::internal("an expression that no view can hold"))
             }
         }
+    }
+
+    fn is_row(&mut self, e: &Expr) -> bool {
+        matches!(self.binder.expr(e), Ok(Scalar::Row(_) | Scalar::WholeRow { .. }))
     }
 
     fn cast(&mut self, e: &Expr, to: SqlType) -> Result<Text> {

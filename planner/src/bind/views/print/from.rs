@@ -249,10 +249,13 @@ impl Printer<'_> {
             _ if kind == JoinType::Inner => String::new(),
             _ => " ON TRUE".to_owned(),
         };
-        // No printed column needs this alias, so a table that has taken its name may keep it.
-        if let JoinConstraint::Using { alias: Some(alias), .. } = constraint
-            && !self.taken.contains(alias)
-        {
+        let alias = match (&join.using_label, constraint) {
+            (Some(label), _) => Some(label),
+            // No printed column needs this alias, so a table that has taken its name may keep it.
+            (None, JoinConstraint::Using { alias, .. }) => alias.as_ref().filter(|alias| !self.taken.contains(alias)),
+            (None, _) => None,
+        };
+        if let Some(alias) = alias {
             condition += &format!(" AS {}", quote_ident(alias));
         }
 
@@ -276,7 +279,10 @@ impl Printer<'_> {
         }
         Ok(Text::closed(match bound {
             Scalar::Column { index, .. } => match self.labels.get(index).ok_or_else(unknown)? {
-                Label { table, column, .. } if table.is_empty() || self.is_bare() => quote_ident(column),
+                Label { table, column, .. } if table.is_empty() || self.is_bare() => {
+                    self.note_bare_name(*index, column);
+                    quote_ident(column)
+                }
                 Label { table, column, .. } => format!("{}.{}", quote_ident(table), quote_ident(column)),
             },
             Scalar::WholeRow { fields, .. } => match self.table_of_row(fields) {
@@ -288,6 +294,15 @@ impl Printer<'_> {
             },
             _ => return Err(unknown()),
         }))
+    }
+
+    /// Looks whether a query between here and that of the column `id` has a column that is printed with this name.
+    fn note_bare_name(&self, id: usize, name: &str) {
+        let nearer = self.binder.scopes.iter().rev().take_while(|scope| !scope.holds(id));
+        let mut labels = nearer.flat_map(|scope| &scope.columns).filter_map(|c| self.labels.get(&c.column.id));
+        if labels.any(|label| label.column == name) {
+            self.has_captured_name.set(true);
+        }
     }
 
     /// The label of the item of which these fields are the whole row.

@@ -5,6 +5,7 @@
 
 use super::Printer;
 use super::from::Labels;
+use super::text::unused;
 use crate::bind::from::rename;
 use crate::bind::scope::{Scope, ScopeColumn, ScopeTable};
 use crate::error::{PlanError, Result};
@@ -34,6 +35,8 @@ pub(super) struct Joined<'q> {
     pub scope: Scope,
     /// The first of its columns.
     pub merged: Vec<Merged>,
+    /// What the text calls the merged columns that neither side shows.
+    pub using_label: Option<String>,
 }
 
 /// A column of USING, by identities.
@@ -119,7 +122,10 @@ impl Printer<'_> {
         let mut visible = before.clone();
         visible.merge(left.scope.clone());
         let right = self.lay_out(right, &visible, labels)?;
-        let join = self.merge_columns(left, right, *kind, constraint)?;
+        let mut join = self.merge_columns(left, right, *kind, constraint)?;
+        if alias.is_none() && join.merged.iter().any(|merged| merged.shown.is_none()) {
+            join.using_label = self.label_using(constraint);
+        }
 
         // A column that has been dropped is in the scope, but in no item.
         let mut columns = Vec::new();
@@ -231,7 +237,18 @@ impl Printer<'_> {
         {
             shared.columns = scope.columns[..merged.len()].to_vec();
         }
-        Ok(Joined { left, right, scope, merged })
+        Ok(Joined { left, right, scope, merged, using_label: None })
+    }
+
+    fn label_using(&mut self, constraint: &JoinConstraint) -> Option<String> {
+        let wanted = match constraint {
+            JoinConstraint::Using { alias: Some(alias), .. } => alias.as_str(),
+            _ if self.labels_using => "unnamed_join",
+            _ => return None,
+        };
+        let label = unused(wanted, &self.taken);
+        self.taken.push(label.clone());
+        Some(label)
     }
 
     /// Gives a column a new identity, and returns that.

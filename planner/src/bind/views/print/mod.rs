@@ -24,6 +24,7 @@ use crate::parse::view::parse_query;
 use crate::view::{CatalogView, TableRef};
 use catalog::view::ViewDefinition;
 use query::Output;
+use std::cell::Cell;
 use std::collections::HashMap;
 
 /// Spaces by which a query is indented within another.
@@ -32,10 +33,11 @@ const QUERY_INDENT: usize = 8;
 /// # Errors
 /// The view does not bind any more.
 pub fn print_view(view: &TableRef, catalog: &dyn CatalogView, parentheses: Parentheses) -> Result<String> {
-    let mut printer = Printer::new(view, catalog, parentheses);
     let names: Vec<String> = view.descriptor.visible_columns().map(|column| column.name.clone()).collect();
     let query = parse_query(&definition(view)?.sql)?;
-    Ok(printer.query(&query, Output { names: &names, ..Output::NAMED })? + ";")
+    print(view, catalog, parentheses, |printer| {
+        Ok(printer.query(&query, Output { names: &names, ..Output::NAMED })? + ";")
+    })
 }
 
 /// An expression of a row-security policy, as `pg_get_expr` prints it.
@@ -44,15 +46,33 @@ pub fn print_view(view: &TableRef, catalog: &dyn CatalogView, parentheses: Paren
 /// It does not bind any more.
 pub fn print_policy(expression: &ViewDefinition, catalog: &dyn CatalogView) -> Result<String> {
     let view = row_policy::as_view(0, expression, None);
-    let mut printer = Printer { bare_scopes: 1, ..Printer::new(&view, catalog, Parentheses::Always) };
     let (name, written) = row_policy::parts(&view)?;
+    let from = [TableExpr::Table { name, alias: None, at: 0 }];
 
-    let (table, mut labels) = (TableExpr::Table { name, alias: None, at: 0 }, from::Labels::new());
-    printer.label(&table, &mut labels)?;
-    let (_, scope) = printer.items(&[table], labels)?;
-    printer.binder.scopes.push(scope);
-    printer.binder.selects.push(Default::default());
-    Ok(printer.literal_or_expr(&written, Some(datum::TypeId::BOOL))?.sql)
+    print(&view, catalog, Parentheses::Always, |printer| {
+        printer.bare_scopes = 1;
+        let mut labels = from::Labels::new();
+        printer.label(&from[0], &mut labels)?;
+        let (_, scope) = printer.items(&from, labels)?;
+        printer.binder.scopes.push(scope);
+        printer.binder.selects.push(Default::default());
+        Ok(printer.literal_or_expr(&written, Some(datum::TypeId::BOOL))?.sql)
+    })
+}
+
+/// Prints as PostgreSQL does, and once more with a label for each USING if a bare name in that text would mean another column.
+fn print(
+    view: &TableRef,
+    catalog: &dyn CatalogView,
+    parentheses: Parentheses,
+    text: impl Fn(&mut Printer<'_>) -> Result<String>,
+) -> Result<String> {
+    let mut printer = Printer::new(view, catalog, parentheses);
+    let sql = text(&mut printer)?;
+    if !printer.has_captured_name.get() {
+        return Ok(sql);
+    }
+    text(&mut Printer { labels_using: true, ..Printer::new(view, catalog, parentheses) })
 }
 
 struct Printer<'a> {
@@ -66,12 +86,16 @@ struct Printer<'a> {
     indent: usize,
     /// Columns are printed without their table while just so many scopes are open; 0: never.
     bare_scopes: usize,
+    /// A USING whose columns belong to no table gets a label even if the view has given it no alias.
+    labels_using: bool,
+    /// Such a column was printed by a bare name that a nearer column has too.
+    has_captured_name: Cell<bool>,
 }
 
 impl<'a> Printer<'a> {
     fn new(view: &TableRef, catalog: &'a dyn CatalogView, parentheses: Parentheses) -> Printer<'a> {
         let binder = Binder::describing(view, catalog);
-        Printer { binder, parentheses, labels: HashMap::new(), taken: Vec::new(), indent: 0, bare_scopes: 0 }
+        Printer { binder, parentheses, labels: HashMap::new(), taken: Vec::new(), indent: 0, bare_scopes: 0, labels_using: false, has_captured_name: Cell::new(false) }
     }
 
     fn is_bare(&self) -> bool {

@@ -64,7 +64,8 @@ impl Naming {
             self.label(&join.right, labels);
             for merged in &join.merged {
                 let shown = merged.shown.and_then(|side| labels.get(&side)).cloned();
-                let label = shown.unwrap_or_else(|| Label::new("", self.name(merged.id)));
+                let table = join.using_label.as_deref().unwrap_or_default();
+                let label = shown.unwrap_or_else(|| Label::new(table, self.name(merged.id)));
                 labels.insert(merged.id, Label { is_merged: true, ..label });
             }
         }

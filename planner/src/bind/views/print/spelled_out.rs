@@ -22,18 +22,18 @@ pub(super) fn between(value: &Expr, [low, high]: [&Expr; 2], negated: bool, symm
     Expr::new(0, if negated { ExprKind::And(both) } else { ExprKind::Or(both) })
 }
 
-/// `=` and `<>` of two rows that list their fields.
-pub(super) fn field_by_field(left: &Expr, op: &str, right: &Expr) -> Option<Expr> {
+/// `=` and `<>` of two rows that list their fields. `is_row` says whether the binder makes a row of fields out of an expression.
+pub(super) fn field_by_field(left: &Expr, op: &str, right: &Expr, mut is_row: impl FnMut(&Expr) -> bool) -> Option<Expr> {
     let (ExprKind::Row { items: left, .. }, ExprKind::Row { items: right, .. }) = (&left.kind, &right.kind)
     else {
         return None;
     };
     // Such a field stands for several, or is compared otherwise once it is alone.
-    let is_row = |field: &Expr| match &field.kind {
-        ExprKind::Field { name, .. } => name == "*",
-        other => matches!(other, ExprKind::Star(_) | ExprKind::Row { .. }),
+    let must_stay = |field: &Expr| match &field.kind {
+        ExprKind::Field { name, .. } if name == "*" => true,
+        other => matches!(other, ExprKind::Star(_)) || is_row(field),
     };
-    if left.len() < 2 || left.iter().chain(right).any(is_row) {
+    if left.len() < 2 || left.iter().chain(right).any(must_stay) {
         return None;
     }
 
