@@ -29,6 +29,7 @@ mod reg_names;
 mod merge;
 mod parts;
 pub mod partitions;
+pub mod kept;
 mod query;
 mod range_types;
 mod records;

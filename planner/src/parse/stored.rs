@@ -1,7 +1,7 @@
 //! Stored expressions (checks, generated columns) are kept as text: the columns that they name, and the text anew when one of
 //! them gets another name. Only names change; everything else stays as written.
 
-use super::ast::{Expr, ExprKind, Query, SetExpr};
+use super::ast::{Expr, ExprKind, Query, SelectItem, SetExpr};
 use super::lexer::{Tok, Token, tokenize};
 use super::nodes::Node;
 use super::release_0_5::{has_several_dimensions, is_unknown_to_0_5};
@@ -13,18 +13,21 @@ use datum::functions::string_any::quote_ident;
 use datum::{TypeId, functions::network};
 use std::collections::HashMap;
 
-/// Whether an item of any select list in the query has this alias, and does nothing but select a field.
-pub fn has_field_named(query: &Query, alias: &str) -> bool {
-    fn in_body(body: &SetExpr, alias: &str) -> bool {
+/// Whether an item of any select list in the query passes the test.
+pub(crate) fn has_item(query: &Query, test: &dyn Fn(&SelectItem) -> bool) -> bool {
+    fn in_body(body: &SetExpr, test: &dyn Fn(&SelectItem) -> bool) -> bool {
         match body {
-            SetExpr::Select(select) => select.items.iter().any(|item| {
-                item.alias.as_deref() == Some(alias) && matches!(item.expr.kind, ExprKind::Field { .. })
-            }),
-            SetExpr::SetOp { left, right, .. } => in_body(left, alias) || in_body(right, alias),
+            SetExpr::Select(select) => select.items.iter().any(test),
+            SetExpr::SetOp { left, right, .. } => in_body(left, test) || in_body(right, test),
             SetExpr::Values(_) | SetExpr::Query(_) | SetExpr::Write(_) => false,
         }
     }
-    Node::Query(query).any(|node| matches!(node, Node::Query(query) if in_body(&query.body, alias)))
+    Node::Query(query).any(|node| matches!(node, Node::Query(query) if in_body(&query.body, test)))
+}
+
+/// The byte behind each token of a text.
+pub(crate) fn token_ends(sql: &str) -> Vec<usize> {
+    tokenize(sql).unwrap_or_default().iter().map(|token| token.end).collect()
 }
 
 /// The columns that an expression names, each once.

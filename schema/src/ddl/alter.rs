@@ -282,6 +282,8 @@ pub async fn one(
             if let Some(attribute) = super::types::Attribute::of_column(id, &table, from) {
                 let followers = attribute.followers(edit, to)?;
                 Box::pin(followers.put(edit)).await?;
+                // Its own policies may read its rows out of another table.
+                table.row_security = edit.table_to_edit(id)?.row_security;
             }
         }
         AlterTable::RenameConstraint { from, to } => {

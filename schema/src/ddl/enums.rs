@@ -191,15 +191,30 @@ async fn rename_value(edit: &mut Editor<'_>, id: u32, from: &str, to: &str) -> S
     }
     ty.members[at].label = to.to_owned();
     put(edit, id, ty).await?;
-    super::views::relabel(edit, id, from, to).await?;
-    relabel_domains(edit, &Renamed { id, from, to }).await?;
+
     let renamed = Renamed { id, from, to };
+    relabel_domains(edit, &renamed).await?;
+    // Policies come before expressions, which are bound in a query that these may filter.
+    relabel_queries(edit, &renamed).await?;
     for (table_id, mut table) in users(edit, id) {
         no_policy_knows(&table, id, from)?;
-        texts::of_table(edit, &mut table, &mut |sql, place| {
-            renamed.apply(edit, sql, place.before, place.after)
-        })?;
+        texts::expressions_of(edit, &mut table, &mut |sql, place| renamed.apply(edit, sql, &place))?;
         edit.put_table(table_id, table).await?;
+    }
+    Ok(())
+}
+
+/// Puts a new label into views and row-security policies. Any of them may compare a column with it without naming the type.
+async fn relabel_queries(edit: &mut Editor<'_>, renamed: &Renamed<'_>) -> SqlResult<()> {
+    let all = edit.snapshot().tables_and_views(edit.session.database_id);
+    let holders = all.filter(|(_, table)| table.view.is_some() || !table.row_policies().is_empty());
+    for (id, old) in holders.map(|(id, table)| (id, table.clone())).collect::<Vec<_>>() {
+        let mut table = (*old).clone();
+        texts::queries_of(&mut table, &mut |sql, place| renamed.apply(edit, sql, &place))?;
+        if table != *old {
+            edit.cascade_to(id);
+            edit.put_table(id, table).await?;
+        }
     }
     Ok(())
 }
@@ -210,7 +225,7 @@ async fn relabel_domains(edit: &mut Editor<'_>, renamed: &Renamed<'_>) -> SqlRes
         edit.snapshot().enum_descriptors(edit.session.database_id).filter(|(id, _)| TypeId(*id).is_domain());
     for (id, old) in all.map(|(id, ty)| (id, ty.clone())).collect::<Vec<_>>() {
         let mut ty = (*old).clone();
-        texts::of_domain(&mut ty, &mut |sql, place| renamed.apply(edit, sql, place.before, place.after))?;
+        texts::of_domain(&mut ty, &mut |sql, place| renamed.apply(edit, sql, &place))?;
         if ty != *old {
             edit.cascade_to(id);
             put(edit, id, ty).await?;
@@ -243,26 +258,23 @@ struct Renamed<'a> {
 }
 
 impl Renamed<'_> {
-    /// Puts the new label into an expression that is kept as text; `before` and `after` make a query of it. Which of its
-    /// literals are of the type, the binder tells: it refuses them one after the other, now that the old label is gone.
-    fn apply(&self, edit: &Editor<'_>, sql: &mut String, before: &str, after: &str) -> SqlResult<()> {
+    /// Puts the new label into a stored text. Which of its literals are of the type, the binder tells: it refuses them one after
+    /// the other, now that the old label is gone.
+    fn apply(&self, edit: &Editor<'_>, sql: &mut String, place: &texts::Place<'_>) -> SqlResult<()> {
         loop {
-            let statements = planner::parse(&format!("{before}{sql}{after}"))?;
-            let Some(statement) = statements.first() else { return Ok(()) };
-            let Err(refused) = planner::bind(statement, &edit.catalog, &[]) else { return Ok(()) };
+            let Some(refused) = place.refusal(edit, sql) else { return Ok(()) };
             let PlanErrorKind::Datum(DatumError::InvalidEnumLabel { ty, label }) = refused.kind() else {
                 return Ok(());
             };
             if ty.0 != self.id || label != self.from {
                 return Ok(());
             }
-            let at = refused.0.position.and_then(|p| p.checked_sub(before.chars().count()));
-            let changed = at.and_then(|at| replace_label(sql, at, self.from, self.to));
+            let changed = refused.0.position.and_then(|at| replace_label(sql, at, self.from, self.to));
             let Some(changed) = changed.filter(|c| *c != *sql) else {
                 return Err(SqlError::unsupported(format!(
-                    "renaming label \"{label}\", which the expression {sql} names, is not supported"
+                    "renaming label \"{label}\", which the stored text {sql} names, is not supported"
                 ))
-                .with_hint("Drop the default or constraint, rename the label, and add it again."));
+                .with_hint("Drop what holds that text, rename the label, and create it again."));
             };
             *sql = changed;
         }

@@ -24,13 +24,17 @@ pub async fn execute(edit: &mut Editor<'_>, statement: &StatisticsStatement) -> 
         StatisticsStatement::Drop { names, if_exists } => {
             for name in names {
                 let Some((table_id, oid)) = find(edit, name, *if_exists)? else { continue };
-                let mut table = edit.table_to_edit(table_id)?;
-                table.defined_statistics.retain(|object| object.oid != oid);
-                edit.put_table(table_id, table).await?;
+                remove(edit, table_id, oid).await?;
             }
             Ok("DROP STATISTICS")
         }
     }
+}
+
+pub async fn remove(edit: &mut Editor<'_>, table_id: u32, oid: u32) -> SqlResult<()> {
+    let mut table = edit.table_to_edit(table_id)?;
+    table.defined_statistics.retain(|object| object.oid != oid);
+    edit.put_table(table_id, table).await
 }
 
 fn find(edit: &mut Editor<'_>, name: &ObjectName, if_exists: bool) -> SqlResult<Option<(u32, u32)>> {

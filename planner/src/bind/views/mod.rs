@@ -19,7 +19,7 @@ mod lock;
 mod print;
 
 pub use lock::locked_below;
-pub use names::{Described, check_view, describe_policy, describe_view, view_holds};
+pub use names::{Described, check_query, describe_policy, describe_view, view_holds};
 pub use print::{Parentheses, print_policy, print_view};
 pub use row_policy::policy_query;
 pub(super) use write::WriteTarget;

@@ -1,5 +1,6 @@
 //! What the names in a view's query mean. They are noted when the view is made, and looked up in its definition ever after.
 
+use super::row_policy::as_view;
 use super::{Frame, Views, definition};
 use crate::bind::Binder;
 use crate::bind::from::rename;
@@ -11,7 +12,7 @@ use crate::parse::view::parse_query;
 use crate::plan::{Column, Rel};
 use crate::scalar::Scalar;
 use crate::view::{CatalogView, Relation, TableRef};
-use catalog::view::{NamedType, RowShape, Source, SourceColumn};
+use catalog::view::{NamedType, RowShape, Source, SourceColumn, ViewDefinition};
 use datum::TypeId;
 use std::cell::RefCell;
 use std::collections::{BTreeSet, HashMap};
@@ -94,12 +95,12 @@ fn describe(
     })
 }
 
-/// Binds the stored query of a view.
+/// Binds the stored query of a view or of a row-security policy.
 ///
 /// # Errors
 /// With their positions in the stored text.
-pub fn check_view(view: &TableRef, catalog: &dyn CatalogView) -> Result<()> {
-    Binder::describing(view, catalog).query(&parse_query(&definition(view)?.sql)?).map(drop)
+pub fn check_query(query: &ViewDefinition, catalog: &dyn CatalogView) -> Result<()> {
+    Binder::describing(&as_view(0, query, None), catalog).query(&parse_query(&query.sql)?).map(drop)
 }
 
 /// Whether the stored query of a view still gives its columns, after a type has changed.

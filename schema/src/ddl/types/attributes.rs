@@ -1,4 +1,4 @@
-//! The expressions and views that read an attribute of a composite type: they follow its new name, and keep it from being dropped.
+//! The stored texts that read an attribute of a composite type: they follow its new name, and keep it from being dropped.
 //!
 //! Kept text names an attribute by a word after a dot. To learn whether such a word means this type, it is replaced by a name that no
 //! attribute has: the binder's refusal then tells the type. All of this runs before the type changes.
@@ -11,16 +11,12 @@ use catalog::rights::Dependents;
 use catalog::{EnumDescriptor, TableDescriptor};
 use datum::functions::string_any::quote_ident;
 use datum::{TypeId, TypeKind};
-use planner::bind::views::check_view;
-use planner::parse::stored::{after_dots, has_field_named};
-use planner::parse::view::parse_query;
-use planner::{PlanError, PlanErrorKind, TableRef};
-use std::collections::BTreeMap;
+use planner::bind::kept::{NO_ATTRIBUTE, with_renamed_field};
+use planner::parse::stored::after_dots;
+use planner::{PlanErrorKind, TableRef};
+use std::collections::BTreeSet;
 use std::ops::Range;
-use std::sync::Arc;
 use tables::error::{SqlError, SqlResult, SqlState};
-
-const NO_ATTRIBUTE: &str = "no attribute has this name";
 
 pub struct Attribute<'a> {
     pub ty: TypeId,
@@ -43,53 +39,35 @@ impl<'a> Attribute<'a> {
         table.lends_row_type.then_some(Attribute { ty: TypeKind::TableRow.type_id(id), name })
     }
 
-    /// The words that select it, the last one first. `refusal` binds a text.
-    fn words(&self, sql: &str, refusal: impl Fn(String) -> Option<PlanError>) -> Vec<Range<usize>> {
+    /// The words that select it, the last one first.
+    fn words(&self, edit: &Editor<'_>, sql: &str, place: &Place<'_>) -> Vec<Range<usize>> {
         let selects = |word: &Range<usize>| {
-            refusal(replaced(sql, word, &quote_ident(NO_ATTRIBUTE))).is_some_and(|error| {
+            place.refusal(edit, &replaced(sql, word, &quote_ident(NO_ATTRIBUTE))).is_some_and(|error| {
                 matches!(error.kind(), PlanErrorKind::UndefinedField { name, ty } if name == NO_ATTRIBUTE && ty.id == self.ty)
             })
         };
         after_dots(sql, self.name).into_iter().rev().filter(selects).collect()
     }
 
-    fn in_expression(&self, edit: &Editor<'_>, sql: &str, place: &Place<'_>) -> Vec<Range<usize>> {
-        self.words(sql, |sql| {
-            let statements = planner::parse(&format!("{}{sql}{}", place.before, place.after)).ok()?;
-            planner::bind(statements.first()?, &edit.catalog, &[]).err()
-        })
-    }
-
-    fn in_view(&self, edit: &Editor<'_>, view: &TableRef, sql: &str) -> Vec<Range<usize>> {
-        self.words(sql, |sql| {
-            let mut changed = view.clone();
-            Arc::make_mut(&mut changed.descriptor).view.as_mut()?.sql = sql;
-            check_view(&changed, &edit.catalog).err()
-        })
-    }
-
-    /// The tables and views that may have values of the type.
+    /// The tables and views whose texts may meet values of the type.
     fn relations(&self, edit: &Editor<'_>) -> Vec<TableRef> {
-        let users =
-            edit.snapshot().tables_using_enum(self.ty.0).filter_map(|(id, _)| edit.snapshot().table(id));
-        let all = users.flat_map(|user| views::views_of(edit, user.id).into_iter().chain([user]));
-        all.map(|relation| (relation.id, relation)).collect::<BTreeMap<_, _>>().into_values().collect()
-    }
-
-    /// An item of a select list that has its name from the word keeps that name, by which an outer query may read it.
-    fn renamed_in_query(&self, sql: &str, word: &Range<usize>, to: &str) -> String {
-        let aliased = |alias: &str| replaced(sql, word, &format!("{to} AS {}", quote_ident(alias)));
-        let names_item =
-            parse_query(&aliased(NO_ATTRIBUTE)).is_ok_and(|query| has_field_named(&query, NO_ATTRIBUTE));
-        if names_item { aliased(self.name) } else { replaced(sql, word, to) }
+        let mut ids = BTreeSet::new();
+        for (id, user) in edit.snapshot().tables_using_enum(self.ty.0) {
+            ids.insert(id);
+            ids.extend(views::views_of(edit, id).iter().map(|view| view.id));
+            ids.extend(user.used_by_row_policies.iter().copied());
+        }
+        ids.into_iter().filter_map(|id| edit.snapshot().table(id)).collect()
     }
 
     /// The texts for the time after it has got the name `to`.
     pub fn followers(&self, edit: &Editor<'_>, to: &str) -> SqlResult<Followers> {
-        let to = quote_ident(to);
         let mut rename = |sql: &mut String, place: Place<'_>| -> SqlResult<()> {
-            for word in self.in_expression(edit, sql, &place) {
-                sql.replace_range(word, &to);
+            for word in self.words(edit, sql, &place) {
+                *sql = match place.holds_query() {
+                    true => with_renamed_field(sql, word, self.name, to),
+                    false => replaced(sql, &word, &quote_ident(to)),
+                };
             }
             Ok(())
         };
@@ -103,11 +81,6 @@ impl<'a> Attribute<'a> {
         for relation in self.relations(edit) {
             let mut table = (*relation.descriptor).clone();
             texts::of_table(edit, &mut table, &mut rename)?;
-            if let Some(view) = &mut table.view {
-                for word in self.in_view(edit, &relation, &view.sql) {
-                    view.sql = self.renamed_in_query(&view.sql, &word, &to);
-                }
-            }
             followers.relations.extend((table != *relation.descriptor).then_some((relation.id, table)));
         }
         Ok(followers)
@@ -118,7 +91,7 @@ impl<'a> Attribute<'a> {
         let mut found = Vec::new();
         for (id, ty) in edit.snapshot().enum_descriptors(edit.session.database_id) {
             texts::of_domain(&mut (**ty).clone(), &mut |sql, place| {
-                if !self.in_expression(edit, sql, &place).is_empty() {
+                if !self.words(edit, sql, &place).is_empty() {
                     let what = match &place.part {
                         Part::Check(name) => format!("constraint {name}"),
                         _ => format!("default value for type {}", ty.name),
@@ -132,16 +105,18 @@ impl<'a> Attribute<'a> {
         for relation in self.relations(edit) {
             let table = &*relation.descriptor;
             texts::of_table(edit, &mut table.clone(), &mut |sql, place| {
-                if !self.in_expression(edit, sql, &place).is_empty() {
+                if !self.words(edit, sql, &place).is_empty() {
                     let what = described(table, &place.part);
                     found.push((relation.id, place.part, what));
                 }
                 Ok(())
             })?;
-            if table.view.as_ref().is_some_and(|view| !self.in_view(edit, &relation, &view.sql).is_empty()) {
-                found.push((relation.id, Part::Whole, described(table, &Part::Whole)));
-            }
         }
+
+        // The parts and the partitions of a table go with it.
+        let whole: Vec<u32> = found.iter().filter(|(_, part, _)| *part == Part::Whole).map(|(id, ..)| *id).collect();
+        let below: Vec<u32> = whole.iter().flat_map(|id| edit.snapshot().subtree(*id).into_iter().skip(1)).map(|t| t.id).collect();
+        found.retain(|(id, part, _)| !below.contains(id) && (*part == Part::Whole || !whole.contains(id)));
         found.dedup();
         Ok(found)
     }
@@ -177,6 +152,14 @@ fn described(table: &TableDescriptor, part: &Part) -> String {
         Part::Default(name) => format!("default value for column {name} of {own}"),
         Part::Check(name) => format!("constraint {name} on {own}"),
         Part::Index(id) => format!("index {}", table.index(*id).map_or("", |index| &index.name)),
+        Part::Statistics(oid) => {
+            let object = table.defined_statistics.iter().find(|object| object.oid == *oid);
+            format!("statistics object {}", object.map_or("", |object| &object.name))
+        }
+        Part::Policy(oid) => {
+            let policy = table.row_policies().iter().find(|policy| policy.oid == *oid);
+            format!("policy {} on {own}", policy.map_or("", |policy| &policy.name))
+        }
         Part::Whole | Part::Rewrite => own,
     }
 }

@@ -10,7 +10,7 @@ use catalog::{ColumnDescriptor, TableDescriptor};
 use datum::{TypeId, TypeKind};
 use planner::bind::domains::check_type;
 use planner::bind::index::BoundIndex;
-use planner::bind::views::view_holds;
+use planner::bind::views::{check_query, view_holds};
 use planner::{CatalogView, PlanErrorKind, Scalar, TableRef};
 use tables::compiled::stored::bound_insert;
 use tables::error::{SqlError, SqlResult, SqlState};
@@ -276,7 +276,9 @@ fn is_used(edit: &Editor<'_>, ty: TypeId) -> bool {
 fn binds(edit: &Editor<'_>, relation: &TableRef) -> bool {
     let table = &relation.descriptor;
     let has_indexes = table.indexes.iter().all(|index| BoundIndex::new(&edit.catalog, table, index).is_ok());
+    let mut policies = table.row_policies().iter().flat_map(|policy| policy.expressions());
     has_indexes
+        && policies.all(|query| check_query(query, &edit.catalog).is_ok())
         && if table.view.is_some() {
             view_holds(relation, &edit.catalog)
         } else {

@@ -5,7 +5,7 @@
 //! stored_rows  asks stored rows to meet a condition, while their writers wait
 //! dependents   what keeps a type from being dropped, or goes with it
 //! sequences    those that the defaults of domains name
-//! texts        the expressions that tables and domains keep as text
+//! texts        the walk over all SQL that tables, views and domains keep as text
 //! attributes   what reads an attribute that is renamed or dropped
 //! domain       CREATE and ALTER DOMAIN
 //! typed_table  tables whose columns are the attributes of a type

@@ -1,10 +1,15 @@
-//! The expressions that tables and domains keep as text. Only the binder knows what their words mean, so each comes with a query
-//! in which it can be bound.
+//! The one walk over all SQL that tables, views and domains keep as text. Only the binder knows what its words mean, so each text
+//! comes with the means to bind it.
 
 use crate::editor::Editor;
-use catalog::{EnumDescriptor, TableDescriptor};
+use catalog::index::IndexExpression;
+use catalog::view::ViewDefinition;
+use catalog::{EnumDescriptor, IndexColumn, TableDescriptor};
 use datum::functions::string_any::quote_ident;
+use planner::PlanError;
 use planner::bind::index::{with_aliases, with_names};
+use planner::bind::kept::check_expression;
+use planner::bind::views::check_query;
 use tables::error::SqlResult;
 
 /// A part of a table or of a type.
@@ -15,28 +20,86 @@ pub enum Part {
     Default(String),
     Check(String),
     Index(u32),
+    /// A statistics object or a row-security policy, by its OID.
+    Statistics(u32),
+    Policy(u32),
     Rewrite,
 }
 
-/// Where an expression is kept, and the text around it that makes a query of it.
+/// Where a text is kept.
 pub struct Place<'a> {
     pub part: Part,
-    pub before: &'a str,
-    pub after: &'a str,
+    frame: Frame<'a>,
+}
+
+enum Frame<'a> {
+    /// The text around an expression that makes a query of it.
+    Expression { before: &'a str, after: &'a str },
+    /// What the names in a query mean.
+    Query(&'a ViewDefinition),
+}
+
+impl<'a> Place<'a> {
+    fn between(part: Part, before: &'a str, after: &'a str) -> Place<'a> {
+        Place { part, frame: Frame::Expression { before, after } }
+    }
+
+    pub fn holds_query(&self) -> bool {
+        matches!(self.frame, Frame::Query(_))
+    }
+
+    /// Why a text would not bind here. The position is one in `sql`.
+    pub fn refusal(&self, edit: &Editor<'_>, sql: &str) -> Option<PlanError> {
+        match self.frame {
+            Frame::Expression { before, after } => {
+                let mut error = check_expression(&format!("{before}{sql}{after}"), &edit.catalog).err()?;
+                error.0.position = error.0.position.and_then(|at| at.checked_sub(before.chars().count()));
+                Some(error)
+            }
+            Frame::Query(query) => {
+                check_query(&ViewDefinition { sql: sql.to_owned(), ..query.clone() }, &edit.catalog).err()
+            }
+        }
+    }
 }
 
 pub type Visit<'a> = &'a mut dyn FnMut(&mut String, Place<'_>) -> SqlResult<()>;
 
-/// Lets `visit` read and change each default, generated column, check and index expression.
+/// Lets `visit` read and change each text of a table or a view.
 pub fn of_table(edit: &Editor<'_>, table: &mut TableDescriptor, visit: Visit<'_>) -> SqlResult<()> {
+    expressions_of(edit, table, visit)?;
+    queries_of(table, visit)
+}
+
+/// As `of_table`, for the query of a view and those of row-security policies.
+pub fn queries_of(table: &mut TableDescriptor, visit: Visit<'_>) -> SqlResult<()> {
+    let mut visit_query = |query: &mut ViewDefinition, part: Part| {
+        let stored = query.clone();
+        visit(&mut query.sql, Place { part, frame: Frame::Query(&stored) })
+    };
+
+    if let Some(view) = table.view.as_deref_mut() {
+        visit_query(view, Part::Whole)?;
+    }
+    for policy in table.row_security.iter_mut().flat_map(|security| &mut security.policies) {
+        for query in policy.using.iter_mut().chain(&mut policy.check) {
+            visit_query(query, Part::Policy(policy.oid))?;
+        }
+    }
+    Ok(())
+}
+
+/// As `of_table`, for defaults, generated columns, checks, and the keys of partitions, indexes and statistics objects.
+pub fn expressions_of(edit: &Editor<'_>, table: &mut TableDescriptor, visit: Visit<'_>) -> SqlResult<()> {
+    let stored = table.clone();
     let schema = edit.snapshot().schema_name(table.schema_id).unwrap_or_default();
     let from = format!(") FROM {}.{}", quote_ident(&schema), quote_ident(&table.name));
-    let over_row = |part| Place { part, before: "SELECT (", after: &from };
+    let over_row = |part| Place::between(part, "SELECT (", &from);
 
     for column in &mut table.columns {
         let (name, cast) = (column.name.clone(), format!(" AS {})", column.sql_type()));
         if let Some(sql) = &mut column.default_sql {
-            visit(sql, Place { part: Part::Default(name.clone()), before: "SELECT CAST(", after: &cast })?;
+            visit(sql, Place::between(Part::Default(name.clone()), "SELECT CAST(", &cast))?;
         }
         if let Some(sql) = &mut column.generated_sql {
             visit(sql, over_row(Part::Column(name)))?;
@@ -46,20 +109,36 @@ pub fn of_table(edit: &Editor<'_>, table: &mut TableDescriptor, visit: Visit<'_>
         visit(&mut check.check_sql, over_row(Part::Check(check.name.clone())))?;
     }
 
-    let mut indexes = std::mem::take(&mut table.indexes);
-    for index in &mut indexes {
-        let id = index.id;
-        for expression in index.expressions_mut() {
-            let named = with_names(table, expression);
-            let mut sql = named.clone();
-            visit(&mut sql, over_row(Part::Index(id)))?;
-            if sql != named {
-                expression.sql = with_aliases(table, &sql)?;
-            }
+    for (part, expression) in keys_of(table) {
+        let named = with_names(&stored, expression);
+        let mut sql = named.clone();
+        visit(&mut sql, over_row(part))?;
+        if sql != named {
+            expression.sql = with_aliases(&stored, &sql)?;
         }
     }
-    table.indexes = indexes;
     Ok(())
+}
+
+/// The expressions that name columns by their ids. A table cannot do without its partition key.
+fn keys_of(table: &mut TableDescriptor) -> Vec<(Part, &mut IndexExpression)> {
+    fn computed(keys: &mut [IndexColumn]) -> impl Iterator<Item = &mut IndexExpression> {
+        keys.iter_mut().filter_map(|key| key.expression.as_mut())
+    }
+
+    let mut found = Vec::new();
+    if let Some(by) = &mut table.partitioning {
+        found.extend(computed(&mut by.keys).map(|key| (Part::Whole, key)));
+    }
+    for index in &mut table.indexes {
+        let id = index.id;
+        found.extend(index.expressions_mut().map(|key| (Part::Index(id), key)));
+    }
+    for object in &mut table.defined_statistics {
+        let oid = object.oid;
+        found.extend(computed(&mut object.keys).map(|key| (Part::Statistics(oid), key)));
+    }
+    found
 }
 
 /// Lets `visit` read and change the default and each check. Other kinds of types have neither.
@@ -70,12 +149,12 @@ pub fn of_domain(ty: &mut EnumDescriptor, visit: Visit<'_>) -> SqlResult<()> {
 
     if let Some(sql) = &mut value.default_sql {
         let cast = format!(" AS {base})");
-        visit(sql, Place { part: Part::Default(name), before: "SELECT CAST(", after: &cast })?;
+        visit(sql, Place::between(Part::Default(name), "SELECT CAST(", &cast))?;
     }
     let from = format!(") FROM (SELECT NULL::{base}) AS domain (value)");
     for check in &mut definition.checks {
         let part = Part::Check(check.name.clone());
-        visit(&mut check.check_sql, Place { part, before: "SELECT (", after: &from })?;
+        visit(&mut check.check_sql, Place::between(part, "SELECT (", &from))?;
     }
     Ok(())
 }

@@ -4,13 +4,9 @@ use crate::ddl::alter;
 use crate::editor::Editor;
 use catalog::TableDescriptor;
 use catalog::view::{CheckOption, ViewDefinition};
-use datum::DatumError;
-use planner::bind::views::{check_view, updatable_columns, why_not_updatable};
+use planner::bind::views::{updatable_columns, why_not_updatable};
 use planner::parse::ddl::AlterTable;
-use planner::parse::types::replace_label;
 use planner::parse::view::ViewOption;
-use planner::{PlanErrorKind, TableRef};
-use std::sync::Arc;
 use tables::error::{SqlError, SqlResult, SqlState};
 
 async fn change(edit: &mut Editor<'_>, id: u32, change: impl FnOnce(&mut ViewDefinition)) -> SqlResult<()> {
@@ -96,37 +92,4 @@ pub fn check_concurrent_refresh(edit: &Editor<'_>, view: &TableDescriptor, with_
     Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text).with_hint(
         "Create a unique index with no WHERE clause on one or more columns of the materialized view.",
     ))
-}
-
-/// Puts a renamed label of an enum type into the queries of views. The binder says which literals are of the type: it refuses them
-/// one after the other, now that the old label is gone.
-pub async fn relabel(edit: &mut Editor<'_>, type_id: u32, from: &str, to: &str) -> SqlResult<()> {
-    // A query may compare a table's column with the label without naming the type, so any view may hold it.
-    let views: Vec<u32> = edit.snapshot().views(edit.session.database_id).map(|(id, _)| id).collect();
-    for id in views {
-        let Some(mut view) = edit.snapshot().table(id) else { continue };
-        let stored = view.descriptor.clone();
-        while let Some(at) = refused_label(edit, &view, type_id, from) {
-            let Some(definition) = &mut Arc::make_mut(&mut view.descriptor).view else { break };
-            let changed = replace_label(&definition.sql, at, from, to).filter(|sql| *sql != definition.sql);
-            definition.sql = changed.ok_or_else(|| {
-                let text = format!(
-                    "renaming label \"{from}\", which view \"{}\" names, is not supported",
-                    stored.name
-                );
-                SqlError::unsupported(text)
-                    .with_hint("Drop the view, rename the label, and create the view again.")
-            })?;
-        }
-        if view.descriptor != stored {
-            edit.put_table(id, Arc::unwrap_or_clone(view.descriptor)).await?;
-        }
-    }
-    Ok(())
-}
-
-fn refused_label(edit: &Editor<'_>, view: &TableRef, type_id: u32, gone: &str) -> Option<usize> {
-    let error = check_view(view, &edit.catalog).err()?;
-    let PlanErrorKind::Datum(DatumError::InvalidEnumLabel { ty, label }) = error.kind() else { return None };
-    (ty.0 == type_id && label == gone).then(|| error.0.position.unwrap_or(0))
 }

@@ -16,7 +16,7 @@ mod row_policies;
 mod alter;
 mod residency;
 
-pub use alter::{alter_as_table, relabel};
+pub use alter::alter_as_table;
 pub use create::definition_of;
 pub use dependents::{Going, check_new_types, described, release, views_of};
 pub use residency::check_copies;
