@@ -2,7 +2,6 @@
 //! how long that took.
 
 use super::Session;
-use super::prepared::Prepared;
 use super::run::{Bound, Mode};
 use crate::wire::Wire;
 use planner::explain::{Profile, Value};
@@ -14,7 +13,7 @@ use tokio::time::Instant;
 use txn::RegionCost;
 
 impl Session {
-    /// What comes after the plan. A statement that is a transaction by itself has committed by then, and the commit is part
+    /// Runs `inner`, and gives what comes after the plan. A statement that is a transaction by itself has committed by then, and the commit is part
     /// of what is told; in a block its writes are sent now, to the same end.
     ///
     /// # Errors
@@ -22,16 +21,12 @@ impl Session {
     pub(super) async fn analyze(
         &mut self,
         wire: &mut Wire,
-        bound: &Bound,
+        inner: &Bound,
         mode: Mode,
         profile: &Arc<Profile>,
     ) -> SqlResult<Vec<(String, Value)>> {
-        let inner = match &bound.prepared.statement.kind {
-            StatementKind::Explain { statement, .. } => statement.as_ref(),
-            _ => return Err(SqlError::internal("EXPLAIN of nothing")),
-        };
         if !matches!(
-            inner.kind,
+            inner.prepared.statement.kind,
             StatementKind::Query(_)
                 | StatementKind::Insert(_)
                 | StatementKind::Update(_)
@@ -41,16 +36,11 @@ impl Session {
             let only = "EXPLAIN ANALYZE runs SELECT, INSERT, UPDATE, DELETE and MERGE only; EXPLAIN shows other plans";
             return Err(SqlError::unsupported(only));
         }
-        let inner = Bound {
-            prepared: Prepared::new(Arc::new(inner.clone()), bound.prepared.declared.clone()),
-            params: bound.params.clone(),
-            formats: Vec::new(),
-        };
         let txn = self.transaction();
         let (measure, started) = (txn.measure(), Instant::now());
         let mode = Mode { describe: false, discard: true, ..mode };
         self.profile = Arc::downgrade(profile);
-        let tag = self.attempt_inner(wire, &inner, mode).await;
+        let tag = self.attempt_inner(wire, inner, mode).await;
         self.profile = Weak::new();
         let tag = tag?.unwrap_or_default();
         if !mode.autocommit {

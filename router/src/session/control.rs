@@ -517,6 +517,25 @@ impl Session {
     pub(super) fn find_prepared(&self, name: &str) -> SqlResult<Arc<Prepared>> {
         self.prepared.get(name).map(|n| n.prepared.clone()).ok_or_else(|| no_prepared(name))
     }
+
+    /// The prepared statement that EXECUTE names, with its arguments and its plan. `None`: the statement is no EXECUTE.
+    ///
+    /// # Errors
+    /// For the client.
+    pub(super) fn named_by_execute(
+        &mut self,
+        statement: &planner::parse::Statement,
+        catalog: &Arc<SessionCatalog>,
+    ) -> SqlResult<Option<(Bound, Arc<Compiled>)>> {
+        let planner::parse::ast::StatementKind::Session(command) = &statement.kind else { return Ok(None) };
+        let Command::Execute { name, arguments } = command.as_ref() else { return Ok(None) };
+
+        let (prepared, ctx) = (self.find_prepared(name)?, self.eval_context());
+        let (compiled, _) = prepared.plan(catalog)?;
+        let params = planning::execute_arguments(arguments, &compiled.plan, name, catalog, &ctx)?.into();
+        Ok(Some((Bound { prepared, params, formats: Vec::new() }, compiled)))
+    }
+
     /// See `Named::keep_shape`.
     pub(super) fn keep_shape(&mut self, name: &str, fields: &[Field]) -> SqlResult<()> {
         self.prepared.get_mut(name).map_or(Ok(()), |n| n.keep_shape(fields))

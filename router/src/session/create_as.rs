@@ -8,7 +8,7 @@ use datum::{SqlType, TypeId};
 use planner::parse::Statement;
 use planner::parse::ast::{Insert, StatementKind};
 use planner::parse::ddl::{
-    ColumnDef, CreateTable, CreateTableAs, Ddl, ObjectName, OnCommit, Session as Command,
+    ColumnDef, CreateTable, CreateTableAs, Ddl, ObjectName, OnCommit,
 };
 use schema::SchemaTransaction;
 use std::sync::Arc;
@@ -81,13 +81,8 @@ impl Session {
         types: &[SqlType],
     ) -> SqlResult<(Bound, Vec<Option<SqlType>>)> {
         let declared = |types: &[SqlType]| types.iter().copied().map(Some).collect::<Vec<_>>();
-        if let StatementKind::Session(command) = &create.query.kind
-            && let Command::Execute { name, arguments } = command.as_ref()
-        {
-            let (prepared, ctx) = (self.find_prepared(name)?, self.eval_context());
-            let (inner, _) = prepared.plan(catalog)?;
-            let params = planning::execute_arguments(arguments, &inner.plan, name, catalog, &ctx)?.into();
-            return Ok((Bound { prepared, params, formats: Vec::new() }, declared(&inner.plan.parameters)));
+        if let Some((source, compiled)) = self.named_by_execute(&create.query, catalog)? {
+            return Ok((source, declared(&compiled.plan.parameters)));
         }
 
         let prepared = Prepared::new(Arc::new(create.query.as_ref().clone()), declared(types));

@@ -1,16 +1,19 @@
 //! The rows of EXPLAIN: a line of text each, or one document of JSON.
 
 use super::Session;
+use super::prepared::Prepared;
 use super::run::{Bound, Mode};
 use crate::wire::Wire;
 use datum::Datum;
 use planner::distribute::{Exchanges, Gateway, is_wanted};
 use planner::explain::{Costs, Fragments, Profile, Timing, Value};
+use planner::parse::Statement;
+use planner::parse::ast::StatementKind;
 use planner::plan::Explain;
 use planner::{Plan, PlanKind, Road};
 use std::sync::Arc;
 use tables::SessionCatalog;
-use tables::error::SqlResult;
+use tables::error::{SqlError, SqlResult};
 use tables::query::RowBatch;
 
 impl Session {
@@ -25,12 +28,25 @@ impl Session {
         mode: Mode,
     ) -> SqlResult<RowBatch> {
         let profile = Profile::new(if explain.timing { Timing::On } else { Timing::Off });
+        let StatementKind::Explain { statement, .. } = &bound.prepared.statement.kind else {
+            return Err(SqlError::internal("EXPLAIN of nothing"));
+        };
+        let (inner, planned) = match self.named_by_execute(statement, catalog)? {
+            Some((inner, compiled)) => {
+                catalog.may_run(&compiled.plan)?;
+                (inner, Some(compiled.plan.clone()))
+            }
+            None => {
+                let prepared = Prepared::new(Arc::new(Statement::clone(statement)), bound.prepared.declared.clone());
+                (Bound { prepared, params: bound.params.clone(), formats: Vec::new() }, None)
+            }
+        };
         let summary =
-            if explain.analyze { self.analyze(wire, bound, mode, &profile).await? } else { Vec::new() };
+            if explain.analyze { self.analyze(wire, &inner, mode, &profile).await? } else { Vec::new() };
 
         // The statement that is analysed is planned by itself.
         let ran = profile.plan();
-        let plan = planner::with_regions(ran.as_deref().unwrap_or(&explain.statement), &self.eval_context());
+        let plan = planner::with_regions(ran.as_deref().or(planned.as_deref()).unwrap_or(&explain.statement), &self.eval_context());
         let costs = if explain.costs { Costs::Shown } else { Costs::Hidden };
         let fragments = if explain.distsql { self.fragments(&plan, catalog) } else { None };
         let mut root = planner::explain::tree(&plan, costs, &mut |rel, node| {
