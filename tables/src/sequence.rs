@@ -6,17 +6,22 @@
 //! ```text
 //! counter c                 (absent: start - increment)
 //! nextval of a block of n   c += n * increment; the block is  old c + increment, ..., new c
-//! setval(v, called)         c = v (- increment unless called)
+//! setval(v, called)         c = v, with a mark unless called (`row`)
 //! RESTART WITH v            c = v - increment
 //! ```
 
+mod row;
 pub mod alter;
+
+pub use row::position;
 
 use crate::error::{SqlError, SqlResult, SqlState};
 use crate::rights::{Allowed, SequenceId};
-use catalog::{SequenceDescriptor, reserved};
+use catalog::version::ClusterVersion;
+use catalog::{Feature, SequenceDescriptor, reserved};
 use datum::DatumError;
-use kv::{Bytes, Key, Timestamp};
+use kv::{Key, Timestamp};
+use row::Stand;
 use std::collections::{HashMap, HashSet, VecDeque};
 use txn::{Db, TxnError};
 
@@ -25,35 +30,12 @@ pub const CACHE_DEFAULT: i64 = 32;
 
 /// Most values that one request takes.
 const BLOCK_VALUES_MAX: i64 = 1 << 20;
+/// How often a session reads and replaces a counter that others change meanwhile.
+const SWAPS_MAX: usize = 64;
 
 /// The counter's key.
 pub fn key(id: u32, sequence: &SequenceDescriptor) -> Key {
     reserved::sequence_key(kv::DomicileId(sequence.domicile_id), id)
-}
-/// The counter's row by which `next` is the next value.
-pub fn counter_row(sequence: &SequenceDescriptor, next: i64) -> Bytes {
-    Bytes::copy_from_slice(&next.wrapping_sub(sequence.increment).to_be_bytes())
-}
-/// The next value by the counter's row.
-pub fn next_of_row(sequence: &SequenceDescriptor, row: Option<&[u8]>) -> i64 {
-    match row.and_then(|r| r.try_into().ok()).map(i64::from_be_bytes) {
-        Some(last) => last.wrapping_add(sequence.increment),
-        None => sequence.restarted_at.unwrap_or(sequence.start),
-    }
-}
-
-/// `last_value` and `is_called` by the counter's row: the arguments with which `setval` brings a sequence to this position.
-pub fn position(sequence: &SequenceDescriptor, row: Option<&[u8]>) -> (i64, bool) {
-    let next = next_of_row(sequence, row);
-    let last = next.wrapping_sub(sequence.increment);
-    let bounds = sequence.min..=sequence.max;
-    if next == sequence.restarted_at.unwrap_or(sequence.start)
-        || (bounds.contains(&next) && !bounds.contains(&last))
-    {
-        return (next, false);
-    }
-    // A block may have taken the counter beyond the end.
-    (last.clamp(sequence.min, sequence.max), true)
 }
 
 /// Values that a session may give out.
@@ -62,6 +44,21 @@ struct Block {
     next: i64,
     left: i64,
     increment: i64,
+}
+
+impl Block {
+    /// Up to `count` values from `first` on; `None`: that lies beyond the limits.
+    fn starting(sequence: &SequenceDescriptor, first: i128, count: i64) -> Option<Block> {
+        let next = i64::try_from(first).ok().filter(|first| (sequence.min..=sequence.max).contains(first))?;
+        let end = if sequence.increment > 0 { sequence.max } else { sequence.min };
+        let further = (next.abs_diff(end) / sequence.increment.unsigned_abs()).min(count.unsigned_abs() - 1);
+        Some(Block { next, left: further as i64 + 1, increment: sequence.increment })
+    }
+
+    /// The product may leave 64 bits, but the sum does not.
+    fn last(&self) -> i64 {
+        self.next.wrapping_add((self.left - 1).wrapping_mul(self.increment))
+    }
 }
 
 /// A session's blocks, and the values it has seen.
@@ -210,7 +207,7 @@ async fn resume(
     let bounds = sequence.min..=sequence.max;
     let fits =
         block.increment == sequence.increment && bounds.contains(&block.next) && bounds.contains(&after);
-    if !fits || db.get_if_unchanged(key(id, sequence), fetched_at).await != Some(counter_row(sequence, after))
+    if !fits || db.get_if_unchanged(key(id, sequence), fetched_at).await != Some(Stand::After(block.last()).row())
     {
         return false;
     }
@@ -230,6 +227,7 @@ pub async fn fetch(
     sequences: &parking_lot::Mutex<Sequences>,
     id: u32,
     sequence: &SequenceDescriptor,
+    version: ClusterVersion,
 ) -> SqlResult<()> {
     let counter = alter::Counter { db, sequences, id, sequence };
     sequences.lock().generations.insert(id, sequence.generation);
@@ -245,8 +243,12 @@ pub async fn fetch(
                 ),
             ));
         }
-        let next = if called { value.wrapping_add(sequence.increment) } else { value };
-        counter.set_next(next).await?;
+        let stand = match called {
+            true => Stand::After(value),
+            false if version.allows(Feature::UncalledSequences) => Stand::At(value),
+            false => Stand::before(sequence, value),
+        };
+        counter.set(stand).await?;
         let mut s = sequences.lock();
         s.blocks.remove(&id);
         s.set.insert((id, value, called));
@@ -265,7 +267,8 @@ pub async fn fetch(
     };
     if !counter.is_private() && !sequences.lock().used.contains(&id) {
         if db.get(key(id, sequence)).await?.is_none() {
-            match db.cput(key(id, sequence), counter_row(sequence, next_of_row(sequence, None)), None).await {
+            let first = Stand::before(sequence, sequence.restarted_at.unwrap_or(sequence.start));
+            match db.cput(key(id, sequence), first.row(), None).await {
                 // Another session was first; or this was, and the answer was lost.
                 Ok(()) | Err(TxnError::ConditionFailed { .. } | TxnError::Ambiguous { .. }) => {}
                 Err(e) => return Err(e.into()),
@@ -273,33 +276,70 @@ pub async fn fetch(
         }
         sequences.lock().used.insert(id);
     }
+
+    let block = take_block(&counter, count).await?;
+    let mut sequences = sequences.lock();
+    sequences.blocks.entry(id).or_default().push_back(block);
+    sequences.fetched_at.insert(id, db.clock().now().to_timestamp());
+    Ok(())
+}
+
+/// Where a sequence that cycles begins again.
+fn cycle_start(sequence: &SequenceDescriptor) -> i64 {
+    if sequence.increment > 0 { sequence.min } else { sequence.max }
+}
+
+fn no_answer() -> SqlError {
+    SqlError::new(SqlState::STATEMENT_COMPLETION_UNKNOWN, "the sequence's counter did not answer")
+}
+
+/// Takes up to `count` values by one increment of the counter.
+async fn take_block(counter: &alter::Counter<'_>, count: i64) -> SqlResult<Block> {
+    let sequence = counter.sequence;
+    let Some(step) = count.checked_mul(sequence.increment).filter(|step| *step != i64::MIN) else {
+        return Box::pin(swap_block(counter, count)).await;
+    };
+
     for _ in 0..3 {
-        let step = count.saturating_mul(sequence.increment);
         let new = match counter.add(step).await {
             // A gap is harmless.
             Err(TxnError::Ambiguous { .. }) => continue,
-            Err(TxnError::CounterOverflow { .. }) => return Err(limit_reached(sequence)),
+            Err(TxnError::CounterOverflow { .. } | TxnError::InvalidRequest { .. }) => {
+                return Box::pin(swap_block(counter, count)).await;
+            }
             other => other?,
         };
         let first = i128::from(new) - i128::from(step) + i128::from(sequence.increment);
-        let (min, max) = (i128::from(sequence.min), i128::from(sequence.max));
-        let room = if sequence.increment > 0 { max - first } else { first - min };
-        if room >= 0 && first >= min && first <= max {
-            let left = (room / i128::from(sequence.increment.unsigned_abs()) + 1).min(i128::from(count));
-            let block = Block { next: first as i64, left: left as i64, increment: sequence.increment };
-            sequences.lock().blocks.entry(id).or_default().push_back(block);
-            sequences.lock().fetched_at.insert(id, db.clock().now().to_timestamp());
-            return Ok(());
+        if let Some(block) = Block::starting(sequence, first, count) {
+            return Ok(block);
         }
-        let from = if sequence.increment > 0 { sequence.min } else { sequence.max };
+
         // Beyond the end: go back to the other one, or stay there.
         if !sequence.cycle {
             let _ = counter.add(-step).await;
             return Err(limit_reached(sequence));
         }
-        counter.set_next(from).await?;
+        counter.set(Stand::before(sequence, cycle_start(sequence))).await?;
     }
-    Err(SqlError::new(SqlState::STATEMENT_COMPLETION_UNKNOWN, "the sequence's counter did not answer"))
+    Err(no_answer())
+}
+
+/// As `take_block`, where the counter cannot be incremented: it has a mark, or would leave 64 bits.
+async fn swap_block(counter: &alter::Counter<'_>, count: i64) -> SqlResult<Block> {
+    let sequence = counter.sequence;
+    for _ in 0..SWAPS_MAX {
+        let row = counter.row().await?;
+        let anew = || Block::starting(sequence, cycle_start(sequence).into(), count).filter(|_| sequence.cycle);
+        let block = Block::starting(sequence, Stand::of(sequence, row.as_deref()).next(sequence), count);
+        let block = block.or_else(anew).ok_or_else(|| limit_reached(sequence))?;
+
+        match counter.swap(row, Stand::After(block.last())).await {
+            Ok(()) => return Ok(block),
+            Err(TxnError::ConditionFailed { .. } | TxnError::Ambiguous { .. }) => {}
+            Err(error) => return Err(error.into()),
+        }
+    }
+    Err(no_answer())
 }
 
 #[cfg(test)]
@@ -338,12 +378,5 @@ mod tests {
         assert_eq!(s.setval(seven(), 42, true), Ok(42), "evaluated again in the same statement");
         s.end_statement();
         assert!(s.setval(seven(), 42, true).is_err(), "the next statement sets anew");
-    }
-
-    #[test]
-    fn the_counter_is_the_last_value_given_out() {
-        let d = SequenceDescriptor { start: 10, increment: 5, ..Default::default() };
-        assert_eq!(next_of_row(&d, None), 10);
-        assert_eq!(next_of_row(&d, Some(&counter_row(&d, 42))), 42);
     }
 }

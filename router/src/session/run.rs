@@ -298,8 +298,8 @@ impl Session {
         let sequence = self.shared.catalog().snapshot.sequence(id).map(|s| s.1.clone());
         let sequence = sequence
             .ok_or_else(|| SqlError::new(SqlState::UNDEFINED_TABLE, "the sequence does not exist"))?;
-        let shared = self.shared.clone();
-        tables::sequence::fetch(&self.services.db, &shared.sequences, id, &sequence).await
+        let (shared, version) = (self.shared.clone(), self.shared.catalog().snapshot.cluster_version);
+        tables::sequence::fetch(&self.services.db, &shared.sequences, id, &sequence, version).await
     }
 
     /// The statement that EXECUTE names, as part of an attempt at EXECUTE; gives its tag unless it is written.

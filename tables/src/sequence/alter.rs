@@ -4,7 +4,8 @@
 //! restarted generation counts in the memory of its session until the commit writes the counter. So the transaction holds no lock
 //! for which `nextval` would wait, and a rollback to a savepoint finds the counter that belongs to the restored descriptor.
 
-use super::{Sequences, counter_row, key, position};
+use super::row::Stand;
+use super::{Sequences, key, position};
 use crate::error::{SqlError, SqlResult, SqlState};
 use crate::sequence::CACHE_DEFAULT;
 use crate::snapshot::CatalogSnapshot;
@@ -17,13 +18,9 @@ use txn::{Db, Transaction, TxnError};
 /// A counter that only its transaction sees.
 #[derive(Clone, Debug)]
 pub(super) struct Restarted {
-    last: i64,
+    stand: Stand,
     /// What the shared counter must still hold at the commit, if this one was derived from it.
     derived_from: Option<Bytes>,
-}
-
-fn row_of(last: i64) -> Bytes {
-    Bytes::copy_from_slice(&last.to_be_bytes())
 }
 
 impl Sequences {
@@ -52,9 +49,9 @@ impl Sequences {
     /// `last_value` and `is_called` as this session sees them, given the row of the shared counter. Values that it holds without
     /// having asked for a CACHE do not count as used.
     pub fn position(&self, id: u32, sequence: &SequenceDescriptor, shared: Option<Bytes>) -> (i64, bool) {
-        let row = self.restarted.get(&(id, sequence.generation)).map(|own| row_of(own.last)).or(shared);
+        let row = self.restarted.get(&(id, sequence.generation)).map(|own| own.stand.row()).or(shared);
         match self.unused(id, sequence, row.as_ref()).filter(|_| sequence.cache == CACHE_DEFAULT) {
-            Some(next) => position(sequence, Some(&counter_row(sequence, next))),
+            Some(next) => position(sequence, Some(&Stand::before(sequence, next).row())),
             None => position(sequence, row.as_deref()),
         }
     }
@@ -62,9 +59,8 @@ impl Sequences {
     /// The first unused value of the session's newest block, if the counter has given out nothing after that block.
     fn unused(&self, id: u32, sequence: &SequenceDescriptor, row: Option<&Bytes>) -> Option<i64> {
         let block = self.blocks.get(&id)?.back().filter(|block| block.left > 0)?;
-        let last = block.next.wrapping_add((block.left - 1).wrapping_mul(block.increment));
         let is_newest = self.generations.get(&id) == Some(&sequence.generation)
-            && position(sequence, Some(row?)) == (last, true);
+            && position(sequence, Some(row?)) == (block.last(), true);
         is_newest.then_some(block.next)
     }
 }
@@ -86,26 +82,37 @@ impl Counter<'_> {
         self.private(|_| ()).is_some()
     }
 
-    async fn row(&self) -> Result<Option<Bytes>, TxnError> {
-        match self.private(|own| row_of(own.last)) {
+    pub(super) async fn row(&self) -> Result<Option<Bytes>, TxnError> {
+        match self.private(|own| own.stand.row()) {
             Some(row) => Ok(Some(row)),
             None => self.db.get(key(self.id, self.sequence)).await,
         }
     }
 
-    pub(super) async fn set_next(&self, next: i64) -> Result<(), TxnError> {
-        match self.private(|own| own.last = next.wrapping_sub(self.sequence.increment)) {
+    pub(super) async fn set(&self, stand: Stand) -> Result<(), TxnError> {
+        match self.private(|own| own.stand = stand) {
             Some(()) => Ok(()),
-            None => self.db.put(key(self.id, self.sequence), counter_row(self.sequence, next)).await,
+            None => self.db.put(key(self.id, self.sequence), stand.row()).await,
+        }
+    }
+
+    /// As `set`, if the counter still has the row `expected`.
+    pub(super) async fn swap(&self, expected: Option<Bytes>, stand: Stand) -> Result<(), TxnError> {
+        match self.private(|own| own.stand = stand) {
+            Some(()) => Ok(()),
+            None => self.db.cput(key(self.id, self.sequence), stand.row(), expected).await,
         }
     }
 
     pub(super) async fn add(&self, step: i64) -> Result<i64, TxnError> {
-        let moved = self.private(|own| own.last.checked_add(step).inspect(|last| own.last = *last));
+        let moved = self.private(|own| match own.stand {
+            Stand::After(last) => last.checked_add(step).inspect(|last| own.stand = Stand::After(*last)),
+            Stand::At(_) => None,
+        });
         match moved {
             Some(Some(last)) => Ok(last),
             Some(None) => {
-                Err(KvError::CounterOverflow(kv::error::Message::new("the counter leaves 64 bits")).into())
+                Err(KvError::CounterOverflow(kv::error::Message::new("the counter cannot be incremented")).into())
             }
             None => self.db.increment(key(self.id, self.sequence), step).await,
         }
@@ -122,18 +129,18 @@ impl Counter<'_> {
             (unused, sequences.fetched_at.get(&self.id).copied())
         };
         let (last, true) = position(self.sequence, Some(&row)) else { return Ok(()) };
-        let after_last = last.wrapping_add(self.sequence.increment);
+        let before = |next: i64| Stand::before(self.sequence, next);
         if self.is_private() {
-            return self.set_next(unused.unwrap_or(after_last)).await;
+            return self.set(unused.map_or(Stand::After(last), before)).await;
         }
 
         // Another session may have brought the counter to the same value by way of `setval`.
         let key = key(self.id, self.sequence);
-        let next = match unused.zip(fetched_at) {
-            Some((next, at)) if self.db.get_if_unchanged(key.clone(), at).await.is_some() => next,
-            _ => after_last,
+        let stand = match unused.zip(fetched_at) {
+            Some((next, at)) if self.db.get_if_unchanged(key, at).await.is_some() => before(next),
+            _ => Stand::After(last),
         };
-        match self.db.cput(key, counter_row(self.sequence, next), Some(row)).await {
+        match self.swap(Some(row), stand).await {
             // A gap is harmless.
             Err(TxnError::ConditionFailed { .. } | TxnError::Ambiguous { .. }) => Ok(()),
             other => other,
@@ -148,18 +155,18 @@ impl Counter<'_> {
         self.return_unused().await?;
         new.generation = rand::random();
 
-        let before = |next: i64| next.wrapping_sub(new.increment);
         let mut own = self.private(|own| own.clone());
         let row = self.row().await?;
         if let Some(next) = restart {
-            own = Some(Restarted { last: before(next), derived_from: None });
+            own = Some(Restarted { stand: Stand::before(new, next), derived_from: None });
             new.restarted_at = Some(next);
         } else if let (next, false) = position(self.sequence, row.as_deref()) {
             // The counter stands one increment before its first value, so it moves with the increment.
             let next = if (new.min..=new.max).contains(&next) { next } else { new.start };
-            if row.as_ref().is_some_and(|row| *row != row_of(before(next))) {
+            let stand = Stand::before(new, next);
+            if row.as_ref().is_some_and(|row| *row != stand.row()) {
                 own = Some(Restarted {
-                    last: before(next),
+                    stand,
                     derived_from: own.map_or(row, |own| own.derived_from),
                 });
             }
@@ -169,7 +176,7 @@ impl Counter<'_> {
             check_limit(new, last)?;
             // Counting the other way must not move the shared counter before the commit: after a rollback, values would come twice.
             if own.is_none() && new.increment.signum() != self.sequence.increment.signum() {
-                own = Some(Restarted { last, derived_from: row });
+                own = Some(Restarted { stand: Stand::After(last), derived_from: row });
             }
         }
 
@@ -213,7 +220,7 @@ pub async fn publish(
                 .retry(format!("sequence \"{}\" was used while it was altered", sequence.name))
                 .into());
         }
-        txn.put(key(id, sequence), row_of(own.last)).await?;
+        txn.put(key(id, sequence), own.stand.row()).await?;
     }
     Ok(())
 }
