@@ -140,6 +140,7 @@ impl Binder<'_> {
                     .map(|(i, (a, ty))| self.coerce(a, ty.plain(), CastContext::Implicit, arg_at(i)))
                     .collect::<Result<Vec<_>>>()?;
                 super::reg_names::for_function(name, &mut args);
+                self.check_hashed_table(name, &args)?;
                 let ty = signature.result.plain();
                 if function.args.first() == Some(&TypeId::ANYENUM) {
                     return self.enum_call(function, args, ty);

@@ -9,10 +9,12 @@ use crate::parse::ast::{Expr, ExprKind};
 use crate::parse::ddl::{ObjectName, WrittenExpr};
 use crate::partitions::{Tree, widened};
 use crate::plan::PlanKind;
+use crate::scalar::Scalar;
 use crate::view::{CatalogView, Relation};
 use catalog::TableDescriptor;
 use catalog::index::IndexExpression;
-use datum::{CastContext, Datum, EvalContext, SqlType};
+use datum::functions::partitions::SATISFIES_HASH;
+use datum::{CastContext, Datum, DatumError, EvalContext, SqlType};
 use std::sync::Arc;
 
 const BOUND: &str = "partition bound";
@@ -33,6 +35,19 @@ pub(super) fn as_named(relation: Relation, name: &ObjectName) -> Relation {
 }
 
 impl Binder<'_> {
+    /// Only the stored check of a partition may ask for a hash without naming the table.
+    pub(super) fn check_hashed_table(&self, function: &str, args: &[Scalar]) -> Result<()> {
+        if function != SATISFIES_HASH || self.is_stored {
+            return Ok(());
+        }
+        let mut table = args[0].clone();
+        crate::rules::fold(&mut table);
+        if matches!(table.as_const(), Some(Datum::Oid(0))) {
+            return Err(DatumError::InvalidParameterValue("could not open relation with OID 0".to_owned()).into());
+        }
+        Ok(())
+    }
+
     pub(crate) fn uses_tree(&mut self, tree: &Tree) {
         self.versions.extend(tree.tables().map(|table| (table.id, table.version)));
         self.versions.sort_unstable();

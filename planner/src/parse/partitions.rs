@@ -87,8 +87,9 @@ impl Parser<'_> {
             return Ok(None);
         }
         let name = self.name()?;
+        let method = if name.eq_ignore_ascii_case(Strategy::Hash.name()) { Method::Hash } else { Method::Btree };
         let keys = self.paren_list(|p| {
-            let (at, key) = (p.at(), p.index_column(Method::Btree)?);
+            let (at, key) = (p.at(), p.index_column(method)?);
             if key.descending || key.nulls_first {
                 return Err(p.unexpected_at(p.pos - 1));
             }
