@@ -103,6 +103,8 @@ pub enum Feature {
     Partitions,
     /// Older routers would route rows by the bytes of such a key.
     CollatedPartitions,
+    /// Older routers would compare rows with bounds that lack their type.
+    CompositePartitionKeys,
     /// Foreign keys that refer to a partitioned table.
     ReferencedPartitions,
 
@@ -176,6 +178,7 @@ impl Feature {
             Feature::ObjectComments => (ClusterVersion::V0_6, "comments on this kind of object"),
             Feature::Partitions => (ClusterVersion::V0_6, "partitioned tables"),
             Feature::CollatedPartitions => (ClusterVersion::V0_7, "a partition key under this collation"),
+            Feature::CompositePartitionKeys => (ClusterVersion::V0_8, "a partition key of a composite type"),
             Feature::ReferencedPartitions => (ClusterVersion::V0_7, "a foreign key to a partitioned table"),
             Feature::PreparedTransactions => (ClusterVersion::V0_6, "prepared transactions"),
             Feature::PreparedChanges => {
@@ -304,6 +307,7 @@ fn table_features(table: &TableDescriptor) -> Vec<Feature> {
     if table.partitioning.as_ref().is_some_and(|by| !by.sort_keys.is_empty()) {
         used.push(Feature::CollatedPartitions);
     }
+    used.extend(table.has_composite_partition_key().then_some(Feature::CompositePartitionKeys));
     if crate::index::has_gated_index(table) {
         used.push(Feature::ComputedIndexes);
     }

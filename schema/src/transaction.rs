@@ -213,8 +213,7 @@ impl SchemaTransaction {
     /// Takes a newer base. Rows and entries may carry the ids that it has given out, so the private table skips them.
     fn follow(&mut self, stored: Descriptor) {
         // After a lost lock another transaction may have changed more. The old base then makes the commit fail.
-        if self.stored_table(stored.id).map(without_scaffolding) != stored.table().map(without_scaffolding)
-        {
+        if self.stored_table(stored.id).map(without_scaffolding) != stored.table().map(without_scaffolding) {
             return;
         }
 

@@ -207,7 +207,8 @@ async fn resume(
     let bounds = sequence.min..=sequence.max;
     let fits =
         block.increment == sequence.increment && bounds.contains(&block.next) && bounds.contains(&after);
-    if !fits || db.get_if_unchanged(key(id, sequence), fetched_at).await != Some(Stand::After(block.last()).row())
+    if !fits
+        || db.get_if_unchanged(key(id, sequence), fetched_at).await != Some(Stand::After(block.last()).row())
     {
         return false;
     }
@@ -329,7 +330,8 @@ async fn swap_block(counter: &alter::Counter<'_>, count: i64) -> SqlResult<Block
     let sequence = counter.sequence;
     for _ in 0..SWAPS_MAX {
         let row = counter.row().await?;
-        let anew = || Block::starting(sequence, cycle_start(sequence).into(), count).filter(|_| sequence.cycle);
+        let anew =
+            || Block::starting(sequence, cycle_start(sequence).into(), count).filter(|_| sequence.cycle);
         let block = Block::starting(sequence, Stand::of(sequence, row.as_deref()).next(sequence), count);
         let block = block.or_else(anew).ok_or_else(|| limit_reached(sequence))?;
 

@@ -233,7 +233,14 @@ fn granted_tableoid(rows: &mut Rows<'_>, catalog: &SessionCatalog, relation: u32
 
     let access_list = print::column_access_list(&catalog.snapshot, table, planner::partitions::TABLEOID_ID);
     if access_list.is_some() {
-        let a = Attribute { relation, name: "tableoid", number: NUMBER, not_null: true, access_list, ..Attribute::default() };
+        let a = Attribute {
+            relation,
+            name: "tableoid",
+            number: NUMBER,
+            not_null: true,
+            access_list,
+            ..Attribute::default()
+        };
         attribute(rows, &a, T::OID.plain());
     }
 }

@@ -63,6 +63,11 @@ async fn a_prepared_statement_follows_the_tree(s: Scene) {
     assert_eq!(rows(&s.two, "execute put (15)").await, "mid");
     assert_eq!(rows(&s.two, "execute get (15)").await, "mid");
     assert_eq!(rows(&s.two, "execute get (1)").await, "");
+
+    assert!(rows(&s.two, "explain execute get (15)").await.contains("mid"));
+    assert!(rows(&s.two, "explain analyze execute put (16)").await.contains("rows: 1"));
+    assert_eq!(rows(&s.two, "execute get (16)").await, "mid");
+    refused(&s.two, "explain execute lost", "26000", "lost").await;
 }
 
 async fn a_moved_row_is_not_updated_twice(s: Scene) {
@@ -91,7 +96,23 @@ async fn keys_that_bytes_cannot_compare_are_refused(demo: &Demo) {
     run(&session(demo, 0, "app").await.0, "create database keys").await;
     let (client, _) = session(demo, 0, "keys").await;
     run(&client, "create type pair as (x int, y text)").await;
-    refused(&client, "create table t (a pair) partition by list (a)", "0A000", "composite").await;
+    refused(&client, "create table t (a pair) partition by hash (a)", "0A000", "HASH").await;
+    refused(&client, "create table t (a int) partition by hash (a no_ops)", "42704", "\"hash\"").await;
+    refused(&client, "select satisfies_hash_partition(0, 4, 0, null)", "22023", "OID 0").await;
+    run(&client, "create table pairs (a pair) partition by list (a)").await;
+    run(&client, "create table some_pairs partition of pairs for values in ('(1,a)')").await;
+    refused(&client, "alter type pair drop attribute y, add attribute z text", "0A000", "partitioned by it")
+        .await;
+    run(&client, r#"create type word as (w text collate "und-x-icu")"#).await;
+    refused(&client, "create table t (a word) partition by range (a)", "0A000", "under a collation").await;
+    run(&client, "create type late as (n int); create table lates (a late) partition by range (a)").await;
+    refused(
+        &client,
+        r#"alter type late add attribute w text collate "und-x-icu""#,
+        "0A000",
+        "under a collation",
+    )
+    .await;
 
     let folded =
         "create collation folded (provider = icu, locale = 'und-u-ks-level2', deterministic = false)";

@@ -30,7 +30,9 @@ pub fn with_renamed_field(sql: &str, word: Range<usize>, from: &str, to: &str) -
     let with_alias = |end: usize| format!("{} AS {}{}", &after[..end], quote_ident(from), &after[end..]);
     let names_item = |after: &str| {
         let query = parse_query(&format!("{before}{}{after}", quote_ident(NO_ATTRIBUTE))).ok()?;
-        Some(has_item(&query, &|item: &SelectItem| item.alias.is_none() && column_name(&item.expr).0 == NO_ATTRIBUTE))
+        Some(has_item(&query, &|item: &SelectItem| {
+            item.alias.is_none() && column_name(&item.expr).0 == NO_ATTRIBUTE
+        }))
     };
 
     // The tree does not say where an item ends. It ends where an alias parses and takes the word's name away.

@@ -43,7 +43,9 @@ impl Binder<'_> {
         let mut table = args[0].clone();
         crate::rules::fold(&mut table);
         if matches!(table.as_const(), Some(Datum::Oid(0))) {
-            return Err(DatumError::InvalidParameterValue("could not open relation with OID 0".to_owned()).into());
+            return Err(
+                DatumError::InvalidParameterValue("could not open relation with OID 0".to_owned()).into()
+            );
         }
         Ok(())
     }

@@ -87,7 +87,8 @@ impl Parser<'_> {
             return Ok(None);
         }
         let name = self.name()?;
-        let method = if name.eq_ignore_ascii_case(Strategy::Hash.name()) { Method::Hash } else { Method::Btree };
+        let method =
+            if name.eq_ignore_ascii_case(Strategy::Hash.name()) { Method::Hash } else { Method::Btree };
         let keys = self.paren_list(|p| {
             let (at, key) = (p.at(), p.index_column(method)?);
             if key.descending || key.nulls_first {

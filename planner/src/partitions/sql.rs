@@ -37,8 +37,9 @@ fn joined(parts: &[String], word: &str) -> String {
     }
 }
 
-fn bound_of(member: &Member) -> Result<Bound> {
-    member.bound().map_err(|error| PlanError::internal(error.to_string()))
+fn bound_of(parent: &TableDescriptor, member: &Member) -> Result<Bound> {
+    let stored = member.bound().map_err(|error| PlanError::internal(error.to_string()))?;
+    Ok(parent.typed_bound(stored)?)
 }
 
 /// The collation of the partition key at a position, where it need not be that of its column or expression.
@@ -55,6 +56,19 @@ fn collation_to_name(table: &TableDescriptor, at: usize, key: &IndexColumn) -> O
 struct Key {
     sql: String,
     ty: SqlType,
+}
+
+impl Key {
+    /// Of a row, IS NULL would ask about the fields.
+    fn is_null(&self) -> String {
+        let test = if self.ty.id.is_row() { "IS NOT DISTINCT FROM NULL" } else { "IS NULL" };
+        format!("({} {test})", self.sql)
+    }
+
+    fn is_not_null(&self) -> String {
+        let test = if self.ty.id.is_row() { "IS DISTINCT FROM NULL" } else { "IS NOT NULL" };
+        format!("({} {test})", self.sql)
+    }
 }
 
 impl Printer<'_> {
@@ -97,7 +111,8 @@ impl Printer<'_> {
     /// `FOR VALUES ...` or `DEFAULT`; `None`: the table is no partition.
     pub fn bound(&self, id: u32, table: &TableDescriptor) -> Option<String> {
         let parent = self.view.table_by_id(table.parent_id()?)?.descriptor;
-        Some(match parent.members().iter().find(|member| member.table_id == id)?.bound().ok()? {
+        let member = parent.members().iter().find(|member| member.table_id == id)?;
+        Some(match bound_of(&parent, member).ok()? {
             Bound::Default => "DEFAULT".to_owned(),
             Bound::List(values) => {
                 let ty = *parent.partition_key_types().first()?;
@@ -130,7 +145,7 @@ impl Printer<'_> {
                 .find(|member| member.table_id == child.id)
                 .ok_or_else(lost)?;
 
-            parts.splice(..0, self.conditions(&parent, &bound_of(member)?, reader)?);
+            parts.splice(..0, self.conditions(&parent, &bound_of(&parent.descriptor, member)?, reader)?);
             child = parent;
         }
         Ok((!parts.is_empty()).then(|| joined(&parts, " AND ")))
@@ -153,7 +168,7 @@ impl Printer<'_> {
             Key { sql, ty: key.sql_type(table) }
         };
         let keys: Vec<Key> = table.partition_keys().iter().enumerate().map(key).collect();
-        let not_null = || keys.iter().map(|key| format!("({} IS NOT NULL)", key.sql));
+        let not_null = || keys.iter().map(Key::is_not_null);
 
         Ok(match bound {
             Bound::List(values) => self.listed(&keys[0], values),
@@ -171,7 +186,7 @@ impl Printer<'_> {
             Bound::Default => {
                 let (mut values, mut ranges) = (Vec::new(), Vec::new());
                 for sibling in table.members() {
-                    match bound_of(sibling)? {
+                    match bound_of(table, sibling)? {
                         Bound::List(own) => values.extend(own),
                         Bound::Range(from, to) => ranges.push(self.between(&keys, &from, &to)),
                         Bound::Default | Bound::Hash { .. } => {}
@@ -213,9 +228,9 @@ impl Printer<'_> {
             };
 
         if nulls.is_empty() {
-            return vec![format!("({} IS NOT NULL)", key.sql), joined(&tests, " OR ")];
+            return vec![key.is_not_null(), joined(&tests, " OR ")];
         }
-        tests.insert(0, format!("({} IS NULL)", key.sql));
+        tests.insert(0, key.is_null());
         vec![joined(&tests, " OR ")]
     }
 

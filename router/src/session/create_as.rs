@@ -7,9 +7,7 @@ use crate::wire::Wire;
 use datum::{SqlType, TypeId};
 use planner::parse::Statement;
 use planner::parse::ast::{Insert, StatementKind};
-use planner::parse::ddl::{
-    ColumnDef, CreateTable, CreateTableAs, Ddl, ObjectName, OnCommit,
-};
+use planner::parse::ddl::{ColumnDef, CreateTable, CreateTableAs, Ddl, ObjectName, OnCommit};
 use schema::SchemaTransaction;
 use std::sync::Arc;
 use tables::SessionCatalog;

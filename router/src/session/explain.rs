@@ -37,7 +37,8 @@ impl Session {
                 (inner, Some(compiled.plan.clone()))
             }
             None => {
-                let prepared = Prepared::new(Arc::new(Statement::clone(statement)), bound.prepared.declared.clone());
+                let prepared =
+                    Prepared::new(Arc::new(Statement::clone(statement)), bound.prepared.declared.clone());
                 (Bound { prepared, params: bound.params.clone(), formats: Vec::new() }, None)
             }
         };
@@ -46,7 +47,10 @@ impl Session {
 
         // The statement that is analysed is planned by itself.
         let ran = profile.plan();
-        let plan = planner::with_regions(ran.as_deref().or(planned.as_deref()).unwrap_or(&explain.statement), &self.eval_context());
+        let plan = planner::with_regions(
+            ran.as_deref().or(planned.as_deref()).unwrap_or(&explain.statement),
+            &self.eval_context(),
+        );
         let costs = if explain.costs { Costs::Shown } else { Costs::Hidden };
         let fragments = if explain.distsql { self.fragments(&plan, catalog) } else { None };
         let mut root = planner::explain::tree(&plan, costs, &mut |rel, node| {

@@ -145,6 +145,7 @@ async fn evaluate(edit: &Editor<'_>, value: &Scalar, row: &[Datum]) -> SqlResult
         else {
             return Err(SqlError::internal(format!("sequence {id} is gone")));
         };
-        tables::sequence::fetch(edit.db, session.sequences(), id, sequence, edit.snapshot().cluster_version).await?;
+        tables::sequence::fetch(edit.db, session.sequences(), id, sequence, edit.snapshot().cluster_version)
+            .await?;
     }
 }

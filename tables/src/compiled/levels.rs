@@ -6,7 +6,7 @@ use super::table::show;
 use crate::error::{SqlError, SqlResult, SqlState};
 use crate::snapshot::CatalogSnapshot;
 use catalog::ColumnDescriptor;
-use datum::{Datum, EvalContext};
+use datum::{Datum, EnumTypes, EvalContext};
 use parking_lot::Mutex;
 use planner::bind::collate::index::without_sort_keys;
 use planner::bind::{Style, index::shown_key};
@@ -23,6 +23,8 @@ struct Level {
     bounds: Bounds,
     /// Over a row that is laid out as the descriptor.
     keys: Vec<Scalar>,
+    /// Present if a key holds rows.
+    row_types: Option<EnumTypes>,
 }
 
 pub enum Routed {
@@ -51,7 +53,14 @@ impl Levels {
                 if own.is_partitioned_by(column.id) { value_of(column) } else { None }
             };
             let row: Vec<Datum> = own.columns.iter().map(|c| value(c).unwrap_or(Datum::Null)).collect();
-            let keys = level.keys.iter().map(|key| eval(key, &row, env)).collect::<Result<Vec<_>, _>>()?;
+            let mut keys =
+                level.keys.iter().map(|key| eval(key, &row, env)).collect::<Result<Vec<_>, _>>()?;
+            // The keys that a foreign key has put aside are in their stored form.
+            if let Some(row_types) = &level.row_types {
+                keys.iter_mut()
+                    .zip(&level.bounds.types)
+                    .try_for_each(|(key, ty)| row_types.restore(*ty, key))?;
+            }
 
             let Some(member) = level.bounds.find(&keys) else {
                 let written = level.keys.iter().map(|key| eval(without_sort_keys(key), &row, env));
@@ -75,7 +84,8 @@ impl Levels {
 
         let own = &*table.descriptor;
         let keys = compared_keys(own, &OneTable(table))?;
-        let level = Arc::new(Level { bounds: Bounds::of(own)?, keys });
+        let row_types = own.has_composite_partition_key().then(|| own.used_types());
+        let level = Arc::new(Level { bounds: Bounds::of(own)?, keys, row_types });
         levels.insert(table.id, level.clone());
         Ok(level)
     }

@@ -112,7 +112,8 @@ impl Counter<'_> {
         match moved {
             Some(Some(last)) => Ok(last),
             Some(None) => {
-                Err(KvError::CounterOverflow(kv::error::Message::new("the counter cannot be incremented")).into())
+                Err(KvError::CounterOverflow(kv::error::Message::new("the counter cannot be incremented"))
+                    .into())
             }
             None => self.db.increment(key(self.id, self.sequence), step).await,
         }
@@ -165,10 +166,7 @@ impl Counter<'_> {
             let next = if (new.min..=new.max).contains(&next) { next } else { new.start };
             let stand = Stand::before(new, next);
             if row.as_ref().is_some_and(|row| *row != stand.row()) {
-                own = Some(Restarted {
-                    stand,
-                    derived_from: own.map_or(row, |own| own.derived_from),
-                });
+                own = Some(Restarted { stand, derived_from: own.map_or(row, |own| own.derived_from) });
             }
             new.restarted_at = Some(next);
         } else {

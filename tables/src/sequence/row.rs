@@ -67,7 +67,13 @@ mod tests {
 
     #[test]
     fn a_row_tells_the_next_value_at_both_ends_of_bigint() {
-        let d = SequenceDescriptor { start: 10, increment: 5, min: i64::MIN, max: i64::MAX, ..Default::default() };
+        let d = SequenceDescriptor {
+            start: 10,
+            increment: 5,
+            min: i64::MIN,
+            max: i64::MAX,
+            ..Default::default()
+        };
         assert_eq!(Stand::of(&d, None).next(&d), 10);
         for next in [i64::MIN, i64::MIN + 5, 42, i64::MAX] {
             assert_eq!(Stand::of(&d, Some(&Stand::before(&d, next).row())).next(&d), i128::from(next));

@@ -1,6 +1,7 @@
 //! The keys of indexes under collations. Such a key is an expression, whose sort keys the index holds.
 
-use super::{Derived, indeterminate, keyed_value, sort_key};
+use super::{Derived, Purpose, indeterminate, keyed_value, sort_key};
+use crate::bind::Binder;
 use crate::bind::index::{Place, bind_with};
 use crate::bind::same::same;
 use crate::error::{PlanError, PlanErrorKind, Result};
@@ -102,6 +103,17 @@ pub fn stored(
         ..key.expression.clone().unwrap_or_else(of_column)
     };
     Ok(IndexColumn { column_id: 0, expression: Some(expression), ..key })
+}
+
+/// Whether the values of a composite type compare by the sort keys of some fields.
+///
+/// # Errors
+/// The catalog lacks the type.
+pub fn has_collated_fields(view: &dyn CatalogView, ty: TypeId, serves: Serves) -> Result<bool> {
+    let purpose = if serves == Serves::Order { Purpose::Compare } else { Purpose::Equate };
+    let mut binder = Binder::new(view, Vec::new());
+    binder.meet_attributes(ty);
+    Ok(binder.key_of(&Scalar::null(ty), purpose, 0)?.is_some())
 }
 
 /// What an index holds for the value of a key's expression.

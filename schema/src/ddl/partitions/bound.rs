@@ -163,7 +163,8 @@ pub fn enter(parent: &mut TableDescriptor, table_id: u32, bound: &Bound) -> SqlR
     let others = compared_bounds(parent)?;
     let at = others.partition_point(|(_, other)| other.order(&own, &types).is_lt());
 
-    let by = parent.partitioning.as_mut().ok_or_else(|| SqlError::internal("a parent has no partition key"))?;
+    let by =
+        parent.partitioning.as_mut().ok_or_else(|| SqlError::internal("a parent has no partition key"))?;
     by.members.insert(at, Member { table_id, bound: bound.encode() });
     Ok(())
 }

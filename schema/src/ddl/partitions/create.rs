@@ -183,11 +183,6 @@ fn key(
     if ty == datum::TypeId::RECORD {
         return Err(invalid_table(format!("partition key column {number} has pseudo-type {ty}")));
     }
-    // A stored bound does not know the fields of its values.
-    if ty.element().unwrap_or(ty).is_row() {
-        return Err(SqlError::unsupported("a partition key of a composite type is not supported")
-            .with_hint("Partition by its fields."));
-    }
     key.operator_class = operator_class::stored(written.operator_class, ty, edit.snapshot().cluster_version)?;
     index_keys::check_type(
         table,

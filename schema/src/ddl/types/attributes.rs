@@ -114,8 +114,13 @@ impl<'a> Attribute<'a> {
         }
 
         // The parts and the partitions of a table go with it.
-        let whole: Vec<u32> = found.iter().filter(|(_, part, _)| *part == Part::Whole).map(|(id, ..)| *id).collect();
-        let below: Vec<u32> = whole.iter().flat_map(|id| edit.snapshot().subtree(*id).into_iter().skip(1)).map(|t| t.id).collect();
+        let whole: Vec<u32> =
+            found.iter().filter(|(_, part, _)| *part == Part::Whole).map(|(id, ..)| *id).collect();
+        let below: Vec<u32> = whole
+            .iter()
+            .flat_map(|id| edit.snapshot().subtree(*id).into_iter().skip(1))
+            .map(|t| t.id)
+            .collect();
         found.retain(|(id, part, _)| !below.contains(id) && (*part == Part::Whole || !whole.contains(id)));
         found.dedup();
         Ok(found)

@@ -6,8 +6,10 @@ use super::domain::is_null;
 use super::{nesting, shown};
 use crate::ddl::views;
 use crate::editor::{Editor, rewrite_must_rest};
+use catalog::partitioning::Strategy;
 use catalog::{ColumnDescriptor, TableDescriptor};
 use datum::{TypeId, TypeKind};
+use planner::bind::collate::index::{Serves, has_collated_fields};
 use planner::bind::domains::check_type;
 use planner::bind::index::BoundIndex;
 use planner::bind::views::{check_query, view_holds};
@@ -95,12 +97,15 @@ fn key_types(table: &TableDescriptor) -> impl Iterator<Item = (&str, TypeId)> {
 
 /// The key of a row consists of those of its fields.
 fn check_keys(edit: &Editor<'_>, table: &TableDescriptor) -> SqlResult<()> {
-    for (_, ty) in key_types(table).filter(|(_, ty)| ty.catalog_type().is_some_and(TypeId::is_composite)) {
+    let all = key_types(table).map(|(_, ty)| ty).chain(table.partition_key_types());
+    for ty in all.filter(|ty| ty.catalog_type().is_some_and(TypeId::is_composite)) {
         if let Some(field) = nesting::within(edit, ty).into_iter().find(|field| !field.has_order()) {
             let text = format!("could not identify a comparison function for type {field}");
             return Err(SqlError::new(SqlState::UNDEFINED_FUNCTION, text));
         }
     }
+
+    check_partition_keys(edit, table)?;
 
     // Fields are encoded by their bytes, so equal rows could have different keys.
     for index in table.all_indexes().filter(|index| index.unique || index.is_exclusion) {
@@ -112,6 +117,19 @@ fn check_keys(edit: &Editor<'_>, table: &TableDescriptor) -> SqlResult<()> {
                 index.name
             );
             return Err(SqlError::unsupported(text).with_hint("Make the fields the keys of a unique index."));
+        }
+    }
+    Ok(())
+}
+
+/// Rows are routed by the bytes of their fields.
+fn check_partition_keys(edit: &Editor<'_>, table: &TableDescriptor) -> SqlResult<()> {
+    let Some(by) = &table.partitioning else { return Ok(()) };
+    let serves = if by.strategy() == Strategy::Range { Serves::Order } else { Serves::Equality };
+    for ty in table.partition_key_types().into_iter().filter(|ty| ty.is_composite()) {
+        if has_collated_fields(&edit.catalog, ty, serves)? {
+            let text = "a partition key whose fields compare under a collation is not supported";
+            return Err(SqlError::unsupported(text).with_hint("Partition by its fields."));
         }
     }
     Ok(())
@@ -194,6 +212,7 @@ fn check_values(
     let loses_field = old.iter().any(|old| new.iter().all(|column| column.id != old.id));
     let gains_field = new.iter().any(|column| old.iter().all(|old| old.id != column.id));
     if loses_field || gains_field {
+        check_bounds(edit, ty, user)?;
         let reuses_name =
             new.iter().any(|column| old.iter().any(|old| old.name == column.name && old.id != column.id));
         // A field is named in the text of an expression, and the other fields do not affect it.
@@ -217,6 +236,21 @@ fn check_values(
         }
         None => Ok(()),
     }
+}
+
+/// Refuses other fields for a type whose values stand in the bounds of a table's partitions.
+fn check_bounds(edit: &Editor<'_>, ty: TypeId, table: &TableDescriptor) -> SqlResult<()> {
+    let mut keys = table.partition_key_types().into_iter();
+    if table.members().is_empty() || !keys.any(|key| nesting::within(edit, key).contains(&ty)) {
+        return Ok(());
+    }
+    let text = format!(
+        "cannot change the fields of type {}, because table \"{}\" is partitioned by it",
+        shown(edit, ty),
+        table.name
+    );
+    Err(SqlError::unsupported(text)
+        .with_hint("Detach the partitions first, and attach them again afterwards."))
 }
 
 /// The name of an index whose keys or predicate give a value that holds `ty` to an operation that `is_affected`.

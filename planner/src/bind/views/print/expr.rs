@@ -92,10 +92,12 @@ impl Printer<'_> {
             ExprKind::Unary { op, expr } => {
                 Ok(parentheses.around(format!("{} {}", op.name, self.expr(expr)?.operand()), Shape::Operator))
             }
-            ExprKind::Binary { op, left, right } => match field_by_field(left, &op.name, right, |field| self.is_row(field)) {
-                Some(comparisons) => self.expr(&comparisons),
-                None => self.binary(e, &op.name, left, right),
-            },
+            ExprKind::Binary { op, left, right } => {
+                match field_by_field(left, &op.name, right, |field| self.is_row(field)) {
+                    Some(comparisons) => self.expr(&comparisons),
+                    None => self.binary(e, &op.name, left, right),
+                }
+            }
             ExprKind::IsDistinct { left, right, negated } => {
                 let test = self.binary(e, "IS DISTINCT FROM", left, right)?;
                 Ok(if *negated {

@@ -252,7 +252,9 @@ impl Printer<'_> {
         let alias = match (&join.using_label, constraint) {
             (Some(label), _) => Some(label),
             // No printed column needs this alias, so a table that has taken its name may keep it.
-            (None, JoinConstraint::Using { alias, .. }) => alias.as_ref().filter(|alias| !self.taken.contains(alias)),
+            (None, JoinConstraint::Using { alias, .. }) => {
+                alias.as_ref().filter(|alias| !self.taken.contains(alias))
+            }
             (None, _) => None,
         };
         if let Some(alias) = alias {
@@ -299,7 +301,8 @@ impl Printer<'_> {
     /// Looks whether a query between here and that of the column `id` has a column that is printed with this name.
     fn note_bare_name(&self, id: usize, name: &str) {
         let nearer = self.binder.scopes.iter().rev().take_while(|scope| !scope.holds(id));
-        let mut labels = nearer.flat_map(|scope| &scope.columns).filter_map(|c| self.labels.get(&c.column.id));
+        let mut labels =
+            nearer.flat_map(|scope| &scope.columns).filter_map(|c| self.labels.get(&c.column.id));
         if labels.any(|label| label.column == name) {
             self.has_captured_name.set(true);
         }

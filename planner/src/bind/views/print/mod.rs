@@ -95,7 +95,16 @@ struct Printer<'a> {
 impl<'a> Printer<'a> {
     fn new(view: &TableRef, catalog: &'a dyn CatalogView, parentheses: Parentheses) -> Printer<'a> {
         let binder = Binder::describing(view, catalog);
-        Printer { binder, parentheses, labels: HashMap::new(), taken: Vec::new(), indent: 0, bare_scopes: 0, labels_using: false, has_captured_name: Cell::new(false) }
+        Printer {
+            binder,
+            parentheses,
+            labels: HashMap::new(),
+            taken: Vec::new(),
+            indent: 0,
+            bare_scopes: 0,
+            labels_using: false,
+            has_captured_name: Cell::new(false),
+        }
     }
 
     fn is_bare(&self) -> bool {

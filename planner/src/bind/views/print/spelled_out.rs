@@ -23,7 +23,12 @@ pub(super) fn between(value: &Expr, [low, high]: [&Expr; 2], negated: bool, symm
 }
 
 /// `=` and `<>` of two rows that list their fields. `is_row` says whether the binder makes a row of fields out of an expression.
-pub(super) fn field_by_field(left: &Expr, op: &str, right: &Expr, mut is_row: impl FnMut(&Expr) -> bool) -> Option<Expr> {
+pub(super) fn field_by_field(
+    left: &Expr,
+    op: &str,
+    right: &Expr,
+    mut is_row: impl FnMut(&Expr) -> bool,
+) -> Option<Expr> {
     let (ExprKind::Row { items: left, .. }, ExprKind::Row { items: right, .. }) = (&left.kind, &right.kind)
     else {
         return None;
