@@ -9,7 +9,7 @@ unexport RUSTFLAGS
 TARGET_DIR := $(or $(CARGO_TARGET_DIR),target)
 CARGO := scripts/cargo.sh
 
-.PHONY: help demo bin/meridian test sim sim-schema test-root test-starvation test-queries test-upgrade test-apps test-drivers accept e2e generate release bench bench-queries bench-schema bench-policies bench-foreign-keys fmt lint clean
+.PHONY: help demo bin/meridian test sim sim-schema test-root test-starvation test-queries test-upgrade test-apps test-drivers test-regress accept e2e generate release bench bench-queries bench-schema bench-policies bench-foreign-keys fmt lint clean
 
 help: ## lists the targets
 	@grep -hE '^[a-zA-Z/_-]+:.*##' Makefile | sed 's/:.*## /\t/' | expand -t 16
@@ -53,6 +53,9 @@ test-apps: bin/meridian ## eight real applications on three processes; needs roo
 
 test-drivers: $(if $(MERIDIAN),,bin/meridian) ## the suites of psycopg2, asyncpg, SQLAlchemy, pgx and Django beside PostgreSQL 15; ARGS=--help
 	@scripts/test-drivers.sh $(ARGS)
+
+test-regress: $(if $(MERIDIAN),,bin/meridian) ## PostgreSQL 15's regression scripts, counted beside it; ARGS="json merge" for some
+	@scripts/test-regress.sh $(ARGS)
 
 e2e: ## scenarios on a real Kubernetes of its own; needs root and Go; ARGS="1 6 7" for some of them
 	@e2e-kind/run $(ARGS)

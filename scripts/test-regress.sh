@@ -1,0 +1,47 @@
+#!/usr/bin/env bash
+# test-regress.sh [SCRIPT...]: runs PostgreSQL 15's regression scripts against three cells and against PostgreSQL, and prints how many
+# statements of each are answered alike. The default is all in regress-scripts.txt; meridian/tests/sql/measure.py has the rules.
+# PG_SOURCE: a folder with PostgreSQL 15's source, in place of the one that apt gets. MERIDIAN: the binary. BASE_PORT: ports from there to +31.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+case " $* " in *" --help "*) sed -n '2,4s/^# //p' scripts/test-regress.sh && exit ;; esac
+. scripts/postgres-beside.sh
+cache=${XDG_CACHE_HOME:-$HOME/.cache}/meridian-regress
+source=${PG_SOURCE:-$cache/source}
+
+# Gets the source package from where this machine's apt gets the server, and leaves apt's own lists as they are.
+fetch_source() (
+  scripts/packages.sh bzip2=bzip2
+  # The installed version if apt still offers it, else the newest.
+  installed=$(dpkg-query -Wf '${Version}' postgresql-15)
+  origin=$(apt-cache madison postgresql-15 |
+    awk -v own="$installed" '/Packages$/ && (!found || $3 == own) { sub("/", " ", $6); found = $5 " " $6 } END { print found }')
+  [ -n "$origin" ] || { echo "apt does not know postgresql-15: run apt-get update, or set PG_SOURCE" >&2; exit 1; }
+  download=$(mktemp -d)
+  trap 'rm -rf "$download"' EXIT
+  cd "$download"
+  mkdir -p lists/partial source "$cache"
+  # Called by root, apt downloads as this user.
+  [ "$(id -u)" != 0 ] || chown _apt .
+  echo "deb-src $origin" >sources.list
+  own=(-qq -o "Dir::Etc::SourceList=$PWD/sources.list" -o Dir::Etc::SourceParts=- -o "Dir::State::Lists=$PWD/lists" -o "Dir::Cache=$PWD")
+  apt-get "${own[@]}" update
+  apt-get "${own[@]}" source --download-only postgresql-15 >/dev/null
+  tar -xf postgresql-15_*.orig.tar.bz2 -C source --strip-components 1 --wildcards '*/src/test/regress' '*/contrib/*/sql'
+  mv source "$source"
+)
+[ -n "${PG_SOURCE:-}" ] || [ -d "$source" ] || fetch_source
+
+[ $# -gt 0 ] || set -- $(grep -v '^#' scripts/regress-scripts.txt)
+files=()
+for name; do
+  file=$source/src/test/regress/sql/$name.sql
+  [ -e "$file" ] || file=$source/contrib/${name%%.*}/sql/${name#*.}.sql
+  [ -e "$file" ] || { echo "$source has no script $name" >&2; exit 1; }
+  files+=("$file")
+done
+
+# As in Meridian, text is ordered by bytes, and all letters of Unicode have cases.
+start_both --lc-ctype=C.UTF-8
+python3 -B meridian/tests/sql/compare.py --count --cache "$cache/answers" --out "$cache/differences" "$postgres_url" "$meridian_url" "${files[@]}"
+echo "What differs and what was left out is in $cache/differences."
