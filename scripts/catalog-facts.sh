@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# catalog-facts.sh PSQL_ARGUMENT...: writes the numbers that PostgreSQL 15 gives its built-in types, operators, casts and their
-# functions, from a server with a new database. The files hold all of them; the catalogs show those that Meridian has.
+# catalog-facts.sh PSQL_ARGUMENT...: writes the numbers that PostgreSQL 15 gives its built-in types, operators, classes, conversions,
+# casts and their functions, from a server with a new database. The files hold all of them; the catalogs show those that Meridian has.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 connection=("$@")
@@ -28,6 +28,15 @@ facts virtual-catalog/src/procs.txt \
      union select amhandler, 't' from pg_am union select unnest(array[rngcanonical, rngsubdiff]), 't' from pg_range
      union select unnest(array[oprcode, oprrest, oprjoin]), 'o' from pg_operator union select castfunc, 'o' from pg_cast)
    select oid, proname, max(who), provolatile, prorettype, proargtypes from pg_proc join named using (oid) group by oid order by 1"
+
+facts virtual-catalog/src/classes.txt \
+  "pg_opclass, for hash and the defaults of BRIN: opcmethod, oid, opcname, opcfamily, opfname, opcintype, opcdefault." \
+  "select opcmethod, c.oid, opcname, opcfamily, opfname, opcintype, opcdefault from pg_opclass c join pg_opfamily f on f.oid = opcfamily
+     join pg_am m on m.oid = opcmethod where amname = 'hash' or amname = 'brin' and opcdefault order by 1, 2"
+
+facts virtual-catalog/src/conversions.txt "pg_conversion, from and to UTF8: oid, conname, conforencoding, contoencoding." \
+  "select oid, conname, conforencoding, contoencoding from pg_conversion
+     where pg_char_to_encoding('UTF8') in (conforencoding, contoencoding) order by 1"
 
 facts datum/src/functions/of_operators.txt "The function behind each operator: the operator's OID, the function's OID and name." \
   "select o.oid, p.oid, proname from pg_operator o join pg_proc p on p.oid = oprcode order by 1"

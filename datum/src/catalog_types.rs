@@ -2,7 +2,8 @@
 //!
 //! ```text
 //! bit 31          set in the type of arrays of arrays (`array::nested`)
-//! bits 28 to 30   the kind: 0 enum, 1 domain, 2 composite, 3 range, 4 multirange, 6 and 7 the row of a table
+//! bits 28 to 30   the kind: 0 enum, 1 domain, 2 composite, 3 range, 4 multirange, 6 and 7 the row of a table;
+//!                 the catalog shows constraints under 5
 //! bits 1 to 27    the number of the object, which is even; of a table's row: bits 1 to 28, the table's id
 //! bit 0           set in the type of its arrays
 //! ```

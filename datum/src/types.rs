@@ -212,6 +212,10 @@ impl TypeId {
     pub fn info(self) -> Option<&'static TypeInfo> {
         find(self)
     }
+    /// The built-in type whose arrays have this number, also if no value has such an array here (`cstring[]`).
+    pub fn listed_element(self) -> Option<&'static TypeInfo> {
+        TYPES.iter().find(|info| info.array == self && self.0 != 0)
+    }
     /// Whether it is an enum type.
     pub const fn is_enum(self) -> bool {
         matches!(self.kind(), Some(crate::TypeKind::Enum))
@@ -392,7 +396,10 @@ impl fmt::Display for TypeId {
             None if self.kind().is_some() => write!(f, "{MARK}{}{MARK_END}", self.0),
             None if self.is_catalog_array() => write!(f, "{}[]", TypeId(self.0 - 1)),
             None if self.is_nested_array() => write!(f, "{}[]", self.unnested()),
-            None => write!(f, "???"),
+            None => match self.listed_element() {
+                Some(element) => write!(f, "{}[]", element.sql_name),
+                None => write!(f, "???"),
+            },
         }
     }
 }

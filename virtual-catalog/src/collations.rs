@@ -78,8 +78,10 @@ pub fn pg_depend(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
                 .visible_columns()
                 .filter(|c| c.collation_id == oid)
                 .for_each(|c| depends(PG_CLASS, id, c.id));
-            for index in
-                table.indexes.iter().filter(|index| index.columns.iter().any(|key| key.collation_id == oid))
+            for index in table
+                .indexes
+                .iter()
+                .filter(|index| index.columns.iter().any(|key| of_key(catalog, table, key) == oid))
             {
                 depends(PG_CLASS, index.oid, 0);
             }

@@ -1,7 +1,7 @@
 //! `pg_describe_object`: the words for an object that `pg_depend` names by its catalog and its OID.
 
 use super::relations::{self, default_oid};
-use super::{definition, names, row_security, user_types};
+use super::{definition, key_oids, names, row_security, user_types};
 use datum::{DatumError, TypeId};
 use tables::SessionCatalog;
 
@@ -73,7 +73,7 @@ fn column_of(catalog: &SessionCatalog, oid: u32, number: u32) -> Option<String> 
 
 fn constraint(catalog: &SessionCatalog, oid: u32) -> Option<String> {
     let of_table = relations::tables(catalog).find_map(|(id, table)| {
-        let (name, _) = table.constraints().find(|(_, own)| *own == oid)?;
+        let (name, _) = table.constraints().find(|(_, own)| key_oids::shown(table, *own) == oid)?;
         Some(format!("constraint {name} on {}", relation(catalog, id)?))
     });
     of_table.or_else(|| {

@@ -37,6 +37,9 @@ pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Result<
     if let Some(answers) = tables::policy::function(&catalog.snapshot, name, &[args]) {
         return Ok(answers?.pop().unwrap_or(Datum::Null));
     }
+    if let Some(stored) = super::key_oids::stored_arguments(name, args) {
+        return function(catalog, name, &stored);
+    }
     if matches!(args.first(), Some(Datum::Oid(oid)) if catalog.is_foreign(*oid)) {
         return Ok(Datum::Null);
     }
@@ -97,6 +100,7 @@ pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Result<
         "pg_function_is_visible" => routines::by_oid(first)
             .map_or(Datum::Null, |r| Datum::Bool(catalog.qualifier_of_function(r.name).is_none())),
         "pg_operator_is_visible" => visible(datum::operators::by_oid(first).is_some()),
+        "pg_conversion_is_visible" => visible(super::conversions::exists(first)),
         "pg_collation_is_visible" => catalog
             .collation_by_oid(first)
             .map_or(Datum::Null, |own| Datum::Bool(catalog.is_collation_visible(&own))),
@@ -137,7 +141,6 @@ pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Result<
         | "pg_get_replica_identity_index"
         | "pg_relation_filepath"
         | "pg_relation_filenode"
-        | "pg_conversion_is_visible"
         | "pg_ts_config_is_visible"
         | "pg_ts_dict_is_visible"
         | "pg_ts_parser_is_visible"

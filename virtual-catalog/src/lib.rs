@@ -10,6 +10,9 @@
 //! cluster             meridian_catalog: what the cluster tells
 //! regions, policies   meridian_catalog: where databases and tables live, and what decides it
 //! routines, types     pg_proc, pg_type, pg_operator, ...: from datum's registries
+//! hash_classes        the operator classes of hash and BRIN
+//! conversions         between encodings
+//! key_oids            the OIDs of constraints that have an index
 //! user_types          domains, composite types and the row types of tables
 //! row_types           the rows of pg_type that stand for tables
 //! signatures          parameters of routines, pg_proc
@@ -50,6 +53,7 @@ mod backends;
 mod built_in;
 pub mod cluster;
 mod comments;
+mod conversions;
 mod create_table;
 mod defaults;
 mod definition;
@@ -61,7 +65,9 @@ mod foreign_keys;
 mod index_upkeep;
 mod functions;
 mod gist;
+mod hash_classes;
 mod information_schema;
+mod key_oids;
 mod locality;
 mod names;
 mod partitions;
@@ -272,15 +278,18 @@ fn pg_catalog(rows: &mut Rows<'_>, name: &str, catalog: &SessionCatalog) {
         "pg_cast" => types::pg_cast(rows),
         "pg_aggregate" => types::pg_aggregate(rows),
         "pg_am" => types::pg_am(rows),
+        "pg_conversion" => conversions::pg_conversion(rows),
         "pg_statistic_ext" => statistics_objects::pg_statistic_ext(rows, catalog),
         "pg_range" => range_types::pg_range(rows, catalog),
         "pg_collation" => collations::pg_collation(rows, catalog),
         "pg_opclass" => {
             types::pg_opclass(rows);
+            hash_classes::pg_opclass(rows);
             gist::pg_opclass(rows, catalog);
         }
         "pg_opfamily" => {
             types::pg_opfamily(rows);
+            hash_classes::pg_opfamily(rows);
             gist::pg_opfamily(rows, catalog);
         }
         "pg_language" => usage_grants::pg_language(rows, catalog),

@@ -285,7 +285,9 @@ pub fn reg_out(catalog: &SessionCatalog, type_oid: u32, oid: u32) -> Option<Stri
     match T(type_oid) {
         T::REGCLASS => relation_name(catalog, oid),
         T::REGTYPE if T(oid).is_of_citext() => Some(catalog.name_types(&T(oid).to_string()).into_owned()),
-        T::REGTYPE if T(oid).info().is_none() => enum_name(catalog, T(oid)),
+        T::REGTYPE if T(oid).info().is_none() && T(oid).listed_element().is_none() => {
+            enum_name(catalog, T(oid))
+        }
         T::REGTYPE => Some(T(oid).to_string()),
         T::REGPROC => routines::by_oid(oid).map(|r| {
             // An ambiguous name is told with its schema, as PostgreSQL does.

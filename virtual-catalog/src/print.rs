@@ -137,10 +137,14 @@ pub fn key_constraint(
     format!("{kind}{} ({}){}{timing}", nulls(index), columns.join(", "), include(table, index))
 }
 
-/// The expression of a generated column; one that is an operator's stands in parentheses, as PostgreSQL prints it.
+/// The expression of a generated column.
 pub fn generation(column: &ColumnDescriptor) -> Option<String> {
+    whole_expression(column.generated_sql.as_ref()?)
+}
+
+/// An expression that is an operator's stands in parentheses, as PostgreSQL prints it. `None`: the text is no expression.
+pub fn whole_expression(sql: &str) -> Option<String> {
     use ExprKind as K;
-    let sql = column.generated_sql.as_ref()?;
     let operator = matches!(
         planner::parse::parse_expr(sql).ok()?.kind,
         K::Binary { .. }

@@ -2,7 +2,7 @@
 
 use super::definition::{self, Rows, attnum, count, int2_vector, int2s, oid_vector, row};
 use super::statistics::Shown;
-use super::{defaults, names, partitions, print, storage, types, views};
+use super::{defaults, hash_classes, key_oids, names, partitions, print, storage, types, views};
 use catalog::descriptor::ElementState;
 use catalog::foreign_key::Timing;
 use catalog::rights;
@@ -47,7 +47,7 @@ pub fn pg_class(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             oid: d.table.oid, relname: &d.table.name, relnamespace: names::virtual_schema_oid(&d.table.schema),
             relowner: reserved::ROOT_ROLE_ID, relam: if d.kind == b'r' { AM_HEAP } else { 0 }, relfilenode: 0u32,
             reltuples: Datum::Float4(-1.0), relpersistence: b'p', relkind: d.kind,
-            relnatts: count(d.table.columns.len()), relispopulated: true, relreplident: b'n',
+            relnatts: count(d.table.columns.len()), relhasrules: d.kind == b'v', relispopulated: true, relreplident: b'n',
         });
     }
     let statistics = Shown::of(catalog);
@@ -65,7 +65,7 @@ pub fn pg_class(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             relpages: pages, reltuples: tuples.clone(), relhasindex: shown_indexes(t).next().is_some(),
             relpersistence: if temporary { b't' } else { b'p' },
             relkind: views::relation_kind(t),
-            relnatts: attnum(t.next_column_id.saturating_sub(1)), relchecks: count(t.declared_checks().count()),
+            relnatts: attnum(last_column_number(t)), relchecks: count(t.declared_checks().count()),
 
             relispopulated: t.view.as_ref().is_none_or(|view| view.is_populated || t.is_plain_view()),
             relreplident: storage::replica_identity(t),
@@ -92,6 +92,11 @@ pub fn pg_class(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             relreplident: b'n', relacl: print::access_list(snapshot, rights::Object::sequence(s)),
         });
     }
+}
+
+/// Dropped columns count, as in PostgreSQL. Hidden ones count only as gaps before others.
+fn last_column_number(table: &TableDescriptor) -> u32 {
+    (1..table.next_column_id).rfind(|id| table.column(*id).is_none_or(|column| !column.hidden)).unwrap_or(0)
 }
 
 /// What one row of pg_attribute tells beyond its type.
@@ -306,7 +311,7 @@ pub fn pg_index(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
                 indisready: index.element_state() != ElementState::DeleteOnly, indislive: true,
                 indkey: int2_vector(index_columns(index).map(attnum)),
                 indcollation: oid_vector(index.columns.iter().map(|key| super::collations::of_key(catalog, t, key))),
-                indclass: oid_vector(index.columns.iter().zip(key_types()).map(class)),
+                indclass: oid_vector(index.columns.iter().zip(key_types()).map(class).map(|oid| hash_classes::in_method(index.method(), oid))),
                 indoption: int2_vector(index.columns.iter().map(option)),
             });
         }
@@ -335,13 +340,12 @@ pub fn pg_constraint(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             let is_constraint =
                 |oid: &u32| catalog.snapshot.index_by_oid(*oid).is_some_and(|(_, above)| above.constraint);
             let parent = partitions::parent_element(catalog, t, index.oid).filter(is_constraint);
-            // The constraint has its index's number: they are numbers of different tables.
             row!(rows, {
-                oid: index.oid, conname: &index.name, connamespace: t.schema_id,
+                oid: key_oids::of_index(index.oid), conname: &index.name, connamespace: t.schema_id,
                 contype: kind, convalidated: true, conrelid: id,
                 condeferrable: index.is_deferrable(), condeferred: index.timing() == Timing::InitiallyDeferred,
                 conindid: index.oid, confupdtype: b' ', confdeltype: b' ', confmatchtype: b' ', conislocal: parent.is_none(),
-                conparentid: parent.unwrap_or(0), coninhcount: i32::from(parent.is_some()),
+                conparentid: parent.map_or(0, key_oids::of_index), coninhcount: i32::from(parent.is_some()),
                 connoinherit: parent.is_none(), conkey: int2s(index.columns.iter().map(|c| attnum(c.declared_column_id()))),
                 conexclop: super::gist::exclusion_operators(t, index),
             });
@@ -354,7 +358,7 @@ pub fn pg_constraint(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
                 convalidated: !check.not_valid, conrelid: id, confupdtype: b' ', confdeltype: b' ',
                 confmatchtype: b' ', conislocal: !is_inherited, coninhcount: i32::from(is_inherited),
                 conkey: int2s(columns.iter().map(|c| attnum(c.id))),
-                connoinherit: check.not_inherited, conbin: &check.check_sql,
+                connoinherit: check.not_inherited, conbin: print::whole_expression(&check.check_sql).unwrap_or_else(|| check.check_sql.clone()),
             });
         }
     }
@@ -435,7 +439,7 @@ fn index_dependencies(
 ) {
     let is_constraint = key_constraints(table).any(|key| key.oid == index.oid);
     if is_constraint {
-        row!(rows, { classid: PG_CLASS, objid: index.oid, refclassid: PG_CONSTRAINT, refobjid: index.oid, deptype: b'i' });
+        row!(rows, { classid: PG_CLASS, objid: index.oid, refclassid: PG_CONSTRAINT, refobjid: key_oids::of_index(index.oid), deptype: b'i' });
     }
 
     // An index that has only expressions also depends on the whole table, which is column 0.
@@ -444,9 +448,11 @@ fn index_dependencies(
         columns.insert(0);
     }
     columns.extend(index.expressions().flat_map(|expression| expression.column_ids.iter().copied()));
+    let (class, object) =
+        if is_constraint { (PG_CONSTRAINT, key_oids::of_index(index.oid)) } else { (PG_CLASS, index.oid) };
     for column in columns {
         row!(rows, {
-            classid: if is_constraint { PG_CONSTRAINT } else { PG_CLASS }, objid: index.oid, refclassid: PG_CLASS, refobjid: id,
+            classid: class, objid: object, refclassid: PG_CLASS, refobjid: id,
             refobjsubid: i32::from(attnum(column)), deptype: b'a',
         });
     }
@@ -457,8 +463,8 @@ fn index_dependencies(
 
         // pg_dump orders constraints by these rows, and not by those of their indexes.
         if is_constraint && catalog.snapshot.index_by_oid(parent).is_some_and(|(_, above)| above.constraint) {
-            row!(rows, { classid: PG_CONSTRAINT, objid: index.oid, refclassid: PG_CONSTRAINT, refobjid: parent, deptype: b'P' });
-            row!(rows, { classid: PG_CONSTRAINT, objid: index.oid, refclassid: PG_CLASS, refobjid: id, deptype: b'S' });
+            row!(rows, { classid: class, objid: object, refclassid: class, refobjid: key_oids::of_index(parent), deptype: b'P' });
+            row!(rows, { classid: class, objid: object, refclassid: PG_CLASS, refobjid: id, deptype: b'S' });
         }
     }
 }
@@ -485,6 +491,7 @@ pub fn pg_description(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     super::collations::pg_description(rows, catalog);
     for (id, t) in tables_and_views(catalog) {
         for (class, oid, text) in element_comments(t) {
+            let oid = if class == PG_CONSTRAINT { key_oids::shown(t, oid) } else { oid };
             row!(rows, { objoid: oid, classoid: class, objsubid: 0, description: text });
         }
         let is_shown = |id: u32| id == 0 || t.visible_columns().any(|c| c.id == id);
@@ -529,13 +536,13 @@ pub fn pg_indexes(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 
 /// Names only: no blocks are counted.
 pub fn pg_statio_tables(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
-    for (id, t) in tables(catalog) {
+    for (id, t) in tables(catalog).filter(|(_, t)| !t.is_partitioned()) {
         row!(rows, { relid: id, schemaname: catalog.snapshot.schema_name(t.schema_id), relname: &t.name });
     }
 }
 /// As `pg_statio_tables`, for indexes.
 pub fn pg_stat_indexes(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
-    for (id, t) in tables(catalog) {
+    for (id, t) in tables(catalog).filter(|(_, t)| !t.is_partitioned()) {
         for index in shown_indexes(t) {
             row!(rows, {
                 relid: id, indexrelid: index.oid, schemaname: catalog.snapshot.schema_name(t.schema_id),

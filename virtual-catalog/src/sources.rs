@@ -38,10 +38,11 @@ pub fn need_pinned(catalog: &SessionCatalog, name: &str, pinned: &Pinned) {
     }
 }
 
-const OF_NOTHING: [&str; 15] = [
+const OF_NOTHING: [&str; 16] = [
     "pg_aggregate",
     "pg_am",
     "pg_cast",
+    "pg_conversion",
     "pg_cursors",
     "pg_locks",
     "pg_operator",

@@ -5,6 +5,7 @@ use super::definition::{Rows, attnum, row};
 use super::information_schema::{seen_tables, type_name, udt, yes};
 use super::names;
 use super::relations::{self, PG_CLASS};
+use super::row_security::{self, PG_POLICY};
 use catalog::descriptor::privilege;
 use catalog::reserved::FIRST_USER_ID;
 use catalog::rights::{Acl, Need, Object};
@@ -16,8 +17,8 @@ const PG_TYPE: u32 = 1247;
 const PG_AUTHID: u32 = 1260;
 const PG_DATABASE: u32 = 1262;
 
-/// The owners and grantees of databases, and of the schemas, relations, types and default privileges of the session's database. As in PostgreSQL, nothing
-/// depends on a role that the system has made.
+/// The owners and grantees of databases, and of the schemas, relations, columns, policies, types and default privileges of the session's
+/// database. As in PostgreSQL, nothing depends on a role that the system has made.
 pub fn pg_shdepend(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     let (snapshot, own) = (&catalog.snapshot, catalog.database_id);
     let mut add = |database_id: u32, class: u32, id: u32, object: Object<'_>| {
@@ -46,23 +47,52 @@ pub fn pg_shdepend(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             });
         }
     }
+    roles_of_columns_and_policies(rows, catalog);
 }
 
-/// Tables and sequences depend on their schemas, and checks on the columns that they read.
+fn roles_of_columns_and_policies(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    // Catalog, object, column, role and kind.
+    let mut named: BTreeSet<(u32, u32, u32, u32, u8)> = BTreeSet::new();
+    for (id, table) in relations::tables_and_views(catalog) {
+        let acl = Acl::of(Object::table(table));
+        for grant in acl.on_columns().filter(|grant| table.column(grant.column_id).is_some()) {
+            let others = [grant.grantee, grant.grantor].into_iter().filter(|role| *role != table.owner);
+            named.extend(others.map(|role| (PG_CLASS, id, grant.column_id, role, b'a')));
+        }
+    }
+    for (_, _, policy) in row_security::all(catalog) {
+        named.extend(policy.roles.iter().map(|role| (PG_POLICY, policy.oid, 0, *role, b'r')));
+    }
+
+    for (class, id, column, role, kind) in named.into_iter().filter(|(.., role, _)| *role >= FIRST_USER_ID) {
+        row!(rows, {
+            dbid: catalog.database_id, classid: class, objid: id, objsubid: i32::from(attnum(column)), refclassid: PG_AUTHID,
+            refobjid: role, deptype: kind,
+        });
+    }
+}
+
+/// Tables, sequences and types depend on their schemas, and checks on the columns that they read.
 pub fn pg_depend(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     let tables = relations::tables(catalog).filter(|(_, table)| table.view.is_none());
     let tables = tables.map(|(id, table)| (id, table.schema_id));
     for (id, schema_id) in tables.chain(catalog.sequences().map(|(id, sequence)| (id, sequence.schema_id))) {
         row!(rows, { classid: PG_CLASS, objid: id, refclassid: PG_NAMESPACE, refobjid: schema_id, deptype: b'n' });
     }
+    for (id, ty) in catalog.snapshot.enum_descriptors(catalog.database_id) {
+        row!(rows, { classid: PG_TYPE, objid: id, refclassid: PG_NAMESPACE, refobjid: ty.schema_id, deptype: b'n' });
+    }
 
     for (id, table) in relations::tables(catalog) {
         for check in table.declared_checks() {
             for column in relations::check_columns(table, &check.check_sql) {
-                row!(rows, {
-                    classid: relations::PG_CONSTRAINT, objid: check.oid, refclassid: PG_CLASS, refobjid: id,
-                    refobjsubid: i32::from(attnum(column.id)), deptype: b'a',
-                });
+                // It goes with the column, and its expression reads it.
+                for kind in [b'a', b'n'] {
+                    row!(rows, {
+                        classid: relations::PG_CONSTRAINT, objid: check.oid, refclassid: PG_CLASS, refobjid: id,
+                        refobjsubid: i32::from(attnum(column.id)), deptype: kind,
+                    });
+                }
             }
         }
     }

@@ -174,11 +174,13 @@ pub fn pg_depend(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             } else {
                 (PG_TYPE, id, 0)
             };
+            // A multirange type is a part of its range type.
+            let kind = if T(id).is_multirange() { b'i' } else { b'n' };
             let of_default = column.default_sql.iter().flat_map(|sql| datum::types::marked(sql));
             declared(column)
                 .into_iter()
                 .chain(of_default.map(|ty| (PG_TYPE, ty.0)))
-                .for_each(|on| depend(user, on, b'n'));
+                .for_each(|on| depend(user, on, kind));
             for sequence in tables::defaults::sequences(catalog, column) {
                 depend(user, (PG_CLASS, sequence), b'n');
             }

@@ -175,6 +175,13 @@ pub fn pg_matviews(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 }
 
 pub fn pg_rewrite(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    // Tools take only a relation with this rule for a view. A computed view has no query, and its rule no number of its own.
+    for computed in super::definition::all().iter().filter(|computed| computed.kind == b'v') {
+        row!(rows, {
+            oid: computed.table.oid, rulename: RULE_NAME, ev_class: computed.table.oid, ev_type: b'1', ev_enabled: b'O',
+            is_instead: true, ev_qual: "<>", ev_action: "<>",
+        });
+    }
     for (id, _, view) in all(catalog) {
         row!(rows, {
             oid: view.rule_oid, rulename: RULE_NAME, ev_class: id, ev_type: b'1', ev_enabled: b'O', is_instead: true,
@@ -215,7 +222,7 @@ pub fn pg_depend(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
         view.enum_ids().for_each(|ty| depend(PG_TYPE, ty, 0, b'n'));
         let grouped = view.sources.iter().filter(|source| source.needs_primary_key);
         for table in grouped.filter_map(|source| catalog.snapshot.table(source.id)) {
-            depend(PG_CONSTRAINT, table.descriptor.primary.oid, 0, b'n');
+            depend(PG_CONSTRAINT, super::key_oids::of_index(table.descriptor.primary.oid), 0, b'n');
         }
     }
 }

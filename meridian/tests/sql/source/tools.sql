@@ -49,5 +49,38 @@ SELECT name, has_any_column_privilege(current_user, '"' || schemaname || '"."' |
 SELECT c.relname, CASE relkind WHEN 'r' THEN 'TABLE' WHEN 'v' THEN 'VIEW' END, description, nullif(n_live_tup, 0) FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace LEFT JOIN pg_description ON objoid = c.oid AND objsubid = 0 AND classoid = 'pg_class'::regclass LEFT JOIN pg_stat_user_tables s ON s.schemaname = nspname AND s.relname = c.relname WHERE nspname !~ '^pg_' AND nspname IN ('market') AND relkind IN ('r', 'p', 'v', 'f', 'm')
 SELECT c.table_name, c.column_name, format('%s.%s', udt_schema, udt_name), k.column_name IS NOT NULL, col_description(format('%I.%I', c.table_schema::text, c.table_name::text)::regclass::oid, c.ordinal_position), column_default LIKE '%nextval(%' OR is_identity <> 'NO' FROM information_schema.columns c LEFT JOIN (SELECT t.table_name, u.column_name FROM information_schema.table_constraints t JOIN information_schema.key_column_usage u USING (constraint_name, table_schema) WHERE constraint_type = 'PRIMARY KEY') k ON (k.table_name, k.column_name) = (c.table_name, c.column_name) WHERE c.table_schema = 'market'
 SELECT conrelid::regclass, own.attname, confrelid::regclass, other.attname FROM pg_constraint JOIN pg_attribute own ON own.attrelid = conrelid JOIN pg_attribute other ON other.attrelid = confrelid WHERE contype = 'f'::char AND own.attnum = ANY (conkey) AND other.attnum = ANY (confkey) AND connamespace = 'market'::regnamespace
+-- What the real programs met
+CREATE ROLE market_clerk
+CREATE COLLATION market.german (provider = icu, locale = 'de')
+CREATE TYPE market.span AS RANGE (subtype = float8)
+CREATE DOMAIN market.amount AS int
+CREATE TABLE market.notes (body text COLLATE market.german, day date, size int CHECK (size > 0), code varchar(4))
+CREATE INDEX by_day ON market.notes USING hash (day)
+CREATE INDEX by_code ON market.notes USING hash (code varchar_pattern_ops)
+CREATE INDEX by_size ON market.notes USING brin (size, day)
+CREATE INDEX by_body ON market.notes (body)
+CREATE TABLE market.events (day date PRIMARY KEY) PARTITION BY RANGE (day)
+CREATE TABLE market.all_events PARTITION OF market.events DEFAULT
+CREATE POLICY small ON market.notes TO market_clerk USING (size < 9)
+GRANT UPDATE (body) ON market.notes TO market_clerk
+COMMENT ON INDEX market.buyers_pkey IS 'the index'
+COMMENT ON CONSTRAINT buyers_pkey ON market.buyers IS 'the key'
+SELECT indexrelid::regclass, amname, opcname, opfname FROM pg_index JOIN pg_opclass o ON o.oid = ANY (indclass) JOIN pg_am a ON a.oid = opcmethod JOIN pg_opfamily f ON f.oid = opcfamily AND opfmethod = a.oid WHERE indrelid = 'market.notes'::regclass
+SELECT pg_encoding_to_char(contoencoding), count(*), bool_and(pg_conversion_is_visible(oid)) FROM pg_conversion WHERE conforencoding = 6 AND contoencoding IN (8, 24, 35) GROUP BY 1
+SELECT conname FROM pg_conversion WHERE conforencoding = 24 AND contoencoding = 6
+SELECT relname FROM pg_class c WHERE relname IN ('pg_tables', 'pg_am', 'schemata', 'names') AND relhasrules AND EXISTS (SELECT FROM pg_rewrite WHERE ev_class = c.oid AND ev_type = '1')
+SELECT description FROM pg_index LEFT JOIN pg_description ON objoid = indexrelid WHERE indexrelid = 'market.buyers_pkey'::regclass
+SELECT description, obj_description(k.oid, 'pg_constraint'), obj_description(k.oid), obj_description(conindid, 'pg_class'), pg_get_constraintdef(k.oid, true), pg_describe_object('pg_constraint'::regclass, k.oid, 0) FROM pg_constraint k JOIN pg_description ON objoid = k.oid WHERE conname = 'buyers_pkey'
+SELECT c.relname, k.conname, deptype FROM pg_depend LEFT JOIN pg_class c ON c.oid = objid LEFT JOIN pg_constraint k ON k.oid = objid WHERE refobjid = 'market.buyers'::regclass AND refobjsubid = 2
+SELECT objid::regclass, deptype FROM pg_depend JOIN pg_constraint k ON k.oid = refobjid WHERE conname = 'buyers_name_key'
+SELECT own.conname, above.conname FROM pg_constraint own JOIN pg_constraint above ON above.oid = own.conparentid WHERE own.conrelid = 'market.all_events'::regclass
+SELECT pg_get_expr(conbin, conrelid), pg_get_expr(conbin, conrelid, true), refobjsubid, deptype FROM pg_constraint k JOIN pg_depend ON objid = k.oid WHERE conname = 'notes_size_check'
+SELECT objid::regtype, deptype FROM pg_depend WHERE classid = 'pg_type'::regclass AND refobjid IN ('market'::regnamespace::oid, 'market.span'::regtype::oid)
+SELECT objid::regclass, objsubid FROM pg_depend JOIN pg_collation c ON c.oid = refobjid WHERE collname = 'german'
+SELECT classid::regclass, objsubid, deptype FROM pg_shdepend WHERE refobjid = 'market_clerk'::regrole
+SELECT relnatts FROM pg_class WHERE oid = 'market.notes'::regclass
+SELECT relname FROM pg_stat_all_indexes WHERE relname LIKE '%events' UNION ALL SELECT relname FROM pg_statio_all_tables WHERE relname LIKE '%events'
+SELECT pg_get_function_identity_arguments(oid), format_type(proargtypes[0], NULL) FROM pg_proc WHERE proname = 'varchartypmodin'
 DROP EXTENSION "uuid-ossp"
 DROP SCHEMA market CASCADE
+DROP ROLE market_clerk
