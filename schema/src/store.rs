@@ -23,6 +23,8 @@ use txn::{Db, PreparedTxn, Transaction, Verdict};
 
 /// How long ROLLBACK PREPARED waits for its jobs to be taken back. Later changes of their tables wait for the rest.
 const TAKE_BACK_WAIT_MAX: Duration = Duration::from_secs(5);
+/// How often a router looks whether a prepared transaction holds the catalog's counter.
+const FINISH_EVERY: Duration = Duration::from_secs(2);
 
 pub struct KvCatalogStore {
     db: Db,
@@ -63,8 +65,34 @@ impl KvCatalogStore {
     /// Keeps the lease, and works on jobs. Ends when the returned future is dropped.
     pub fn run(self: Arc<Self>) -> BoxFuture<'static, ()> {
         Box::pin(async move {
-            tokio::join!(self.lease.run(self.options.poll, self.options.idle_after), self.jobs.run());
+            let keeping = self.lease.run(self.options.poll, self.options.idle_after);
+            tokio::join!(keeping, self.jobs.run(), self.finish_forever());
         })
+    }
+
+    /// Finishes a COMMIT PREPARED whose router has died while it held the catalog's counter.
+    async fn finish_forever(self: &Arc<Self>) {
+        loop {
+            txn::beat::pause(FINISH_EVERY).await;
+            if !self.lease.is_beside_prepared() {
+                continue;
+            }
+            match self.db.finish_numbered(catalog::reserved::catalog_version_key()).await {
+                Ok(None) => {}
+                Ok(Some(entry)) => {
+                    let store = self.clone();
+                    tokio::spawn(async move {
+                        let waiter = Waiter::default();
+                        if let Err(error) = store.ended_prepared(&entry, Verdict::Commit, &waiter).await {
+                            tracing::debug!(%error, "routers were not told of a prepared change");
+                        }
+                    });
+                }
+                Err(error) => {
+                    tracing::debug!(%error, "the holder of the catalog's counter could not be asked")
+                }
+            }
+        }
     }
 }
 

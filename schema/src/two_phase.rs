@@ -76,8 +76,7 @@ fn is_temporary(descriptor: &Descriptor, catalog: &CatalogSnapshot) -> bool {
         Some(DescriptorKind::Enum(ty)) => ty.schema_id,
         _ => return false,
     };
-    // The transaction may have dropped the schema.
-    catalog.loaded(schema_id).is_some() && catalog.is_temporary(schema_id)
+    catalog.is_temporary(schema_id)
 }
 
 /// Every request is routed by the rows of domiciles, so no intent may rest on them.

@@ -11,7 +11,7 @@ use planner::{CatalogView, Relation};
 use std::sync::Arc;
 use tables::SessionCatalog;
 use tables::error::{SqlError, SqlResult, SqlState};
-use tables::snapshot::{CatalogSnapshot, Entry};
+use tables::snapshot::{CatalogSnapshot, Entry, Lack};
 use virtual_catalog::plain_dump;
 
 impl Session {
@@ -52,7 +52,9 @@ impl Session {
     /// A prepared change of a `marked` object waits for nobody when it commits. So the transaction fixes its timestamp, and then
     /// makes sure that no such commit lies below it.
     async fn precede_prepared(&mut self, mut marked: Vec<u32>, snapshot: &CatalogSnapshot) -> SqlResult<()> {
-        marked.retain(|id| snapshot.loaded(*id).and_then(Entry::database_id) == Some(self.database_id));
+        let is_whole = snapshot.covers(&Lack::Database(self.database_id));
+        let is_here = |entry: &Entry| entry.database_id() == Some(self.database_id);
+        marked.retain(|id| snapshot.loaded(*id).map_or(!is_whole, is_here));
         let Some(lease) = self.services.catalog.lease().filter(|_| !marked.is_empty()).cloned() else {
             return Ok(());
         };
@@ -71,7 +73,8 @@ impl Session {
 
         let newest = lease.refresh().await?;
         let version_in = |catalog: &CatalogSnapshot, id: u32| catalog.loaded(id).map(|entry| entry.version);
-        let has_changed = |id: &u32| version_in(&newest, *id) != version_in(snapshot, *id);
+        let has_changed =
+            |id: &u32| version_in(snapshot, *id).is_none_or(|kept| version_in(&newest, *id) != Some(kept));
         if newest.version > snapshot.version && marked.iter().any(has_changed) {
             return Err(txn.retry("the schema has changed").into());
         }

@@ -233,18 +233,19 @@ impl Session {
             return Err(missing());
         }
         if details.change.is_some() || !details.locks.is_empty() {
-            Box::pin(self.follow_verdict(&entry, verdict)).await;
+            Box::pin(self.follow_verdict(entry, verdict)).await;
         }
         Ok(tag)
     }
 
     /// Frees the locks of a transaction that has ended, and tells all routers of its change. Nothing here fails the statement.
-    async fn follow_verdict(&mut self, entry: &PreparedTxn, verdict: Verdict) {
+    async fn follow_verdict(&mut self, entry: PreparedTxn, verdict: Verdict) {
         let (store, waiter) = (self.services.catalog.clone(), self.waiter().without_timeout());
+        let following = tokio::spawn(async move { store.ended_prepared(&entry, verdict, &waiter).await });
         let shield = self.shield.clone();
         let followed = tokio::select! {
             biased;
-            followed = store.ended_prepared(entry, verdict, &waiter) => followed,
+            done = following => done.unwrap_or_else(|e| Err(SqlError::internal(format!("its task has ended: {e}")))),
             cause = shield.interrupted() => Err(cause),
         };
         self.catalog = None;

@@ -36,8 +36,6 @@ const POLLS_MEANWHILE: u32 = 10;
 const RETIRED_POLL: Duration = Duration::from_millis(10);
 /// How often a router looks for members whose lease has been over for as long.
 const SWEEP_EVERY: Duration = Duration::from_secs(60);
-/// How often a router looks whether a prepared transaction holds the catalog's counter.
-const FINISH_EVERY: Duration = Duration::from_secs(2);
 
 /// The way to the routers of the cluster.
 #[async_trait]
@@ -74,6 +72,8 @@ pub(super) struct State {
     pub lockers: BTreeMap<u64, Arc<Notify>>,
     /// The roster tells of prepared transactions, so this router may have prepared one.
     pub has_prepared: bool,
+    /// When a waiter of this router has last asked whether a prepared transaction has ended.
+    pub prepared_asked: BTreeMap<Member, Instant>,
     last_locker: u64,
     /// Promises that are withdrawn when their last transaction ends.
     retired: Vec<Arc<Term>>,
@@ -287,28 +287,7 @@ impl Lease {
 
     /// Keeps lease and catalog fresh until nobody has used them for `idle_after`. Never ends.
     pub async fn run(&self, poll: Duration, idle_after: Duration) {
-        tokio::join!(
-            self.keep_forever(poll, idle_after),
-            self.poll_forever(poll),
-            self.sweep_forever(),
-            self.finish_forever()
-        );
-    }
-
-    /// Finishes a COMMIT PREPARED whose router has died while it held the catalog's counter.
-    async fn finish_forever(&self) {
-        loop {
-            beat::pause(FINISH_EVERY).await;
-            let may_be_held = {
-                let state = self.state.lock();
-                state.has_prepared && state.term.is_some()
-            };
-            if may_be_held
-                && let Err(error) = self.db.finish_numbered(catalog::reserved::catalog_version_key()).await
-            {
-                tracing::debug!(%error, "the holder of the catalog's counter could not be asked");
-            }
-        }
+        tokio::join!(self.keep_forever(poll, idle_after), self.poll_forever(poll), self.sweep_forever());
     }
 
     async fn keep_forever(&self, poll: Duration, idle_after: Duration) {

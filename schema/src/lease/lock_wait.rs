@@ -106,6 +106,13 @@ impl Locker {
     async fn gone(&self, members: BTreeSet<Member>) -> SqlResult<Vec<Member>> {
         let (mut gone, routers): (Vec<Member>, Vec<Member>) =
             members.into_iter().partition(|member| is_prepared(*member));
+        if !gone.is_empty() {
+            // Many sessions may wait for days, so one asks for all.
+            let asked = &mut self.lease.state.lock().prepared_asked;
+            asked.retain(|_, at| at.elapsed() < LOOK_EVERY);
+            gone.retain(|member| !asked.contains_key(member));
+            asked.extend(gone.iter().map(|member| (*member, Instant::now())));
+        }
         let live = Box::pin(live_among(&self.lease.db, &gone)).await?;
         gone.retain(|member| !live.contains(member));
 

@@ -89,6 +89,12 @@ impl Lease {
         Ok(is_known || roster::read(&self.db).await?.contains(&roster::PREPARED))
     }
 
+    /// Whether this router is in use, and knows that there may be prepared transactions.
+    pub(crate) fn is_beside_prepared(&self) -> bool {
+        let state = self.state.lock();
+        state.has_prepared && state.term.is_some()
+    }
+
     /// The objects whose readers may have to wait for a lock, which may be that of a prepared change. `None`: the router has a newer
     /// catalog than `version`, so such a change may have ended already.
     pub fn marked_against_readers(&self, version: u64) -> Option<Vec<u32>> {

@@ -27,4 +27,5 @@ mod cache;
 mod explain;
 mod statistics;
 mod races;
+mod prepared;
 mod large_tables;

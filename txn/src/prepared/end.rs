@@ -10,7 +10,7 @@ use crate::{
 };
 use futures::future::BoxFuture;
 use kv::{
-    BatchRequest, DomicileId, Header, Key, KvError, Reply, Request, Timestamp, Txn, TxnStatus, key,
+    BatchRequest, DomicileId, Header, Key, KvError, Reply, Request, Span, Timestamp, Txn, TxnStatus, key,
     reply::TxnReply,
     request::{EndTxn, PushKind},
 };
@@ -43,10 +43,17 @@ impl Db {
             if prepared.txn_status() != TxnStatus::Prepared {
                 return Ok(false);
             }
-            if verdict == Verdict::Commit && !entry.counter.is_empty() {
+            let is_numbered = verdict == Verdict::Commit && !entry.counter.is_empty();
+            if is_numbered {
                 prepared.write_ts.forward(self.number_prepared(entry).await?);
             }
             let Some(record) = self.decide_prepared(entry, prepared, verdict).await? else {
+                if is_numbered {
+                    // The rollback may have cleaned up before the counter was taken.
+                    let (counter, record) =
+                        (vec![Span::point(entry.counter.clone())], self.record_of(entry).await?);
+                    recover::resolve(&**self.sender(), counter, entry.id(), &record).await?;
+                }
                 return Ok(false);
             };
 
@@ -59,19 +66,18 @@ impl Db {
         })
     }
 
-    /// Commits the prepared transaction that holds a counter, if one does. Only a commit takes the counter for it, and if the
-    /// process of that commit has died, all numbered commits wait. It does no harm if the process lives.
+    /// Commits the prepared transaction that holds a counter, if one does, and returns it. Only a commit takes the counter for it,
+    /// and if the process of that commit has died, all numbered commits wait. It does no harm if the process lives.
     ///
     /// # Errors
     /// The system domicile cannot be reached.
-    pub fn finish_numbered(&self, counter: Key) -> BoxFuture<'_, Result<(), TxnError>> {
+    pub fn finish_numbered(&self, counter: Key) -> BoxFuture<'_, Result<Option<PreparedTxn>, TxnError>> {
         Box::pin(async move {
-            let Some(holder) = self.holder_of(counter).await? else { return Ok(()) };
-            let entries = self.prepared_txns().await?;
-            if let Some(entry) = entries.iter().find(|entry| entry.id() == holder) {
-                self.end_prepared(entry, Verdict::Commit).await?;
-            }
-            Ok(())
+            let Some(holder) = self.holder_of(counter).await? else { return Ok(None) };
+            let mut entries = self.prepared_txns().await?.into_iter();
+            let Some(entry) = entries.find(|entry| entry.id() == holder) else { return Ok(None) };
+            let is_committed = self.end_prepared(&entry, Verdict::Commit).await?;
+            Ok(is_committed.then_some(entry))
         })
     }
 
