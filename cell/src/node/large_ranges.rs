@@ -1,7 +1,8 @@
 //! Cuts a range that has grown too large. In a table that belongs with others, the cut falls between two shared prefixes, and the
 //! others are cut there too.
 //!
-//! A range that owes a split stays awake until it is cut. One that offers no place for a cut owes none until its size changes.
+//! A range that owes a split stays awake until it is cut. One that offers no place for a cut, or whose split keeps failing, owes none
+//! until its size changes.
 
 use super::{Inner, Slot};
 use crate::replica::Replica;
@@ -15,18 +16,42 @@ const PLACE_WAIT_MAX: Duration = Duration::from_secs(3);
 
 /// A range that could not be split is left alone for this long.
 const SPLIT_PAUSE: Duration = Duration::from_secs(10);
+/// Failures at one size after which a range may sleep. It is still tried while it is in use.
+const FAILURES_MAX: u32 = 30;
 
+/// `bytes` is the size that the range had.
 #[derive(Clone, Copy)]
 enum Attempt {
     Running,
-    Failed {
-        at: Instant,
-    },
-    /// The range had so many bytes, and no key at which it could be cut.
-    NoPlace {
-        at: Instant,
-        bytes: u64,
-    },
+    Failed { at: Instant, bytes: u64, failures: u32 },
+    /// The range had no key at which it could be cut.
+    NoPlace { at: Instant, bytes: u64 },
+}
+
+impl Attempt {
+    fn failed(before: Option<Attempt>, size: u64) -> Attempt {
+        let earlier = match before {
+            Some(Attempt::Failed { bytes, failures, .. }) if bytes == size => failures,
+            _ => 0,
+        };
+        Attempt::Failed { at: Instant::now(), bytes: size, failures: earlier.saturating_add(1) }
+    }
+
+    fn leaves_debt(self, size: u64) -> bool {
+        match self {
+            Attempt::Running => true,
+            Attempt::Failed { bytes, failures, .. } => bytes != size || failures < FAILURES_MAX,
+            Attempt::NoPlace { bytes, .. } => bytes != size,
+        }
+    }
+
+    fn allows_next(self, size: u64) -> bool {
+        match self {
+            Attempt::Running => false,
+            Attempt::Failed { at, .. } => at.elapsed() >= SPLIT_PAUSE,
+            Attempt::NoPlace { at, bytes } => at.elapsed() >= SPLIT_PAUSE && bytes != size,
+        }
+    }
 }
 
 /// The last attempt at each large range of a cell.
@@ -40,35 +65,37 @@ impl Splits {
 
     pub(super) fn is_owed(&self, cell: &Inner, replica: &Replica) -> bool {
         let size = replica.applied().bytes;
-        size > cell.config.split_bytes
-            && !matches!(self.last(replica.range_id()), Some(Attempt::NoPlace { bytes, .. }) if bytes == size)
+        size > cell.config.split_bytes && self.last(replica.range_id()).is_none_or(|last| last.leaves_debt(size))
+    }
+
+    /// Forgets the ranges that have left the cell.
+    pub(super) fn forget_gone(&self, cell: &Inner) {
+        self.0.lock().retain(|range, _| cell.slot(*range).is_some());
     }
 
     pub(super) fn begin_if_due(&self, cell: &Arc<Inner>, slot: Slot) {
-        let range = slot.replica.range_id();
-        let is_due = self.last(range).is_none_or(|attempt| match attempt {
-            Attempt::Running => false,
-            Attempt::Failed { at } | Attempt::NoPlace { at, .. } => at.elapsed() >= SPLIT_PAUSE,
-        });
-        if !is_due || !self.is_owed(cell, &slot.replica) {
+        let (range, bytes) = (slot.replica.range_id(), slot.replica.applied().bytes);
+        if bytes <= cell.config.split_bytes || self.last(range).is_some_and(|last| !last.allows_next(bytes)) {
             return;
         }
         if !slot.replica.holds_lease() {
             // The lease of an unused range has lapsed. Its leader gets one for the next look.
-            return slot.replica.hold_lease();
+            if self.is_owed(cell, &slot.replica) {
+                slot.replica.hold_lease();
+            }
+            return;
         }
 
-        self.0.lock().insert(range, Attempt::Running);
+        let before = self.0.lock().insert(range, Attempt::Running);
         let (cell, attempts) = (cell.clone(), self.0.clone());
         tokio::spawn(async move {
-            let bytes = slot.replica.applied().bytes;
             match cell.split_by_size(&slot).await {
                 // What is left may still be too large.
                 Ok(true) => attempts.lock().remove(&range),
                 Ok(false) => attempts.lock().insert(range, Attempt::NoPlace { at: Instant::now(), bytes }),
                 Err(error) => {
                     tracing::warn!(%range, "split failed: {error}");
-                    attempts.lock().insert(range, Attempt::Failed { at: Instant::now() })
+                    attempts.lock().insert(range, Attempt::failed(before, bytes))
                 }
             };
         });
@@ -120,4 +147,24 @@ async fn between_prefixes(
 
     let Some(later) = slot.replica.key_from(prefix_end(&prefix)).await? else { return Ok(None) };
     Ok(Some(policy.shared_prefix(later.clone()).await?.unwrap_or(later)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_split_that_keeps_failing_is_owed_again_when_the_range_changes() {
+        let mut last = Attempt::failed(None, 100);
+        for _ in 1..FAILURES_MAX {
+            assert!(last.leaves_debt(100));
+            last = Attempt::failed(Some(last), 100);
+        }
+        assert!(!last.leaves_debt(100) && last.leaves_debt(101));
+        assert!(Attempt::failed(Some(last), 101).leaves_debt(101));
+
+        assert!(!last.allows_next(100));
+        tokio::time::advance(SPLIT_PAUSE).await;
+        assert!(last.allows_next(100));
+    }
 }

@@ -58,6 +58,7 @@ pub(super) async fn run(cell: Weak<Inner>) {
             tokio::spawn(async move { inner.retire_forgotten().await });
         }
         if looks.is_multiple_of(SIZES_EVERY) {
+            splits.forget_gone(&inner);
             for slot in awake {
                 splits.begin_if_due(&inner, slot);
             }

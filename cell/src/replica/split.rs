@@ -14,7 +14,7 @@ use kv::{
     key, mvcc,
 };
 
-/// A count is repeated under the latches if the range has changed by more than this part since. Otherwise the change is shared out
+/// A count is repeated if the range has changed by more than this part since. Otherwise the change is shared out
 /// in proportion. Nothing corrects the size that a half is born with, and one that seems small is not cut.
 const CHANGE_DIVISOR: u64 = 4;
 
@@ -148,17 +148,27 @@ impl Replica {
         }
 
         let right = Span::new(at.clone(), range.span.end.clone());
-        if self.measured.lock().as_ref().is_none_or(|measured| measured.right != right) {
-            let measured = self.measure_right(right).await?;
-            *self.measured.lock() = Some(measured);
-        }
-        host.persist().await.map_err(|e| self.stopped(e.to_string()))
+        self.keep_measured(&right).await?;
+        host.persist().await.map_err(|e| self.stopped(e.to_string()))?;
+        self.keep_measured(&right).await
     }
 
-    async fn measure_right(&self, right: Span) -> Result<Measured, KvError> {
+    /// Counts the right half, unless the last count still holds.
+    async fn keep_measured(&self, right: &Span) -> Result<(), KvError> {
         let range_bytes = self.applied().bytes;
-        let (right_bytes, _) = self.measure(right.clone(), u64::MAX).await.map_err(corrupt)?;
-        Ok(Measured { right, right_bytes, range_bytes })
+        let holds = |measured: &Measured| measured.right == *right && measured.holds_for(range_bytes);
+        if !self.measured.lock().as_ref().is_some_and(holds) {
+            let (right_bytes, _) = self.measure(right.clone(), u64::MAX).await.map_err(corrupt)?;
+            *self.measured.lock() = Some(Measured { right: right.clone(), right_bytes, range_bytes });
+        }
+        Ok(())
+    }
+
+    /// Requests wait meanwhile, so this count does not give way to other work.
+    async fn measure_under_latches(&self, right: Span) -> Result<u64, KvError> {
+        let snapshot = self.shared.state.snapshot();
+        let measured = self.shared.blocking.run(move || measure(&*snapshot, &right, u64::MAX)).await;
+        Ok(measured.map_err(corrupt)?.0)
     }
 
     /// What a split writes so that both halves keep the locked spans that it cuts. Its latch keeps new ones out.
@@ -196,12 +206,12 @@ impl Replica {
         let right_span = Span::new(kv::Bytes::copy_from_slice(at), range.span.end.clone());
         let locks = self.locks_of_right_half(&range, &right_span.start)?;
         let prepared = self.measured.lock().take_if(|measured| measured.right == right_span);
-        let measured = match prepared.filter(|measured| measured.holds_for(self.applied().bytes)) {
-            Some(measured) => measured,
+        let range_bytes = self.applied().bytes;
+        let right_bytes = match prepared.filter(|measured| measured.holds_for(range_bytes)) {
+            Some(measured) => measured.share_of(range_bytes),
             // Another split, an election or large writes came in between.
-            None => self.measure_right(right_span.clone()).await?,
+            None => self.measure_under_latches(right_span.clone()).await?,
         };
-        let right_bytes = measured.share_of(self.applied().bytes);
 
         let mut left = (*range).clone();
         left.generation += 1;
