@@ -23,9 +23,16 @@ const FAILURES_MAX: u32 = 30;
 #[derive(Clone, Copy)]
 enum Attempt {
     Running,
-    Failed { at: Instant, bytes: u64, failures: u32 },
+    Failed {
+        at: Instant,
+        bytes: u64,
+        failures: u32,
+    },
     /// The range had no key at which it could be cut.
-    NoPlace { at: Instant, bytes: u64 },
+    NoPlace {
+        at: Instant,
+        bytes: u64,
+    },
 }
 
 impl Attempt {
@@ -65,7 +72,8 @@ impl Splits {
 
     pub(super) fn is_owed(&self, cell: &Inner, replica: &Replica) -> bool {
         let size = replica.applied().bytes;
-        size > cell.config.split_bytes && self.last(replica.range_id()).is_none_or(|last| last.leaves_debt(size))
+        size > cell.config.split_bytes
+            && self.last(replica.range_id()).is_none_or(|last| last.leaves_debt(size))
     }
 
     /// Forgets the ranges that have left the cell.
