@@ -154,10 +154,12 @@ gated=()
   "create view sums as select (((select 1)) + 1) as two"
 )
 gated+=(
+  "create type version as (major int, minor int); create table builds (release version) partition by range (release)"
   "create view places as select ctid from parents"
   "create policy placed on parents using (ctid <> '(0,0)')"
   "create table spots (place tid); insert into spots values ('(0x0180,0)')"
   "create extension if not exists pgcrypto; create table sealed (secret bytea check (pgp_key_id(secret) <> ''))"
+  "begin; create table decided (id int); prepare transaction 'upgraded'"
 )
 
 start "$old"
@@ -237,6 +239,7 @@ is "its indexes agree with their tables" "sound_v_idx|0" "$(on router "check tab
 for statement in "${gated[@]}"; do
   on cell1 "$statement" && ok "allowed after the finish: $statement" || fail "$statement"
 done
+on cell1 "commit prepared 'upgraded'" || fail "a prepared schema change commits"
 on cell1 "create table if not exists children (id int primary key, parent int references parents)"
 for name in "${processes[@]}"; do
   refused "$name enforces the foreign key" "violates foreign key constraint" on "$name" "insert into children values (1, 2)"
