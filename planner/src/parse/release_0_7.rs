@@ -18,10 +18,25 @@ const REFUSED_FUNCTIONS: [&str; 6] = [
     "pgp_pub_encrypt",
     "pgp_pub_encrypt_bytea",
 ];
+/// Functions of pgcrypto, the position of the argument that chooses an algorithm, and words in it that release 0.7 refuses.
+const NEW_ALGORITHMS: [(&[&str], usize, &[&str]); 6] = [
+    (&["digest"], 1, NEW_DIGESTS),
+    (&["hmac"], 2, NEW_DIGESTS),
+    (&["gen_salt"], 0, &["des"]),
+    (&["encrypt", "decrypt"], 2, NEW_CIPHERS),
+    (&["encrypt_iv", "decrypt_iv"], 3, NEW_CIPHERS),
+    (
+        &["pgp_sym_encrypt", "pgp_sym_encrypt_bytea", "pgp_sym_decrypt", "pgp_sym_decrypt_bytea"],
+        2,
+        &["compress-algo=1", "compress-algo=2", "3des", "cast5", "ripemd160", "expect-", "debug"],
+    ),
+];
+const NEW_DIGESTS: &[&str] = &["sha3-", "sha512-", "ripemd160", "rmd160"];
+const NEW_CIPHERS: &[&str] = &["des", "cast5", "-cfb"];
 
 /// Of one node, without what it contains.
 pub(super) fn is_unknown_to_0_7(node: Node<'_>) -> bool {
-    KNOWN.lacks_name_in(node) || calls_one_of(&REFUSED_FUNCTIONS, node) || has_long_tid(node)
+    KNOWN.lacks_name_in(node) || calls_one_of(&REFUSED_FUNCTIONS, node) || has_long_tid(node) || names_new_algorithm(node)
 }
 
 /// Whether the node may mean the system column `ctid`. Only a query can: elsewhere the name is that of an ordinary column.
@@ -43,6 +58,23 @@ fn has_long_tid(node: Node<'_>) -> bool {
         .any(|rest| rest.trim_start_matches(|c: char| c.is_ascii_hexdigit()).starts_with(",0)"))
 }
 
+/// Only a literal tells. An algorithm that a column names is not noticed.
+fn names_new_algorithm(node: Node<'_>) -> bool {
+    let Node::Expr(expr) = node else { return false };
+    let ExprKind::Call(call) = &expr.kind else { return false };
+    let Some((_, at, words)) = NEW_ALGORITHMS.iter().find(|(names, ..)| calls_one_of(names, node)) else {
+        return false;
+    };
+
+    let Some(mut argument) = call.args.get(*at).map(|argument| &argument.expr) else { return false };
+    while let ExprKind::Cast { expr, .. } = &argument.kind {
+        argument = expr;
+    }
+    let ExprKind::String(text) = &argument.kind else { return false };
+    let text = text.to_ascii_lowercase().replace(char::is_whitespace, "");
+    words.iter().any(|word| text.contains(*word))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -60,6 +92,8 @@ mod tests {
             "select '(0x01ab,0)'::tid",
             "select pgp_pub_encrypt(a, b) from t",
             "select * from pgp_armor_headers('')",
+            "select digest(a, 'SHA3-256'::text) from t",
+            "select pgp_sym_encrypt(a, b, 'compress-algo = 1') from t",
         ] {
             assert!(is_gated(sql), "{sql}");
         }
@@ -70,6 +104,7 @@ mod tests {
         for sql in [
             "select lower(a), hashtext(a), a::xid8, a *= b, '(1,2)'::tid, min(b), tideq(a, b) from t",
             "select pgp_sym_encrypt(a, b), armor(a), 1 as ctid from pg_snapshot_xip(a)",
+            "select digest('sha3-', 'sha384'), encrypt(a, 'des', 'aes'), pgp_sym_encrypt(a, b, 'compress-algo=0')",
         ] {
             assert!(!is_gated(sql), "{sql}");
         }
