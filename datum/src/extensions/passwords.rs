@@ -79,7 +79,6 @@ pub(super) fn crypt(ctx: &EvalContext, password: &str, salt: &str) -> Result<Str
     compute(ctx, || hash(password, salt))
 }
 
-/// As in PostgreSQL, a salt of no known kind is one of DES.
 fn hash(password: &str, salt: &str) -> Result<String, DatumError> {
     let key = || password.bytes().chain([0]).cycle().take(BCRYPT_KEY_BYTES_MAX).collect::<Vec<u8>>();
     match salt.as_bytes() {
@@ -87,7 +86,11 @@ fn hash(password: &str, salt: &str) -> Result<String, DatumError> {
         [b'$', b'2', b'x', b'$', ..] => Ok(format!("$2x${}", bcrypt(&sign_extended(&key()), &salt[4..])?)),
         [b'$', b'2', b'$', ..] => Err(des_passwords::no_hash()),
         [b'$', b'1', b'$', ..] => md5_crypt(password.as_bytes(), &salt[3..]),
-        _ => des_passwords::hash(password, des_passwords::setting(salt).ok_or_else(invalid_salt)?),
+        // PostgreSQL takes these, such as `$2b$`, for salts of DES, and so gives a weak hash where a strong one was meant.
+        [b'$', _, ..] => Err(DatumError::FeatureNotSupported(
+            "crypt with this kind of salt is not supported: use \"bf\" ($2a$) or \"md5\" ($1$)".to_owned(),
+        )),
+        _ => des_passwords::hash(password.as_bytes(), des_passwords::setting(salt).ok_or_else(invalid_salt)?),
     }
 }
 

@@ -18,6 +18,7 @@ async fn a_prepared_call_follows_its_extension_at_another_router() {
     assert_eq!(rows(&b, "execute p").await, r"\x4ef997456198dd78");
     for (call, code) in [
         ("pgp_sym_encrypt('a', 'b', 'debug=1')", "0A000"),
+        ("crypt('a', '$2b$04$abcdefghijklmnopqrstuv')", "0A000"),
         ("crypt('a', '$2a$31$abcdefghijklmnopqrstuv')", "54000"),
     ] {
         refused(&b, &format!("select {call}"), code, "").await;

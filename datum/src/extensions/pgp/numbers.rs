@@ -42,7 +42,7 @@ pub fn take<'i>(input: &mut &'i [u8]) -> Result<&'i [u8], DatumError> {
 
 fn put(out: &mut Vec<u8>, number: &BoxedMontyForm) {
     let number = number.retrieve();
-    out.extend((number.bits() as u16).to_be_bytes());
+    out.extend((number.bit_width() as u16).to_be_bytes());
     out.extend_from_slice(&number.to_be_bytes_trimmed_vartime());
 }
 
