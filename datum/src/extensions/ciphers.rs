@@ -37,8 +37,9 @@ pub(super) fn apply(
     name: &str,
     data: &[u8],
     key: &[u8],
-    iv: &[u8],
+    iv: Option<&[u8]>,
 ) -> Result<Vec<u8>, DatumError> {
+    let (iv, suffix) = (iv.unwrap_or_default(), if iv.is_some() { "_iv" } else { "" });
     let unknown =
         || DatumError::InvalidParameterValue(format!("Cannot use \"{name}\": No such cipher algorithm"));
 
@@ -74,8 +75,8 @@ pub(super) fn apply(
     };
     done.ok_or_else(|| {
         DatumError::ExternalRoutineInvocation(match direction {
-            Direction::Encrypt => "encrypt error: Encryption failed".to_owned(),
-            Direction::Decrypt => "decrypt error: Decryption failed".to_owned(),
+            Direction::Encrypt => format!("encrypt{suffix} error: Encryption failed"),
+            Direction::Decrypt => format!("decrypt{suffix} error: Decryption failed"),
         })
     })
 }

@@ -32,9 +32,19 @@ const S_BOXES: [[u64; 4]; 8] = [
     [0x4B2E_F08D_3C97_5A61, 0xD0B7_491A_E35C_2F86, 0x14BD_C37E_AF68_0592, 0x6BD8_14A7_950F_E23C],
     [0xD284_6FB1_A93E_50C7, 0x1FD8_A374_C56B_0E92, 0x7B41_9CE2_06AD_F358, 0x21E7_4A8D_FC90_356B],
 ];
-const P: [u8; 32] = [16, 7, 20, 21, 29, 12, 28, 17, 1, 15, 23, 26, 5, 18, 31, 10, 2, 8, 24, 14, 32, 27, 3, 9, 19, 13, 30, 6, 22, 11, 4, 25];
-const PC_1: [u8; 56] = [57, 49, 41, 33, 25, 17, 9, 1, 58, 50, 42, 34, 26, 18, 10, 2, 59, 51, 43, 35, 27, 19, 11, 3, 60, 52, 44, 36, 63, 55, 47, 39, 31, 23, 15, 7, 62, 54, 46, 38, 30, 22, 14, 6, 61, 53, 45, 37, 29, 21, 13, 5, 28, 20, 12, 4];
-const PC_2: [u8; 48] = [14, 17, 11, 24, 1, 5, 3, 28, 15, 6, 21, 10, 23, 19, 12, 4, 26, 8, 16, 7, 27, 20, 13, 2, 41, 52, 31, 37, 47, 55, 30, 40, 51, 45, 33, 48, 44, 49, 39, 56, 34, 53, 46, 42, 50, 36, 29, 32];
+const P: [u8; 32] = [
+    16, 7, 20, 21, 29, 12, 28, 17, 1, 15, 23, 26, 5, 18, 31, 10, 2, 8, 24, 14, 32, 27, 3, 9, 19, 13, 30, 6,
+    22, 11, 4, 25,
+];
+const PC_1: [u8; 56] = [
+    57, 49, 41, 33, 25, 17, 9, 1, 58, 50, 42, 34, 26, 18, 10, 2, 59, 51, 43, 35, 27, 19, 11, 3, 60, 52, 44,
+    36, 63, 55, 47, 39, 31, 23, 15, 7, 62, 54, 46, 38, 30, 22, 14, 6, 61, 53, 45, 37, 29, 21, 13, 5, 28, 20,
+    12, 4,
+];
+const PC_2: [u8; 48] = [
+    14, 17, 11, 24, 1, 5, 3, 28, 15, 6, 21, 10, 23, 19, 12, 4, 26, 8, 16, 7, 27, 20, 13, 2, 41, 52, 31, 37,
+    47, 55, 30, 40, 51, 45, 33, 48, 44, 49, 39, 56, 34, 53, 46, 42, 50, 36, 29, 32,
+];
 /// How far the halves of the key have turned in each round.
 const TURNS: [u32; 16] = [1, 2, 4, 6, 8, 10, 12, 14, 15, 17, 19, 21, 23, 25, 27, 28];
 /// In each later row of the final permutation the numbers are less by one.
@@ -66,11 +76,13 @@ fn encrypt(block: u64, key: u64, salt: u32, count: u32) -> u64 {
     let (mut left, mut right) = ((block >> 32) as u32, block as u32);
     for _ in 0..count {
         for key in keys {
-            let wide = (0..8u32).fold(0u64, |wide, at| (wide << 6) | u64::from(right.rotate_left(4 * at + 5) & 63));
+            let wide =
+                (0..8u32).fold(0u64, |wide, at| (wide << 6) | u64::from(right.rotate_left(4 * at + 5) & 63));
             // Each bit of the salt swaps a bit of the upper half with one of the lower.
             let swapped = ((wide >> 24) ^ wide) & salt;
             let mixed = wide ^ (swapped << 24) ^ swapped ^ key;
-            let out = (0..8usize).fold(0u32, |out, at| out | boxes[at][(mixed >> (42 - 6 * at)) as usize & 63]);
+            let out =
+                (0..8usize).fold(0u32, |out, at| out | boxes[at][(mixed >> (42 - 6 * at)) as usize & 63]);
             (left, right) = (right, left ^ out);
         }
         std::mem::swap(&mut left, &mut right);
@@ -83,7 +95,9 @@ fn final_permutation() -> impl Iterator<Item = u8> {
 }
 
 fn initial_permutation(block: u64) -> u64 {
-    final_permutation().zip(1..=64u8).fold(0, |out, (to, from)| out | (((block >> (64 - from)) & 1) << (64 - to)))
+    final_permutation()
+        .zip(1..=64u8)
+        .fold(0, |out, (to, from)| out | (((block >> (64 - from)) & 1) << (64 - to)))
 }
 
 /// Seven bits of each of the first eight bytes.
@@ -135,7 +149,8 @@ mod tests {
         let mut block = 1u64;
         for _ in 0..200 {
             let key = block.rotate_left(17);
-            let expected = apply(Direction::Encrypt, "des-ecb/pad:none", &block.to_be_bytes(), &key.to_be_bytes(), &[]);
+            let expected =
+                apply(Direction::Encrypt, "des-ecb/pad:none", &block.to_be_bytes(), &key.to_be_bytes(), None);
             block = encrypt(initial_permutation(block), key, 0, 1);
             assert_eq!(expected.unwrap(), block.to_be_bytes());
         }

@@ -97,14 +97,14 @@ pub const FUNCTIONS: &[Function] = &[
         "encrypt",
         &[T::BYTEA, T::BYTEA, T::TEXT],
         T::BYTEA,
-        eval!(|data: &[u8], key: &[u8], by: &str| ciphers::apply(Direction::Encrypt, by, data, key, &[])),
+        eval!(|data: &[u8], key: &[u8], by: &str| ciphers::apply(Direction::Encrypt, by, data, key, None)),
     ),
     f(
         9378,
         "decrypt",
         &[T::BYTEA, T::BYTEA, T::TEXT],
         T::BYTEA,
-        eval!(|data: &[u8], key: &[u8], by: &str| ciphers::apply(Direction::Decrypt, by, data, key, &[])),
+        eval!(|data: &[u8], key: &[u8], by: &str| ciphers::apply(Direction::Decrypt, by, data, key, None)),
     ),
     f(
         9379,
@@ -116,7 +116,7 @@ pub const FUNCTIONS: &[Function] = &[
             by,
             data,
             key,
-            iv
+            Some(iv)
         )),
     ),
     f(
@@ -129,7 +129,7 @@ pub const FUNCTIONS: &[Function] = &[
             by,
             data,
             key,
-            iv
+            Some(iv)
         )),
     ),
     fv(9381, "gen_random_bytes", &[T::INT4], T::BYTEA, eval!(ctx, |count: i32| random_bytes(ctx, count))),

@@ -36,7 +36,10 @@ const NEW_CIPHERS: &[&str] = &["des", "cast5", "-cfb"];
 
 /// Of one node, without what it contains.
 pub(super) fn is_unknown_to_0_7(node: Node<'_>) -> bool {
-    KNOWN.lacks_name_in(node) || calls_one_of(&REFUSED_FUNCTIONS, node) || has_long_tid(node) || names_new_algorithm(node)
+    KNOWN.lacks_name_in(node)
+        || calls_one_of(&REFUSED_FUNCTIONS, node)
+        || has_long_tid(node)
+        || names_new_algorithm(node)
 }
 
 /// Whether the node may mean the system column `ctid`. Only a query can: elsewhere the name is that of an ordinary column.

@@ -181,8 +181,9 @@ fn the_legacy_ciphers_give_the_bytes_of_postgresql() {
         ("des", "a key", "fe4cd2f0c192562f62abcab8ee6aece67765bfb97ab958a0"),
         ("des-ecb", "a longer key", "b3368ff21413ba356180e1e434da0c0f4f2372b54f600a0b"),
     ] {
-        let apply =
-            |direction, data: &[u8]| ciphers::apply(direction, name, data, key.as_bytes(), b"iv").unwrap();
+        let apply = |direction, data: &[u8]| {
+            ciphers::apply(direction, name, data, key.as_bytes(), Some(&b"iv"[..])).unwrap()
+        };
         let encrypted = apply(Direction::Encrypt, b"more than one block");
         assert_eq!(hex::encode(&encrypted), expected, "{name}");
         assert_eq!(apply(Direction::Decrypt, &encrypted), b"more than one block");
