@@ -80,7 +80,7 @@ SELECT objid::regclass, objsubid FROM pg_depend JOIN pg_collation c ON c.oid = r
 SELECT classid::regclass, objsubid, deptype FROM pg_shdepend WHERE refobjid = 'market_clerk'::regrole
 SELECT relnatts FROM pg_class WHERE oid = 'market.notes'::regclass
 SELECT relname FROM pg_stat_all_indexes WHERE relname LIKE '%events' UNION ALL SELECT relname FROM pg_statio_all_tables WHERE relname LIKE '%events'
-SELECT pg_get_function_identity_arguments(oid), format_type(proargtypes[0], NULL) FROM pg_proc WHERE proname = 'varchartypmodin'
+SELECT format_type(typarray, NULL), typarray::regtype FROM pg_type WHERE typname IN ('xid', 'regproc')
 DROP EXTENSION "uuid-ossp"
 DROP SCHEMA market CASCADE
 DROP ROLE market_clerk
