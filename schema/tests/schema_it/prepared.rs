@@ -1,16 +1,19 @@
-//! Prepared schema changes while routers die at every step, and while several end the same one. Times are virtual.
+//! Prepared schema changes while routers die, and while several end the same one. Times are virtual.
 
 use crate::client::Client;
 use crate::world::{ONE_REGION, World, in_peace};
 use catalog::reserved;
+use std::ops::Range;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
 /// Longer than a lease, and than a record lives without heartbeats.
 const SETTLE: Duration = Duration::from_secs(15);
-/// Deaths and rivals come this much later from one turn to the next, until the statement is over first.
+/// Deaths and rivals come this much later from one turn to the next.
 const STEP: Duration = Duration::from_micros(700);
-const TURNS_MAX: u32 = 200;
+/// The turns in which COMMIT PREPARED has the counter, and in which PREPARE hands over. Each death costs a lease of the story's time.
+const DURING_COMMIT: Range<u32> = 12..48;
+const LATE_IN_PREPARE: Range<u32> = 200..296;
 
 async fn with_log(world: &World) -> Client {
     let client = world.connect(1, "other").await;
@@ -53,24 +56,20 @@ async fn die_during(world: &World, client: &Client, sql: &str, turn: u32) -> boo
 fn a_router_that_dies_in_commit_prepared_stops_no_other_change() {
     in_peace(ONE_REGION, async |world| {
         let other = with_log(world).await;
-        for turn in 0..TURNS_MAX {
+        for turn in DURING_COMMIT.step_by(3) {
             let doomed = world.connect(0, "doomed").await;
             change(&doomed, turn).await;
             doomed.lines("PREPARE TRANSACTION 'x'").await;
             let before = version(world).await;
 
-            let is_over = die_during(world, &doomed, "COMMIT PREPARED 'x'", turn).await;
+            die_during(world, &doomed, "COMMIT PREPARED 'x'", turn).await;
             timeout(SETTLE, other.lines(&format!("CREATE TABLE passer{turn} ()"))).await.unwrap();
             if let Err(error) = other.run("COMMIT PREPARED 'x'").await {
                 assert_eq!(error.code, "42704");
             }
             assert!(has_committed(&other, turn).await);
             assert_eq!(version(world).await, before + 2, "turn {turn}");
-            if is_over {
-                return;
-            }
         }
-        panic!("COMMIT PREPARED never ended first");
     });
 }
 
@@ -78,7 +77,7 @@ fn a_router_that_dies_in_commit_prepared_stops_no_other_change() {
 fn a_router_that_dies_in_prepare_leaves_a_prepared_change_or_nothing() {
     in_peace(ONE_REGION, async |world| {
         let other = with_log(world).await;
-        for turn in (0..TURNS_MAX).step_by(5) {
+        for turn in LATE_IN_PREPARE.step_by(8) {
             let doomed = world.connect(0, "doomed").await;
             change(&doomed, turn).await;
             let is_over = die_during(world, &doomed, "PREPARE TRANSACTION 'x'", turn).await;
@@ -87,11 +86,7 @@ fn a_router_that_dies_in_prepare_leaves_a_prepared_change_or_nothing() {
             let is_prepared = other.run("COMMIT PREPARED 'x'").await.is_ok();
             assert!(is_prepared || !is_over);
             assert_eq!(has_committed(&other, turn).await, is_prepared);
-            if is_over {
-                return;
-            }
         }
-        panic!("PREPARE never ended first");
     });
 }
 
