@@ -212,7 +212,7 @@ impl TypeId {
     pub fn info(self) -> Option<&'static TypeInfo> {
         find(self)
     }
-    /// The built-in type whose arrays have this number, also if no value has such an array here (`cstring[]`).
+    /// The built-in type whose arrays have this number, also if no value has such an array here (`xid[]`).
     pub fn listed_element(self) -> Option<&'static TypeInfo> {
         TYPES.iter().find(|info| info.array == self && self.0 != 0)
     }

@@ -13,8 +13,8 @@ use tokio::time::Instant;
 use txn::RegionCost;
 
 impl Session {
-    /// Runs `inner`, and gives what comes after the plan. A statement that is a transaction by itself has committed by then, and the commit is part
-    /// of what is told; in a block its writes are sent now, to the same end.
+    /// Runs `inner`, and gives what comes after the plan. A statement that is a transaction by itself has committed by then, and the
+    /// commit is part of what is told; in a block its writes are sent now, to the same end.
     ///
     /// # Errors
     /// As the statement.

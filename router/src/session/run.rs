@@ -715,6 +715,7 @@ impl Session {
         self.notices.clear();
         self.shared.notices.lock().clear();
     }
+
     pub(super) fn take_notices(&mut self, wire: &mut Wire) {
         let of_functions = std::mem::take(&mut *self.shared.notices.lock());
         of_functions.into_iter().for_each(|text| self.notice(SqlError::notice(text)));
