@@ -49,7 +49,9 @@ pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Result<
     }
 
     let first = arg_oid(args, 0);
-    if let Some(answer) = super::index_upkeep::function(catalog, name, first) {
+    if let Some(answer) =
+        super::index_upkeep::function(catalog, name, first, args.get(1).and_then(Datum::as_i64))
+    {
         return answer;
     }
     Ok(match name {

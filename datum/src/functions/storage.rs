@@ -44,4 +44,6 @@ pub static FUNCTIONS: &[Function] = &[
     ),
     upkeep!(3789, "gin_clean_pending_list", [REGCLASS], INT8),
     upkeep!(3952, "brin_summarize_new_values", [REGCLASS], INT4),
+    upkeep!(3999, "brin_summarize_range", [REGCLASS, INT8], INT4),
+    upkeep!(4014, "brin_desummarize_range", [REGCLASS, INT8], VOID),
 ];

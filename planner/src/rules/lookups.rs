@@ -9,7 +9,9 @@ use datum::{Datum, SqlType, TypeId};
 
 /// Functions that take a relation as an OID or as text.
 const FUNCTIONS: &[&str] = &[
+    "brin_desummarize_range",
     "brin_summarize_new_values",
+    "brin_summarize_range",
     "col_description",
     "gin_clean_pending_list",
     "has_any_column_privilege",

@@ -7,5 +7,9 @@ CREATE INDEX tagged_ranges ON tagged USING brin (id)
 SELECT gin_clean_pending_list('tagged_terms'), brin_summarize_new_values('tagged_ranges')
 SELECT gin_clean_pending_list('tagged_ranges')
 SELECT brin_summarize_new_values('tagged')
+SELECT brin_summarize_range('tagged_ranges', 4294967295), brin_desummarize_range('tagged_ranges', 7)::text = ''
+SELECT brin_summarize_range('tagged_ranges', -1)
+SELECT brin_desummarize_range('tagged_ranges', 4294967295)
+SELECT brin_desummarize_range('tagged_terms', 0)
 SELECT current_setting('gin_fuzzy_search_limit')
 DROP TABLE tagged
