@@ -28,12 +28,13 @@ const CALM_WINDOWS_MAX: usize = 15;
 /// Latencies are counted in buckets of which four make a doubling, from a microsecond up.
 const BUCKETS_PER_DOUBLING: usize = 4;
 const BUCKETS: usize = 32 * BUCKETS_PER_DOUBLING;
-/// Statements suffer when their p99 has risen by more buckets than this, which is a factor of 1.4.
-const TOLERATED_BUCKETS: usize = 2;
+/// Statements suffer when their p99 has risen by more buckets than this, which is a factor of 1.2. With more, the level falls
+/// to 0 in the calm phases of a pass, and what follows at full speed doubles the p99 of the whole.
+const TOLERATED_BUCKETS: usize = 1;
 /// At level 1 a pass works on one small page at a time. Each further level adds a rest of its working time, divided by this.
 const REST_DIVISOR: u32 = 3;
-/// The level at the first strain, and the highest. A pass still works half of the time, so it always ends.
-const LEVEL_MAX: u32 = 4;
+/// The level at the first strain, and the highest. A pass still works three fifths of the time, so it always ends.
+const LEVEL_MAX: u32 = 3;
 /// The level falls more slowly than it rises, so statements suffer in few windows.
 const CALM_WINDOWS_PER_LEVEL: u32 = 2;
 /// Sending a page does not give way to statements, so pages are smaller by this factor under the brake.
@@ -226,7 +227,7 @@ mod tests {
             level.follow((at > 0).then(|| Timestamp::new(at, 0)));
             level.now
         });
-        assert_eq!(levels, [4, 4, 4, 3, 3, 2, 3, 3, 4]);
+        assert_eq!(levels, [3, 3, 3, 2, 2, 1, 2, 2, 3]);
     }
 
     #[tokio::test(start_paused = true)]
@@ -234,7 +235,7 @@ mod tests {
         let (brake, begun) =
             (Brake { level: LEVEL_MAX.into(), ..Brake::default() }, tokio::time::Instant::now());
         for _ in 0..1_000 {
-            brake.rest(Duration::from_micros(200)).await;
+            brake.rest(Duration::from_micros(300)).await;
         }
         assert_eq!(begun.elapsed(), Duration::from_millis(200));
     }
