@@ -27,7 +27,11 @@ start_both() {
   [ "$(id -u)" != 0 ] || chown -R postgres "$work/postgres"
   unprivileged $postgres/initdb -D "$work/postgres/data" -U root -A scram-sha-256 --pwfile="$work/postgres/password" \
     --locale=C -E UTF8 --no-sync "$@" >/dev/null
-  unprivileged $postgres/pg_ctl start -w -s -D "$work/postgres/data" -l "$work/postgres/log" \
+
+  # pgcrypto has Blowfish, DES and CAST5 only from OpenSSL's legacy provider.
+  printf '%s\n' 'openssl_conf = init' '[init]' 'providers = providers' '[providers]' 'default = on' 'legacy = on' '[on]' 'activate = 1' \
+    >"$work/openssl.cnf"
+  unprivileged env OPENSSL_CONF="$work/openssl.cnf" $postgres/pg_ctl start -w -s -D "$work/postgres/data" -l "$work/postgres/log" \
     -o "-p $((BASE_PORT + 31)) -h 127.0.0.1 -k '' -c fsync=off -c max_prepared_transactions=20 -c timezone=UTC"
 
   meridian_url=postgresql://root:$password@127.0.0.1:$((BASE_PORT + 21))/app
