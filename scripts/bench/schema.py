@@ -105,7 +105,7 @@ def p99_of_reads(reader, rows, is_over):
 
 def index(options):
     print(f"\n{f'an index on {options.rows} rows':28} alone_s  with_reader_s  p99_before_ms  p99_during_ms  p99_ratio")
-    alone = {}
+    alone, beside = {}, {}
     servers = Servers(options)
 
     def rest():
@@ -128,8 +128,11 @@ def index(options):
         with ThreadPoolExecutor() as pool:
             build = pool.submit(timed_ms, client.execute, "create index on big (a)")
             during = p99_of_reads(reader, options.rows, build.done)
-        print(f"{name:28} {alone[name]:7.1f} {build.result() / 1000:14.1f} {before:14.2f} {during:14.2f} {during / before:10.2f}")
-    print(f"Meridian takes {alone['Meridian'] / alone['PostgreSQL']:.1f} times as long")
+        beside[name] = build.result() / 1000
+        print(f"{name:28} {alone[name]:7.1f} {beside[name]:14.1f} {before:14.2f} {during:14.2f} {during / before:10.2f}")
+
+    ratios = [times["Meridian"] / times["PostgreSQL"] for times in (alone, beside)]
+    print(f"Meridian takes {ratios[0]:.1f} times as long alone, and {ratios[1]:.1f} times beside the reader")
 
 
 def far(options):
