@@ -201,6 +201,7 @@ pub async fn one(
             }
             let sequence = std::mem::take(&mut table.columns[at].owned_sequence);
             views::release(edit, Going::Objects(&[sequence]), Dependents::Restrict).await?;
+            defaults::release(edit, Dropped::Identity(sequence), Dependents::Restrict).await?;
             table.columns[at].identity = 0;
             table.columns[at].default_sql = None;
             edit.put_table(id, table).await?;

@@ -57,7 +57,12 @@ fn new_default(action: &AlterTable) -> Option<&String> {
 #[derive(Clone, Copy)]
 pub enum Dropped<'a> {
     Relations(&'a [u32]),
-    Column { table: u32, column: u32 },
+    Column {
+        table: u32,
+        column: u32,
+    },
+    /// The sequence of an identity column that stays.
+    Identity(u32),
 }
 
 impl Dropped<'_> {
@@ -65,6 +70,7 @@ impl Dropped<'_> {
         match self {
             Dropped::Relations(ids) => ids.contains(&relation),
             Dropped::Column { table, column } => (table, column) == (relation, column_id),
+            Dropped::Identity(sequence) => sequence == relation,
         }
     }
 }
@@ -82,7 +88,7 @@ pub async fn release(edit: &mut Editor<'_>, dropped: Dropped<'_>, dependents: De
 
     let relations = match &dropped {
         Dropped::Relations(ids) => *ids,
-        Dropped::Column { table, .. } => std::slice::from_ref(table),
+        Dropped::Column { table: id, .. } | Dropped::Identity(id) => std::slice::from_ref(id),
     };
     // Most tables own no sequence, and are spared the look-ups.
     let loses_sequence = |id: &&u32| {
@@ -140,6 +146,9 @@ fn describe(edit: &Editor<'_>, dropped: Dropped<'_>, table_id: u32) -> SqlResult
         Dropped::Relations(_) => format!("table {}", table.name),
         Dropped::Column { column, .. } => {
             format!("column {} of table {}", table.column(column).map_or("", |c| &c.name), table.name)
+        }
+        Dropped::Identity(id) => {
+            format!("sequence {}", edit.snapshot().sequence(id).map_or("", |(_, s)| &s.name))
         }
     })
 }

@@ -25,3 +25,10 @@ SELECT nextval('round') FROM generate_series(1, 4)
 CREATE SEQUENCE strides INCREMENT 4611686018427387904 MINVALUE -9223372036854775808
 SELECT nextval('strides') FROM generate_series(1, 4)
 SELECT nextval('strides')
+CREATE TABLE numbered (id int GENERATED ALWAYS AS IDENTITY)
+CREATE TABLE borrowing (id int DEFAULT nextval('numbered_id_seq'))
+ALTER TABLE numbered ALTER id DROP IDENTITY
+INSERT INTO borrowing DEFAULT VALUES RETURNING id
+ALTER TABLE borrowing ALTER id DROP DEFAULT
+ALTER TABLE numbered ALTER id DROP IDENTITY
+SELECT nextval('numbered_id_seq')
