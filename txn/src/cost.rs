@@ -5,7 +5,8 @@ use kv::{BatchReply, BatchRequest, Reply};
 use parking_lot::Mutex;
 use prost::Message;
 use proto::TrafficClass;
-use std::{collections::BTreeMap, sync::Arc};
+use std::collections::BTreeMap;
+use std::sync::{Arc, OnceLock};
 
 /// What went to the cells of one region, and what came back.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -22,27 +23,39 @@ pub struct RegionCost {
 #[derive(Debug, Default)]
 pub struct Cost {
     regions: Mutex<BTreeMap<String, RegionCost>>,
+    /// Counts the rows in the output of a program, whose format only the program's sender knows.
+    rows_in_output: OnceLock<fn(&[u8]) -> u64>,
 }
 
 impl Cost {
+    pub(crate) fn count_outputs_by(&self, rows_in_output: fn(&[u8]) -> u64) {
+        self.rows_in_output.get_or_init(|| rows_in_output);
+    }
+
     /// Notes a request to a region and its answer, if one came.
     pub fn note(&self, region: &str, request: &BatchRequest, reply: Option<&BatchReply>) {
+        let is_of_statement = TrafficClass::of_batch(request) == TrafficClass::Statements;
+        let rows = reply.filter(|_| is_of_statement).map_or(0, |reply| self.rows_in(reply));
+
         let mut regions = self.regions.lock();
         let cost = regions.entry(region.to_owned()).or_default();
         cost.requests += 1;
         cost.sent_bytes += request.encoded_len() as u64;
-        let Some(reply) = reply else { return };
-        cost.received_bytes += reply.encoded_len() as u64;
-        if TrafficClass::of_batch(request) != TrafficClass::Statements {
-            return;
-        }
+        cost.received_bytes += reply.map_or(0, |reply| reply.encoded_len() as u64);
+        cost.rows += rows;
+    }
+
+    fn rows_in(&self, reply: &BatchReply) -> u64 {
         let rows = reply.replies.iter().map(|r| match &r.reply {
             Some(Reply::Get(got)) => u64::from(got.value.is_some()),
-            Some(Reply::Scan(page)) => page.rows.len() as u64,
+            Some(Reply::Scan(page)) => match (page.output.as_deref(), self.rows_in_output.get()) {
+                (Some(output), Some(rows_in_output)) => rows_in_output(output),
+                _ => page.rows.len() as u64,
+            },
             Some(Reply::Task(task)) => task.rows,
             _ => 0,
         });
-        cost.rows += rows.sum::<u64>();
+        rows.sum()
     }
 }
 

@@ -618,6 +618,13 @@ impl Transaction {
         Measure::new(self.inner.cost.get_or_init(Default::default).clone())
     }
 
+    /// Tells a transaction that is being measured how to count the rows in the output of a program. The first call holds.
+    pub fn count_outputs_by(&self, rows_in_output: fn(&[u8]) -> u64) {
+        if let Some(cost) = self.inner.cost.get() {
+            cost.count_outputs_by(rows_in_output);
+        }
+    }
+
     /// Ends the transaction, whatever the outcome. After `Ambiguous` only its record knows.
     pub async fn commit(&self) -> Result<CommitInfo, TxnError> {
         self.inner.commit().await

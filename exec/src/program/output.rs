@@ -53,6 +53,15 @@ impl Output {
         Ok(out)
     }
 
+    /// The rows or groups in an encoded output. That of a program which has failed holds none.
+    pub fn rows_in(bytes: &[u8]) -> u64 {
+        match Output::decode(bytes).map(|output| output.body) {
+            Ok(Body::Batches(batches)) => batches.iter().map(|batch| batch.num_rows() as u64).sum(),
+            Ok(Body::States(groups)) => groups.len() as u64,
+            Err(_) => 0,
+        }
+    }
+
     pub(crate) fn decode(mut bytes: &[u8]) -> Result<Output, ExecError> {
         let passed = take_varint(&mut bytes)?;
         let body = match bytes {
@@ -86,4 +95,23 @@ fn take_states(mut bytes: &[u8]) -> Result<Vec<Row>, ExecError> {
         groups.push(values.collect::<Result<Row, _>>()?);
     }
     Ok(groups)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use arrow::array::{ArrayRef, Int32Array};
+    use datum::Datum;
+    use std::sync::Arc;
+
+    #[test]
+    fn an_output_counts_as_the_rows_that_it_holds_and_not_as_those_that_passed() {
+        let rows_in = |body| Output::rows_in(&Output { passed: 100, body }.encode().unwrap());
+        let column: ArrayRef = Arc::new(Int32Array::from(vec![1, 2, 3]));
+        let batch = RecordBatch::try_from_iter([("n", column)]).unwrap();
+
+        assert_eq!(rows_in(Body::Batches(vec![batch.clone(), batch])), 6);
+        assert_eq!(rows_in(Body::States(vec![vec![Datum::Int4(1)], vec![Datum::Int4(2)]])), 2);
+        assert_eq!(Output::rows_in(planner::wire::FAILED), 0);
+    }
 }

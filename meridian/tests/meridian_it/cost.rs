@@ -40,6 +40,9 @@ async fn explain_analyze_tells_what_a_statement_cost() {
             abroad += 1;
             assert!(regions.contains("1 row)"), "{regions}");
             assert!(ms >= ROUND_TRIP_MS, "{ms} ms to {regions}");
+
+            let (_, regions, _) = analyze(client, "SELECT v, count(*) FROM far GROUP BY v").await;
+            assert!(regions.contains("2 rows)"), "the groups of a program count: {regions}");
         } else {
             assert!(regions.ends_with("local)"), "{regions}");
         }

@@ -52,10 +52,11 @@ async fn each_range_answers_once_and_in_few_bytes() {
 
     let txn = f.begin();
     let measure = txn.measure();
+    txn.count_outputs_by(|_| 1);
     assert_eq!(sum(&txn, table(), summing()).await.unwrap(), (all(), 3));
     let costs = measure.so_far();
     assert_eq!(costs.values().map(|cost| cost.requests).sum::<u64>(), 3);
-    assert!(costs.values().all(|cost| cost.rows == 0 && cost.received_bytes > 16));
+    assert!(costs.values().all(|cost| cost.rows == cost.requests && cost.received_bytes > 16));
     assert!(costs.values().map(|cost| cost.sent_bytes + cost.received_bytes).sum::<u64>() < 3 * 1_024);
 
     assert_eq!(sum(&txn, Span::point(row(D, 60)), summing()).await.unwrap(), (Total::of([60]), 1));
