@@ -27,7 +27,7 @@ pub struct StatisticsObject {
 }
 
 impl StatisticsObject {
-    fn column_ids(&self) -> impl Iterator<Item = u32> {
+    pub fn column_ids(&self) -> impl Iterator<Item = u32> {
         self.keys.iter().flat_map(|key| match &key.expression {
             Some(expression) => expression.column_ids.clone(),
             None => vec![key.column_id],
@@ -40,5 +40,14 @@ impl TableDescriptor {
     pub fn statistics_objects(&self) -> impl Iterator<Item = &StatisticsObject> {
         let is_there = |id| self.column(id).is_some_and(|column| !column.is_leaving());
         self.defined_statistics.iter().filter(move |object| object.column_ids().all(is_there))
+    }
+
+    /// The text of its checks and of the expressions of its statistics objects. Besides defaults, only these can name a sequence: all
+    /// other expressions must be immutable.
+    pub fn checks_and_statistics_sql(&self) -> impl Iterator<Item = &str> {
+        let keys = self.statistics_objects().flat_map(|object| &object.keys);
+        let computed =
+            keys.filter_map(|key| key.expression.as_ref()).map(|expression| expression.sql.as_str());
+        self.declared_checks().map(|check| check.check_sql.as_str()).chain(computed)
     }
 }

@@ -1,4 +1,4 @@
-//! The sequences that stored defaults name.
+//! The sequences that stored defaults name, and those that checks and statistics objects name.
 //!
 //! A default is stored as text, but it means one sequence whoever inserts: neither the search path nor the USAGE of a schema has a
 //! say. So the text names the sequence with its schema, except that SERIAL leaves `public` out. Release 0.1 stored names as they
@@ -53,6 +53,37 @@ pub fn renamed(
     mut name: impl FnMut(u32) -> Option<String>,
 ) -> Option<String> {
     Some(rename_relations(column.default_sql.as_ref()?, |text| name(sequence(catalog, column, text)?)))
+}
+
+/// As `sequences`, for another expression of a table or a domain that lies in the schema `home`.
+pub fn sequences_in(catalog: &SessionCatalog, home: u32, sql: &str) -> Vec<u32> {
+    let mut ids = Vec::new();
+    renamed_in(catalog, home, sql, |id| {
+        ids.push(id);
+        None
+    });
+    ids
+}
+
+/// As `renamed`, for such an expression. A sequence has no schema there only if the same statement has made it, in `home`.
+pub fn renamed_in(
+    catalog: &SessionCatalog,
+    home: u32,
+    sql: &str,
+    mut new_name: impl FnMut(u32) -> Option<String>,
+) -> String {
+    let snapshot = &catalog.snapshot;
+    rename_relations(sql, |text| {
+        let mut parts = names::split_name(text).ok()?;
+        let name = parts.pop()?;
+        let schema_id = match parts.last() {
+            Some(schema) => snapshot.schema(catalog.database_id, schema)?.0,
+            None => home,
+        };
+
+        let id = snapshot.relation(catalog.database_id, schema_id, &name)?.id;
+        snapshot.sequence(id).and_then(|_| new_name(id))
+    })
 }
 
 /// `schema.name` of a sequence.

@@ -409,6 +409,11 @@ pub fn pg_depend(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             });
         }
         shown_indexes(t).for_each(|index| index_dependencies(rows, catalog, (id, &**t), index));
+        for check in t.declared_checks() {
+            for sequence in tables::defaults::sequences_in(catalog, t.schema_id, &check.check_sql) {
+                row!(rows, { classid: PG_CONSTRAINT, objid: check.oid, refclassid: PG_CLASS, refobjid: sequence, deptype: b'n' });
+            }
+        }
         for c in t.visible_columns().filter(|c| has_default(c) || c.generated_sql.is_some()) {
             let generated = c.generated_sql.as_deref();
             row!(rows, {

@@ -1,11 +1,11 @@
-//! Keeps defaults from naming a sequence that does not exist.
+//! Keeps defaults, checks and statistics objects from naming a sequence that does not exist.
 
 use crate::editor::Editor;
 use catalog::ColumnDescriptor;
 use catalog::rights::Dependents;
 use datum::TypeId;
 use planner::parse::ddl::{AlterTable, Ddl};
-use planner::parse::stored::rename_relations;
+use planner::parse::stored::{names_column, rename_relations};
 use planner::parse::type_statements::TypeStatement;
 use planner::parse::view::ViewStatement;
 use std::sync::Arc;
@@ -75,7 +75,7 @@ impl Dropped<'_> {
     }
 }
 
-/// Drops, under CASCADE, the defaults of remaining columns that name a sequence which is about to go.
+/// Drops, under CASCADE, the remaining defaults, checks and statistics objects that name a sequence which is about to go.
 ///
 /// # Errors
 /// 2BP01 without CASCADE.
@@ -135,8 +135,79 @@ pub async fn release(edit: &mut Editor<'_>, dropped: Dropped<'_>, dependents: De
             0 => format!("sequence {}", sequence.name),
             table => describe(edit, dropped, table)?,
         };
+        release_expressions(edit, id, dropped, &what, dependents).await?;
         super::types::release_sequence(edit, id, relations, &what, dependents).await?;
     }
+    Ok(())
+}
+
+/// Drops, under CASCADE, the checks and statistics objects that name a sequence, unless they go with `dropped` anyway. Messages
+/// call that `what`.
+///
+/// # Errors
+/// 2BP01 without CASCADE.
+pub async fn release_expressions(
+    edit: &mut Editor<'_>,
+    sequence: u32,
+    dropped: Dropped<'_>,
+    what: &str,
+    dependents: Dependents,
+) -> SqlResult<()> {
+    let catalog = edit.catalog.clone();
+    for (id, old) in catalog.snapshot.tables_naming_sequences(&[sequence]) {
+        if dropped.includes(id, 0) {
+            continue;
+        }
+        let leaving = old.columns.iter().find(|column| dropped.includes(id, column.id));
+        let names_it = |sql: &str| defaults::sequences_in(&catalog, old.schema_id, sql).contains(&sequence);
+        let mut table = old.clone();
+
+        for check in old.declared_checks().filter(|check| names_it(&check.check_sql)) {
+            if let Some(column) = leaving
+                && names_column(&check.check_sql, &column.name)?
+            {
+                continue;
+            }
+            let user = format!("constraint {} on table {}", check.name, old.name);
+            cascade(edit, &user, sequence, what, dependents)?;
+            Arc::make_mut(&mut table).checks.retain(|other| other.oid != check.oid);
+        }
+
+        for object in old.statistics_objects() {
+            let mut computed = object.keys.iter().filter_map(|key| key.expression.as_ref());
+            let goes = leaving.is_some_and(|column| object.column_ids().any(|read| read == column.id));
+            if !goes && computed.any(|expression| names_it(&expression.sql)) {
+                cascade(edit, &format!("statistics object {}", object.name), sequence, what, dependents)?;
+                Arc::make_mut(&mut table).defined_statistics.retain(|other| other.oid != object.oid);
+            }
+        }
+
+        if !Arc::ptr_eq(&table, old) {
+            edit.put_table(id, Arc::unwrap_or_clone(table)).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Tells the client that `user` goes with a sequence, which goes with `what`.
+///
+/// # Errors
+/// 2BP01 without CASCADE.
+pub fn cascade(
+    edit: &mut Editor<'_>,
+    user: &str,
+    sequence: u32,
+    what: &str,
+    dependents: Dependents,
+) -> SqlResult<()> {
+    if dependents == Dependents::Restrict {
+        let name = edit.snapshot().sequence(sequence).map_or("", |(_, own)| &own.name);
+        let text = format!("cannot drop {what} because other objects depend on it");
+        return Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, text)
+            .with_detail(format!("{user} depends on sequence {name}"))
+            .with_hint("Use DROP ... CASCADE to drop the dependent objects too."));
+    }
+    edit.notice(format!("drop cascades to {user}"));
     Ok(())
 }
 

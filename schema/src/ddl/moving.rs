@@ -3,7 +3,6 @@
 use crate::editor::Editor;
 use catalog::{DescriptorKind, SequenceDescriptor, TableDescriptor};
 use planner::parse::ddl::TEMPORARY_SCHEMA;
-use std::sync::Arc;
 use tables::SessionCatalog;
 use tables::defaults;
 use tables::error::{SqlError, SqlResult, SqlState};
@@ -52,7 +51,7 @@ pub async fn move_table(edit: &mut Editor<'_>, id: u32, table: TableDescriptor, 
     follow_sequences(edit, &before).await
 }
 
-/// Rewrites the defaults that name a sequence whose name or schema has changed since the catalog `before`.
+/// Rewrites the expressions that name a sequence whose name or schema has changed since the catalog `before`.
 pub async fn follow_sequences(edit: &mut Editor<'_>, before: &SessionCatalog) -> SqlResult<()> {
     let after = edit.catalog.clone();
     let new_name = |id: u32| {
@@ -64,17 +63,23 @@ pub async fn follow_sequences(edit: &mut Editor<'_>, before: &SessionCatalog) ->
         moved.extend(before.snapshot.in_schema(*schema).map(|entry| entry.id));
     }
 
-    for (id, _) in before.snapshot.tables_naming_sequences(&moved) {
+    for (id, earlier) in before.snapshot.tables_naming_sequences(&moved) {
         let Some(old) = &after.snapshot.table(id).map(|table| table.descriptor) else { continue };
-        let mut table = old.clone();
-        for (at, column) in old.columns.iter().enumerate() {
-            let sql = defaults::renamed(before, column, new_name);
-            if sql != column.default_sql {
-                Arc::make_mut(&mut table).columns[at].default_sql = sql;
+        let mut table = (**old).clone();
+        for column in &mut table.columns {
+            column.default_sql = defaults::renamed(before, column, new_name);
+        }
+        for check in &mut table.checks {
+            check.check_sql = defaults::renamed_in(before, earlier.schema_id, &check.check_sql, new_name);
+        }
+        for object in &mut table.defined_statistics {
+            for expression in object.keys.iter_mut().filter_map(|key| key.expression.as_mut()) {
+                expression.sql = defaults::renamed_in(before, earlier.schema_id, &expression.sql, new_name);
             }
         }
-        if !Arc::ptr_eq(&table, old) {
-            edit.put_table(id, Arc::unwrap_or_clone(table)).await?;
+
+        if table != **old {
+            edit.put_table(id, table).await?;
         }
     }
     super::types::rename_sequences(edit, before, &new_name).await

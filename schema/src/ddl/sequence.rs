@@ -1,5 +1,6 @@
 //! Sequences: options as PostgreSQL checks them. The counter is a row of the sequence's domicile.
 
+use super::defaults::{Dropped, release_expressions};
 use crate::editor::Editor;
 use catalog::rights::Dependents;
 use catalog::{ColumnDescriptor, DescriptorKind, SequenceDescriptor, TableDescriptor};
@@ -282,10 +283,13 @@ pub async fn drop_all(
     Ok(())
 }
 
-/// Frees all columns of a sequence that is about to be dropped. CASCADE drops the defaults that name it.
+/// Frees all columns of a sequence that is about to be dropped. CASCADE drops what names it.
 pub async fn detach(edit: &mut Editor<'_>, id: u32, name: &str, dependents: Dependents) -> SqlResult<()> {
     super::views::release(edit, super::views::Going::Objects(&[id]), dependents).await?;
-    super::types::release_sequence(edit, id, &[], &format!("sequence {name}"), dependents).await?;
+    let what = format!("sequence {name}");
+    super::types::release_sequence(edit, id, &[], &what, dependents).await?;
+    release_expressions(edit, id, Dropped::Relations(&[]), &what, dependents).await?;
+
     let catalog = edit.catalog.clone();
     let in_default = |c: &ColumnDescriptor| defaults::sequences(&catalog, c).contains(&id);
     let is_tied = |c: &ColumnDescriptor| c.owned_sequence == id || in_default(c);

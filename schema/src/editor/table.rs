@@ -8,6 +8,7 @@ use catalog::{ColumnDescriptor, DescriptorKind, Feature, TableDescriptor};
 use datum::collation::{self, predefined};
 use datum::{TypeId, types};
 use std::collections::{BTreeMap, BTreeSet};
+use tables::defaults;
 use tables::error::{SqlError, SqlResult, SqlState};
 use tables::snapshot::Entry;
 
@@ -123,7 +124,7 @@ impl Editor<'_> {
         oids.into_iter().map(used).collect()
     }
 
-    /// Keeps the sequences that new defaults name, and their schemas, from being dropped or renamed.
+    /// Keeps the sequences that new expressions name, and their schemas, from being dropped or renamed.
     fn rely_on_sequences(&mut self, id: u32, table: &TableDescriptor) {
         let old = self.snapshot().table(id).map(|old| old.descriptor);
         for column in &table.columns {
@@ -136,11 +137,25 @@ impl Editor<'_> {
             }
             self.rely_on_default(column);
         }
+
+        let known: BTreeSet<&str> = old.iter().flat_map(|old| old.checks_and_statistics_sql()).collect();
+        for sql in table.checks_and_statistics_sql().filter(|sql| !known.contains(sql)) {
+            self.rely_on_expression(table.schema_id, sql);
+        }
     }
 
     /// As `rely_on_sequences`, for one default.
     pub fn rely_on_default(&mut self, column: &ColumnDescriptor) {
-        for sequence in tables::defaults::sequences(&self.catalog, column) {
+        self.rely_on_named(defaults::sequences(&self.catalog, column));
+    }
+
+    /// As `rely_on_sequences`, for another expression of a table or a domain that lies in the schema `home`.
+    pub fn rely_on_expression(&mut self, home: u32, sql: &str) {
+        self.rely_on_named(defaults::sequences_in(&self.catalog, home, sql));
+    }
+
+    fn rely_on_named(&mut self, sequences: Vec<u32>) {
+        for sequence in sequences {
             let schema = self.snapshot().entry(sequence).and_then(Entry::schema_id);
             schema.into_iter().chain([sequence]).for_each(|id| self.require(Lock::Rely(Fact::Object(id))));
         }

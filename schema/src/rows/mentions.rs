@@ -12,8 +12,12 @@ use txn::{Db, Transaction};
 /// Rows that one transaction of an upgrade writes.
 const ROWS_AT_ONCE: usize = 1_000;
 
-pub(super) fn keys_of(descriptor: &Descriptor) -> BTreeSet<Key> {
+fn keys_of(descriptor: &Descriptor) -> BTreeSet<Key> {
     descriptor.kind.iter().flat_map(Mention::all_of).map(|mention| mention.key(descriptor.id)).collect()
+}
+
+pub(super) fn required_keys_of(descriptor: &Descriptor) -> BTreeSet<Key> {
+    descriptor.kind.iter().flat_map(Mention::required_of).map(|mention| mention.key(descriptor.id)).collect()
 }
 
 pub(super) async fn write(txn: &Transaction, change: &DescriptorChange) -> SqlResult<()> {
@@ -22,7 +26,10 @@ pub(super) async fn write(txn: &Transaction, change: &DescriptorChange) -> SqlRe
     for key in old.difference(&new) {
         txn.delete(key.clone()).await?;
     }
-    for key in new.difference(&old) {
+
+    // Only the required rows are sure to be there.
+    let stored = change.before.as_ref().map(required_keys_of).unwrap_or_default();
+    for key in new.difference(&stored) {
         txn.put(key.clone(), names::encode_id(change.id)).await?;
     }
     Ok(())

@@ -30,7 +30,7 @@ pub async fn check_catalog(db: &Db) -> SqlResult<Vec<String>> {
         let rows: BTreeSet<Key> =
             scan_all(&txn, Mention::all_span()).await?.into_iter().map(|row| row.key).collect();
         let unlisted =
-            descriptors.iter().filter(|descriptor| !mentions::keys_of(descriptor).is_subset(&rows));
+            descriptors.iter().filter(|descriptor| !mentions::required_keys_of(descriptor).is_subset(&rows));
         faults.extend(unlisted.map(|descriptor| format!("a mention of object {} has no row", descriptor.id)));
     }
 

@@ -130,13 +130,13 @@ impl CatalogSnapshot {
         self.mentioning(sequence.database_id, Subject::InQuery(id))
     }
 
-    /// The tables that own one of these sequences, or whose defaults may mean one.
+    /// The tables that own one of these sequences, or whose expressions may mean one.
     pub fn tables_naming_sequences(&self, ids: &[u32]) -> Vec<(u32, &Arc<TableDescriptor>)> {
         let mut tables = BTreeSet::new();
         for (_, sequence) in ids.iter().filter_map(|id| self.sequence(*id)) {
             tables.extend(self.entry(sequence.owned_by_table).map(|table| table.id));
             for schema in self.schema_name(sequence.schema_id).into_iter().chain([String::new()]) {
-                let subject = Subject::InDefault { schema, name: sequence.name.clone() };
+                let subject = Subject::InExpression { schema, name: sequence.name.clone() };
                 tables.extend(self.mentioning(sequence.database_id, subject));
             }
         }

@@ -4,7 +4,9 @@
 //! /system/65/2/ database, kind, subject, id of the descriptor   -> that id
 //! ```
 //! These rows let a router load the descriptors with one mention, instead of their database. They follow from the descriptors, and none
-//! is missing from `Feature::MentionRows` on. An upgrade may leave one too many, which only loads a descriptor in vain.
+//! that is *required* is missing from `Feature::MentionRows` on. One too many only loads a descriptor in vain.
+//!
+//! What only a check or a statistics object names is not required, because some routers of release 0.8 do not write its row.
 
 use crate::names::split_name;
 use catalog::names::TABLE_NAMES;
@@ -25,8 +27,8 @@ pub struct Mention {
 pub(super) enum Subject {
     /// A view or a row-security policy names this relation.
     InQuery(u32),
-    /// A default names a relation so. `schema` is empty if it names none.
-    InDefault { schema: String, name: String },
+    /// A default, a check or a statistics object names a relation so. `schema` is empty if it names none.
+    InExpression { schema: String, name: String },
     /// A sequence belongs to a column of this table.
     OwningTable(u32),
     /// A constraint has this name. Only names that may be generated for a foreign key have rows.
@@ -38,10 +40,15 @@ impl Subject {
         name.contains("_fkey").then(|| Subject::Constraint { schema, name: name.to_owned() })
     }
 
-    fn in_default(text: &str) -> Option<Subject> {
-        let mut parts = split_name(text).ok()?;
-        let name = parts.pop()?;
-        Some(Subject::InDefault { schema: parts.pop().unwrap_or_default(), name })
+    fn in_expression(sql: &str) -> Vec<Subject> {
+        let mut subjects = Vec::new();
+        rename_relations(sql, |text| {
+            let mut parts = split_name(text).ok()?;
+            let name = parts.pop()?;
+            subjects.push(Subject::InExpression { schema: parts.pop().unwrap_or_default(), name });
+            None
+        });
+        subjects
     }
 }
 
@@ -56,7 +63,21 @@ impl Mention {
         }
     }
 
+    /// The mentions whose rows every router writes.
+    pub fn required_of(descriptor: &DescriptorKind) -> BTreeSet<Mention> {
+        match descriptor {
+            DescriptorKind::Table(table) if !table.dropped => Mention::required_of_table(table).collect(),
+            _ => Mention::all_of(descriptor),
+        }
+    }
+
     pub(super) fn of_table(table: &TableDescriptor) -> impl Iterator<Item = Mention> {
+        let database = table.database_id;
+        let others = table.checks_and_statistics_sql().flat_map(Subject::in_expression);
+        Mention::required_of_table(table).chain(others.map(move |subject| Mention { database, subject }))
+    }
+
+    fn required_of_table(table: &TableDescriptor) -> impl Iterator<Item = Mention> {
         let mut subjects: Vec<Subject> =
             table.constraints().filter_map(|(name, _)| Subject::constraint(table.schema_id, name)).collect();
         subjects.extend(table.view.iter().flat_map(|view| view.relation_ids()).map(Subject::InQuery));
@@ -65,10 +86,7 @@ impl Mention {
         );
 
         for sql in table.columns.iter().filter_map(|column| column.default_sql.as_ref()) {
-            rename_relations(sql, |text| {
-                subjects.extend(Subject::in_default(text));
-                None
-            });
+            subjects.extend(Subject::in_expression(sql));
         }
         let database = table.database_id;
         subjects.into_iter().map(move |subject| Mention { database, subject })
@@ -99,7 +117,7 @@ impl Mention {
         // The numbers of the kinds are stored.
         let (kind, id, names): (u32, u32, Vec<&String>) = match &self.subject {
             Subject::InQuery(relation) => (1, *relation, Vec::new()),
-            Subject::InDefault { schema, name } => (2, 0, vec![schema, name]),
+            Subject::InExpression { schema, name } => (2, 0, vec![schema, name]),
             Subject::OwningTable(table) => (3, *table, Vec::new()),
             Subject::Constraint { schema, name } => (4, *schema, vec![name]),
         };

@@ -21,6 +21,7 @@ const SCHEMA: &str = "
     create table tickets (id serial); create table front.stubs (n int default nextval('tickets_id_seq'));
     create table seats (id serial); create view next_seat as select nextval('seats_id_seq');
     create table doors (id serial); create table keys (n int); create policy low on keys using (n < currval('doors_id_seq'));
+    create sequence quota; create table claims (n int check (n < currval('quota')));
     create table rounds (id serial, n int); create sequence spare start 5 owned by rounds.id; select nextval('spare');
     create table renamed_child (parent int constraint strays_parent_fkey references idle12)";
 
@@ -67,6 +68,7 @@ const NARROW: &[(&str, &str)] = &[
     ("drop table tickets", "2BP01"),
     ("drop table seats", "2BP01"),
     ("drop table doors", "2BP01"),
+    ("drop sequence quota", "2BP01"),
     ("alter table tickets set schema front", ""),
     ("drop table front.tickets cascade; insert into front.stubs default values returning n is null", "t"),
     ("truncate parents", "0A000"),
@@ -159,6 +161,7 @@ async fn a_router_loads_what_statements_use_and_keeps_plans_that_still_hold() {
     assert_eq!(loaded_relations(&router), 1);
 
     types_are_found_by_parameters(&router, &client, row_type.parse().unwrap()).await;
+    a_change_of_a_table_writes_the_mention_that_its_check_lacked(&router, &client).await;
     an_upgrade_writes_the_rows_of_mentions(&router, &client).await;
     transactions_outlive_what_is_loaded(&router, &client).await;
     other_routers_show_at_once(&router, &client, &other).await;
@@ -182,12 +185,26 @@ async fn types_are_found_by_parameters(router: &Router, client: &Client, array_o
     }
 }
 
-async fn an_upgrade_writes_the_rows_of_mentions(router: &Router, client: &Client) {
-    let db = &router.services().db;
-    let txn = db.begin(Default::default());
+/// Gives a transaction that has yet to commit.
+async fn without_mentions(router: &Router) -> txn::Transaction {
+    let txn = router.services().db.begin(Default::default());
     for row in txn.scan(Mention::all_span(), Default::default()).await.unwrap().rows {
         txn.delete(row.key).await.unwrap();
     }
+    txn
+}
+
+async fn a_change_of_a_table_writes_the_mention_that_its_check_lacked(router: &Router, client: &Client) {
+    without_mentions(router).await.commit().await.unwrap();
+    assert_eq!(answer(client, "alter table claims alter n set default nextval('quota')").await, "");
+
+    unload(router).await;
+    assert_eq!(answer(client, "drop sequence quota").await, "2BP01");
+}
+
+async fn an_upgrade_writes_the_rows_of_mentions(router: &Router, client: &Client) {
+    let db = &router.services().db;
+    let txn = without_mentions(router).await;
     let old = ClusterVersion::V0_7.descriptor().encode_to_vec();
     txn.put(reserved::descriptor_key(reserved::CLUSTER_ID), old).await.unwrap();
     txn.commit().await.unwrap();

@@ -32,3 +32,37 @@ INSERT INTO borrowing DEFAULT VALUES RETURNING id
 ALTER TABLE borrowing ALTER id DROP DEFAULT
 ALTER TABLE numbered ALTER id DROP IDENTITY
 SELECT nextval('numbered_id_seq')
+CREATE SEQUENCE bound
+CREATE TABLE bounded (n int CONSTRAINT below CHECK (n < currval('bound')), m int CONSTRAINT positive CHECK (m > 0))
+SELECT conname, deptype FROM pg_depend JOIN pg_constraint c ON c.oid = objid WHERE classid = 'pg_constraint'::regclass AND refobjid = 'bound'::regclass
+DROP SEQUENCE bound
+ALTER SEQUENCE bound RENAME TO fence
+CREATE SEQUENCE bound; DROP SEQUENCE bound
+DROP SEQUENCE fence
+DROP SEQUENCE fence CASCADE
+SELECT conname FROM pg_constraint WHERE conrelid = 'bounded'::regclass
+INSERT INTO bounded VALUES (1, 1)
+CREATE TABLE lender (id serial, n int)
+CREATE TABLE debtor (n int CHECK (n < currval('lender_id_seq')))
+DROP TABLE lender
+ALTER TABLE lender DROP id
+DROP TABLE lender CASCADE
+INSERT INTO debtor VALUES (1)
+CREATE TABLE own_checks (a serial, b serial, c serial, n int)
+ALTER TABLE own_checks ADD CHECK (a <= currval('own_checks_a_seq')), ADD CHECK (n <= currval('own_checks_b_seq')), ADD CHECK (n <= currval('own_checks_c_seq'))
+ALTER TABLE own_checks DROP a
+ALTER TABLE own_checks DROP b
+ALTER TABLE own_checks DROP b CASCADE
+SELECT count(*) FROM pg_constraint WHERE conrelid = 'own_checks'::regclass
+DROP TABLE own_checks
+CREATE SEQUENCE ceiling_of_domain
+CREATE DOMAIN capped AS int CHECK (VALUE < currval('ceiling_of_domain'))
+ALTER SEQUENCE ceiling_of_domain RENAME TO cap
+DROP SEQUENCE cap
+DROP SEQUENCE cap CASCADE
+SELECT 1::capped
+CREATE SEQUENCE shift
+CREATE STATISTICS shifted ON (n + currval('shift')), m FROM bounded
+DROP SEQUENCE shift
+DROP SEQUENCE shift CASCADE
+SELECT count(*) FROM pg_statistic_ext WHERE stxname = 'shifted'

@@ -42,6 +42,7 @@ pub async fn create(
     let mut definition = TypeDefinition { columns: vec![column], ..Default::default() };
     for check in checks {
         let check = new_check(edit, schema_id, &name.name, &definition, check).await?;
+        edit.rely_on_expression(schema_id, &check.check_sql);
         definition.checks.push(ConstraintDescriptor { not_valid: false, ..check });
     }
     let id = super::create(edit, name, TypeKind::Domain, definition).await?;
@@ -138,6 +139,7 @@ async fn change(
         }
         AlterTable::AddConstraint(constraint) => {
             let check = new_check(edit, ty.schema_id, &ty.name, definition, constraint).await?;
+            edit.rely_on_expression(ty.schema_id, &check.check_sql);
             let new = (!check.not_valid).then(|| New::Check(check.check_sql.clone()));
             definition.checks.push(check);
             return Ok(new);
