@@ -182,7 +182,7 @@ types! {
     UUID_ARRAY 2951 "_uuid" "uuid[]" -1 'A' false 0 2950;
     RECORD 2249 "record" "record" -1 'P' false 2287 0;
     RECORD_ARRAY 2287 "_record" "record[]" -1 'P' false 0 2249;
-    CSTRING 2275 "cstring" "cstring" -2 'P' false 0 0;
+    CSTRING 2275 "cstring" "cstring" -2 'P' false 1263 0;
     ANY 2276 "any" "\"any\"" 4 'P' false 0 0;
     ANYARRAY 2277 "anyarray" "anyarray" -1 'P' false 0 0;
     VOID 2278 "void" "void" 4 'P' false 0 0;

@@ -109,11 +109,11 @@ pub fn type_row(rows: &mut Rows<'_>, ty: T, n: &Named<'_>) {
 }
 
 /// Lists an array type that no value has here. Drivers follow `typarray` of every type when they connect.
-fn array_without_values(rows: &mut Rows<'_>, element: &TypeInfo, kind: u8) {
+fn array_without_values(rows: &mut Rows<'_>, element: &TypeInfo) {
     let [subscript, input, output, receive, send, _, _, analyze] = ENUM_ARRAY.functions;
     row!(rows, {
         oid: element.array, typname: format!("_{}", element.name), typnamespace: PG_CATALOG_OID,
-        typowner: ROOT_ROLE_ID, typlen: ENUM_ARRAY.len, typtype: kind, typcategory: if kind == b'p' { b'P' } else { b'A' },
+        typowner: ROOT_ROLE_ID, typlen: ENUM_ARRAY.len, typtype: b'b', typcategory: b'A',
         typisdefined: true, typdelim: b',', typsubscript: subscript, typelem: element.id, typinput: input,
         typoutput: output, typreceive: receive, typsend: send, typanalyze: analyze, typalign: layout(element.id).align,
         typstorage: ENUM_ARRAY.storage, typtypmod: -1,
@@ -140,7 +140,7 @@ pub fn pg_type(rows: &mut Rows<'_>, catalog: &SessionCatalog, pinned: &Pinned) {
         let named = Named { name: t.name, schema: PG_CATALOG_OID, owner: ROOT_ROLE_ID, kind };
         type_row(rows, t.id, &named);
         if t.array.0 != 0 && t.id.array().is_none() {
-            array_without_values(rows, t, kind);
+            array_without_values(rows, t);
         }
     }
     if let Some(extension) = catalog.extension(citext::NAME) {

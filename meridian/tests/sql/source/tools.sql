@@ -80,7 +80,8 @@ SELECT objid::regclass, objsubid FROM pg_depend JOIN pg_collation c ON c.oid = r
 SELECT classid::regclass, objsubid, deptype FROM pg_shdepend WHERE refobjid = 'market_clerk'::regrole
 SELECT relnatts FROM pg_class WHERE oid = 'market.notes'::regclass
 SELECT relname FROM pg_stat_all_indexes WHERE relname LIKE '%events' UNION ALL SELECT relname FROM pg_statio_all_tables WHERE relname LIKE '%events'
-SELECT format_type(typarray, NULL), typarray::regtype FROM pg_type WHERE typname IN ('xid', 'regproc')
+SELECT format_type(typarray, NULL), typarray::regtype FROM pg_type WHERE typname IN ('xid', 'cstring', 'regproc')
+SELECT typname, typtype, typcategory, typelem::regtype FROM pg_type WHERE typname IN ('_xid', '_cstring')
 DROP EXTENSION "uuid-ossp"
 DROP SCHEMA market CASCADE
 DROP ROLE market_clerk
