@@ -128,8 +128,14 @@ async fn on_attribute(
     attribute: &str,
     text: Option<&str>,
 ) -> SqlResult<()> {
-    let found = enums::named(edit, name).ok().filter(|(id, _)| datum::TypeId(*id).is_composite());
+    if let Some(schema) = name.schema.as_deref().filter(|schema| !edit.catalog.schema_exists(schema)) {
+        edit.schema(schema)?;
+    }
+
+    // Only a composite type counts as a relation.
+    let found = enums::find(edit, name).filter(|(id, _)| datum::TypeId(*id).is_composite());
     let (id, ty) = found.ok_or_else(|| undefined_table(name))?;
+
     let found = ty.definition.iter().flat_map(|own| &own.columns).find(|own| own.name == attribute);
     let Some(number) = found.map(|own| own.id) else {
         let text = format!("column \"{attribute}\" of relation \"{}\" does not exist", ty.name);

@@ -89,7 +89,7 @@ fn taken(label: &str) -> SqlError {
 }
 
 /// An enum type by name; `None`: no type has the name.
-fn find(edit: &Editor<'_>, name: &ObjectName) -> Option<(u32, Arc<EnumDescriptor>)> {
+pub fn find(edit: &Editor<'_>, name: &ObjectName) -> Option<(u32, Arc<EnumDescriptor>)> {
     let id = planner::CatalogView::enum_named(&edit.catalog, name.schema.as_deref(), &name.name)?.0;
     Some((id, edit.snapshot().enum_by_id(id)?.clone()))
 }

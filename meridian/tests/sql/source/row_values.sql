@@ -63,6 +63,9 @@ CREATE TABLE glossary OF entry;
 SELECT attrelid::regclass, attname, attcollation = (SELECT oid FROM pg_collation WHERE collname = 'C') FROM pg_attribute WHERE attrelid IN ('entry'::regclass, 'glossary'::regclass) AND attnum > 0 AND NOT attisdropped ORDER BY attrelid::regclass::text, attnum;
 COMMENT ON COLUMN entry.code IS 'as it is printed';
 COMMENT ON COLUMN entry.missing IS 'nothing';
+COMMENT ON COLUMN nowhere.entry.code IS 'nothing';
+COMMENT ON COLUMN public.missing.code IS 'nothing';
+COMMENT ON COLUMN pg_catalog.int4.code IS 'nothing';
 SELECT col_description('entry'::regclass, 1), col_description('entry'::regclass, 2);
 SELECT objsubid, description FROM pg_description WHERE objoid = 'entry'::regclass AND classoid = 'pg_class'::regclass;
 
