@@ -1,6 +1,7 @@
 //! What the planner asks of the catalog. Synchronous: the router answers from the catalog that it holds in memory, at one
 //! version for the whole of a statement.
 
+use crate::plan::Access;
 use crate::statistics::TableStatistics;
 use catalog::{ColumnDescriptor, RoleDescriptor, SequenceDescriptor, TableDescriptor};
 use datum::collation::{Collation, predefined};
@@ -185,6 +186,14 @@ pub trait CatalogView {
     /// `role`: the owner of the view that names the table; `None`: the current role.
     fn row_rights(&self, _table: &TableRef, _role: Option<u32>) -> RowRights {
         RowRights::ByPolicies(Vec::new())
+    }
+
+    /// Checks privileges that a plan would need. The binder asks only to choose among the errors of a statement that it refuses.
+    ///
+    /// # Errors
+    /// `InsufficientPrivilege`.
+    fn check_access(&self, _access: &Access) -> Result<(), datum::DatumError> {
+        Ok(())
     }
 
     /// Whether the session has asked that no view of users be opened, as pg_dump does.

@@ -13,7 +13,7 @@ use catalog::rights::{self, Denied, Need};
 use datum::{Datum, DatumError, EnumTypes, TypeId, types};
 use kv::DomicileId;
 use planner::parse::ddl::{ObjectName, TEMPORARY_SCHEMA};
-use planner::plan::Pinned;
+use planner::plan::{Access, Pinned};
 use planner::statistics::TableStatistics;
 use planner::view::{CatalogView, RowRights, VirtualTable};
 use planner::{REGION_TYPE, REGION_TYPE_ELSEWHERE};
@@ -236,6 +236,10 @@ impl CatalogView for SessionCatalog {
             }
             true => RowRights::Refused,
         }
+    }
+
+    fn check_access(&self, access: &Access) -> Result<(), DatumError> {
+        self.need_access(access).map_err(|denied| DatumError::InsufficientPrivilege(denied.0.message))
     }
 
     fn is_remote(&self, table: &planner::TableRef) -> bool {

@@ -684,6 +684,10 @@ impl Binder<'_> {
                         _ if columns.is_empty() => vec![item(ExprKind::Star(vec![]), s.at)],
                         _ => columns.iter().map(named).collect(),
                     };
+                    if let Relation::Table(table) = self.relation(name)? {
+                        self.check_copy_to(&table, columns)?;
+                    }
+
                     let from = vec![ast::TableExpr::Table { name: name.clone(), alias: None, at: name.at }];
                     let select = ast::Select { items, from, ..ast::Select::empty(s.at) };
                     let q = ast::Query {
@@ -708,11 +712,6 @@ impl Binder<'_> {
             return error(PlanErrorKind::SyntaxError("COPY FROM needs a table".into()), s.at);
         };
         let table = self.target_table(name, "copy to")?;
-        if self.policies(&table, None)?.is_some() {
-            let what = "COPY FROM not supported with row-level security".to_owned();
-            return Err(PlanError::new(PlanErrorKind::FeatureNotSupported(what))
-                .with_hint("Use INSERT statements instead."));
-        }
         let columns = written(&table);
         let mut input = Vec::new();
         let index = |id: u32| columns.iter().position(|c| c.id == id);
@@ -727,6 +726,8 @@ impl Binder<'_> {
             }
         }
         self.need_columns(None, &table, privilege::INSERT, input.iter().map(|at| columns[*at].id));
+        self.check_copy_from(&table).map_err(|refusal| self.missing_privilege_or(refusal))?;
+
         let mut values = Vec::new();
         for (i, c) in columns.iter().enumerate() {
             values.push(match input.iter().position(|x| *x == i) {
@@ -747,6 +748,31 @@ impl Binder<'_> {
         let columns = columns.iter().map(|c| c.id).collect();
         let copy = CopyFrom { table, input, columns, values, filter, generated, checks, options };
         Ok(PlanKind::CopyFrom(Box::new(copy)))
+    }
+
+    fn check_copy_from(&self, table: &TableRef) -> Result<()> {
+        if self.policies(table, None)?.is_none() {
+            return Ok(());
+        }
+        let what = "COPY FROM not supported with row-level security".to_owned();
+        Err(PlanError::new(PlanErrorKind::FeatureNotSupported(what))
+            .with_hint("Use INSERT statements instead."))
+    }
+
+    /// Refuses a role that policies bind while `row_security` is off.
+    fn check_copy_to(&mut self, table: &TableRef, given: &[(String, usize)]) -> Result<()> {
+        let Err(refusal) = self.policies(table, None) else { return Ok(()) };
+
+        let names = if given.is_empty() { copied(table, given, 0)? } else { given.to_vec() };
+        let read = names.iter().filter_map(|(name, _)| table.descriptor.column_by_name(name));
+        self.need_columns(None, table, privilege::SELECT, read.map(|column| column.id));
+        Err(self.missing_privilege_or(refusal))
+    }
+
+    /// As in PostgreSQL, COPY reports a missing privilege before a `refusal` by row-level security.
+    fn missing_privilege_or(&self, refusal: PlanError) -> PlanError {
+        let denied = self.access.iter().find_map(|access| self.view.check_access(access).err());
+        denied.map_or(refusal, PlanError::from)
     }
 }
 

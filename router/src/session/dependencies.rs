@@ -104,6 +104,11 @@ impl CatalogView for Recorder<'_> {
         self.ask(("row_rights", None, &name), move |c, _, _| c.row_rights(&table, role), PartialEq::eq)
     }
 
+    /// Only a statement that fails asks, and it leaves no plan.
+    fn check_access(&self, access: &planner::plan::Access) -> Result<(), DatumError> {
+        self.catalog.check_access(access)
+    }
+
     fn is_remote(&self, table: &TableRef) -> bool {
         let (id, table) = (table.id.to_string(), table.clone());
         self.ask(("is_remote", None, &id), move |c, _, _| c.is_remote(&table), PartialEq::eq)

@@ -19,7 +19,7 @@ impl SessionCatalog {
     }
 
     /// Requires what the binder has noted.
-    pub(super) fn need_access(&self, access: &Access) -> SqlResult<()> {
+    pub(crate) fn need_access(&self, access: &Access) -> SqlResult<()> {
         let (AccessObject::Table(id) | AccessObject::Sequence(id)) = access.object;
         let role = access.role.unwrap_or(self.user_id);
         let listed = access.columns.iter().fold(0, |all, (privilege, _)| all | privilege);

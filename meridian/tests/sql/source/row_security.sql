@@ -37,6 +37,11 @@ SET LOCAL ROLE rs_ann; SELECT (SELECT max(body::int) FROM rs.notes n WHERE n.org
 SET LOCAL ROLE rs_ann; SELECT min(id), max(id) FROM rs.notes
 SET LOCAL ROLE rs_ann; SELECT id FROM rs.notes ORDER BY id DESC LIMIT 1
 SET LOCAL ROLE rs_ann; COPY rs.notes FROM STDIN
+SET LOCAL ROLE rs_own; CREATE TABLE rs.inbox (id int, body text); ALTER TABLE rs.inbox ENABLE ROW LEVEL SECURITY; GRANT INSERT (id) ON rs.inbox TO rs_ann
+SET LOCAL ROLE rs_ann; COPY rs.inbox FROM STDIN
+SET LOCAL ROLE rs_ann; COPY rs.inbox (id) FROM STDIN
+SET LOCAL ROLE rs_ann; COPY rs.inbox (missing) FROM STDIN
+DROP TABLE rs.inbox
 SET LOCAL ROLE rs_ann; SET LOCAL row_security = off; SELECT id FROM rs.notes
 SET LOCAL ROLE rs_own; SET LOCAL row_security = off; SELECT count(*) FROM rs.notes
 SET LOCAL ROLE rs_ann; INSERT INTO rs.notes VALUES (5, 'rs_ann', 1, '5') RETURNING id
