@@ -12,6 +12,7 @@ async fn text_follows_its_collation_and_its_client() {
     let demo = Demo::start();
     let (client, _) = session(&demo, 0, "app").await;
     indexes_serve_their_own_collation_only(&client).await;
+    revoke_finds_citext_in_the_schema_of_its_extension(&client).await;
     a_prepared_statement_follows_the_name_of_its_collation(&client).await;
     values_arrive_in_the_clients_encoding(&client).await;
     copy_converts_before_it_splits(&client).await;
@@ -65,6 +66,17 @@ async fn indexes_serve_their_own_collation_only(client: &Client) {
             .await
             .contains(r#"name character varying(20) COLLATE "de-x-icu""#)
     );
+}
+
+async fn revoke_finds_citext_in_the_schema_of_its_extension(client: &Client) {
+    run(client, "create schema extras; alter extension citext set schema extras").await;
+    refused(client, "revoke usage on type extras.citext from public", "0A000", "extensions").await;
+    refused(client, "revoke usage on type extras._citext from public", "0LP01", "array types").await;
+    refused(client, "revoke usage on type public.citext from public", "42704", "does not exist").await;
+    refused(client, "revoke usage on type citext from public", "42704", "does not exist").await;
+
+    run(client, "alter extension citext set schema public; drop schema extras").await;
+    refused(client, "revoke usage on type citext from public", "0A000", "extensions").await;
 }
 
 async fn a_prepared_statement_follows_the_name_of_its_collation(client: &Client) {

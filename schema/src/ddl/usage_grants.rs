@@ -6,6 +6,8 @@ use crate::editor::Editor;
 use catalog::descriptor::UsageGrants;
 use catalog::rights::{Acl, Object};
 use datum::TypeId;
+use datum::extensions::citext;
+use planner::CatalogView;
 use planner::parse::ddl::{ObjectName, Privilege};
 use tables::error::{SqlError, SqlResult, SqlState};
 
@@ -17,16 +19,26 @@ pub fn type_named(edit: &Editor<'_>, name: &ObjectName) -> SqlResult<u32> {
 
     let element =
         name.name.strip_prefix('_').map(|rest| ObjectName { name: rest.to_owned(), ..name.clone() });
-    if element.is_some_and(|element| enums::exists(edit, &element)) {
+    if element.is_some_and(|element| exists(edit, &element)) {
         return Err(SqlError::new(SqlState::INVALID_GRANT_OPERATION, "cannot set privileges of array types")
             .with_hint("Set the privileges of the element type instead."));
     }
-    if enums::exists(edit, name) {
+    if exists(edit, name) {
         return Err(SqlError::unsupported(
-            "GRANT ON TYPE is not supported for built-in types and the row types of tables",
+            "GRANT ON TYPE is not supported for built-in types, those of extensions, and the row types of tables",
         ));
     }
     Err(enums::undefined(name))
+}
+
+/// As `enums::exists`, and finds citext too, which lies in the schema of its extension.
+fn exists(edit: &Editor<'_>, name: &ObjectName) -> bool {
+    let is_searched = |home: String| match &name.schema {
+        Some(schema) => *schema == home,
+        None => edit.catalog.search_path().contains(&home),
+    };
+    enums::exists(edit, name)
+        || name.name == citext::NAME && edit.catalog.extension_schema(citext::NAME).is_some_and(is_searched)
 }
 
 /// The id of the type that GRANT ON DOMAIN names.
