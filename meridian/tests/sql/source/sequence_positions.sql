@@ -55,6 +55,11 @@ ALTER TABLE own_checks DROP b
 ALTER TABLE own_checks DROP b CASCADE
 SELECT count(*) FROM pg_constraint WHERE conrelid = 'own_checks'::regclass
 DROP TABLE own_checks
+CREATE TABLE parted_checks (id serial, n int, CONSTRAINT low CHECK (n < currval('parted_checks_id_seq'))) PARTITION BY LIST (n)
+CREATE TABLE parted_checks_rest PARTITION OF parted_checks DEFAULT
+ALTER TABLE parted_checks DROP CONSTRAINT low, DROP COLUMN id
+SELECT count(*) FROM pg_constraint WHERE conrelid = 'parted_checks_rest'::regclass
+DROP TABLE parted_checks
 CREATE SEQUENCE ceiling_of_domain
 CREATE DOMAIN capped AS int CHECK (VALUE < currval('ceiling_of_domain'))
 ALTER SEQUENCE ceiling_of_domain RENAME TO cap

@@ -40,13 +40,12 @@ pub async fn alter_table(
         lock_subtree(edit, id).await?;
     }
 
-    // The defaults of the partitions depend on the sequence of a column, which goes with the named table's.
+    // The defaults and checks of the partitions may depend on the sequence of a column, which goes with the named table's.
     for partition in ids[1..].iter().rev() {
-        let own = below
-            .get_mut(partition)
-            .into_iter()
-            .flat_map(|own| own.extract_if(.., |action| matches!(action, AlterTable::DropColumn { .. })));
-        run(edit, *partition, own.collect()).await?;
+        let Some(own) = below.get_mut(partition) else { continue };
+        let stored = table(edit, *partition)?.descriptor;
+        let early = own.extract_if(.., |action| drops_column_or_check(&stored, action)).collect();
+        run(edit, *partition, early).await?;
     }
     alter_statement::change(edit, id, actions).await?;
     let after = edit.table_to_edit(id)?;
@@ -61,6 +60,14 @@ pub async fn alter_table(
         Box::pin(inherit::pass_down(edit, id, before)).await?;
     }
     attached::run_declared(edit, Effects::Several).await
+}
+
+fn drops_column_or_check(table: &TableDescriptor, action: &AlterTable) -> bool {
+    match action {
+        AlterTable::DropColumn { .. } => true,
+        AlterTable::DropConstraint { name, .. } => table.declared_checks().any(|check| check.name == *name),
+        _ => false,
+    }
 }
 
 /// Runs the share of a partition. The client has heard all there is to say from the named table.
