@@ -24,6 +24,7 @@ const PAGES_AHEAD_MAX: usize = 500;
 #[derive(Clone, Debug)]
 pub struct LockRequest {
     pub span: Span,
+    /// With `None` the key is only read, at the timestamp to which the locks have moved the transaction.
     pub strength: LockStrength,
     /// The span counts as read, so the commit fails if the lock was lost and somebody has written there. Without this the caller
     /// needs a condition of its own.
@@ -46,7 +47,7 @@ impl Coordinator {
             let limits = BatchLimits { untracked, ..BatchLimits::default() };
             let replies = self.read(requests, limits, true, wait, view).await?.replies;
 
-            found.extend(replies.into_iter().take(lot.len() - untracked).filter_map(|r| match r.reply {
+            found.extend(replies.into_iter().filter_map(|r| match r.reply {
                 Some(Reply::Get(got)) => Some(got),
                 _ => None,
             }));

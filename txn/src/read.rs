@@ -311,7 +311,9 @@ impl Coordinator {
                 match self.send(header, requests.clone()).await {
                     Ok(reply) => {
                         if locking {
-                            self.state.lock().note_granted(locked_keys(&requests, &reply), generation);
+                            let mut granted = locked_keys(&requests, &reply);
+                            granted.retain(|(_, lock)| *lock != LockStrength::None);
+                            self.state.lock().note_granted(granted, generation);
                         }
                         self.track(&requests[..requests.len() - limits.untracked], &reply, wait, view);
                         if self.state.lock().footprint.has_intents() {

@@ -206,7 +206,7 @@ impl Transaction {
     }
 
     /// Takes locks in one round trip for each range. Afterwards the read timestamp lies above all versions in their spans.
-    /// Returns the stored values of the single keys that count as read, in their order.
+    /// Returns the stored values of the single keys in their order, first of those that count as read.
     pub async fn lock_all(
         &self,
         locks: Vec<crate::LockRequest>,

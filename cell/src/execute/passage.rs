@@ -38,7 +38,16 @@ pub(super) struct Passage {
 impl Passage {
     /// Whether the batch only reads, and asks for new locks.
     pub(super) fn is_locking_read(&self) -> bool {
-        self.txn.is_some() && !self.batch.header.locks_again && self.batch.iter().all(takes_lock)
+        self.txn.is_some()
+            && !self.batch.header.locks_again
+            && self.batch.iter().any(takes_lock)
+            && self.batch.iter().all(|r| takes_lock(r) || matches!(r, Request::Get(_)))
+    }
+
+    /// Whether a locking read asks for this key without a lock.
+    pub(super) fn reads_beside_locks(&self, key: &kv::Key) -> bool {
+        let is_plain = |r: &Request| matches!(r, Request::Get(get) if get.key == *key) && !takes_lock(r);
+        self.is_locking_read() && self.batch.iter().any(is_plain)
     }
 
     /// The greatest timestamp that the lease must cover.

@@ -73,6 +73,12 @@ impl super::Executor {
                 return self.resolve(passage, &conflicts, holder, &record).await;
             }
             if passage.batch.header.wait_policy == WaitPolicy::Error as i32 {
+                // A push would make the holder prove all its reads again, for a sender that is ready to give up.
+                let want = if passage.reads_beside_locks(&first.key) {
+                    Want::Lock(kv::mvcc::LockStrength::Share)
+                } else {
+                    want
+                };
                 return match self.push(passage, &conflicts, holder, &first.key, want).await {
                     Ok(Fate::Gone) => Ok(()),
                     Ok(Fate::Pending) | Err(_) => Err(conflict_error(&first.key, holder.txn_id, 0)),

@@ -105,6 +105,37 @@ async fn a_reader_pushes_the_timestamp_of_a_live_writer_and_passes() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_read_beside_locks_that_do_not_wait_gives_way_to_a_live_writer() {
+    let (range, writer) = (Range::new(), txn(1, 2));
+    range.one(with_txn(&writer), put("counter", "new", 1)).await.unwrap();
+    heartbeat(&range, &writer).await;
+    range.set_clock(4);
+
+    let at_once = Header { wait_policy: WaitPolicy::Error as i32, ..with_txn(&txn(2, 4)) };
+    let refused = range.send(at_once.clone(), vec![lock("k"), get("counter")]).await;
+    assert!(matches!(refused, Err(KvError::LockConflict(_))), "{refused:?}");
+
+    // The writer could not commit if it had been pushed.
+    end(&range, &writer, &["counter"], TxnStatus::Committed).await;
+    range.send(at_once, vec![lock("k"), get("counter")]).await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_locking_read_with_a_plain_key_keeps_its_turn_at_a_newer_row() {
+    let range = Range::new();
+    range.set_clock(4);
+    range.one(header(), put("k", "newer", 0)).await.unwrap();
+
+    let late = range.send(with_txn(&txn(1, 2)), vec![lock("k"), get("counter")]).await;
+    assert!(matches!(late, Err(KvError::WriteTooOld(_))), "{late:?}");
+    heartbeat(&range, &txn(1, 2)).await;
+
+    let at_once = Header { wait_policy: WaitPolicy::Error as i32, ..with_txn(&txn(2, 5)) };
+    let refused = range.one(at_once, lock("k")).await;
+    assert!(matches!(refused, Err(KvError::LockConflict(_))), "{refused:?}");
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_circle_of_two_is_found_within_a_second_and_the_youngest_dies() {
     let range = Arc::new(Range::new());
     let (old, young) = (txn(1, 2), txn(2, 3));

@@ -141,7 +141,7 @@ impl Editor<'_> {
         let (what, is_careful) = (self.describe(&wanted), self.session.in_block && !of_objects.is_empty());
         let is_read_beside = self.run.current_at.is_zero();
         let locking = async {
-            if is_careful && is_read_beside && locks::try_acquire(txn, &wanted, &[]).await?.is_some() {
+            if is_careful && is_read_beside && locks::try_acquire(txn, &wanted).await? {
                 return Ok(false);
             }
             waiter.behind_lock(&what, locks::acquire(txn, &wanted)).await.map(|()| true)

@@ -6,7 +6,7 @@
 
 use crate::lease::{Lease, Use};
 use crate::rows::locks::{self, Lock};
-use futures::future::try_join_all;
+use futures::future::{try_join, try_join_all};
 use imbl::{OrdMap, OrdSet};
 use kv::{Key, Span, Timestamp, reply::GetReply, request::WaitPolicy};
 use tables::error::{Retry, SqlError, SqlResult, SqlState};
@@ -43,21 +43,20 @@ impl DeferredLocks {
         rows: &[Key],
     ) -> SqlResult<Vec<GetReply>> {
         let (wanted, current_at) = (self.locks.iter().cloned().collect(), lease.now());
-        let (found, newest, ()) = tokio::try_join!(
-            biased;
-            locks::try_acquire(txn, &wanted, rows),
-            lease.cache.refresh(),
-            self.require_empty(lease, current_at),
-        )?;
+        let locking = locks::try_acquire_and_read(txn, &wanted, rows);
+        let (found, ()) = try_join(locking, self.require_empty(lease, current_at)).await?;
+        let found = found.ok_or_else(DeferredLocks::refusal)?;
 
-        // An earlier holder that has committed after the look at the catalog has moved the read timestamp.
-        let is_current = newest.version == self.version && txn.read_ts() <= current_at;
-        let found = found.filter(|_| is_current).ok_or_else(DeferredLocks::refusal)?;
+        // The look at the empty tables says nothing of a later read timestamp.
+        if found.version != self.version || txn.read_ts() > current_at {
+            lease.cache.reach(found.version).await?;
+            return Err(DeferredLocks::refusal());
+        }
 
         for lock in &wanted {
             locks::mark(txn, lock).await?;
         }
-        Ok(found)
+        Ok(found.rows)
     }
 
     /// Whether a fence of these uses keeps all writers from the tables that were taken for empty.

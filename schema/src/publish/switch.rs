@@ -113,7 +113,8 @@ impl Switch<'_> {
         txn.begin_statement();
         let savepoint = txn.savepoint();
 
-        let (round, members) = try_join(asking, self.write()).await?;
+        // The request for the locks takes longer than the questions, so it leaves first.
+        let (members, round) = try_join(self.write(), asking).await?;
         if let Some(mut round) = round {
             let roster = members.clone();
             let completing =

@@ -10,10 +10,11 @@
 //! A *mark* is a deletion that the commit writes. A locking read that meets a newer mark moves its transaction's read timestamp
 //! above it. So a catalog that is current at that timestamp holds all that earlier holders of the lock have committed.
 
+use super::read::counter_value;
 use super::references::{living, needed_by};
 use crate::change::DescriptorChange;
 use catalog::names::{self, Name, NameKind};
-use catalog::{DescriptorKind, TableDescriptor};
+use catalog::{DescriptorKind, TableDescriptor, reserved};
 use kv::{DomicileId, Key, Span, encoding, key, mvcc::LockStrength, reply::GetReply, request::WaitPolicy};
 use std::collections::BTreeSet;
 use tables::error::SqlResult;
@@ -170,33 +171,51 @@ fn code_of(object: Option<&DescriptorKind>) -> BTreeSet<Fact> {
 /// # Errors
 /// 55P03, 40P01; 40001 if an earlier holder has changed what `txn` has read.
 pub async fn acquire(txn: &Transaction, locks: &BTreeSet<Lock>) -> SqlResult<()> {
-    Ok(request(txn, locks, &[], WaitPolicy::Block).await.map(drop)?)
+    txn.allow_weak_locks();
+    Ok(txn.lock_all(requests_for(locks), WaitPolicy::Block).await.map(drop)?)
 }
 
-/// As `acquire`, but it waits for nobody, and also reads `rows` under shared locks. `None`: a lock is taken.
-pub async fn try_acquire(
+/// As `acquire`, but it waits for nobody. Says whether it has the locks.
+pub async fn try_acquire(txn: &Transaction, locks: &BTreeSet<Lock>) -> SqlResult<bool> {
+    Ok(try_requests(txn, requests_for(locks)).await?.is_some())
+}
+
+/// What was read together with locks.
+pub struct UnderLocks {
+    /// That of the catalog at the transaction's read timestamp. It holds all that earlier holders of the locks have committed.
+    pub version: u64,
+    pub rows: Vec<GetReply>,
+}
+
+/// As `try_acquire`. The same request reads `rows` under shared locks, and the catalog's counter, which the commit does not prove.
+pub async fn try_acquire_and_read(
     txn: &Transaction,
     locks: &BTreeSet<Lock>,
     rows: &[Key],
-) -> SqlResult<Option<Vec<GetReply>>> {
-    match request(txn, locks, rows, WaitPolicy::Error).await {
+) -> SqlResult<Option<UnderLocks>> {
+    let read = |key, strength, is_read| LockRequest { span: Span::point(key), strength, is_read };
+    let mut requests: Vec<_> = rows.iter().map(|key| read(key.clone(), LockStrength::Share, true)).collect();
+    requests.extend(requests_for(locks));
+    requests.push(read(reserved::catalog_version_key(), LockStrength::None, false));
+
+    let Some(mut found) = try_requests(txn, requests).await? else { return Ok(None) };
+    let version =
+        found.pop().and_then(|counter| counter.value).map_or(Ok(0), |bytes| counter_value(&bytes))?;
+    found.truncate(rows.len());
+    Ok(Some(UnderLocks { version, rows: found }))
+}
+
+/// `None`: a lock is taken.
+async fn try_requests(txn: &Transaction, requests: Vec<LockRequest>) -> SqlResult<Option<Vec<GetReply>>> {
+    txn.allow_weak_locks();
+    match txn.lock_all(requests, WaitPolicy::Error).await {
         Err(TxnError::LockNotAvailable { .. }) => Ok(None),
         found => Ok(Some(found?)),
     }
 }
 
-async fn request(
-    txn: &Transaction,
-    locks: &BTreeSet<Lock>,
-    rows: &[Key],
-    wait: WaitPolicy,
-) -> Result<Vec<GetReply>, TxnError> {
-    let shared = |key: &Key| LockRequest {
-        span: Span::point(key.clone()),
-        strength: LockStrength::Share,
-        is_read: true,
-    };
-    let mut requests: Vec<_> = rows.iter().map(shared).collect();
+fn requests_for(locks: &BTreeSet<Lock>) -> Vec<LockRequest> {
+    let mut requests = Vec::new();
     for lock in locks {
         let (strength, is_read) = (lock.strength(), matches!(lock, Lock::Rely(_)));
         requests.push(LockRequest { span: Span::point(lock.key()), strength, is_read });
@@ -208,11 +227,7 @@ async fn request(
             });
         }
     }
-
-    txn.allow_weak_locks();
-    let mut found = txn.lock_all(requests, wait).await?;
-    found.truncate(rows.len());
-    Ok(found)
+    requests
 }
 
 /// Buffers the mark of a lock.
