@@ -4,6 +4,7 @@ use super::{
     Connection,
     codec::{Decoder, Encoder, Frame, Kind},
     liveness::{Interest, Liveness},
+    wake_last,
 };
 use crate::{FRAME_BYTES_MAX, GATHER_BYTES_MAX, KEEP_ALIVE_INTERVAL};
 use std::{
@@ -18,6 +19,8 @@ use tokio::{
 };
 
 const READ_BYTES_MAX: usize = 64 << 10;
+/// After so many bytes of one long read or write, the thread runs its other tasks. Nobody may be watching their sockets meanwhile.
+pub(super) const TURN_BYTES_MAX: usize = 256 << 10;
 /// The first frame comes from a peer that has not been admitted yet.
 const FIRST_FRAME_BYTES_MAX: usize = 16 << 10;
 
@@ -71,7 +74,8 @@ impl SocketConnection {
     }
 
     fn poll_decode(&mut self, cx: &mut Context<'_>, bytes_max: usize) -> Poll<io::Result<Frame>> {
-        loop {
+        let mut turn_bytes = 0;
+        while turn_bytes < TURN_BYTES_MAX {
             let mut input = ready!(Pin::new(&mut self.socket).poll_fill_buf(cx))?;
             let available = input.len();
             if available == 0 {
@@ -86,7 +90,11 @@ impl SocketConnection {
             if let Some(frame) = frame {
                 return Poll::Ready(Ok(frame));
             }
+            turn_bytes += used;
         }
+
+        wake_last(cx.waker());
+        Poll::Pending
     }
 
     /// Shows the peer that this end lives. Bytes that already wait do that too, which bounds the pongs.
@@ -97,9 +105,13 @@ impl SocketConnection {
         }
     }
 
-    fn poll_write_all(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        while self.encoder.bytes() > 0 {
-            let written = ready!(Pin::new(&mut self.socket).poll_write(cx, self.encoder.chunk()))?;
+    /// Writes all that waits, or as much as one turn may. It is pending only while the peer holds it up.
+    fn poll_write_turn(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        let mut turn_bytes = 0;
+        while self.encoder.bytes() > 0 && turn_bytes < TURN_BYTES_MAX {
+            let chunk = self.encoder.chunk();
+            let chunk = &chunk[..chunk.len().min(TURN_BYTES_MAX)];
+            let written = ready!(Pin::new(&mut self.socket).poll_write(cx, chunk))?;
             if written == 0 {
                 return Poll::Ready(Err(io::ErrorKind::WriteZero.into()));
             }
@@ -109,6 +121,7 @@ impl SocketConnection {
                 self.liveness.note_heard();
             }
             self.encoder.advance(written);
+            turn_bytes += written;
         }
         Pin::new(&mut self.socket).poll_flush(cx)
     }
@@ -145,9 +158,15 @@ impl Connection for SocketConnection {
             return Poll::Ready(Ok(()));
         }
 
-        let flushed = self.poll_write_all(cx);
+        let flushed = self.poll_write_turn(cx);
         self.is_blocked = flushed.is_pending();
-        flushed
+        ready!(flushed)?;
+
+        if self.encoder.bytes() == 0 {
+            return Poll::Ready(Ok(()));
+        }
+        wake_last(cx.waker());
+        Poll::Pending
     }
 
     fn check_peer(&mut self, cx: &mut Context<'_>, interest: Interest) -> io::Result<()> {

@@ -175,3 +175,29 @@ async fn a_long_first_frame_is_rejected() {
 
     assert_eq!(connection(far).first_frame().await.unwrap_err().kind(), io::ErrorKind::InvalidData);
 }
+
+/// Gives the outcome of `work`, and how often it was polled.
+async fn count_polls<T>(work: impl Future<Output = T>) -> (T, usize) {
+    let (mut work, mut polls) = (std::pin::pin!(tokio::task::unconstrained(work)), 0);
+    let counted = poll_fn(|cx| {
+        polls += 1;
+        work.as_mut().poll(cx)
+    });
+    (counted.await, polls)
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_long_frame_leaves_its_thread_to_other_tasks_between_turns() {
+    const TURNS: usize = 8;
+    let frame =
+        Frame { kind: Kind::Data, sequence: 1, payload: vec![7; TURNS * socket::TURN_BYTES_MAX].into() };
+    let (near, far) = duplex(2 * frame.payload.len());
+    let (mut sender, mut receiver) = (connection(near), connection(far));
+
+    let (sent, writes) = count_polls(sender.send(frame.clone())).await;
+    let (received, reads) = count_polls(next(&mut receiver, Interest::Idle)).await;
+
+    sent.unwrap();
+    assert!(received.unwrap() == frame);
+    assert!(writes >= TURNS - 1 && reads >= TURNS - 1, "{writes} and {reads} polls");
+}
