@@ -4,7 +4,7 @@
 //! a router with a long pass    writes "passing", reads "strained", and brakes harder or less
 //! a router with statements     reads "passing"; writes "strained" if its p99 is well above what it was without a pass
 //! ```
-//! A router with neither sends nothing, and without clients a pass runs at full speed.
+//! A router with neither sends nothing, and without clients a pass runs at full speed. At a router with statements it begins braked.
 
 use super::claim;
 use catalog::reserved::JobIndex;
@@ -31,12 +31,14 @@ const BUCKETS: usize = 32 * BUCKETS_PER_DOUBLING;
 /// Statements suffer when their p99 has risen by more buckets than this, which is a factor of 1.2. With more, the level falls
 /// to 0 in the calm phases of a pass, and what follows at full speed doubles the p99 of the whole.
 const TOLERATED_BUCKETS: usize = 1;
-/// At level 1 a pass works on one small page at a time. Each further level adds a rest of its working time, divided by this.
+/// At level 1 a pass works on one small page at a time. Each further level adds a rest of the time of its writes, divided by this.
 const REST_DIVISOR: u32 = 3;
-/// The level at the first strain, and the highest. A pass still works three fifths of the time, so it always ends.
+/// The highest level, and that after a strain at full speed. A pass still works three fifths of the time, so it always ends.
 const LEVEL_MAX: u32 = 3;
 /// The level falls more slowly than it rises, so statements suffer in few windows.
 const CALM_WINDOWS_PER_LEVEL: u32 = 2;
+/// A pass is announced in its first window, judged in the second, and hears of that in the third.
+const UNJUDGED_WINDOWS: u32 = 3;
 /// Sending a page does not give way to statements, so pages are smaller by this factor under the brake.
 const PAGE_DIVISOR: u64 = 8;
 /// Shorter rests are saved up, because a timer would prolong each by a millisecond.
@@ -78,9 +80,14 @@ impl Brake {
         if self.is_on() { full.div_ceil(PAGE_DIVISOR) } else { full }
     }
 
-    /// A pass calls this between two pages, with the time that the last one took.
-    pub async fn rest(&self, worked: Duration) {
+    /// A pass calls this after a page whose work has given way to statements by itself.
+    pub fn note_page(&self) {
         self.pages.fetch_add(1, Relaxed);
+    }
+
+    /// A pass calls this after any other page, with the time that it took.
+    pub async fn rest(&self, worked: Duration) {
+        self.note_page();
         let rest = {
             let mut owed = self.owed_rest.lock();
             *owed += worked * self.level.load(Relaxed).saturating_sub(1) / REST_DIVISOR;
@@ -96,30 +103,24 @@ impl Brake {
         let (mut baseline, mut level) = (Baseline::default(), Level::default());
         loop {
             txn::beat::pause(WINDOW).await;
-            if let Err(error) = tokio::try_join!(self.judge(db, &mut baseline), self.adjust(db, &mut level)) {
+            let window = self.take_window();
+            if let Err(error) =
+                tokio::try_join!(judge(db, window, &mut baseline), self.adjust(db, window, &mut level))
+            {
                 tracing::debug!(error = %error.0.message, "the brake of jobs stays as it is");
             }
         }
     }
 
-    async fn judge(&self, db: &Db, baseline: &mut Baseline) -> SqlResult<()> {
-        let Some(window) = self.take_window() else { return Ok(()) };
-        if last_signal(db, JobIndex::Passing).await?.is_none() {
-            baseline.learn(window);
-        } else if baseline.is_exceeded_by(window) {
-            signal(db, JobIndex::Strained).await?;
-        }
-        Ok(())
-    }
-
-    async fn adjust(&self, db: &Db, level: &mut Level) -> SqlResult<()> {
-        let mut strained = None;
+    async fn adjust(&self, db: &Db, window: Option<Window>, level: &mut Level) -> SqlResult<()> {
         if self.pages.swap(0, Relaxed) > 0 {
             signal(db, JobIndex::Passing).await?;
-            strained = last_signal(db, JobIndex::Strained).await?;
+            level.follow(last_signal(db, JobIndex::Strained).await?);
+        } else {
+            level.follow(None);
+            level.stand_by(window);
         }
 
-        level.follow(strained);
         self.level.store(level.now, Relaxed);
         Ok(())
     }
@@ -139,6 +140,16 @@ impl Brake {
     }
 }
 
+async fn judge(db: &Db, window: Option<Window>, baseline: &mut Baseline) -> SqlResult<()> {
+    let Some(window) = window else { return Ok(()) };
+    if last_signal(db, JobIndex::Passing).await?.is_none() {
+        baseline.learn(window);
+    } else if baseline.is_exceeded_by(window) {
+        signal(db, JobIndex::Strained).await?;
+    }
+    Ok(())
+}
+
 async fn signal(db: &Db, row: JobIndex) -> SqlResult<()> {
     Ok(db.put(row.key(&[0]), db.clock().now().to_timestamp().encode_to_vec()).await?)
 }
@@ -155,6 +166,8 @@ struct Level {
     calm_windows: u32,
     /// The signal that has raised it last. Each counts once.
     raised_by: Option<Timestamp>,
+    /// For so many windows it does not fall to 0.
+    held_windows: u32,
 }
 
 impl Level {
@@ -162,13 +175,21 @@ impl Level {
     fn follow(&mut self, strained: Option<Timestamp>) {
         if strained.is_some() && strained != self.raised_by {
             let now = if self.now == 0 { LEVEL_MAX } else { LEVEL_MAX.min(self.now + 1) };
-            *self = Level { now, calm_windows: 0, raised_by: strained };
+            *self = Level { now, calm_windows: 0, raised_by: strained, held_windows: 0 };
             return;
         }
 
         self.calm_windows = (self.calm_windows + 1) % CALM_WINDOWS_PER_LEVEL;
         if self.calm_windows == 0 {
-            self.now = self.now.saturating_sub(1);
+            self.now = self.now.saturating_sub(1).max(self.held_windows.min(1));
+        }
+        self.held_windows = self.held_windows.saturating_sub(1);
+    }
+
+    /// Ends a window without a pass. If it had statements, they would suffer from the next pass before they could say so.
+    fn stand_by(&mut self, window: Option<Window>) {
+        if window.is_some() {
+            (self.now, self.held_windows) = (self.now.max(1), UNJUDGED_WINDOWS);
         }
     }
 }
@@ -228,6 +249,20 @@ mod tests {
             level.now
         });
         assert_eq!(levels, [3, 3, 3, 2, 2, 1, 2, 2, 3]);
+    }
+
+    #[test]
+    fn a_pass_beside_statements_is_braked_until_they_have_judged_it() {
+        let mut level = Level::default();
+        level.stand_by(None);
+        assert_eq!(level.now, 0);
+
+        level.stand_by(Some(window(600)));
+        let levels = [(); 4].map(|()| {
+            level.follow(None);
+            level.now
+        });
+        assert_eq!(levels, [1, 1, 1, 0]);
     }
 
     #[tokio::test(start_paused = true)]

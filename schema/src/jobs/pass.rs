@@ -238,7 +238,11 @@ impl Pages<'_> {
             let gathered = self.work.gather(rest.as_ref().map(|rest| &rest.start));
             let Some(rest) = rest else { return Ok(None) };
 
-            brake.rest(rested.elapsed()).await;
+            // A page that was only gathered has run on background threads. Its flush takes the rests.
+            match gathered {
+                Gathered::Nothing => brake.rest(rested.elapsed()).await,
+                Gathered::Little | Gathered::Enough => brake.note_page(),
+            }
             if !matches!(gathered, Gathered::Little) || begun.elapsed() >= GATHERED_AGE_MAX {
                 return Ok(Some(rest.start));
             }

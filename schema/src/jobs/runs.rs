@@ -28,6 +28,8 @@ const BLOCK_BYTES: usize = 4 << 20;
 /// The form for cells before 0.5 is several times as large.
 const FLATTENED_BLOCK_BYTES: usize = 512 << 10;
 const BLOCKS_IN_FLIGHT_MAX: usize = 3;
+/// A shorter run delays no statement, and the brake does not hear of it.
+const RESTED_RUN_BYTES_MIN: usize = 256 << 10;
 /// Bytes at which the runs are written. A pass holds twice as many.
 const GATHERED_BYTES_MAX: usize = 64 << 20;
 const ORDERED_BYTES_MAX: usize = 10 << 20;
@@ -159,7 +161,7 @@ impl Runs {
                 pass::join(oldest).await?;
             }
 
-            if !pages.is_empty() {
+            if total >= RESTED_RUN_BYTES_MIN {
                 cx.brake.rest(begun.elapsed()).await;
             }
         }
