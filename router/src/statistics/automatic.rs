@@ -92,8 +92,8 @@ async fn still_due(
     let present = Present::read(&services.db, table.database_id, &[id]).await?;
     match present.tables.get(&id) {
         None => services.changes.note_analysis(id, Timestamp::MAX, 0),
-        // Its rows may have gone to another index or region since, so it has not been quiet.
-        Some(stored) if stored.version != version => {
+        // Its rows may have gone to another index or region since, or are on their way, so it has not been quiet.
+        Some(stored) if stored.version != version || stored.table.rewritten_versions().next().is_some() => {
             services.changes.add(&[(id, 0)], now(services));
             return Ok(None);
         }
