@@ -44,6 +44,7 @@ at_most "from the start to the first query on an existing directory" 5 "$(since 
 at=$(now)
 pgbench -i -q -s "$scale" "$url" >"$work/pgbench.log" 2>&1 || fail "pgbench -i -s $scale"
 at_most "pgbench -i -s $scale" 120 "$(since "$at")" s
+sql "$url" "alter table pgbench_accounts split at values (50000)" >/dev/null
 for mode in simple extended prepared; do
   pgbench -n -c 8 -j 2 -T "$run" -M "$mode" "$url" >"$work/pgbench.log" 2>&1 || fail "pgbench -M $mode"
   clean_run "pgbench -c 8 -j 2 -T $run -M $mode" "$work/pgbench.log"
@@ -51,7 +52,7 @@ done
 pgbench -n -S -c 8 -j 2 -T "$run" "$url" >"$work/pgbench.log" 2>&1 || fail "pgbench -S"
 clean_run "pgbench -S -c 8 -j 2 -T $run" "$work/pgbench.log"
 is "balances equal the history" "t" "$(sql "$url" "$sums")"
-ranges=$(sql "$url" "select count(*) from meridian_catalog.ranges where domicile <> 'system'")
+ranges=$(sql "$url" "select count(distinct range_id) from meridian_catalog.table_ranges where table_name like 'pgbench%'")
 [ "$ranges" -ge 2 ] && ok "the tables span $ranges ranges" || fail "the tables span $ranges ranges"
 kill -9 "$demo"
 wait "$demo" 2>/dev/null || true

@@ -12,6 +12,7 @@ use anyhow::Context;
 use cell::{
     log::LogOptions,
     node::Blocking,
+    node::SplitSizes,
     server::{CellServer, Relay, accept},
     store::StoreOptions,
 };
@@ -108,8 +109,8 @@ pub struct Options {
     #[arg(long, value_name = "SECONDS", default_value_t = 300)]
     lost_after: u64,
     /// Ranges with more bytes than this are cut in two; for tests
-    #[arg(long, value_name = "BYTES", default_value_t = cell::node::SPLIT_BYTES, hide = true)]
-    split_bytes: u64,
+    #[arg(long, value_name = "BYTES", hide = true)]
+    split_bytes: Option<u64>,
     /// Round trip between regions, in milliseconds: as if they lay that far apart
     #[arg(long, value_name = "MS", default_value_t = 0, hide = true,
         value_parser = clap::value_parser!(u64).range(..=wan::ROUND_TRIP_MS_MAX))]
@@ -231,7 +232,7 @@ fn node_parts(
                 .disk_reserve
                 .map_or(cell::node::reserve::on_disk_of(disk_bytes), |mib| mib << 20),
             collect_after: Duration::from_secs(options.collect_after),
-            split_bytes: options.split_bytes,
+            split_sizes: options.split_bytes.map_or(SplitSizes::on_disk_of(disk_bytes), SplitSizes::all),
             store: options.store.clone(),
             query_memory: crate::queries::shared_memory(options.memory / 4),
         }),

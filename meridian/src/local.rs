@@ -144,7 +144,7 @@ impl LocalCluster {
                     Arc::new(peers.within(&place.region)) as Arc<dyn PeerTransport>,
                 )
             };
-            config.split_bytes = split_bytes.unwrap_or(config.split_bytes);
+            config.split_sizes = split_bytes.map_or(config.split_sizes, cell::node::SplitSizes::all);
             let cell = Cell::start(config).await.with_context(|| format!("cell {}", place.zone))?;
             cell.set_sender(senders[&place.region].clone());
             let descriptor = CellDescriptor {

@@ -2,7 +2,7 @@
 
 use crate::{sql, upgrade};
 use async_trait::async_trait;
-use cell::node::CellConfig;
+use cell::node::{CellConfig, SplitSizes};
 use control::seam::{Catalog, CellPolicies, DomicileUsers, NamedDomiciles};
 use control::{ControlError, ControlResult, view::View};
 use kv::DomicileId;
@@ -89,8 +89,7 @@ pub struct CellSettings {
     pub disk_reserve_bytes: u64,
     /// Versions that were replaced longer ago are collected.
     pub collect_after: Duration,
-    /// Ranges with more bytes than this are cut in two.
-    pub split_bytes: u64,
+    pub split_sizes: SplitSizes,
     /// The directory of its store.
     pub store: std::path::PathBuf,
     pub query_memory: Arc<exec::SharedMemory>,
@@ -101,7 +100,7 @@ impl CellPolicies for CellSettings {
         CellConfig {
             disk_reserve_bytes: self.disk_reserve_bytes,
             collect_after: self.collect_after,
-            split_bytes: self.split_bytes,
+            split_sizes: self.split_sizes,
             travel: Some(TravelPolicies::new(db.clone())),
             splits: Some(schema::cuts::GroupSplits::new(db.clone())),
             programs: Some(Arc::new(crate::programs::Programs)),

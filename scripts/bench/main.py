@@ -8,7 +8,7 @@ import bulk
 import short
 from servers import Servers
 
-CASES = ["select1", "read", "update", "tpcb", "spread", "bulk", "digest", "idle"]
+CASES = ["select1", "read", "update", "tpcb", "cut", "spread", "bulk", "digest", "idle"]
 IDLE_RANGES = 1000
 IDLE_AFTER_S = 90
 IDLE_FOR_S = 60
@@ -43,6 +43,8 @@ def load_and_settle(options, servers):
 
 
 def short_transactions(options, servers, case):
+    if case in ("cut", "spread"):
+        servers.cut_apart()
     if case == "spread":
         servers.pin_apart()
 

@@ -13,6 +13,8 @@ import psycopg
 TPCB_RANGES = """select range_id, leaseholder, string_agg(distinct substr(table_name, 9), '+') from meridian_catalog.table_ranges
     where table_name like 'pgbench%' group by 1, 2 order by 1"""
 PIN_WAIT_S = 60
+# Half a second each: longer than a cell takes to notice a large range.
+CUT_LOOKS = 8
 REST_WAIT_S = 30
 
 
@@ -87,12 +89,19 @@ class Servers:
         """What Meridian does in the background must not slow PostgreSQL's next turn."""
         self.meridian.await_rest()
 
+    def cut_apart(self):
+        """Gives the branches a range without accounts. The other tables are then cut by their size, as in a large database."""
+        self.ask("alter table pgbench_branches split at values (1)")
+        seen = None
+        while (ranges := [number for number, _, _ in self.ask(TPCB_RANGES)]) != seen:
+            seen = ranges
+            for _ in range(CUT_LOOKS):
+                self.use_tables()
+            self.await_rest()
+
     def pin_apart(self):
         """Pins the range of the branches to another cell than the other ranges."""
         ranges = self.ask(TPCB_RANGES)
-        if len(ranges) < 2:
-            raise SystemExit("pgbench's tables lie in one range: raise --scale")
-
         home = int(ranges[0][1].removeprefix("s"))
         wanted = {number: home % 3 + 1 if "branches" in tables else home for number, _, tables in ranges}
         for number, store in wanted.items():

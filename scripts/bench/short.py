@@ -8,7 +8,7 @@ SCRIPTS = {
     "select1": "select 1;",
     "update": "\\set aid random(1, 100000 * :scale)\nupdate pgbench_accounts set abalance = abalance + 1 where aid = :aid;",
 }
-BUILT_IN = {"read": "select-only", "tpcb": "tpcb-like", "spread": "tpcb-like"}
+BUILT_IN = {"read": "select-only", "tpcb": "tpcb-like", "cut": "tpcb-like", "spread": "tpcb-like"}
 TURNS = 3
 HEADING = "case     clients  server        per_s   p50_ms   p99_ms  cpu_us/txn  failed  rate_ratio"
 

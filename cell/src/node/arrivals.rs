@@ -34,6 +34,8 @@ pub(super) struct Arrival {
     /// Number of the next part.
     next: u32,
     span: Span,
+    /// The size of its range.
+    bytes: u64,
     /// When the last part came; `None` while it is being kept.
     since: Option<Instant>,
 }
@@ -122,13 +124,32 @@ impl Inner {
             if !arrivals.contains_key(&range) && arrivals.len() >= ARRIVALS_MAX {
                 return Err(refused(format_args!("{ARRIVALS_MAX} snapshots are coming in")));
             }
-            let span = head.descriptor.span.clone();
-            let arrival = Arrival { snapshot: part.snapshot, next: 0, span, since: Some(Instant::now()) };
+
+            let (span, bytes) = (head.descriptor.span.clone(), head.applied.bytes);
+            let others = arrivals.iter().filter(|(other, _)| **other != range).map(|(_, a)| a.bytes);
+            self.check_room(others.fold(bytes, u64::saturating_add))?;
+            let arrival =
+                Arrival { snapshot: part.snapshot, next: 0, span, bytes, since: Some(Instant::now()) };
             arrivals.insert(range, arrival);
         }
         let state = self.config.state.clone();
         self.config.blocking.run(move || install::discard(&*state, range)).await.map_err(refused)
     }
+
+    /// Whether snapshots of so many bytes fit on the disk, first as parts and then as rows. They may use its reserve.
+    fn check_room(&self, bytes: u64) -> Result<(), TransportError> {
+        let (needed, free) = (bytes.saturating_mul(2), self.disk().free_bytes);
+        if needed > free {
+            let store = self.config.store_id;
+            return Err(refused(format_args!(
+                "snapshots need {} MiB of disk, and {store} has {} MiB left",
+                needed >> 20,
+                free >> 20
+            )));
+        }
+        Ok(())
+    }
+
     /// Whether this store may hold the replica: it was not removed, and nothing else lies there.
     fn check_place(&self, range: &RangeDescriptor, replica: ReplicaId) -> Result<(), TransportError> {
         let state = &*self.config.state;

@@ -72,7 +72,7 @@ impl Splits {
 
     pub(super) fn is_owed(&self, cell: &Inner, replica: &Replica) -> bool {
         let size = replica.applied().bytes;
-        size > cell.config.split_bytes
+        size > cell.config.split_sizes.of(&replica.descriptor())
             && self.last(replica.range_id()).is_none_or(|last| last.leaves_debt(size))
     }
 
@@ -83,7 +83,8 @@ impl Splits {
 
     pub(super) fn begin_if_due(&self, cell: &Arc<Inner>, slot: Slot) {
         let (range, bytes) = (slot.replica.range_id(), slot.replica.applied().bytes);
-        if bytes <= cell.config.split_bytes || self.last(range).is_some_and(|last| !last.allows_next(bytes)) {
+        let bytes_max = cell.config.split_sizes.of(&slot.replica.descriptor());
+        if bytes <= bytes_max || self.last(range).is_some_and(|last| !last.allows_next(bytes)) {
             return;
         }
         if !slot.replica.holds_lease() {

@@ -22,6 +22,7 @@ pub mod collect;
 pub mod counts;
 mod fence;
 mod idle;
+mod split_sizes;
 mod large_ranges;
 pub mod maintain;
 mod outsiders;
@@ -37,6 +38,7 @@ mod travel;
 
 pub use crate::blocking::Blocking;
 pub use programs::ProgramLimits;
+pub use split_sizes::SplitSizes;
 
 use crate::{
     concurrency::{Concurrency, Pusher, SenderPusher},
@@ -87,9 +89,6 @@ const UNBORN_WAIT: Duration = Duration::from_millis(50);
 const RANGE_ID_BLOCK: i64 = 16;
 /// A cell takes new ones when fewer are left.
 const RANGE_ID_RESERVE: u64 = 4;
-/// A larger range is cut: small enough for a snapshot of some seconds, and large enough that a transaction over a few tables
-/// mostly finds them in one range, where it commits with one proposal.
-pub const SPLIT_BYTES: u64 = 128 << 20;
 /// Room for what goes on when writes are refused: memtables that are flushed, compactions, log files.
 pub const DISK_RESERVE_BYTES: u64 = 512 << 20;
 
@@ -155,8 +154,7 @@ pub struct CellConfig {
     pub seed: u64,
     pub raft: Arc<crate::raft::Config>,
     pub blocking: Blocking,
-    /// A range of more bytes is cut in two.
-    pub split_bytes: u64,
+    pub split_sizes: SplitSizes,
     /// How often the state is made durable and the log truncated.
     pub persist_every: Duration,
     /// Entries that a purge must free at least, unless they are large or a disk is short of room.
@@ -213,7 +211,7 @@ impl CellConfig {
             seed: store_id.0,
             raft: crate::raft::config(),
             blocking: Blocking::Threads,
-            split_bytes: SPLIT_BYTES,
+            split_sizes: SplitSizes::default(),
             persist_every: Duration::from_secs(10),
             purge_entries_min: 2_000,
             disk_reserve_bytes: DISK_RESERVE_BYTES,

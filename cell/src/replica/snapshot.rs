@@ -26,6 +26,8 @@ const BYTES_PER_SECOND: u64 = 64 << 20;
 /// How long the receiver may take for a part, and for the installation at the end.
 const PART_WAIT: Duration = Duration::from_secs(10);
 const INSTALL_WAIT: Duration = Duration::from_secs(120);
+/// A large range gets a second to be installed for so many bytes.
+const INSTALLED_BYTES_PER_SECOND_MIN: u64 = 1 << 20;
 
 impl SnapshotSource for Replica {
     fn send_snapshot(
@@ -97,7 +99,10 @@ impl Replica {
                 send(SnapshotPart::new(snapshot, number, rows.into_bytes()), PART_WAIT).await?;
             }
         }
-        let answer = send(SnapshotPart::last(snapshot, number + 1, vote), INSTALL_WAIT).await?;
+
+        let wait =
+            INSTALL_WAIT.max(Duration::from_secs(local.applied.bytes / INSTALLED_BYTES_PER_SECOND_MIN));
+        let answer = send(SnapshotPart::last(snapshot, number + 1, vote), wait).await?;
         codec::decode_vote(&answer).map_err(|e| TransportError::Refused(e.to_string()))
     }
     /// Its rows are about to go: a follower's reads end here, and a lease that it still holds by its own old state.

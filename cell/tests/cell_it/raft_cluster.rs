@@ -4,7 +4,7 @@ use crate::raft_evaluator;
 use async_trait::async_trait;
 use cell::{
     memory::{MemoryLog, MemoryStore},
-    node::{Blocking, Cell, CellConfig, RangeStatus},
+    node::{Blocking, Cell, CellConfig, RangeStatus, SplitSizes},
     transport::LocalPeers,
 };
 use kv::{
@@ -41,7 +41,7 @@ pub struct Cluster {
     pub disks: BTreeMap<u64, Disk>,
     cells: Mutex<BTreeMap<u64, Cell>>,
     zero: Instant,
-    pub split_bytes: u64,
+    pub split_sizes: SplitSizes,
     pub purge_entries_min: u64,
     /// Clients leave this cell out.
     pub avoid: Mutex<Option<u64>>,
@@ -64,7 +64,7 @@ impl Cluster {
             disks: (1..=6).map(|s| (s, Disk::default())).collect(),
             cells: Mutex::default(),
             zero: Instant::now(),
-            split_bytes: 64 << 20,
+            split_sizes: SplitSizes::default(),
             purge_entries_min: 2_000,
             avoid: Mutex::new(None),
             plain: true,
@@ -102,7 +102,7 @@ impl Cluster {
             config.evaluator = raft_evaluator::make();
         }
         config.blocking = Blocking::Inline;
-        config.split_bytes = self.split_bytes;
+        config.split_sizes = self.split_sizes;
         config.purge_entries_min = self.purge_entries_min;
         // Only where a test asks for it.
         config.collect_after = Duration::from_secs(10);

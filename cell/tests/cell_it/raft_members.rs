@@ -181,11 +181,9 @@ async fn a_leaseholder_that_was_replaced_unawares_goes_and_lets_its_waiters_go()
 }
 
 #[tokio::test(start_paused = true)]
-async fn who_was_away_for_long_gets_a_snapshot() {
-    let mut c = Cluster::new();
-    c.purge_entries_min = 50;
-    let c = Arc::new(c);
-    c.begin().await;
+async fn who_was_away_for_long_gets_a_snapshot_when_its_disk_has_room() {
+    let c =
+        Cluster::started_with(|config| (config.purge_entries_min, config.disk_reserve_bytes) = (50, 0)).await;
     c.put(1, "x").await.unwrap();
     let follower = c.leaseholder(FIRST).unwrap() % 3 + 1;
     c.crash(follower).await;
@@ -196,7 +194,13 @@ async fn who_was_away_for_long_gets_a_snapshot() {
     let writing = keep_writing(&c, 300, "while it was away", 200);
     until("the log is not kept for ever", 200, || purged() > 200).await;
     writing.abort();
+
+    c.disks[&follower].state.set_free_bytes(c.statuses(FIRST).values().map(|s| s.bytes).max().unwrap());
     c.start(follower).await;
+    tokio::time::sleep(Duration::from_secs(20)).await;
+    assert_eq!(c.cell(follower).counters().snapshots_installed.load(Ordering::Relaxed), 0);
+
+    c.disks[&follower].state.set_free_bytes(u64::MAX);
     until("it has caught up", 60, || {
         let s = c.statuses(FIRST);
         let most = s.values().map(|s| s.applied_index).max().unwrap();

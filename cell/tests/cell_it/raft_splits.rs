@@ -112,13 +112,19 @@ async fn meta_rows_follow_a_split() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_range_that_grows_is_split_by_size() {
+async fn a_range_that_grows_is_split_by_size_and_a_whole_domicile_later() {
     let mut c = Cluster::new();
-    c.split_bytes = 20_000;
+    c.split_sizes = cell::node::SplitSizes { range_bytes: 20_000, whole_domicile_bytes: 80_000 };
     let c = Arc::new(c);
     c.begin().await;
     let value = "v".repeat(500);
-    for n in 0..200 {
+    for n in 0..100 {
+        c.put(n, &value).await.unwrap();
+    }
+    tokio::time::sleep(Duration::from_secs(10)).await;
+    assert_eq!(ranges(&c).len(), 1);
+
+    for n in 100..200 {
         c.put(n, &value).await.unwrap();
     }
     let largest = || c.cells().iter().flat_map(|cell| cell.ranges()).map(|r| r.bytes).max().unwrap();

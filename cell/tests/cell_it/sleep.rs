@@ -174,7 +174,7 @@ async fn collection_wakes_only_a_range_with_old_versions() {
 /// Three cells that cut ranges above 20,000 bytes, with a range that begins at the key 0.
 async fn with_small_ranges() -> (Arc<Cluster>, Db) {
     let mut c = Cluster::new();
-    (c.plain, c.split_bytes) = (false, 20_000);
+    (c.plain, c.split_sizes) = (false, cell::node::SplitSizes::all(20_000));
     let c = Arc::new(c);
     c.begin().await;
     c.cells().iter().for_each(Cell::allow_sleep);
