@@ -280,6 +280,21 @@ pub mod tests {
             .collect()
     }
 
+    /// A store closes with its last handle, which a task of the stopped cluster may hold a little longer.
+    async fn start_again(dir: &std::path::Path) -> LocalCluster {
+        let until = tokio::time::Instant::now() + std::time::Duration::from_secs(60);
+        loop {
+            match LocalCluster::start(dir, &places(), None).await {
+                Ok(cluster) => return cluster,
+                Err(error) => {
+                    let is_held = format!("{error:#}").contains("is in use by process");
+                    assert!(is_held && tokio::time::Instant::now() < until, "{error:#}");
+                    tokio::time::sleep(std::time::Duration::from_millis(50)).await;
+                }
+            }
+        }
+    }
+
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
     async fn what_was_committed_is_there_after_a_restart() {
         let dir = tempfile::tempdir().unwrap();
@@ -321,7 +336,7 @@ pub mod tests {
         drop(db);
         drop(cluster);
 
-        let cluster = LocalCluster::start(dir.path(), &places(), None).await.unwrap();
+        let cluster = start_again(dir.path()).await;
         let db = cluster.db("us-east");
         for i in 0..20u32 {
             assert_eq!(db.get(row(i)).await.unwrap().unwrap()[0], i as u8);
