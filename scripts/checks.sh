@@ -18,12 +18,12 @@ at_most() { # NAME LIMIT ACTUAL UNIT
 }
 sql() { psql "$1" -X -A -t -q -v ON_ERROR_STOP=1 -c "$2"; }
 
-# until_true NAME SECONDS COMMAND...: waits for a condition, with a bound.
+# until_true NAME SECONDS COMMAND...: waits for a condition, with a bound. A failure shows what the command says.
 until_true() {
   local name=$1 end=$((SECONDS + $2))
   shift 2
   until "$@" >/dev/null 2>&1; do
-    [ $SECONDS -lt $end ] || fail "$name: not in time"
+    [ $SECONDS -lt $end ] || fail "$name: not in time. $("$@" 2>&1)"
     sleep 0.1
   done
 }

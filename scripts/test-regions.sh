@@ -108,7 +108,12 @@ refuses() {
   ok "$1"
 }
 tool() { timeout 180 bin/meridian cell "$@" --join "$join" --certs "$work/admin"; }
-placement() { sql "$app" "select placement from meridian_catalog.ranges where domicile = '$1'" | grep -q "$2"; }
+placement() {
+  local said
+  said=$(sql "$app" "select placement from meridian_catalog.ranges where domicile = '$1'")
+  echo "$said"
+  grep -q "$2" <<<"$said"
+}
 all_may_stop() { tool list >"$work/list" && grep -q "0 under-replicated" "$work/list" && ! grep -q "may not stop\|ap-south" "$work/list"; }
 missing='no cell of region "ap-south" answers'
 

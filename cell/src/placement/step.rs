@@ -116,6 +116,10 @@ impl Map<'_> {
         let ordered = stores_where(range, ReplicaDescriptor::will_vote);
         let is_doomed = self.can_decide(range) && !self.has_majority(&ordered);
         let is_hurt = range.replicas.iter().any(|r| self.standing(r.store()) == Standing::Lost);
+        // An order that is taken back leaves its copies as non-voters. They are of no use while the wanted voters have no majority.
+        let target = self.target(range, domicile);
+        let is_blocked = self.can_decide(range) && !self.has_majority(&target.voters);
+        let is_unwanted = |s: StoreId| is_blocked && !ordered.contains(&s) && !target.readers.contains(&s);
         let refusal = |s: StoreId| match self.standing(s) {
             _ if !may_hold(domicile, self.region(s)) => {
                 Some(format!("{} may not hold it any more", self.region(s)))
@@ -123,7 +127,7 @@ impl Map<'_> {
             Standing::Lost => Some(format!("{s} was lost before it had its replica")),
             Standing::Leaving => Some(format!("{s} is to be empty, and had not got its replica")),
             Standing::Full => Some(format!("{s} has no room for its replica")),
-            Standing::Waiting if is_doomed || is_hurt => {
+            Standing::Waiting if is_doomed || is_hurt || is_unwanted(s) => {
                 Some(format!("{s} fell silent before it had its replica"))
             }
             Standing::Live | Standing::Waiting => None,
