@@ -120,7 +120,7 @@ impl Sweeper {
     async fn list_schemas(&mut self, db: &Db) -> SqlResult<()> {
         let txn = db.begin(TxnOptions { start: Some(db.clock().now().to_timestamp()), ..Default::default() });
         let counter = txn.get(reserved::catalog_version_key()).await?;
-        let version = counter.map_or(Ok(0), |bytes| rows::counter_value(&bytes))?;
+        let version = rows::counter_value(counter.as_deref())?;
         if version == self.catalog_version {
             return Ok(());
         }

@@ -12,8 +12,7 @@ use planner::parse::stored::rename_relations;
 /// The sequence that `text` means in the default of `column`.
 pub fn sequence(catalog: &SessionCatalog, column: &ColumnDescriptor, text: &str) -> Option<u32> {
     let snapshot = &catalog.snapshot;
-    let mut parts = names::split_name(text).ok()?;
-    let name = parts.pop()?;
+    let (schema, name) = names::split_relation(text)?;
 
     let owned = snapshot
         .sequence(column.owned_sequence)
@@ -30,7 +29,7 @@ pub fn sequence(catalog: &SessionCatalog, column: &ColumnDescriptor, text: &str)
         let mut found = catalog.sequences().filter(|(_, s)| s.name == name).map(|(id, _)| id);
         found.next().filter(|_| found.next().is_none())
     };
-    match parts.last() {
+    match &schema {
         Some(schema) => in_schema(schema).or(owned),
         None => owned.or_else(|| catalog.schemas(true).iter().find_map(in_schema)).or_else(anywhere),
     }
@@ -74,10 +73,9 @@ pub fn renamed_in(
 ) -> String {
     let snapshot = &catalog.snapshot;
     rename_relations(sql, |text| {
-        let mut parts = names::split_name(text).ok()?;
-        let name = parts.pop()?;
-        let schema_id = match parts.last() {
-            Some(schema) => snapshot.schema(catalog.database_id, schema)?.0,
+        let (schema, name) = names::split_relation(text)?;
+        let schema_id = match schema {
+            Some(schema) => snapshot.schema(catalog.database_id, &schema)?.0,
             None => home,
         };
 

@@ -41,6 +41,13 @@ pub fn split_name(text: &str) -> Result<Vec<String>, DatumError> {
     }
 }
 
+/// The schema, if there is one, and the name of a relation that a stored expression names. `None`: the text is no name.
+pub fn split_relation(text: &str) -> Option<(Option<String>, String)> {
+    let mut parts = split_name(text).ok()?;
+    let name = parts.pop()?;
+    Some((parts.pop(), name))
+}
+
 /// `schema.name`, quoted where needed.
 pub fn qualified(schema: &str, name: &str) -> String {
     format!("{}.{}", quote_ident(schema), quote_ident(name))

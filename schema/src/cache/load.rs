@@ -53,7 +53,7 @@ pub(super) async fn root(txn: &Transaction) -> SqlResult<CatalogSnapshot> {
     let counter = async { Ok(txn.get(reserved::catalog_version_key()).await?) };
     let (counter, ids) =
         tokio::try_join!(biased; counter, named_in(txn, names::database_span(0), usize::MAX))?;
-    let version = counter.map_or(Ok(0), |bytes| rows::counter_value(&bytes))?;
+    let version = rows::counter_value(counter.as_deref())?;
 
     let mut loaded = Loaded::default();
     loaded.read(txn, ids.into_iter().chain([reserved::CLUSTER_ID]).collect()).await?;

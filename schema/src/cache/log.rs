@@ -104,7 +104,7 @@ pub(super) fn reader(db: &Db, at: Timestamp) -> Transaction {
 }
 
 pub(super) fn version_in(counter: Option<Bytes>) -> SqlResult<u64> {
-    counter.map_or(Ok(0), |bytes| rows::counter_value(&bytes))
+    rows::counter_value(counter.as_deref())
 }
 
 /// The newest version. It lets a commit end that holds the counter: a push makes that one refresh all its reads, and the polls of

@@ -199,8 +199,7 @@ pub async fn try_acquire_and_read(
     requests.push(read(reserved::catalog_version_key(), LockStrength::None, false));
 
     let Some(mut found) = try_requests(txn, requests).await? else { return Ok(None) };
-    let version =
-        found.pop().and_then(|counter| counter.value).map_or(Ok(0), |bytes| counter_value(&bytes))?;
+    let version = counter_value(found.pop().and_then(|counter| counter.value).as_deref())?;
     found.truncate(rows.len());
     Ok(Some(UnderLocks { version, rows: found }))
 }

@@ -72,11 +72,12 @@ pub async fn stored_cluster_version(txn: &Transaction) -> SqlResult<ClusterVersi
 /// Locks the catalog's version, so that no other change of the cluster commits before `txn` ends.
 pub async fn locked_version(txn: &Transaction) -> SqlResult<u64> {
     let counter = txn.get_for_update(reserved::catalog_version_key(), WaitPolicy::Block).await?.value;
-    counter.map_or(Ok(0), |bytes| counter_value(&bytes))
+    counter_value(counter.as_deref())
 }
 
-/// The value of a counter row (8 bytes, big-endian).
-pub fn counter_value(bytes: &[u8]) -> SqlResult<u64> {
+/// The value of a counter row (8 bytes, big-endian); 0 before it is first written.
+pub fn counter_value(row: Option<&[u8]>) -> SqlResult<u64> {
+    let Some(bytes) = row else { return Ok(0) };
     let bytes: [u8; 8] = bytes.try_into().map_err(|_| SqlError::internal("a counter is not 8 bytes long"))?;
     Ok(u64::from_be_bytes(bytes))
 }

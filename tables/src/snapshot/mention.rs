@@ -8,7 +8,7 @@
 //!
 //! What only a check or a statistics object names is not required, because some routers of release 0.8 do not write its row.
 
-use crate::names::split_name;
+use crate::names::split_relation;
 use catalog::names::TABLE_NAMES;
 use catalog::{DescriptorKind, SequenceDescriptor, TableDescriptor};
 use kv::{DomicileId, Key, Span, encoding, key};
@@ -43,9 +43,8 @@ impl Subject {
     fn in_expression(sql: &str) -> Vec<Subject> {
         let mut subjects = Vec::new();
         rename_relations(sql, |text| {
-            let mut parts = split_name(text).ok()?;
-            let name = parts.pop()?;
-            subjects.push(Subject::InExpression { schema: parts.pop().unwrap_or_default(), name });
+            let (schema, name) = split_relation(text)?;
+            subjects.push(Subject::InExpression { schema: schema.unwrap_or_default(), name });
             None
         });
         subjects
