@@ -16,7 +16,6 @@ use super::table::{TableCodec, Tables};
 use super::travel::Travel;
 use crate::error::{Retry, SqlError, SqlResult, SqlState};
 use crate::query::RowBatch;
-use catalog::row::IndexCodec;
 use datum::table_functions::{Rows, TableFunction};
 use datum::{Datum, EvalContext};
 use kv::request::ColumnIds;
@@ -25,7 +24,7 @@ use planner::Scalar;
 use planner::plan::{IndexSpan, Rel, RelKind, RowLock, SetCall, SetFunction};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
-use txn::Transaction;
+use txn::{Transaction, Values};
 
 /// A read that is ready to run with any parameters.
 pub struct Pipeline {
@@ -210,27 +209,26 @@ impl ScanOp {
         entries.iter().map(row_key).collect()
     }
 
-    /// The rows of the primary index that pass the filter.
-    fn admitted(&self, rows: Vec<Entry>, full: &mut [Datum], env: Env<'_>) -> SqlResult<Vec<Entry>> {
+    /// The rows of the primary index that pass the filter. It may be volatile, so a version that has `passed` is not tested again.
+    fn admitted(
+        &self,
+        rows: Vec<Entry>,
+        passed: &HashMap<Key, Bytes>,
+        full: &mut [Datum],
+        env: Env<'_>,
+    ) -> SqlResult<Vec<Entry>> {
         let mut out = Vec::new();
-        for (key, value) in rows {
-            if self.admits(self.codec.primary(), &key, &value, full, env)? {
-                out.push((key, value));
+        for row in rows {
+            if passed.get(&row.0) == Some(&row.1) || self.admits(&row, full, env)? {
+                out.push(row);
             }
         }
         Ok(out)
     }
 
-    /// Whether a row passes the filter. `full`: room for it.
-    fn admits(
-        &self,
-        codec: &IndexCodec,
-        key: &Key,
-        value: &Bytes,
-        full: &mut [Datum],
-        env: Env<'_>,
-    ) -> SqlResult<bool> {
-        codec.decode(key, value, &self.wanted, full)?;
+    /// Whether a row of the primary index passes the filter. `full`: room for it.
+    fn admits(&self, (key, value): &Entry, full: &mut [Datum], env: Env<'_>) -> SqlResult<bool> {
+        self.codec.primary().decode(key, value, &self.wanted, full)?;
         let fetched: Vec<Datum> = self.fetch.iter().map(|p| full[*p].clone()).collect();
         Ok(passes(self.filter.as_ref(), &fetched, env)?)
     }
@@ -468,7 +466,6 @@ impl Cursor {
     /// Reads one page of the scan.
     async fn page(&mut self, pipeline: &Pipeline, op: &ScanOp, out: &mut RowBatch) -> SqlResult<()> {
         let State::Reading(Some(entries)) = &mut self.state else { return Ok(()) };
-        let index = &op.codec.indexes[op.index].codec;
         let lock = op.lock.filter(|_| op.index == 0);
         let options = PageOptions {
             wanted: if op.filter.is_some() { u64::MAX } else { self.scan_left },
@@ -496,38 +493,48 @@ impl Cursor {
             locked = direct.is_some();
             primary_rows = get(&self.txn, primary_keys, &of_rows, direct).await?;
         }
-        let codec = if op.index_join { op.codec.primary() } else { index };
-        if let Some(lock) = op.lock.filter(|_| !locked) {
-            // Lock only what passes the filter, then look again at the newest version. Of what is skipped or has changed, the rows
-            // that follow take the place.
-            let (mut rest, mut granted) = (primary_rows.into_iter(), Vec::new());
-            loop {
-                let mut chosen = Vec::new();
-                while ((granted.len() + chosen.len()) as u64) < self.scan_left
-                    && let Some((key, value)) = rest.next()
-                {
-                    if op.admits(codec, &key, &value, &mut full, env)? {
-                        chosen.push((key, value));
-                    }
-                }
-                if chosen.is_empty() {
-                    break;
-                }
+        match op.lock.filter(|_| !locked) {
+            Some(lock) => {
+                let granted = self.lock_admitted(op, primary_rows, lock, &of_rows, env).await?;
+                self.give(pipeline, op, &granted, None, env, out)
+            }
+            None => self.give(pipeline, op, &primary_rows, op.filter.as_ref(), env, out),
+        }
+    }
 
-                let keys = || chosen.iter().map(|row| row.0.clone()).collect();
-                if self.txn.lock_unchanged(keys(), lock.strength).await? {
-                    granted.append(&mut chosen);
-                    continue;
-                }
-                for (key, value) in get(&self.txn, keys(), &of_rows, Some(lock)).await? {
-                    if op.admits(codec, &key, &value, &mut full, env)? {
-                        granted.push((key, value));
-                    }
+    /// Locks the rows of the primary index that pass the filter, and returns the newest versions of those that still do. Later rows take
+    /// the place of those that are skipped or have changed.
+    async fn lock_admitted(
+        &self,
+        op: &ScanOp,
+        rows: Vec<Entry>,
+        lock: RowLock,
+        values: &Values,
+        env: Env<'_>,
+    ) -> SqlResult<Vec<Entry>> {
+        let mut full = vec![Datum::Null; op.codec.columns_len()];
+        let (mut rest, mut granted) = (rows.into_iter(), Vec::new());
+        loop {
+            let mut chosen = Vec::new();
+            while ((granted.len() + chosen.len()) as u64) < self.scan_left
+                && let Some(row) = rest.next()
+            {
+                if op.admits(&row, &mut full, env)? {
+                    chosen.push(row);
                 }
             }
-            primary_rows = granted;
+            if chosen.is_empty() {
+                return Ok(granted);
+            }
+
+            let keys = || chosen.iter().map(|row| row.0.clone()).collect();
+            if self.txn.lock_unchanged(keys(), lock.strength).await? {
+                granted.append(&mut chosen);
+            } else {
+                let newest = get(&self.txn, keys(), values, Some(lock)).await?;
+                granted.extend(op.admitted(newest, &chosen.into_iter().collect(), &mut full, env)?);
+            }
         }
-        self.give(pipeline, op, &primary_rows, env, out)
     }
 
     /// Reads one page of candidates for SKIP LOCKED, and locks as many of them as are wanted.
@@ -550,12 +557,15 @@ impl Cursor {
         let mut candidates = op.row_keys(&page.entries, &mut full)?;
         let entry_of: HashMap<Key, Key> =
             candidates.iter().cloned().zip(page.entries.iter().map(|entry| entry.0.clone())).collect();
+        let mut passed = HashMap::new();
         if op.filter.is_some() {
             let rows = match op.index_join {
                 true => get(&self.txn, candidates, &of_rows, Some(SEARCH)).await?,
                 false => page.entries,
             };
-            candidates = op.admitted(rows, &mut full, env)?.into_iter().map(|row| row.0).collect();
+            let rows = op.admitted(rows, &passed, &mut full, env)?;
+            candidates = rows.iter().map(|row| row.0.clone()).collect();
+            passed.extend(rows);
         }
 
         let mut granted = Vec::new();
@@ -571,17 +581,18 @@ impl Cursor {
                     .collect();
                 rows.retain(|row| still.contains(&row.0));
             }
-            granted.extend(op.admitted(rows, &mut full, env)?);
+            granted.extend(op.admitted(rows, &passed, &mut full, env)?);
         }
-        self.give(pipeline, op, &granted, env, out)
+        self.give(pipeline, op, &granted, None, env, out)
     }
 
-    /// Takes the rows of a page through the filter and the stages.
+    /// Takes the rows of a page through the stages, and before them through the `filter`, unless they have passed it.
     fn give(
         &mut self,
         pipeline: &Pipeline,
         op: &ScanOp,
         rows: &[Entry],
+        filter: Option<&Scalar>,
         env: Env<'_>,
         out: &mut RowBatch,
     ) -> SqlResult<()> {
@@ -592,7 +603,7 @@ impl Cursor {
             codec.decode(key, value, &op.wanted, &mut full)?;
             // The last use of a column takes it, earlier ones copy.
             let fetched: Vec<Datum> = op.fetch.iter().map(|p| full[*p].clone()).collect();
-            if !passes(op.filter.as_ref(), &fetched, env)? {
+            if !passes(filter, &fetched, env)? {
                 continue;
             }
             let row = if is_identity(&op.output, fetched.len()) {
