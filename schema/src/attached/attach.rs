@@ -72,6 +72,9 @@ pub async fn run(
         scaffold(stored)
     };
 
+    for &id in ids {
+        forget_reads_of_new_indexes(edit, id)?;
+    }
     let job = Job { client: Some(edit.txn.share_writes().await?), ..job };
     edit.schema.attached.begin(job_id, ids);
     let ready = edit.desk.jobs.attach(job, ids, &checked, &session.waiter).boxed().await?;
@@ -83,6 +86,18 @@ pub async fn run(
         .txn
         .refresh("another transaction has written what this one read before its schema change")
         .await?)
+}
+
+/// A statement that was undone may have used the ids that a job is about to fill. The store has not given them out yet, so what it has
+/// read there were its own writes, and the job's entries are no conflict.
+fn forget_reads_of_new_indexes(edit: &Editor<'_>, id: u32) -> SqlResult<()> {
+    let Some(stored) = edit.schema.stored_table(id) else { return Ok(()) };
+    let own = edit.table_to_edit(id)?;
+    let spans_in = |domicile| {
+        (stored.next_index_id..own.next_index_id).map(move |index| kv::key::index_span(domicile, id, index))
+    };
+    edit.txn.forget_reads(own.domiciles().into_iter().flat_map(spans_in).collect());
+    Ok(())
 }
 
 /// Runs a `FitRows` behind these scaffolds, each with the id of its table.
