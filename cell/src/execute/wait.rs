@@ -273,8 +273,8 @@ impl super::Executor {
         }
         // While this request waited, the lock may have become an intent, or another holder may have moved up.
         match conflicts.first() {
-            Some(first) if holder.replicated && spans.is_empty() => {
-                spans.push(Span::point(first.key.clone()))
+            Some(first) if holder.replicated && spans.first().is_none_or(|span| span.start != first.key) => {
+                spans.insert(0, Span::point(first.key.clone()))
             }
             Some(first) if !holder.replicated && ended => locks.release(&first.key, holder.txn_id),
             _ => {}

@@ -90,6 +90,25 @@ async fn an_intent_of_a_coordinator_that_is_gone_is_cleared_by_a_writer() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_lock_that_has_become_an_intent_is_cleared_with_the_intents_behind_it() {
+    let (range, holder) = (Arc::new(Range::new()), txn(1, 3));
+    range.send(header(), vec![put("a", "old", 0), put("b", "old", 0)]).await.unwrap();
+    range.set_clock(3);
+    range.send(with_txn(&holder), vec![lock("a"), put("b", "lost", 1)]).await.unwrap();
+
+    let span = Span::new(row("a"), row("c"));
+    let scan = Scan { span, reverse: false, lock: LockStrength::Exclusive as i32 };
+    let waiter = spawn(&range, with_txn(&txn(2, 3)), vec![Request::Scan(scan)]);
+    tokio::time::sleep(Duration::from_millis(10)).await;
+    range.one(with_txn(&holder), put("a", "lost", 2)).await.unwrap();
+    range.set_clock(20);
+
+    let reply = tokio::time::timeout(Duration::from_secs(5), waiter).await.unwrap().unwrap().unwrap();
+    let Some(Reply::Scan(found)) = &reply.replies[0].reply else { panic!("{reply:?}") };
+    assert_eq!(found.rows.iter().map(|row| &row.value[..]).collect::<Vec<_>>(), [b"old"; 2]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_reader_pushes_the_timestamp_of_a_live_writer_and_passes() {
     let range = Arc::new(Range::new());
     let writer = txn(1, 2);
