@@ -58,26 +58,53 @@ pub(crate) fn system_header(timeout_ms: u64) -> Header {
 /// # Errors
 /// Some may be left; sending it again is harmless.
 pub async fn resolve_intents(sender: &dyn Sender, intents: Vec<ResolveIntent>) -> Result<(), KvError> {
-    let (mut todo, mut header) = (intents, system_header(RESOLVE_TIMEOUT_MS));
+    let mut todo = intents;
     while !todo.is_empty() {
         let rest = todo.split_off(todo.len().min(RESOLVE_SPANS_MAX));
-        // A range sees at a glance that ascending spans do not meet.
-        todo.sort_by(|a, b| a.span.cmp(&b.span));
-        let requests = todo.iter().cloned().map(Request::ResolveIntent);
-        let reply = sender.send(BatchRequest::new(header.clone(), requests)).await?;
+        let resumed = resolve_once(sender, todo, system_header(RESOLVE_TIMEOUT_MS)).await?;
         // A range that stops short has the intents of a large write.
-        header.is_background |= reply
-            .replies
-            .iter()
-            .any(|r| matches!(&r.reply, Some(Reply::Done(done)) if done.resume.is_some()));
-        let resumed = todo.into_iter().zip(reply.replies).filter_map(|(intent, reply)| match reply.reply {
-            Some(Reply::Done(done)) => done.resume.map(|span| ResolveIntent { span, ..intent }),
-            _ => None,
-        });
-        todo = rest.into_iter().chain(resumed).collect();
+        if !resumed.is_empty() {
+            return Box::pin(resolve_large_write(sender, [resumed, rest].concat())).await;
+        }
+        todo = rest;
     }
     Ok(())
 }
+
+/// Works on both halves of the spans at once, so that a leaseholder evaluates one command while the other is replicated.
+async fn resolve_large_write(sender: &dyn Sender, mut lower: Vec<ResolveIntent>) -> Result<(), KvError> {
+    lower.sort_by(|a, b| a.span.cmp(&b.span));
+    let upper = lower.split_off(lower.len() / 2);
+
+    let resolve_half = |mut todo: Vec<ResolveIntent>| async move {
+        while !todo.is_empty() {
+            let rest = todo.split_off(todo.len().min(RESOLVE_SPANS_MAX));
+            let header = Header { is_background: true, ..system_header(RESOLVE_TIMEOUT_MS) };
+            todo = [resolve_once(sender, todo, header).await?, rest].concat();
+        }
+        Ok(())
+    };
+    futures::future::try_join(resolve_half(lower), resolve_half(upper)).await.map(drop)
+}
+
+/// Sends one batch, and returns what the ranges have left for another.
+async fn resolve_once(
+    sender: &dyn Sender,
+    mut intents: Vec<ResolveIntent>,
+    header: Header,
+) -> Result<Vec<ResolveIntent>, KvError> {
+    // A range sees at a glance that ascending spans do not meet.
+    intents.sort_by(|a, b| a.span.cmp(&b.span));
+    let requests = intents.iter().cloned().map(Request::ResolveIntent);
+    let reply = sender.send(BatchRequest::new(header, requests)).await?;
+
+    let resumed = intents.into_iter().zip(reply.replies).filter_map(|(intent, reply)| match reply.reply {
+        Some(Reply::Done(done)) => done.resume.map(|span| ResolveIntent { span, ..intent }),
+        _ => None,
+    });
+    Ok(resumed.collect())
+}
+
 /// Removes records after their intents; where there is none that costs no command. Of others' transactions (`own` is false)
 /// the record's leaseholder removes old ones only.
 pub(crate) async fn remove_records(sender: &dyn Sender, keys: Vec<Key>, own: bool) -> Result<(), KvError> {

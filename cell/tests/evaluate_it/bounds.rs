@@ -2,12 +2,15 @@
 
 use crate::harness::*;
 use kv::{
-    Bytes, Header, KvError, Reply, Request, Span, TxnStatus,
+    BatchReply, BatchRequest, Bytes, Header, KvError, Reply, Request, Span, TxnStatus,
     command::Keyspace,
     mvcc::LockRecord,
+    reply::TxnReply,
     request::{Put, ResolveIntent},
     transaction::SequenceRange,
 };
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::time::Duration;
 
 fn put(name: &str, value: &Bytes, sequence: u32) -> Request {
     Request::Put(Put { key: row(name), value: value.clone(), sequence })
@@ -53,4 +56,43 @@ async fn an_intent_forgets_the_values_that_are_superseded() {
     let intent = range.replica.store.rows(Keyspace::Locks).into_values().next().unwrap();
     let history = LockRecord::decode_from(&intent).unwrap().history;
     assert_eq!(history.iter().map(|value| value.sequence).collect::<Vec<_>>(), [1, 99, 100]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn both_halves_of_a_large_write_are_resolved_at_once() {
+    const ROWS: usize = 18_000;
+    let (range, writer) = (Range::new(), txn(1, 2));
+    let name = |n: usize| format!("{n:05}");
+    let puts = (0..ROWS).map(|n| put(&name(n), &Bytes::new(), 1));
+    range.send(with_txn(&writer), puts.collect()).await.unwrap();
+
+    // More spans than a batch takes, and more intents in a batch than a command takes.
+    let spans = (0..300).map(|n| Span::new(row(&name(60 * n)), row(&name(60 * n + 60))));
+    let status = TxnStatus::Committed as i32;
+    let record = TxnReply { status, write_ts: writer.write_ts, ..Default::default() };
+    let sender = Slow { range: &range, under_way: 0.into(), under_way_max: 0.into() };
+    txn::recover::resolve(&sender, spans.collect(), id(1), &record).await.unwrap();
+
+    let rows = |keyspace| range.replica.store.rows(keyspace).len();
+    assert_eq!((rows(Keyspace::Locks), rows(Keyspace::Versions)), (0, ROWS));
+    assert_eq!(sender.under_way_max.into_inner(), 2);
+}
+
+/// Delays each batch, and counts those that are under way together.
+struct Slow<'a> {
+    range: &'a Range,
+    under_way: AtomicUsize,
+    under_way_max: AtomicUsize,
+}
+
+#[async_trait::async_trait]
+impl txn::Sender for Slow<'_> {
+    async fn send(&self, batch: BatchRequest) -> Result<BatchReply, KvError> {
+        self.under_way_max.fetch_max(self.under_way.fetch_add(1, Relaxed) + 1, Relaxed);
+        tokio::time::sleep(Duration::from_millis(1)).await;
+        let header = Header { is_background: batch.header.is_background, ..header() };
+        let reply = self.range.send(header, batch.iter().cloned().collect()).await;
+        self.under_way.fetch_sub(1, Relaxed);
+        reply
+    }
 }
