@@ -7,7 +7,7 @@ use crate::server::Services;
 use catalog::TableDescriptor;
 use futures::future::BoxFuture;
 use kv::{Timestamp, timestamp::CLOSED_LAG_NS};
-use schema::statistics::store::{Present, Updates};
+use schema::statistics::store::{Present, Stored, Updates};
 use schema::statistics::{Analyst, Request, Trigger, turn};
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,6 +17,8 @@ use tokio::time::sleep;
 /// How often the router looks at its own counters, and after how long it goes on when it has just dealt with a table.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 const NEXT_TABLE_AFTER: Duration = Duration::from_millis(100);
+/// How often a pass looks whether it is still of use.
+const REWRITE_LOOK_EVERY: Duration = Duration::from_millis(500);
 
 /// Keeps the router's statistics fresh for as long as the returned future runs.
 pub fn upkeep(services: Arc<Services>) -> BoxFuture<'static, ()> {
@@ -43,7 +45,7 @@ async fn analyse_due_tables(services: &Arc<Services>) {
 
     let mut pause = LOOK_EVERY;
     loop {
-        sleep(pause).await;
+        txn::beat::pause(pause).await;
         pause = LOOK_EVERY;
         let Some(id) = services.changes.next_due(now(services)) else { continue };
 
@@ -93,8 +95,8 @@ async fn still_due(
     match present.tables.get(&id) {
         None => services.changes.note_analysis(id, Timestamp::MAX, 0),
         // Its rows may have gone to another index or region since, or are on their way, so it has not been quiet.
-        Some(stored) if stored.version != version || stored.table.rewritten_versions().next().is_some() => {
-            services.changes.add(&[(id, 0)], now(services));
+        Some(stored) if stored.version != version || is_being_rewritten(&stored.table) => {
+            services.changes.note_unrest(id, now(services));
             return Ok(None);
         }
         Some(stored) => {
@@ -125,7 +127,14 @@ async fn analyse(
         long_passes: Default::default(),
     };
     let request = Request { table_id: id, table: &stored.table, column_ids: None, writer: None };
-    let analysis = analyst.analyze(request).await?;
+    let analysis = tokio::select! {
+        biased;
+        analysis = analyst.analyze(request) => analysis?,
+        () = await_rewrite(services, id, table) => {
+            services.changes.note_unrest(id, now(services));
+            return Ok(());
+        }
+    };
 
     // A new table that is nearly empty may be filled at any moment, and a plan for no rows would be the worst then.
     let rows = analysis.counts.rows();
@@ -136,4 +145,21 @@ async fn analyse(
     }
     services.changes.note_analysis(id, at, rows);
     Ok(())
+}
+
+/// Returns when a table is dropped or a rewrite of it has begun. Statistics of its present rows would be thrown away then.
+async fn await_rewrite(services: &Services, id: u32, table: &TableDescriptor) {
+    let is_rewritten =
+        |stored: &Stored| stored.table.primary.id != table.primary.id || is_being_rewritten(&stored.table);
+    loop {
+        sleep(REWRITE_LOOK_EVERY).await;
+        let present = Present::read(&services.db, table.database_id, &[id]).await;
+        if present.is_ok_and(|present| present.tables.get(&id).is_none_or(is_rewritten)) {
+            return;
+        }
+    }
+}
+
+fn is_being_rewritten(table: &TableDescriptor) -> bool {
+    table.new_primary.is_some() || table.rewritten_versions().next().is_some()
 }

@@ -76,6 +76,14 @@ impl Changes {
         (tally.analysed_rows, tally.is_missed) = (analysed_rows, false);
     }
 
+    /// A table's rows may be moving. However long it has been due, it lets the others go first.
+    pub fn note_unrest(&self, id: u32, now: Timestamp) {
+        if let Some(tally) = self.0.lock().get_mut(&id) {
+            tally.last.forward(now);
+            tally.not_before = now.add_ns(QUIET_NS);
+        }
+    }
+
     pub fn postpone(&self, id: u32, now: Timestamp) {
         if let Some(tally) = self.0.lock().get_mut(&id) {
             tally.not_before = now.add_ns(STALE_NS);
@@ -115,6 +123,15 @@ mod tests {
         assert!(changes.is_due(2, second(14)));
         changes.note_analysis(2, second(5), 1_010);
         assert_eq!(changes.next_due(second(100)), None);
+    }
+
+    #[test]
+    fn a_table_under_a_long_rewrite_holds_up_no_other() {
+        let changes = Changes::default();
+        changes.add(&[(1, 100)], second(0));
+        changes.add(&[(2, 100)], second(90));
+        changes.note_unrest(1, second(100));
+        assert_eq!((changes.next_due(second(101)), changes.next_due(second(104))), (Some(2), Some(1)));
     }
 
     #[test]

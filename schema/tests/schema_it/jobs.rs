@@ -35,11 +35,11 @@ async fn newest(client: &Client, column: &str) -> String {
     jobs.first().and_then(|job| job.get(column)).unwrap_or_default().to_owned()
 }
 
-async fn becomes(client: &Client, column: &str, start: &str) {
+pub async fn becomes(client: &Client, column: &str, start: &str) {
     until(async || newest(client, column).await.starts_with(start)).await;
 }
 
-async fn tell(client: &Client, wish: &str) {
+pub async fn tell(client: &Client, wish: &str) {
     client.lines(&format!("{wish} JOB {}", newest(client, "job_id").await)).await;
 }
 

@@ -1,6 +1,7 @@
 //! Statistics over time: when they are renewed without being asked for, and when they are erased.
 
 use crate::client::Client;
+use crate::jobs::{becomes, tell};
 use crate::world::{ONE_REGION, ROUTERS, THREE_REGIONS, World, in_peace};
 use catalog::reserved::{self, TABLE_STATISTICS};
 use catalog::statistics::TableCounts;
@@ -130,5 +131,52 @@ fn values_leave_a_domicile_with_their_rows() {
         assert_eq!(left, [reserved::values_key(domicile, kept, 1)]);
         assert_eq!(world.db.get(reserved::counts_key(dropped)).await.unwrap(), None);
         assert_eq!((counted(world, "emptied").await, counted(world, "kept").await), (None, Some((2, 0))));
+    });
+}
+
+const SCAN_TIME: Duration = Duration::from_secs(15);
+
+/// Returns a client when another router is in the midst of analysing a table `t` of 2 MB.
+async fn amid_analysis(world: &World) -> Client {
+    world.tuning.lock().span_delay = Some(SCAN_TIME);
+    world.router(0).1.end();
+    world.start_router(0, 1);
+    let (router, life) = world.router(0);
+    life.run(router::statistics::upkeep(router.services().clone()));
+
+    let (loader, changer) = (world.connect(0, "loader").await, world.connect(1, "changer").await);
+    changer.lines("CREATE TABLE t (v int, id serial, filler text DEFAULT repeat('x', 20000))").await;
+    insert(&loader, "t", 100).await;
+    sleep(SCAN_TIME / 2).await;
+    changer
+}
+
+#[test]
+fn an_automatic_analysis_gives_way_to_a_change_of_type() {
+    in_peace(ONE_REGION, async |world| {
+        let changer = amid_analysis(world).await;
+        changer.lines("BEGIN; ALTER TABLE t ALTER v TYPE bigint").await;
+        sleep(8 * SCAN_TIME).await;
+        assert_eq!(counted(world, "t").await, None);
+
+        changer.lines("COMMIT").await;
+        until(async || counted(world, "t").await == Some((100, 1))).await;
+    });
+}
+
+#[test]
+fn an_automatic_analysis_gives_way_to_a_new_primary_key() {
+    in_peace(ONE_REGION, async |world| {
+        let (admin, slow) = (amid_analysis(world).await, world.connect(0, "slow").await);
+        let pause = async {
+            becomes(&admin, "status", "running").await;
+            tell(&admin, "PAUSE").await;
+        };
+        assert_eq!(tokio::join!(slow.refusal("ALTER TABLE t ADD PRIMARY KEY (id)"), pause).0, "55000");
+        sleep(8 * SCAN_TIME).await;
+        assert_eq!(counted(world, "t").await, None);
+
+        tell(&admin, "RESUME").await;
+        until(async || counted(world, "t").await == Some((100, 1))).await;
     });
 }
