@@ -16,9 +16,15 @@ impl Cell {
 }
 
 impl Inner {
-    /// The replicas that need maintenance.
+    /// The replicas that need maintenance. Those that sleep cost no time here.
     pub(super) fn awake_slots(&self) -> Vec<Slot> {
-        self.slots.read().values().filter(|slot| !slot.replica.is_asleep()).cloned().collect()
+        let (slots, mut awake) = (self.slots.read(), Vec::new());
+        self.shared.woken.lock().retain(|range| {
+            let slot = slots.get(range).filter(|slot| !slot.replica.is_asleep());
+            awake.extend(slot.cloned());
+            slot.is_some()
+        });
+        awake
     }
 
     /// Whether a range that this cell leads should go to sleep. For the maintenance of the cell.

@@ -546,6 +546,7 @@ impl Inner {
         replica.start(seed).await.map_err(|e| CellError::Start { range, why: e.to_string() })?;
         let evaluator = (self.config.evaluator)(replica.clone(), concurrency);
         self.slots.write().insert(range, Slot { replica: replica.clone(), evaluator });
+        self.shared.woken.lock().insert(range);
         self.born.notify_waiters();
         Ok(replica)
     }

@@ -77,17 +77,20 @@ struct Sleeper {
 
 pub(super) async fn run(cell: Weak<Inner>) {
     let (mut all_called, mut non_voters_called) = (Instant::now(), Instant::now());
+    // Whether a round for the non-voters may find anybody to call.
+    let mut has_callers = true;
     loop {
         txn::beat::pause(EVERY).await;
         let Some(inner) = cell.upgrade() else { return };
 
         let has_new = inner.shared.has_new_sleepers.swap(false, Ordering::AcqRel);
+        has_callers |= has_new;
         if all_called.elapsed() >= ALL_EVERY {
             all_called = Instant::now();
             inner.call_roll(Scope::All).await;
-        } else if non_voters_called.elapsed() >= NON_VOTERS_EVERY {
+        } else if has_callers && non_voters_called.elapsed() >= NON_VOTERS_EVERY {
             non_voters_called = Instant::now();
-            inner.call_roll(Scope::NonVoters).await;
+            has_callers = inner.call_roll(Scope::NonVoters).await;
         } else if has_new {
             inner.call_roll(Scope::Unconfirmed).await;
         }
@@ -95,7 +98,8 @@ pub(super) async fn run(cell: Weak<Inner>) {
 }
 
 impl Inner {
-    async fn call_roll(&self, scope: Scope) {
+    /// Says whether any replica had another to call.
+    async fn call_roll(&self, scope: Scope) -> bool {
         let (mut sleepers, by_store) = self.list_sleepers(scope);
         let clock = &self.config.clock;
         let began = clock.now().to_timestamp();
@@ -122,6 +126,7 @@ impl Inner {
         if was_trusted && clock.check().is_ok() {
             close_non_voters(&sleepers, began.saturating_sub_ns(CLOSED_LAG_NS + clock.max_offset_ns())).await;
         }
+        !sleepers.is_empty()
     }
 
     /// The replicas of a round, and for each other store the places of those about which it is asked.

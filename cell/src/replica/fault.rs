@@ -117,7 +117,7 @@ impl Replica {
             *fault = Some(Fault { text, suspect, since: Instant::now() });
         }
         self.granted.store(0, Ordering::Release);
-        self.sleep.is_asleep.store(false, Ordering::Release);
+        self.end_sleep();
         self.proposals.abandon();
 
         let Some(replica) = self.this.upgrade() else { return };

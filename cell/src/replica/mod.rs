@@ -57,7 +57,7 @@ use parking_lot::{Mutex, RwLock};
 use proposals::{Fate, Proposals};
 use state::{AppliedState, LeaseState, LocalState};
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     io,
     sync::{
         Arc, OnceLock, Weak,
@@ -97,6 +97,8 @@ pub struct Shared {
     pub faults: OnceLock<Arc<crate::faults::Faults>>,
     /// A replica has fallen asleep since the last roll call.
     pub(crate) has_new_sleepers: AtomicBool,
+    /// All replicas that are awake, and those that have fallen asleep or gone since the last maintenance.
+    pub(crate) woken: Mutex<BTreeSet<RangeId>>,
     seeds: AtomicU64,
     pace: Arc<CellPace>,
     blocking: Blocking,
@@ -191,6 +193,7 @@ impl Shared {
             host: OnceLock::new(),
             faults: OnceLock::new(),
             has_new_sleepers: AtomicBool::new(false),
+            woken: Mutex::default(),
             seeds: AtomicU64::new(seed),
             pace: Arc::default(),
         })

@@ -60,7 +60,7 @@ pub(super) struct Rest {
 pub(super) struct Sleep {
     /// Held while the group starts or stops, and while the log is changed without it.
     pub turning: Arc<tokio::sync::Mutex<()>>,
-    pub is_asleep: AtomicBool,
+    is_asleep: AtomicBool,
     pub rest: Mutex<Option<Rest>>,
     pub woke: Mutex<Option<Instant>>,
     /// Requests set the flag, and the maintenance turns it into a time.
@@ -84,6 +84,12 @@ impl Default for Sleep {
 impl Replica {
     pub fn is_asleep(&self) -> bool {
         self.sleep.is_asleep.load(Ordering::Acquire)
+    }
+
+    /// Hands the replica back to the maintenance of the cell.
+    pub(super) fn end_sleep(&self) {
+        self.sleep.is_asleep.store(false, Ordering::Release);
+        self.shared.woken.lock().insert(self.range_id);
     }
 
     /// The entry at which the replica sleeps, if it does.

@@ -68,7 +68,7 @@ impl Replica {
         self.note_need();
         let woke = Instant::now();
         *self.sleep.woke.lock() = Some(woke);
-        self.sleep.is_asleep.store(false, Ordering::Release);
+        self.end_sleep();
         if let Err(error) = self.start_group().await {
             return self.set_fault(format!("range {} does not wake: {error}", self.range_id));
         }

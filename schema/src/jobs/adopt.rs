@@ -57,7 +57,10 @@ pub async fn run_errands(cx: &Arc<Context>) {
             sleep(LOOK_SOON).await;
             versions.borrow_and_update().has_changed()
         } else {
-            timeout_at(beat::after(LOOK_EVERY), versions.changed()).await.is_ok()
+            // Only restricted rows need errands, but an idle router may not know of them yet.
+            let pause =
+                if has_restricted_database(cx) || !in_work.is_empty() { LOOK_EVERY } else { ADOPT_EVERY };
+            timeout_at(beat::after(pause), versions.changed()).await.is_ok()
         };
         if (has_changed && has_restricted_database(cx)) || !in_work.is_empty() {
             expected_until = Instant::now() + EXPECTED_FOR;
