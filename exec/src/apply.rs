@@ -1,9 +1,8 @@
 //! `Apply`: runs the subplan again for each outer row. The planner leaves only what it cannot decorrelate.
 
 use crate::ExecError;
-use crate::lower::{Node, only};
-use crate::rows::chunks;
-use crate::scope::{Row, Scope};
+use crate::rows::{Node, Row, chunks, only};
+use crate::scope::Scope;
 use datum::{Datum, SqlType};
 use futures::{StreamExt, TryStreamExt};
 use planner::plan::*;

@@ -1,7 +1,7 @@
 //! Operators of our own over record batches, as a node of a DataFusion plan.
 
 use crate::ExecError;
-use crate::lower::Node;
+use crate::rows::Node;
 use arrow::array::ArrayRef;
 use arrow::datatypes::SchemaRef;
 use arrow::record_batch::{RecordBatch, RecordBatchOptions};

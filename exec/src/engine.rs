@@ -1,5 +1,6 @@
 //! The door: runs a part of a plan, slots first.
 
+use crate::lower::lower;
 use crate::output::lower_output;
 use crate::resources::task;
 use crate::rows::{self, RowStream};
@@ -36,7 +37,7 @@ impl Engine {
                 values[index] = slot_value(&scope, slot.kind, &slot.rel, slot.ty).await?;
             }
             let top = lower_output(rel, &scope(plan, &ctx, values.into(), &ctes, &task))?;
-            rows::execute(&top, &crate::lower::types(rel), &task, ctx.memory_limit_bytes)
+            rows::execute(&top, &rows::types(rel), &task, ctx.memory_limit_bytes)
         };
         let rows = tokio::select! {
             biased;
@@ -65,7 +66,8 @@ pub(crate) fn scope(
     ctes: &Arc<[OnceCell<crate::scope::Materialised>]>,
     task: &Arc<TaskContext>,
 ) -> Scope {
-    let run = Run { plan: plan.clone(), ctx: ctx.clone(), slots, ctes: ctes.clone(), task: task.clone() };
+    let run =
+        Run { plan: plan.clone(), ctx: ctx.clone(), slots, ctes: ctes.clone(), task: task.clone(), lower };
     Scope { run: Arc::new(run), outer: Vec::new(), working: Vec::new(), key_filters: Vec::new() }
 }
 

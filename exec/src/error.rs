@@ -1,10 +1,17 @@
 //! Why a query failed, and how that comes back through DataFusion unharmed.
 
-use crate::resources::{SHARED_EXHAUSTED, SPILL_BYTES_MAX};
 use datafusion_common::DataFusionError;
 use datum::DatumError;
 use std::error::Error;
 use std::sync::Arc;
+
+/// Bytes that one query may spill.
+pub(crate) const SPILL_BYTES_MAX: u64 = 10 << 30;
+/// Begins the text of a refusal by the shared pool, and is followed by its size. Operators spill only for
+/// `ResourcesExhausted`, which carries nothing but a text.
+pub(crate) const SHARED_EXHAUSTED: &str = "shared memory exhausted: ";
+
+pub type BoxError = Box<dyn Error + Send + Sync>;
 
 /// Cheap to clone: DataFusion shares the error of a join's build side.
 #[derive(Clone, Debug, thiserror::Error)]

@@ -5,17 +5,17 @@
 //! ```
 //! No row leaves before all fragments are complete. Until then a failure costs only time: the gateway runs the subtree itself.
 
-use crate::gather::{self, Sent};
-use crate::lower::{Node, lower_here, types};
-use crate::rows::{RowStream, execute, later};
-use crate::scope::Scope;
+use crate::gather;
+use crate::rows::{Node, RowStream, execute, later, types};
+use crate::scope::{Lower, Scope};
+use crate::sender::{FragmentSender, Sent};
 use crate::{BoxError, ExecError};
 use futures::future::BoxFuture;
 use futures::stream::FuturesOrdered;
 use futures::{StreamExt, TryStreamExt};
 use planner::distribute::{
-    Broadcasts, Claim, Cut, Delivery, Finish, Fragment, Gateway, Home, Output, Part, RESULT_BYTES_MAX, Share,
-    Site, Slice, Spread, Stage, Way, operator,
+    Broadcasts, Claim, Cut, Delivery, Finish, Fragment, Home, Output, Part, RESULT_BYTES_MAX, Share, Site,
+    Slice, Spread, Stage, Way, operator,
 };
 use planner::program::with_values;
 use planner::wire::fragment as wire;
@@ -28,25 +28,8 @@ const KEY_SLICES_AT_ONCE: usize = 4;
 const BROADCAST_BYTES_MAX: usize = 3 << 20;
 const BROADCAST_VALUES_MAX: usize = 400_000;
 
-/// Has cells run the fragments of one query.
-pub trait FragmentSender: Send + Sync {
-    /// `None` once the query has given up on fragments.
-    fn gateway(&self) -> Option<Gateway<'_>>;
-    /// The slices of a cut of `part`, by where ranges and cells are now. Their fragments may then be dropped at any time.
-    fn slices(&self, part: &Part, cut: &Cut) -> BoxFuture<'static, Result<Vec<Slice>, BoxError>>;
-    /// `None`: no cell has completed the fragment, and it has left no trace.
-    fn send(
-        &self,
-        part: &Part,
-        slice: &Slice,
-        code: Vec<u8>,
-    ) -> BoxFuture<'static, Result<Option<Sent>, BoxError>>;
-    /// The parts of a fragment would mostly fail as the whole has, so the gateway runs the rest of the query.
-    fn give_up(&self);
-}
-
-/// Lowers `rel` if its rows come from fragments.
-pub(crate) fn try_lower(rel: &Rel, scope: &Scope) -> Option<Result<Node, ExecError>> {
+/// Lowers `rel` if its rows come from fragments. If those fail, `lower_here` lowers it.
+pub(crate) fn try_lower(rel: &Rel, scope: &Scope, lower_here: Lower) -> Option<Result<Node, ExecError>> {
     let source = &scope.run.ctx.source;
     if let RelKind::CteScan { cte, .. } = rel.kind
         && let Some(claims) = source.received(cte)
@@ -58,7 +41,7 @@ pub(crate) fn try_lower(rel: &Rel, scope: &Scope) -> Option<Result<Node, ExecErr
     let runs_once = scope.outer.is_empty() && scope.working.is_empty();
     let sender = source.fragments().filter(|_| runs_once)?;
     let part = Part::of(&scope.run.plan, rel, sender.gateway()?)?;
-    let remote = Arc::new(Remote { rel: rel.clone(), part, sender, scope: scope.clone() });
+    let remote = Arc::new(Remote { rel: rel.clone(), part, sender, scope: scope.clone(), lower_here });
     Some(scope.node("Fragments", rel, &[], move |_| later(remote.clone().rows())))
 }
 
@@ -86,11 +69,12 @@ struct Remote {
     part: Part,
     sender: Arc<dyn FragmentSender>,
     scope: Scope,
+    lower_here: Lower,
 }
 
 impl Remote {
     async fn rows(self: Arc<Self>) -> Result<RowStream, ExecError> {
-        let Remote { rel, part, sender, scope } = &*self;
+        let Remote { rel, part, sender, scope, lower_here } = &*self;
         let (sent, finish) = match part {
             Part::Site(site) => (self.run_site(site).await, Finish::Union),
             Part::Spread(spread) => (self.run_spread(spread).await, spread.finish),

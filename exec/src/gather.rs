@@ -1,48 +1,31 @@
 //! Reads the pages of complete fragments as rows, and finishes the operator that they have computed in slices.
 
-use crate::lower::{limited, row_count, types};
-use crate::rows::{BATCH_ROWS, RowStream, execute};
-use crate::scope::{Row, Scope};
+use crate::order::{limited, row_count};
+use crate::rows::{BATCH_ROWS, Row, RowStream, execute, types};
+use crate::scope::Scope;
+use crate::sender::Sent;
 use crate::{BoxError, ExecError, ScanSource, aggregate, key};
 use datum::TypeId;
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
 use planner::distribute::{Claim, Finish};
 use planner::plan::{Rel, RelKind, SortKey};
-use planner::wire::fragment::{self as wire, Answer};
+use planner::wire::fragment::{self as wire};
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};
-use tokio_util::sync::DropGuard;
-
-/// A fragment that a cell has completed.
-pub struct Sent {
-    pub answer: Answer,
-    /// The cell as EXPLAIN names it.
-    pub cell: String,
-    /// Its outbox, without partition and pages.
-    pub outbox: Claim,
-    /// The cell keeps the pages until this is dropped.
-    pub kept: DropGuard,
-}
-
-impl Sent {
-    pub(crate) fn claim(&self, partition: usize) -> Claim {
-        Claim { partition, pages: self.answer.pages.get(partition).copied().unwrap_or(0), ..self.outbox }
-    }
-
-    fn into_rows(self, source: &Arc<dyn ScanSource>, width: usize) -> RowStream {
-        let (further, Sent { answer, kept, .. }) = (source.pages(self.claim(0)), self);
-        let further = further.inspect(move |_| {
-            let _until_the_last_page = &kept;
-        });
-        rows(stream::iter([Ok(answer.first_page)]).chain(further).boxed(), width)
-    }
-}
 
 /// The rows that a shuffle has left for one fragment.
 pub(crate) fn claimed(source: &Arc<dyn ScanSource>, claims: &[Claim], width: usize) -> RowStream {
     let pages: Vec<_> = claims.iter().map(|claim| source.pages(*claim)).collect();
     rows(stream::iter(pages).flatten().boxed(), width)
+}
+
+fn rows_of(sent: Sent, source: &Arc<dyn ScanSource>, width: usize) -> RowStream {
+    let (further, Sent { answer, kept, .. }) = (source.pages(sent.claim(0)), sent);
+    let further = further.inspect(move |_| {
+        let _until_the_last_page = &kept;
+    });
+    rows(stream::iter([Ok(answer.first_page)]).chain(further).boxed(), width)
 }
 
 /// The rows of `rel`, which is the top of the fragments.
@@ -57,7 +40,7 @@ pub(crate) fn finish(
         _ => rel.columns.len(),
     };
     let slices: Vec<RowStream> =
-        sent.into_iter().map(|sent| sent.into_rows(&scope.run.ctx.source, width)).collect();
+        sent.into_iter().map(|sent| rows_of(sent, &scope.run.ctx.source, width)).collect();
     if let (Finish::Merge, RelKind::Sort { keys, .. }) = (finish, &rel.kind) {
         return Ok(Merge::of(slices, keys, scope));
     }

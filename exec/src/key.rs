@@ -3,7 +3,7 @@
 //! A key is datum's memcomparable encoding as Binary: equal values have equal bytes, and bytes sort as values do.
 
 use crate::column::{self, Form};
-use crate::scope::Row;
+use crate::rows::Row;
 use crate::vector::{Values, Vector, all_rows};
 use arrow::array::{Array, BinaryBuilder};
 use arrow::datatypes::{DataType, Schema};

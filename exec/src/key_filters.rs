@@ -6,8 +6,8 @@ use crate::ExecError;
 use crate::batches::BatchExec;
 use crate::column::{self, Form};
 use crate::key::{common, is_native};
-use crate::lower::{Node, lower};
-use crate::scope::Scope;
+use crate::rows::Node;
+use crate::scope::{Promise, Scope};
 use arrow::array::{Array, ArrayRef, AsArray};
 use arrow::datatypes::{DataType, Int16Type, Int32Type, Int64Type};
 use arrow::record_batch::RecordBatch;
@@ -15,20 +15,12 @@ use futures::{StreamExt, TryStreamExt, stream};
 use planner::Scalar;
 use planner::plan::{Join, JoinKind, JoinStrategy, Rel, RelKind, Scan};
 use planner::program::KeyFilter;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 /// Keys of one filter, which then takes 750 kB of each request.
 const KEYS_MAX: usize = 500_000;
 /// More keys than this are sent only to a scan that is expected to yield at least twice as many rows.
 const KEYS_FEW_MAX: usize = 4_096;
-
-/// A filter that is there once its join has read the build side.
-#[derive(Clone)]
-pub(crate) struct Promise {
-    /// `Column::id` of the scan's column.
-    column_id: usize,
-    filter: Arc<OnceLock<Arc<KeyFilter>>>,
-}
 
 /// A promise as its scan holds it.
 pub(crate) struct Awaited {
@@ -57,9 +49,9 @@ pub(crate) fn lower_sides(join: &Join, scope: &Scope) -> Result<[Node; 2], ExecE
     probing.key_filters.extend(collectors.iter().map(|collector| collector.promise.clone()));
 
     if builds_left(join) {
-        Ok([collecting(lower(&join.left, scope)?, collectors), lower(&join.right, &probing)?])
+        Ok([collecting(scope.lower(&join.left)?, collectors), probing.lower(&join.right)?])
     } else {
-        Ok([lower(&join.left, &probing)?, collecting(lower(&join.right, scope)?, collectors)])
+        Ok([probing.lower(&join.left)?, collecting(scope.lower(&join.right)?, collectors)])
     }
 }
 

@@ -1,79 +1,33 @@
 //! From our plan to DataFusion's operators.
 
-use crate::rows::{BATCH_ROWS, Op, RowExec, RowStream, chunks, each, later};
+use crate::order::{limited, row_count, sorted};
+use crate::rows::{BATCH_ROWS, Node, Row, chunks, each, later, only, types};
 use crate::scalar::physical;
-use crate::scope::{Materialised, Row, Scope};
+use crate::scan::without_outer;
+use crate::scope::{Materialised, Scope};
 use crate::set_functions::{Opened, project_set, set_rows};
 use crate::{ExecError, ScanEnv, aggregate, apply, join, key, recursive, set, singly, window};
-use arrow::compute::SortOptions;
-use datafusion_physical_expr::{LexOrdering, PhysicalSortExpr};
-use datafusion_physical_plan::ExecutionPlan;
 use datafusion_physical_plan::filter::FilterExec;
 use datafusion_physical_plan::projection::ProjectionExec;
-use datafusion_physical_plan::sorts::sort::SortExec;
-use datum::{Datum, SqlType};
+use datum::Datum;
 use futures::{StreamExt, TryStreamExt, stream};
+use planner::Scalar;
 use planner::plan::*;
 use planner::program::Chain;
-use planner::rules::{calls_lock, node_scalars_mut};
-use planner::{Scalar, eval_in};
+use planner::rules::calls_lock;
 use std::sync::Arc;
 use tokio_util::task::AbortOnDropHandle;
-
-pub(crate) type Node = Arc<dyn ExecutionPlan>;
-
-pub(crate) fn types(rel: &Rel) -> Vec<SqlType> {
-    rel.columns.iter().map(|c| c.ty).collect()
-}
-
-impl Scope {
-    pub(crate) fn fail(&self) -> impl Fn(datafusion_common::DataFusionError) -> ExecError + use<> {
-        let limit = self.run.ctx.memory_limit_bytes;
-        move |e| ExecError::from_datafusion(&e, limit)
-    }
-    /// A row operator over lowered inputs.
-    pub(crate) fn node(
-        &self,
-        name: impl Into<String>,
-        rel: &Rel,
-        inputs: &[&Rel],
-        op: impl Fn(Vec<RowStream>) -> RowStream + Send + Sync + 'static,
-    ) -> Result<Node, ExecError> {
-        let inputs = inputs.iter().map(|r| Ok((lower(r, self)?, types(r))));
-        let inputs = inputs.collect::<Result<Vec<_>, ExecError>>()?;
-        let op: Op = Arc::new(op);
-        Ok(RowExec::plan(name, types(rel), inputs, self.run.ctx.memory_limit_bytes, op))
-    }
-}
-
-/// The one input of an operator.
-pub(crate) fn only(mut inputs: Vec<RowStream>) -> RowStream {
-    inputs.pop().unwrap_or_else(|| stream::empty().boxed())
-}
-
-/// A count of rows; `None`: no bound.
-pub(crate) fn row_count(
-    scope: &Scope,
-    s: Option<&Scalar>,
-    negative: ExecError,
-) -> Result<Option<usize>, ExecError> {
-    let Some(s) = s else { return Ok(None) };
-    match scope.eval(s, &[])? {
-        Datum::Null => Ok(None),
-        v => v.as_i64().and_then(|n| usize::try_from(n).ok()).map(Some).ok_or(negative),
-    }
-}
 
 /// # Errors
 /// For the client (a negative LIMIT), or a fault in this program.
 pub(crate) fn lower(rel: &Rel, scope: &Scope) -> Result<Node, ExecError> {
     crate::meter::metered(rel, scope, |scope| {
-        crate::fragment::try_lower(rel, scope).unwrap_or_else(|| lower_here(rel, scope))
+        crate::fragment::try_lower(rel, scope, lower_here).unwrap_or_else(|| lower_here(rel, scope))
     })
 }
 
 /// Lowers an operator that runs in this process, without a meter of its own.
-pub(crate) fn lower_here(rel: &Rel, scope: &Scope) -> Result<Node, ExecError> {
+fn lower_here(rel: &Rel, scope: &Scope) -> Result<Node, ExecError> {
     match Chain::ending_in(rel) {
         Some(chain) => crate::scan::lower(rel, &chain, scope),
         None => lower_operator(rel, scope),
@@ -248,26 +202,6 @@ fn lower_operator(rel: &Rel, scope: &Scope) -> Result<Node, ExecError> {
     }
 }
 
-/// Sorts rows of `types`. `fetch`: only so many are wanted.
-pub(crate) fn sorted(
-    input: Node,
-    types: &[SqlType],
-    keys: &[SortKey],
-    fetch: Option<usize>,
-    scope: &Scope,
-) -> Node {
-    let key = |k: &SortKey| {
-        let ty = k.expr.ty().id;
-        let options = SortOptions { descending: k.descending, nulls_first: k.nulls_first };
-        PhysicalSortExpr::new(key::key_expr(physical(&k.expr, types, scope), ty, ty), options)
-    };
-    match LexOrdering::new(keys.iter().map(key)) {
-        // DataFusion panics when it is to keep no row. The limit above drops the one.
-        Some(order) => Arc::new(SortExec::new(order, input).with_fetch(fetch.map(|rows| rows.max(1)))),
-        None => input,
-    }
-}
-
 /// The rows of a common table expression, which its first reader computes.
 ///
 /// A task does the work and the waiting: an operator may stop polling one reader while it waits for another.
@@ -284,97 +218,4 @@ async fn common_table(scope: &Scope, cte: usize) -> Result<Materialised, ExecErr
         top.run.ctes[cte].get_or_try_init(|| Box::pin(top.collect(rel))).await.cloned()
     }));
     task.await.map_err(|e| ExecError::Internal(format!("common table expression {cte}: {e}")))?
-}
-
-/// The scan with values in place of outer rows.
-pub(crate) fn without_outer(rel: &Rel, scan: &Scan, scope: &Scope) -> Result<Scan, ExecError> {
-    if scope.outer.is_empty() {
-        return Ok(scan.clone());
-    }
-    let mut copy = Rel::new(RelKind::Scan(Box::new(scan.clone())), rel.columns.clone());
-    let mut failed = None;
-    for scalar in node_scalars_mut(&mut copy) {
-        scalar.transform(&mut |s| {
-            if let Scalar::Outer { ty, .. } = s {
-                let ty = *ty;
-                match scope.eval(s, &[]) {
-                    Ok(value) => *s = Scalar::Const { value, ty },
-                    Err(e) => failed = Some(e),
-                }
-            }
-        });
-    }
-    match (failed, copy.kind) {
-        (Some(e), _) => Err(e),
-        (None, RelKind::Scan(scan)) => Ok(*scan),
-        _ => Err(ExecError::Internal("a scan became something else".into())),
-    }
-}
-
-/// OFFSET, LIMIT and WITH TIES; reads no further than it must.
-pub(crate) fn limited(
-    scope: Scope,
-    input: RowStream,
-    skip: usize,
-    left: Option<usize>,
-    ties: Vec<SortKey>,
-) -> RowStream {
-    struct State {
-        input: RowStream,
-        skip: usize,
-        left: usize,
-        last: Option<Vec<u8>>,
-    }
-    if left == Some(0) {
-        return stream::empty().boxed();
-    }
-    let types: Vec<SqlType> = ties.iter().map(|k| k.expr.ty()).collect();
-    let start = State { input, skip, left: left.unwrap_or(usize::MAX), last: None };
-    stream::try_unfold(Some(start), move |state| {
-        let (scope, ties, types) = (scope.clone(), ties.clone(), types.clone());
-        async move {
-            let Some(mut st) = state else { return Ok(None) };
-            while let Some(batch) = st.input.try_next().await? {
-                let (mut out, mut done) = (Vec::new(), false);
-                for row in batch {
-                    if st.skip > 0 {
-                        st.skip -= 1;
-                        continue;
-                    }
-                    if st.left == 0 {
-                        let at = tie_key(&scope, &ties, &types, &row)?;
-                        if st.last.as_ref() == Some(&at) {
-                            out.push(row);
-                            continue;
-                        }
-                        done = true;
-                        break;
-                    }
-                    st.left -= 1;
-                    if st.left == 0 && !ties.is_empty() {
-                        st.last = Some(tie_key(&scope, &ties, &types, &row)?);
-                    }
-                    out.push(row);
-                    if st.left == 0 && ties.is_empty() {
-                        done = true;
-                        break;
-                    }
-                }
-                if done {
-                    return Ok((!out.is_empty()).then_some((out, None)));
-                }
-                if !out.is_empty() {
-                    return Ok(Some((out, Some(st))));
-                }
-            }
-            Ok(None)
-        }
-    })
-    .boxed()
-}
-
-fn tie_key(scope: &Scope, ties: &[SortKey], types: &[SqlType], row: &[Datum]) -> Result<Vec<u8>, ExecError> {
-    let values =
-        scope.with_env(|env| ties.iter().map(|k| eval_in(&k.expr, row, env)).collect::<Result<Row, _>>())?;
-    Ok(key::row_key(&values, types))
 }

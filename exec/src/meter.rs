@@ -5,9 +5,8 @@
 
 use crate::ExecError;
 use crate::batches::BatchExec;
-use crate::lower::{Node, only, types};
 use crate::resources::task_of;
-use crate::rows::RowExec;
+use crate::rows::{Node, RowExec, only, types};
 use crate::scope::{Run, Scope};
 use arrow::record_batch::RecordBatch;
 use datafusion_common::Result as DfResult;

@@ -5,11 +5,11 @@
 
 use crate::aggregate::Groups;
 use crate::engine::scope;
-use crate::lower::{lower, types};
+use crate::memory::PageShare;
 use crate::meter::Meter;
-use crate::resources::{PageShare, task};
-use crate::rows::RowStream;
-use crate::scope::{Row, Scope};
+use crate::resources::task;
+use crate::rows::{Row, RowStream, types};
+use crate::scope::Scope;
 use crate::{ExecContext, ExecError};
 use datafusion_common::Result as DfResult;
 use datafusion_execution::TaskContext;
@@ -222,7 +222,7 @@ fn states(rel: &Rel, scope: &Scope) -> Result<RowStream, ExecError> {
         RelKind::Aggregate(a) if a.sets.is_none() && a.calls.iter().all(|call| call.can_be_partial()) => a,
         _ => return Err(ExecError::Internal("this fragment has no states of groups".into())),
     };
-    let input = lower(&aggregate.input, scope)?.execute(0, scope.run.task.clone()).map_err(scope.fail())?;
+    let input = scope.lower(&aggregate.input)?.execute(0, scope.run.task.clone()).map_err(scope.fail())?;
     let shared = Arc::new((scope.clone(), aggregate.clone()));
 
     let states = stream::try_unfold(input.fuse(), move |mut input| {

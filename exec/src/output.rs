@@ -1,10 +1,9 @@
 //! Computes the select list of a query row by row, so that the rows before an error reach the client.
 
 use crate::ExecError;
-use crate::lower::{Node, lower, only};
 use crate::meter::metered;
-use crate::rows::RowStream;
-use crate::scope::{Row, Scope};
+use crate::rows::{Node, Row, RowStream, only};
+use crate::scope::Scope;
 use datum::{Datum, DatumError};
 use futures::{StreamExt, TryStreamExt, stream};
 use planner::plan::{Rel, RelKind};
@@ -13,9 +12,9 @@ use planner::{Scalar, eval_in};
 
 /// Lowers the top of a plan.
 pub(crate) fn lower_output(rel: &Rel, scope: &Scope) -> Result<Node, ExecError> {
-    let RelKind::Project { input, exprs } = &rel.kind else { return lower(rel, scope) };
+    let RelKind::Project { input, exprs } = &rel.kind else { return scope.lower(rel) };
     if exprs.iter().all(|expr| matches!(expr, Scalar::Column { .. })) {
-        return lower(rel, scope);
+        return scope.lower(rel);
     }
 
     let (inner, exprs) = (scope.clone(), exprs.clone());

@@ -2,8 +2,8 @@
 
 use crate::ExecError;
 use crate::key::row_key;
-use crate::rows::{BATCH_ROWS, RowStream};
-use crate::scope::{Charge, Row, Scope};
+use crate::rows::{BATCH_ROWS, Row, RowStream};
+use crate::scope::{Charge, Scope};
 use datum::SqlType;
 use futures::{StreamExt, TryStreamExt, stream};
 use planner::plan::Rel;

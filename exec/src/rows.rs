@@ -2,7 +2,6 @@
 
 use crate::ExecError;
 use crate::column;
-use crate::scope::Row;
 use arrow::datatypes::SchemaRef;
 use datafusion_common::Result as DfResult;
 use datafusion_common::tree_node::TreeNodeRecursion;
@@ -11,14 +10,17 @@ use datafusion_physical_expr::{EquivalenceProperties, Partitioning, PhysicalExpr
 use datafusion_physical_plan::execution_plan::{Boundedness, EmissionType};
 use datafusion_physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion_physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties};
-use datum::SqlType;
+use datum::{Datum, SqlType};
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
+use planner::Rel;
 use std::fmt;
 use std::sync::Arc;
 
+pub(crate) type Row = Vec<Datum>;
 /// Rows as they come, in batches of a few thousand at most.
 pub type RowStream = BoxStream<'static, Result<Vec<Row>, ExecError>>;
+pub(crate) type Node = Arc<dyn ExecutionPlan>;
 pub(crate) type Op = Arc<dyn Fn(Vec<RowStream>) -> RowStream + Send + Sync>;
 
 /// Rows of one batch.
@@ -160,4 +162,23 @@ impl ExecutionPlan for RowExec {
         let batches = rows.map(move |b| Ok(column::to_batch(&schema, &types, &b?)?));
         Ok(Box::pin(RecordBatchStreamAdapter::new(self.schema.clone(), batches)))
     }
+}
+
+/// Bytes of a row, an estimate.
+pub(crate) fn row_size(row: &[Datum]) -> usize {
+    let long = |d: &Datum| match d {
+        Datum::Array(a) => a.values.len() * size_of::<Datum>(),
+        Datum::Record(r) => r.len() * size_of::<Datum>(),
+        other => other.payload_bytes(),
+    };
+    size_of::<Row>() + row.iter().map(|d| size_of::<Datum>() + long(d)).sum::<usize>()
+}
+
+pub(crate) fn types(rel: &Rel) -> Vec<SqlType> {
+    rel.columns.iter().map(|c| c.ty).collect()
+}
+
+/// The one input of an operator.
+pub(crate) fn only(mut inputs: Vec<RowStream>) -> RowStream {
+    inputs.pop().unwrap_or_else(|| stream::empty().boxed())
 }

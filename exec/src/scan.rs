@@ -1,16 +1,18 @@
 //! The gateway's half of a chain (`planner::program::Chain`): it makes the program, sends it, and completes the answers.
 
 use crate::batches::{BatchExec, Batches};
-use crate::lower::{Node, row_count, sorted, types, without_outer};
 use crate::meter::Meter;
+use crate::order::{row_count, sorted};
 use crate::program::{Body, Output, Prepared, Run};
+use crate::rows::{Node, types};
 use crate::scope::Scope;
 use crate::{ExecError, ScanEnv, aggregate, column, key_filters};
 use datafusion_common::DataFusionError;
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
-use planner::plan::{Rel, Scan};
+use planner::plan::{Rel, RelKind, Scan};
 use planner::program::{Chain, Demand, Order, Piece, Program, Top, with_values};
+use planner::rules::node_scalars_mut;
 use planner::{Scalar, wire};
 use std::sync::Arc;
 
@@ -146,4 +148,29 @@ fn at_most(batches: Batches, limit: u64) -> Batches {
         }))
     });
     limited.boxed()
+}
+
+/// The scan with values in place of outer rows.
+pub(crate) fn without_outer(rel: &Rel, scan: &Scan, scope: &Scope) -> Result<Scan, ExecError> {
+    if scope.outer.is_empty() {
+        return Ok(scan.clone());
+    }
+    let mut copy = Rel::new(RelKind::Scan(Box::new(scan.clone())), rel.columns.clone());
+    let mut failed = None;
+    for scalar in node_scalars_mut(&mut copy) {
+        scalar.transform(&mut |s| {
+            if let Scalar::Outer { ty, .. } = s {
+                let ty = *ty;
+                match scope.eval(s, &[]) {
+                    Ok(value) => *s = Scalar::Const { value, ty },
+                    Err(e) => failed = Some(e),
+                }
+            }
+        });
+    }
+    match (failed, copy.kind) {
+        (Some(e), _) => Err(e),
+        (None, RelKind::Scan(scan)) => Ok(*scan),
+        _ => Err(ExecError::Internal("a scan became something else".into())),
+    }
 }

@@ -1,18 +1,19 @@
 //! What every operator of one execution shares, and the outer rows that a subplan sees.
 
-use crate::key_filters::Promise;
-use crate::rows::RowStream;
+use crate::rows::{Node, Op, Row, RowExec, RowStream, row_size, types};
 use crate::{ExecContext, ExecError};
 use datafusion_execution::TaskContext;
 use datafusion_execution::memory_pool::{MemoryConsumer, MemoryReservation};
 use datum::Datum;
 use futures::TryStreamExt;
 use planner::plan::{Plan, Rel};
+use planner::program::KeyFilter;
 use planner::{Env, Scalar, eval_in};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use tokio::sync::OnceCell;
 
-pub(crate) type Row = Vec<Datum>;
+/// Makes the operators of a plan.
+pub(crate) type Lower = fn(&Rel, &Scope) -> Result<Node, ExecError>;
 
 #[derive(Clone)]
 pub(crate) struct Run {
@@ -22,6 +23,8 @@ pub(crate) struct Run {
     /// Rows of `Plan::ctes`, made when first read.
     pub ctes: Arc<[OnceCell<Materialised>]>,
     pub task: Arc<TaskContext>,
+    /// Knows all operators, which reach their inputs and subplans through it.
+    pub lower: Lower,
 }
 
 /// Rows that are held, with the memory that they are charged for.
@@ -42,6 +45,14 @@ pub(crate) struct Scope {
     pub key_filters: Vec<Promise>,
 }
 
+/// A filter that is there once its join has read the build side.
+#[derive(Clone)]
+pub(crate) struct Promise {
+    /// `Column::id` of the scan's column.
+    pub column_id: usize,
+    pub filter: Arc<OnceLock<Arc<KeyFilter>>>,
+}
+
 /// Memory that one operator is charged for; given back when it is dropped.
 pub(crate) struct Charge {
     reservation: MemoryReservation,
@@ -55,16 +66,6 @@ impl Charge {
     pub fn rows(&mut self, rows: &[Row]) -> Result<(), ExecError> {
         self.grow(rows.iter().map(|r| row_size(r)).sum())
     }
-}
-
-/// Bytes of a row, an estimate.
-pub(crate) fn row_size(row: &[Datum]) -> usize {
-    let long = |d: &Datum| match d {
-        Datum::Array(a) => a.values.len() * size_of::<Datum>(),
-        Datum::Record(r) => r.len() * size_of::<Datum>(),
-        other => other.payload_bytes(),
-    };
-    size_of::<Row>() + row.iter().map(|d| size_of::<Datum>() + long(d)).sum::<usize>()
 }
 
 impl Scope {
@@ -100,10 +101,28 @@ impl Scope {
             limit_bytes: self.run.ctx.memory_limit_bytes,
         }
     }
+    pub fn lower(&self, rel: &Rel) -> Result<Node, ExecError> {
+        (self.run.lower)(rel, self)
+    }
+    pub fn fail(&self) -> impl Fn(datafusion_common::DataFusionError) -> ExecError + use<> {
+        let limit = self.run.ctx.memory_limit_bytes;
+        move |e| ExecError::from_datafusion(&e, limit)
+    }
+    /// A row operator over lowered inputs.
+    pub fn node(
+        &self,
+        name: impl Into<String>,
+        rel: &Rel,
+        inputs: &[&Rel],
+        op: impl Fn(Vec<RowStream>) -> RowStream + Send + Sync + 'static,
+    ) -> Result<Node, ExecError> {
+        let inputs = inputs.iter().map(|r| Ok((self.lower(r)?, types(r))));
+        let inputs = inputs.collect::<Result<Vec<_>, ExecError>>()?;
+        let op: Op = Arc::new(op);
+        Ok(RowExec::plan(name, types(rel), inputs, self.run.ctx.memory_limit_bytes, op))
+    }
     pub fn stream(&self, rel: &Rel) -> Result<RowStream, ExecError> {
-        let plan = crate::lower::lower(rel, self)?;
-        let types: Vec<_> = rel.columns.iter().map(|c| c.ty).collect();
-        crate::rows::execute(&plan, &types, &self.run.task, self.run.ctx.memory_limit_bytes)
+        crate::rows::execute(&self.lower(rel)?, &types(rel), &self.run.task, self.run.ctx.memory_limit_bytes)
     }
     pub async fn collect(&self, rel: &Rel) -> Result<Materialised, ExecError> {
         self.gather(self.stream(rel)?, "materialise").await

@@ -3,8 +3,7 @@
 use crate::ExecError;
 use crate::aggregate::distinct;
 use crate::key::row_key;
-use crate::lower::only;
-use crate::rows::{RowStream, each, later};
+use crate::rows::{RowStream, each, later, only};
 use crate::scope::Scope;
 use datum::SqlType;
 use futures::{StreamExt, TryStreamExt, stream};

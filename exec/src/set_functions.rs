@@ -1,8 +1,8 @@
 //! Set-returning functions in FROM and in a select list. Their rows are made a batch at a time, as they are read.
 
 use crate::ExecError;
-use crate::rows::{BATCH_ROWS, RowStream, each};
-use crate::scope::{Row, Scope};
+use crate::rows::{BATCH_ROWS, Row, RowStream, each};
+use crate::scope::Scope;
 use datum::{Datum, Record};
 use futures::{StreamExt, TryStreamExt, stream};
 use planner::plan::{ProjectItem, SetCall, SetFunction};

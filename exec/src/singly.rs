@@ -1,9 +1,8 @@
 //! Filters and projections that take advisory locks. They compute a row only when it is asked for, so a LIMIT above bounds the locks.
 
 use crate::ExecError;
-use crate::lower::{Node, only};
-use crate::rows::{RowStream, each};
-use crate::scope::{Row, Scope};
+use crate::rows::{Node, Row, RowStream, each, only};
+use crate::scope::Scope;
 use futures::{StreamExt, TryStreamExt, stream};
 use planner::Scalar;
 use planner::plan::Rel;

@@ -1,6 +1,8 @@
 //! What a caller gives to an execution: parameters, session, where rows come from, and bounds.
 
-use crate::resources::SharedMemory;
+use crate::error::BoxError;
+use crate::memory::SharedMemory;
+use crate::sender::FragmentSender;
 use async_trait::async_trait;
 use datum::{Datum, EvalContext};
 use futures::future::BoxFuture;
@@ -12,8 +14,6 @@ use planner::program::{Order, Piece};
 use std::path::PathBuf;
 use std::sync::Arc;
 use tokio_util::sync::CancellationToken;
-
-pub type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
 /// What the expressions of a scan see. References to outer rows are replaced by their values before a scan is handed out.
 #[derive(Clone)]
@@ -31,7 +31,7 @@ pub trait ScanSource: Send + Sync {
     /// The same spans, for a scan that a program reads (`planner::program::Chain`).
     fn read(&self, scan: &Scan, env: ScanEnv, order: Order) -> BoxStream<'static, Result<Piece, BoxError>>;
     /// `None`: the whole query runs here.
-    fn fragments(&self) -> Option<Arc<dyn crate::FragmentSender>> {
+    fn fragments(&self) -> Option<Arc<dyn FragmentSender>> {
         None
     }
     /// Where the rows of a common table expression wait, if a shuffle has made them.

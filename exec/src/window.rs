@@ -6,9 +6,8 @@
 
 use crate::ExecError;
 use crate::key::compare;
-use crate::lower::{Node, only};
-use crate::rows::{chunks, later};
-use crate::scope::{Row, Scope};
+use crate::rows::{Node, Row, chunks, later, only};
+use crate::scope::Scope;
 use datum::function::Accumulator;
 use datum::window::WindowKind;
 use datum::{Datum, DatumError, TypeId};

@@ -3,7 +3,7 @@
 use super::states::{States, foreign_values};
 use crate::ExecError;
 use crate::column::Form;
-use crate::scope::row_size;
+use crate::rows::row_size;
 use crate::vector::{Values, Vector, int_datum, unpadded};
 use datum::compare::compare;
 use datum::numeric::Small;

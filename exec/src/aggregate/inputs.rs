@@ -1,7 +1,7 @@
 //! What some rows give to an aggregate: the values of its groups, and the arguments of each call.
 
 use crate::ExecError;
-use crate::scope::Row;
+use crate::rows::Row;
 use crate::vector::{Expr, Vector, all_rows, compact};
 use arrow::record_batch::RecordBatch;
 use datum::{Datum, SqlType};

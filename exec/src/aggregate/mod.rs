@@ -22,9 +22,8 @@ mod tests;
 pub(crate) use groups::Groups;
 
 use crate::ExecError;
-use crate::lower::{Node, types};
-use crate::rows::RowStream;
-use crate::scope::{Row, Scope};
+use crate::rows::{Node, Row, RowStream, types};
+use crate::scope::Scope;
 use datum::SqlType;
 use futures::{StreamExt, TryStreamExt};
 use groups::Feed;
@@ -83,7 +82,7 @@ fn lower_over(
     scope: &Scope,
 ) -> Result<Node, ExecError> {
     let evaluator = Evaluator::new(&definition.groups, &definition.calls, &types(input));
-    let input = Input::Plan(crate::lower::lower(input, scope)?, Arc::new(evaluator));
+    let input = Input::Plan(scope.lower(input)?, Arc::new(evaluator));
     Ok(GroupExec::plan(name, definition, input, &types(rel), scope))
 }
 

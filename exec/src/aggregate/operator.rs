@@ -2,8 +2,7 @@
 
 use super::inputs::Evaluator;
 use super::passes::{self, Block, Definition, Output};
-use crate::lower::Node;
-use crate::rows::RowStream;
+use crate::rows::{Node, RowStream};
 use crate::scope::Scope;
 use crate::{ExecError, column};
 use arrow::datatypes::SchemaRef;

@@ -2,7 +2,7 @@
 
 use crate::ExecError;
 use crate::key::compare;
-use crate::scope::{Row, row_size};
+use crate::rows::{Row, row_size};
 use crate::vector::Vector;
 use datum::function::Accumulator;
 use datum::{Aggregate, Datum, EvalContext, TypeId};

@@ -66,7 +66,14 @@ fn scope(params: &[Datum], memory_limit_bytes: usize, disk: DiskManagerMode) -> 
         .with_memory_limit(memory_limit_bytes, 1.0)
         .with_disk_manager_builder(DiskManagerBuilder::default().with_mode(disk));
     let task = Arc::new(TaskContext::default().with_runtime(runtime.build_arc().unwrap()));
-    let run = Run { plan: Arc::new(plan), ctx, slots: Arc::new([]), ctes: Arc::new([]), task };
+    let run = Run {
+        plan: Arc::new(plan),
+        ctx,
+        slots: Arc::new([]),
+        ctes: Arc::new([]),
+        task,
+        lower: crate::lower::lower,
+    };
     Scope { run: Arc::new(run), outer: Vec::new(), working: Vec::new(), key_filters: Vec::new() }
 }
 

@@ -2,7 +2,7 @@
 
 use crate::column;
 use crate::key::{common, key_expr};
-use crate::lower::types;
+use crate::rows::types;
 use crate::scalar::{over_used, physical};
 use crate::scope::Scope;
 use arrow::array::{Array, ArrayRef};

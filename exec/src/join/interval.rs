@@ -7,7 +7,7 @@
 use super::condition::{Condition, Expr, Keys, key_as};
 use super::pairs::{Candidates, Pairs, Progress, Right};
 use crate::batches::{BatchExec, Batches};
-use crate::lower::{Node, types};
+use crate::rows::{Node, types};
 use crate::scalar::physical;
 use crate::scope::Scope;
 use arrow::array::ArrayRef;

@@ -3,10 +3,9 @@
 //! Blocks begin small, for a LIMIT above, and grow. A large one is asked for in lots, each by a task, so that several cores and cells work.
 //! A left row gets a scan of its own if the scan locks rows, or if its key has too many rows to hold.
 
-use crate::lower::{Node, only};
 use crate::meter::Meter;
-use crate::rows::{BATCH_ROWS, RowStream};
-use crate::scope::{Row, Scope};
+use crate::rows::{BATCH_ROWS, Node, Row, RowStream, only};
+use crate::scope::Scope;
 use crate::source::{Lookup, LookupBounds, Matches};
 use crate::{ExecError, ScanEnv};
 use datum::{Datum, TypeId};

@@ -6,7 +6,7 @@
 use super::condition::{Condition, Keys};
 use super::pairs::{Candidates, Pairs, Progress, Right};
 use crate::batches::{BatchExec, Batches};
-use crate::lower::Node;
+use crate::rows::Node;
 use arrow::compute::concat_batches;
 use arrow::datatypes::SchemaRef;
 use arrow::record_batch::RecordBatch;

@@ -18,7 +18,7 @@ mod not_in;
 
 use crate::ExecError;
 use crate::batches::{BatchExec, renamed};
-use crate::lower::{Node, types};
+use crate::rows::{Node, types};
 use crate::scope::Scope;
 use condition::Condition;
 use datafusion_common::JoinType;

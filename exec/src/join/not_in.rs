@@ -3,9 +3,8 @@
 use super::condition::key_test;
 use crate::ExecError;
 use crate::key::common;
-use crate::lower::{Node, only};
-use crate::rows::later;
-use crate::scope::{Row, Scope};
+use crate::rows::{Node, Row, later, only};
+use crate::scope::Scope;
 use planner::Scalar;
 use planner::plan::{Join, Rel};
 

@@ -2,7 +2,7 @@
 
 use crate::ExecError;
 use crate::column;
-use crate::scope::{Row, row_size};
+use crate::rows::{Row, row_size};
 use crate::vector::Expr;
 use arrow::array::ArrayRef;
 use arrow::record_batch::RecordBatch;

@@ -7,7 +7,7 @@
 //! ```
 
 use crate::ExecError;
-use crate::scope::Row;
+use crate::rows::Row;
 use arrow::ipc::MetadataVersion;
 use arrow::ipc::reader::StreamReader;
 use arrow::ipc::writer::{IpcWriteOptions, StreamWriter};

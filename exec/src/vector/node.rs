@@ -5,7 +5,7 @@ use super::kernel::Kernel;
 use super::members::Membership;
 use super::values::{Values, Vector};
 use crate::ExecError;
-use crate::scope::row_size;
+use crate::rows::row_size;
 use arrow::array::ArrayRef;
 use datum::{Datum, SqlType, TypeId};
 use planner::rules::used_by;

@@ -1,7 +1,7 @@
 //! Seeded values, batches and expressions for the tests that compare column blocks with the row evaluator.
 
 use crate::column;
-use crate::scope::Row;
+use crate::rows::Row;
 use arrow::record_batch::RecordBatch;
 use datum::function::Volatility;
 use datum::{Datum, EvalContext, Operator, SqlType, TypeId as T, cast, functions, operators, text_format};

@@ -4,7 +4,7 @@ use super::kernel::Kernel;
 use super::random::{self, Random, operator};
 use super::*;
 use crate::column;
-use crate::scope::Row;
+use crate::rows::Row;
 use datum::{Datum, EvalContext, text_format};
 use planner::eval_in;
 use std::sync::atomic::{AtomicU64, Ordering};

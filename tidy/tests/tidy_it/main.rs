@@ -136,8 +136,8 @@ fn every_file_says_first_what_it_is() {
 }
 
 #[test]
-fn modules_of_schema_and_control_form_no_circle() {
-    for source in ["schema/src", "control/src"] {
+fn modules_of_schema_exec_and_control_form_no_circle() {
+    for source in ["schema/src", "exec/src", "control/src"] {
         let mut found = tidy::modules::forward_references(&workspace::root().join(source));
         // Statements call each other as their objects depend on each other.
         found.retain(|place| !(place.starts_with("ddl::") && place.contains(" names ddl::")));
