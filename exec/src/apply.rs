@@ -55,6 +55,7 @@ async fn one(
         out.push(row);
         return Ok(());
     }
+
     let inner = scope.with_outer(row.as_slice().into());
     let mut rows = inner.stream(&apply.subplan)?;
     let value = match &apply.kind {
@@ -118,6 +119,7 @@ async fn one(
             }
         }
     };
+
     let mut row = row;
     row.push(value);
     out.push(row);

@@ -79,6 +79,7 @@ fn needed_slots(plan: &Plan, rel: &Rel) -> Vec<usize> {
         ctes: HashSet<usize>,
         order: Vec<usize>,
     }
+
     fn visit(plan: &Plan, rel: &Rel, walk: &mut Walk) {
         let mut rel = rel.clone();
         let (mut slots, mut ctes) = (Vec::new(), Vec::new());
@@ -95,6 +96,7 @@ fn needed_slots(plan: &Plan, rel: &Rel) -> Vec<usize> {
                 ctes.push(*cte);
             }
         });
+
         for cte in ctes {
             if let Some(c) = plan.ctes.get(cte)
                 && walk.ctes.insert(cte)
@@ -111,6 +113,7 @@ fn needed_slots(plan: &Plan, rel: &Rel) -> Vec<usize> {
             }
         }
     }
+
     let mut walk = Walk::default();
     if !plan.slots.is_empty() {
         visit(plan, rel, &mut walk);

@@ -60,9 +60,11 @@ pub(crate) fn limited(
         left: usize,
         last: Option<Vec<u8>>,
     }
+
     if left == Some(0) {
         return stream::empty().boxed();
     }
+
     let types: Vec<SqlType> = ties.iter().map(|k| k.expr.ty()).collect();
     let start = State { input, skip, left: left.unwrap_or(usize::MAX), last: None };
     stream::try_unfold(Some(start), move |state| {
@@ -76,6 +78,7 @@ pub(crate) fn limited(
                         st.skip -= 1;
                         continue;
                     }
+                    // Past the limit, only rows that tie with the last one follow.
                     if st.left == 0 {
                         let at = tie_key(&scope, &ties, &types, &row)?;
                         if st.last.as_ref() == Some(&at) {
@@ -85,6 +88,7 @@ pub(crate) fn limited(
                         done = true;
                         break;
                     }
+
                     st.left -= 1;
                     if st.left == 0 && !ties.is_empty() {
                         st.last = Some(tie_key(&scope, &ties, &types, &row)?);
@@ -95,6 +99,7 @@ pub(crate) fn limited(
                         break;
                     }
                 }
+
                 if done {
                     return Ok((!out.is_empty()).then_some((out, None)));
                 }

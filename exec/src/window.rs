@@ -272,6 +272,7 @@ impl<'a> Partition<'a> {
                 DatumError::InvalidPrecedingOrFollowingSize(text).into()
             })
         };
+
         Ok(match (bound, call.frame.units) {
             (FrameBound::Preceding(s), FrameUnits::Range) => self.within(row, &value(s)?, true, start)?,
             (FrameBound::Following(s), FrameUnits::Range) => self.within(row, &value(s)?, false, start)?,

@@ -16,6 +16,7 @@ pub(super) fn lower(rel: &Rel, j: &Join, scope: &Scope) -> Result<Node, ExecErro
     let (output, s) = (j.output.clone(), scope.clone());
     let simple = j.on.len() == 1 && j.residual.is_none();
     let simple = simple.then(|| (j.on[0].clone(), common(j.on[0].left.ty().id, j.on[0].right.ty().id)));
+
     scope.node("NullAwareAntiJoin", rel, &[&j.left, &j.right], move |mut inputs| {
         let (s, test, output, simple) = (s.clone(), test.clone(), output.clone(), simple.clone());
         let right = inputs.pop();
@@ -23,6 +24,8 @@ pub(super) fn lower(rel: &Rel, j: &Join, scope: &Scope) -> Result<Node, ExecErro
         later(async move {
             let Some(right) = right else { return Ok(left) };
             let held = s.gather(right, "anti join").await?;
+
+            // With one key and no other condition, a set saves comparing each pair of rows.
             let mut keys = None;
             if let Some((key, Some(target))) = &simple {
                 let mut set = std::collections::HashSet::new();
@@ -34,6 +37,7 @@ pub(super) fn lower(rel: &Rel, j: &Join, scope: &Scope) -> Result<Node, ExecErro
                 }
                 keys = Some((key.left.clone(), *target, set, null));
             }
+
             Ok(crate::rows::each(left, move |batch| {
                 let mut out = Vec::new();
                 for row in batch {
