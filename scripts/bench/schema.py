@@ -4,17 +4,15 @@ import argparse
 import itertools
 import time
 from collections import defaultdict
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from random import randrange
 from statistics import median
 
+import big_index
 import psycopg
 from launch import demo
 from servers import Servers
 
 WAN_MS = 50
-REST_WAIT_S = 120
 TABLE = "create table {t} (id int primary key, a int, b int)"
 INDEXES = ["create index on {t} (a)", "create index on {t} (b)"]
 # One round, in this order. Each string is a message of its own.
@@ -88,53 +86,6 @@ def crowd(options):
     print(f"\nmade {options.tables} tables in {tables_ms / 1000:.1f} s and {options.databases} databases in {databases_ms / 1000:.1f} s")
 
 
-def load(client, rows):
-    """Column a is in no order, so the index has to sort."""
-    client.execute("create table big (id int primary key, a int)")
-    for first in range(0, rows, 5000):
-        last = min(first + 5000, rows) - 1
-        client.execute(f"insert into big select n, n::bigint * 1103515245 % 2147483647 from generate_series({first}, {last}) n")
-
-
-def p99_of_reads(reader, rows, is_over):
-    times = []
-    while not times or not is_over():
-        times.append(timed_ms(lambda: reader.execute("select a from big where id = %s", [randrange(rows)])))
-    return sorted(times)[len(times) * 99 // 100]
-
-
-def index(options):
-    print(f"\n{f'an index on {options.rows} rows':28} alone_s  with_reader_s  p99_before_ms  p99_during_ms  p99_ratio")
-    alone, beside = {}, {}
-    servers = Servers(options)
-
-    def rest():
-        for server in servers.postgres, servers.meridian:
-            server.await_rest(REST_WAIT_S)
-
-    for name, url in ("PostgreSQL", options.postgres[0]), ("Meridian", options.meridian[0]):
-        client, reader = connect(url), psycopg.connect(url, autocommit=True)
-        load(client, options.rows)
-
-        rest()
-        alone[name] = timed_ms(client.execute, "create index on big (a)") / 1000
-        rest()
-
-        # The first turn warms the caches.
-        for seconds in 20, 5:
-            end = time.monotonic() + seconds
-            before = p99_of_reads(reader, options.rows, lambda: time.monotonic() > end)
-
-        with ThreadPoolExecutor() as pool:
-            build = pool.submit(timed_ms, client.execute, "create index on big (a)")
-            during = p99_of_reads(reader, options.rows, build.done)
-        beside[name] = build.result() / 1000
-        print(f"{name:28} {alone[name]:7.1f} {beside[name]:14.1f} {before:14.2f} {during:14.2f} {during / before:10.2f}")
-
-    ratios = [times["Meridian"] / times["PostgreSQL"] for times in (alone, beside)]
-    print(f"Meridian takes {ratios[0]:.1f} times as long alone, and {ratios[1]:.1f} times beside the reader")
-
-
 def far(options):
     with demo(options.binary, options.work / "demo", WAN_MS) as server:
         regions = [(connect(url), defaultdict(list)) for url in server.urls]
@@ -171,7 +122,7 @@ def main():
         crowd(options)
         show("a crowded cluster", compare(options), empty)
     if "index" in cases:
-        index(options)
+        big_index.compare(options, Servers(options))
 
 
 main()
