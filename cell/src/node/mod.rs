@@ -17,14 +17,18 @@
 //! ```
 
 mod arrivals;
+mod batches;
+mod births;
 mod closing;
 pub mod collect;
+mod config;
 pub mod counts;
 mod fence;
 mod idle;
 mod split_sizes;
 mod large_ranges;
 pub mod maintain;
+mod messages;
 mod outsiders;
 pub mod persist;
 mod programs;
@@ -33,39 +37,26 @@ pub mod reserve;
 mod restart;
 mod retire;
 mod roll_call;
+mod slot;
 mod stop;
 mod travel;
 
 pub use crate::blocking::Blocking;
+pub use config::{CellConfig, DISK_RESERVE_BYTES, Evaluate, LateSender, MakeEvaluator, executors};
 pub use programs::ProgramLimits;
+pub use slot::RangeStatus;
+pub(crate) use slot::Slot;
 pub use split_sizes::SplitSizes;
 
 use crate::{
-    concurrency::{Concurrency, Pusher, SenderPusher},
-    execute::{Executor, Faults, RangeReplica, asks_only},
-    raft::{
-        codec::{self, kind},
-        log::write_synced,
-        network,
-    },
-    replica::{
-        Counters, Host, Replica, Shared, install,
-        state::{self, LeaseState, LocalState},
-    },
-    seam::{LogChange, LogStore, StateStore, StoreError},
-    transport::{KvHandler, PeerTransport, RaftHandler, RaftRequest, TransportError},
+    concurrency::Concurrency,
+    execute::Faults,
+    raft::{log::write_synced, network},
+    replica::{Counters, Host, Replica, Shared, install, state::LocalState},
+    seam::{LogChange, StoreError},
 };
-use bytes::Bytes;
 use futures::future::BoxFuture;
-use kv::{
-    BatchReply, BatchRequest, KvError, Lease, RangeDescriptor, RangeId, ReplicaId, Request, StoreId,
-    Timestamp,
-    command::WriteBatch,
-    error::{Message, RangeNotFound},
-    program::ProgramRunner,
-    request::{AdminSplit, Header, Increment},
-    travel::TravelPolicy,
-};
+use kv::{BatchReply, BatchRequest, KvError, RangeDescriptor, RangeId, StoreId, request::Header};
 use parking_lot::{Mutex, RwLock};
 use reserve::{DiskLevel, DiskStatus};
 use std::{
@@ -83,150 +74,6 @@ use tokio::{
 };
 use txn::Sender;
 
-/// How long a message waits for its replica to be born by the apply of a split (DEPENDENCIES 1.5).
-const UNBORN_WAIT: Duration = Duration::from_millis(50);
-/// Range ids that a cell takes at once.
-const RANGE_ID_BLOCK: i64 = 16;
-/// A cell takes new ones when fewer are left.
-const RANGE_ID_RESERVE: u64 = 4;
-/// Room for what goes on when writes are refused: memtables that are flushed, compactions, log files.
-pub const DISK_RESERVE_BYTES: u64 = 512 << 20;
-
-/// Evaluates batches of one range. `execute::Executor` is the one; tests have simpler ones.
-pub trait Evaluate: Send + Sync {
-    fn evaluate(&self, batch: BatchRequest) -> BoxFuture<'_, Result<BatchReply, KvError>>;
-}
-
-/// Makes the evaluator of a replica that is born.
-pub type MakeEvaluator =
-    Arc<dyn Fn(Arc<dyn RangeReplica>, Arc<Concurrency>) -> Arc<dyn Evaluate> + Send + Sync>;
-
-impl Evaluate for Executor {
-    fn evaluate(&self, batch: BatchRequest) -> BoxFuture<'_, Result<BatchReply, KvError>> {
-        Box::pin(self.execute(batch))
-    }
-}
-
-/// Evaluators that are executors, which reach other ranges through `sender`.
-pub fn executors(clock: Arc<txn::Clock>, sender: LateSender, faults: Arc<Faults>) -> MakeEvaluator {
-    let pusher: Arc<dyn Pusher> = Arc::new(SenderPusher { sender: Arc::new(sender) });
-    Arc::new(move |replica, concurrency| {
-        Executor::new(replica, concurrency, clock.clone(), pusher.clone(), faults.clone())
-    })
-}
-
-/// A sender that is set after its users were made: a cell's way to other ranges needs the cell first.
-#[derive(Clone, Default)]
-pub struct LateSender {
-    sender: Arc<RwLock<Option<Arc<dyn Sender>>>>,
-}
-
-impl LateSender {
-    pub fn set(&self, sender: Arc<dyn Sender>) {
-        *self.sender.write() = Some(sender);
-    }
-    fn get(&self) -> Option<Arc<dyn Sender>> {
-        self.sender.read().clone()
-    }
-}
-
-#[async_trait::async_trait]
-impl Sender for LateSender {
-    async fn send(&self, batch: BatchRequest) -> Result<BatchReply, KvError> {
-        let sender =
-            self.get().ok_or_else(|| KvError::NotServing(Message::new("this cell cannot route yet")))?;
-        sender.send(batch).await
-    }
-}
-
-/// What a cell is made of.
-#[derive(Clone)]
-pub struct CellConfig {
-    pub store_id: StoreId,
-    pub state: Arc<dyn StateStore>,
-    pub log: Arc<dyn LogStore>,
-    pub clock: Arc<txn::Clock>,
-    pub peers: Arc<dyn PeerTransport>,
-    pub evaluator: MakeEvaluator,
-    /// The cell's own way to other ranges; set later by `Cell::set_sender`.
-    pub sender: LateSender,
-    /// Randomness of the groups (election timeouts).
-    pub seed: u64,
-    pub raft: Arc<crate::raft::Config>,
-    pub blocking: Blocking,
-    pub split_sizes: SplitSizes,
-    /// How often the state is made durable and the log truncated.
-    pub persist_every: Duration,
-    /// Entries that a purge must free at least, unless they are large or a disk is short of room.
-    pub purge_entries_min: u64,
-    /// What must be left on the disk: below it writes are refused. 0: no reserve.
-    pub disk_reserve_bytes: u64,
-    /// Versions that were replaced longer ago are collected. Longer than a commit may be repeated (`collect::AFTER_MIN`).
-    pub collect_after: Duration,
-    /// Between two looks at what can be collected.
-    pub collect_every: Duration,
-    /// A range without a request for so long goes to sleep; see `Cell::allow_sleep`.
-    pub sleep_after: Duration,
-    /// Says which rows may leave their region; `None`: all.
-    pub travel: Option<Arc<dyn TravelPolicy>>,
-    /// Says where a large range is cut; `None`: in its middle.
-    pub splits: Option<Arc<dyn kv::split::SplitPolicy>>,
-    /// Runs the programs that ride in scans. Without it, the cell answers with rows.
-    pub programs: Option<Arc<dyn ProgramRunner>>,
-    pub program_limits: ProgramLimits,
-    /// Runs parts of transactions of other regions; `None`: they are refused.
-    pub task_host: Option<Arc<txn::TaskHost>>,
-}
-
-impl CellConfig {
-    /// The product's settings, with executors as evaluators that reach other ranges through the cell's own sender.
-    pub fn with_executors(
-        store_id: StoreId,
-        state: Arc<dyn StateStore>,
-        log: Arc<dyn LogStore>,
-        clock: Arc<txn::Clock>,
-        peers: Arc<dyn PeerTransport>,
-    ) -> CellConfig {
-        let sender = LateSender::default();
-        let evaluator = executors(clock.clone(), sender.clone(), Arc::default());
-        CellConfig { sender, ..CellConfig::new(store_id, state, log, clock, peers, evaluator) }
-    }
-    /// The product's settings.
-    pub fn new(
-        store_id: StoreId,
-        state: Arc<dyn StateStore>,
-        log: Arc<dyn LogStore>,
-        clock: Arc<txn::Clock>,
-        peers: Arc<dyn PeerTransport>,
-        evaluator: MakeEvaluator,
-    ) -> CellConfig {
-        CellConfig {
-            sender: LateSender::default(),
-            store_id,
-            state,
-            log,
-            clock,
-            peers,
-            evaluator,
-            seed: store_id.0,
-            raft: crate::raft::config(),
-            blocking: Blocking::Threads,
-            split_sizes: SplitSizes::default(),
-            persist_every: Duration::from_secs(10),
-            purge_entries_min: 2_000,
-            disk_reserve_bytes: DISK_RESERVE_BYTES,
-            collect_after: collect::AFTER,
-            collect_every: collect::EVERY,
-            sleep_after: idle::SLEEP_AFTER,
-            travel: None,
-            splits: None,
-            programs: None,
-            program_limits: ProgramLimits::default(),
-            task_host: None,
-        }
-    }
-}
-
 /// Why a cell or a range was not started or made.
 #[derive(Debug, thiserror::Error)]
 pub enum CellError {
@@ -242,70 +89,6 @@ pub enum CellError {
     Removed { range: RangeId, next: u64 },
     #[error("range {0} exists with another descriptor")]
     Exists(RangeId),
-}
-
-#[derive(Clone)]
-pub(crate) struct Slot {
-    pub replica: Arc<Replica>,
-    pub evaluator: Arc<dyn Evaluate>,
-}
-
-impl Slot {
-    /// Evaluates a batch. A panic stops the replica.
-    async fn evaluate(&self, batch: BatchRequest) -> Result<BatchReply, KvError> {
-        if !(batch.header.follower_read && asks_only(&batch)) {
-            self.replica.note_need();
-        }
-        if is_bulk(&batch) {
-            let evaluator = self.evaluator.clone();
-            let work = txn::background::drive(async move { evaluator.evaluate(batch).await });
-            return self.replica.guarded(Box::pin(work)).await?;
-        }
-        self.replica.guarded(self.evaluator.evaluate(batch)).await?
-    }
-
-    /// Evaluates a batch that may split the range.
-    async fn administer(&self, batch: BatchRequest) -> Result<BatchReply, KvError> {
-        if let Some(Request::AdminSplit(split)) = batch.requests.first().and_then(|r| r.request.as_ref()) {
-            self.replica.prepare_split(&split.key).await?;
-        }
-        self.evaluate(batch).await
-    }
-}
-
-/// Whether a batch computes for so long that it must not hold a thread that serves statements.
-fn is_bulk(batch: &BatchRequest) -> bool {
-    /// A look-up that misses the caches takes some tens of microseconds. The first blocks of a lookup join stay below this.
-    const READS_IN_PLACE_MAX: usize = 160;
-
-    batch.header.is_background
-        || batch.iter().any(|r| matches!(r, Request::WriteBlock(_)))
-        || batch.requests.len() > READS_IN_PLACE_MAX && batch.iter().all(is_plain_scan)
-}
-
-fn is_plain_scan(request: &Request) -> bool {
-    matches!(request, Request::Scan(scan) if scan.lock == 0)
-}
-
-/// One range as `Cell::ranges` shows it.
-#[derive(Clone, Debug)]
-pub struct RangeStatus {
-    pub descriptor: Arc<RangeDescriptor>,
-    pub replica_id: ReplicaId,
-    pub lease: Arc<Lease>,
-    /// This replica may use the lease now.
-    pub leaseholder: bool,
-    pub raft_leader_store: Option<StoreId>,
-    pub raft_leader: bool,
-    pub asleep: bool,
-    pub bytes: u64,
-    pub applied_index: u64,
-    pub durable_index: u64,
-    /// Everything at or below it is gone from the log.
-    pub purged_index: u64,
-    pub closed: Timestamp,
-    /// Why the replica has stopped.
-    pub fault: Option<String>,
 }
 
 pub(crate) struct Inner {
@@ -520,181 +303,7 @@ impl Inner {
     fn is_stopping(&self) -> bool {
         *self.shared.stopping.borrow()
     }
-    async fn load(&self, range: RangeId) -> Result<(), CellError> {
-        let local = LocalState::load(&*self.config.state, range)?
-            .ok_or_else(|| StoreError::Corrupt(format!("range {range} has no descriptor")))?;
-        let held_here = local.lease.lease.store_id == self.config.store_id.0;
-        let replica = self.begin(local, Concurrency::new(), false).await?;
-        if held_here && let Some(raft) = replica.raft() {
-            // Who held the last lease asks first, so that a restart does not wait for a timer.
-            drop(raft.trigger().elect(true).await);
-        }
-        Ok(())
-    }
-    /// Starts the replica of rows that are durable.
-    async fn begin(
-        &self,
-        local: LocalState,
-        concurrency: Arc<Concurrency>,
-        granted: bool,
-    ) -> Result<Arc<Replica>, CellError> {
-        let (range, seed) = (local.range_id(), local.seed);
-        let replica = Replica::open(self.shared.clone(), local, concurrency.clone())?;
-        if granted {
-            replica.grant_inherited();
-        }
-        replica.start(seed).await.map_err(|e| CellError::Start { range, why: e.to_string() })?;
-        let evaluator = (self.config.evaluator)(replica.clone(), concurrency);
-        self.slots.write().insert(range, Slot { replica: replica.clone(), evaluator });
-        self.shared.woken.lock().insert(range);
-        self.born.notify_waiters();
-        Ok(replica)
-    }
-    async fn create(&self, descriptor: RangeDescriptor) -> Result<(), CellError> {
-        let (range, store) = (descriptor.id(), self.config.store_id);
-        let _one = self.births.lock().await;
-        if self.is_stopping() {
-            return Err(CellError::Start { range, why: "the cell is stopping".to_owned() });
-        }
-        if let Some(slot) = self.slot(range) {
-            let same = slot.replica.descriptor().replicas == descriptor.replicas;
-            return if same { Ok(()) } else { Err(CellError::Exists(range)) };
-        }
-        let me = descriptor.replica_on(store).ok_or(CellError::NotMember { range, store })?;
-        if let Some(t) = state::tombstone(&*self.config.state, range)?
-            && me.replica_id < t.next_replica_id
-        {
-            return Err(CellError::Removed { range, next: t.next_replica_id });
-        }
-        for slot in self.slots() {
-            let other = slot.replica.descriptor();
-            if other.span.overlaps(&descriptor.span) {
-                return Err(CellError::Overlap { range, other: other.id() });
-            }
-        }
-        let leader = descriptor.replicas.first().map_or(ReplicaId(0), |r| r.replica());
-        let leads = me.replica() == leader;
-        let local = LocalState::new(descriptor, leader, LeaseState::default(), Timestamp::ZERO, 0);
-        let mut rows = WriteBatch::default();
-        local.put(&mut rows);
-        let state = self.config.state.clone();
-        self.config.blocking.run(move || state.write(&[&rows])).await?;
-        Host::persist(self).await?;
-        let replica = self.begin(local, Concurrency::new(), false).await?;
-        if leads {
-            self.campaign(replica);
-        }
-        Ok(())
-    }
-    /// Asks for votes until the group has a leader: its other replicas may be born a little later.
-    fn campaign(&self, replica: Arc<Replica>) {
-        const TRIES_MAX: u32 = 40;
-        const EVERY: Duration = Duration::from_millis(50);
-        let mut stopping = self.shared.stopping.subscribe();
-        tokio::spawn(async move {
-            for attempt in 0..TRIES_MAX {
-                let Some(raft) = replica.raft() else { return };
-                if raft.current_leader().await.is_some() {
-                    return;
-                }
-                // Once without pre-vote: no other can lead yet.
-                if raft.trigger().elect(attempt > 0).await.is_err() {
-                    return;
-                }
-                let stopped = tokio::time::timeout(EVERY, stopping.wait_for(|s| *s)).await.is_ok();
-                if stopped {
-                    return;
-                }
-            }
-        });
-    }
 
-    async fn handle(self: Arc<Self>, mut batch: BatchRequest) -> Result<BatchReply, KvError> {
-        if self.is_stopping() {
-            return Err(KvError::NotServing(Message::new(format!("{} is stopping", self.config.store_id))));
-        }
-        if txn::clock::asks_for_time(&batch) {
-            return Ok(self.config.clock.tell_time());
-        }
-        self.check_clock(&batch)?;
-        if batch.header.range_id == 0 {
-            return self.serve_outsider(batch).await;
-        }
-        let range = RangeId(batch.header.range_id);
-        let Some(slot) = self.slot(range) else {
-            if let Some(fault) = self.broken.lock().get(&range) {
-                return Err(KvError::NotServing(Message::new(fault.clone())));
-            }
-            let store_id = self.config.store_id.0;
-            return Err(KvError::RangeNotFound(RangeNotFound { range_id: range.0, store_id }));
-        };
-        if let Some(fault) = slot.replica.fault() {
-            return Err(KvError::NotServing(Message::new(fault)));
-        }
-        let run = self.start_program(&mut batch)?;
-        if !batch.iter().any(Request::is_admin) {
-            self.check_travel(&batch).await?;
-            let columns = batch.header.columns.clone().filter(|_| batch.header.shows_values());
-            let reply = match run {
-                Some(run) => Box::pin(self.clone().run_program(slot.clone(), batch, run)).await,
-                None => slot.evaluate(batch).await,
-            };
-            return match reply.and_then(|reply| self.trim(reply, columns.as_ref())) {
-                Err(KvError::Corrupt(m)) => {
-                    // What does not read back here may do so elsewhere: this replica ends, and the others go on.
-                    slot.replica.set_fault(format!("range {range}: {}", m.text));
-                    Err(KvError::NotServing(m))
-                }
-                other => other,
-            };
-        }
-        // A task of its own: the latches of a split are held until its fate is known, whatever becomes of the caller.
-        let task = tokio::spawn(async move {
-            self.fill_range_ids().await?;
-            self.cut_meta_first(&slot, &batch).await?;
-            slot.administer(batch).await
-        });
-        let stopped =
-            |_| Err(KvError::Ambiguous(Message::new("the cell stopped with the request in flight")));
-        task.await.unwrap_or_else(stopped)
-    }
-    /// Takes range ids ahead of need: a split asks for one under latches that may cover their counter.
-    pub(crate) async fn fill_range_ids(&self) -> Result<(), KvError> {
-        let mut ids = self.range_ids.lock().await;
-        if ids.end - ids.start >= RANGE_ID_RESERVE {
-            return Ok(());
-        }
-        let sender = self.sender.get().ok_or_else(|| KvError::unavailable("the cell cannot route yet"))?;
-        let ask = Increment { key: kv::key::range_id_counter(), by: RANGE_ID_BLOCK, sequence: 0 };
-        let reply = sender.send(BatchRequest::new(self.header(), [Request::Increment(ask)])).await?;
-        let end = match reply.replies.first().and_then(|r| r.reply.as_ref()) {
-            Some(kv::Reply::Increment(r)) => u64::try_from(r.value).ok(),
-            _ => None,
-        };
-        let end = end.ok_or_else(|| KvError::bug("the counter of range ids gave no number"))?;
-        let end = end + kv::key::RANGE_ID_FIRST;
-        *ids = end - RANGE_ID_BLOCK.unsigned_abs()..end;
-        Ok(())
-    }
-    /// A domicile's first range is cut at the end of its meta span before anywhere else.
-    async fn cut_meta_first(&self, slot: &Slot, batch: &BatchRequest) -> Result<(), KvError> {
-        let wanted = batch.iter().find_map(|r| match r {
-            Request::AdminSplit(s) => Some(&s.key),
-            _ => None,
-        });
-        let Some(wanted) = wanted else { return Ok(()) };
-        let cut = crate::replica::split::meta_cut(&slot.replica.descriptor());
-        match cut {
-            Some(cut) if cut != wanted => self.split(slot, cut).await,
-            _ => Ok(()),
-        }
-    }
-    /// Cuts a range through its evaluator, which holds the latches.
-    pub(crate) async fn split(&self, slot: &Slot, key: kv::Key) -> Result<(), KvError> {
-        let range = slot.replica.descriptor();
-        let header = Header { range_id: range.range_id, range_generation: range.generation, ..self.header() };
-        slot.administer(BatchRequest::new(header, [Request::AdminSplit(AdminSplit { key })])).await.map(drop)
-    }
     pub(crate) fn header(&self) -> Header {
         Header {
             version: kv::WIRE_VERSION,
@@ -724,111 +333,6 @@ impl Inner {
             }
         };
         self.slots().into_iter().map(status).collect()
-    }
-    /// The group of a message, waiting a little for one that is being born.
-    async fn group_of(&self, request: &RaftRequest) -> Result<Arc<Replica>, TransportError> {
-        let until = tokio::time::Instant::now() + UNBORN_WAIT;
-        loop {
-            let born = self.born.notified();
-            tokio::pin!(born);
-            born.as_mut().enable();
-            if let Some(found) = self.find_group(request)? {
-                return Ok(found);
-            }
-            if self.is_stopping() || tokio::time::timeout_at(until, born).await.is_err() {
-                return Err(TransportError::Refused(format!(
-                    "range {} has no replica on {}",
-                    request.range_id, self.config.store_id
-                )));
-            }
-        }
-    }
-    /// Answers a leader whose messages are refused. A replica that is being born is not absent, nor is one that does not load:
-    /// it has voted.
-    fn says_if_present(&self, request: &RaftRequest) -> Result<Bytes, TransportError> {
-        if self.is_stopping() {
-            return Err(TransportError::Refused("the cell is stopping".to_owned()));
-        }
-        let present = match self.slot(request.range_id) {
-            Some(slot) => slot.replica.replica_id() >= request.to_replica,
-            None => LocalState::exists(&*self.config.state, request.range_id)
-                .map_err(|e| TransportError::Refused(e.to_string()))?,
-        };
-        Ok(Bytes::copy_from_slice(&[u8::from(present)]))
-    }
-    fn find_group(&self, request: &RaftRequest) -> Result<Option<Arc<Replica>>, TransportError> {
-        let Some(slot) = self.slot(request.range_id) else { return Ok(None) };
-        if slot.replica.replica_id() != request.to_replica {
-            return Err(TransportError::Refused(format!(
-                "range {} has {} on {}, not {}",
-                request.range_id,
-                slot.replica.replica_id(),
-                self.config.store_id,
-                request.to_replica
-            )));
-        }
-        if let Some(fault) = slot.replica.fault() {
-            return Err(TransportError::Refused(fault));
-        }
-        Ok(Some(slot.replica))
-    }
-}
-
-fn deliver(
-    replica: &Arc<Replica>,
-    request: RaftRequest,
-) -> BoxFuture<'static, Result<Bytes, TransportError>> {
-    if request.kind == kind::APPEND {
-        replica.hear_leader();
-    }
-    match (request.kind, replica.raft()) {
-        (kind::PURGE, _) => Box::pin(std::future::ready(replica.control(request.kind, &request.payload))),
-        _ if replica.is_group_silent() => {
-            Box::pin(async { Err(TransportError::Refused("the replica waits for its disk".to_owned())) })
-        }
-        (kind::SLEEP, _) => {
-            let at =
-                codec::decode_log_id(&request.payload).map_err(|e| TransportError::Refused(e.to_string()));
-            let followed = at.map(|at| replica.follow_to_sleep(at));
-            Box::pin(std::future::ready(followed.map(|()| Bytes::new())))
-        }
-        (kind::WAKE, _) => Box::pin(replica.clone().told_to_wake()),
-        (_, Some(raft)) => network::receive(raft, request.kind, request.payload),
-        (_, None) => Box::pin(replica.clone().wake_for_message(request)),
-    }
-}
-
-impl RaftHandler for Cell {
-    fn handle(&self, request: RaftRequest) -> BoxFuture<'static, Result<Bytes, TransportError>> {
-        let inner = self.inner.clone();
-        match request.kind {
-            kind::PRESENT => return Box::pin(std::future::ready(inner.says_if_present(&request))),
-            kind::SNAPSHOT => return Box::pin(inner.take_part(request)),
-            kind::REMOVED => return Box::pin(inner.told_to_retire(request.range_id, request.payload)),
-            kind::CLOSED => return Box::pin(std::future::ready(inner.take_closed(request.payload))),
-            kind::PAST_READ => return Box::pin(std::future::ready(inner.take_past_reads(request.payload))),
-            kind::ROLL_CALL => return Box::pin(std::future::ready(inner.answer_roll_call(request.payload))),
-            _ => {}
-        }
-        // What is known is delivered before this returns, which keeps the order of the connection.
-        match self.inner.find_group(&request) {
-            Ok(Some(replica)) => deliver(&replica, request),
-            Err(e) => Box::pin(async move { Err(e) }),
-            Ok(None) => {
-                let inner = self.inner.clone();
-                Box::pin(async move {
-                    let replica = inner.group_of(&request).await?;
-                    drop(inner);
-                    deliver(&replica, request).await
-                })
-            }
-        }
-    }
-}
-
-impl KvHandler for Cell {
-    fn handle(&self, batch: BatchRequest) -> BoxFuture<'static, Result<BatchReply, KvError>> {
-        Box::pin(self.inner.clone().handle(batch))
     }
 }
 

@@ -1,0 +1,114 @@
+//! Leads a batch to the evaluator of its range. A split also needs the id of a new range.
+
+use super::{Cell, Inner, Slot};
+use crate::transport::KvHandler;
+use futures::future::BoxFuture;
+use kv::{
+    BatchReply, BatchRequest, KvError, RangeId, Request,
+    error::{Message, RangeNotFound},
+    request::{AdminSplit, Header, Increment},
+};
+use std::sync::Arc;
+
+/// Range ids that a cell takes at once.
+const RANGE_ID_BLOCK: i64 = 16;
+/// A cell takes new ones when fewer are left.
+const RANGE_ID_RESERVE: u64 = 4;
+
+impl KvHandler for Cell {
+    fn handle(&self, batch: BatchRequest) -> BoxFuture<'static, Result<BatchReply, KvError>> {
+        Box::pin(self.inner.clone().handle(batch))
+    }
+}
+
+impl Inner {
+    pub(super) async fn handle(self: Arc<Self>, mut batch: BatchRequest) -> Result<BatchReply, KvError> {
+        if self.is_stopping() {
+            return Err(KvError::NotServing(Message::new(format!("{} is stopping", self.config.store_id))));
+        }
+        if txn::clock::asks_for_time(&batch) {
+            return Ok(self.config.clock.tell_time());
+        }
+        self.check_clock(&batch)?;
+        if batch.header.range_id == 0 {
+            return self.serve_outsider(batch).await;
+        }
+        let range = RangeId(batch.header.range_id);
+        let Some(slot) = self.slot(range) else {
+            if let Some(fault) = self.broken.lock().get(&range) {
+                return Err(KvError::NotServing(Message::new(fault.clone())));
+            }
+            let store_id = self.config.store_id.0;
+            return Err(KvError::RangeNotFound(RangeNotFound { range_id: range.0, store_id }));
+        };
+        if let Some(fault) = slot.replica.fault() {
+            return Err(KvError::NotServing(Message::new(fault)));
+        }
+        let run = self.start_program(&mut batch)?;
+        if !batch.iter().any(Request::is_admin) {
+            self.check_travel(&batch).await?;
+            let columns = batch.header.columns.clone().filter(|_| batch.header.shows_values());
+            let reply = match run {
+                Some(run) => Box::pin(self.clone().run_program(slot.clone(), batch, run)).await,
+                None => slot.evaluate(batch).await,
+            };
+            return match reply.and_then(|reply| self.trim(reply, columns.as_ref())) {
+                Err(KvError::Corrupt(m)) => {
+                    // What does not read back here may do so elsewhere: this replica ends, and the others go on.
+                    slot.replica.set_fault(format!("range {range}: {}", m.text));
+                    Err(KvError::NotServing(m))
+                }
+                other => other,
+            };
+        }
+        // A task of its own: the latches of a split are held until its fate is known, whatever becomes of the caller.
+        let task = tokio::spawn(async move {
+            self.fill_range_ids().await?;
+            self.cut_meta_first(&slot, &batch).await?;
+            slot.administer(batch).await
+        });
+        let stopped =
+            |_| Err(KvError::Ambiguous(Message::new("the cell stopped with the request in flight")));
+        task.await.unwrap_or_else(stopped)
+    }
+
+    /// Takes range ids ahead of need: a split asks for one under latches that may cover their counter.
+    pub(crate) async fn fill_range_ids(&self) -> Result<(), KvError> {
+        let mut ids = self.range_ids.lock().await;
+        if ids.end - ids.start >= RANGE_ID_RESERVE {
+            return Ok(());
+        }
+        let sender = self.sender.get().ok_or_else(|| KvError::unavailable("the cell cannot route yet"))?;
+        let ask = Increment { key: kv::key::range_id_counter(), by: RANGE_ID_BLOCK, sequence: 0 };
+        let reply = sender.send(BatchRequest::new(self.header(), [Request::Increment(ask)])).await?;
+        let end = match reply.replies.first().and_then(|r| r.reply.as_ref()) {
+            Some(kv::Reply::Increment(r)) => u64::try_from(r.value).ok(),
+            _ => None,
+        };
+        let end = end.ok_or_else(|| KvError::bug("the counter of range ids gave no number"))?;
+        let end = end + kv::key::RANGE_ID_FIRST;
+        *ids = end - RANGE_ID_BLOCK.unsigned_abs()..end;
+        Ok(())
+    }
+
+    /// A domicile's first range is cut at the end of its meta span before anywhere else.
+    async fn cut_meta_first(&self, slot: &Slot, batch: &BatchRequest) -> Result<(), KvError> {
+        let wanted = batch.iter().find_map(|r| match r {
+            Request::AdminSplit(s) => Some(&s.key),
+            _ => None,
+        });
+        let Some(wanted) = wanted else { return Ok(()) };
+        let cut = crate::replica::split::meta_cut(&slot.replica.descriptor());
+        match cut {
+            Some(cut) if cut != wanted => self.split(slot, cut).await,
+            _ => Ok(()),
+        }
+    }
+
+    /// Cuts a range through its evaluator, which holds the latches.
+    pub(crate) async fn split(&self, slot: &Slot, key: kv::Key) -> Result<(), KvError> {
+        let range = slot.replica.descriptor();
+        let header = Header { range_id: range.range_id, range_generation: range.generation, ..self.header() };
+        slot.administer(BatchRequest::new(header, [Request::AdminSplit(AdminSplit { key })])).await.map(drop)
+    }
+}

@@ -1,0 +1,107 @@
+//! Starts the replicas of a cell: those that its store has, and new ones.
+
+use super::{CellError, Inner, Slot};
+use crate::{
+    concurrency::Concurrency,
+    replica::{
+        Host, Replica,
+        state::{self, LeaseState, LocalState},
+    },
+    seam::StoreError,
+};
+use kv::{RangeDescriptor, RangeId, ReplicaId, Timestamp, command::WriteBatch};
+use std::{sync::Arc, time::Duration};
+
+impl Inner {
+    pub(super) async fn load(&self, range: RangeId) -> Result<(), CellError> {
+        let local = LocalState::load(&*self.config.state, range)?
+            .ok_or_else(|| StoreError::Corrupt(format!("range {range} has no descriptor")))?;
+        let held_here = local.lease.lease.store_id == self.config.store_id.0;
+        let replica = self.begin(local, Concurrency::new(), false).await?;
+        if held_here && let Some(raft) = replica.raft() {
+            // Who held the last lease asks first, so that a restart does not wait for a timer.
+            drop(raft.trigger().elect(true).await);
+        }
+        Ok(())
+    }
+
+    /// Starts the replica of rows that are durable.
+    pub(super) async fn begin(
+        &self,
+        local: LocalState,
+        concurrency: Arc<Concurrency>,
+        granted: bool,
+    ) -> Result<Arc<Replica>, CellError> {
+        let (range, seed) = (local.range_id(), local.seed);
+        let replica = Replica::open(self.shared.clone(), local, concurrency.clone())?;
+        if granted {
+            replica.grant_inherited();
+        }
+        replica.start(seed).await.map_err(|e| CellError::Start { range, why: e.to_string() })?;
+        let evaluator = (self.config.evaluator)(replica.clone(), concurrency);
+        self.slots.write().insert(range, Slot { replica: replica.clone(), evaluator });
+        self.shared.woken.lock().insert(range);
+        self.born.notify_waiters();
+        Ok(replica)
+    }
+
+    pub(super) async fn create(&self, descriptor: RangeDescriptor) -> Result<(), CellError> {
+        let (range, store) = (descriptor.id(), self.config.store_id);
+        let _one = self.births.lock().await;
+        if self.is_stopping() {
+            return Err(CellError::Start { range, why: "the cell is stopping".to_owned() });
+        }
+        if let Some(slot) = self.slot(range) {
+            let same = slot.replica.descriptor().replicas == descriptor.replicas;
+            return if same { Ok(()) } else { Err(CellError::Exists(range)) };
+        }
+        let me = descriptor.replica_on(store).ok_or(CellError::NotMember { range, store })?;
+        if let Some(t) = state::tombstone(&*self.config.state, range)?
+            && me.replica_id < t.next_replica_id
+        {
+            return Err(CellError::Removed { range, next: t.next_replica_id });
+        }
+        for slot in self.slots() {
+            let other = slot.replica.descriptor();
+            if other.span.overlaps(&descriptor.span) {
+                return Err(CellError::Overlap { range, other: other.id() });
+            }
+        }
+        let leader = descriptor.replicas.first().map_or(ReplicaId(0), |r| r.replica());
+        let leads = me.replica() == leader;
+        let local = LocalState::new(descriptor, leader, LeaseState::default(), Timestamp::ZERO, 0);
+        let mut rows = WriteBatch::default();
+        local.put(&mut rows);
+        let state = self.config.state.clone();
+        self.config.blocking.run(move || state.write(&[&rows])).await?;
+        Host::persist(self).await?;
+        let replica = self.begin(local, Concurrency::new(), false).await?;
+        if leads {
+            self.campaign(replica);
+        }
+        Ok(())
+    }
+
+    /// Asks for votes until the group has a leader: its other replicas may be born a little later.
+    pub(super) fn campaign(&self, replica: Arc<Replica>) {
+        const TRIES_MAX: u32 = 40;
+        const EVERY: Duration = Duration::from_millis(50);
+        let mut stopping = self.shared.stopping.subscribe();
+        tokio::spawn(async move {
+            for attempt in 0..TRIES_MAX {
+                let Some(raft) = replica.raft() else { return };
+                if raft.current_leader().await.is_some() {
+                    return;
+                }
+                // Once without pre-vote: no other can lead yet.
+                if raft.trigger().elect(attempt > 0).await.is_err() {
+                    return;
+                }
+                let stopped = tokio::time::timeout(EVERY, stopping.wait_for(|s| *s)).await.is_ok();
+                if stopped {
+                    return;
+                }
+            }
+        });
+    }
+}

@@ -1,0 +1,154 @@
+//! What a cell is made of, and the product's settings.
+
+use super::{Blocking, ProgramLimits, SplitSizes, collect, idle};
+use crate::{
+    concurrency::{Concurrency, Pusher, SenderPusher},
+    execute::{Executor, Faults, RangeReplica},
+    seam::{LogStore, StateStore},
+    transport::PeerTransport,
+};
+use futures::future::BoxFuture;
+use kv::{
+    BatchReply, BatchRequest, KvError, StoreId, error::Message, program::ProgramRunner, travel::TravelPolicy,
+};
+use parking_lot::RwLock;
+use std::{sync::Arc, time::Duration};
+use txn::Sender;
+
+/// Room for what goes on when writes are refused: memtables that are flushed, compactions, log files.
+pub const DISK_RESERVE_BYTES: u64 = 512 << 20;
+
+/// Evaluates batches of one range. `execute::Executor` is the one; tests have simpler ones.
+pub trait Evaluate: Send + Sync {
+    fn evaluate(&self, batch: BatchRequest) -> BoxFuture<'_, Result<BatchReply, KvError>>;
+}
+
+/// Makes the evaluator of a replica that is born.
+pub type MakeEvaluator =
+    Arc<dyn Fn(Arc<dyn RangeReplica>, Arc<Concurrency>) -> Arc<dyn Evaluate> + Send + Sync>;
+
+impl Evaluate for Executor {
+    fn evaluate(&self, batch: BatchRequest) -> BoxFuture<'_, Result<BatchReply, KvError>> {
+        Box::pin(self.execute(batch))
+    }
+}
+
+/// Evaluators that are executors, which reach other ranges through `sender`.
+pub fn executors(clock: Arc<txn::Clock>, sender: LateSender, faults: Arc<Faults>) -> MakeEvaluator {
+    let pusher: Arc<dyn Pusher> = Arc::new(SenderPusher { sender: Arc::new(sender) });
+    Arc::new(move |replica, concurrency| {
+        Executor::new(replica, concurrency, clock.clone(), pusher.clone(), faults.clone())
+    })
+}
+
+/// A sender that is set after its users were made: a cell's way to other ranges needs the cell first.
+#[derive(Clone, Default)]
+pub struct LateSender {
+    sender: Arc<RwLock<Option<Arc<dyn Sender>>>>,
+}
+
+impl LateSender {
+    pub fn set(&self, sender: Arc<dyn Sender>) {
+        *self.sender.write() = Some(sender);
+    }
+    pub(super) fn get(&self) -> Option<Arc<dyn Sender>> {
+        self.sender.read().clone()
+    }
+}
+
+#[async_trait::async_trait]
+impl Sender for LateSender {
+    async fn send(&self, batch: BatchRequest) -> Result<BatchReply, KvError> {
+        let sender =
+            self.get().ok_or_else(|| KvError::NotServing(Message::new("this cell cannot route yet")))?;
+        sender.send(batch).await
+    }
+}
+
+/// What a cell is made of.
+#[derive(Clone)]
+pub struct CellConfig {
+    pub store_id: StoreId,
+    pub state: Arc<dyn StateStore>,
+    pub log: Arc<dyn LogStore>,
+    pub clock: Arc<txn::Clock>,
+    pub peers: Arc<dyn PeerTransport>,
+    pub evaluator: MakeEvaluator,
+    /// The cell's own way to other ranges; set later by `Cell::set_sender`.
+    pub sender: LateSender,
+    /// Randomness of the groups (election timeouts).
+    pub seed: u64,
+    pub raft: Arc<crate::raft::Config>,
+    pub blocking: Blocking,
+    pub split_sizes: SplitSizes,
+    /// How often the state is made durable and the log truncated.
+    pub persist_every: Duration,
+    /// Entries that a purge must free at least, unless they are large or a disk is short of room.
+    pub purge_entries_min: u64,
+    /// What must be left on the disk: below it writes are refused. 0: no reserve.
+    pub disk_reserve_bytes: u64,
+    /// Versions that were replaced longer ago are collected. Longer than a commit may be repeated (`collect::AFTER_MIN`).
+    pub collect_after: Duration,
+    /// Between two looks at what can be collected.
+    pub collect_every: Duration,
+    /// A range without a request for so long goes to sleep; see `Cell::allow_sleep`.
+    pub sleep_after: Duration,
+    /// Says which rows may leave their region; `None`: all.
+    pub travel: Option<Arc<dyn TravelPolicy>>,
+    /// Says where a large range is cut; `None`: in its middle.
+    pub splits: Option<Arc<dyn kv::split::SplitPolicy>>,
+    /// Runs the programs that ride in scans. Without it, the cell answers with rows.
+    pub programs: Option<Arc<dyn ProgramRunner>>,
+    pub program_limits: ProgramLimits,
+    /// Runs parts of transactions of other regions; `None`: they are refused.
+    pub task_host: Option<Arc<txn::TaskHost>>,
+}
+
+impl CellConfig {
+    /// The product's settings, with executors as evaluators that reach other ranges through the cell's own sender.
+    pub fn with_executors(
+        store_id: StoreId,
+        state: Arc<dyn StateStore>,
+        log: Arc<dyn LogStore>,
+        clock: Arc<txn::Clock>,
+        peers: Arc<dyn PeerTransport>,
+    ) -> CellConfig {
+        let sender = LateSender::default();
+        let evaluator = executors(clock.clone(), sender.clone(), Arc::default());
+        CellConfig { sender, ..CellConfig::new(store_id, state, log, clock, peers, evaluator) }
+    }
+    /// The product's settings.
+    pub fn new(
+        store_id: StoreId,
+        state: Arc<dyn StateStore>,
+        log: Arc<dyn LogStore>,
+        clock: Arc<txn::Clock>,
+        peers: Arc<dyn PeerTransport>,
+        evaluator: MakeEvaluator,
+    ) -> CellConfig {
+        CellConfig {
+            sender: LateSender::default(),
+            store_id,
+            state,
+            log,
+            clock,
+            peers,
+            evaluator,
+            seed: store_id.0,
+            raft: crate::raft::config(),
+            blocking: Blocking::Threads,
+            split_sizes: SplitSizes::default(),
+            persist_every: Duration::from_secs(10),
+            purge_entries_min: 2_000,
+            disk_reserve_bytes: DISK_RESERVE_BYTES,
+            collect_after: collect::AFTER,
+            collect_every: collect::EVERY,
+            sleep_after: idle::SLEEP_AFTER,
+            travel: None,
+            splits: None,
+            programs: None,
+            program_limits: ProgramLimits::default(),
+            task_host: None,
+        }
+    }
+}

@@ -1,0 +1,70 @@
+//! A replica with its evaluator, and what the cell shows of it.
+
+use super::Evaluate;
+use crate::{execute::asks_only, replica::Replica};
+use kv::{BatchReply, BatchRequest, KvError, Lease, RangeDescriptor, ReplicaId, Request, StoreId, Timestamp};
+use std::sync::Arc;
+
+#[derive(Clone)]
+pub(crate) struct Slot {
+    pub replica: Arc<Replica>,
+    pub evaluator: Arc<dyn Evaluate>,
+}
+
+impl Slot {
+    /// Evaluates a batch. A panic stops the replica.
+    pub(super) async fn evaluate(&self, batch: BatchRequest) -> Result<BatchReply, KvError> {
+        if !(batch.header.follower_read && asks_only(&batch)) {
+            self.replica.note_need();
+        }
+        if is_bulk(&batch) {
+            let evaluator = self.evaluator.clone();
+            let work = txn::background::drive(async move { evaluator.evaluate(batch).await });
+            return self.replica.guarded(Box::pin(work)).await?;
+        }
+        self.replica.guarded(self.evaluator.evaluate(batch)).await?
+    }
+
+    /// Evaluates a batch that may split the range.
+    pub(super) async fn administer(&self, batch: BatchRequest) -> Result<BatchReply, KvError> {
+        if let Some(Request::AdminSplit(split)) = batch.requests.first().and_then(|r| r.request.as_ref()) {
+            self.replica.prepare_split(&split.key).await?;
+        }
+        self.evaluate(batch).await
+    }
+}
+
+/// Whether a batch computes for so long that it must not hold a thread that serves statements.
+fn is_bulk(batch: &BatchRequest) -> bool {
+    /// A look-up that misses the caches takes some tens of microseconds. The first blocks of a lookup join stay below this.
+    const READS_IN_PLACE_MAX: usize = 160;
+
+    batch.header.is_background
+        || batch.iter().any(|r| matches!(r, Request::WriteBlock(_)))
+        || batch.requests.len() > READS_IN_PLACE_MAX && batch.iter().all(is_plain_scan)
+}
+
+fn is_plain_scan(request: &Request) -> bool {
+    matches!(request, Request::Scan(scan) if scan.lock == 0)
+}
+
+/// One range as `Cell::ranges` shows it.
+#[derive(Clone, Debug)]
+pub struct RangeStatus {
+    pub descriptor: Arc<RangeDescriptor>,
+    pub replica_id: ReplicaId,
+    pub lease: Arc<Lease>,
+    /// This replica may use the lease now.
+    pub leaseholder: bool,
+    pub raft_leader_store: Option<StoreId>,
+    pub raft_leader: bool,
+    pub asleep: bool,
+    pub bytes: u64,
+    pub applied_index: u64,
+    pub durable_index: u64,
+    /// Everything at or below it is gone from the log.
+    pub purged_index: u64,
+    pub closed: Timestamp,
+    /// Why the replica has stopped.
+    pub fault: Option<String>,
+}
