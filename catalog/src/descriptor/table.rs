@@ -1,0 +1,243 @@
+//! The descriptor of a table or a view.
+
+use super::{ColumnDescriptor, Comment, Grant, IndexColumn, IndexDescriptor, Locality, UsedEnum};
+use crate::foreign_key::ForeignKey;
+use crate::policy::ResidencyChange;
+use crate::view::{ViewDefinition, ViewKind};
+use kv::DomicileId;
+use prost::Message;
+use std::collections::BTreeMap;
+
+#[derive(Clone, PartialEq, Message)]
+pub struct ConstraintDescriptor {
+    /// OID in pg_constraint.
+    #[prost(uint32, tag = "1")]
+    pub oid: u32,
+    #[prost(string, tag = "2")]
+    pub name: String,
+    /// SQL text of the CHECK expression.
+    #[prost(string, tag = "3")]
+    pub check_sql: String,
+    #[prost(bool, tag = "4")]
+    pub not_valid: bool,
+    /// It says NO INHERIT, so its table cannot be partitioned.
+    #[prost(bool, tag = "125")]
+    pub not_inherited: bool,
+}
+
+#[derive(Clone, PartialEq, Message)]
+pub struct TableDescriptor {
+    #[prost(string, tag = "1")]
+    pub name: String,
+    #[prost(uint32, tag = "2")]
+    pub database_id: u32,
+    #[prost(uint32, tag = "3")]
+    pub schema_id: u32,
+    #[prost(uint32, tag = "4")]
+    pub owner: u32,
+    #[prost(message, repeated, tag = "5")]
+    pub columns: Vec<ColumnDescriptor>,
+    /// The primary index: its key columns are the primary key (or the hidden row id), its value holds all other columns.
+    #[prost(message, required, tag = "6")]
+    pub primary: IndexDescriptor,
+    #[prost(message, repeated, tag = "7")]
+    pub indexes: Vec<IndexDescriptor>,
+    #[prost(message, repeated, tag = "8")]
+    pub checks: Vec<ConstraintDescriptor>,
+    #[prost(uint32, tag = "9")]
+    pub next_column_id: u32,
+    #[prost(uint32, tag = "10")]
+    pub next_index_id: u32,
+    #[prost(message, repeated, tag = "11")]
+    pub grants: Vec<Grant>,
+    /// REGIONAL BY TABLE: the domicile of its rows.
+    #[prost(uint32, tag = "12")]
+    pub domicile_id: u32,
+    /// See `statistics_objects`.
+    #[prost(message, repeated, tag = "410")]
+    pub defined_statistics: Vec<crate::statistics_object::StatisticsObject>,
+    #[prost(message, optional, boxed, tag = "125")]
+    pub storage: Option<Box<crate::storage::TableStorage>>,
+    /// Set by DROP; the rows are collected by a job.
+    #[prost(bool, tag = "13")]
+    pub dropped: bool,
+    /// Jobs that change this table.
+    #[prost(uint64, repeated, tag = "14")]
+    pub job_ids: Vec<u64>,
+    /// Set while its rows are converted into another shape.
+    #[prost(message, optional, boxed, tag = "50")]
+    pub rewrite: Option<Box<crate::rewrite::Rewrite>>,
+    /// The other primary index while ADD PRIMARY KEY runs: the one that is built to replace `primary`, or then the one that
+    /// was replaced, which writers keep right for readers at the version before.
+    #[prost(message, optional, boxed, tag = "15")]
+    pub new_primary: Option<Box<IndexDescriptor>>,
+    /// Comment on it and its columns ((column id, text); column 0: the table).
+    #[prost(message, repeated, tag = "16")]
+    pub comments: Vec<Comment>,
+    /// Comments on its indexes and on its constraints, by OID.
+    #[prost(btree_map = "uint32, string", tag = "51")]
+    pub index_comments: BTreeMap<u32, String>,
+    #[prost(btree_map = "uint32, string", tag = "52")]
+    pub constraint_comments: BTreeMap<u32, String>,
+    #[prost(message, required, tag = "17")]
+    pub locality: Locality,
+    /// Those of its columns, and those that defaults and checks name. Whoever writes the descriptor or changes a type sees to it.
+    #[prost(message, repeated, tag = "20")]
+    pub enums: Vec<UsedEnum>,
+    /// The collations of CREATE COLLATION that it names, and the database's if that has a locale.
+    #[prost(message, repeated, tag = "430")]
+    pub collations: Vec<crate::collation::Rules>,
+    /// Another object has used its row type, and so may hold a copy of its columns.
+    #[prost(bool, tag = "400")]
+    pub lends_row_type: bool,
+    /// CREATE TABLE ... OF: the composite type whose attributes are its columns; 0: none.
+    #[prost(uint32, tag = "401")]
+    pub of_type: u32,
+    /// SET RESIDENCY ... MODE MONITOR: the call of a policy that is looked at and not followed.
+    #[prost(string, optional, tag = "21")]
+    pub watched_residency: Option<String>,
+    #[prost(message, optional, boxed, tag = "22")]
+    pub residency_change: Option<Box<ResidencyChange>>,
+    /// The last job of SET or DROP RESIDENCY that has succeeded; 0: none is known.
+    #[prost(uint64, tag = "150")]
+    pub residency_job_id: u64,
+    /// Each row lies where the residency policy in force wants it, unless `residency_change` says that this may end.
+    #[prost(bool, tag = "23")]
+    pub placed: bool,
+    #[prost(message, repeated, tag = "24")]
+    pub foreign_keys: Vec<ForeignKey>,
+    /// The tables whose foreign keys refer to it. One whose constraint a job has taken back stays listed.
+    #[prost(uint32, repeated, tag = "25")]
+    pub referenced_by: Vec<u32>,
+    /// Set in a partitioned table.
+    #[prost(message, optional, boxed, tag = "450")]
+    pub partitioning: Option<Box<crate::partitioning::Partitioning>>,
+    /// Set in a partition.
+    #[prost(message, optional, boxed, tag = "451")]
+    pub partition_of: Option<Box<crate::partitioning::PartitionOf>>,
+    /// Set in a view and in a materialised view.
+    #[prost(message, optional, boxed, tag = "350")]
+    pub view: Option<Box<ViewDefinition>>,
+    /// The views whose queries name it. One that was dropped or replaced may stay listed.
+    #[prost(uint32, repeated, tag = "351")]
+    pub used_by_views: Vec<u32>,
+    /// Absent while nothing of it is set.
+    #[prost(message, optional, boxed, tag = "440")]
+    pub row_security: Option<Box<crate::row_security::RowSecurity>>,
+    /// The other tables whose row-security policies name it. One that no longer does may stay listed.
+    #[prost(uint32, repeated, tag = "441")]
+    pub used_by_row_policies: Vec<u32>,
+    #[prost(message, repeated, tag = "140")]
+    pub scaffolds: Vec<crate::scaffold::Scaffold>,
+}
+
+impl TableDescriptor {
+    /// Domiciles that hold anything of it.
+    pub fn domiciles(&self) -> Vec<DomicileId> {
+        let mut all: Vec<DomicileId> = self.all_indexes().flat_map(IndexDescriptor::domiciles).collect();
+        all.push(DomicileId(self.domicile_id));
+        all.sort_unstable();
+        all.dedup();
+        all
+    }
+    pub fn column(&self, id: u32) -> Option<&ColumnDescriptor> {
+        self.columns.iter().find(|c| c.id == id)
+    }
+    pub fn column_by_name(&self, name: &str) -> Option<&ColumnDescriptor> {
+        self.columns.iter().find(|c| c.is_public() && c.name == name)
+    }
+    /// A new generated column whose job has not computed it for all rows yet.
+    pub fn filling_column(&self) -> Option<&ColumnDescriptor> {
+        self.columns.iter().find(|c| c.generated_sql.is_some() && !c.is_public())
+    }
+    /// Columns that `*` shows, in order.
+    pub fn visible_columns(&self) -> impl Iterator<Item = &ColumnDescriptor> {
+        self.columns.iter().filter(|c| c.is_public() && !c.hidden)
+    }
+    /// The primary index and all others, whatever their state.
+    pub fn all_indexes(&self) -> impl Iterator<Item = &IndexDescriptor> {
+        std::iter::once(&self.primary).chain(self.new_primary.as_deref()).chain(self.indexes.iter())
+    }
+    /// The names and OIDs of its constraints.
+    pub fn constraints(&self) -> impl Iterator<Item = (&String, u32)> {
+        let keys = self.all_indexes().filter(|index| index.constraint).map(|index| (&index.name, index.oid));
+        let derived = self.foreign_keys.iter().flat_map(|key| &key.derived);
+        keys.chain(self.declared_checks().map(|check| (&check.name, check.oid)))
+            .chain(self.foreign_keys.iter().map(|key| (&key.name, key.oid)))
+            .chain(derived.map(|key| (&key.name, key.oid)))
+    }
+
+    /// The primary index to whose key the entries of `index` refer.
+    pub fn primary_of(&self, index: &IndexDescriptor) -> &IndexDescriptor {
+        self.new_primary.as_deref().filter(|p| p.id == index.primary_id).unwrap_or(&self.primary)
+    }
+    pub fn index(&self, id: u32) -> Option<&IndexDescriptor> {
+        self.all_indexes().find(|i| i.id == id)
+    }
+    /// Whether the index that one replaces keeps its keys apart until then. An index that is unique within each region does not, if
+    /// the new one reaches further.
+    pub fn is_kept_apart(&self, index: &IndexDescriptor) -> bool {
+        self.index(index.replaces).is_some_and(|old| !old.unique_by_region || index.unique_by_region)
+    }
+    /// Whether it has no primary key: its rows have hidden ids, or it is a view.
+    pub fn has_hidden_primary(&self) -> bool {
+        self.row_id_of(&self.primary).is_some() || self.is_plain_view()
+    }
+    /// The column of hidden row ids, if the table has one: the only hidden column whose values no statement gives.
+    pub fn row_id(&self) -> Option<u32> {
+        self.row_id_of(&self.primary).or_else(|| self.row_id_of(self.new_primary.as_deref()?))
+    }
+    /// A primary index that no constraint made is over row ids.
+    fn row_id_of(&self, primary: &IndexDescriptor) -> Option<u32> {
+        let [key] = &primary.columns[..] else { return None };
+        (!primary.constraint && self.column(key.column_id)?.hidden).then_some(key.column_id)
+    }
+}
+
+/// Views.
+impl TableDescriptor {
+    /// `None` for a table.
+    pub fn view_kind(&self) -> Option<ViewKind> {
+        self.view.as_ref().map(|view| view.kind())
+    }
+
+    /// Whether it is a view that stores no rows.
+    pub fn is_plain_view(&self) -> bool {
+        self.view_kind() == Some(ViewKind::Plain)
+    }
+
+    /// What messages call it.
+    pub fn kind_name(&self) -> &'static str {
+        self.view_kind().map_or("table", ViewKind::name)
+    }
+}
+
+/// Foreign keys, from the child's side and from the parent's.
+impl TableDescriptor {
+    pub fn foreign_key(&self, oid: u32) -> Option<&ForeignKey> {
+        self.foreign_keys.iter().find(|key| key.oid == oid)
+    }
+
+    /// Whether the table is the child or the parent of a foreign key.
+    pub fn has_references(&self) -> bool {
+        self.enforced_foreign_keys().next().is_some()
+            || !self.referenced_by.is_empty()
+            || !self.referenced_above().is_empty()
+    }
+
+    /// The indexes that make these columns a key to refer to, those that are still being built included. The columns may come
+    /// in any order, and may name the region of a REGIONAL BY ROW table beside those of the index.
+    pub fn key_indexes(&self, column_ids: &[u32]) -> impl Iterator<Item = &IndexDescriptor> {
+        self.all_indexes()
+            .filter(|index| index.is_always_unique() && index.is_named())
+            .filter(|index| index.is_total() && !index.is_exclusion)
+            .filter(|index| index.columns.iter().all(|key| self.has_column_equality(key)))
+            .filter(move |index| {
+                let declared = || index.columns.iter().map(IndexColumn::declared_column_id);
+                declared().all(|id| column_ids.contains(&id))
+                    && column_ids
+                        .iter()
+                        .all(|id| *id == index.region_column_id || declared().any(|d| d == *id))
+            })
+    }
+}
