@@ -4,16 +4,22 @@
 //! serves every execution of a prepared statement. In a finished plan each scalar's columns are positions in the row of
 //! the operator's input (joins: left columns, then right ones).
 
+mod scan;
+mod write;
+
+pub use scan::{ColumnConstraint, IndexSpan, RowLock, Scan, VirtualScan};
+pub use write::{
+    Check, ConflictAction, CopyFormat, CopyFrom, CopyOptions, CopyTo, Delete, Generated, Insert, OnConflict,
+    Returning, Update,
+};
+
 use crate::parse::ddl::{Ddl, Session};
 pub use crate::pins::{Pinned, Pins};
 use crate::row_check::RowCheck;
-use crate::row_query::{ConflictQueries, RowQuery, ViewCheck};
+use crate::row_query::ViewCheck;
 use crate::scalar::Scalar;
-use crate::view::TableRef;
 use datum::table_functions::TableFunction;
 use datum::{Aggregate, Operator, SqlType};
-use kv::mvcc::LockStrength;
-use kv::request::WaitPolicy;
 use std::sync::Arc;
 
 /// A column of an operator's output.
@@ -131,123 +137,6 @@ pub enum SetOpKind {
     Union,
     Intersect,
     Except,
-}
-
-/// Reads rows of one table by one of its indexes.
-#[derive(Clone)]
-pub struct Scan {
-    pub table: TableRef,
-    /// Name it goes by in the query.
-    pub alias: Arc<str>,
-    /// `IndexDescriptor::id`.
-    pub index_id: u32,
-    /// The index does not hold every fetched column: each entry leads to a look-up in the primary index.
-    pub index_join: bool,
-    /// Which keys; never empty; they may overlap if several (the executor removes doubles). One span without constraints: all.
-    pub spans: Vec<IndexSpan>,
-    pub reverse: bool,
-    /// Rows must come in the order of the index (else: as it suits the executor).
-    pub ordered: bool,
-    /// Column ids, in the order of the row that `filter` sees.
-    pub fetch: Vec<u32>,
-    /// Their identities, of use to the planner only.
-    pub fetch_ids: Vec<usize>,
-    /// What the spans do not prove.
-    pub filter: Option<Scalar>,
-    /// Positions in `fetch` that make the output columns.
-    pub output: Vec<usize>,
-    /// At most this many rows (after `filter`), int8.
-    pub limit: Option<Scalar>,
-    /// Rows that pass `filter` are locked before they are yielded, and read at their newest version.
-    pub lock: Option<RowLock>,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct RowLock {
-    pub strength: LockStrength,
-    pub wait: WaitPolicy,
-}
-
-impl RowLock {
-    /// The lock of a table that two clauses name: the stronger one, and NOWAIT before SKIP LOCKED before waiting.
-    pub fn and(self, other: RowLock) -> RowLock {
-        let wait = match (self.wait, other.wait) {
-            (WaitPolicy::Error, _) | (_, WaitPolicy::Block) => self.wait,
-            _ => other.wait,
-        };
-        RowLock { strength: self.strength.strongest(other.strength), wait }
-    }
-}
-
-/// Constraints on a prefix of an index's columns. Each value has exactly the column's type and is over parameters, slots
-/// and (in a lookup join or an `Apply`) the outer row. All but the last are `Equal`, `In`, `InArray` or `IsNull`.
-#[derive(Clone, Default)]
-pub struct IndexSpan {
-    pub columns: Vec<ColumnConstraint>,
-    /// Which parts of an index that has one for each region (`Equal`, `In` or `InArray`); absent: all.
-    pub region: Option<ColumnConstraint>,
-    /// `region` follows from conditions that stay in the filter (`eval::computed_regions`).
-    pub is_computed: bool,
-    /// Only these buckets of an index that has some. A fragment's slice sets the same for all spans of a scan.
-    pub buckets: Option<std::ops::Range<u16>>,
-}
-
-impl IndexSpan {
-    /// How many of the index's first columns have single values in each of its runs of keys.
-    pub fn fixed_columns(&self) -> usize {
-        self.columns.iter().take_while(|constraint| !constraint.is_range()).count()
-    }
-    pub fn constraints(&self) -> impl Iterator<Item = &ColumnConstraint> {
-        self.region.iter().chain(&self.columns)
-    }
-    pub fn constraints_mut(&mut self) -> impl Iterator<Item = &mut ColumnConstraint> {
-        self.region.iter_mut().chain(&mut self.columns)
-    }
-}
-
-#[derive(Clone)]
-pub enum ColumnConstraint {
-    /// No row if the value is NULL.
-    Equal(Scalar),
-    /// One of these; NULLs among them count for nothing.
-    In(Vec<Scalar>),
-    /// One of the elements of an array value; NULLs among them count for nothing.
-    InArray(Scalar),
-    IsNull,
-    /// Between two bounds (value, inclusive), never NULL itself; no row if a bound is NULL. Without any bound: IS NOT NULL.
-    Range {
-        low: Option<(Scalar, bool)>,
-        high: Option<(Scalar, bool)>,
-    },
-    /// Begins with this text; no row if it is NULL. The condition that it follows from stays in the filter.
-    Prefix(Scalar),
-    /// Of an inverted index, whose span has only these: the rows that may meet `key operator operand`. `key` is a position in
-    /// `IndexDescriptor::columns`. The condition stays in the filter.
-    Search {
-        /// Neighbours with the same number are joined by OR.
-        condition: usize,
-        key: usize,
-        operator: &'static str,
-        operand: Scalar,
-    },
-}
-
-/// Rows of a computed table.
-#[derive(Clone)]
-pub struct VirtualScan {
-    pub schema: Arc<str>,
-    pub name: Arc<str>,
-    pub alias: Arc<str>,
-    /// Positions in the table's own columns.
-    pub fetch: Vec<usize>,
-    /// Their identities, of use to the planner only.
-    pub fetch_ids: Vec<usize>,
-    /// Over `fetch`.
-    pub filter: Option<Scalar>,
-    /// Positions in `fetch`.
-    pub output: Vec<usize>,
-    /// What `filter` says about single columns. Other rows need not be computed.
-    pub pinned: Pins,
 }
 
 /// A call of a set-returning function.
@@ -489,153 +378,6 @@ pub enum SlotKind {
 pub struct Cte {
     pub name: Arc<str>,
     pub rel: Rel,
-}
-
-/// A CHECK constraint over a written row; violated if false (NULL passes).
-#[derive(Clone)]
-pub struct Check {
-    pub name: String,
-    pub condition: Scalar,
-}
-
-/// A column whose value the executor computes from the rest of a written row.
-#[derive(Clone)]
-pub struct Generated {
-    /// Its position in the row.
-    pub column: usize,
-    pub value: Scalar,
-}
-
-/// RETURNING: over the written row ++ the extra columns of the source. Under ON CONFLICT there is one extra column, which
-/// says whether the row was updated.
-#[derive(Clone)]
-pub struct Returning {
-    pub exprs: Vec<Scalar>,
-    pub columns: Vec<Column>,
-    pub query: Option<RowQuery>,
-}
-
-/// Writes new rows.
-#[derive(Clone)]
-pub struct Insert {
-    pub table: TableRef,
-    /// Its row is `columns`, all filled (defaults bound, casts done). A hidden row id without a default comes as NULL, and
-    /// the executor makes it.
-    pub source: Rel,
-    /// Ids of every column that writes touch (public and write-only), in the descriptor's order.
-    pub columns: Vec<u32>,
-    /// Over the row of `columns`, in which they come as NULL; also over a row that ON CONFLICT has changed.
-    pub generated: Vec<Generated>,
-    /// Over the row of `columns`. NOT NULL is the executor's, by the descriptor.
-    pub checks: Vec<Check>,
-    /// Present if the statement names a view: the conditions of CHECK OPTION.
-    pub view_checks: Option<Vec<ViewCheck>>,
-    pub row_checks: Vec<RowCheck>,
-    pub on_conflict: Option<OnConflict>,
-    pub returning: Option<Returning>,
-    /// Ids of columns that every new row gets from a default that makes values that are nowhere else.
-    pub made_unique: Vec<u32>,
-}
-
-#[derive(Clone)]
-pub struct OnConflict {
-    /// Indexes (ids) whose conflicts count; empty: any unique one.
-    pub arbiters: Vec<u32>,
-    pub action: ConflictAction,
-    pub queries: ConflictQueries,
-}
-
-#[derive(Clone)]
-pub enum ConflictAction {
-    Nothing,
-    /// Over existing row ++ proposed row (`excluded`), each laid out as `Insert::columns`. `assignments`: position and new value.
-    Update {
-        assignments: Vec<(usize, Scalar)>,
-        filter: Option<Scalar>,
-    },
-}
-
-/// Changes rows that its source has found and locked.
-#[derive(Clone)]
-pub struct Update {
-    pub table: TableRef,
-    /// Its row: `columns` of the old row, then extra columns of FROM. A target row may come more than once; the first counts.
-    pub source: Rel,
-    pub columns: Vec<u32>,
-    /// Position in `columns`, and the new value over the source's row.
-    pub assignments: Vec<(usize, Scalar)>,
-    /// Over the new row: those that the assignments may change.
-    pub generated: Vec<Generated>,
-    /// Over the new row.
-    pub checks: Vec<Check>,
-    /// As `Insert::view_checks`.
-    pub view_checks: Option<Vec<ViewCheck>>,
-    pub row_checks: Vec<RowCheck>,
-    /// Over new row ++ extra columns.
-    pub returning: Option<Returning>,
-}
-
-/// Removes rows that its source has found and locked.
-#[derive(Clone)]
-pub struct Delete {
-    pub table: TableRef,
-    /// Its row: `columns` of the old row, then extra columns of USING. A target row may come more than once.
-    pub source: Rel,
-    pub columns: Vec<u32>,
-    pub row_checks: Vec<RowCheck>,
-    /// Over old row ++ extra columns.
-    pub returning: Option<Returning>,
-}
-
-/// `COPY t FROM STDIN`.
-#[derive(Clone)]
-pub struct CopyFrom {
-    pub table: TableRef,
-    /// Columns of the data, in its order: position in `columns`.
-    pub input: Vec<usize>,
-    pub columns: Vec<u32>,
-    /// A value for each of `columns`, over the row of input values (already read by type).
-    pub values: Vec<Scalar>,
-    /// WHERE, over the row of `columns`.
-    pub filter: Option<Scalar>,
-    /// Over the row of `columns`.
-    pub generated: Vec<Generated>,
-    pub checks: Vec<Check>,
-    pub options: CopyOptions,
-}
-
-/// `COPY t TO STDOUT`, `COPY (query) TO STDOUT`.
-#[derive(Clone)]
-pub struct CopyTo {
-    pub source: Rel,
-    pub options: CopyOptions,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
-pub enum CopyFormat {
-    #[default]
-    Text,
-    Csv,
-    Binary,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct CopyOptions {
-    pub format: CopyFormat,
-    pub delimiter: u8,
-    pub null: String,
-    pub header: bool,
-    /// HEADER MATCH.
-    pub header_match: bool,
-    pub quote: u8,
-    pub escape: u8,
-    pub freeze: bool,
-    /// Absent: the client's.
-    pub encoding: Option<datum::encoding::Encoding>,
-    /// CSV: columns (positions in the data) always quoted; `None`: FORCE_QUOTE *.
-    pub force_quote: Option<Vec<usize>>,
-    pub force_not_null: Vec<usize>,
-    pub force_null: Vec<usize>,
 }
 
 /// A privilege that the statement needs (42501 otherwise).
@@ -893,83 +635,4 @@ impl Rel {
 
 fn reads_slot(e: &Scalar) -> bool {
     e.any(&mut |s| matches!(s, Scalar::Slot { .. }))
-}
-
-impl ColumnConstraint {
-    /// Whether both are searches of which a row need meet only one.
-    pub fn is_alternative_to(&self, other: &ColumnConstraint) -> bool {
-        matches!(
-            (self, other),
-            (ColumnConstraint::Search { condition: a, .. }, ColumnConstraint::Search { condition: b, .. }) if a == b
-        )
-    }
-
-    /// Whether it admits a run of values, so that later columns of the index cannot narrow the span.
-    pub fn is_range(&self) -> bool {
-        matches!(
-            self,
-            ColumnConstraint::Range { .. } | ColumnConstraint::Prefix(_) | ColumnConstraint::Search { .. }
-        )
-    }
-
-    /// Whether it keeps out nothing but NULL.
-    pub fn is_not_null(&self) -> bool {
-        matches!(self, ColumnConstraint::Range { low: None, high: None })
-    }
-    /// The expressions that it compares a column with.
-    pub fn scalars(&self) -> Vec<&Scalar> {
-        match self {
-            ColumnConstraint::Equal(e) | ColumnConstraint::InArray(e) | ColumnConstraint::Prefix(e) => {
-                vec![e]
-            }
-            ColumnConstraint::Search { operand, .. } => vec![operand],
-            ColumnConstraint::In(list) => list.iter().collect(),
-            ColumnConstraint::IsNull => vec![],
-            ColumnConstraint::Range { low, high } => low.iter().chain(high).map(|(e, _)| e).collect(),
-        }
-    }
-}
-
-impl Scan {
-    /// The prefix that is the only reason to read a secondary index and look its rows up, if it is known only at execution.
-    /// It may turn out to be empty (`LIKE $1` with `%a`), and then `over_primary` gives the same rows more cheaply.
-    pub fn uncertain_prefix(&self) -> Option<&Scalar> {
-        let [span] = &self.spans[..] else { return None };
-        let [ColumnConstraint::Prefix(prefix)] = &span.columns[..] else { return None };
-        (self.index_join && !self.ordered && prefix.as_const().is_none()).then_some(prefix)
-    }
-
-    /// Whether it searches an inverted index. Its operands may turn out to rule out no row: `over_primary` must then run instead.
-    pub fn is_inverted(&self) -> bool {
-        self.index().is_some_and(catalog::IndexDescriptor::is_inverted)
-    }
-
-    /// A scan of the whole primary index in the same regions, with the same filter.
-    pub fn over_primary(&self) -> Scan {
-        let spans = self.spans.iter().map(|span| IndexSpan { columns: vec![], ..span.clone() }).collect();
-        Scan { index_id: self.table.descriptor.primary.id, index_join: false, spans, ..self.clone() }
-    }
-
-    pub fn index(&self) -> Option<&catalog::IndexDescriptor> {
-        self.table.descriptor.index(self.index_id)
-    }
-}
-
-impl Default for CopyOptions {
-    fn default() -> Self {
-        CopyOptions {
-            format: CopyFormat::Text,
-            delimiter: b'\t',
-            null: "\\N".into(),
-            header: false,
-            header_match: false,
-            quote: b'"',
-            escape: b'"',
-            freeze: false,
-            encoding: None,
-            force_quote: Some(Vec::new()),
-            force_not_null: Vec::new(),
-            force_null: Vec::new(),
-        }
-    }
 }

@@ -2,6 +2,7 @@
 //! that psql and pg_dump send (`OPERATOR(pg_catalog.~)`, COPY options) decide what is accepted.
 
 pub mod absent;
+mod alter;
 mod alter_options;
 mod analyze;
 mod as_of;
@@ -45,6 +46,7 @@ pub mod search_cycle;
 mod schema;
 mod session;
 mod show;
+mod special_forms;
 pub mod statistics_object;
 pub mod storage;
 pub mod stored;
@@ -53,6 +55,7 @@ pub mod type_statements;
 pub mod types;
 mod unsupported;
 pub mod view;
+mod window;
 pub mod words;
 
 pub use ast::Statement;

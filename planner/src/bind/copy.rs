@@ -1,0 +1,172 @@
+//! Binds COPY.
+
+use super::dml::written;
+use super::{Binder, error};
+use crate::error::{PlanError, PlanErrorKind, Result};
+use crate::parse::ast::{self, Expr, ExprKind, SetExpr};
+use crate::parse::ddl::{CopySource, CopyStatement};
+use crate::plan::*;
+use crate::scalar::Scalar;
+use crate::view::{Relation, TableRef};
+use catalog::descriptor::privilege;
+
+impl Binder<'_> {
+    pub(super) fn copy(&mut self, s: &CopyStatement) -> Result<PlanKind> {
+        let mut options = s.options.clone();
+        if !s.from {
+            let source = match &s.source {
+                CopySource::Query(q) if super::steps::has_writes(q) => {
+                    return Err(PlanError::not_supported("COPY of a query with a data-modifying WITH"));
+                }
+                CopySource::Query(q) => self.query(q)?,
+                CopySource::Table { name, columns } => {
+                    let item = |kind, at| ast::SelectItem { expr: Expr::new(at, kind), alias: None };
+                    let named = |(c, at): &(String, usize)| item(ExprKind::Column(vec![c.clone()]), *at);
+                    let items: Vec<ast::SelectItem> = match self.relation(name)? {
+                        Relation::Table(t) | Relation::View(t) if t.descriptor.view.is_some() => {
+                            let what =
+                                format!("cannot copy from {} \"{}\"", t.descriptor.kind_name(), name.name);
+                            return Err(PlanError::new(PlanErrorKind::WrongObjectType(what))
+                                .with_hint("Try the COPY (SELECT ...) TO variant."));
+                        }
+                        Relation::Table(t) if t.descriptor.is_partitioned() => {
+                            let what = format!("cannot copy from partitioned table \"{}\"", name.name);
+                            return Err(PlanError::new(PlanErrorKind::WrongObjectType(what))
+                                .with_hint("Try the COPY (SELECT ...) TO variant."));
+                        }
+                        // A hidden column is generated when a policy fills it, and can be copied out all the same.
+                        Relation::Table(t) if names_hidden(&t, columns) => {
+                            columns.iter().map(named).collect()
+                        }
+                        Relation::Table(t) => {
+                            columns
+                                .iter()
+                                .try_for_each(|(name, at)| self.writable(&t, name, *at).map(drop))?;
+                            copied(&t, columns, s.at)?.iter().map(named).collect()
+                        }
+                        _ if columns.is_empty() => vec![item(ExprKind::Star(vec![]), s.at)],
+                        _ => columns.iter().map(named).collect(),
+                    };
+                    if let Relation::Table(table) = self.relation(name)? {
+                        self.check_copy_to(&table, columns)?;
+                    }
+
+                    let from = vec![ast::TableExpr::Table { name: name.clone(), alias: None, at: name.at }];
+                    let select = ast::Select { items, from, ..ast::Select::empty(s.at) };
+                    let q = ast::Query {
+                        with: None,
+                        body: SetExpr::Select(Box::new(select)),
+                        order_by: vec![],
+                        limit: None,
+                        offset: None,
+                        with_ties: false,
+                        locks: vec![],
+                        at: s.at,
+                    };
+                    self.query(&q)?
+                }
+            };
+            let names: Vec<String> = source.columns.iter().map(|c| c.name.to_string()).collect();
+            options.force_quote =
+                s.force_quote.as_ref().map(|f| positions("FORCE_QUOTE", f, &names)).transpose()?;
+            return Ok(PlanKind::CopyTo(Box::new(CopyTo { source, options })));
+        }
+        let CopySource::Table { name, columns: list } = &s.source else {
+            return error(PlanErrorKind::SyntaxError("COPY FROM needs a table".into()), s.at);
+        };
+        let table = self.target_table(name, "copy to")?;
+        let columns = written(&table);
+        let mut input = Vec::new();
+        let index = |id: u32| columns.iter().position(|c| c.id == id);
+        for (name, at) in &copied(&table, list, s.at)? {
+            let c = self.writable(&table, name, *at)?;
+            match index(c.id) {
+                Some(i) if !input.contains(&i) => input.push(i),
+                _ => {
+                    let what = format!("column \"{name}\" specified more than once");
+                    return error(PlanErrorKind::DuplicateColumn(what), *at);
+                }
+            }
+        }
+        self.need_columns(None, &table, privilege::INSERT, input.iter().map(|at| columns[*at].id));
+        self.check_copy_from(&table).map_err(|refusal| self.missing_privilege_or(refusal))?;
+
+        let mut values = Vec::new();
+        for (i, c) in columns.iter().enumerate() {
+            values.push(match input.iter().position(|x| *x == i) {
+                Some(at) => self.checked(Scalar::column(at, c.sql_type()), c.sql_type())?,
+                None => self.default_value(c)?,
+            });
+        }
+        let mut forced = s.force_not_null.iter().chain(&s.force_null);
+        forced.try_for_each(|name| self.writable(&table, name, 0).map(drop))?;
+        let names: Vec<String> = input.iter().map(|i| columns[*i].name.clone()).collect();
+        options.force_quote =
+            s.force_quote.as_ref().map(|f| positions("FORCE_QUOTE", f, &names)).transpose()?;
+        options.force_not_null = positions("FORCE_NOT_NULL", &s.force_not_null, &names)?;
+        options.force_null = positions("FORCE_NULL", &s.force_null, &names)?;
+        let generated = self.generated(&table, &columns)?;
+        let checks = self.checks(&table, &columns)?;
+        let filter = s.filter.as_ref().map(|e| self.copy_filter(e, &table, &columns)).transpose()?;
+        let columns = columns.iter().map(|c| c.id).collect();
+        let copy = CopyFrom { table, input, columns, values, filter, generated, checks, options };
+        Ok(PlanKind::CopyFrom(Box::new(copy)))
+    }
+
+    fn check_copy_from(&self, table: &TableRef) -> Result<()> {
+        if self.policies(table, None)?.is_none() {
+            return Ok(());
+        }
+        let what = "COPY FROM not supported with row-level security".to_owned();
+        Err(PlanError::new(PlanErrorKind::FeatureNotSupported(what))
+            .with_hint("Use INSERT statements instead."))
+    }
+
+    /// Refuses a role that policies bind while `row_security` is off.
+    fn check_copy_to(&mut self, table: &TableRef, given: &[(String, usize)]) -> Result<()> {
+        let Err(refusal) = self.policies(table, None) else { return Ok(()) };
+
+        let names = if given.is_empty() { copied(table, given, 0)? } else { given.to_vec() };
+        let read = names.iter().filter_map(|(name, _)| table.descriptor.column_by_name(name));
+        self.need_columns(None, table, privilege::SELECT, read.map(|column| column.id));
+        Err(self.missing_privilege_or(refusal))
+    }
+
+    /// As in PostgreSQL, COPY reports a missing privilege before a `refusal` by row-level security.
+    fn missing_privilege_or(&self, refusal: PlanError) -> PlanError {
+        let denied = self.access.iter().find_map(|access| self.view.check_access(access).err());
+        denied.map_or(refusal, PlanError::from)
+    }
+}
+
+/// The columns that COPY reads or writes, with their places in the text: those given, or all that are not generated.
+fn copied(table: &TableRef, given: &[(String, usize)], at: usize) -> Result<Vec<(String, usize)>> {
+    if given.is_empty() {
+        let plain = table.descriptor.visible_columns().filter(|c| c.generated_sql.is_none());
+        return Ok(plain.map(|c| (c.name.clone(), at)).collect());
+    }
+    let is_generated =
+        |name: &str| table.descriptor.column_by_name(name).is_some_and(|c| c.generated_sql.is_some());
+    if let Some((name, _)) = given.iter().find(|(name, _)| is_generated(name)) {
+        let what = format!("column \"{name}\" is a generated column");
+        return Err(PlanError::new(PlanErrorKind::InvalidColumnReference(what))
+            .with_detail("Generated columns cannot be used in COPY."));
+    }
+    Ok(given.to_vec())
+}
+
+fn names_hidden(table: &TableRef, given: &[(String, usize)]) -> bool {
+    given.iter().any(|(name, _)| table.descriptor.column_by_name(name).is_some_and(|c| c.hidden))
+}
+
+fn positions(option: &str, names: &[String], columns: &[String]) -> Result<Vec<usize>> {
+    names
+        .iter()
+        .map(|n| {
+            columns.iter().position(|c| c == n).ok_or_else(|| {
+                let what = format!("{option} column \"{n}\" not referenced by COPY");
+                PlanError::new(PlanErrorKind::InvalidColumnReference(what))
+            })
+        })
+        .collect()
+}

@@ -1,0 +1,286 @@
+//! The definitions of tables and indexes, and the actions that alter a table.
+
+use super::{LocalityClause, ObjectName, PolicyCall, SequenceOptions};
+use crate::parse::ast::{Expr, Statement, TypeName};
+use crate::parse::collation::Collate;
+use crate::parse::distribute::Distribution;
+use crate::parse::layout::{KeyLayout, TableLayout};
+use crate::parse::like::Like;
+use crate::parse::storage::{Parameters, StorageAction};
+use catalog::foreign_key::{Action, Timing};
+use catalog::index::Method;
+use datum::SqlType;
+use datum::operator_class::OperatorClass;
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct CreateTable {
+    pub name: ObjectName,
+    pub if_not_exists: bool,
+    pub columns: Vec<ColumnDef>,
+    pub likes: Vec<Like>,
+    /// OF: the composite type. Until the binder has run, `columns` holds only the options of some attributes.
+    pub of_type: Option<ObjectName>,
+    /// Constraints of columns and of the table alike, in order of appearance.
+    pub constraints: Vec<TableConstraint>,
+    pub storage_parameters: Parameters,
+    pub on_commit: OnCommit,
+    pub locality: Option<LocalityClause>,
+    /// The module that says in which region a row lives.
+    pub residency: Option<PolicyCall>,
+    /// SHARD BY: the module that says where in the table a row lies.
+    pub shard_by: Option<PolicyCall>,
+    pub layout: TableLayout,
+    pub partitioning: crate::parse::partitions::PartitionClauses,
+}
+
+/// What a commit does to a temporary table.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum OnCommit {
+    PreserveRows,
+    DeleteRows,
+    Drop,
+}
+
+#[derive(Clone, Debug)]
+pub struct CreateTableAs {
+    pub name: ObjectName,
+    pub if_not_exists: bool,
+    /// Instead of the query's own, from the first.
+    pub column_names: Vec<String>,
+    pub storage_parameters: Parameters,
+    pub query: Box<Statement>,
+    pub with_data: bool,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct ColumnDef {
+    pub name: String,
+    pub ty: SqlType,
+    /// Of a type that the parser does not know: the binder puts it into `ty`.
+    pub type_name: Option<TypeName>,
+    pub collate: Collate,
+    pub not_null: bool,
+    /// SQL text, checked against the type.
+    pub default_sql: Option<String>,
+    /// `smallserial`, `serial`, `bigserial`: the router makes the sequence and the default.
+    pub serial: bool,
+    pub identity: Option<Identity>,
+    pub generated: Option<Generation>,
+    /// NOT VISIBLE: `*` does not show it.
+    pub hidden: bool,
+    pub at: usize,
+}
+
+/// GENERATED ALWAYS AS (...) STORED.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Generation {
+    pub sql: String,
+    /// The same, parsed.
+    pub expr: Box<Expr>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct Identity {
+    pub always: bool,
+    pub options: SequenceOptions,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum TableConstraint {
+    PrimaryKey {
+        name: Option<String>,
+        columns: Vec<String>,
+        layout: KeyLayout,
+        include: Vec<String>,
+        timing: Timing,
+    },
+    Unique {
+        name: Option<String>,
+        columns: Vec<String>,
+        layout: KeyLayout,
+        include: Vec<String>,
+        nulls_not_distinct: bool,
+        timing: Timing,
+    },
+    /// EXCLUDE. The index names no table.
+    Exclude {
+        index: Box<CreateIndex>,
+        timing: Timing,
+    },
+    /// `using_index`: ALTER TABLE ... ADD CONSTRAINT ... USING INDEX.
+    UsingIndex {
+        name: Option<String>,
+        primary: bool,
+        index: String,
+        timing: Timing,
+    },
+    Check {
+        name: Option<String>,
+        sql: String,
+        /** The same, parsed. */
+        expr: Box<Expr>,
+        not_valid: bool,
+        not_inherited: bool,
+        /** The columns that it names. */
+        columns: Vec<String>,
+    },
+    ForeignKey(ForeignKeyDef),
+}
+
+/// A foreign key as written; `catalog::ForeignKey` explains the fields.
+#[derive(Clone, Debug, PartialEq)]
+pub struct ForeignKeyDef {
+    pub name: Option<String>,
+    pub columns: Vec<String>,
+    pub parent: ObjectName,
+    /// Empty: the parent's primary key.
+    pub parent_columns: Vec<String>,
+    pub match_full: bool,
+    pub on_delete: Action,
+    pub on_update: Action,
+    pub delete_set_columns: Vec<String>,
+    pub timing: Timing,
+    pub not_valid: bool,
+}
+
+/// What SET CONSTRAINTS says.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ConstraintMode {
+    Immediate,
+    Deferred,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum AlterTable {
+    AddColumn {
+        column: ColumnDef,
+        if_not_exists: bool,
+        constraints: Vec<TableConstraint>,
+    },
+    DropColumn {
+        name: String,
+        if_exists: bool,
+        cascade: bool,
+    },
+    AlterColumnType {
+        name: String,
+        ty: SqlType,
+        /// As in `ColumnDef`.
+        type_name: Option<TypeName>,
+        collate: Collate,
+        using_sql: Option<String>,
+    },
+    SetDefault {
+        column: String,
+        sql: String,
+    },
+    DropDefault {
+        column: String,
+    },
+    SetNotNull {
+        column: String,
+    },
+    DropNotNull {
+        column: String,
+    },
+    AddIdentity {
+        column: String,
+        identity: Identity,
+    },
+    /// SET GENERATED, RESTART, and SET with an option of the identity's sequence.
+    AlterIdentity {
+        column: String,
+        always: Option<bool>,
+        options: SequenceOptions,
+    },
+    DropIdentity {
+        column: String,
+        if_exists: bool,
+    },
+    /// The column keeps its values and is a plain one from then on.
+    DropExpression {
+        column: String,
+        if_exists: bool,
+    },
+    AddConstraint(TableConstraint),
+    DropConstraint {
+        name: String,
+        if_exists: bool,
+        cascade: bool,
+    },
+    AlterConstraint {
+        name: String,
+        timing: Timing,
+    },
+    ValidateConstraint {
+        name: String,
+    },
+    RenameColumn {
+        from: String,
+        to: String,
+    },
+    RenameConstraint {
+        from: String,
+        to: String,
+    },
+    RenameTable {
+        to: String,
+    },
+    SetSchema {
+        to: String,
+    },
+    SetLocality(LocalityClause),
+    RowSecurity(crate::parse::row_security::RowSecuritySwitch),
+    /// What a function of Citus does.
+    Distribute(Distribution),
+    /// SET RESIDENCY; `monitor`: the policy is looked at and not followed.
+    SetResidency {
+        call: PolicyCall,
+        monitor: bool,
+    },
+    /// DROP RESIDENCY; with a policy, only that one.
+    DropResidency(Option<PolicyCall>),
+    Owner {
+        to: String,
+    },
+    Storage(StorageAction),
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct CreateIndex {
+    pub name: Option<String>,
+    pub table: ObjectName,
+    pub if_not_exists: bool,
+    pub unique: bool,
+    pub concurrently: bool,
+    pub method: Method,
+    pub layout: KeyLayout,
+    pub columns: Vec<IndexColumnDef>,
+    pub include: Vec<String>,
+    pub nulls_not_distinct: bool,
+    pub predicate: Option<WrittenExpr>,
+}
+
+/// An expression that will be kept as text.
+#[derive(Clone, Debug, PartialEq)]
+pub struct WrittenExpr {
+    pub sql: String,
+    pub expr: Box<Expr>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum IndexKey {
+    Column(String),
+    Expression(WrittenExpr),
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct IndexColumnDef {
+    pub key: IndexKey,
+    pub collate: Collate,
+    pub operator_class: Option<&'static OperatorClass>,
+    /// Of a key of EXCLUDE.
+    pub operator: Option<crate::parse::ast::OperatorName>,
+    pub descending: bool,
+    pub nulls_first: bool,
+}

@@ -1,0 +1,185 @@
+//! The leaves of a plan: scans of stored and of computed tables.
+
+use crate::pins::Pins;
+use crate::scalar::Scalar;
+use crate::view::TableRef;
+use kv::mvcc::LockStrength;
+use kv::request::WaitPolicy;
+use std::sync::Arc;
+
+/// Reads rows of one table by one of its indexes.
+#[derive(Clone)]
+pub struct Scan {
+    pub table: TableRef,
+    /// Name it goes by in the query.
+    pub alias: Arc<str>,
+    /// `IndexDescriptor::id`.
+    pub index_id: u32,
+    /// The index does not hold every fetched column: each entry leads to a look-up in the primary index.
+    pub index_join: bool,
+    /// Which keys; never empty; they may overlap if several (the executor removes doubles). One span without constraints: all.
+    pub spans: Vec<IndexSpan>,
+    pub reverse: bool,
+    /// Rows must come in the order of the index (else: as it suits the executor).
+    pub ordered: bool,
+    /// Column ids, in the order of the row that `filter` sees.
+    pub fetch: Vec<u32>,
+    /// Their identities, of use to the planner only.
+    pub fetch_ids: Vec<usize>,
+    /// What the spans do not prove.
+    pub filter: Option<Scalar>,
+    /// Positions in `fetch` that make the output columns.
+    pub output: Vec<usize>,
+    /// At most this many rows (after `filter`), int8.
+    pub limit: Option<Scalar>,
+    /// Rows that pass `filter` are locked before they are yielded, and read at their newest version.
+    pub lock: Option<RowLock>,
+}
+
+impl Scan {
+    /// The prefix that is the only reason to read a secondary index and look its rows up, if it is known only at execution.
+    /// It may turn out to be empty (`LIKE $1` with `%a`), and then `over_primary` gives the same rows more cheaply.
+    pub fn uncertain_prefix(&self) -> Option<&Scalar> {
+        let [span] = &self.spans[..] else { return None };
+        let [ColumnConstraint::Prefix(prefix)] = &span.columns[..] else { return None };
+        (self.index_join && !self.ordered && prefix.as_const().is_none()).then_some(prefix)
+    }
+
+    /// Whether it searches an inverted index. Its operands may turn out to rule out no row: `over_primary` must then run instead.
+    pub fn is_inverted(&self) -> bool {
+        self.index().is_some_and(catalog::IndexDescriptor::is_inverted)
+    }
+
+    /// A scan of the whole primary index in the same regions, with the same filter.
+    pub fn over_primary(&self) -> Scan {
+        let spans = self.spans.iter().map(|span| IndexSpan { columns: vec![], ..span.clone() }).collect();
+        Scan { index_id: self.table.descriptor.primary.id, index_join: false, spans, ..self.clone() }
+    }
+
+    pub fn index(&self) -> Option<&catalog::IndexDescriptor> {
+        self.table.descriptor.index(self.index_id)
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct RowLock {
+    pub strength: LockStrength,
+    pub wait: WaitPolicy,
+}
+
+impl RowLock {
+    /// The lock of a table that two clauses name: the stronger one, and NOWAIT before SKIP LOCKED before waiting.
+    pub fn and(self, other: RowLock) -> RowLock {
+        let wait = match (self.wait, other.wait) {
+            (WaitPolicy::Error, _) | (_, WaitPolicy::Block) => self.wait,
+            _ => other.wait,
+        };
+        RowLock { strength: self.strength.strongest(other.strength), wait }
+    }
+}
+
+/// Constraints on a prefix of an index's columns. Each value has exactly the column's type and is over parameters, slots
+/// and (in a lookup join or an `Apply`) the outer row. All but the last are `Equal`, `In`, `InArray` or `IsNull`.
+#[derive(Clone, Default)]
+pub struct IndexSpan {
+    pub columns: Vec<ColumnConstraint>,
+    /// Which parts of an index that has one for each region (`Equal`, `In` or `InArray`); absent: all.
+    pub region: Option<ColumnConstraint>,
+    /// `region` follows from conditions that stay in the filter (`eval::computed_regions`).
+    pub is_computed: bool,
+    /// Only these buckets of an index that has some. A fragment's slice sets the same for all spans of a scan.
+    pub buckets: Option<std::ops::Range<u16>>,
+}
+
+impl IndexSpan {
+    /// How many of the index's first columns have single values in each of its runs of keys.
+    pub fn fixed_columns(&self) -> usize {
+        self.columns.iter().take_while(|constraint| !constraint.is_range()).count()
+    }
+    pub fn constraints(&self) -> impl Iterator<Item = &ColumnConstraint> {
+        self.region.iter().chain(&self.columns)
+    }
+    pub fn constraints_mut(&mut self) -> impl Iterator<Item = &mut ColumnConstraint> {
+        self.region.iter_mut().chain(&mut self.columns)
+    }
+}
+
+#[derive(Clone)]
+pub enum ColumnConstraint {
+    /// No row if the value is NULL.
+    Equal(Scalar),
+    /// One of these; NULLs among them count for nothing.
+    In(Vec<Scalar>),
+    /// One of the elements of an array value; NULLs among them count for nothing.
+    InArray(Scalar),
+    IsNull,
+    /// Between two bounds (value, inclusive), never NULL itself; no row if a bound is NULL. Without any bound: IS NOT NULL.
+    Range {
+        low: Option<(Scalar, bool)>,
+        high: Option<(Scalar, bool)>,
+    },
+    /// Begins with this text; no row if it is NULL. The condition that it follows from stays in the filter.
+    Prefix(Scalar),
+    /// Of an inverted index, whose span has only these: the rows that may meet `key operator operand`. `key` is a position in
+    /// `IndexDescriptor::columns`. The condition stays in the filter.
+    Search {
+        /// Neighbours with the same number are joined by OR.
+        condition: usize,
+        key: usize,
+        operator: &'static str,
+        operand: Scalar,
+    },
+}
+
+impl ColumnConstraint {
+    /// Whether both are searches of which a row need meet only one.
+    pub fn is_alternative_to(&self, other: &ColumnConstraint) -> bool {
+        matches!(
+            (self, other),
+            (ColumnConstraint::Search { condition: a, .. }, ColumnConstraint::Search { condition: b, .. }) if a == b
+        )
+    }
+
+    /// Whether it admits a run of values, so that later columns of the index cannot narrow the span.
+    pub fn is_range(&self) -> bool {
+        matches!(
+            self,
+            ColumnConstraint::Range { .. } | ColumnConstraint::Prefix(_) | ColumnConstraint::Search { .. }
+        )
+    }
+
+    /// Whether it keeps out nothing but NULL.
+    pub fn is_not_null(&self) -> bool {
+        matches!(self, ColumnConstraint::Range { low: None, high: None })
+    }
+    /// The expressions that it compares a column with.
+    pub fn scalars(&self) -> Vec<&Scalar> {
+        match self {
+            ColumnConstraint::Equal(e) | ColumnConstraint::InArray(e) | ColumnConstraint::Prefix(e) => {
+                vec![e]
+            }
+            ColumnConstraint::Search { operand, .. } => vec![operand],
+            ColumnConstraint::In(list) => list.iter().collect(),
+            ColumnConstraint::IsNull => vec![],
+            ColumnConstraint::Range { low, high } => low.iter().chain(high).map(|(e, _)| e).collect(),
+        }
+    }
+}
+
+/// Rows of a computed table.
+#[derive(Clone)]
+pub struct VirtualScan {
+    pub schema: Arc<str>,
+    pub name: Arc<str>,
+    pub alias: Arc<str>,
+    /// Positions in the table's own columns.
+    pub fetch: Vec<usize>,
+    /// Their identities, of use to the planner only.
+    pub fetch_ids: Vec<usize>,
+    /// Over `fetch`.
+    pub filter: Option<Scalar>,
+    /// Positions in `fetch`.
+    pub output: Vec<usize>,
+    /// What `filter` says about single columns. Other rows need not be computed.
+    pub pinned: Pins,
+}

@@ -1,0 +1,173 @@
+//! The plans of INSERT, UPDATE, DELETE and COPY.
+
+use super::{Column, Rel};
+use crate::row_check::RowCheck;
+use crate::row_query::{ConflictQueries, RowQuery, ViewCheck};
+use crate::scalar::Scalar;
+use crate::view::TableRef;
+
+/// A CHECK constraint over a written row; violated if false (NULL passes).
+#[derive(Clone)]
+pub struct Check {
+    pub name: String,
+    pub condition: Scalar,
+}
+
+/// A column whose value the executor computes from the rest of a written row.
+#[derive(Clone)]
+pub struct Generated {
+    /// Its position in the row.
+    pub column: usize,
+    pub value: Scalar,
+}
+
+/// RETURNING: over the written row ++ the extra columns of the source. Under ON CONFLICT there is one extra column, which
+/// says whether the row was updated.
+#[derive(Clone)]
+pub struct Returning {
+    pub exprs: Vec<Scalar>,
+    pub columns: Vec<Column>,
+    pub query: Option<RowQuery>,
+}
+
+/// Writes new rows.
+#[derive(Clone)]
+pub struct Insert {
+    pub table: TableRef,
+    /// Its row is `columns`, all filled (defaults bound, casts done). A hidden row id without a default comes as NULL, and
+    /// the executor makes it.
+    pub source: Rel,
+    /// Ids of every column that writes touch (public and write-only), in the descriptor's order.
+    pub columns: Vec<u32>,
+    /// Over the row of `columns`, in which they come as NULL; also over a row that ON CONFLICT has changed.
+    pub generated: Vec<Generated>,
+    /// Over the row of `columns`. NOT NULL is the executor's, by the descriptor.
+    pub checks: Vec<Check>,
+    /// Present if the statement names a view: the conditions of CHECK OPTION.
+    pub view_checks: Option<Vec<ViewCheck>>,
+    pub row_checks: Vec<RowCheck>,
+    pub on_conflict: Option<OnConflict>,
+    pub returning: Option<Returning>,
+    /// Ids of columns that every new row gets from a default that makes values that are nowhere else.
+    pub made_unique: Vec<u32>,
+}
+
+#[derive(Clone)]
+pub struct OnConflict {
+    /// Indexes (ids) whose conflicts count; empty: any unique one.
+    pub arbiters: Vec<u32>,
+    pub action: ConflictAction,
+    pub queries: ConflictQueries,
+}
+
+#[derive(Clone)]
+pub enum ConflictAction {
+    Nothing,
+    /// Over existing row ++ proposed row (`excluded`), each laid out as `Insert::columns`. `assignments`: position and new value.
+    Update {
+        assignments: Vec<(usize, Scalar)>,
+        filter: Option<Scalar>,
+    },
+}
+
+/// Changes rows that its source has found and locked.
+#[derive(Clone)]
+pub struct Update {
+    pub table: TableRef,
+    /// Its row: `columns` of the old row, then extra columns of FROM. A target row may come more than once; the first counts.
+    pub source: Rel,
+    pub columns: Vec<u32>,
+    /// Position in `columns`, and the new value over the source's row.
+    pub assignments: Vec<(usize, Scalar)>,
+    /// Over the new row: those that the assignments may change.
+    pub generated: Vec<Generated>,
+    /// Over the new row.
+    pub checks: Vec<Check>,
+    /// As `Insert::view_checks`.
+    pub view_checks: Option<Vec<ViewCheck>>,
+    pub row_checks: Vec<RowCheck>,
+    /// Over new row ++ extra columns.
+    pub returning: Option<Returning>,
+}
+
+/// Removes rows that its source has found and locked.
+#[derive(Clone)]
+pub struct Delete {
+    pub table: TableRef,
+    /// Its row: `columns` of the old row, then extra columns of USING. A target row may come more than once.
+    pub source: Rel,
+    pub columns: Vec<u32>,
+    pub row_checks: Vec<RowCheck>,
+    /// Over old row ++ extra columns.
+    pub returning: Option<Returning>,
+}
+
+/// `COPY t FROM STDIN`.
+#[derive(Clone)]
+pub struct CopyFrom {
+    pub table: TableRef,
+    /// Columns of the data, in its order: position in `columns`.
+    pub input: Vec<usize>,
+    pub columns: Vec<u32>,
+    /// A value for each of `columns`, over the row of input values (already read by type).
+    pub values: Vec<Scalar>,
+    /// WHERE, over the row of `columns`.
+    pub filter: Option<Scalar>,
+    /// Over the row of `columns`.
+    pub generated: Vec<Generated>,
+    pub checks: Vec<Check>,
+    pub options: CopyOptions,
+}
+
+/// `COPY t TO STDOUT`, `COPY (query) TO STDOUT`.
+#[derive(Clone)]
+pub struct CopyTo {
+    pub source: Rel,
+    pub options: CopyOptions,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
+pub enum CopyFormat {
+    #[default]
+    Text,
+    Csv,
+    Binary,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CopyOptions {
+    pub format: CopyFormat,
+    pub delimiter: u8,
+    pub null: String,
+    pub header: bool,
+    /// HEADER MATCH.
+    pub header_match: bool,
+    pub quote: u8,
+    pub escape: u8,
+    pub freeze: bool,
+    /// Absent: the client's.
+    pub encoding: Option<datum::encoding::Encoding>,
+    /// CSV: columns (positions in the data) always quoted; `None`: FORCE_QUOTE *.
+    pub force_quote: Option<Vec<usize>>,
+    pub force_not_null: Vec<usize>,
+    pub force_null: Vec<usize>,
+}
+
+impl Default for CopyOptions {
+    fn default() -> Self {
+        CopyOptions {
+            format: CopyFormat::Text,
+            delimiter: b'\t',
+            null: "\\N".into(),
+            header: false,
+            header_match: false,
+            quote: b'"',
+            escape: b'"',
+            freeze: false,
+            encoding: None,
+            force_quote: Some(Vec::new()),
+            force_not_null: Vec::new(),
+            force_null: Vec::new(),
+        }
+    }
+}
