@@ -1,17 +1,16 @@
-//! One statement: planned, allowed, tried until it succeeds or must fail, its rows written to the client.
+//! One statement: planned, allowed, and tried until it succeeds or must fail.
 
-use super::prepared::{Portal, PortalState, Prepared, Suspended, Verb};
+use super::prepared::{Prepared, Suspended, Verb};
 use super::source::Source;
 use super::transaction::Block;
 use super::write::WriteInput;
 use super::{Session, materialize, slots};
-use crate::wire::row::RowWriter;
 use crate::wire::{Wire, WireError, backend};
-use datum::{Datum, EvalContext};
+use datum::Datum;
 use futures::future::BoxFuture;
 use planner::parse::ast::StatementKind;
 use planner::parse::ddl::{Ddl, ObjectName};
-use planner::plan::{Plan, PlanKind, Rel};
+use planner::plan::{Plan, PlanKind};
 use planner::{CatalogView, Relation};
 use schema::check_by_row;
 use std::borrow::Cow;
@@ -19,11 +18,8 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 use tables::SessionCatalog;
-use tables::compiled::pipeline::Cursor;
 use tables::compiled::{Compiled, CompiledKind, Reader};
 use tables::error::{Retry, Severity, SqlError, SqlResult, SqlState};
-use tables::query::QueryContext;
-use tables::rights::Allowed;
 use tables::rights::row_details::with_given_values;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -515,170 +511,6 @@ impl Session {
         }
     }
 
-    /// Opens the rows of a query or of a write's source: begins the statement in the transaction, evaluates slots.
-    pub(super) async fn open(
-        &mut self,
-        compiled: &Allowed<Arc<Compiled>>,
-        rel: &Rel,
-        reader: &Reader,
-        bound: &Bound,
-        catalog: &Arc<SessionCatalog>,
-        ctx: &EvalContext,
-        token: &CancellationToken,
-    ) -> SqlResult<Source> {
-        super::loading::look_ahead_with(&compiled.plan, catalog, &bound.params)?;
-        self.prepare_reading(&compiled.plan, catalog).await?;
-        let txn = self.begin_reading(&compiled.plan, catalog);
-        let query = self.query_context(bound, catalog, ctx, token);
-        if let Some(profile) = &query.profile {
-            profile.begin(&compiled.plan);
-        }
-        match reader {
-            Reader::Pipeline(p) => {
-                let slots = slots::evaluate(&self.services, compiled, &query, &txn).await?;
-                Ok(Source::Cursor(Box::new(Cursor::new(
-                    p.clone(),
-                    bound.params.clone(),
-                    slots,
-                    ctx.clone(),
-                    txn,
-                ))))
-            }
-            Reader::Runner => {
-                let rows = self.services.runner.run(&compiled.plan, rel, query, &txn).await?;
-                Ok(Source::Stream(parking_lot::Mutex::new(rows)))
-            }
-        }
-    }
-
-    /// Refuses what a read-only transaction may not do, registers the uses of a plan, and fetches what its computed tables show.
-    pub(super) async fn prepare_reading(&mut self, plan: &Plan, catalog: &SessionCatalog) -> SqlResult<()> {
-        self.check_read_only(plan)?;
-        if plan.needs_backends {
-            Box::pin(self.take_survey(plan)).await;
-        }
-        self.use_tables(plan, &catalog.snapshot).await?;
-        if !plan.lookups.views.is_empty() || plan.lookups.sizes {
-            Box::pin(self.read_shown_statistics(plan, catalog)).await?;
-            Box::pin(self.read_shown_prepared(plan)).await?;
-        }
-        Ok(())
-    }
-
-    fn query_context(
-        &self,
-        bound: &Bound,
-        catalog: &Arc<SessionCatalog>,
-        ctx: &EvalContext,
-        token: &CancellationToken,
-    ) -> QueryContext {
-        QueryContext {
-            params: bound.params.clone(),
-            eval: ctx.clone(),
-            catalog: catalog.clone(),
-            cancel: token.clone(),
-            memory_bytes: self.query_memory_bytes(),
-            profile: self.profile.upgrade(),
-        }
-    }
-
-    pub(super) fn query_memory_bytes(&self) -> usize {
-        self.shared.settings.lock().derived().query_memory_bytes
-    }
-
-    /// Begins the statement in the transaction, and gives the handle with which it reads.
-    pub(super) fn begin_reading(&mut self, plan: &Plan, catalog: &SessionCatalog) -> txn::Transaction {
-        let txn = self.transaction();
-        if catalog.snapshot.cluster_version.allows(catalog::Feature::LockStrengths) {
-            txn.allow_weak_locks();
-        }
-        self.store_locks_in_block(&txn, catalog);
-        if !plan.read_only && matches!(plan.kind, PlanKind::Query(_)) {
-            txn.await_release_at_end(); // it may lock rows that nothing will write
-        }
-        self.begin_statement();
-        self.reading_handle(txn, plan)
-    }
-
-    /// Writes rows out; commits behind them.
-    pub(super) async fn give_rows(
-        &mut self,
-        wire: &mut Wire,
-        compiled: &Allowed<Arc<Compiled>>,
-        bound: &Bound,
-        mode: Mode,
-        ctx: &EvalContext,
-        source: Source,
-        verb: Verb,
-    ) -> SqlResult<Finished> {
-        let fields = &compiled.fields;
-        let writer = RowWriter::new(fields, &bound.formats);
-        if mode.describe {
-            wire.row_description(fields, |at| writer.format(at));
-        }
-        let mut rest = Box::new(Suspended {
-            compiled: compiled.clone(),
-            source,
-            writer,
-            left: Vec::new(),
-            count: 0,
-            verb,
-            guard: None,
-            lacks: self.loading.wanted.lacks.clone(),
-            execution: None,
-        });
-        rest.left = self.first_rows(&mut rest.source).await?;
-        rest.left.reverse();
-        let wire = (!mode.discard).then_some(wire);
-        if !rest.give(wire, ctx, mode.rows_max).await? {
-            return Ok(Finished::Suspended(rest));
-        }
-        if mode.autocommit {
-            self.commit().await?;
-        }
-        Ok(Finished::tag(rest.verb.tag(rest.count)))
-    }
-
-    /// Goes on with a portal of which some rows were given out.
-    ///
-    /// # Errors
-    /// For the client.
-    pub(super) async fn resume(
-        &mut self,
-        wire: &mut Wire,
-        portal: &mut Portal,
-        rows_max: usize,
-    ) -> SqlResult<()> {
-        let PortalState::Suspended(rest) = &mut portal.state else { return Ok(()) };
-        wire.set_mark();
-        rest.count = 0;
-        self.loading.wanted.clear();
-        let ctx = self.eval_context();
-        self.begin_statement();
-        let started = Instant::now();
-        let done = self
-            .interrupts(wire, Some(started))
-            .guard(pin!(rest.give(Some(&mut *wire), &ctx, rows_max)))
-            .await;
-        self.track_portion(&portal.prepared, started.elapsed(), rest, &done);
-        match done {
-            Ok(true) => {
-                backend::command_complete(&mut wire.out, &rest.verb.tag(rest.count));
-                portal.state = PortalState::Done;
-                Ok(())
-            }
-            Ok(false) => {
-                backend::portal_suspended(&mut wire.out);
-                Ok(())
-            }
-            Err(e) => {
-                portal.state = PortalState::Failed;
-                self.fail().await;
-                Err(e)
-            }
-        }
-    }
-
     /// A schema change; gives its tag, and whether it changed anything.
     pub(super) async fn ddl(
         &mut self,
@@ -726,43 +558,6 @@ impl Session {
     /// Whether statements run within a block.
     pub(super) fn in_block(&self) -> bool {
         self.txn.block != Block::None
-    }
-}
-
-impl Suspended {
-    /// Writes rows (passes over them without a `wire`), at most `rows_max` (0: all); says whether they are at their end.
-    pub(super) async fn give(
-        &mut self,
-        mut wire: Option<&mut Wire>,
-        ctx: &EvalContext,
-        rows_max: usize,
-    ) -> SqlResult<bool> {
-        self.lacks.check()?;
-        let mut given = 0;
-        loop {
-            while let Some(row) = self.left.pop() {
-                self.count += 1;
-                given += 1;
-                if let Some(wire) = &mut wire {
-                    self.writer.write(&mut wire.out, ctx, &row)?;
-                    if wire.out.len() >= crate::wire::OUTPUT_BYTES_FLUSH {
-                        wire.flush().await?;
-                    }
-                }
-                if rows_max != 0 && given == rows_max {
-                    return Ok(false);
-                }
-            }
-            let batch = self.source.next().await;
-            self.lacks.check()?;
-            match batch? {
-                Some(mut batch) => {
-                    batch.reverse();
-                    self.left = batch;
-                }
-                None => return Ok(true),
-            }
-        }
     }
 }
 

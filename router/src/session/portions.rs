@@ -1,0 +1,133 @@
+//! Writes the rows of a statement to the client, all at once or in the portions that it asks for.
+
+use super::Session;
+use super::prepared::{Portal, PortalState, Suspended, Verb};
+use super::run::{Bound, Finished, Mode};
+use super::source::Source;
+use crate::wire::row::RowWriter;
+use crate::wire::{Wire, backend};
+use datum::EvalContext;
+use std::pin::pin;
+use std::sync::Arc;
+use tables::compiled::Compiled;
+use tables::error::SqlResult;
+use tables::rights::Allowed;
+use tokio::time::Instant;
+
+impl Session {
+    /// Writes rows out; commits behind them.
+    pub(super) async fn give_rows(
+        &mut self,
+        wire: &mut Wire,
+        compiled: &Allowed<Arc<Compiled>>,
+        bound: &Bound,
+        mode: Mode,
+        ctx: &EvalContext,
+        source: Source,
+        verb: Verb,
+    ) -> SqlResult<Finished> {
+        let fields = &compiled.fields;
+        let writer = RowWriter::new(fields, &bound.formats);
+        if mode.describe {
+            wire.row_description(fields, |at| writer.format(at));
+        }
+        let mut rest = Box::new(Suspended {
+            compiled: compiled.clone(),
+            source,
+            writer,
+            left: Vec::new(),
+            count: 0,
+            verb,
+            guard: None,
+            lacks: self.loading.wanted.lacks.clone(),
+            execution: None,
+        });
+        rest.left = self.first_rows(&mut rest.source).await?;
+        rest.left.reverse();
+        let wire = (!mode.discard).then_some(wire);
+        if !rest.give(wire, ctx, mode.rows_max).await? {
+            return Ok(Finished::Suspended(rest));
+        }
+        if mode.autocommit {
+            self.commit().await?;
+        }
+        Ok(Finished::tag(rest.verb.tag(rest.count)))
+    }
+
+    /// Goes on with a portal of which some rows were given out.
+    ///
+    /// # Errors
+    /// For the client.
+    pub(super) async fn resume(
+        &mut self,
+        wire: &mut Wire,
+        portal: &mut Portal,
+        rows_max: usize,
+    ) -> SqlResult<()> {
+        let PortalState::Suspended(rest) = &mut portal.state else { return Ok(()) };
+        wire.set_mark();
+        rest.count = 0;
+        self.loading.wanted.clear();
+        let ctx = self.eval_context();
+        self.begin_statement();
+        let started = Instant::now();
+        let done = self
+            .interrupts(wire, Some(started))
+            .guard(pin!(rest.give(Some(&mut *wire), &ctx, rows_max)))
+            .await;
+        self.track_portion(&portal.prepared, started.elapsed(), rest, &done);
+        match done {
+            Ok(true) => {
+                backend::command_complete(&mut wire.out, &rest.verb.tag(rest.count));
+                portal.state = PortalState::Done;
+                Ok(())
+            }
+            Ok(false) => {
+                backend::portal_suspended(&mut wire.out);
+                Ok(())
+            }
+            Err(e) => {
+                portal.state = PortalState::Failed;
+                self.fail().await;
+                Err(e)
+            }
+        }
+    }
+}
+
+impl Suspended {
+    /// Writes rows (passes over them without a `wire`), at most `rows_max` (0: all); says whether they are at their end.
+    pub(super) async fn give(
+        &mut self,
+        mut wire: Option<&mut Wire>,
+        ctx: &EvalContext,
+        rows_max: usize,
+    ) -> SqlResult<bool> {
+        self.lacks.check()?;
+        let mut given = 0;
+        loop {
+            while let Some(row) = self.left.pop() {
+                self.count += 1;
+                given += 1;
+                if let Some(wire) = &mut wire {
+                    self.writer.write(&mut wire.out, ctx, &row)?;
+                    if wire.out.len() >= crate::wire::OUTPUT_BYTES_FLUSH {
+                        wire.flush().await?;
+                    }
+                }
+                if rows_max != 0 && given == rows_max {
+                    return Ok(false);
+                }
+            }
+            let batch = self.source.next().await;
+            self.lacks.check()?;
+            match batch? {
+                Some(mut batch) => {
+                    batch.reverse();
+                    self.left = batch;
+                }
+                None => return Ok(true),
+            }
+        }
+    }
+}

@@ -1,0 +1,102 @@
+//! Opens the rows that a statement reads.
+
+use super::run::Bound;
+use super::source::Source;
+use super::{Session, slots};
+use datum::EvalContext;
+use planner::plan::{Plan, PlanKind, Rel};
+use std::sync::Arc;
+use tables::SessionCatalog;
+use tables::compiled::pipeline::Cursor;
+use tables::compiled::{Compiled, Reader};
+use tables::error::SqlResult;
+use tables::query::QueryContext;
+use tables::rights::Allowed;
+use tokio_util::sync::CancellationToken;
+
+impl Session {
+    /// Opens the rows of a query or of a write's source: begins the statement in the transaction, evaluates slots.
+    pub(super) async fn open(
+        &mut self,
+        compiled: &Allowed<Arc<Compiled>>,
+        rel: &Rel,
+        reader: &Reader,
+        bound: &Bound,
+        catalog: &Arc<SessionCatalog>,
+        ctx: &EvalContext,
+        token: &CancellationToken,
+    ) -> SqlResult<Source> {
+        super::loading::look_ahead_with(&compiled.plan, catalog, &bound.params)?;
+        self.prepare_reading(&compiled.plan, catalog).await?;
+        let txn = self.begin_reading(&compiled.plan, catalog);
+        let query = self.query_context(bound, catalog, ctx, token);
+        if let Some(profile) = &query.profile {
+            profile.begin(&compiled.plan);
+        }
+        match reader {
+            Reader::Pipeline(p) => {
+                let slots = slots::evaluate(&self.services, compiled, &query, &txn).await?;
+                Ok(Source::Cursor(Box::new(Cursor::new(
+                    p.clone(),
+                    bound.params.clone(),
+                    slots,
+                    ctx.clone(),
+                    txn,
+                ))))
+            }
+            Reader::Runner => {
+                let rows = self.services.runner.run(&compiled.plan, rel, query, &txn).await?;
+                Ok(Source::Stream(parking_lot::Mutex::new(rows)))
+            }
+        }
+    }
+
+    /// Refuses what a read-only transaction may not do, registers the uses of a plan, and fetches what its computed tables show.
+    pub(super) async fn prepare_reading(&mut self, plan: &Plan, catalog: &SessionCatalog) -> SqlResult<()> {
+        self.check_read_only(plan)?;
+        if plan.needs_backends {
+            Box::pin(self.take_survey(plan)).await;
+        }
+        self.use_tables(plan, &catalog.snapshot).await?;
+        if !plan.lookups.views.is_empty() || plan.lookups.sizes {
+            Box::pin(self.read_shown_statistics(plan, catalog)).await?;
+            Box::pin(self.read_shown_prepared(plan)).await?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn query_context(
+        &self,
+        bound: &Bound,
+        catalog: &Arc<SessionCatalog>,
+        ctx: &EvalContext,
+        token: &CancellationToken,
+    ) -> QueryContext {
+        QueryContext {
+            params: bound.params.clone(),
+            eval: ctx.clone(),
+            catalog: catalog.clone(),
+            cancel: token.clone(),
+            memory_bytes: self.query_memory_bytes(),
+            profile: self.profile.upgrade(),
+        }
+    }
+
+    pub(super) fn query_memory_bytes(&self) -> usize {
+        self.shared.settings.lock().derived().query_memory_bytes
+    }
+
+    /// Begins the statement in the transaction, and gives the handle with which it reads.
+    pub(super) fn begin_reading(&mut self, plan: &Plan, catalog: &SessionCatalog) -> txn::Transaction {
+        let txn = self.transaction();
+        if catalog.snapshot.cluster_version.allows(catalog::Feature::LockStrengths) {
+            txn.allow_weak_locks();
+        }
+        self.store_locks_in_block(&txn, catalog);
+        if !plan.read_only && matches!(plan.kind, PlanKind::Query(_)) {
+            txn.await_release_at_end(); // it may lock rows that nothing will write
+        }
+        self.begin_statement();
+        self.reading_handle(txn, plan)
+    }
+}
