@@ -272,7 +272,7 @@ impl fmt::Display for KvError {
                 write!(f, "a value at {} may be in the past of this read", e.value_ts)
             }
             KvError::TxnAborted(e) => write!(f, "transaction {} aborted: {}", id(&e.txn_id), e.reason),
-            KvError::TxnRetry(e) => write!(f, "transaction must restart at {}: {}", e.retry_at, e.reason),
+            KvError::TxnRetry(e) => write!(f, "{}", e.reason),
             KvError::LockConflict(e) if e.waited_ms == 0 => {
                 write!(f, "locked by transaction {}", id(&e.holder_id))
             }

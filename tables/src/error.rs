@@ -613,11 +613,7 @@ const RETRY_HINT: &str = "The transaction might succeed if retried.";
 impl From<txn::TxnError> for SqlError {
     fn from(e: txn::TxnError) -> SqlError {
         use txn::TxnError as E;
-        let text = match &e {
-            // Both would say when it must restart.
-            E::Restart { source: source @ kv::KvError::TxnRetry(_), .. } => source.to_string(),
-            _ => e.to_string(),
-        };
+        let text = e.to_string();
         let serialization = |message: &str| {
             SqlError::new(SqlState::SERIALIZATION_FAILURE, message)
                 .with_detail(text.clone())
