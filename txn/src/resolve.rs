@@ -57,16 +57,13 @@ pub(crate) fn system_header(timeout_ms: u64) -> Header {
 ///
 /// # Errors
 /// Some may be left; sending it again is harmless.
-pub async fn resolve_intents(sender: &dyn Sender, intents: Vec<ResolveIntent>) -> Result<(), KvError> {
-    let mut todo = intents;
+pub async fn resolve_intents(sender: &dyn Sender, mut todo: Vec<ResolveIntent>) -> Result<(), KvError> {
     while !todo.is_empty() {
-        let rest = todo.split_off(todo.len().min(RESOLVE_SPANS_MAX));
-        let resumed = resolve_once(sender, todo, system_header(RESOLVE_TIMEOUT_MS)).await?;
+        let resumed = resolve_batch(sender, &mut todo, system_header(RESOLVE_TIMEOUT_MS)).await?;
         // A range that stops short has the intents of a large write.
-        if !resumed.is_empty() {
-            return Box::pin(resolve_large_write(sender, [resumed, rest].concat())).await;
+        if resumed > 0 {
+            return Box::pin(resolve_large_write(sender, todo)).await;
         }
-        todo = rest;
     }
     Ok(())
 }
@@ -78,21 +75,21 @@ async fn resolve_large_write(sender: &dyn Sender, mut lower: Vec<ResolveIntent>)
 
     let resolve_half = |mut todo: Vec<ResolveIntent>| async move {
         while !todo.is_empty() {
-            let rest = todo.split_off(todo.len().min(RESOLVE_SPANS_MAX));
             let header = Header { is_background: true, ..system_header(RESOLVE_TIMEOUT_MS) };
-            todo = [resolve_once(sender, todo, header).await?, rest].concat();
+            resolve_batch(sender, &mut todo, header).await?;
         }
         Ok(())
     };
     futures::future::try_join(resolve_half(lower), resolve_half(upper)).await.map(drop)
 }
 
-/// Sends one batch, and returns what the ranges have left for another.
-async fn resolve_once(
+/// Sends the first spans of `todo`. What the ranges leave of them goes back to its front, and is counted.
+async fn resolve_batch(
     sender: &dyn Sender,
-    mut intents: Vec<ResolveIntent>,
+    todo: &mut Vec<ResolveIntent>,
     header: Header,
-) -> Result<Vec<ResolveIntent>, KvError> {
+) -> Result<usize, KvError> {
+    let mut intents: Vec<_> = todo.drain(..todo.len().min(RESOLVE_SPANS_MAX)).collect();
     // A range sees at a glance that ascending spans do not meet.
     intents.sort_by(|a, b| a.span.cmp(&b.span));
     let requests = intents.iter().cloned().map(Request::ResolveIntent);
@@ -102,7 +99,9 @@ async fn resolve_once(
         Some(Reply::Done(done)) => done.resume.map(|span| ResolveIntent { span, ..intent }),
         _ => None,
     });
-    Ok(resumed.collect())
+    let unsent = todo.len();
+    todo.splice(..0, resumed);
+    Ok(todo.len() - unsent)
 }
 
 /// Removes records after their intents; where there is none that costs no command. Of others' transactions (`own` is false)

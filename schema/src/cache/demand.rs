@@ -6,6 +6,7 @@
 use super::load::{self, Loaded};
 use super::log::{self, Changed};
 use super::newest::{CatalogCache, Meanwhile, ROUNDS_MAX, apply_all};
+use crate::rows;
 use catalog::reserved;
 use kv::Timestamp;
 use std::sync::{Arc, Weak};
@@ -85,7 +86,7 @@ impl CatalogCache {
 
         // A catalog may stay unchanged for longer than cells keep the past.
         let now = log::reader(&self.db, self.db.clock().now().to_timestamp());
-        if log::version_in(now.get(reserved::catalog_version_key()).await?)? != base.version {
+        if rows::counter_value(now.get(reserved::catalog_version_key()).await?.as_deref())? != base.version {
             return Err(error);
         }
         Ok((load::parts(&now, base, parts).await?, now))

@@ -103,10 +103,6 @@ pub(super) fn reader(db: &Db, at: Timestamp) -> Transaction {
     db.begin(TxnOptions { name: "catalog".to_owned(), start: Some(at), ..Default::default() })
 }
 
-pub(super) fn version_in(counter: Option<Bytes>) -> SqlResult<u64> {
-    rows::counter_value(counter.as_deref())
-}
-
 /// The newest version. It lets a commit end that holds the counter: a push makes that one refresh all its reads, and the polls of
 /// all routers would push it again before it has done so. Under the old protocol an open transaction may hold the counter instead.
 pub(super) async fn newest_version(db: &Db, cluster: Option<ClusterVersion>) -> SqlResult<u64> {
@@ -119,11 +115,11 @@ pub(super) async fn newest_version(db: &Db, cluster: Option<ClusterVersion>) -> 
             found => found?.pop(),
         };
         if let Some(counter) = found.filter(|counter| !counter.skipped) {
-            return version_in(counter.value);
+            return rows::counter_value(counter.value.as_deref());
         }
         sleep((started.elapsed() / 4).max(COMMIT_PAUSE_MIN)).await;
     }
-    version_in(db.get(reserved::catalog_version_key()).await?)
+    rows::counter_value(db.get(reserved::catalog_version_key()).await?.as_deref())
 }
 
 /// The version of now, and what has changed since `known` if the log can tell. Usually it takes one round trip.
@@ -133,7 +129,7 @@ pub(super) async fn read_since(db: &Db, known: Position) -> SqlResult<(Position,
     let later = reserved::change_log_from(known.at.wall_ns + 1);
     let (counter, page) =
         tokio::try_join!(biased; txn.get(reserved::catalog_version_key()), txn.scan(later, bounded()))?;
-    let now = Position { version: version_in(counter)?, at };
+    let now = Position { version: rows::counter_value(counter.as_deref())?, at };
 
     let wanted = now.version.saturating_sub(known.version);
     if wanted > BEHIND_MAX || page.resume.is_some() {

@@ -2,6 +2,7 @@
 
 use super::load;
 use super::log::{self, CatalogUpdate, Changed, Position};
+use crate::rows;
 use catalog::reserved;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
@@ -179,7 +180,9 @@ impl CatalogCache {
             let Some(known) = self.current() else { return self.reload(0).await };
             if !load::has_names(known.cluster_version) {
                 return self
-                    .reload(log::version_in(self.db.get(reserved::catalog_version_key()).await?)?)
+                    .reload(rows::counter_value(
+                        self.db.get(reserved::catalog_version_key()).await?.as_deref(),
+                    )?)
                     .await;
             }
 

@@ -1,8 +1,9 @@
 //! The catalog of a time in the past, for AS OF SYSTEM TIME: what tables looked like then, with the privileges of now.
 
 use super::demand::covers_all;
+use super::load;
 use super::newest::CatalogCache;
-use super::{load, log};
+use crate::rows;
 use catalog::reserved;
 use kv::Timestamp;
 use std::sync::Arc;
@@ -24,7 +25,7 @@ impl CatalogCache {
             return Ok(present);
         }
         let txn = self.near_reader(time);
-        let version = log::version_in(txn.get(reserved::catalog_version_key()).await?)?;
+        let version = rows::counter_value(txn.get(reserved::catalog_version_key()).await?.as_deref())?;
         if version == present.version {
             return Ok(present);
         }
