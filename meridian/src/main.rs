@@ -1,5 +1,6 @@
 //! The binary: one file per role. This file is its table of contents.
 
+mod allocator;
 mod telemetry;
 mod watchdog;
 mod cpu;
@@ -39,9 +40,6 @@ mod workload_role;
 use clap::{Parser, Subcommand};
 use std::process::ExitCode;
 use tokio_util::sync::CancellationToken;
-
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// Meridian: a distributed SQL database that PostgreSQL clients use.
 #[derive(Parser)]
@@ -119,6 +117,7 @@ impl Role {
 pub const STACK_BYTES: usize = 128 << 20;
 
 fn main() -> ExitCode {
+    allocator::purge_seldom();
     txn::background::use_threads();
     txn::beat::start();
     proto::tls::install_provider();
