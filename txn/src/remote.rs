@@ -1,10 +1,10 @@
 //! Cells over streams, or by function call where the store is in this process.
 
-use crate::{CellTransport, Clock};
+use crate::{CellTransport, Clock, background};
 use async_trait::async_trait;
 use futures::future::BoxFuture;
 use kv::{
-    BatchReply, BatchRequest, CellDescriptor, KvError, RangeDescriptor, Request, StoreId,
+    BatchReply, BatchRequest, Bytes, CellDescriptor, KvError, RangeDescriptor, Request, StoreId,
     error::{ErrorReply, Message as Text},
     task::{Task, TaskOrder},
 };
@@ -12,7 +12,7 @@ use prost::Message;
 use proto::{CallError, Class, Peers, Reply, TrafficClass};
 use std::sync::Arc;
 
-/// A longer batch travels apart from the short ones.
+/// A longer batch travels apart from the short ones. Background work also encodes and decodes such messages on its own threads.
 const SHORT_BYTES_MAX: usize = 32 << 10;
 /// So does a scan that may return more rows.
 const SHORT_ROWS_MAX: u64 = 128;
@@ -60,8 +60,17 @@ impl CellTransport for RemoteCells {
         };
         let asks_for_time = crate::clock::asks_for_time(&batch);
         let traffic = TrafficClass::of_batch(&batch);
-        let payload = batch.encode_to_vec();
-        match self.peers.call(store, class_of(&batch, payload.len()), traffic, payload.into()).await {
+        let is_background = batch.header.is_background;
+        let (class, payload) = if is_background && batch.encoded_len() > SHORT_BYTES_MAX {
+            background::run(move || encoded(&batch)).await
+        } else {
+            encoded(&batch)
+        };
+
+        match self.peers.call(store, class, traffic, payload).await {
+            Ok(Reply::Ok(payload)) if is_background && payload.len() > SHORT_BYTES_MAX => {
+                background::run(|| BatchReply::decode(payload)).await.map_err(corrupt)
+            }
             Ok(Reply::Ok(payload)) => BatchReply::decode(payload).map_err(corrupt),
             Ok(Reply::Error(payload)) => {
                 let reply = ErrorReply::decode(payload).map_err(corrupt)?;
@@ -93,6 +102,11 @@ impl CellTransport for RemoteCells {
     fn root_range(&self) -> Option<RangeDescriptor> {
         self.peers.root_range()
     }
+}
+
+fn encoded(batch: &BatchRequest) -> (Class, Bytes) {
+    let payload = batch.encode_to_vec();
+    (class_of(batch, payload.len()), payload.into())
 }
 
 fn class_of(batch: &BatchRequest, bytes: usize) -> Class {

@@ -26,6 +26,7 @@ impl Evaluator<'_> {
         let mut block =
             r.block_at(self.input.header.timestamp).map_err(|e| KvError::invalid(e.to_string()))?;
         self.out.adds_data = block.iter().any(|(_, version)| mvcc::is_tombstone(version) != Ok(true));
+        txn::background::offer_core();
 
         let mut contested = Vec::new();
         if !r.is_uncontested && !block.entries.is_empty() {

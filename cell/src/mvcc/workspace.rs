@@ -60,6 +60,7 @@ impl<'a> Workspace<'a> {
         if !block.entries.is_empty() {
             self.bytes_delta += block.stored_bytes() as i64;
             self.blocks.push(block);
+            txn::background::offer_core();
         }
     }
 

@@ -30,6 +30,7 @@ fn store(state: &dyn StateStore, blocks: &[(Block, Span)]) -> Result<Vec<WriteBa
     let mut batches = Vec::new();
     for (block, span) in blocks {
         block.check(span).map_err(corrupt)?;
+        txn::background::offer_core();
         if block.entries.len() >= state.table_bytes_min() && block.at > newest_replaced(state)? {
             state.ingest(block)?;
         } else {

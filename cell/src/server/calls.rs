@@ -9,14 +9,14 @@ use crate::transport::{KvHandler, RaftHandler, RaftRequest, TransportError};
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use kv::{
-    BatchRequest, KvError, RangeId, ReplicaId, Request, Span, StoreId,
+    BatchReply, BatchRequest, KvError, RangeId, ReplicaId, Request, Span, StoreId,
     error::{ErrorReply, Message as Text},
 };
 use prost::Message;
 use proto::wire::RaftMessage;
 use std::{future::ready, sync::Arc};
 
-/// A larger batch gets a task, which also decodes it.
+/// A larger batch gets a task, which also decodes it. A larger reply to background work is encoded as such.
 const SHORT_BYTES_MAX: usize = 16 << 10;
 /// A batch with more requests gets a task.
 const SHORT_REQUESTS_MAX: usize = 32;
@@ -37,6 +37,7 @@ impl KvCalls {
     }
 
     fn execute(self: Arc<Self>, batch: Result<BatchRequest, KvError>) -> BoxFuture<'static, Answer> {
+        let is_background = batch.as_ref().is_ok_and(|batch| batch.header.is_background);
         let reply: BoxFuture<'static, _> = match batch {
             Ok(batch) if batch.iter().any(Request::is_admin) => {
                 // A change of the range goes on under its latch, also if the caller abandons it.
@@ -51,7 +52,10 @@ impl KvCalls {
 
         Box::pin(async move {
             match reply.await {
-                Ok(reply) => Answer::ok(reply.encode_to_vec().into()),
+                Ok(reply) if is_background && reply.encoded_len() > SHORT_BYTES_MAX => {
+                    txn::background::run(move || encoded(&reply)).await
+                }
+                Ok(reply) => encoded(&reply),
                 Err(error) => self.failed(error),
             }
         })
@@ -89,6 +93,10 @@ impl Handle for KvCalls {
             Failure::Panicked => KvError::Ambiguous(Text::new("the handler panicked")),
         })
     }
+}
+
+fn encoded(reply: &BatchReply) -> Answer {
+    Answer::ok(reply.encode_to_vec().into())
 }
 
 /// Whether the batch may touch more than a few keys.

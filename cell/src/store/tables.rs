@@ -40,6 +40,8 @@ impl FjallStore {
         let Some(((first, _), (last, _))) = block.iter().next().zip(block.iter().last()) else {
             return Ok(());
         };
+        background::offer_core();
+
         let stored_key = |key| Slice::from(mvcc::version_key(key, block.at));
         if !self.has_room_for_table(&KeyRange::new((stored_key(first), stored_key(last)))) {
             return self.write(&[&block.to_batch()]);
