@@ -260,6 +260,10 @@ impl IndexCodec {
         })
     }
 
+    pub fn table_id(&self) -> u32 {
+        self.table_id
+    }
+
     pub fn index_id(&self) -> u32 {
         self.index_id
     }

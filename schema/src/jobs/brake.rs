@@ -31,7 +31,7 @@ const BUCKETS: usize = 32 * BUCKETS_PER_DOUBLING;
 /// Statements suffer when their p99 has risen by more buckets than this, which is a factor of 1.2. With more, the level falls
 /// to 0 in the calm phases of a pass, and what follows at full speed doubles the p99 of the whole.
 const TOLERATED_BUCKETS: usize = 1;
-/// At level 1 a pass works on one small page at a time. Each further level adds a rest of the time of its writes, divided by this.
+/// At level 1 a pass works on one small page at a time. Each further level adds a rest of the time of its work, divided by this.
 const REST_DIVISOR: u32 = 3;
 /// The highest level, and that after a strain at full speed. A pass still works three fifths of the time, so it always ends.
 const LEVEL_MAX: u32 = 3;
@@ -39,10 +39,12 @@ const LEVEL_MAX: u32 = 3;
 const CALM_WINDOWS_PER_LEVEL: u32 = 2;
 /// A pass is announced in its first window, judged in the second, and hears of that in the third.
 const UNJUDGED_WINDOWS: u32 = 3;
-/// Sending a page does not give way to statements, so pages are smaller by this factor under the brake.
-const PAGE_DIVISOR: u64 = 8;
-/// Shorter rests are saved up, because a timer would prolong each by a millisecond.
-const REST_MIN: Duration = Duration::from_millis(10);
+/// Sending a page or a block does not give way to statements, so they are smaller by these factors under the brake. Still smaller
+/// ones disturb statements more, because each wakes several threads, and each block costs syncs.
+const PAGE_DIVISOR: u64 = 4;
+const BLOCK_DIVISOR: usize = 2;
+/// Shorter rests are saved up. What is under way must have ended before statements have the cores to themselves.
+const REST_MIN: Duration = Duration::from_millis(100);
 const REST_MAX: Duration = Duration::from_millis(500);
 
 pub struct Brake {
@@ -80,14 +82,14 @@ impl Brake {
         if self.is_on() { full.div_ceil(PAGE_DIVISOR) } else { full }
     }
 
-    /// A pass calls this after a page whose work has given way to statements by itself.
-    pub fn note_page(&self) {
-        self.pages.fetch_add(1, Relaxed);
+    /// As `page_size`, for the blocks that a pass ingests.
+    pub fn block_size(&self, full: usize) -> usize {
+        if self.is_on() { full.div_ceil(BLOCK_DIVISOR) } else { full }
     }
 
-    /// A pass calls this after any other page, with the time that it took.
+    /// A pass calls this after each page and each block, with the time that it took.
     pub async fn rest(&self, worked: Duration) {
-        self.note_page();
+        self.pages.fetch_add(1, Relaxed);
         let rest = {
             let mut owed = self.owed_rest.lock();
             *owed += worked * self.level.load(Relaxed).saturating_sub(1) / REST_DIVISOR;

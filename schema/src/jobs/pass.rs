@@ -7,6 +7,7 @@
 //! and the pass never looks at what they do. Another worker goes on from the position, at the same timestamp. It is the same in all
 //! domiciles: where rows of two of them want one key, the range sees that there are two.
 
+use super::brake::Brake;
 use super::context::Context;
 use super::progress::Meter;
 use super::{claim, failure, record};
@@ -53,7 +54,7 @@ pub trait PageWork: Send + Sync + 'static {
     }
 
     /// Takes what is gathered at once. The future writes it, while further pages are worked on.
-    fn flush(self: Arc<Self>, _: &Context, _: Timestamp) -> BoxFuture<'_, SqlResult<()>> {
+    fn flush<'a>(self: Arc<Self>, _: &'a Db, _: &'a Brake, _: Timestamp) -> BoxFuture<'a, SqlResult<()>> {
         Box::pin(async { Ok(()) })
     }
 
@@ -142,11 +143,15 @@ pub async fn run_in(
         work.note_resumed();
     }
 
+    // Writers that wait for the job would pay for every rest.
+    let released = Brake::default();
+    let brake = if holds_writers(cx, part, source.table_id()).await? { &released } else { &cx.brake };
+
     let begun = Instant::now();
     let worked = tokio::select! {
         biased;
         never = estimate_rows(&cx.db, &part.meter, unread.clone()) => match never {},
-        worked = Box::pin(run_pages(cx, part, unread, work)) => worked,
+        worked = Box::pin(run_pages(cx, brake, part, unread, work)) => worked,
     };
     if worked.as_ref().is_err_and(failure::is_transient) {
         return worked;
@@ -157,6 +162,11 @@ pub async fn run_in(
         forget_position(&cx.db, part).await?;
     }
     worked
+}
+
+/// Whether the transaction of an attached job keeps the other writers of a table waiting.
+async fn holds_writers(cx: &Context, part: &Part, table_id: u32) -> SqlResult<bool> {
+    Ok(part.client.is_some() && cx.table(table_id).await?.is_some_and(|table| table.holder().is_some()))
 }
 
 /// Lets the next `run_in` begin with the first row.
@@ -190,12 +200,19 @@ pub async fn join(task: AbortOnDropHandle<SqlResult<()>>) -> SqlResult<()> {
     task.await.map_err(|e| SqlError::internal(format!("the work on a page ended: {e}")))?
 }
 
-async fn run_pages(cx: &Context, part: &Part, span: Span, work: Arc<dyn PageWork>) -> SqlResult<()> {
+async fn run_pages(
+    cx: &Context,
+    brake: &Brake,
+    part: &Part,
+    span: Span,
+    work: Arc<dyn PageWork>,
+) -> SqlResult<()> {
     let reader = part.reader(&cx.db, part.at);
-    let mut pages = Pages { cx, part, work: &work, reader, unread: Some(span), in_work: VecDeque::new() };
+    let mut pages =
+        Pages { cx, brake, part, work: &work, reader, unread: Some(span), in_work: VecDeque::new() };
     let (mut kept, mut reached) = (Instant::now(), pages.work_until_flush().await?);
     while let Some(next) = reached {
-        let flush = work.clone().flush(cx, part.at);
+        let flush = work.clone().flush(&cx.db, brake, part.at);
         let flush = async {
             flush.await?;
 
@@ -209,12 +226,13 @@ async fn run_pages(cx: &Context, part: &Part, span: Span, work: Arc<dyn PageWork
         ((), reached) = futures::future::try_join(flush, pages.work_until_flush()).await?;
     }
 
-    work.clone().flush(cx, part.at).await?;
+    work.clone().flush(&cx.db, brake, part.at).await?;
     work.outcome()
 }
 
 struct Pages<'a> {
     cx: &'a Context,
+    brake: &'a Brake,
     part: &'a Part,
     work: &'a Arc<dyn PageWork>,
     reader: Transaction,
@@ -225,7 +243,7 @@ struct Pages<'a> {
 impl Pages<'_> {
     /// Returns the key before which all pages are done; `None`: there are no more.
     async fn work_until_flush(&mut self) -> SqlResult<Option<Key>> {
-        let (brake, begun) = (&self.cx.brake, Instant::now());
+        let (brake, begun) = (self.brake, Instant::now());
         loop {
             let (pages_max, rested) = (if brake.is_on() { 1 } else { PAGES_IN_WORK }, Instant::now());
             while let Some(span) = self.unread.take_if(|_| self.in_work.len() < pages_max) {
@@ -238,11 +256,7 @@ impl Pages<'_> {
             let gathered = self.work.gather(rest.as_ref().map(|rest| &rest.start));
             let Some(rest) = rest else { return Ok(None) };
 
-            // A page that was only gathered has run on background threads. Its flush takes the rests.
-            match gathered {
-                Gathered::Nothing => brake.rest(rested.elapsed()).await,
-                Gathered::Little | Gathered::Enough => brake.note_page(),
-            }
+            brake.rest(rested.elapsed()).await;
             if !matches!(gathered, Gathered::Little) || begun.elapsed() >= GATHERED_AGE_MAX {
                 return Ok(Some(rest.start));
             }
@@ -251,7 +265,7 @@ impl Pages<'_> {
 
     async fn begin_page(&mut self, span: Span) -> SqlResult<()> {
         let (cx, part) = (self.cx, self.part);
-        let [keys_max, bytes_max] = [cx.options.page_rows, PAGE_BYTES].map(|full| cx.brake.page_size(full));
+        let [keys_max, bytes_max] = [cx.options.page_rows, PAGE_BYTES].map(|full| self.brake.page_size(full));
         let page =
             match self.reader.scan(span, ScanOptions { keys_max, bytes_max, ..Default::default() }).await {
                 Err(TxnError::BelowCollection { .. }) => {

@@ -6,7 +6,7 @@
 //! A store keeps each run as tables that do not overlap, so runs are as long as memory allows. Entries that come in their order
 //! need no long runs, and go out at once. The pass gathers the next runs while the last ones are written.
 
-use super::context::Context;
+use super::brake::Brake;
 use super::pass::{self, Gathered, PageWork};
 use datum::Datum;
 use futures::future::BoxFuture;
@@ -133,13 +133,14 @@ impl Runs {
     /// Writes blocks of equal size in the order of their keys, several at a time unless the brake is on.
     async fn write_run(
         &self,
-        cx: &Context,
+        db: &Db,
+        brake: &Brake,
         target: usize,
         mut pages: Vec<Page>,
         at: Timestamp,
     ) -> SqlResult<()> {
         let total: usize = pages.iter().map(Page::bytes).sum();
-        let bytes = total.div_ceil(total.div_ceil(block_bytes(&cx.db)).max(1));
+        let bytes = total.div_ceil(total.div_ceil(brake.block_size(block_bytes(db))).max(1));
         let (mut writing, mut end) = (VecDeque::new(), Key::new());
         while !pages.is_empty() {
             let begun = Instant::now();
@@ -152,9 +153,9 @@ impl Runs {
                 self.build.duplicate_key(target, &block.span.start)?;
             }
 
-            let write = self.build.clone().write(cx.db.clone(), target, block, at);
+            let write = self.build.clone().write(db.clone(), target, block, at);
             writing.push_back(AbortOnDropHandle::new(tokio::spawn(write)));
-            let writing_max = if cx.brake.is_on() || pages.is_empty() { 1 } else { BLOCKS_IN_FLIGHT_MAX };
+            let writing_max = if brake.is_on() || pages.is_empty() { 1 } else { BLOCKS_IN_FLIGHT_MAX };
             while writing.len() >= writing_max
                 && let Some(oldest) = writing.pop_front()
             {
@@ -162,7 +163,7 @@ impl Runs {
             }
 
             if total >= RESTED_RUN_BYTES_MIN {
-                cx.brake.rest(begun.elapsed()).await;
+                brake.rest(begun.elapsed()).await;
             }
         }
         Ok(())
@@ -205,11 +206,16 @@ impl PageWork for Runs {
         }
     }
 
-    fn flush(self: Arc<Self>, cx: &Context, at: Timestamp) -> BoxFuture<'_, SqlResult<()>> {
+    fn flush<'a>(
+        self: Arc<Self>,
+        db: &'a Db,
+        brake: &'a Brake,
+        at: Timestamp,
+    ) -> BoxFuture<'a, SqlResult<()>> {
         let runs = self.take_runs();
         Box::pin(async move {
             for (target, pages) in runs {
-                self.write_run(cx, target, pages, at).await?;
+                self.write_run(db, brake, target, pages, at).await?;
             }
             Ok(())
         })

@@ -3,12 +3,15 @@
 use crate::client::Client;
 use crate::world::{ONE_REGION, World, in_peace};
 use kv::{DomicileId, key};
+use std::convert::Infallible;
 use std::time::Duration;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 /// Longer than a fence stands, and than a lease on the catalog.
 const SCAN_TIME: Duration = Duration::from_secs(15);
 const PATIENCE: Duration = Duration::from_secs(2);
+const PAGE_TIME: Duration = Duration::from_millis(200);
+const PAGES: u32 = 100;
 
 /// A session at a router for which table `t` is large, and one at another router.
 async fn slow_and_quick(world: &World) -> (Client, Client) {
@@ -74,4 +77,60 @@ fn a_cancelled_pass_leaves_no_position() {
         assert_eq!(tokio::join!(slow.refusal("BEGIN; ALTER TABLE t ADD CHECK (v > 0)"), cancel).0, "57014");
         until_positions(0).await;
     });
+}
+
+#[test]
+fn a_build_rests_between_the_pages_it_reads_while_statements_at_another_router_suffer() {
+    in_peace(ONE_REGION, async |world| {
+        let [alone, beside] = times_alone_and_beside_slow_statements(world, "CREATE INDEX ON t (v)").await;
+        assert!((alone * 4 / 3..alone * 2).contains(&beside), "{beside:?} after {alone:?}");
+    });
+}
+
+#[test]
+fn a_pass_that_keeps_writers_waiting_does_not_rest() {
+    in_peace(ONE_REGION, async |world| {
+        let holding =
+            "BEGIN; ALTER TABLE t ADD w int DEFAULT 1; ALTER TABLE t ADD CHECK (v < v + w); ROLLBACK";
+        let [alone, beside] = times_alone_and_beside_slow_statements(world, holding).await;
+        assert!(alone > PAGE_TIME * PAGES && beside < alone * 11 / 10, "{beside:?} after {alone:?}");
+    });
+}
+
+/// Runs a change of table `t` twice, in simulated time.
+async fn times_alone_and_beside_slow_statements(world: &World, change: &str) -> [Duration; 2] {
+    world.tuning.lock().span_delay = Some(PAGE_TIME);
+    world.tuning.lock().options =
+        Some(|_, options| (options.page_rows, options.small_table_rows_max) = (1, 0));
+    world.router(0).1.end();
+    world.start_router(0, 1);
+
+    let changer = world.connect(0, "changer").await;
+    let rows: Vec<String> = (0..PAGES).map(|id| format!("({id}, {id})")).collect();
+    changer.lines("CREATE TABLE t (id int PRIMARY KEY, v int)").await;
+    changer.lines(&format!("INSERT INTO t VALUES {}", rows.join(", "))).await;
+    let timed = async || {
+        let begun = Instant::now();
+        changer.lines(change).await;
+        begun.elapsed()
+    };
+
+    let alone = timed().await;
+    tokio::select! {
+        biased;
+        beside = timed() => [alone, beside],
+        never = report_slow_statements(world) => match never {},
+    }
+}
+
+/// Begins when a pass is under way, or the router would take these latencies for the usual ones.
+async fn report_slow_statements(world: &World) -> Infallible {
+    let catalog = world.router(1).0.services().catalog.clone();
+    sleep(PATIENCE).await;
+    loop {
+        for number in 0..100 {
+            catalog.note_statement(Duration::from_millis(if number < 95 { 1 } else { 50 }));
+        }
+        sleep(PAGE_TIME).await;
+    }
 }
