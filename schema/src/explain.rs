@@ -147,10 +147,12 @@ async fn transactions_ahead(
     Ok(ahead)
 }
 
-/// A range names the holder of a lock only to somebody who wants it. So this asks without waiting, and gives a free lock back at once.
+/// A range names the holder of a lock only to somebody who wants it. So this asks without waiting, and gives a free lock back before
+/// it returns, or the next EXPLAIN would take it for that of a schema change.
 async fn holder(db: &txn::Db, lock: &Lock) -> SqlResult<Option<TxnId>> {
     let probe = db.begin(Default::default());
     probe.allow_weak_locks();
+    probe.await_release_at_end();
     let tried = probe.lock_many(&[lock.key()], Values::None, lock.strength(), WaitPolicy::Error).await;
     probe.rollback().await;
 

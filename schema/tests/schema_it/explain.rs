@@ -4,6 +4,7 @@ use crate::world::{ONE_REGION, in_peace};
 use kv::{Span, request::Ingest};
 use rand::{RngExt, SeedableRng, rngs::StdRng};
 use sim::cluster::OPEN;
+use std::time::Duration;
 
 const TABLES: &str = "CREATE TABLE p (id int PRIMARY KEY); INSERT INTO p VALUES (1);
     CREATE TABLE t (id int, v int, s varchar(5)); INSERT INTO t VALUES (1, 1, 'a'), (2, 1, 'b')";
@@ -88,6 +89,21 @@ fn it_names_the_sessions_for_which_the_statement_waits() {
 
             other.lines("ROLLBACK").await;
             while !crate::verdict::unfinished(world).await.is_empty() {}
+        }
+    });
+}
+
+#[test]
+fn it_does_not_wait_for_the_explain_before_it() {
+    in_peace(ONE_REGION, async |world| {
+        world.connect(1, "owner").await.lines(TABLES).await;
+        world.tuning.lock().release_delay = Some(Duration::from_millis(500));
+        world.router(0).1.end();
+        world.start_router(0, 1);
+
+        let client = world.connect(0, "owner").await;
+        for _ in 0..3 {
+            assert_eq!(client.lines("EXPLAIN ALTER TABLE t ADD w int").await[1], "Waits for nobody");
         }
     });
 }

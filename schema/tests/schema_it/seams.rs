@@ -54,25 +54,34 @@ impl Relays for SimRelays {
     }
 }
 
-struct SlowSpans(Arc<dyn Sender>, Duration);
+struct SlowRequests {
+    sender: Arc<dyn Sender>,
+    is_slow: fn(&Request) -> bool,
+    delay: Duration,
+}
 
 #[async_trait]
-impl Sender for SlowSpans {
+impl Sender for SlowRequests {
     async fn send(&self, batch: BatchRequest) -> Result<BatchReply, KvError> {
-        let is_slow = |request: &Request| {
-            matches!(request, Request::Scan(_) | Request::Refresh(_))
-                && !request.span().is_point()
-                && kv::key::domicile_of(&request.span().start).is_ok_and(|home| home != DomicileId::SYSTEM)
-        };
-        if batch.iter().any(is_slow) {
-            tokio::time::sleep(self.1).await;
+        if batch.iter().any(self.is_slow) {
+            tokio::time::sleep(self.delay).await;
         }
-        self.0.send(batch).await
+        self.sender.send(batch).await
     }
 }
 
-pub fn with_slow_spans(db: &Db, region: &str, delay: Duration) -> Db {
-    let sender = Arc::new(SlowSpans(db.sender().clone(), delay));
+pub fn reads_many_rows(request: &Request) -> bool {
+    matches!(request, Request::Scan(_) | Request::Refresh(_))
+        && !request.span().is_point()
+        && kv::key::domicile_of(&request.span().start).is_ok_and(|home| home != DomicileId::SYSTEM)
+}
+
+pub fn frees_locks(request: &Request) -> bool {
+    matches!(request, Request::ResolveIntent(_))
+}
+
+pub fn with_slow_requests(db: &Db, region: &str, is_slow: fn(&Request) -> bool, delay: Duration) -> Db {
+    let sender = Arc::new(SlowRequests { sender: db.sender().clone(), is_slow, delay });
     let entropy = Arc::new(SeededEntropy::new(db.entropy().below(u64::MAX)));
     Db::new(sender, db.clock().clone(), entropy, DbOptions { gateway_region: region.to_owned() })
 }

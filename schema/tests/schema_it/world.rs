@@ -38,6 +38,8 @@ pub struct Tuning {
     pub tamper: Option<Tamper>,
     /// Each request for a span of rows takes so long, as if the table were large.
     pub span_delay: Option<Duration>,
+    /// Each request that frees locks sets out so late.
+    pub release_delay: Option<Duration>,
     /// Each question to another router sets out so late.
     pub question_delay: Option<Duration>,
 }
@@ -142,7 +144,10 @@ impl World {
         let process = self.cluster.process(&self.network, number, region);
         let (mut db, life) = (process.db, process.life);
         if let Some(delay) = self.tuning.lock().span_delay {
-            db = crate::seams::with_slow_spans(&db, region, delay);
+            db = crate::seams::with_slow_requests(&db, region, crate::seams::reads_many_rows, delay);
+        }
+        if let Some(delay) = self.tuning.lock().release_delay {
+            db = crate::seams::with_slow_requests(&db, region, crate::seams::frees_locks, delay);
         }
         let port = self.network.seen_from(FIRST_CLIENT + number, life.clone(), self.cluster.book.clone());
         let places = Places(Domiciles {
