@@ -15,7 +15,7 @@ LEASEHOLDER = """select leaseholder from meridian_catalog.table_ranges where tab
 REST_WAIT_S = 120
 # Longer than a cell waits before it compacts or cuts what a load has left.
 SETTLE_S = 15
-WARM_S = 10
+WARM_S = 20
 AT_REST_S = 8
 
 
@@ -55,7 +55,7 @@ def rest(servers):
 
 
 def build_beside_reader(servers, name, server, rows):
-    """Both clients use one listener. The ratio refers to the reads before and after the build together."""
+    """Both clients use one listener. The ratio refers to the lower p99 at rest, so that a disturbed rest cannot flatter it."""
     with server.connect() as client, psycopg.connect(server.urls[0], autocommit=True) as reader:
         rest(servers)
         read_for(reader, rows, WARM_S)
@@ -71,7 +71,8 @@ def build_beside_reader(servers, name, server, rows):
         after = read_for(reader, rows, AT_REST_S)
 
     tails = "".join(f"{p99_ms(times):15.2f}" for times in (before, during, after))
-    print(f"{name:32}{build.result():9.1f}{tails}{p99_ms(during) / p99_ms(before + after):11.2f}{stolen:8.0%}")
+    ratio = p99_ms(during) / min(p99_ms(before), p99_ms(after))
+    print(f"{name:32}{build.result():9.1f}{tails}{ratio:11.2f}{stolen:8.0%}")
     return build.result()
 
 

@@ -16,7 +16,7 @@ use prost::Message;
 use proto::wire::RaftMessage;
 use std::{future::ready, sync::Arc};
 
-/// A larger batch gets a task, which also decodes it. A larger reply to background work is encoded as such.
+/// A larger batch gets a task, which also decodes it. A background thread encodes a larger reply to a background batch.
 const SHORT_BYTES_MAX: usize = 16 << 10;
 /// A batch with more requests gets a task.
 const SHORT_REQUESTS_MAX: usize = 32;

@@ -179,11 +179,8 @@ impl CatalogCache {
         Box::pin(async move {
             let Some(known) = self.current() else { return self.reload(0).await };
             if !load::has_names(known.cluster_version) {
-                return self
-                    .reload(rows::counter_value(
-                        self.db.get(reserved::catalog_version_key()).await?.as_deref(),
-                    )?)
-                    .await;
+                let counter = self.db.get(reserved::catalog_version_key()).await?;
+                return self.reload(rows::counter_value(counter.as_deref())?).await;
             }
 
             match log::read_since(&self.db, Position { version: known.version, at: known.loaded_at }).await? {
