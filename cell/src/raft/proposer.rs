@@ -18,6 +18,8 @@ use tokio::{
 const QUEUED_MAX: usize = 1_024;
 /// The next round begins after this time at the latest.
 const ROUND_WAIT: Duration = Duration::from_millis(2);
+/// Turns of the runtime for which a busy group puts off its round. The first looks at the sockets, and the second runs what it has found.
+const GATHER_TURNS: usize = 2;
 
 type Queued = (Data, ProgressResponder<Types, ClientWriteResult<Types>>);
 
@@ -34,9 +36,17 @@ fn has_round_under_way(metrics: &Metrics) -> bool {
     metrics.local_committed.map(|entry| entry.index) < metrics.last_log_index
 }
 
+/// Lets the requests that have reached this cell become commands. It waits for none that has not arrived.
+async fn gather() {
+    for _ in 0..GATHER_TURNS {
+        tokio::task::yield_now().await;
+    }
+}
+
 async fn run(raft: Raft, pace: Arc<Pace>, mut queue: mpsc::Receiver<Queued>) {
     let mut metrics = raft.metrics();
     let (mut began, mut chosen_until, mut distance) = (Instant::now(), Instant::now(), Distance::Far);
+    let mut was_shared = false;
 
     while let Some(first) = queue.recv().await {
         if distance == Distance::Near {
@@ -45,6 +55,12 @@ async fn run(raft: Raft, pace: Arc<Pace>, mut queue: mpsc::Receiver<Queued>) {
             };
             let _ = timeout_at(began + ROUND_WAIT, committed).await;
         }
+
+        // A lone writer never waits for others.
+        if was_shared || !queue.is_empty() {
+            gather().await;
+        }
+        was_shared = !queue.is_empty();
 
         began = Instant::now();
         if began >= chosen_until {
