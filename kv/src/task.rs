@@ -50,7 +50,7 @@ pub struct RunTask {
     /// Its reads see the writes of the transaction up to this one.
     #[prost(uint32, tag = "5")]
     pub read_sequence: u32,
-    /// The store that is asked first for a `Read`, and alone for a `Fetch`; 0: any.
+    /// The store that is asked first for a `Read`, and alone for a `Run` or a `Fetch`; 0: any.
     #[prost(uint64, tag = "300")]
     pub store_id: u64,
 }

@@ -98,7 +98,8 @@ pub struct Options {
     /// [default: 512, or a quarter of a disk below 2 GiB]
     #[arg(long, value_name = "MIB")]
     disk_reserve: Option<u64>,
-    /// Memory that the process may take, in bytes, about half of it for caches and unsaved rows, a quarter for queries; 0: no such bound
+    /// Memory that the process may take, in bytes, about half of it for caches and unsaved rows, a quarter for queries, an eighth
+    /// for index builds; 0: no such bound
     #[arg(long, value_name = "BYTES", default_value_t = 0)]
     memory: u64,
     /// How long replaced rows can still be read (AS OF, long transactions) before their space is given back, in seconds
@@ -235,6 +236,10 @@ fn node_parts(
             split_sizes: options.split_bytes.map_or(SplitSizes::on_disk_of(disk_bytes), SplitSizes::all),
             store: options.store.clone(),
             query_memory: crate::queries::shared_memory(options.memory / 4),
+            build_bytes_max: match options.memory {
+                0 => usize::MAX,
+                bytes => usize::try_from(bytes / 8).unwrap_or(usize::MAX),
+            },
         }),
         stop,
     }

@@ -135,6 +135,7 @@ impl LocalCluster {
                     db,
                     &dir.join(&place.region).join(&place.zone),
                     crate::queries::shared_memory(0),
+                    usize::MAX,
                 )),
                 ..CellConfig::with_executors(
                     store_id,

@@ -59,10 +59,16 @@ pub fn router(parts: Parts, options: RouterOptions) -> (Router, impl Future<Outp
     (router, txn::watch::watched("router upkeep", upkeep))
 }
 
-/// Runs in a cell what routers of other regions leave to it. `db` is a client in the cell's region, and `store` its directory.
-pub fn task_host(db: Db, store: &Path, memory: Arc<exec::SharedMemory>) -> Arc<TaskHost> {
+/// Runs in a cell what routers leave to it. `db` is a client in the cell's region, and `store` its directory.
+pub fn task_host(
+    db: Db,
+    store: &Path,
+    memory: Arc<exec::SharedMemory>,
+    build_bytes_max: usize,
+) -> Arc<TaskHost> {
+    let tasks = Arc::new(schema::CellTasks::new(db.clone(), build_bytes_max));
     let fragments = Arc::new(FragmentReader::new(Queries::new(Some(store.join("fragments")), memory)));
-    TaskHost::with_reader(db.clone(), Arc::new(schema::CellTasks::new(db)), Some(fragments))
+    TaskHost::with_reader(db, tasks, Some(fragments))
 }
 
 /// TLS for a SQL listener with a certificate of its own: as `sslmode=require` wants it, encrypted and not verified.

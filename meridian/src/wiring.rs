@@ -93,6 +93,8 @@ pub struct CellSettings {
     /// The directory of its store.
     pub store: std::path::PathBuf,
     pub query_memory: Arc<exec::SharedMemory>,
+    /// Memory for the index builds that routers leave to the cell.
+    pub build_bytes_max: usize,
 }
 
 impl CellPolicies for CellSettings {
@@ -104,7 +106,12 @@ impl CellPolicies for CellSettings {
             travel: Some(TravelPolicies::new(db.clone())),
             splits: Some(schema::cuts::GroupSplits::new(db.clone())),
             programs: Some(Arc::new(crate::programs::Programs)),
-            task_host: Some(sql::task_host(db.clone(), &self.store, self.query_memory.clone())),
+            task_host: Some(sql::task_host(
+                db.clone(),
+                &self.store,
+                self.query_memory.clone(),
+                self.build_bytes_max,
+            )),
             ..config
         }
     }

@@ -4,6 +4,7 @@ use super::finding::Finding;
 use super::part;
 use super::subject::Subject;
 use crate::estimate;
+use crate::jobs::{CellPasses, kinds::fill_index};
 use crate::statistics::{self, LongPasses};
 use catalog::{Feature, rewrite::StepSettings};
 use futures::future::BoxFuture;
@@ -132,12 +133,19 @@ pub struct CellTasks {
     db: Db,
     foreign_keys: ForeignKeyTasks,
     long_passes: LongPasses,
+    index_passes: CellPasses,
 }
 
 impl CellTasks {
-    /// `db` is a client in the cell's region.
-    pub fn new(db: Db) -> CellTasks {
-        CellTasks { db, foreign_keys: ForeignKeyTasks::default(), long_passes: LongPasses::default() }
+    /// `db` is a client in the cell's region. Index builds may take `build_bytes_max` of memory together.
+    pub fn new(db: Db, build_bytes_max: usize) -> CellTasks {
+        let index_passes = CellPasses::new(db.clone(), fill_index::work_in_cell, build_bytes_max);
+        CellTasks {
+            db,
+            foreign_keys: ForeignKeyTasks::default(),
+            long_passes: LongPasses::default(),
+            index_passes,
+        }
     }
 }
 
@@ -145,6 +153,9 @@ impl TaskRunner for CellTasks {
     fn run<'a>(&'a self, txn: &'a Transaction, work: Bytes) -> BoxFuture<'a, Bytes> {
         Box::pin(async move {
             if let Some(answer) = statistics::serve(&self.db, &self.long_passes, work.clone()).await {
+                return answer;
+            }
+            if let Some(answer) = self.index_passes.serve(txn.gateway_region(), work.clone()).await {
                 return answer;
             }
             let Some(order) = Order::decode(work.clone()).ok().filter(|order| order.work.is_some()) else {

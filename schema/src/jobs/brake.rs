@@ -53,6 +53,7 @@ pub struct Brake {
     pages: AtomicU32,
     level: AtomicU32,
     owed_rest: Mutex<Duration>,
+    page_divisor: u64,
 }
 
 impl Default for Brake {
@@ -62,11 +63,30 @@ impl Default for Brake {
             pages: 0.into(),
             level: 0.into(),
             owed_rest: Mutex::default(),
+            page_divisor: PAGE_DIVISOR,
         }
     }
 }
 
 impl Brake {
+    /// For a pass that a cell runs. It sends no pages, and its router sets the level.
+    pub fn in_cell() -> Brake {
+        Brake { page_divisor: 1, ..Brake::default() }
+    }
+
+    pub fn level(&self) -> u32 {
+        self.level.load(Relaxed)
+    }
+
+    pub fn set_level(&self, level: u32) {
+        self.level.store(level.min(LEVEL_MAX), Relaxed);
+    }
+
+    /// Says that a pass of this router is under way.
+    pub fn note_work(&self) {
+        self.pages.fetch_add(1, Relaxed);
+    }
+
     pub fn note_statement(&self, took: Duration) {
         let bucket = (took.as_secs_f32() * 1e6).log2() * BUCKETS_PER_DOUBLING as f32;
         self.latencies[(bucket as usize).min(BUCKETS - 1)].fetch_add(1, Relaxed);
@@ -79,7 +99,7 @@ impl Brake {
 
     /// The size of the next page, if `full` is that at full speed.
     pub fn page_size(&self, full: u64) -> u64 {
-        if self.is_on() { full.div_ceil(PAGE_DIVISOR) } else { full }
+        if self.is_on() { full.div_ceil(self.page_divisor) } else { full }
     }
 
     /// As `page_size`, for the blocks that a pass ingests.
@@ -89,7 +109,7 @@ impl Brake {
 
     /// A pass calls this after each page and each block, with the time that it took.
     pub async fn rest(&self, worked: Duration) {
-        self.pages.fetch_add(1, Relaxed);
+        self.note_work();
         let rest = {
             let mut owed = self.owed_rest.lock();
             *owed += worked * self.level.load(Relaxed).saturating_sub(1) / REST_DIVISOR;

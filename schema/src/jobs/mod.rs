@@ -16,6 +16,8 @@ mod brake;
 mod context;
 mod step;
 mod worker;
+mod pages;
+mod in_cell;
 pub(crate) mod pass;
 mod runs;
 mod kind;
@@ -32,6 +34,7 @@ mod service;
 
 pub use attach::AttachedJob;
 pub use commands::Wish;
+pub use in_cell::CellPasses;
 pub use kind::RowWork;
 pub use kinds::kind_of;
 pub use record::{jobs_of, new_job};

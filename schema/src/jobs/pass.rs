@@ -1,71 +1,28 @@
-//! One pass over a table's stored rows as of one timestamp, page by page, with several pages in work at once.
+//! One pass over a table's stored rows as of one timestamp, and the position that it keeps.
 //!
-//! ```text
-//! scan at T --page--> work (a task each) --in order--> position: T and the key to go on from
-//! ```
 //! The timestamp lies behind the moment from which every writer keeps right what the pass makes or checks: writers go on,
 //! and the pass never looks at what they do. Another worker goes on from the position, at the same timestamp. It is the same in all
 //! domiciles: where rows of two of them want one key, the range sees that there are two.
 
 use super::brake::Brake;
 use super::context::Context;
+use super::pages::{self, PageWork, Pages, Reached};
 use super::progress::Meter;
-use super::{claim, failure, record};
+use super::{claim, failure, in_cell, record};
 use crate::estimate;
 use catalog::job::Job;
 use catalog::row::IndexCodec;
-use futures::future::BoxFuture;
-use kv::{DomicileId, Key, Span, Timestamp, encoding, key, reply::Row};
+use kv::{DomicileId, Key, Span, Timestamp, encoding, key};
+use std::sync::Arc;
 use std::time::Duration;
-use std::{collections::VecDeque, sync::Arc};
-use tables::error::{SqlError, SqlResult};
-use tokio::time::Instant;
-use tokio_util::task::AbortOnDropHandle;
-use txn::{Db, ScanOptions, Transaction, TxnError, TxnOptions};
+use tables::error::SqlResult;
+use tokio::{sync::watch, time::Instant};
+use txn::{Db, Transaction};
 
-const PAGE_BYTES: u64 = 1 << 20;
-/// Pages in memory at most, beside the one that is read.
-const PAGES_IN_WORK: usize = 4;
 /// How often the position is kept.
 const KEEP_EVERY: Duration = Duration::from_secs(1);
-/// What pages have gathered is written when it is this old: a successor has to read those pages again.
-const GATHERED_AGE_MAX: Duration = Duration::from_secs(20);
 /// A pass that takes longer estimates how many rows it has.
 const ESTIMATE_AFTER: Duration = Duration::from_millis(300);
-
-/// What pages have left for `PageWork::flush`.
-pub enum Gathered {
-    Nothing,
-    Little,
-    Enough,
-}
-
-/// What is done with each page.
-pub trait PageWork: Send + Sync + 'static {
-    /// `rows` as they were at `at`. May be called again for the same page.
-    fn page(self: Arc<Self>, db: Db, at: Timestamp, rows: Vec<Row>) -> BoxFuture<'static, SqlResult<()>>;
-
-    /// An earlier pass has done the first pages.
-    fn note_resumed(&self) {}
-
-    /// The pages of all rows `before` a key are done; `None`: all pages.
-    fn gather(&self, _before: Option<&Key>) -> Gathered {
-        Gathered::Nothing
-    }
-
-    /// Takes what is gathered at once. The future writes it, while further pages are worked on.
-    fn flush<'a>(self: Arc<Self>, _: &'a Db, _: &'a Brake, _: Timestamp) -> BoxFuture<'a, SqlResult<()>> {
-        Box::pin(async { Ok(()) })
-    }
-
-    /// What the pages so far have found that is to be told at the end, because the others are worked on all the same.
-    ///
-    /// # Errors
-    /// That, for the client.
-    fn outcome(&self) -> SqlResult<()> {
-        Ok(())
-    }
-}
 
 /// Where a pass stands.
 struct Position {
@@ -104,15 +61,7 @@ impl Part {
 
     /// Reads as of `at`, with what the client of an attached job has written.
     pub fn reader(&self, db: &Db, at: Timestamp) -> Transaction {
-        match &self.client {
-            Some(client) => db.begin_as(client, at),
-            None => db.begin(TxnOptions {
-                name: "pass over a table".to_owned(),
-                start: Some(at),
-                is_background: true,
-                ..Default::default()
-            }),
-        }
+        pages::reader(db, self.client.as_ref(), at)
     }
 
     /// The position lies in the rows' domicile, since it holds a key.
@@ -187,19 +136,7 @@ async fn estimate_rows(db: &Db, meter: &Meter, span: Span) -> std::convert::Infa
     std::future::pending().await
 }
 
-/// A page that a task works on.
-struct InWork {
-    task: AbortOnDropHandle<SqlResult<()>>,
-    rows: u64,
-    /// What comes after it.
-    rest: Option<Span>,
-}
-
-/// Waits for a task of a pass.
-pub async fn join(task: AbortOnDropHandle<SqlResult<()>>) -> SqlResult<()> {
-    task.await.map_err(|e| SqlError::internal(format!("the work on a page ended: {e}")))?
-}
-
+/// Runs the pages at their leaseholder if it can, and here what that cell has left.
 async fn run_pages(
     cx: &Context,
     brake: &Brake,
@@ -207,79 +144,42 @@ async fn run_pages(
     span: Span,
     work: Arc<dyn PageWork>,
 ) -> SqlResult<()> {
-    let reader = part.reader(&cx.db, part.at);
-    let mut pages =
-        Pages { cx, brake, part, work: &work, reader, unread: Some(span), in_work: VecDeque::new() };
-    let (mut kept, mut reached) = (Instant::now(), pages.work_until_flush().await?);
-    while let Some(next) = reached {
-        let flush = work.clone().flush(&cx.db, brake, part.at);
-        let flush = async {
-            flush.await?;
-
-            // A worker that goes on from a position knows nothing of what the pages before it have found.
-            if kept.elapsed() >= KEEP_EVERY && work.outcome().is_ok() {
-                kept = Instant::now();
-                cx.db.put(part.position_key(), Position { at: part.at, next }.encode()).await?;
-            }
-            Ok(())
+    let (reached, positions) = watch::channel(Reached { next: span.start, rows: part.meter.lock().done });
+    let worked = async move {
+        let pages = Pages {
+            db: &cx.db,
+            client: part.client.as_ref(),
+            at: part.at,
+            page_rows: cx.options.page_rows,
+            work,
+            brake,
+            meter: &part.meter,
+            reached: &reached,
+            end: span.end,
         };
-        ((), reached) = futures::future::try_join(flush, pages.work_until_flush()).await?;
+        let is_done = in_cell::try_run(&pages, part.domicile).await?;
+        // A failure waits for a position that is being written, which could otherwise come after its deletion.
+        Ok(if is_done { Ok(()) } else { pages.run().await })
+    };
+
+    match futures::future::try_join(worked, keep_positions(&cx.db, part, positions)).await?.0 {
+        Err(error) if failure::is_collected(&error) => {
+            record::update(&cx.db, part.job, |job| record::end_pass(job, part.at)).await?;
+            Err(failure::pass_begins_anew())
+        }
+        worked => worked,
     }
-
-    work.clone().flush(&cx.db, brake, part.at).await?;
-    work.outcome()
 }
 
-struct Pages<'a> {
-    cx: &'a Context,
-    brake: &'a Brake,
-    part: &'a Part,
-    work: &'a Arc<dyn PageWork>,
-    reader: Transaction,
-    unread: Option<Span>,
-    in_work: VecDeque<InWork>,
-}
-
-impl Pages<'_> {
-    /// Returns the key before which all pages are done; `None`: there are no more.
-    async fn work_until_flush(&mut self) -> SqlResult<Option<Key>> {
-        let (brake, begun) = (self.brake, Instant::now());
-        loop {
-            let (pages_max, rested) = (if brake.is_on() { 1 } else { PAGES_IN_WORK }, Instant::now());
-            while let Some(span) = self.unread.take_if(|_| self.in_work.len() < pages_max) {
-                self.begin_page(span).await?;
-            }
-
-            let Some(InWork { task, rows, rest }) = self.in_work.pop_front() else { return Ok(None) };
-            join(task).await?;
-            self.part.meter.lock().advance(rows);
-            let gathered = self.work.gather(rest.as_ref().map(|rest| &rest.start));
-            let Some(rest) = rest else { return Ok(None) };
-
-            brake.rest(rested.elapsed()).await;
-            if !matches!(gathered, Gathered::Little) || begun.elapsed() >= GATHERED_AGE_MAX {
-                return Ok(Some(rest.start));
-            }
+/// Ends when the pages have.
+async fn keep_positions(db: &Db, part: &Part, mut reached: watch::Receiver<Reached>) -> SqlResult<()> {
+    let mut kept = Instant::now();
+    while reached.changed().await.is_ok() {
+        if kept.elapsed() >= KEEP_EVERY {
+            kept = Instant::now();
+            let next = reached.borrow_and_update().next.clone();
+            db.put(part.position_key(), Position { at: part.at, next }.encode()).await?;
         }
     }
-
-    async fn begin_page(&mut self, span: Span) -> SqlResult<()> {
-        let (cx, part) = (self.cx, self.part);
-        let [keys_max, bytes_max] = [cx.options.page_rows, PAGE_BYTES].map(|full| self.brake.page_size(full));
-        let page =
-            match self.reader.scan(span, ScanOptions { keys_max, bytes_max, ..Default::default() }).await {
-                Err(TxnError::BelowCollection { .. }) => {
-                    record::update(&cx.db, part.job, |job| record::end_pass(job, part.at)).await?;
-                    return Err(failure::pass_begins_anew());
-                }
-                page => page?,
-            };
-
-        let rows = page.rows.len() as u64;
-        let task =
-            AbortOnDropHandle::new(tokio::spawn(self.work.clone().page(cx.db.clone(), part.at, page.rows)));
-        self.unread.clone_from(&page.resume);
-        self.in_work.push_back(InWork { task, rows, rest: page.resume });
-        Ok(())
-    }
+    Ok(())
 }

@@ -24,6 +24,12 @@ impl Count {
         self.done += rows;
         self.left = self.left.map(|left| left.saturating_sub(rows));
     }
+
+    /// Takes over a count that was made elsewhere. It is lower if rows have to be done again.
+    pub fn move_to(&mut self, done: u64) {
+        self.left = self.left.map(|left| (left + self.done).saturating_sub(done));
+        self.done = done;
+    }
 }
 
 pub type Meter = Arc<Mutex<Count>>;

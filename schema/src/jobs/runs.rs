@@ -7,18 +7,18 @@
 //! need no long runs, and go out at once. The pass gathers the next runs while the last ones are written.
 
 use super::brake::Brake;
-use super::pass::{self, Gathered, PageWork};
+use super::pages::{self, Gathered, PageWork};
 use datum::Datum;
 use futures::future::BoxFuture;
 use kv::block::BlockBuilder;
 use kv::sort::{self, Page};
-use kv::{DomicileId, Key, Timestamp, key, reply::Row, request::Ingest};
+use kv::{Bytes, DomicileId, Key, Timestamp, key, reply::Row, request::Ingest};
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use tables::compiled::row_entries::{Parts, RowEntries};
 use tables::compiled::table::IndexEntry;
-use tables::error::SqlResult;
+use tables::error::{SqlError, SqlResult, SqlState};
 use tokio::time::Instant;
 use tokio_util::task::AbortOnDropHandle;
 use txn::{Db, background};
@@ -33,10 +33,17 @@ const RESTED_RUN_BYTES_MIN: usize = 256 << 10;
 /// Bytes at which the runs are written. A pass holds twice as many.
 const GATHERED_BYTES_MAX: usize = 64 << 20;
 const ORDERED_BYTES_MAX: usize = 10 << 20;
+/// An expression can make far more bytes of entries than a page has. A cell leaves such an index to a router, which holds no leases.
+const CELL_PAGE_ENTRY_BYTES_MAX: usize = 4 << 20;
 
 /// What a kind of job makes of rows. It numbers the indexes that it fills, its *targets*, from 0.
 pub trait Build: Send + Sync + 'static {
     fn encode(&self, rows: &[Row], at: Timestamp, out: &mut Encoded) -> SqlResult<()>;
+
+    /// See `PageWork::for_cell`.
+    fn for_cell(&self) -> Option<Bytes> {
+        None
+    }
 
     /// Two rows have this key. Unless this fails, both entries are written, in different blocks.
     fn duplicate_key(&self, _target: usize, _key: &Key) -> SqlResult<()> {
@@ -57,6 +64,7 @@ pub trait Build: Send + Sync + 'static {
 pub struct Encoded {
     targets: Vec<BlockBuilder>,
     entries: RowEntries,
+    bytes_max: Option<usize>,
 }
 
 impl Encoded {
@@ -68,7 +76,13 @@ impl Encoded {
         }
         self.entries.iter().for_each(|(key, value)| self.targets[target].push(key, Some(value)));
         background::step();
-        Ok(())
+
+        match self.bytes_max {
+            Some(max) if self.targets.iter().map(BlockBuilder::bytes).sum::<usize>() > max => Err(
+                SqlError::new(SqlState::OUT_OF_MEMORY, format!("the entries of one page exceed {max} bytes")),
+            ),
+            _ => Ok(()),
+        }
     }
 }
 
@@ -94,11 +108,21 @@ struct State {
 pub struct Runs {
     build: Arc<dyn Build>,
     state: Mutex<State>,
+    page_entry_bytes_max: Option<usize>,
 }
 
 impl Runs {
     pub fn new(build: Arc<dyn Build>) -> Arc<Runs> {
-        Arc::new(Runs { build, state: Mutex::default() })
+        Arc::new(Runs { build, state: Mutex::default(), page_entry_bytes_max: None })
+    }
+
+    /// Fails at a page whose entries would outgrow the memory that a cell has for a pass.
+    pub fn in_cell(build: Arc<dyn Build>) -> Arc<Runs> {
+        Arc::new(Runs {
+            build,
+            state: Mutex::default(),
+            page_entry_bytes_max: Some(CELL_PAGE_ENTRY_BYTES_MAX),
+        })
     }
 
     /// Whether `Build::duplicate_key` has heard of every key of a target that two rows of the pass have.
@@ -109,7 +133,7 @@ impl Runs {
 
     fn sort_page(&self, rows: &[Row], at: Timestamp) -> SqlResult<()> {
         let Some(first) = rows.first() else { return Ok(()) };
-        let mut encoded = Encoded::default();
+        let mut encoded = Encoded { bytes_max: self.page_entry_bytes_max, ..Encoded::default() };
         self.build.encode(rows, at, &mut encoded)?;
 
         let mut pages = Vec::new();
@@ -159,7 +183,7 @@ impl Runs {
             while writing.len() >= writing_max
                 && let Some(oldest) = writing.pop_front()
             {
-                pass::join(oldest).await?;
+                pages::join(oldest).await?;
             }
 
             if total >= RESTED_RUN_BYTES_MIN {
@@ -178,6 +202,10 @@ pub fn block_bytes(db: &Db) -> usize {
 impl PageWork for Runs {
     fn page(self: Arc<Self>, _: Db, at: Timestamp, rows: Vec<Row>) -> BoxFuture<'static, SqlResult<()>> {
         Box::pin(background::run(move || self.sort_page(&rows, at)))
+    }
+
+    fn for_cell(&self) -> Option<Bytes> {
+        self.build.for_cell()
     }
 
     fn note_resumed(&self) {

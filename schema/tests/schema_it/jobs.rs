@@ -30,7 +30,7 @@ async fn clients(world: &World) -> [Client; 3] {
     [first, world.connect(1, "writer").await, world.connect(2, "admin").await]
 }
 
-async fn newest(client: &Client, column: &str) -> String {
+pub async fn newest(client: &Client, column: &str) -> String {
     let jobs = client.run("SHOW JOBS").await.unwrap();
     jobs.first().and_then(|job| job.get(column)).unwrap_or_default().to_owned()
 }
@@ -48,7 +48,7 @@ async fn table(world: &World, name: &str) -> (u32, TableDescriptor) {
 }
 
 /// Waits until no job is left, and checks the table.
-async fn assert_indexes(world: &World, client: &Client, name: &str, count: usize) {
+pub async fn assert_indexes(world: &World, client: &Client, name: &str, count: usize) {
     until(async || verdict::unfinished(world).await.is_empty()).await;
     assert_eq!(table(world, name).await.1.indexes.len(), count, "{name}");
     assert_eq!(client.problems(name).await.unwrap(), [""; 0]);

@@ -124,7 +124,7 @@ async fn times_alone_and_beside_slow_statements(world: &World, change: &str) -> 
 }
 
 /// Begins when a pass is under way, or the router would take these latencies for the usual ones.
-async fn report_slow_statements(world: &World) -> Infallible {
+pub async fn report_slow_statements(world: &World) -> Infallible {
     let catalog = world.router(1).0.services().catalog.clone();
     sleep(PATIENCE).await;
     loop {

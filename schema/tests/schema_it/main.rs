@@ -29,3 +29,4 @@ mod statistics;
 mod races;
 mod prepared;
 mod large_tables;
+mod in_cell;

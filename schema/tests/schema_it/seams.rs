@@ -22,7 +22,9 @@ pub struct SqlInCells;
 
 impl CellPolicies for SqlInCells {
     fn apply(&self, config: CellConfig, db: &Db) -> CellConfig {
-        let tasks = TaskHost::new(db.clone(), Arc::new(CellTasks::new(db.clone())));
+        let region = db.begin(Default::default()).gateway_region().to_owned();
+        let counted = with_sender(db, &region, Arc::new(crate::in_cell::OfCell(db.sender().clone())));
+        let tasks = TaskHost::new(db.clone(), Arc::new(CellTasks::new(counted, usize::MAX)));
         CellConfig { travel: Some(TravelPolicies::new(db.clone())), task_host: Some(tasks), ..config }
     }
 }
@@ -81,7 +83,12 @@ pub fn frees_locks(request: &Request) -> bool {
 }
 
 pub fn with_slow_requests(db: &Db, region: &str, is_slow: fn(&Request) -> bool, delay: Duration) -> Db {
-    let sender = Arc::new(SlowRequests { sender: db.sender().clone(), is_slow, delay });
+    with_sender(db, region, Arc::new(SlowRequests { sender: db.sender().clone(), is_slow, delay }))
+}
+
+pub type WrapSender = fn(Arc<dyn Sender>) -> Arc<dyn Sender>;
+
+pub fn with_sender(db: &Db, region: &str, sender: Arc<dyn Sender>) -> Db {
     let entropy = Arc::new(SeededEntropy::new(db.entropy().below(u64::MAX)));
     Db::new(sender, db.clock().clone(), entropy, DbOptions { gateway_region: region.to_owned() })
 }

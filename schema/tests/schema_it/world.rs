@@ -42,6 +42,8 @@ pub struct Tuning {
     pub release_delay: Option<Duration>,
     /// Each question to another router sets out so late.
     pub question_delay: Option<Duration>,
+    /// Stands between a router and the cells.
+    pub wrap_sender: Option<crate::seams::WrapSender>,
 }
 
 pub struct World {
@@ -148,6 +150,9 @@ impl World {
         }
         if let Some(delay) = self.tuning.lock().release_delay {
             db = crate::seams::with_slow_requests(&db, region, crate::seams::frees_locks, delay);
+        }
+        if let Some(wrap) = self.tuning.lock().wrap_sender {
+            db = crate::seams::with_sender(&db, region, wrap(db.sender().clone()));
         }
         let port = self.network.seen_from(FIRST_CLIENT + number, life.clone(), self.cluster.book.clone());
         let places = Places(Domiciles {

@@ -244,10 +244,18 @@ impl Distributor {
 
         let row = self.domicile(call, domicile).await?;
         let row = row.ok_or_else(|| KvError::unavailable(format!("domicile {domicile} is not known")))?;
-        if let Some(TaskOrder::Read(run)) = order {
-            return self.offer_task(call, &row, header, task, StoreId(run.store_id)).await;
+        match order {
+            Some(TaskOrder::Read(run)) => {
+                self.offer_task(call, &row, header, task, StoreId(run.store_id)).await
+            }
+            Some(TaskOrder::Run(run)) if run.store_id != 0 => {
+                match self.attempt(call, StoreId(run.store_id), batch_of(header, 0, 0, task), task).await {
+                    Next::Done(reply) => Ok(reply),
+                    Next::Failed(e) | Next::Later(e) | Next::Elsewhere(e) => Err(e),
+                }
+            }
+            _ => self.send_to_gateway(call, &row, header, task).await,
         }
-        self.send_to_gateway(call, &row, header, task).await
     }
 
     /// The cells at the home of a domicile that seem to be up. Without a home, those of this region stand in, and `wanted`.

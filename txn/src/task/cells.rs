@@ -1,10 +1,10 @@
-//! What the sender of reading tasks knows of cells: where a task should run, and how to fetch what a task has left in its cell.
+//! What the sender of tasks knows of cells: where a task should run, and how to fetch what a task has left in its cell.
 
 use super::root::{request, retry};
 use crate::{Cost, Sender, TxnError, coordinator::Coordinator};
 use futures::future::BoxFuture;
 use kv::{
-    BatchRequest, Bytes, DomicileId, Header, Reply, Request, Span, StoreId, Timestamp, key,
+    BatchRequest, Bytes, DomicileId, Header, KvError, Reply, Request, Span, StoreId, Timestamp, key,
     request::{Get, WaitPolicy},
     task::{RunTask, TaskOrder},
 };
@@ -13,7 +13,7 @@ use std::sync::Arc;
 /// How long [`TaskCell::fetch`] asks a cell that is busy or does not answer.
 const FETCH_TIMEOUT_MS: u64 = 10_000;
 
-/// The cells that can run the reading tasks of one transaction.
+/// The cells that can run the tasks of one transaction.
 pub struct TaskCells(pub(crate) Arc<Coordinator>);
 
 impl TaskCells {
@@ -43,6 +43,35 @@ impl TaskCells {
         if let Err(error) = self.0.services.sender.send(batch).await {
             tracing::debug!(txn = %self.0.id, %error, "the leaseholders of a span are not known");
         }
+    }
+
+    /// Gives work to the `TaskRunner` of one of the cells `at_home`, once and without a time limit. The transaction only carries it, and
+    /// learns nothing of its reads. Dropping the future stops the work, if the cell still hears this process.
+    ///
+    /// # Errors
+    /// The cell has not answered, and may have done any part of the work.
+    pub fn run_at(
+        &self,
+        domicile: DomicileId,
+        store: StoreId,
+        work: Bytes,
+    ) -> BoxFuture<'_, Result<Bytes, KvError>> {
+        Box::pin(async move {
+            let services = &self.0.services;
+            let run = RunTask {
+                id: services.entropy.below(u64::MAX),
+                work,
+                store_id: store.0,
+                ..Default::default()
+            };
+            let header = Header { timeout_ms: 0, ..self.header() };
+            let batch = BatchRequest::new(header, [request(domicile, TaskOrder::Run(run))]);
+
+            match services.sender.send(batch).await?.replies.pop().and_then(|reply| reply.reply) {
+                Some(Reply::Task(reply)) => Ok(reply.answer),
+                _ => Err(KvError::bug("a task was not answered as such")),
+            }
+        })
     }
 
     /// The cell that has run a task for `domicile`.

@@ -3,7 +3,7 @@
 //! From the moment that the column is write-only, every writer computes it. The keys of all rows are read at a later
 //! timestamp, and each row that is still there is written anew as it is then.
 
-use crate::jobs::pass::PageWork;
+use crate::jobs::pages::PageWork;
 use crate::rows::stored_cluster_version;
 use catalog::row::IndexCodec;
 use catalog::{ClusterVersion, Descriptor, DescriptorKind, Feature, reserved};

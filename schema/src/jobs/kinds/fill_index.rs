@@ -11,6 +11,7 @@
 use crate::jobs::context::Context;
 use crate::jobs::everywhere::everywhere;
 use crate::jobs::kind::JobKind;
+use crate::jobs::pages::PageWork;
 use crate::jobs::pass;
 use crate::jobs::pass::Part;
 use crate::jobs::runs::{Build, Encoded, Runs};
@@ -25,6 +26,7 @@ use kv::reply::{Contested, Row};
 use kv::request::Ingest;
 use kv::{Bytes, DomicileId, Key, Timestamp};
 use planner::TableRef;
+use prost::Message;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tables::compiled::entries::{Entries, PageOptions};
@@ -96,6 +98,41 @@ pub async fn check_over_regions(worker: &Worker, table_id: u32, fill: &Fill) -> 
     Ok(())
 }
 
+/// A `Fill` on its way to a cell. It brings the descriptor, because the table's may not have been committed.
+#[derive(Clone, PartialEq, Message)]
+struct SentFill {
+    #[prost(uint32, tag = "1")]
+    table_id: u32,
+    #[prost(message, required, tag = "2")]
+    table: TableDescriptor,
+    #[prost(uint32, repeated, tag = "3")]
+    index_ids: Vec<u32>,
+    #[prost(message, optional, tag = "4")]
+    client: Option<kv::Txn>,
+    #[prost(uint32, tag = "5")]
+    domicile_id: u32,
+}
+
+/// The work that `fill_in` has sent to a cell.
+///
+/// # Errors
+/// This release cannot read it.
+pub fn work_in_cell(sent: Bytes) -> SqlResult<Arc<dyn PageWork>> {
+    let sent = SentFill::decode(sent)
+        .map_err(|e| SqlError::internal(format!("the order to fill an index is malformed: {e}")))?;
+    let table = TableRef { id: sent.table_id, version: 0, descriptor: Arc::new(sent.table) };
+    let fill = Fill::of_indexes(&table, &sent.index_ids)?;
+    if fill.targets.len() != sent.index_ids.len() {
+        return Err(SqlError::internal("the order to fill an index lacks its descriptor"));
+    }
+
+    Ok(Runs::in_cell(Arc::new(Fill {
+        client: sent.client,
+        domicile: Some(DomicileId(sent.domicile_id)),
+        ..fill
+    })))
+}
+
 struct Target {
     index: IndexEntry,
     /// Positions that a new primary key needs filled.
@@ -153,6 +190,22 @@ impl Build for Fill {
                 .enumerate()
                 .try_for_each(|(number, target)| out.push(number, &target.index, row))
         })
+    }
+
+    fn for_cell(&self) -> Option<Bytes> {
+        // A cell fills only secondary indexes.
+        if self.table.descriptor.new_primary.is_some() {
+            return None;
+        }
+
+        let sent = SentFill {
+            table_id: self.table.id,
+            table: (*self.table.descriptor).clone(),
+            index_ids: self.targets.iter().map(|target| target.index.id).collect(),
+            client: self.client.clone(),
+            domicile_id: self.domicile?.0,
+        };
+        Some(sent.encode_to_vec().into())
     }
 
     /// Settles the keys of a unique index at which the block's ranges have found something else.

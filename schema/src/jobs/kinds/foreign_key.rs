@@ -6,7 +6,8 @@
 use crate::jobs::context::Context;
 use crate::jobs::everywhere::everywhere;
 use crate::jobs::kind::{JobKind, RowWork, TakenBack, forget_job};
-use crate::jobs::pass::{PageWork, Part};
+use crate::jobs::pages::PageWork;
+use crate::jobs::pass::Part;
 use crate::jobs::step::Descriptors;
 use crate::jobs::worker::Worker;
 use crate::jobs::{failure, pass, record};

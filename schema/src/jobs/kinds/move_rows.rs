@@ -1,7 +1,8 @@
 //! The pass that asks a residency policy about stored rows, and moves those that it wants elsewhere.
 
 use crate::jobs::context::Context;
-use crate::jobs::pass::{PageWork, Part};
+use crate::jobs::pages::PageWork;
+use crate::jobs::pass::Part;
 use crate::jobs::{failure, pass};
 use crate::rows;
 use catalog::row::IndexCodec;
