@@ -16,7 +16,7 @@ mod brake;
 mod context;
 mod step;
 mod worker;
-mod pages;
+pub(crate) mod pages;
 mod in_cell;
 pub(crate) mod pass;
 mod runs;

@@ -12,6 +12,7 @@ use super::{claim, failure, in_cell, record};
 use crate::estimate;
 use catalog::job::Job;
 use catalog::row::IndexCodec;
+use futures::{FutureExt, future::try_join};
 use kv::{DomicileId, Key, Span, Timestamp, encoding, key};
 use std::sync::Arc;
 use std::time::Duration;
@@ -157,12 +158,12 @@ async fn run_pages(
             reached: &reached,
             end: span.end,
         };
-        let is_done = in_cell::try_run(&pages, part.domicile).await?;
-        // A failure waits for a position that is being written, which could otherwise come after its deletion.
-        Ok(if is_done { Ok(()) } else { pages.run().await })
+        if in_cell::try_run(&pages, part.domicile).await? { Ok(()) } else { pages.run().await }
     };
 
-    match futures::future::try_join(worked, keep_positions(&cx.db, part, positions)).await?.0 {
+    // A failure of the pages waits for a position that is being written, which could otherwise come after its deletion.
+    let (worked, ()) = try_join(worked.map(Ok), keep_positions(&cx.db, part, positions)).await?;
+    match worked {
         Err(error) if failure::is_collected(&error) => {
             record::update(&cx.db, part.job, |job| record::end_pass(job, part.at)).await?;
             Err(failure::pass_begins_anew())

@@ -9,7 +9,7 @@ use prost::{Enumeration, Message};
 use tables::SqlResult;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
-use txn::{Db, ScanOptions, ScanPage, Transaction, TxnError, TxnOptions, background};
+use txn::{Db, ScanOptions, ScanPage, Transaction, TxnError, background};
 
 const PAGE_ROWS_MAX: u64 = 10_000;
 const PAGE_BYTES_MAX: u64 = 1 << 20;
@@ -89,15 +89,7 @@ impl Pass {
     }
 
     fn reader(&self, db: &Db) -> Transaction {
-        let reader = match &self.writer {
-            Some(writer) => db.begin_as(writer, self.at),
-            None => db.begin(TxnOptions {
-                name: "analyze".to_owned(),
-                start: Some(self.at),
-                is_background: true,
-                ..Default::default()
-            }),
-        };
+        let reader = crate::jobs::pages::reader(db, self.writer.as_ref(), self.at);
         reader.set_lock_timeout_ms(WRITER_WAIT_MS);
         reader
     }

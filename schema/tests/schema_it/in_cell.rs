@@ -6,8 +6,8 @@ use crate::large_tables::report_slow_statements;
 use crate::world::{ONE_REGION, World, in_peace};
 use async_trait::async_trait;
 use kv::task::{Task, TaskOrder};
-use kv::{BatchReply, BatchRequest, DomicileId, KvError, Request, Span, StoreId, error::Message};
-use std::cell::Cell;
+use kv::{BatchReply, BatchRequest, DomicileId, KvError, Request, Span, StoreId, Timestamp, error::Message};
+use std::cell::{Cell, OnceCell};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
@@ -29,11 +29,14 @@ enum Fate {
     CutOff(Duration),
     /// The first one arrives, and then neither side hears the other.
     Silence,
+    /// They are served, but the rows at the timestamp of the first pass are gone.
+    Collected,
 }
 
 // A simulation has its thread to itself.
 thread_local! {
     static FATE: Cell<Option<Fate>> = const { Cell::new(None) };
+    static FIRST_PASS_AT: OnceCell<Timestamp> = const { OnceCell::new() };
     static TASKS: Cell<u32> = const { Cell::new(0) };
     static ROUTER_PAGES: Cell<u32> = const { Cell::new(0) };
     static CELL_PAGES: Cell<u32> = const { Cell::new(0) };
@@ -43,6 +46,14 @@ fn reads_page(batch: &BatchRequest) -> bool {
     batch.header.is_background
         && batch.header.shows_values()
         && batch.iter().any(crate::seams::reads_many_rows)
+}
+
+fn reads_collected_rows(batch: &BatchRequest) -> bool {
+    let at = batch.header.txn.as_ref().map_or(batch.header.timestamp, |txn| txn.read_ts);
+    matches!(FATE.get(), Some(Fate::Collected))
+        && batch.header.is_background
+        && batch.iter().any(crate::seams::reads_many_rows)
+        && FIRST_PASS_AT.with(|first| *first.get_or_init(|| at) == at)
 }
 
 /// Counts and slows the pages of a cell during these tests.
@@ -72,6 +83,12 @@ struct OfRouter(Arc<dyn Sender>);
 #[async_trait]
 impl Sender for OfRouter {
     async fn send(&self, mut batch: BatchRequest) -> Result<BatchReply, KvError> {
+        if reads_collected_rows(&batch) {
+            // The job records the timestamp meanwhile.
+            sleep(Duration::from_secs(2)).await;
+            return Err(KvError::BelowCollection(Default::default()));
+        }
+
         ROUTER_PAGES.set(ROUTER_PAGES.get() + u32::from(reads_page(&batch)));
         let first = batch.requests.first_mut().and_then(|first| first.request.as_mut());
         let Some(Request::Task(Task { order: Some(TaskOrder::Run(run)), .. })) = first else {
@@ -80,7 +97,7 @@ impl Sender for OfRouter {
 
         let is_first = TASKS.replace(TASKS.get() + 1) == 0;
         match FATE.get().unwrap() {
-            Fate::Served => self.0.send(batch).await,
+            Fate::Served | Fate::Collected => self.0.send(batch).await,
             Fate::Unknown => {
                 run.work.clear();
                 self.0.send(batch).await
@@ -174,6 +191,14 @@ fn a_cell_and_a_router_that_hear_nothing_give_each_other_up() {
     in_peace(ONE_REGION, async |world| {
         let (in_cell, in_router) = build(world, Fate::Silence, INDEX).await;
         assert!((1..ROWS / 2).contains(&in_cell) && in_router >= ROWS, "{in_cell} and {in_router}");
+    });
+}
+
+#[test]
+fn a_pass_whose_first_rows_were_collected_begins_anew() {
+    in_peace(ONE_REGION, async |world| {
+        let (in_cell, _) = build(world, Fate::Collected, INDEX).await;
+        assert!(FIRST_PASS_AT.with(|first| first.get().is_some()) && in_cell >= ROWS, "{in_cell}");
     });
 }
 

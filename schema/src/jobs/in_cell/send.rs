@@ -3,7 +3,7 @@
 use super::message::{Order, Report, Run, SILENCE_MAX};
 use crate::jobs::failure;
 use crate::jobs::pages::{self, PAGE_BYTES, Pages};
-use kv::{DomicileId, StoreId};
+use kv::{DomicileId, KvError, StoreId};
 use prost::Message;
 use tables::error::SqlResult;
 use tokio::time::{Duration, Instant, sleep, timeout_at};
@@ -104,7 +104,11 @@ impl Remote<'_> {
     async fn ask(&self, run: Option<Run>) -> Report {
         let order = Order { pass_id: Some(self.pass_id), brake_level: self.pages.brake.level(), run };
         let answer = self.cells.run_at(self.domicile, self.store, order.encode_to_vec().into()).await;
-        let report = answer.ok().and_then(|answer| Report::decode(answer).ok()).unwrap_or_default();
+        let decode = |answer| Report::decode(answer).map_err(|error| KvError::bug(error.to_string()));
+        let report = answer.and_then(decode).unwrap_or_else(|error| {
+            tracing::info!(store = %self.store, %error, "a cell has not reported on a pass over rows");
+            Report::default()
+        });
 
         if let Some(reached) = &report.reached {
             self.pages.meter.lock().move_to(report.rows);
