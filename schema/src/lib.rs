@@ -31,6 +31,7 @@ mod two_phase;
 mod seam;
 pub mod statistics;
 mod inspect;
+mod cell_tasks;
 mod editor;
 mod attached;
 mod ddl;
@@ -44,12 +45,13 @@ mod store;
 
 pub use abandoned::{TemporarySchemas, sweep_temporary};
 pub use attached::wait_for_holder;
+pub use cell_tasks::CellTasks;
 pub use change::DescriptorChange;
 pub use ddl::{check_by_row, column_position};
 pub use domiciles::used_domiciles;
 pub use editor::look_ahead;
 pub use explain::is_explainable;
-pub use inspect::{CellTasks, Inspector, check_tables};
+pub use inspect::{Inspector, check_tables};
 pub use lease::{
     Entered, Lease, Locker, PreparedChange, PreparedDetails, Routers, StatementWaits, Use, User, Uses,
     Waiter, Want,

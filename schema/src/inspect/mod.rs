@@ -18,4 +18,4 @@ mod task;
 mod check;
 
 pub use check::check_tables;
-pub use task::{CellTasks, Inspector};
+pub use task::{Inspector, serve};

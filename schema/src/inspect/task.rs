@@ -4,17 +4,13 @@ use super::finding::Finding;
 use super::part;
 use super::subject::Subject;
 use crate::estimate;
-use crate::jobs::{CellPasses, kinds::fill_index};
-use crate::statistics::{self, LongPasses};
 use catalog::{Feature, rewrite::StepSettings};
-use futures::future::BoxFuture;
 use kv::{Bytes, DomicileId, Timestamp, key};
 use prost::Message;
-use tables::compiled::foreign_key::ForeignKeyTasks;
 use tables::compiled::rewrite::settings;
 use tables::policy::{PolicyModules, Reader};
 use tables::{SessionCatalog, SqlError, SqlResult, SqlState};
-use txn::{Db, RemoteTask, TaskRunner, Transaction, TxnOptions};
+use txn::{Db, RemoteTask, TxnOptions};
 
 /// Its tags differ from those in the order of a foreign key, which therefore decodes as an order without work.
 #[derive(Clone, PartialEq, Message)]
@@ -128,43 +124,9 @@ async fn carry_out(db: &Db, order: Order) -> SqlResult<Answer> {
     }
 }
 
-/// Runs all remote tasks that reach a cell.
-pub struct CellTasks {
-    db: Db,
-    foreign_keys: ForeignKeyTasks,
-    long_passes: LongPasses,
-    index_passes: CellPasses,
-}
-
-impl CellTasks {
-    /// `db` is a client in the cell's region. Index builds may take `build_bytes_max` of memory together.
-    pub fn new(db: Db, build_bytes_max: usize) -> CellTasks {
-        let index_passes = CellPasses::new(db.clone(), fill_index::work_in_cell, build_bytes_max);
-        CellTasks {
-            db,
-            foreign_keys: ForeignKeyTasks::default(),
-            long_passes: LongPasses::default(),
-            index_passes,
-        }
-    }
-}
-
-impl TaskRunner for CellTasks {
-    fn run<'a>(&'a self, txn: &'a Transaction, work: Bytes) -> BoxFuture<'a, Bytes> {
-        Box::pin(async move {
-            if let Some(answer) = statistics::serve(&self.db, &self.long_passes, work.clone()).await {
-                return answer;
-            }
-            if let Some(answer) = self.index_passes.serve(txn.gateway_region(), work.clone()).await {
-                return answer;
-            }
-            let Some(order) = Order::decode(work.clone()).ok().filter(|order| order.work.is_some()) else {
-                return self.foreign_keys.run(txn, work).await;
-            };
-
-            let failed =
-                |error: SqlError| Answer { failure: Some(error.code().0.to_owned()), ..Default::default() };
-            carry_out(&self.db, order).await.unwrap_or_else(failed).encode_to_vec().into()
-        })
-    }
+/// Does a remote task in a cell. `None`: the task is of another kind.
+pub async fn serve(db: &Db, task: Bytes) -> Option<Bytes> {
+    let order = Order::decode(task).ok().filter(|order| order.work.is_some())?;
+    let failed = |error: SqlError| Answer { failure: Some(error.code().0.to_owned()), ..Default::default() };
+    Some(carry_out(db, order).await.unwrap_or_else(failed).encode_to_vec().into())
 }
