@@ -49,6 +49,8 @@ pub struct CatalogOptions {
     pub idle_after: Duration,
     /// The rows of one page of a job's pass.
     pub page_rows: u64,
+    /// The same for a pass that a cell runs. It sends no pages, and each wakes threads that serve statements.
+    pub cell_page_rows: u64,
     /// A statement that is a transaction by itself needs no job for so many rows; 0: it always does.
     pub small_table_rows_max: u64,
     /// How long the rows of what was dropped stay.
@@ -64,6 +66,7 @@ impl CatalogOptions {
             poll,
             idle_after,
             page_rows: 5_000,
+            cell_page_rows: 10_000,
             small_table_rows_max: 1_000,
             erase_after: Duration::from_secs(60),
         }

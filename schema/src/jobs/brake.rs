@@ -12,7 +12,7 @@ use kv::Timestamp;
 use parking_lot::Mutex;
 use prost::Message;
 use std::collections::VecDeque;
-use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering::Relaxed};
 use std::time::Duration;
 use tables::error::SqlResult;
 use txn::Db;
@@ -32,9 +32,9 @@ const BUCKETS: usize = 32 * BUCKETS_PER_DOUBLING;
 /// to 0 in the calm phases of a pass, and what follows at full speed doubles the p99 of the whole.
 const TOLERATED_BUCKETS: usize = 1;
 /// At level 1 a pass works on one small page at a time. Each further level adds a rest of the time of its work, divided by this.
-const REST_DIVISOR: u32 = 3;
-/// The highest level, and that after a strain at full speed. A pass still works three fifths of the time, so it always ends.
-const LEVEL_MAX: u32 = 3;
+const REST_DIVISOR: u32 = 2;
+/// The highest level, and that after a strain at full speed. A pass still works two fifths of the time, so it always ends.
+const LEVEL_MAX: u32 = 4;
 /// The level falls more slowly than it rises, so statements suffer in few windows.
 const CALM_WINDOWS_PER_LEVEL: u32 = 2;
 /// A pass is announced in its first window, judged in the second, and hears of that in the third.
@@ -52,6 +52,8 @@ pub struct Brake {
     /// The pages that passes have done in this window.
     pages: AtomicU32,
     level: AtomicU32,
+    /// The last window had enough statements to be judged.
+    has_statements: AtomicBool,
     owed_rest: Mutex<Duration>,
     page_divisor: u64,
 }
@@ -62,6 +64,7 @@ impl Default for Brake {
             latencies: [const { AtomicU32::new(0) }; BUCKETS],
             pages: 0.into(),
             level: 0.into(),
+            has_statements: false.into(),
             owed_rest: Mutex::default(),
             page_divisor: PAGE_DIVISOR,
         }
@@ -74,8 +77,10 @@ impl Brake {
         Brake { page_divisor: 1, ..Brake::default() }
     }
 
-    pub fn level(&self) -> u32 {
-        self.level.load(Relaxed)
+    /// The level for a pass that a cell runs for this router. A statement's time leaves out how long it has waited for a core, so
+    /// statements can suffer unnoticed. Level 1 prevents that, and costs such a pass little.
+    pub fn level_in_cell(&self) -> u32 {
+        self.level.load(Relaxed).max(self.has_statements.load(Relaxed).into())
     }
 
     pub fn set_level(&self, level: u32) {
@@ -148,7 +153,10 @@ impl Brake {
     }
 
     fn take_window(&self) -> Option<Window> {
-        if self.latencies.iter().map(|count| count.load(Relaxed)).sum::<u32>() < WINDOW_STATEMENTS_MIN {
+        let count: u32 = self.latencies.iter().map(|count| count.load(Relaxed)).sum();
+        let has_statements = count >= WINDOW_STATEMENTS_MIN;
+        self.has_statements.store(has_statements, Relaxed);
+        if !has_statements {
             return None;
         }
 
@@ -270,7 +278,7 @@ mod tests {
             level.follow((at > 0).then(|| Timestamp::new(at, 0)));
             level.now
         });
-        assert_eq!(levels, [3, 3, 3, 2, 2, 1, 2, 2, 3]);
+        assert_eq!(levels, [4, 4, 4, 3, 3, 2, 3, 3, 4]);
     }
 
     #[test]
@@ -287,14 +295,25 @@ mod tests {
         assert_eq!(levels, [1, 1, 1, 0]);
     }
 
+    #[test]
+    fn a_pass_in_a_cell_is_braked_for_as_long_as_its_router_is_busy() {
+        let brake = Brake::default();
+        let levels = [0, WINDOW_STATEMENTS_MIN, WINDOW_STATEMENTS_MIN, 1].map(|statements| {
+            (0..statements).for_each(|_| brake.note_statement(Duration::from_micros(200)));
+            brake.take_window();
+            brake.level_in_cell()
+        });
+        assert_eq!(levels, [0, 1, 1, 0]);
+    }
+
     #[tokio::test(start_paused = true)]
     async fn short_rests_are_saved_up_and_none_is_lost() {
         let (brake, begun) =
             (Brake { level: LEVEL_MAX.into(), ..Brake::default() }, tokio::time::Instant::now());
-        for _ in 0..1_000 {
-            brake.rest(Duration::from_micros(300)).await;
+        for _ in 0..102 {
+            brake.rest(Duration::from_millis(2)).await;
         }
-        assert_eq!(begun.elapsed(), Duration::from_millis(200));
+        assert_eq!(begun.elapsed(), Duration::from_millis(306));
     }
 
     #[test]

@@ -158,7 +158,8 @@ async fn run_pages(
             reached: &reached,
             end: span.end,
         };
-        if in_cell::try_run(&pages, part.domicile).await? { Ok(()) } else { pages.run().await }
+        let is_done = in_cell::try_run(&pages, part.domicile, cx.options.cell_page_rows).await?;
+        if is_done { Ok(()) } else { pages.run().await }
     };
 
     // A failure of the pages waits for a position that is being written, which could otherwise come after its deletion.

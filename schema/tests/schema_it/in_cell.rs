@@ -128,8 +128,9 @@ impl Sender for OfRouter {
 async fn changer(world: &World, fate: Fate) -> Client {
     FATE.set(Some(fate));
     world.tuning.lock().wrap_sender = Some(|sender| Arc::new(OfRouter(sender)));
-    world.tuning.lock().options =
-        Some(|_, options| (options.page_rows, options.small_table_rows_max) = (1, 0));
+    world.tuning.lock().options = Some(|_, options| {
+        (options.page_rows, options.cell_page_rows, options.small_table_rows_max) = (1, 1, 0);
+    });
     world.router(0).1.end();
     world.start_router(0, 1);
 
@@ -261,7 +262,7 @@ fn the_cell_rests_while_statements_at_another_router_suffer() {
             beside = timed() => beside,
             never = report_slow_statements(world) => match never {},
         };
-        assert!((alone * 4 / 3..alone * 2).contains(&beside), "{beside:?} after {alone:?}");
+        assert!((alone * 3 / 2..alone * 3).contains(&beside), "{beside:?} after {alone:?}");
         assert_eq!(ROUTER_PAGES.get(), 0);
     });
 }

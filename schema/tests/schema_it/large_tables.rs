@@ -16,7 +16,7 @@ const PAGES: u32 = 100;
 /// A session at a router for which table `t` is large, and one at another router.
 async fn slow_and_quick(world: &World) -> (Client, Client) {
     world.tuning.lock().span_delay = Some(SCAN_TIME);
-    world.tuning.lock().options = Some(|_, options| options.page_rows = 1);
+    world.tuning.lock().options = Some(|_, options| (options.page_rows, options.cell_page_rows) = (1, 1));
     world.router(0).1.end();
     world.start_router(0, 1);
 
@@ -83,7 +83,7 @@ fn a_cancelled_pass_leaves_no_position() {
 fn a_build_rests_between_the_pages_it_reads_while_statements_at_another_router_suffer() {
     in_peace(ONE_REGION, async |world| {
         let [alone, beside] = times_alone_and_beside_slow_statements(world, "CREATE INDEX ON t (v)").await;
-        assert!((alone * 4 / 3..alone * 2).contains(&beside), "{beside:?} after {alone:?}");
+        assert!((alone * 3 / 2..alone * 3).contains(&beside), "{beside:?} after {alone:?}");
     });
 }
 
@@ -100,8 +100,9 @@ fn a_pass_that_keeps_writers_waiting_does_not_rest() {
 /// Runs a change of table `t` twice, in simulated time.
 async fn times_alone_and_beside_slow_statements(world: &World, change: &str) -> [Duration; 2] {
     world.tuning.lock().span_delay = Some(PAGE_TIME);
-    world.tuning.lock().options =
-        Some(|_, options| (options.page_rows, options.small_table_rows_max) = (1, 0));
+    world.tuning.lock().options = Some(|_, options| {
+        (options.page_rows, options.cell_page_rows, options.small_table_rows_max) = (1, 1, 0);
+    });
     world.router(0).1.end();
     world.start_router(0, 1);
 

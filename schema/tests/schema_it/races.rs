@@ -106,8 +106,9 @@ fn a_switch_fails_if_rows_that_it_has_read_changed_before_its_fence() {
 
 #[test]
 fn a_new_key_and_a_writer_of_a_duplicate_never_both_succeed() {
-    let by_job =
-        |_, options: &mut schema::CatalogOptions| (options.page_rows, options.small_table_rows_max) = (1, 0);
+    let by_job = |_, options: &mut schema::CatalogOptions| {
+        (options.page_rows, options.cell_page_rows, options.small_table_rows_max) = (1, 1, 0);
+    };
     in_peace_with(ONE_REGION, by_job, async |world| {
         let (changer, writer) = (world.connect(0, "changer").await, world.connect(1, "writer").await);
 

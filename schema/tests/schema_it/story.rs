@@ -149,7 +149,7 @@ impl Plot {
 
 /// Makes a few dozen rows a big table, except at one router.
 fn scale_down(router: u64, options: &mut schema::CatalogOptions) {
-    (options.page_rows, options.erase_after) = (4, Duration::from_secs(5));
+    (options.page_rows, options.cell_page_rows, options.erase_after) = (4, 4, Duration::from_secs(5));
     if router > 0 {
         options.small_table_rows_max = 0;
     }

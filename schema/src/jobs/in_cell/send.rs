@@ -12,11 +12,11 @@ use txn::{ScanOptions, TaskCells, TxnOptions, Values};
 /// More often than the brake changes its level.
 const LOOK_EVERY: Duration = Duration::from_millis(200);
 
-/// Says whether a cell has done all pages. If not, `pages` stands where the router must go on.
+/// Says whether a cell has done all pages. If not, `pages` stands where the router must go on. `page_rows` is for the cell.
 ///
 /// # Errors
 /// The first rows cannot be read.
-pub async fn try_run(pages: &Pages<'_>, domicile: DomicileId) -> SqlResult<bool> {
+pub async fn try_run(pages: &Pages<'_>, domicile: DomicileId, page_rows: u64) -> SqlResult<bool> {
     let Some(work) = pages.work.for_cell().filter(|_| pages.db.allows_fast_writes()) else {
         return Ok(false);
     };
@@ -27,7 +27,7 @@ pub async fn try_run(pages: &Pages<'_>, domicile: DomicileId) -> SqlResult<bool>
     let run = Run {
         client: pages.client.cloned(),
         at: pages.at,
-        page_rows: pages.page_rows,
+        page_rows,
         work,
         reached: pages.reached.borrow().clone(),
         end: pages.end.clone(),
@@ -102,7 +102,7 @@ impl Remote<'_> {
 
     /// Sends an order, and takes over the progress that the cell reports.
     async fn ask(&self, run: Option<Run>) -> Report {
-        let order = Order { pass_id: Some(self.pass_id), brake_level: self.pages.brake.level(), run };
+        let order = Order { pass_id: Some(self.pass_id), brake_level: self.pages.brake.level_in_cell(), run };
         let answer = self.cells.run_at(self.domicile, self.store, order.encode_to_vec().into()).await;
         let decode = |answer| Report::decode(answer).map_err(|error| KvError::bug(error.to_string()));
         let report = answer.and_then(decode).unwrap_or_else(|error| {
