@@ -15,6 +15,7 @@ use crate::{
 use kv::command::WriteBatch;
 use std::sync::{Arc, Weak};
 use tokio::sync::{mpsc, oneshot};
+use txn::background::{self, Priority};
 use txn::watch;
 
 /// Jobs that wait for a writer. A range has at most one; further ranges wait as tasks.
@@ -38,12 +39,19 @@ impl Blocking {
     pub async fn run<T: Send + 'static>(self, work: impl FnOnce() -> T + Send + 'static) -> T {
         match self {
             Blocking::Inline => work(),
-            Blocking::Threads => match tokio::task::spawn_blocking(work).await {
-                Ok(value) => value,
-                Err(e) if e.is_panic() => std::panic::resume_unwind(e.into_panic()),
-                // The runtime shuts down, and drops the caller next.
-                Err(_) => std::future::pending().await,
-            },
+            Blocking::Threads => background::run_blocking(work).await,
+        }
+    }
+
+    /// As `run`, for long work, which gives its core to statements.
+    pub(crate) async fn run_in_background<T: Send + 'static>(
+        self,
+        priority: Priority,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> T {
+        match self {
+            Blocking::Inline => work(),
+            Blocking::Threads => priority.run_on_thread(work).await,
         }
     }
 }
@@ -96,7 +104,7 @@ impl StateWriter {
         if batches.iter().map(|batch| batch.as_bytes().len()).sum::<usize>() >= LARGE_WRITE_BYTES_MIN {
             let state = self.state.clone();
             let write = move || state.write(&batches.iter().collect::<Vec<_>>());
-            return Blocking::Threads.run(|| txn::background::paced(write)).await;
+            return Priority::Usual.run_on_thread(write).await;
         }
         if let Some(written) = self.state.try_write(&borrowed) {
             return written;

@@ -118,7 +118,7 @@ pub const STACK_BYTES: usize = 128 << 20;
 
 fn main() -> ExitCode {
     allocator::purge_seldom();
-    txn::background::use_threads();
+    let _background = txn::background::use_threads(STACK_BYTES);
     txn::beat::start();
     proto::tls::install_provider();
     let cli = Cli::parse();

@@ -62,14 +62,14 @@ impl CellTransport for RemoteCells {
         let traffic = TrafficClass::of_batch(&batch);
         let is_background = batch.header.is_background;
         let (class, payload) = if is_background && batch.encoded_len() > SHORT_BYTES_MAX {
-            background::run(move || encoded(&batch)).await
+            background::Priority::Low.run(move || encoded(&batch)).await
         } else {
             encoded(&batch)
         };
 
         match self.peers.call(store, class, traffic, payload).await {
             Ok(Reply::Ok(payload)) if is_background && payload.len() > SHORT_BYTES_MAX => {
-                background::run(|| BatchReply::decode(payload)).await.map_err(corrupt)
+                background::Priority::Low.run(|| BatchReply::decode(payload)).await.map_err(corrupt)
             }
             Ok(Reply::Ok(payload)) => BatchReply::decode(payload).map_err(corrupt),
             Ok(Reply::Error(payload)) => {

@@ -24,6 +24,8 @@ pub struct Proposal {
     pub bytes_delta: i64,
     /// Reads below it are refused once this is applied.
     pub collect_below: Option<Timestamp>,
+    /// It holds only versions that a job has sent in `Ingest`.
+    pub is_ingested: bool,
 }
 
 /// The proposal was applied.

@@ -8,7 +8,7 @@ use crate::{
     panics,
 };
 use futures::future::BoxFuture;
-use kv::{BatchReply, KvError, Lease, Timestamp, error::Message};
+use kv::{BatchReply, KvError, Lease, Request, Timestamp, error::Message};
 use std::{
     pin::Pin,
     sync::Arc,
@@ -51,12 +51,15 @@ impl Executor {
         invariants::above_closed(&*self.replica, &lease, rows_at)
             .map_err(|why| self.replica.assertion_failed(why))?;
 
+        let is_ingested = passage.batch.iter().all(|request| matches!(request, Request::Ingest(_)));
+        let proposal = Proposal { writes, blocks, bytes_delta, collect_below, is_ingested };
+
         // The latches are held until the fate is known, whatever becomes of the caller.
         let (replica, concurrency) = (self.replica.clone(), self.concurrency.clone());
         let txn = passage.txn.clone();
         let under = lease.clone();
         let proposing = Lasting::new(async move {
-            let fate = replica.propose(&under, Proposal { writes, blocks, bytes_delta, collect_below }).await;
+            let fate = replica.propose(&under, proposal).await;
             if fate.is_ok() {
                 apply_locks(concurrency.locks(), &locks, txn.as_ref());
                 if let Err(why) = invariants::above_closed(&*replica, &under, rows_at) {

@@ -28,6 +28,7 @@ use std::{
     time::Duration,
 };
 use txn::{
+    background::Priority,
     recover::{self, Pushee},
     staged::votes,
 };
@@ -67,7 +68,7 @@ pub(super) async fn run(cell: Weak<Inner>) {
         tokio::time::sleep(every).await;
         let Some(inner) = cell.upgrade() else { return };
         let state = inner.config.state.clone();
-        inner.config.blocking.run(move || txn::background::paced(|| state.reload_caches())).await;
+        inner.config.blocking.run_in_background(Priority::Usual, move || state.reload_caches()).await;
 
         inner.collected.lock().retain(|range, _| inner.slot(*range).is_some());
         next_records.retain(|range, _| inner.slot(*range).is_some());
@@ -125,7 +126,7 @@ impl Inner {
         while let Some(start) = from {
             let (reader, span) = (slot.replica.clone(), Span::new(start, range.span.end.clone()));
             let look = move || garbage(reader.reader(), &span, below, DELETES_MAX, LOOK_MAX);
-            let found = self.config.blocking.run(look).await.map_err(corrupt)?;
+            let found = self.config.blocking.run_in_background(Priority::Low, look).await.map_err(corrupt)?;
             if let Some(span) = found.span {
                 let header =
                     Header { range_id: range.range_id, range_generation: range.generation, ..self.header() };
@@ -155,7 +156,7 @@ impl Inner {
         let reader = slot.replica.clone();
         let look = move || old_markers(reader.reader(), &range.span, before, ROWS_MAX);
         let OldMarkers { deletes: writes, votes, holders } =
-            self.config.blocking.run(look).await.map_err(corrupt)?;
+            self.config.blocking.run_in_background(Priority::Usual, look).await.map_err(corrupt)?;
         if !writes.is_empty() {
             let lease = replica.acquire_lease(now).await?;
             replica.propose(&lease, Proposal { writes, ..Default::default() }).await?;
@@ -210,7 +211,8 @@ impl Inner {
         while let Some(start) = from {
             let (replica, span) = (slot.replica.clone(), Span::new(start, records.end.clone()));
             let look = move || record::old_records(replica.reader(), &span, before, ROWS_MAX);
-            let page = self.config.blocking.run(look).await.map_err(corrupt)?;
+            let page =
+                self.config.blocking.run_in_background(Priority::Usual, look).await.map_err(corrupt)?;
 
             for lot in page.records.chunks(FINISHED_TOGETHER) {
                 if begun.elapsed() > RECORDS_TIME_MAX {

@@ -124,7 +124,7 @@ impl Inner {
                 let _permit = permit;
                 answer.take_turn().await
             };
-            answer = match background::drive(turn).await? {
+            answer = match background::Priority::Usual.drive(turn).await? {
                 Turn::Finished(reply) => return Ok(*reply),
                 Turn::Unfinished(answer) => answer,
             };

@@ -4,6 +4,7 @@ use super::Evaluate;
 use crate::{execute::asks_only, replica::Replica};
 use kv::{BatchReply, BatchRequest, KvError, Lease, RangeDescriptor, ReplicaId, Request, StoreId, Timestamp};
 use std::sync::Arc;
+use txn::background::Priority;
 
 #[derive(Clone)]
 pub(crate) struct Slot {
@@ -19,7 +20,8 @@ impl Slot {
         }
         if is_bulk(&batch) {
             let evaluator = self.evaluator.clone();
-            let work = txn::background::drive(async move { evaluator.evaluate(batch).await });
+            let priority = if is_of_job(&batch) { self.replica.priority_of_jobs() } else { Priority::Usual };
+            let work = priority.drive(async move { evaluator.evaluate(batch).await });
             return self.replica.guarded(Box::pin(work)).await?;
         }
         self.replica.guarded(self.evaluator.evaluate(batch)).await?
@@ -42,6 +44,11 @@ fn is_bulk(batch: &BatchRequest) -> bool {
     batch.header.is_background
         || batch.iter().any(|r| matches!(r, Request::WriteBlock(_)))
         || batch.requests.len() > READS_IN_PLACE_MAX && batch.iter().all(is_plain_scan)
+}
+
+/// The resolution of a large transaction runs in the background too, but readers wait for its latches.
+fn is_of_job(batch: &BatchRequest) -> bool {
+    batch.header.is_background && batch.iter().all(|r| is_plain_scan(r) || matches!(r, Request::Ingest(_)))
 }
 
 fn is_plain_scan(request: &Request) -> bool {

@@ -13,16 +13,21 @@ use kv::{
     key, mvcc,
 };
 use std::io;
+use txn::background::{self, Priority};
 
 /// By range: the timestamp of the newest version that a snapshot has replaced. It counts for all ranges, because ranges split.
 const REPLACED: &[u8] = b"replaced/";
 
 impl Replica {
     /// Each block comes with the span of the range at its entry. Returns the writes of those that do not become tables.
-    pub(super) async fn store_blocks(&self, blocks: Vec<(Block, Span)>) -> io::Result<Vec<WriteBatch>> {
+    pub(super) async fn store_blocks(
+        &self,
+        blocks: Vec<(Block, Span)>,
+        priority: Priority,
+    ) -> io::Result<Vec<WriteBatch>> {
         let state = self.shared.state.clone();
-        let work = move || txn::background::paced(|| store(&*state, &blocks));
-        self.shared.blocking.run(work).await.map_err(io::Error::other)
+        let work = move || store(&*state, &blocks);
+        self.shared.blocking.run_in_background(priority, work).await.map_err(io::Error::other)
     }
 }
 
@@ -30,7 +35,7 @@ fn store(state: &dyn StateStore, blocks: &[(Block, Span)]) -> Result<Vec<WriteBa
     let mut batches = Vec::new();
     for (block, span) in blocks {
         block.check(span).map_err(corrupt)?;
-        txn::background::offer_core();
+        background::offer_core();
         if block.entries.len() >= state.table_bytes_min() && block.at > newest_replaced(state)? {
             state.ingest(block)?;
         } else {

@@ -66,6 +66,7 @@ use std::{
     time::Duration,
 };
 use tokio::sync::watch;
+use txn::background::Priority;
 
 /// Length of an expiration lease.
 pub const LEASE: Duration = Duration::from_secs(3);
@@ -504,9 +505,11 @@ impl Replica {
     async fn apply_run(&self, entries: Vec<Entry>) -> io::Result<()> {
         let Some(last) = entries.last().map(RaftEntry::log_id) else { return Ok(()) };
         let count = entries.len() as u64;
-        let (next, mut run) = self.judge(entries).await.map_err(|e| self.apply_failed(e))?;
+        let priority = apply::background_priority(&entries);
+        let (next, mut run) = self.judge(entries, priority).await.map_err(|e| self.apply_failed(e))?;
         if !run.blocks.is_empty() {
-            let small = self.store_blocks(std::mem::take(&mut run.blocks)).await?;
+            let blocks = std::mem::take(&mut run.blocks);
+            let small = self.store_blocks(blocks, priority.unwrap_or(Priority::Usual)).await?;
             run.batches.splice(..0, small);
         }
 
@@ -536,12 +539,14 @@ impl Replica {
     }
 
     /// Judges a large run as background work: its commands are expanded and checked row by row.
-    async fn judge(&self, entries: Vec<Entry>) -> Result<(Applying, Run), ApplyError> {
+    async fn judge(
+        &self,
+        entries: Vec<Entry>,
+        priority: Option<Priority>,
+    ) -> Result<(Applying, Run), ApplyError> {
         let before = self.applying.lock().clone();
-        if !apply::is_large(&entries) {
-            return before.judge(&entries);
-        }
-        self.shared.blocking.run(move || txn::background::paced(|| before.judge(&entries))).await
+        let Some(priority) = priority else { return before.judge(&entries) };
+        self.shared.blocking.run_in_background(priority, move || before.judge(&entries)).await
     }
 
     fn apply_failed(&self, why: impl std::fmt::Display) -> io::Error {

@@ -18,6 +18,7 @@ use kv::{
 use prost::Message as _;
 use std::{sync::atomic::Ordering, time::Duration};
 use tokio::{sync::oneshot, time::Instant};
+use txn::background::Priority;
 use txn::watch::{self, Kind};
 
 /// How long a proposal waits for its replica to become leader (again) before the sender is sent elsewhere.
@@ -92,6 +93,11 @@ impl Replica {
             .map_err(|why| KvError::bug(self.fail_assertion(Suspect::Memory, why)))
     }
 
+    /// Writers wait for the latches of a job, and for the apply of its blocks. So beside them it keeps the usual priority.
+    pub(crate) fn priority_of_jobs(&self) -> Priority {
+        if self.proposals.has_writers(Instant::now()) { Priority::Usual } else { Priority::Low }
+    }
+
     /// Replicates a command of the range's data order; see `RangeReplica::propose`.
     pub(super) async fn propose_command(
         &self,
@@ -99,7 +105,12 @@ impl Replica {
         proposal: Proposal,
         change: Option<Change>,
     ) -> Result<Applied, ProposeError> {
-        let Proposal { writes, blocks, bytes_delta, collect_below } = proposal;
+        let Proposal { writes, blocks, bytes_delta, collect_below, is_ingested } = proposal;
+        let is_empty = writes.is_empty() && blocks.is_empty();
+        if !is_ingested && !is_empty {
+            self.proposals.note_writer(Instant::now());
+        }
+
         let mut command = Command {
             version: COMMAND_VERSION,
             range_id: self.range_id.0,
@@ -112,6 +123,7 @@ impl Replica {
             collect_below,
             blocks,
             is_compressed: false,
+            has_low_priority: is_ingested && self.priority_of_jobs() == Priority::Low,
         };
         let _wait = watch::begin(Kind::Proposal, self.range_id);
         let block_bytes: usize = command.blocks.iter().map(|block| block.entries.len()).sum();

@@ -9,7 +9,7 @@ use crate::{
     seam::{StateReader, StoreError},
 };
 use kv::{
-    KvError, Lease, RangeDescriptor, ReplicaDescriptor, Span,
+    KvError, Lease, RangeDescriptor, ReplicaDescriptor, Span, Timestamp,
     command::{Change, Keyspace, Split},
     key, mvcc,
 };
@@ -42,27 +42,31 @@ fn measure(
     span: &Span,
     stop_at: u64,
 ) -> Result<(u64, Option<kv::Key>), StoreError> {
-    let (version_bytes, stop) = measure_versions(snapshot, span, stop_at)?;
+    let (version_bytes, stop) = measure_versions(snapshot, span, Timestamp::MAX, stop_at)?;
     let passed = Span::new(span.start.clone(), stop.clone().unwrap_or_else(|| span.end.clone()));
     Ok((version_bytes + measure_locks(snapshot, &passed)?, stop))
 }
 
+/// Leaves out versions after `until`.
 fn measure_versions(
-    snapshot: &dyn StateReader,
+    reader: &dyn StateReader,
     span: &Span,
+    until: Timestamp,
     stop_at: u64,
 ) -> Result<(u64, Option<kv::Key>), StoreError> {
     let (mut bytes, mut previous) = (0, Vec::new());
-    for pair in snapshot.range(Keyspace::Versions, &span.start, &span.end, false) {
+    for pair in reader.range(Keyspace::Versions, &span.start, &span.end, false) {
         let (stored_key, version) = pair?;
-        let (key, _) =
+        let (key, at) =
             mvcc::split_version_key(&stored_key).map_err(|e| StoreError::Corrupt(e.to_string()))?;
         if bytes >= stop_at && previous != key && !previous.is_empty() {
             return Ok((bytes, Some(kv::Key::copy_from_slice(key))));
         }
 
         key.clone_into(&mut previous);
-        bytes += (stored_key.len() + version.len()) as u64;
+        if at <= until {
+            bytes += (stored_key.len() + version.len()) as u64;
+        }
     }
     Ok((bytes, None))
 }
@@ -129,8 +133,15 @@ impl Replica {
     }
 
     async fn measure(&self, span: Span, stop_at: u64) -> Result<(u64, Option<kv::Key>), StoreError> {
-        let snapshot = self.shared.state.snapshot();
-        self.shared.blocking.run(move || txn::background::paced(|| measure(&*snapshot, &span, stop_at))).await
+        let (state, snapshot) = (self.shared.state.clone(), self.shared.state.snapshot());
+        let now = self.shared.clock.now().to_timestamp();
+
+        // The live state is much quicker to read. But a count of it would miss an intent that is resolved meanwhile.
+        let count = move || match snapshot.first(Keyspace::Locks, &span.start, &span.end)? {
+            Some(_) => measure(&*snapshot, &span, stop_at),
+            None => measure_versions(&*state, &span, now, stop_at),
+        };
+        self.shared.blocking.run_in_background(self.priority_of_jobs(), count).await
     }
 
     /// Does the slow parts of a split before it takes its latches: counts the right half, and syncs the store, so that the
@@ -237,5 +248,28 @@ impl Replica {
         let split = Split { left, right, read_summary, right_leader, right_bytes };
         self.propose_command(lease, locks, Some(Change::Split(split))).await?;
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{memory::MemoryStore, seam::StateStore};
+    use kv::block::BlockBuilder;
+
+    #[test]
+    fn a_count_leaves_out_what_was_written_after_it_began() {
+        let (state, begun) = (MemoryStore::default(), Timestamp::new(5, 0));
+        let bytes_after_write = |key: &[u8], at| {
+            let mut block = BlockBuilder::default();
+            block.push(key, Some(b"value"));
+            state.write(&[&block.finish(at).to_batch()]).unwrap();
+            measure_versions(&state, &Span::new("a", "z"), begun, u64::MAX).unwrap().0
+        };
+
+        let one_row = bytes_after_write(b"b", begun);
+        assert!(one_row > 0);
+        assert_eq!(bytes_after_write(b"c", begun.add_ns(1)), one_row);
+        assert_eq!(bytes_after_write(b"d", begun), 2 * one_row);
     }
 }

@@ -53,7 +53,7 @@ impl KvCalls {
         Box::pin(async move {
             match reply.await {
                 Ok(reply) if is_background && reply.encoded_len() > SHORT_BYTES_MAX => {
-                    txn::background::run(move || encoded(&reply)).await
+                    txn::background::Priority::Low.run(move || encoded(&reply)).await
                 }
                 Ok(reply) => encoded(&reply),
                 Err(error) => self.failed(error),

@@ -29,22 +29,24 @@ const OLDEST: SeqNo = 0;
 const OVERLAPPING_RUNS_MAX: usize = 10;
 const RUNS_MAX: usize = 12;
 const TABLES_MAX: usize = 512;
-/// If no table has come for so long, level 0 may keep only so many runs.
+/// If no table has come for so long, level 0 may keep only so many runs and tables. That leaves room for the next load.
 const SETTLED_AFTER: Duration = Duration::from_secs(10);
 const SETTLED_RUNS_MAX: usize = 4;
+const SETTLED_TABLES_MAX: usize = TABLES_MAX / 2;
 
 impl FjallStore {
     /// See `StateStore::ingest`.
     pub(super) fn write_block(&self, block: &Block) -> Result<(), StoreError> {
         self.check()?;
-        let Some(((first, _), (last, _))) = block.iter().next().zip(block.iter().last()) else {
+        let keys = || block.iter().map(|(key, _)| key).inspect(|_| background::step());
+        let Some((first, last)) = keys().next().zip(keys().last()) else {
             return Ok(());
         };
-        background::offer_core();
 
         let stored_key = |key| Slice::from(mvcc::version_key(key, block.at));
         if !self.has_room_for_table(&KeyRange::new((stored_key(first), stored_key(last)))) {
-            return self.write(&[&block.to_batch()]);
+            let batch = block.to_batch();
+            return background::run_critical(|| self.write(&[&batch]));
         }
 
         let _wait = watch::begin(Kind::StoreWrite, "state store");
@@ -53,16 +55,23 @@ impl FjallStore {
         let tables = [write_table(tree, block).map_err(failed)?];
         *self.last_table.lock() = Some(Instant::now());
 
-        // Registering moves fjall's visible sequence number, which would show the first half of a batch that is being written.
-        let _alone = self.registering.write();
-        let unseen = self.database().supervisor.snapshot_tracker.get_seqno_safe_to_gc();
-        tree.register_tables(&tables, None, None, &[], unseen).map_err(failed)
+        background::run_critical(|| {
+            // Registering moves fjall's visible sequence number, which would show the first half of a batch that is being written.
+            let _alone = self.registering.write();
+            let unseen = self.database().supervisor.snapshot_tracker.get_seqno_safe_to_gc();
+            tree.register_tables(&tables, None, None, &[], unseen).map_err(failed)
+        })
     }
 
     /// Starts the compaction of the runs that a load has left. A store that is only read afterwards would never flush.
     pub(super) fn settle_tables(&self, now: Instant) -> Result<(), StoreError> {
-        let has_ended = self.last_table.lock().take_if(|last| now >= *last + SETTLED_AFTER).is_some();
-        if has_ended && self.keyspace(Keyspace::Versions).tree.l0_run_count() > SETTLED_RUNS_MAX {
+        if self.last_table.lock().take_if(|last| now >= *last + SETTLED_AFTER).is_none() {
+            return Ok(());
+        }
+
+        let version = self.keyspace(Keyspace::Versions).tree.current_version();
+        let level = version.l0();
+        if level.run_count() > SETTLED_RUNS_MAX || level.table_count() > SETTLED_TABLES_MAX {
             self.flush_all()?;
         }
         Ok(())
@@ -153,12 +162,28 @@ mod tests {
         assert_eq!(keys(&store).len(), 80);
         assert!(store.keyspace(Keyspace::Versions).tree.l0_run_count() <= OVERLAPPING_RUNS_MAX);
 
+        settle(&store);
+        assert_eq!(keys(&store).len(), 80);
+    }
+
+    #[test]
+    fn many_tables_in_one_run_make_room_for_the_next_load() {
+        let dir = tempfile::tempdir().unwrap();
+        let store = FjallStore::open(dir.path(), &StoreOptions::small()).unwrap();
+        (0..=SETTLED_TABLES_MAX as u64).for_each(|at| store.ingest(&block("a", at + 1)).unwrap());
+        assert_eq!(store.keyspace(Keyspace::Versions).tree.l0_run_count(), 1);
+
+        settle(&store);
+        assert_eq!(keys(&store).len(), SETTLED_TABLES_MAX + 1);
+    }
+
+    /// Waits until level 0 is empty.
+    fn settle(store: &FjallStore) {
         let begun = Instant::now();
         store.settle_tables(begun + SETTLED_AFTER).unwrap();
         while store.keyspace(Keyspace::Versions).tree.l0_run_count() > 0 {
             assert!(begun.elapsed() < Duration::from_secs(60), "no compaction has come");
             std::thread::yield_now();
         }
-        assert_eq!(keys(&store).len(), 80);
     }
 }

@@ -21,7 +21,8 @@ use tables::compiled::table::IndexEntry;
 use tables::error::{SqlError, SqlResult, SqlState};
 use tokio::time::Instant;
 use tokio_util::task::AbortOnDropHandle;
-use txn::{Db, background};
+use txn::Db;
+use txn::background::{self, Priority};
 
 /// One command of the log, and one table of each store.
 const BLOCK_BYTES: usize = 4 << 20;
@@ -169,9 +170,9 @@ impl Runs {
         while !pages.is_empty() {
             let begun = Instant::now();
             let block;
-            (block, pages) =
-                background::run(move || (sort::take_block(&mut pages, bytes, at, background::step), pages))
-                    .await;
+            (block, pages) = Priority::Low
+                .run(move || (sort::take_block(&mut pages, bytes, at, background::step), pages))
+                .await;
             let Some(block) = block else { break };
             if block.span.start < std::mem::replace(&mut end, block.span.end.clone()) {
                 self.build.duplicate_key(target, &block.span.start)?;
@@ -201,7 +202,7 @@ pub fn block_bytes(db: &Db) -> usize {
 
 impl PageWork for Runs {
     fn page(self: Arc<Self>, _: Db, at: Timestamp, rows: Vec<Row>) -> BoxFuture<'static, SqlResult<()>> {
-        Box::pin(background::run(move || self.sort_page(&rows, at)))
+        Box::pin(Priority::Low.run(move || self.sort_page(&rows, at)))
     }
 
     fn for_cell(&self) -> Option<Bytes> {

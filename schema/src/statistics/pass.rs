@@ -76,13 +76,14 @@ impl Pass {
 
             let (begun, ScanPage { rows, resume, .. }) = (Instant::now(), page);
             let (gathered, next) =
-                tokio::join!(background::run(move || add(gatherer, rows)), pages.read(resume));
+                tokio::join!(background::Priority::Low.run(move || add(gatherer, rows)), pages.read(resume));
             (gatherer, page) = (gathered?, next?);
             if let Some(brake) = brake.filter(|_| !page.rows.is_empty()) {
                 brake.rest(begun.elapsed()).await;
             }
         }
-        let (counts, values) = background::run(move || gatherer.finish(at, background::step)).await;
+        let (counts, values) =
+            background::Priority::Low.run(move || gatherer.finish(at, background::step)).await;
 
         // Rows that a job is moving must leave no value behind.
         Ok((counts, if self.table.residency_change.is_none() { values } else { PartValues::default() }))

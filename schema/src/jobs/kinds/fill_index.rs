@@ -224,7 +224,8 @@ impl Build for Fill {
             };
 
             let fill = self.clone();
-            let claims = txn::background::run(move || fill.claims(target, &written, contested)).await?;
+            let claims =
+                txn::background::Priority::Low.run(move || fill.claims(target, &written, contested)).await?;
             self.settle(&db, target, claims).await
         })
     }

@@ -1,4 +1,4 @@
-//! Asks Linux to let other threads interrupt this one as soon as they wake.
+//! Asks Linux to prefer other threads to this one, and what that has cost it.
 //!
 //! Since 6.12 a thread may choose its time slice without any privilege. One that wakes with a shorter slice than the running
 //! thread has takes the core at once, and not at the next tick. The slice does not change a thread's share of the time, so
@@ -6,23 +6,54 @@
 //!
 //! Source: `sched_setattr(2)`, and Documentation/scheduler/sched-eevdf.rst.
 
-use std::io;
+use std::{io, time::Duration};
 
 /// Above the default, which is at most 3 ms.
 const LONG_SLICE_NS: u64 = 5_000_000;
+/// Leaves a thread a tenth of a core that it shares with a usual one. The kernel caps the sum at 19.
+const ADDED_NICENESS: i32 = 10;
 
 /// Gives the calling thread the long slice for the rest of its life. Its policy and its niceness stay.
-pub(super) fn lengthen() -> io::Result<()> {
+pub(super) fn lengthen_time_slice() -> io::Result<()> {
+    set_attributes(&libc::sched_attr { sched_runtime: LONG_SLICE_NS, ..fair_attributes()? })
+}
+
+/// Lowers the calling thread's share of the time for good, and keeps it from interrupting others when it wakes.
+/// Threads that it starts inherit both.
+pub(super) fn lower_priority() -> io::Result<()> {
+    let attributes = fair_attributes()?;
+    set_attributes(&libc::sched_attr {
+        sched_policy: libc::SCHED_BATCH.cast_unsigned(),
+        sched_nice: attributes.sched_nice + ADDED_NICENESS,
+        ..attributes
+    })
+}
+
+/// The processor time that the calling thread has used.
+#[allow(unsafe_code)]
+pub(super) fn time_on_core() -> io::Result<Duration> {
+    let mut time = libc::timespec { tv_sec: 0, tv_nsec: 0 };
+    // Safety: the kernel writes only this structure.
+    checked(unsafe { libc::clock_gettime(libc::CLOCK_THREAD_CPUTIME_ID, &raw mut time) }.into())?;
+    Ok(Duration::from_secs(time.tv_sec.unsigned_abs()) + Duration::from_nanos(time.tv_nsec.unsigned_abs()))
+}
+
+/// For how long the calling thread has been ready to run while others ran. Source: Documentation/scheduler/sched-stats.rst.
+pub(super) fn time_without_core() -> io::Result<Duration> {
+    let counters = std::fs::read_to_string("/proc/thread-self/schedstat")?;
+    let ns = counters.split(' ').nth(1).and_then(|field| field.parse().ok());
+    ns.map(Duration::from_nanos).ok_or_else(|| io::ErrorKind::InvalidData.into())
+}
+
+/// Fails under another policy, which an administrator has chosen.
+fn fair_attributes() -> io::Result<libc::sched_attr> {
     let attributes = attributes()?;
     let is_fair = [libc::SCHED_OTHER, libc::SCHED_BATCH].contains(&attributes.sched_policy.cast_signed());
-    if !is_fair {
-        return Ok(());
-    }
-    set_attributes(&libc::sched_attr { sched_runtime: LONG_SLICE_NS, ..attributes })
+    if is_fair { Ok(attributes) } else { Err(io::ErrorKind::Unsupported.into()) }
 }
 
 #[allow(unsafe_code)]
-fn attributes() -> io::Result<libc::sched_attr> {
+pub(super) fn attributes() -> io::Result<libc::sched_attr> {
     // Safety: the structure consists of integers, and the kernel writes no more than the size that it is given.
     unsafe {
         let mut attributes: libc::sched_attr = std::mem::zeroed();
@@ -50,7 +81,7 @@ mod tests {
         let in_a_thread = || {
             let before = libc::sched_attr { sched_nice: 19, ..attributes().unwrap() };
             set_attributes(&before).unwrap();
-            lengthen().unwrap();
+            lengthen_time_slice().unwrap();
             (before, attributes().unwrap())
         };
         let (before, after) = std::thread::spawn(in_a_thread).join().unwrap();

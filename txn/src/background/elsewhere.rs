@@ -1,0 +1,20 @@
+//! Stands in for `linux` on other systems, where background work only yields by itself.
+
+use std::io::{self, ErrorKind::Unsupported};
+use std::time::Duration;
+
+pub(super) fn lengthen_time_slice() -> io::Result<()> {
+    Err(Unsupported.into())
+}
+
+pub(super) fn lower_priority() -> io::Result<()> {
+    Err(Unsupported.into())
+}
+
+pub(super) fn time_on_core() -> io::Result<Duration> {
+    Err(Unsupported.into())
+}
+
+pub(super) fn time_without_core() -> io::Result<Duration> {
+    Err(Unsupported.into())
+}

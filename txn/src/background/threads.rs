@@ -1,0 +1,179 @@
+//! Takes background work to other threads than the runtime's workers.
+
+use super::low_pool::{self, LowPool};
+use super::pace::Paced;
+use super::{kernel, lag};
+use std::pin::Pin;
+use std::sync::{Arc, OnceLock};
+use std::task::{Context, Poll, Wake, Waker};
+use tokio::runtime::Runtime;
+use tokio::sync::Notify;
+use tokio::task::{JoinHandle, spawn_blocking};
+
+/// Unset: the process runs its background work in place. `None`: it has only the usual priority.
+static LOW_POOL: OnceLock<Option<LowPool>> = OnceLock::new();
+
+/// Dropping it waits for the work of low priority that has begun. It must outlive the process's runtime.
+#[must_use]
+pub struct Threads {
+    _low: Option<Runtime>,
+}
+
+/// From now on, background work of this process runs on threads.
+///
+/// # Panics
+/// It was called before.
+pub fn use_threads(stack_bytes: usize) -> Threads {
+    // Under a kernel that does not count a thread's waits, work could starve unnoticed.
+    let (pool, runtime) = kernel::time_without_core().and_then(|_| LowPool::new(stack_bytes)).ok().unzip();
+    assert!(LOW_POOL.set(pool).is_ok(), "a process chooses its threads once");
+    Threads { _low: runtime }
+}
+
+fn uses_threads() -> bool {
+    LOW_POOL.get().is_some()
+}
+
+fn low_pool() -> Option<&'static LowPool> {
+    LOW_POOL.get()?.as_ref()
+}
+
+/// How background work competes with statements for a core.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Priority {
+    /// For the work of a statement, and for work whose latches statements wait for.
+    Usual,
+    /// For jobs and chores.
+    Low,
+}
+
+impl Priority {
+    /// Runs `work` and waits for it. Once begun, it goes on if the caller is dropped.
+    pub async fn run<T: Send + 'static>(self, work: impl FnOnce() -> T + Send + 'static) -> T {
+        if uses_threads() { self.run_on_thread(work).await } else { work() }
+    }
+
+    /// Like [`Priority::run`], but never in place.
+    pub async fn run_on_thread<T: Send + 'static>(self, work: impl FnOnce() -> T + Send + 'static) -> T {
+        let paced = || {
+            let _paced = uses_threads().then(Paced::begin);
+            work()
+        };
+        let Some(pool) = low_pool().filter(|_| self == Priority::Low) else {
+            return run_blocking(paced).await;
+        };
+
+        let watched = lag::watched(paced);
+        if lag::has_spare_time() {
+            join(at_usual_priority(|| pool.spawn(watched)).await).await
+        } else {
+            run_blocking(watched).await
+        }
+    }
+
+    /// Like [`Priority::run`], for a future that computes between its waits. It is dropped soon after the caller is.
+    pub async fn drive<T: Send + 'static>(self, work: impl Future<Output = T> + Send + 'static) -> T {
+        let work = Box::pin(work);
+        if uses_threads() { self.poll_on_threads(work).await } else { work.await }
+    }
+
+    /// Takes a thread for each poll, and none for the waits between them. The pool is bounded, and what `work` waits for, such as the
+    /// apply of its command, may need a thread of it too.
+    async fn poll_on_threads<F>(self, mut work: Pin<Box<F>>) -> F::Output
+    where
+        F: Future + Send + 'static,
+        F::Output: Send + 'static,
+    {
+        let woken = Arc::new(Woken::default());
+        loop {
+            let waker = Waker::from(woken.clone());
+            let poll = move || {
+                let polled = work.as_mut().poll(&mut Context::from_waker(&waker));
+                (work, polled)
+            };
+            work = match self.run_on_thread(poll).await {
+                (_, Poll::Ready(value)) => return value,
+                (unfinished, Poll::Pending) => unfinished,
+            };
+
+            woken.0.notified().await;
+        }
+    }
+}
+
+/// Runs `work` on tokio's pool of blocking threads, where it gives way to nobody. Unlike `spawn_blocking`, background work may call it.
+pub async fn run_blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
+    join(at_usual_priority(|| spawn_blocking(work)).await).await
+}
+
+/// Runs `work`, which holds a lock that all statements need, at the usual priority. Blocks the caller meanwhile.
+pub fn run_critical<T: Send>(work: impl FnOnce() -> T + Send) -> T {
+    match low_pool().filter(|_| low_pool::owns_this_thread()) {
+        Some(pool) => pool.delegate(work),
+        None => work(),
+    }
+}
+
+/// `spawn` may start a thread, which would inherit a low priority and keep it.
+async fn at_usual_priority<T: Send + 'static>(spawn: impl FnOnce() -> T + Send + 'static) -> T {
+    if low_pool::owns_this_thread() { join(tokio::spawn(async move { spawn() })).await } else { spawn() }
+}
+
+async fn join<T>(task: JoinHandle<T>) -> T {
+    match task.await {
+        Ok(value) => value,
+        Err(e) if e.is_panic() => std::panic::resume_unwind(e.into_panic()),
+        // The runtime shuts down, and drops the caller next.
+        Err(_) => std::future::pending().await,
+    }
+}
+
+/// Keeps a wake-up that comes during a poll for the wait after it.
+#[derive(Default)]
+struct Woken(Notify);
+
+impl Wake for Woken {
+    fn wake(self: Arc<Self>) {
+        self.0.notify_one();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::time::Duration;
+
+    #[test]
+    fn work_that_waits_leaves_its_thread_to_what_it_waits_for() {
+        let runtime = tokio::runtime::Builder::new_current_thread()
+            .max_blocking_threads(1)
+            .enable_time()
+            .build()
+            .unwrap();
+        let work = Box::pin(async {
+            tokio::task::yield_now().await;
+            run_blocking(|| 7u8).await
+        });
+
+        let outcome = runtime.block_on(async {
+            tokio::time::timeout(Duration::from_secs(30), Priority::Usual.poll_on_threads(work)).await
+        });
+        runtime.shutdown_background();
+        assert_eq!(outcome.ok(), Some(7));
+    }
+
+    #[cfg(target_os = "linux")]
+    #[tokio::test]
+    async fn work_of_low_priority_does_not_pass_it_on_to_the_usual_threads() {
+        let niceness = || kernel::attributes().unwrap().sched_nice;
+        let (pool, threads) = LowPool::new(1 << 20).unwrap();
+        let pool: &LowPool = Box::leak(Box::new(pool));
+        let work = move || {
+            [niceness(), futures::executor::block_on(run_blocking(niceness)), pool.delegate(niceness)]
+        };
+
+        let seen = join(pool.spawn(work)).await;
+        threads.shutdown_background();
+        assert_eq!(seen, [(niceness() + 10).min(19), niceness(), niceness()]);
+    }
+}
