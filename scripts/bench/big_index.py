@@ -12,7 +12,7 @@ from bulk import timed_s
 CREATE_INDEX = "create index on big (a)"
 LEASEHOLDER = """select leaseholder from meridian_catalog.table_ranges where table_name = 'big'
     group by 1 order by count(*) desc limit 1"""
-REST_WAIT_S = 300
+REST_WAIT_S = 120
 # Longer than a cell waits before it compacts or cuts what a load has left.
 SETTLE_S = 15
 WARM_S = 20

@@ -310,10 +310,10 @@ mod tests {
     async fn short_rests_are_saved_up_and_none_is_lost() {
         let (brake, begun) =
             (Brake { level: LEVEL_MAX.into(), ..Brake::default() }, tokio::time::Instant::now());
-        for _ in 0..102 {
-            brake.rest(Duration::from_millis(2)).await;
+        for _ in 0..800 {
+            brake.rest(Duration::from_nanos(166_667)).await;
         }
-        assert_eq!(begun.elapsed(), Duration::from_millis(306));
+        assert_eq!(begun.elapsed(), Duration::from_millis(200));
     }
 
     #[test]

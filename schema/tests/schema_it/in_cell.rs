@@ -262,7 +262,7 @@ fn the_cell_rests_while_statements_at_another_router_suffer() {
             beside = timed() => beside,
             never = report_slow_statements(world) => match never {},
         };
-        assert!((alone * 3 / 2..alone * 3).contains(&beside), "{beside:?} after {alone:?}");
+        assert!((alone * 2..alone * 3).contains(&beside), "{beside:?} after {alone:?}");
         assert_eq!(ROUTER_PAGES.get(), 0);
     });
 }

@@ -83,7 +83,7 @@ fn a_cancelled_pass_leaves_no_position() {
 fn a_build_rests_between_the_pages_it_reads_while_statements_at_another_router_suffer() {
     in_peace(ONE_REGION, async |world| {
         let [alone, beside] = times_alone_and_beside_slow_statements(world, "CREATE INDEX ON t (v)").await;
-        assert!((alone * 3 / 2..alone * 3).contains(&beside), "{beside:?} after {alone:?}");
+        assert!((alone * 2..alone * 3).contains(&beside), "{beside:?} after {alone:?}");
     });
 }
 
