@@ -26,11 +26,11 @@ impl Block {
         Entries(&self.entries)
     }
 
-    /// Checks that the entries are whole, ascend and lie in `span`. Returns their number.
+    /// Checks that the entries are whole, ascend and lie in `span`, and calls `step` for each. Returns their number.
     ///
     /// # Errors
     /// `DecodeError` names what is wrong.
-    pub fn check(&self, span: &Span) -> Result<usize, DecodeError> {
+    pub fn check(&self, span: &Span, step: impl Fn()) -> Result<usize, DecodeError> {
         let form = |what| Err(DecodeError::Form { what });
         let (mut entries, mut last, mut count) = (self.iter(), &[][..], 0);
         for (key, version) in &mut entries {
@@ -39,6 +39,7 @@ impl Block {
                 return form("a key of a block that does not ascend or is too long");
             }
             (last, count) = (key, count + 1);
+            step();
         }
 
         if !entries.0.is_empty() {
@@ -76,9 +77,10 @@ impl Block {
         batch
     }
 
-    /// Bytes that a range gains by it.
-    pub fn stored_bytes(&self) -> usize {
-        self.iter().map(|(key, version)| key.len() + Timestamp::ENCODED_LEN + version.len()).sum()
+    /// Bytes that a range gains by it. Calls `step` for each entry.
+    pub fn stored_bytes(&self, step: impl Fn()) -> usize {
+        let entries = self.iter().inspect(|_| step());
+        entries.map(|(key, version)| key.len() + Timestamp::ENCODED_LEN + version.len()).sum()
     }
 }
 
@@ -156,7 +158,7 @@ mod tests {
     #[test]
     fn a_block_is_cut_at_a_border_without_losing_a_version() {
         let whole = block(&["b", "d", "m", "x"]);
-        assert_eq!(whole.check(&Span::new("b", "y")), Ok(4));
+        assert_eq!(whole.check(&Span::new("b", "y"), || ()), Ok(4));
         assert_eq!(whole.within(b"a", b"m"), block(&["b", "d"]));
         assert_eq!(whole.within(b"m", b"z"), block(&["m", "x"]));
         assert_eq!(whole.within(b"e", b"f"), block(&[]));
@@ -167,7 +169,7 @@ mod tests {
         let good = block(&["b", "c"]);
         let torn = Block { entries: good.entries.slice(..good.entries.len() - 1), ..good };
         for bad in [torn, block(&["c", "c"]), block(&["c", "b"]), block(&["a", "c"]), block(&["c", "y"])] {
-            assert!(bad.check(&Span::new("b", "y")).is_err());
+            assert!(bad.check(&Span::new("b", "y"), || ()).is_err());
         }
     }
 }

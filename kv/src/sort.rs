@@ -48,18 +48,24 @@ fn shared_len<'a>(mut keys: impl Iterator<Item = &'a [u8]>) -> usize {
     shared.len()
 }
 
-/// Sorts entries that were pushed in any order, into a page for each domicile.
-pub fn pages(unsorted: &BlockBuilder) -> Vec<Page> {
-    let shared = shared_len(Entries(&unsorted.0).map(|(key, _)| key));
-    let mut entries: Vec<_> =
-        Entries(&unsorted.0).map(|(key, version)| (SortKey::new(key, shared), version)).collect();
-    entries.sort_unstable_by(|a, b| a.0.cmp(&b.0));
+/// Sorts entries that were pushed in any order, into a page for each domicile. Calls `step` all the while.
+pub fn pages(unsorted: &BlockBuilder, step: impl Fn()) -> Vec<Page> {
+    let read = || Entries(&unsorted.0).inspect(|_| step());
+    let shared = shared_len(read().map(|(key, _)| key));
+    let mut entries: Vec<_> = read().map(|(key, version)| (SortKey::new(key, shared), version)).collect();
+    entries.sort_unstable_by(|a, b| {
+        step();
+        a.0.cmp(&b.0)
+    });
 
     let (mut pages, mut rest) = (Vec::new(), &entries[..]);
     while let Some((SortKey(_, first), _)) = rest.first() {
         let len = rest.partition_point(|(key, _)| key::domicile_of(key.1) == key::domicile_of(first));
         let mut page = BlockBuilder::with_capacity(unsorted.bytes() * len / entries.len());
-        rest[..len].iter().for_each(|(key, version)| page.push_version(key.1, version));
+        for (key, version) in &rest[..len] {
+            page.push_version(key.1, version);
+            step();
+        }
 
         let span = Span::new(Key::copy_from_slice(first), key::next(rest[len - 1].0.1));
         pages.push(Page { span, entries: page.0.into() });
@@ -117,7 +123,7 @@ mod tests {
     fn sorted(keys: &[Vec<u8>]) -> Vec<Page> {
         let mut unsorted = BlockBuilder::default();
         keys.iter().for_each(|key| unsorted.push(key, Some(key)));
-        pages(&unsorted)
+        pages(&unsorted, || ())
     }
 
     #[test]
@@ -133,7 +139,7 @@ mod tests {
             let (mut pages, mut merged) = (keys.chunks(page_keys).flat_map(sorted).collect(), Vec::new());
             while let Some(ingest) = take_block(&mut pages, bytes, Timestamp::ZERO, || ()) {
                 let block = ingest.block.unwrap();
-                block.check(&ingest.span).unwrap();
+                block.check(&ingest.span, || ()).unwrap();
                 assert!(block.iter().all(|(key, version)| *key == version[1..]));
                 merged.extend(block.iter().map(|(key, _)| key.to_vec()));
             }

@@ -64,7 +64,9 @@ fn validate_block(batch: &BatchRequest, block: &Ingest) -> Result<(), KvError> {
         let bytes = block.bytes();
         return Err(KvError::invalid(format!("block of {bytes} bytes exceeds {INGEST_BYTES_MAX}")));
     }
-    let checked = block.block_at(header.timestamp).and_then(|versions| versions.check(&block.span));
+    let checked = block
+        .block_at(header.timestamp)
+        .and_then(|versions| versions.check(&block.span, txn::background::step));
     checked.map(drop).map_err(|e| KvError::invalid(e.to_string()))
 }
 

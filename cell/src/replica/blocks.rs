@@ -34,8 +34,7 @@ impl Replica {
 fn store(state: &dyn StateStore, blocks: &[(Block, Span)]) -> Result<Vec<WriteBatch>, StoreError> {
     let mut batches = Vec::new();
     for (block, span) in blocks {
-        block.check(span).map_err(corrupt)?;
-        background::offer_core();
+        block.check(span, background::step).map_err(corrupt)?;
         if block.entries.len() >= state.table_bytes_min() && block.at > newest_replaced(state)? {
             state.ingest(block)?;
         } else {

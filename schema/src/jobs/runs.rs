@@ -139,7 +139,7 @@ impl Runs {
 
         let mut pages = Vec::new();
         for (target, entries) in encoded.targets.iter().enumerate() {
-            pages.extend(sort::pages(entries).into_iter().map(|page| (target, page)));
+            pages.extend(sort::pages(entries, background::step).into_iter().map(|page| (target, page)));
         }
         self.state.lock().sorted.insert(first.key.clone(), pages);
         Ok(())
