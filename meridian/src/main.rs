@@ -118,7 +118,7 @@ pub const STACK_BYTES: usize = 128 << 20;
 
 fn main() -> ExitCode {
     allocator::purge_seldom();
-    let _background = txn::background::use_threads(STACK_BYTES);
+    let background = txn::background::use_threads(STACK_BYTES);
     txn::beat::start();
     proto::tls::install_provider();
     let cli = Cli::parse();
@@ -136,6 +136,9 @@ fn main() -> ExitCode {
         // A storm of connections must not take the descriptors that the store needs; the usual soft limit is 1,024.
         if let Err(error) = rlimit::increase_nofile_limit(u64::MAX) {
             tracing::warn!(%error, "the limit of open files could not be raised");
+        }
+        if let Some(error) = background.why_not_low() {
+            tracing::debug!(%error, "jobs cannot have a low priority on this system");
         }
         watchdog::start()?;
         let stop = CancellationToken::new();

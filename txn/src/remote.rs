@@ -1,6 +1,6 @@
 //! Cells over streams, or by function call where the store is in this process.
 
-use crate::{CellTransport, Clock, background};
+use crate::{CellTransport, Clock, background::Priority};
 use async_trait::async_trait;
 use futures::future::BoxFuture;
 use kv::{
@@ -60,16 +60,16 @@ impl CellTransport for RemoteCells {
         };
         let asks_for_time = crate::clock::asks_for_time(&batch);
         let traffic = TrafficClass::of_batch(&batch);
-        let is_background = batch.header.is_background;
+        let (is_background, priority) = (batch.header.is_background, Priority::of_batch(&batch));
         let (class, payload) = if is_background && batch.encoded_len() > SHORT_BYTES_MAX {
-            background::Priority::Low.run(move || encoded(&batch)).await
+            priority.run(move || encoded(&batch)).await
         } else {
             encoded(&batch)
         };
 
         match self.peers.call(store, class, traffic, payload).await {
             Ok(Reply::Ok(payload)) if is_background && payload.len() > SHORT_BYTES_MAX => {
-                background::Priority::Low.run(|| BatchReply::decode(payload)).await.map_err(corrupt)
+                priority.run(|| BatchReply::decode(payload)).await.map_err(corrupt)
             }
             Ok(Reply::Ok(payload)) => BatchReply::decode(payload).map_err(corrupt),
             Ok(Reply::Error(payload)) => {

@@ -20,7 +20,10 @@ impl Slot {
         }
         if is_bulk(&batch) {
             let evaluator = self.evaluator.clone();
-            let priority = if is_of_job(&batch) { self.replica.priority_of_jobs() } else { Priority::Usual };
+            let priority = match Priority::of_batch(&batch) {
+                Priority::Low => self.replica.priority_of_jobs(),
+                Priority::Usual => Priority::Usual,
+            };
             let work = priority.drive(async move { evaluator.evaluate(batch).await });
             return self.replica.guarded(Box::pin(work)).await?;
         }
@@ -44,11 +47,6 @@ fn is_bulk(batch: &BatchRequest) -> bool {
     batch.header.is_background
         || batch.iter().any(|r| matches!(r, Request::WriteBlock(_)))
         || batch.requests.len() > READS_IN_PLACE_MAX && batch.iter().all(is_plain_scan)
-}
-
-/// The resolution of a large transaction runs in the background too, but readers wait for its latches.
-fn is_of_job(batch: &BatchRequest) -> bool {
-    batch.header.is_background && batch.iter().all(|r| is_plain_scan(r) || matches!(r, Request::Ingest(_)))
 }
 
 fn is_plain_scan(request: &Request) -> bool {

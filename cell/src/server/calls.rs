@@ -15,6 +15,7 @@ use kv::{
 use prost::Message;
 use proto::wire::RaftMessage;
 use std::{future::ready, sync::Arc};
+use txn::background::Priority;
 
 /// A larger batch gets a task, which also decodes it. A background thread encodes a larger reply to a background batch.
 const SHORT_BYTES_MAX: usize = 16 << 10;
@@ -38,6 +39,7 @@ impl KvCalls {
 
     fn execute(self: Arc<Self>, batch: Result<BatchRequest, KvError>) -> BoxFuture<'static, Answer> {
         let is_background = batch.as_ref().is_ok_and(|batch| batch.header.is_background);
+        let priority = batch.as_ref().map_or(Priority::Usual, Priority::of_batch);
         let reply: BoxFuture<'static, _> = match batch {
             Ok(batch) if batch.iter().any(Request::is_admin) => {
                 // A change of the range goes on under its latch, also if the caller abandons it.
@@ -53,7 +55,7 @@ impl KvCalls {
         Box::pin(async move {
             match reply.await {
                 Ok(reply) if is_background && reply.encoded_len() > SHORT_BYTES_MAX => {
-                    txn::background::Priority::Low.run(move || encoded(&reply)).await
+                    priority.run(move || encoded(&reply)).await
                 }
                 Ok(reply) => encoded(&reply),
                 Err(error) => self.failed(error),

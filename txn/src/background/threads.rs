@@ -3,6 +3,8 @@
 use super::low_pool::{self, LowPool};
 use super::pace::Paced;
 use super::{kernel, lag};
+use kv::{BatchRequest, Request};
+use std::io;
 use std::pin::Pin;
 use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll, Wake, Waker};
@@ -16,7 +18,14 @@ static LOW_POOL: OnceLock<Option<LowPool>> = OnceLock::new();
 /// Dropping it waits for the work of low priority that has begun. It must outlive the process's runtime.
 #[must_use]
 pub struct Threads {
-    _low: Option<Runtime>,
+    low: io::Result<Runtime>,
+}
+
+impl Threads {
+    /// Why all background work has the usual priority, if it has.
+    pub fn why_not_low(&self) -> Option<&io::Error> {
+        self.low.as_ref().err()
+    }
 }
 
 /// From now on, background work of this process runs on threads.
@@ -25,9 +34,12 @@ pub struct Threads {
 /// It was called before.
 pub fn use_threads(stack_bytes: usize) -> Threads {
     // Under a kernel that does not count a thread's waits, work could starve unnoticed.
-    let (pool, runtime) = kernel::time_without_core().and_then(|_| LowPool::new(stack_bytes)).ok().unzip();
+    let (pool, low) = match kernel::time_without_core().and_then(|_| LowPool::new(stack_bytes)) {
+        Ok((pool, runtime)) => (Some(pool), Ok(runtime)),
+        Err(error) => (None, Err(error)),
+    };
     assert!(LOW_POOL.set(pool).is_ok(), "a process chooses its threads once");
-    Threads { _low: runtime }
+    Threads { low }
 }
 
 fn uses_threads() -> bool {
@@ -48,6 +60,19 @@ pub enum Priority {
 }
 
 impl Priority {
+    /// Only the pages and blocks of a job are low. A large transaction is resolved in the background too, but readers wait for that.
+    pub fn of_batch(batch: &BatchRequest) -> Priority {
+        let is_of_job = |request: &Request| match request {
+            Request::Scan(scan) => scan.lock == 0,
+            other => matches!(other, Request::Ingest(_)),
+        };
+        if batch.header.is_background && batch.iter().all(is_of_job) {
+            Priority::Low
+        } else {
+            Priority::Usual
+        }
+    }
+
     /// Runs `work` and waits for it. Once begun, it goes on if the caller is dropped.
     pub async fn run<T: Send + 'static>(self, work: impl FnOnce() -> T + Send + 'static) -> T {
         if uses_threads() { self.run_on_thread(work).await } else { work() }
@@ -142,6 +167,21 @@ impl Wake for Woken {
 mod tests {
     use super::*;
     use std::time::Duration;
+
+    #[test]
+    fn a_batch_that_statements_wait_for_is_never_low() {
+        let of = |is_background, request| {
+            Priority::of_batch(&BatchRequest::new(
+                kv::Header { is_background, ..Default::default() },
+                [request],
+            ))
+        };
+        let scan = |lock| Request::Scan(kv::request::Scan { lock, ..Default::default() });
+
+        assert_eq!([of(true, scan(0)), of(true, Request::Ingest(Default::default()))], [Priority::Low; 2]);
+        let resolve = Request::ResolveIntent(Default::default());
+        assert_eq!([of(false, scan(0)), of(true, scan(1)), of(true, resolve)], [Priority::Usual; 3]);
+    }
 
     #[test]
     fn work_that_waits_leaves_its_thread_to_what_it_waits_for() {
