@@ -3,7 +3,7 @@
 use parking_lot::Mutex;
 use prometheus::proto::{Bucket, Counter, Gauge, Histogram, LabelPair, Metric, MetricFamily, MetricType};
 use std::sync::{Arc, LazyLock};
-use tokio::{runtime::Handle, task::JoinHandle};
+use tokio::{runtime::Handle, task::JoinHandle, time::Instant};
 use txn::watch::{self, Detector, Kind};
 
 /// A copy, so that probes are answered while the detector's thread is blocked on the log.
@@ -28,7 +28,8 @@ fn run(runtime: &Handle) {
             pulse = Some(runtime.spawn(async move { drop(wait) }));
         }
 
-        std::thread::sleep(watch::LOOK_EVERY);
+        // The pulse wakes a worker, so it comes with the other chores.
+        std::thread::sleep(txn::beat::after(watch::LOOK_EVERY) - Instant::now());
         detector.note(watch::waits().look(), watch::deaths());
         *FOUND.lock() = Arc::new(detector.clone());
     }

@@ -2,7 +2,10 @@
 //! whose intents it resolves first, and marks that forbid one phase). The leader of each range looks through it now and then (an idle
 //! one has no leaseholder); a coordinator that is alive cleans up by itself. A sleeping range wakes only if something is found.
 
-use super::{Inner, Slot};
+use super::{
+    Inner, Slot,
+    remains::{Remains, records_of},
+};
 use crate::{
     evaluate::{
         collect::DELETES_MAX,
@@ -62,7 +65,7 @@ const FINISHED_TOGETHER: usize = 32;
 const RECORDS_TIME_MAX: Duration = Duration::from_secs(20);
 
 pub(super) async fn run(cell: Weak<Inner>) {
-    let mut next_records = BTreeMap::new();
+    let (mut next_records, mut remains) = (BTreeMap::new(), Remains::default());
     loop {
         let Some(every) = cell.upgrade().map(|inner| inner.config.collect_every) else { return };
         tokio::time::sleep(every).await;
@@ -72,10 +75,14 @@ pub(super) async fn run(cell: Weak<Inner>) {
 
         inner.collected.lock().retain(|range, _| inner.slot(*range).is_some());
         next_records.retain(|range, _| inner.slot(*range).is_some());
+        remains.forget_gone(&inner);
+
         let mut held = None;
         for slot in inner.slots().into_iter().filter(|s| s.replica.is_in_charge()) {
             let next_record = next_records.entry(slot.replica.range_id()).or_default();
-            if let Err(error) = inner.collect(&slot, next_record).await {
+            if remains.may_lie_in(&inner, &slot.replica).await
+                && let Err(error) = inner.collect(&slot, next_record).await
+            {
                 tracing::debug!(range = %slot.replica.range_id(), %error, "old records are collected later");
             }
             if !inner.may_have_garbage(&slot) {
@@ -200,9 +207,7 @@ impl Inner {
 
     /// Finishes old records from `next` on, and leaves there where the next pass begins.
     async fn collect_records(&self, slot: &Slot, before: Timestamp, next: &mut Key) -> Result<(), KvError> {
-        let range = slot.replica.descriptor();
-        let records = key::index_span(range.domicile(), key::TABLE_TXN, 1);
-        let (Some(records), Some(sender)) = (records.intersect(&range.span), self.sender()) else {
+        let (Some(records), Some(sender)) = (records_of(&slot.replica.descriptor()), self.sender()) else {
             return Ok(());
         };
 

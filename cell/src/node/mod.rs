@@ -6,6 +6,7 @@
 //!                        (held 50 ms for one not born)   publish:  meta rows as hints
 //!                                                        closing:  closed timestamps where nobody writes
 //!                                                        collect:  old versions, and what dead coordinators have left
+//!                                                        remains:  where they have left nothing
 //!                                                        reserve:  room on the disk, and its backlog
 //!                                                        restart:  replicas that an assertion has stopped
 //! range not named       -> outsiders                     arrivals: snapshots that come in
@@ -20,6 +21,7 @@ mod arrivals;
 mod batches;
 mod births;
 mod closing;
+mod remains;
 pub mod collect;
 mod config;
 pub mod counts;

@@ -43,6 +43,7 @@ pub struct Cluster {
     zero: Instant,
     pub split_sizes: SplitSizes,
     pub purge_entries_min: u64,
+    pub collect_every: Duration,
     /// Clients leave this cell out.
     pub avoid: Mutex<Option<u64>>,
     /// With the plain evaluator and a router without a cache; otherwise with executors and the product's router.
@@ -66,6 +67,8 @@ impl Cluster {
             zero: Instant::now(),
             split_sizes: SplitSizes::default(),
             purge_entries_min: 2_000,
+            // Only where a test asks for it.
+            collect_every: Duration::from_secs(100_000),
             avoid: Mutex::new(None),
             plain: true,
             configure: Box::new(|_| {}),
@@ -104,9 +107,8 @@ impl Cluster {
         config.blocking = Blocking::Inline;
         config.split_sizes = self.split_sizes;
         config.purge_entries_min = self.purge_entries_min;
-        // Only where a test asks for it.
         config.collect_after = Duration::from_secs(10);
-        config.collect_every = Duration::from_secs(100_000);
+        config.collect_every = self.collect_every;
         (self.configure)(&mut config);
         let cell = Cell::start(config).await.unwrap();
         let sender: Arc<dyn Sender> =

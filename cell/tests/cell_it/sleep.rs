@@ -1,9 +1,10 @@
 //! Idle ranges: how they fall asleep, what wakes them, and what a replica does that has missed something.
 
 use crate::raft_cluster::{Cluster, key, until};
-use cell::{node::Cell, replica::Replica, transport::Verdict};
+use cell::{node::Cell, replica::Replica, seam::StateReader, transport::Verdict};
 use kv::{
-    ReplicaChange, ReplicaKind, Request, StoreId,
+    ReplicaChange, ReplicaKind, Request, StoreId, TxnId,
+    command::Keyspace,
     request::{AdminChangeReplicas, AdminSplit},
 };
 use std::{
@@ -11,14 +12,17 @@ use std::{
     time::Duration,
 };
 use tokio::time::{Instant, sleep};
-use txn::{Db, DbOptions, SeededEntropy};
+use txn::{Db, DbOptions, SeededEntropy, staged::votes};
 
 /// Far below an election timeout, in virtual time.
 const AT_ONCE: Duration = Duration::from_millis(50);
 
 /// Three cells with a sleeping range for each of the keys `0..ranges`.
 async fn sleeping(ranges: u64) -> (Arc<Cluster>, Db) {
-    let mut c = Cluster::new();
+    sleeping_in(Cluster::new(), ranges).await
+}
+
+async fn sleeping_in(mut c: Cluster, ranges: u64) -> (Arc<Cluster>, Db) {
     c.plain = false;
     let c = Arc::new(c);
     c.begin().await;
@@ -75,6 +79,20 @@ async fn sleeping_ranges_have_no_task_and_no_log() {
         assert_eq!(wakes(&cell), 0);
         assert!(cell.ranges()[1..].iter().all(|r| r.asleep && r.purged_index == r.applied_index));
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_marker_is_collected_from_a_range_that_had_none_in_its_last_sleep() {
+    let mut c = Cluster::new();
+    c.collect_every = Duration::from_secs(30);
+    let (c, db) = sleeping_in(c, 1).await;
+    sleep(2 * c.collect_every).await;
+
+    let markers = || c.disks[&1].state.range(Keyspace::Markers, &key(0), &key(1), false).count();
+    votes::decide(&**db.sender(), TxnId([7; 16]), key(0)).await.unwrap();
+    until_asleep(&c, 0, &[1, 2, 3]).await;
+    assert_eq!(markers(), 1);
+    until("the refusal is collected", 700, || markers() == 0).await;
 }
 
 #[tokio::test(start_paused = true)]

@@ -6,9 +6,10 @@ use super::errand::{self, EXPECTED_FOR, LOOK_EVERY, LOOK_SOON};
 use super::kinds::kind_of_job;
 use super::{record, run};
 use catalog::reserved;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tables::error::SqlResult;
+use tables::snapshot::CatalogSnapshot;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout_at};
 use txn::beat;
@@ -50,7 +51,7 @@ async fn look_at_jobs(cx: &Arc<Context>, adopted: &mut JoinSet<Option<SqlResult<
 /// Runs the errands of this router's region; never ends.
 pub async fn run_errands(cx: &Arc<Context>) {
     let (mut in_work, mut versions) = (JoinSet::new(), cx.cache.versions());
-    let mut expected_until = Instant::now();
+    let (mut expected_until, mut restricted) = (Instant::now(), Restricted::default());
     loop {
         // A pass follows a change of the catalog, or another pass.
         let has_changed = if Instant::now() < expected_until {
@@ -58,11 +59,10 @@ pub async fn run_errands(cx: &Arc<Context>) {
             versions.borrow_and_update().has_changed()
         } else {
             // Only restricted rows need errands, but an idle router may not know of them yet.
-            let pause =
-                if has_restricted_database(cx) || !in_work.is_empty() { LOOK_EVERY } else { ADOPT_EVERY };
+            let pause = if restricted.is_any(cx) || !in_work.is_empty() { LOOK_EVERY } else { ADOPT_EVERY };
             timeout_at(beat::after(pause), versions.changed()).await.is_ok()
         };
-        if (has_changed && has_restricted_database(cx)) || !in_work.is_empty() {
+        if (has_changed && restricted.is_any(cx)) || !in_work.is_empty() {
             expected_until = Instant::now() + EXPECTED_FOR;
         } else if has_changed {
             sleep(LOOK_EVERY).await;
@@ -75,8 +75,22 @@ pub async fn run_errands(cx: &Arc<Context>) {
     }
 }
 
-fn has_restricted_database(cx: &Context) -> bool {
-    cx.cache.current().is_some_and(|catalog| catalog.databases().any(|(_, database)| database.restricted))
+/// Whether a database is restricted, as of the last catalog that was searched. There may be thousands.
+#[derive(Default)]
+struct Restricted {
+    searched: Weak<CatalogSnapshot>,
+    is_any: bool,
+}
+
+impl Restricted {
+    fn is_any(&mut self, cx: &Context) -> bool {
+        let Some(catalog) = cx.cache.current() else { return false };
+        if self.searched.as_ptr() != Arc::as_ptr(&catalog) {
+            self.is_any = catalog.databases().any(|(_, database)| database.restricted);
+            self.searched = Arc::downgrade(&catalog);
+        }
+        self.is_any
+    }
 }
 
 async fn look_at_errands(cx: &Arc<Context>, in_work: &mut JoinSet<()>) -> SqlResult<()> {
