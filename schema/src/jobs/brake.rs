@@ -15,12 +15,15 @@ use std::collections::VecDeque;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering::Relaxed};
 use std::time::Duration;
 use tables::error::SqlResult;
+use tokio::time::Instant;
 use txn::Db;
 
 /// Latencies are judged, and the level changes, once in this time.
 const WINDOW: Duration = Duration::from_millis(500);
 /// How long a signal counts.
-const SIGNAL_NS: u64 = 1_500_000_000;
+const SIGNAL_NS: u64 = 2_000_000_000;
+/// A signal is a replicated write, which statements feel too. So a router gives each at most in every other window.
+const SIGNAL_AGAIN_AFTER: Duration = Duration::from_millis(750);
 /// Fewer statements say too little, so their window goes on.
 const WINDOW_STATEMENTS_MIN: u32 = 50;
 /// Only the last windows say what is usual: a load with slow statements often comes just before an index.
@@ -35,10 +38,8 @@ const TOLERATED_BUCKETS: usize = 1;
 const REST_DIVISOR: u32 = 2;
 /// The highest level, and that after a strain at full speed. A pass still works two fifths of the time, so it always ends.
 const LEVEL_MAX: u32 = 4;
-/// The level falls more slowly than it rises, so statements suffer in few windows.
-const CALM_WINDOWS_PER_LEVEL: u32 = 2;
-/// A pass is announced in its first window, judged in the second, and hears of that in the third.
-const UNJUDGED_WINDOWS: u32 = 3;
+/// The level falls more slowly than it rises, so statements suffer in few windows. A rest can fill a window, which then seems calm.
+const CALM_WINDOWS_PER_LEVEL: u32 = 6;
 /// Sending a page or a block does not give way to statements, so they are smaller by these factors under the brake. Still smaller
 /// ones disturb statements more, because each wakes several threads, and each block costs syncs.
 const PAGE_DIVISOR: u64 = 4;
@@ -128,20 +129,26 @@ impl Brake {
     /// Never ends.
     pub async fn run(&self, db: &Db) {
         let (mut baseline, mut level) = (Baseline::default(), Level::default());
+        let [mut passing, mut strained] = [JobIndex::Passing, JobIndex::Strained].map(Signal::new);
         loop {
             txn::beat::pause(WINDOW).await;
             let window = self.take_window();
-            if let Err(error) =
-                tokio::try_join!(judge(db, window, &mut baseline), self.adjust(db, window, &mut level))
-            {
+            let judging = judge(db, window, &mut baseline, &mut strained);
+            if let Err(error) = tokio::try_join!(judging, self.adjust(db, window, &mut level, &mut passing)) {
                 tracing::debug!(error = %error.0.message, "the brake of jobs stays as it is");
             }
         }
     }
 
-    async fn adjust(&self, db: &Db, window: Option<Window>, level: &mut Level) -> SqlResult<()> {
+    async fn adjust(
+        &self,
+        db: &Db,
+        window: Option<Window>,
+        level: &mut Level,
+        passing: &mut Signal,
+    ) -> SqlResult<()> {
         if self.pages.swap(0, Relaxed) > 0 {
-            signal(db, JobIndex::Passing).await?;
+            passing.give(db).await?;
             level.follow(last_signal(db, JobIndex::Strained).await?);
         } else {
             level.follow(None);
@@ -170,18 +177,40 @@ impl Brake {
     }
 }
 
-async fn judge(db: &Db, window: Option<Window>, baseline: &mut Baseline) -> SqlResult<()> {
+async fn judge(
+    db: &Db,
+    window: Option<Window>,
+    baseline: &mut Baseline,
+    strained: &mut Signal,
+) -> SqlResult<()> {
     let Some(window) = window else { return Ok(()) };
     if last_signal(db, JobIndex::Passing).await?.is_none() {
         baseline.learn(window);
     } else if baseline.is_exceeded_by(window) {
-        signal(db, JobIndex::Strained).await?;
+        strained.give(db).await?;
     }
     Ok(())
 }
 
-async fn signal(db: &Db, row: JobIndex) -> SqlResult<()> {
-    Ok(db.put(row.key(&[0]), db.clock().now().to_timestamp().encode_to_vec()).await?)
+/// One of the two rows, as this router writes it.
+struct Signal {
+    row: JobIndex,
+    next: Instant,
+}
+
+impl Signal {
+    fn new(row: JobIndex) -> Signal {
+        Signal { row, next: Instant::now() }
+    }
+
+    async fn give(&mut self, db: &Db) -> SqlResult<()> {
+        let now = Instant::now();
+        if now >= self.next {
+            db.put(self.row.key(&[0]), db.clock().now().to_timestamp().encode_to_vec()).await?;
+            self.next = now + SIGNAL_AGAIN_AFTER;
+        }
+        Ok(())
+    }
 }
 
 /// When the signal was given, if it still counts.
@@ -196,8 +225,6 @@ struct Level {
     calm_windows: u32,
     /// The signal that has raised it last. Each counts once.
     raised_by: Option<Timestamp>,
-    /// For so many windows it does not fall to 0.
-    held_windows: u32,
 }
 
 impl Level {
@@ -205,21 +232,21 @@ impl Level {
     fn follow(&mut self, strained: Option<Timestamp>) {
         if strained.is_some() && strained != self.raised_by {
             let now = if self.now == 0 { LEVEL_MAX } else { LEVEL_MAX.min(self.now + 1) };
-            *self = Level { now, calm_windows: 0, raised_by: strained, held_windows: 0 };
+            *self = Level { now, calm_windows: 0, raised_by: strained };
             return;
         }
 
         self.calm_windows = (self.calm_windows + 1) % CALM_WINDOWS_PER_LEVEL;
         if self.calm_windows == 0 {
-            self.now = self.now.saturating_sub(1).max(self.held_windows.min(1));
+            self.now = self.now.saturating_sub(1);
         }
-        self.held_windows = self.held_windows.saturating_sub(1);
     }
 
     /// Ends a window without a pass. If it had statements, they would suffer from the next pass before they could say so.
+    /// A level lasts longer than the three windows in which a pass is announced, is judged, and hears of that.
     fn stand_by(&mut self, window: Option<Window>) {
-        if window.is_some() {
-            (self.now, self.held_windows) = (self.now.max(1), UNJUDGED_WINDOWS);
+        if window.is_some() && self.now <= 1 {
+            (self.now, self.calm_windows) = (1, 0);
         }
     }
 }
@@ -274,11 +301,11 @@ mod tests {
     #[test]
     fn each_signal_raises_the_level_once_and_calm_lowers_it_slowly() {
         let mut level = Level::default();
-        let levels = [1, 2, 0, 0, 0, 0, 3, 3, 4].map(|at| {
+        let levels = [1, 2, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 3, 3, 4].map(|at| {
             level.follow((at > 0).then(|| Timestamp::new(at, 0)));
             level.now
         });
-        assert_eq!(levels, [4, 4, 4, 3, 3, 2, 3, 3, 4]);
+        assert_eq!(levels, [4, 4, 4, 4, 4, 4, 4, 3, 3, 3, 3, 3, 3, 2, 3, 3, 4]);
     }
 
     #[test]
@@ -288,11 +315,11 @@ mod tests {
         assert_eq!(level.now, 0);
 
         level.stand_by(Some(window(600)));
-        let levels = [(); 4].map(|()| {
+        let levels = [(); 6].map(|()| {
             level.follow(None);
             level.now
         });
-        assert_eq!(levels, [1, 1, 1, 0]);
+        assert_eq!(levels, [1, 1, 1, 1, 1, 0]);
     }
 
     #[test]
@@ -308,8 +335,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn short_rests_are_saved_up_and_none_is_lost() {
-        let (brake, begun) =
-            (Brake { level: LEVEL_MAX.into(), ..Brake::default() }, tokio::time::Instant::now());
+        let (brake, begun) = (Brake { level: LEVEL_MAX.into(), ..Brake::default() }, Instant::now());
         for _ in 0..800 {
             brake.rest(Duration::from_nanos(166_667)).await;
         }

@@ -13,8 +13,8 @@ use std::sync::Arc;
 use std::time::Duration;
 use tables::error::{SqlError, SqlResult};
 use tokio::sync::watch;
-use tokio::time::{Instant, timeout};
-use txn::{Db, TxnError};
+use tokio::time::{Instant, timeout_at};
+use txn::{Db, TxnError, beat};
 
 /// How long a claim holds without renewal.
 pub const CLAIM_NS: u64 = 10_000_000_000;
@@ -213,7 +213,7 @@ impl<R: Claimable> Claim<R> {
     async fn renew_while(&self, goes_on: impl Fn(&R) -> bool, report: impl Fn(&mut R)) {
         let (mut changed, mut renewed) = (self.claims.changed.subscribe(), Instant::now());
         loop {
-            timeout(RENEW_EVERY, changed.changed()).await.ok();
+            timeout_at(beat::after(RENEW_EVERY), changed.changed()).await.ok();
 
             let expiration = self.claims.db.clock().now().to_timestamp().add_ns(CLAIM_NS);
             let renew = |row: &mut R| {

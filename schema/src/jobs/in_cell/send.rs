@@ -6,11 +6,11 @@ use crate::jobs::pages::{self, PAGE_BYTES, Pages};
 use kv::{DomicileId, KvError, StoreId};
 use prost::Message;
 use tables::error::SqlResult;
-use tokio::time::{Duration, Instant, sleep, timeout_at};
-use txn::{ScanOptions, TaskCells, TxnOptions, Values};
+use tokio::time::{Duration, Instant, timeout_at};
+use txn::{ScanOptions, TaskCells, TxnOptions, Values, beat};
 
 /// More often than the brake changes its level.
-const LOOK_EVERY: Duration = Duration::from_millis(200);
+const LOOK_EVERY: Duration = beat::PERIOD;
 
 /// Says whether a cell has done all pages. If not, `pages` stands where the router must go on. `page_rows` is for the cell.
 ///
@@ -89,7 +89,7 @@ impl Remote<'_> {
         let mut heard = Instant::now();
         while heard.elapsed() < SILENCE_MAX {
             self.pages.brake.note_work();
-            sleep(LOOK_EVERY).await;
+            beat::pause(LOOK_EVERY).await;
 
             if timeout_at(heard + SILENCE_MAX, self.ask(None))
                 .await
