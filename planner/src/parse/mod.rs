@@ -172,6 +172,7 @@ impl Parser<'_> {
                 if_not_exists,
                 column_names,
                 storage_parameters,
+                on_commit: ddl::OnCommit::PreserveRows,
                 query,
                 with_data,
             };

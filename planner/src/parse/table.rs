@@ -47,12 +47,8 @@ impl Parser<'_> {
             }
             Persistence::Unsaid | Persistence::Unlogged => name,
         };
-        let parameters = self.storage_parameters()?;
-        if self.are(&["on", "commit"]) {
-            return Err(PlanError::not_supported("ON COMMIT of CREATE TABLE AS").at(self.at()));
-        }
-        if self.eat("as") {
-            return self.create_table_as(name, if_not_exists, vec![], parameters);
+        if ["using", "with", "without", "on", "tablespace", "as"].into_iter().any(|word| self.is(word)) {
+            return self.create_table_as(name, if_not_exists, vec![]);
         }
         let of_type = if self.eat("of") { Some(self.object_name()?) } else { None };
         let is_partition = of_type.is_none() && self.eat_all(&["partition", "of"]);
@@ -65,9 +61,7 @@ impl Parser<'_> {
         if may_be_names && self.is_name() && matches!(self.peek_at(1), Tok::Punct(',' | ')')) {
             let column_names = self.name_list()?;
             self.expect_punct(')')?;
-            let parameters = self.storage_parameters()?;
-            self.expect("as")?;
-            return self.create_table_as(name, if_not_exists, column_names, parameters);
+            return self.create_table_as(name, if_not_exists, column_names);
         }
         let mut table = CreateTable {
             name,
@@ -110,34 +104,10 @@ impl Parser<'_> {
             self.trailing_primary_key(&mut table)?;
         }
         table.partitioning.by = self.partition_by()?;
-        for (word, what) in [("inherits", "INHERITS"), ("using", "USING")] {
-            if self.is(word) && !(word == "using" && self.is_at(1, "heap")) {
-                return Err(PlanError::not_supported(format!("CREATE TABLE ... {what}")).at(self.at()));
-            }
+        if self.is("inherits") {
+            return Err(PlanError::not_supported("CREATE TABLE ... INHERITS").at(self.at()));
         }
-        self.eat_all(&["using", "heap"]);
-        table.storage_parameters = self.storage_parameters()?;
-        if self.is("with") {
-            return Err(self.unexpected_at(self.pos + 1));
-        }
-        self.eat_all(&["without", "oids"]);
-        let at = self.at();
-        if self.eat_all(&["on", "commit"]) {
-            if table.name.schema.as_deref() != Some(TEMPORARY_SCHEMA) {
-                let what = "ON COMMIT can only be used on temporary tables".to_string();
-                return Err(PlanError::new(PlanErrorKind::InvalidTableDefinition(what)).at(at));
-            }
-            if self.eat("drop") {
-                table.on_commit = OnCommit::Drop;
-            } else if self.eat_all(&["delete", "rows"]) {
-                table.on_commit = OnCommit::DeleteRows;
-            } else {
-                self.expect_all(&["preserve", "rows"])?;
-            }
-        }
-        if self.eat("tablespace") {
-            self.tablespace()?;
-        }
+        (table.storage_parameters, table.on_commit) = self.storage_clauses(&table.name)?;
         loop {
             if table.shard_by.is_none() && self.eat_all(&["shard", "by"]) {
                 table.shard_by = Some(self.policy_call()?);
@@ -154,13 +124,54 @@ impl Parser<'_> {
         }
         Ok(Ddl::CreateTable(table))
     }
+
+    /// USING, WITH, ON COMMIT and TABLESPACE of a new table.
+    fn storage_clauses(&mut self, name: &ObjectName) -> Result<(Parameters, OnCommit)> {
+        if self.is("using") && !self.eat_all(&["using", "heap"]) {
+            return Err(PlanError::not_supported("CREATE TABLE ... USING").at(self.at()));
+        }
+        let parameters = self.storage_parameters()?;
+        if self.is("with") {
+            return Err(self.unexpected_at(self.pos + 1));
+        }
+        self.eat_all(&["without", "oids"]);
+
+        let on_commit = self.on_commit(name)?;
+        if self.eat("tablespace") {
+            self.tablespace()?;
+        }
+        Ok((parameters, on_commit))
+    }
+
+    fn on_commit(&mut self, name: &ObjectName) -> Result<OnCommit> {
+        let at = self.at();
+        if !self.eat_all(&["on", "commit"]) {
+            return Ok(OnCommit::PreserveRows);
+        }
+        if name.schema.as_deref() != Some(TEMPORARY_SCHEMA) {
+            let what = "ON COMMIT can only be used on temporary tables".to_string();
+            return Err(PlanError::new(PlanErrorKind::InvalidTableDefinition(what)).at(at));
+        }
+
+        if self.eat("drop") {
+            Ok(OnCommit::Drop)
+        } else if self.eat_all(&["delete", "rows"]) {
+            Ok(OnCommit::DeleteRows)
+        } else {
+            self.expect_all(&["preserve", "rows"])?;
+            Ok(OnCommit::PreserveRows)
+        }
+    }
+
     fn create_table_as(
         &mut self,
         name: ObjectName,
         if_not_exists: bool,
         column_names: Vec<String>,
-        storage_parameters: Parameters,
     ) -> Result<Ddl> {
+        let (storage_parameters, on_commit) = self.storage_clauses(&name)?;
+        self.expect("as")?;
+
         let is_execute = self.is("execute");
         let query = self.inner_statement()?;
         query.refuse_as_of("CREATE TABLE AS")?;
@@ -177,6 +188,7 @@ impl Parser<'_> {
             if_not_exists,
             column_names,
             storage_parameters,
+            on_commit,
             query,
             with_data,
         }))

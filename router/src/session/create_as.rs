@@ -7,7 +7,7 @@ use crate::wire::Wire;
 use datum::{SqlType, TypeId};
 use planner::parse::Statement;
 use planner::parse::ast::{Insert, StatementKind};
-use planner::parse::ddl::{ColumnDef, CreateTable, CreateTableAs, Ddl, ObjectName, OnCommit};
+use planner::parse::ddl::{ColumnDef, CreateTable, CreateTableAs, Ddl, ObjectName};
 use schema::SchemaTransaction;
 use std::sync::Arc;
 use tables::SessionCatalog;
@@ -34,7 +34,7 @@ impl Session {
         if self.txn.schema.has_changes() && create.with_data {
             let (source, declared) = self.source_of_rows(catalog, create, bound, types)?;
             let plan = planning::plan(&source.prepared.statement, &declared, &**catalog)?;
-            Box::pin(self.hold_altered(&plan, &catalog.snapshot)).await?;
+            Box::pin(self.reporter().beside(wire, self.hold_altered(&plan, &catalog.snapshot))).await?;
         }
 
         let before = self.mark_steps();
@@ -143,15 +143,15 @@ impl Session {
             likes: Vec::new(),
             constraints: Vec::new(),
             storage_parameters: create.storage_parameters.clone(),
-            on_commit: OnCommit::PreserveRows,
+            on_commit: create.on_commit,
             locality: None,
             residency: None,
             shard_by: None,
             layout: Default::default(),
             partitioning: Default::default(),
         };
-        let text = &bound.prepared.statement.text;
-        let (_, created) = self.ddl(catalog, text, &Ddl::CreateTable(table)).await?;
+        let (text, ddl) = (&bound.prepared.statement.text, Ddl::CreateTable(table));
+        let (_, created) = Box::pin(self.reporter().beside(wire, self.ddl(catalog, text, &ddl))).await?;
         if !created || !create.with_data {
             return Ok(TAG.to_owned());
         }

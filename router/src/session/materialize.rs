@@ -72,7 +72,8 @@ impl Session {
             {
                 read.extend(plan.versions.iter().map(|(id, _)| *id));
             }
-            Box::pin(self.hold_altered_among(read.into_iter().collect(), &catalog.snapshot)).await?;
+            let read = read.into_iter().collect();
+            Box::pin(self.reporter().beside(wire, self.hold_altered_among(read, &catalog.snapshot))).await?;
         }
 
         let before = self.mark_steps();

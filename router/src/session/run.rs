@@ -421,7 +421,7 @@ impl Session {
                     return Err(SqlError::new(SqlState::ACTIVE_SQL_TRANSACTION, text));
                 }
                 self.check_read_only_change(ddl)?;
-                let emptied = self.use_ddl(ddl, &catalog).await?;
+                let emptied = Box::pin(self.reporter().beside(wire, self.use_ddl(ddl, &catalog))).await?;
                 let tag = match ddl.as_ref() {
                     Ddl::Analyze(statement) => Box::pin(self.analyze_tables(&catalog, statement)).await?,
                     Ddl::SetAutovacuum { is_on } => {
@@ -535,7 +535,7 @@ impl Session {
         }
         if outcome.catalog_changed {
             self.txn.reading.altered_at = self.services.db.clock().now().to_timestamp().max(txn.read_ts());
-            self.note_emptied_at_commit(ddl).await?;
+            self.note_on_commit(ddl).await?;
             self.txn.change_lock_timeout =
                 session.waiter.at_most(self.txn.change_lock_timeout).lock_timeout();
         }

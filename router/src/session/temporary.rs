@@ -21,43 +21,40 @@ impl Session {
         catalog: &Arc<SessionCatalog>,
         ddl: &Ddl,
     ) -> SqlResult<Arc<SessionCatalog>> {
-        let (name, drop_at_commit) = match ddl {
-            Ddl::CreateTable(CreateTable { name, on_commit, .. }) => (name, *on_commit == OnCommit::Drop),
-            Ddl::View(ViewStatement::Create(view)) => (&view.name, false),
-            Ddl::Type(TypeStatement::CreateRange(create)) => (&create.name, false),
-            Ddl::CreateEnum { name, .. }
+        let name = match ddl {
+            Ddl::View(ViewStatement::Create(view)) => &view.name,
+            Ddl::Type(TypeStatement::CreateRange(create)) => &create.name,
+            Ddl::CreateTable(CreateTable { name, .. })
+            | Ddl::CreateEnum { name, .. }
             | Ddl::CreateSequence { name, .. }
             | Ddl::Type(
                 TypeStatement::CreateDomain { name, .. } | TypeStatement::CreateComposite { name, .. },
-            ) => (name, false),
+            ) => name,
             _ => return Ok(catalog.clone()),
         };
-        if name.schema.as_deref() != Some(TEMPORARY_SCHEMA) {
+        if name.schema.as_deref() != Some(TEMPORARY_SCHEMA) || self.temporary_schema.is_some() {
             return Ok(catalog.clone());
         }
-        // IF NOT EXISTS leaves a table that is there as it is.
-        let (snapshot, database) = (&catalog.snapshot, catalog.database_id);
-        let schema = self.temporary_schema.as_ref().and_then(|schema| snapshot.schema(database, schema));
-        let exists =
-            schema.is_some_and(|(schema, _)| snapshot.relation(database, schema, &name.name).is_some());
-        snapshot.check_answered()?;
-        if drop_at_commit && !exists {
-            self.txn.drop_at_commit.push(name.clone());
-        }
-        if self.temporary_schema.is_some() {
-            return Ok(catalog.clone());
-        }
+
+        catalog.snapshot.check_answered()?;
         self.temporary_schema = Some(self.services.temporary_session(self.handle.pid).schema_name().into());
         // Names mean something else now.
         self.catalog = None;
         self.load_catalog(None).await
     }
 
-    /// After a schema change that has had an effect: remembers a new table with ON COMMIT DELETE ROWS.
-    pub(super) async fn note_emptied_at_commit(&mut self, ddl: &Ddl) -> SqlResult<()> {
-        if let Ddl::CreateTable(CreateTable { name, on_commit: OnCommit::DeleteRows, .. }) = ddl {
+    /// After a schema change that has had an effect: remembers a new table that a commit empties or drops.
+    pub(super) async fn note_on_commit(&mut self, ddl: &Ddl) -> SqlResult<()> {
+        if let Ddl::CreateTable(CreateTable { name, on_commit, .. }) = ddl
+            && *on_commit != OnCommit::PreserveRows
+        {
             let made = Box::pin(self.load_catalog(None)).await?.find_relation(name)?;
-            self.emptied_at_commit.extend(made.map(|(_, id)| id));
+            let ids = if *on_commit == OnCommit::Drop {
+                &mut self.txn.drop_at_commit
+            } else {
+                &mut self.emptied_at_commit
+            };
+            ids.extend(made.map(|(_, id)| id));
         }
         Ok(())
     }
@@ -68,9 +65,13 @@ impl Session {
         self.emptied_at_commit.iter().any(|id| used().contains(&schema::Use::write(*id)))
     }
 
-    /// ON COMMIT DELETE ROWS.
-    pub(super) async fn empty_at_commit(&mut self) -> SqlResult<()> {
-        let ids = self.emptied_at_commit.clone();
+    /// A statement on those of some temporary tables that still exist, by their present names. The catalog is that of the system, which
+    /// runs it whichever role the session has by now.
+    async fn statement_on(
+        &mut self,
+        ids: &[u32],
+        make: fn(Vec<ObjectName>) -> Ddl,
+    ) -> SqlResult<(Arc<SessionCatalog>, Ddl)> {
         let name = |table: planner::TableRef| ObjectName {
             database: None,
             schema: Some(TEMPORARY_SCHEMA.to_owned()),
@@ -80,18 +81,27 @@ impl Session {
         };
         let (mut catalog, ddl) = self
             .look_up(None, |catalog| {
-                let names = ids.iter().filter_map(|id| catalog.snapshot.table(*id)).map(name).collect();
-                let ddl = Ddl::Truncate { names, restart_identity: false, cascade: false };
+                let ddl = make(ids.iter().filter_map(|id| catalog.snapshot.table(*id)).map(name).collect());
                 schema::look_ahead(&ddl, catalog);
                 ddl
             })
+            .await?;
+
+        Arc::make_mut(&mut catalog).user_id = catalog::reserved::ROOT_ROLE_ID;
+        Ok((catalog, ddl))
+    }
+
+    /// ON COMMIT DELETE ROWS.
+    pub(super) async fn empty_at_commit(&mut self) -> SqlResult<()> {
+        let ids = self.emptied_at_commit.clone();
+        let (catalog, ddl) = self
+            .statement_on(&ids, |names| Ddl::Truncate { names, restart_identity: false, cascade: false })
             .await?;
 
         // A statement that commits at once leaves its checks to the commit, which would not see the rows any more.
         let txn = self.transaction();
         txn.end_statement().await.map_err(|e| self.name_conflict(e.into()))?;
 
-        Arc::make_mut(&mut catalog).user_id = catalog::reserved::ROOT_ROLE_ID;
         let read_only = std::mem::take(&mut self.txn.read_only);
         let emptied = self.ddl(&catalog, &Arc::from("ON COMMIT DELETE ROWS"), &ddl).await;
         self.txn.read_only = read_only;
@@ -99,15 +109,13 @@ impl Session {
     }
 
     /// ON COMMIT DROP.
-    pub(super) async fn drop_at_commit(&mut self, names: Vec<ObjectName>) -> SqlResult<()> {
-        let mut catalog = self.load_catalog(None).await?;
-        // The system drops them, whichever role the session has by now.
-        Arc::make_mut(&mut catalog).user_id = catalog::reserved::ROOT_ROLE_ID;
+    pub(super) async fn drop_at_commit(&mut self, ids: &[u32]) -> SqlResult<()> {
+        let (catalog, ddl) =
+            self.statement_on(ids, |names| Ddl::DropTable { names, if_exists: true, cascade: true }).await?;
 
-        let ddl = Ddl::DropTable { names, if_exists: true, cascade: true };
         let notices = self.notices.len();
         self.ddl(&catalog, &Arc::from("ON COMMIT DROP"), &ddl).await?;
-        // That one is gone already is nobody's concern.
+        // The client has not asked what goes with them.
         self.notices.truncate(notices);
         Ok(())
     }

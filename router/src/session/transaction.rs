@@ -5,7 +5,6 @@ use super::portal_view::PortalView;
 use crate::wire::backend::TxnState;
 use futures::FutureExt;
 use kv::Timestamp;
-use planner::parse::ddl::ObjectName;
 use schema::{Prepared, Publisher, SchemaTransaction, Uses};
 use std::pin::pin;
 use std::sync::Arc;
@@ -52,8 +51,8 @@ pub struct TxnContext {
     pub may_defer_locks: bool,
     /// Ids and versions of the drafts whose rows it has copied.
     pub copied_drafts: Vec<(u32, u64)>,
-    /// Temporary tables that go when it commits.
-    pub drop_at_commit: Vec<ObjectName>,
+    /// The ids of the temporary tables that go when it commits. Some may be gone.
+    pub drop_at_commit: Vec<u32>,
     pub uses: Uses,
     /// The shortest `lock_timeout` of its schema changes. Their wait comes at COMMIT, when the setting may have been reset.
     pub change_lock_timeout: Option<std::time::Duration>,
@@ -258,8 +257,8 @@ impl Session {
             Box::pin(self.empty_at_commit()).await.map_err(no_retry)?;
         }
         if !self.txn.drop_at_commit.is_empty() {
-            let names = std::mem::take(&mut self.txn.drop_at_commit);
-            Box::pin(self.drop_at_commit(names)).await.map_err(no_retry)?;
+            let ids = std::mem::take(&mut self.txn.drop_at_commit);
+            Box::pin(self.drop_at_commit(&ids)).await.map_err(no_retry)?;
         }
         if self.txn.schema.has_changes() { Box::pin(self.prepare_schema_change()).await } else { Ok(None) }
     }

@@ -48,6 +48,7 @@ pub struct CreateTableAs {
     /// Instead of the query's own, from the first.
     pub column_names: Vec<String>,
     pub storage_parameters: Parameters,
+    pub on_commit: OnCommit,
     pub query: Box<Statement>,
     pub with_data: bool,
 }
