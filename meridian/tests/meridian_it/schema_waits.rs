@@ -51,7 +51,11 @@ async fn a_schema_change_waits_for_the_users_of_its_objects_only() {
         the_older_of_two_changes_goes_on(Scene::new(&demo, "two").await).await;
         a_change_is_in_force_everywhere_when_it_returns(Scene::new(&demo, "force").await).await;
     };
-    tokio::join!(short, a_notice_names_a_writer_that_outlasts_a_lease(&demo));
+    tokio::join!(
+        short,
+        a_notice_names_a_writer_that_outlasts_a_lease(&demo),
+        a_notice_names_the_writer_that_truncate_waits_for(&demo)
+    );
 }
 
 async fn a_reader_holds_up_only_what_it_could_notice(s: Scene) {
@@ -133,21 +137,35 @@ async fn a_change_is_in_force_everywhere_when_it_returns(s: Scene) {
 }
 
 async fn a_notice_names_a_writer_that_outlasts_a_lease(demo: &Demo) {
-    let s = Scene::new(demo, "notice").await;
-    let url = demo.url.replace("sslmode=require", "sslmode=disable").replace("/app?", "/notice?");
+    let change = "alter table t add column w int default 7";
+    let s =
+        until_notice(demo, "notice", [change, "insert into t values (2, 2); commit"], r#"uses table "t""#)
+            .await;
+    assert_eq!(rows(&s.watcher, "select sum(v), sum(w) from t").await, "3|14");
+}
+
+async fn a_notice_names_the_writer_that_truncate_waits_for(demo: &Demo) {
+    let s = until_notice(demo, "emptied", ["truncate t", "commit"], r#"holds a row of table "t""#).await;
+    assert_eq!(rows(&s.watcher, "select count(*) from t").await, "0");
+}
+
+/// Runs `change` behind a writer, which comes to its `end` once a notice has named it with this `reason`.
+async fn until_notice(demo: &Demo, database: &str, [change, end]: [&str; 2], reason: &str) -> Scene {
+    let s = Scene::new(demo, database).await;
+    let url =
+        demo.url.replace("sslmode=require", "sslmode=disable").replace("/app?", &format!("/{database}?"));
     let (changer, mut connection) = tokio_postgres::connect(&url, tokio_postgres::NoTls).await.unwrap();
     run(&s.user, "set application_name = 'slow'; begin; update t set v = 1").await;
 
     let listen = async {
         let message = std::future::poll_fn(|cx| connection.poll_message(cx)).await;
         let Some(Ok(AsyncMessage::Notice(notice))) = message else { panic!("{message:?} is no notice") };
-        let whom =
-            format!(r#"process {} (user "root", application "slow"), which uses table "t""#, s.user_pid);
+        let whom = format!(r#"process {} (user "root", application "slow"), which {reason}"#, s.user_pid);
         assert!(notice.message().ends_with(&whom), "{notice}");
 
         tokio::spawn(connection);
-        run(&s.user, "insert into t values (2, 2); commit").await;
+        run(&s.user, end).await;
     };
-    tokio::join!(run(&changer, "alter table t add column w int default 7"), listen);
-    assert_eq!(rows(&s.watcher, "select sum(v), sum(w) from t").await, "3|14");
+    tokio::join!(run(&changer, change), listen);
+    s
 }

@@ -52,7 +52,8 @@ pub async fn run(
         Ddl::Truncate { restart_identity, .. } => {
             let tables = tables_of(session, statement, notices)?;
             for table in &tables {
-                truncate(txn, table).await?;
+                let emptying = Box::pin(truncate(txn, table));
+                Box::pin(session.waiter.behind_writers(&table.descriptor.name, emptying)).await?;
             }
             let restarts =
                 *restart_identity && !owned_sequences(&session.catalog.snapshot, &tables).is_empty();

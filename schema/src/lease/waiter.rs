@@ -121,7 +121,9 @@ impl Waiter {
                 }
                 Ok(())
             };
-            if let Err(error) = self.within_lock_timeout(held_up).await {
+            if let Err(error) = self.within_lock_timeout(held_up).await
+                && !self.waits.blocking_pids().is_empty()
+            {
                 return error;
             }
         }
@@ -134,6 +136,12 @@ impl Waiter {
             None => work.await,
         }
     }
+
+    /// As `behind_lock`, for long work that may meet the locks of other writers in a table.
+    pub(crate) async fn behind_writers<T>(&self, table: &str, work: impl Future<Output = T>) -> T {
+        let Some(lease) = &self.lease else { return work.await };
+        Wait::amid_work(lease, self, format!("a row of table \"{table}\"")).during(work).await
+    }
 }
 
 /// One wait, which may have several phases.
@@ -143,6 +151,8 @@ pub struct Wait<'a> {
     number: u64,
     /// What it waits for while it knows no user.
     otherwise: String,
+    /// Work goes on while nobody holds it up, and that is not reported.
+    is_amid_work: bool,
     /// The client also waits for whoever holds up a job in these tables.
     pub job_tables: &'a [u32],
     started: Instant,
@@ -160,12 +170,20 @@ impl<'a> Wait<'a> {
             waiter,
             number: shown.last_wait,
             otherwise,
+            is_amid_work: false,
             job_tables: &[],
             started,
             reported: Mutex::new(started),
             users: Mutex::default(),
             job_blockers: Mutex::default(),
         }
+    }
+
+    /// The waits of long work, which needs what others may be holding.
+    pub fn amid_work(lease: &'a Lease, waiter: &'a Waiter, needed: String) -> Wait<'a> {
+        let mut wait = Wait::new(lease, waiter, needed);
+        wait.is_amid_work = true;
+        wait
     }
 
     /// A wait for the answers of routers, and for the users that they name.
@@ -236,7 +254,7 @@ impl<'a> Wait<'a> {
         }
     }
 
-    /// `None`: a job works, and waits for nobody.
+    /// `None`: the change works, and waits for nobody.
     fn describe(&self, survey: &Survey) -> Option<String> {
         let session = |pid| match survey.with_pid(pid) {
             _ if pid == 0 => "a transaction without a session (see pg_prepared_xacts)".to_owned(),
@@ -251,7 +269,7 @@ impl<'a> Wait<'a> {
             named.extend(survey.blocking_pids(self.waiter.pid).into_iter().take(NAMED_MAX).map(holder));
         }
         match named.is_empty() {
-            true => self.job_tables.is_empty().then(|| self.otherwise.clone()),
+            true => (!self.is_amid_work).then(|| self.otherwise.clone()),
             false => Some(named.join("; ")),
         }
     }

@@ -19,6 +19,9 @@ use txn::{Db, Transaction};
 
 /// How often a client that waits for a job asks for whom the job waits.
 const JOB_POLL: Duration = Duration::from_millis(500);
+/// Under a `lock_timeout` it asks so many times within that limit, while the job is young or held up.
+const POLLS_PER_TIMEOUT: u32 = 8;
+const JOB_POLL_MIN: Duration = Duration::from_millis(10);
 /// Changes of one commit among which new tables are looked for.
 const MADE_EMPTY_MAX: usize = 32;
 
@@ -218,16 +221,25 @@ impl Publisher {
     /// Runs `work`, in which a client waits for jobs on these objects, and counts it as waiting for whoever holds these jobs up.
     /// That may be its own transaction. The victim of a deadlock is interrupted by its session.
     pub async fn behind_jobs<T>(&self, ids: &[u32], waiter: &Waiter, work: impl Future<Output = T>) -> T {
-        let mut wait = Wait::new(&self.lease, waiter, "a row that a job needs".to_owned());
+        let mut wait = Wait::amid_work(&self.lease, waiter, "a row that a job needs".to_owned());
         wait.job_tables = ids;
         let uses = sorted(ids.iter().flat_map(|&id| [Use::read(id), Use::write(id)]));
         let question = Question { uses, only_awaited: true, ..Default::default() };
 
+        let shortest = waiter
+            .lock_timeout()
+            .map_or(JOB_POLL, |limit| (limit / POLLS_PER_TIMEOUT).clamp(JOB_POLL_MIN, JOB_POLL));
         let follow = async {
+            let (mut pause, mut earlier) = (shortest, Vec::new());
             loop {
-                tokio::time::sleep(JOB_POLL).await;
-                let round = Box::pin(ask::known(&self.lease, &question, 0)).await;
-                wait.set_users(round.unwrap_or_default().users);
+                txn::beat::pause(pause).await;
+                let users = Box::pin(ask::known(&self.lease, &question, 0)).await.unwrap_or_default().users;
+                pause = if users.is_empty() { JOB_POLL.min(pause + pause / 4) } else { shortest };
+
+                // An answer counts until the next one, which may outlast a short timeout. So one sighting is not enough then.
+                let lasts = |user: &&User| shortest == JOB_POLL || earlier.contains(*user);
+                wait.set_users(users.iter().filter(lasts).copied().collect());
+                earlier = users;
             }
         };
         tokio::select! {

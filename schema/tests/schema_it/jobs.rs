@@ -111,6 +111,38 @@ fn lock_timeout_takes_a_job_back_while_its_obstacle_stays() {
 }
 
 #[test]
+fn lock_timeout_ends_the_wait_of_a_job_only_if_that_is_longer() {
+    in_peace(ONE_REGION, async |world| {
+        let [changer, writer, _] = clients(world).await;
+        changer.lines("SET lock_timeout = 160").await;
+        let commit_after = async |ms| {
+            tokio::time::sleep(Duration::from_millis(ms)).await;
+            writer.lines("COMMIT").await;
+        };
+
+        writer.lines("BEGIN; INSERT INTO t VALUES (4, 4)").await;
+        let begun = tokio::time::Instant::now();
+        assert_eq!(changer.refusal(BUILD).await, "55P03");
+        assert!((160..700).contains(&begun.elapsed().as_millis()), "{:?} of simulated time", begun.elapsed());
+
+        tokio::join!(changer.lines(BUILD), commit_after(150));
+        assert_indexes(world, &writer, "t", 1).await;
+    });
+}
+
+#[test]
+fn a_rewrite_says_that_it_cannot_use_a_sequence() {
+    in_peace(ONE_REGION, async |world| {
+        let [changer, ..] = clients(world).await;
+        changer.lines("CREATE SEQUENCE numbers").await;
+        assert_eq!(
+            changer.refusal("ALTER TABLE t ALTER v TYPE bigint USING nextval('numbers')").await,
+            "0A000"
+        );
+    });
+}
+
+#[test]
 fn an_attached_job_ends_with_its_transaction() {
     in_peace(ONE_REGION, async |world| {
         let [changer, _, admin] = clients(world).await;

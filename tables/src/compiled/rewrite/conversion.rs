@@ -3,7 +3,7 @@
 use super::settings;
 use crate::compiled::stored::{OneTable, bound_insert, contains_nulls, enums, violated_by_some_row};
 use crate::compiled::table::{IndexEntry, TableCodec};
-use crate::error::{SqlError, SqlResult};
+use crate::error::{SqlError, SqlResult, SqlState};
 use catalog::rewrite::{ConversionStep, Rewrite};
 use catalog::{ClusterVersion, Feature, TableDescriptor};
 use datum::{Datum, EvalContext};
@@ -114,6 +114,16 @@ impl Step {
     }
 }
 
+/// A conversion has no catalog, so it also misses the relations that exist.
+fn without_catalog(error: SqlError, table: &TableDescriptor) -> SqlError {
+    if error.code() != SqlState::UNDEFINED_TABLE {
+        return error;
+    }
+    let name = &table.name;
+    SqlError::unsupported(format!("cannot use a sequence or another relation to rewrite table \"{name}\""))
+        .with_hint("Change the table first, and then UPDATE the column.")
+}
+
 /// Both shapes of a table, and the steps from the old one to the new one.
 pub struct Conversion {
     pub old: Shape,
@@ -184,7 +194,8 @@ impl Conversion {
         for step in &self.steps {
             let inputs: Vec<Datum> = step.inputs.iter().map(|id| by_id[*id].clone()).collect();
             for (id, value) in &step.assignments {
-                by_id[*id] = planner::eval(value, &inputs, &[], &[], &step.ctx)?;
+                by_id[*id] = planner::eval(value, &inputs, &[], &[], &step.ctx)
+                    .map_err(|error| without_catalog(error.into(), new_table))?;
                 if !step.allows_dimensions
                     && matches!(&by_id[*id], Datum::Array(array) if array.is_multidimensional())
                 {
