@@ -131,7 +131,9 @@ def ignored_clauses_warn(a, _):
     with a.transaction(force_rollback=True):
         a.execute("CREATE TABLE protocol_quiet (v text) TABLESPACE fast")
         a.execute('CREATE INDEX protocol_v ON protocol_quiet (v) TABLESPACE pg_default')
-    check("warnings", warnings, ['tablespace "fast"'])
+        a.execute("CREATE TABLE protocol_early WITH (fillfactor = 50) (v text)")
+        a.execute("CREATE TABLE protocol_copy WITH (fillfactor = 50) AS SELECT v FROM protocol_early")
+    check("warnings", warnings, ['tablespace "fast"', "WITH (...) before the columns"])
 
 
 def abandoned_temporary_tables_go(a, b):

@@ -19,6 +19,19 @@ impl Parser<'_> {
         }
     }
 
+    /// Takes a `WITH (..)` between the name of a new table and its columns, where PostgreSQL allows none.
+    pub(super) fn ignore_early_parameters(&mut self) -> Result<()> {
+        let start = self.pos;
+        self.storage_parameters()?;
+
+        if self.pos > start && (self.is_punct('(') || self.is("of") || self.is("partition")) {
+            self.warnings.push("WITH (...) before the columns is ignored; put it after them".to_owned());
+        } else {
+            self.pos = start;
+        }
+        Ok(())
+    }
+
     /// Warns of an option of CREATE DATABASE, unless its value says what holds anyway.
     pub(super) fn ignore_database_option(&mut self, option: &str, value: &str) {
         match (option, value.to_ascii_lowercase().as_str()) {
