@@ -535,6 +535,11 @@ impl From<Request> for RequestUnion {
 }
 
 impl Request {
+    /// Whether it is a scan that takes no locks.
+    pub fn is_plain_scan(&self) -> bool {
+        matches!(self, Request::Scan(scan) if scan.lock == 0)
+    }
+
     /// The span that routes the request, is latched and is checked against the range.
     pub fn span(&self) -> Span {
         match self {

@@ -46,11 +46,7 @@ fn is_bulk(batch: &BatchRequest) -> bool {
 
     batch.header.is_background
         || batch.iter().any(|r| matches!(r, Request::WriteBlock(_)))
-        || batch.requests.len() > READS_IN_PLACE_MAX && batch.iter().all(is_plain_scan)
-}
-
-fn is_plain_scan(request: &Request) -> bool {
-    matches!(request, Request::Scan(scan) if scan.lock == 0)
+        || batch.requests.len() > READS_IN_PLACE_MAX && batch.iter().all(Request::is_plain_scan)
 }
 
 /// One range as `Cell::ranges` shows it.
