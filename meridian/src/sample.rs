@@ -65,7 +65,10 @@ pub const TO_TRY: [(&str, &str); 5] = [
     ("show ranges from table customers;", "no region has a copy of another one's rows"),
     ("explain analyze select * from customers;", "who was asked, and what crossed a border"),
     ("select holder, number from cards;", "refused: card numbers do not leave their region"),
-    ("explain residency for by_country(country) on orders;", "what a rule would move, before it is one"),
+    (
+        "explain residency for by_country(country) on orders;",
+        "what a rule would move, and a warning of the key in its way",
+    ),
 ];
 
 /// Serves the router for as long as the sample takes, and loads it.
