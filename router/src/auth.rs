@@ -202,7 +202,8 @@ fn can_become_superuser(snapshot: &CatalogSnapshot, user_id: u32) -> bool {
 }
 
 fn require_admin_certificate(services: &Services, wire: &Wire, user: &str) -> SqlResult<()> {
-    let claims = services.options.tls.as_ref().and_then(|tls| tls.admit(wire.client_certificates()).ok());
+    let claims =
+        services.options.tls.as_ref().and_then(|tls| tls.admit(wire.client_certificates().as_deref()).ok());
     if claims.is_some_and(|claims| claims.role == Some(Identity::Admin)) {
         return Ok(());
     }

@@ -53,8 +53,8 @@ pub use editor::look_ahead;
 pub use explain::is_explainable;
 pub use inspect::{Inspector, check_tables};
 pub use lease::{
-    Entered, Lease, Locker, PreparedChange, PreparedDetails, Routers, StatementWaits, Use, User, Uses,
-    Waiter, Want,
+    Entered, Lease, Locker, PreparedChange, PreparedDetails, REPORT_EVERY, Routers, StatementWaits, Use,
+    User, Uses, Waiter, Want,
 };
 pub use options::{CatalogOptions, DomicileMaker, Premises};
 pub use publish::{Committed, DeferredLocks, Manner, Prepared, Publisher};

@@ -5,6 +5,8 @@ use crate::demo::Demo;
 use crate::sql::{refused, rows, run};
 use tokio_postgres::{AsyncMessage, Client};
 
+const UPDATE: &str = "update t set v = 1";
+
 /// Three sessions in a database of their own with the tables `t` and `other`.
 struct Scene {
     changer: Client,
@@ -54,7 +56,8 @@ async fn a_schema_change_waits_for_the_users_of_its_objects_only() {
     tokio::join!(
         short,
         a_notice_names_a_writer_that_outlasts_a_lease(&demo),
-        a_notice_names_the_writer_that_truncate_waits_for(&demo)
+        a_notice_names_the_writer_that_truncate_waits_for(&demo),
+        a_notice_names_the_holder_of_any_lock(&demo)
     );
 }
 
@@ -138,24 +141,45 @@ async fn a_change_is_in_force_everywhere_when_it_returns(s: Scene) {
 
 async fn a_notice_names_a_writer_that_outlasts_a_lease(demo: &Demo) {
     let change = "alter table t add column w int default 7";
-    let s =
-        until_notice(demo, "notice", [change, "insert into t values (2, 2); commit"], r#"uses table "t""#)
-            .await;
+    let s = until_notice(
+        demo,
+        "notice",
+        [UPDATE, change, "insert into t values (2, 2); commit"],
+        r#"uses table "t""#,
+    )
+    .await;
     assert_eq!(rows(&s.watcher, "select sum(v), sum(w) from t").await, "3|14");
 }
 
 async fn a_notice_names_the_writer_that_truncate_waits_for(demo: &Demo) {
-    let s = until_notice(demo, "emptied", ["truncate t", "commit"], r#"holds a row of table "t""#).await;
+    let s =
+        until_notice(demo, "emptied", [UPDATE, "truncate t", "commit"], r#"holds a row of table "t""#).await;
     assert_eq!(rows(&s.watcher, "select count(*) from t").await, "0");
 }
 
-/// Runs `change` behind a writer, which comes to its `end` once a notice has named it with this `reason`.
-async fn until_notice(demo: &Demo, database: &str, [change, end]: [&str; 2], reason: &str) -> Scene {
+async fn a_notice_names_the_holder_of_any_lock(demo: &Demo) {
+    let behind = async |database, hold, change| {
+        until_notice(demo, database, [hold, change, "commit"], "holds a lock that the statement needs").await
+    };
+    let (locked, copied, promised) = tokio::join!(
+        behind("under_lock", "lock table t", "truncate t"),
+        behind("copied", UPDATE, "create table twin as select * from t for update"),
+        behind("promised", UPDATE, "begin; alter table t add w int default 7; prepare transaction 'p'"),
+    );
+
+    assert_eq!(rows(&locked.watcher, "select count(*) from t").await, "0");
+    assert_eq!(rows(&copied.watcher, "select * from twin").await, "1|1");
+    run(&promised.watcher, "commit prepared 'p'").await;
+    assert_eq!(rows(&promised.watcher, "select * from t").await, "1|1|7");
+}
+
+/// Runs `change` behind a transaction that has run `hold`, and which comes to its `end` once a notice has named it with this `reason`.
+async fn until_notice(demo: &Demo, database: &str, [hold, change, end]: [&str; 3], reason: &str) -> Scene {
     let s = Scene::new(demo, database).await;
     let url =
         demo.url.replace("sslmode=require", "sslmode=disable").replace("/app?", &format!("/{database}?"));
     let (changer, mut connection) = tokio_postgres::connect(&url, tokio_postgres::NoTls).await.unwrap();
-    run(&s.user, "set application_name = 'slow'; begin; update t set v = 1").await;
+    run(&s.user, &format!("set application_name = 'slow'; begin; {hold}")).await;
 
     let listen = async {
         let message = std::future::poll_fn(|cx| connection.poll_message(cx)).await;

@@ -24,7 +24,7 @@ pub struct Others {
     signals: BTreeMap<(i32, i32), JoinHandle<bool>>,
     /// The calls of `pg_stat_statements_reset` that other routers have not heard of.
     pub(super) resets: Vec<StatementKey>,
-    /// Of the schema change or commit that runs.
+    /// The first `Waiter` of an attempt makes them, and the next attempt or the statement's end drops them.
     pub(super) waits: Option<Arc<schema::StatementWaits>>,
 }
 

@@ -259,7 +259,7 @@ impl Session {
 
         // A schema change waits here for what its statement would wait for in PostgreSQL.
         let started = self.txn.schema.has_changes().then(tokio::time::Instant::now);
-        self.interrupts(wire, started).guard(pin!(self.commit_reporting(wire))).await
+        self.interrupts(wire, None, started).guard(pin!(self.commit())).await
     }
 
     async fn simple_query(&mut self, wire: &mut Wire, text: &str) -> SqlResult<()> {

@@ -126,8 +126,8 @@ impl Session {
                 }
                 tag("BEGIN")
             }
-            Command::Commit { chain } => self.end(wire, true, *chain).await,
-            Command::Rollback { chain } => self.end(wire, false, *chain).await,
+            Command::Commit { chain } => self.end(true, *chain).await,
+            Command::Rollback { chain } => self.end(false, *chain).await,
             Command::PrepareTransaction { name } => tag(Box::pin(self.prepare_transaction(name)).await?),
             Command::CommitPrepared { name } => {
                 tag(Box::pin(self.end_prepared(catalog, name, txn::Verdict::Commit)).await?)
@@ -226,8 +226,7 @@ impl Session {
                 Ok(Some(self.rows(wire, &compiled.fields, bound, mode, &rows, &tag)?))
             }
             Command::Citus(call) => {
-                let rows =
-                    Box::pin(self.call_citus(wire, call, (bound, &compiled.plan.parameters), mode)).await?;
+                let rows = Box::pin(self.call_citus(call, (bound, &compiled.plan.parameters), mode)).await?;
                 let tag = format!("SELECT {}", rows.len());
                 Ok(Some(self.rows(wire, &compiled.fields, bound, mode, &rows, &tag)?))
             }
@@ -362,12 +361,7 @@ impl Session {
         }
     }
 
-    pub(super) async fn end(
-        &mut self,
-        wire: &mut Wire,
-        commit: bool,
-        chain: bool,
-    ) -> SqlResult<Option<String>> {
+    pub(super) async fn end(&mut self, commit: bool, chain: bool) -> SqlResult<Option<String>> {
         let (failed, block) = (self.txn.failed, self.txn.block);
         let (read_only, as_of) = (self.txn.read_only, self.txn.as_of);
         let level = chain.then(|| self.shared.settings.lock().isolation());
@@ -387,10 +381,7 @@ impl Session {
         }
         let done = if commit && !failed {
             // Another attempt would find no transaction, and succeed.
-            self.commit_reporting(wire)
-                .await
-                .map(|()| "COMMIT")
-                .map_err(|error| error.with_retry(Retry::Never))
+            self.commit().await.map(|()| "COMMIT").map_err(|error| error.with_retry(Retry::Never))
         } else {
             self.rollback().await;
             Ok("ROLLBACK")

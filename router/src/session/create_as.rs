@@ -34,7 +34,7 @@ impl Session {
         if self.txn.schema.has_changes() && create.with_data {
             let (source, declared) = self.source_of_rows(catalog, create, bound, types)?;
             let plan = planning::plan(&source.prepared.statement, &declared, &**catalog)?;
-            Box::pin(self.reporter().beside(wire, self.hold_altered(&plan, &catalog.snapshot))).await?;
+            Box::pin(self.hold_altered(&plan, &catalog.snapshot)).await?;
         }
 
         let before = self.mark_steps();
@@ -151,7 +151,7 @@ impl Session {
             partitioning: Default::default(),
         };
         let (text, ddl) = (&bound.prepared.statement.text, Ddl::CreateTable(table));
-        let (_, created) = Box::pin(self.reporter().beside(wire, self.ddl(catalog, text, &ddl))).await?;
+        let (_, created) = Box::pin(self.ddl(catalog, text, &ddl)).await?;
         if !created || !create.with_data {
             return Ok(TAG.to_owned());
         }

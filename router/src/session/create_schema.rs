@@ -32,7 +32,7 @@ impl Session {
                 if_not_exists: false,
                 owner: owner.map(str::to_owned),
             };
-            let (tag, _) = Box::pin(self.reporter().beside(wire, self.ddl(catalog, text, &schema))).await?;
+            let (tag, _) = Box::pin(self.ddl(catalog, text, &schema)).await?;
 
             let path: Vec<String> =
                 [name.to_owned()].into_iter().chain(catalog.search_path.iter().cloned()).collect();

@@ -4,7 +4,6 @@ use super::Session;
 use super::prepared::Prepared;
 use super::run::{Bound, Mode, read_only};
 use super::transaction::Block;
-use crate::wire::Wire;
 use catalog::row::IndexCodec;
 use catalog::{IndexDescriptor, LocalityKind, TableDescriptor};
 use datum::{Datum, SqlType, TypeId};
@@ -102,7 +101,6 @@ impl Session {
     /// For the client, or for a retry.
     pub(super) async fn call_citus(
         &mut self,
-        wire: &mut Wire,
         call: &CitusCall,
         (bound, types): (&Bound, &[SqlType]),
         mode: Mode,
@@ -123,12 +121,12 @@ impl Session {
         }
         let text = &bound.prepared.statement.text;
         let before = self.mark_steps();
-        let changed = Box::pin(self.reporter().beside(wire, self.change_tables(&changes, text))).await;
+        let changed = Box::pin(self.change_tables(&changes, text)).await;
         self.txn.block = block;
         self.end_steps(before, changed)?;
 
         if mode.autocommit {
-            self.commit_reporting(wire).await?;
+            self.commit().await?;
         }
         Ok(vec![vec![Datum::Void]; changes.len()])
     }

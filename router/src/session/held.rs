@@ -36,10 +36,6 @@ impl Session {
             return Ok(());
         }
 
-        // The search for deadlocks knows only the waits that are shown.
-        let is_shown = self.shared.others.lock().waits.is_some();
-        let _shown = (!is_shown).then(|| self.reporter());
-
         // The statement's text may hold values of rows, which the job's row must not.
         let names: Vec<String> =
             ids.iter().filter_map(|id| snapshot.table(*id)).map(|t| t.descriptor.name.clone()).collect();

@@ -10,12 +10,14 @@
 use super::Session;
 use super::run::{timed_out, until};
 use super::shared::SessionShared;
+use super::waits::Reporter;
 use crate::server::SessionHandle;
 use crate::signals::Demand;
 use crate::wire::hangup::Hangup;
 use crate::wire::{Wire, WireError};
 use futures::{FutureExt, task::AtomicWaker};
 use parking_lot::Mutex;
+use planner::parse::ast::StatementKind;
 use schema::{Committed, SchemaTransaction, Waiter};
 use std::pin::Pin;
 use std::sync::Arc;
@@ -67,12 +69,13 @@ pub(super) struct Interrupts {
     shield: Arc<CommitShield>,
     deadline: Option<Instant>,
     hangup: Hangup,
+    reporter: Reporter,
 }
 
 impl Interrupts {
-    /// Runs `work` until it ends or is interrupted.
+    /// Runs `work` until it ends or is interrupted, and reports its waits meanwhile.
     pub async fn guard<T>(self, mut work: Pin<&mut impl Future<Output = SqlResult<T>>>) -> SqlResult<T> {
-        let Interrupts { handle, shield, deadline, hangup } = self;
+        let Interrupts { handle, shield, deadline, hangup, mut reporter } = self;
         shield.is_raised.store(false, Ordering::Relaxed);
         handle.signals.begin_statement();
 
@@ -84,6 +87,7 @@ impl Interrupts {
             },
             () = until(deadline) => timed_out(),
             done = &mut work => return done,
+            never = reporter.report_forever() => never,
             () = hangup.noticed() => WireError::Closed.into(),
         };
         if !shield.is_raised.load(Ordering::Relaxed) {
@@ -126,8 +130,13 @@ impl SessionShared {
 }
 
 impl Session {
-    /// `started`: from when `statement_timeout` counts, if it applies.
-    pub(super) fn interrupts(&self, wire: &Wire, started: Option<Instant>) -> Interrupts {
+    /// `statement`: the one that begins. `started`: from when `statement_timeout` counts, if it applies.
+    pub(super) fn interrupts(
+        &self,
+        wire: &Wire,
+        statement: Option<&StatementKind>,
+        started: Option<Instant>,
+    ) -> Interrupts {
         let settings = self.shared.settings.lock();
         let derived = settings.derived();
         let deadline = started.zip(derived.statement_timeout).map(|(started, limit)| started + limit);
@@ -137,6 +146,7 @@ impl Session {
             shield: self.shield.clone(),
             deadline,
             hangup: derived.connection_check_interval.map(|every| wire.hangup(every)).unwrap_or_default(),
+            reporter: self.reporter(wire, statement),
         }
     }
 

@@ -73,7 +73,7 @@ impl Session {
                 read.extend(plan.versions.iter().map(|(id, _)| *id));
             }
             let read = read.into_iter().collect();
-            Box::pin(self.reporter().beside(wire, self.hold_altered_among(read, &catalog.snapshot))).await?;
+            Box::pin(self.hold_altered_among(read, &catalog.snapshot)).await?;
         }
 
         let before = self.mark_steps();
@@ -89,8 +89,7 @@ impl Session {
         bound: &Bound,
     ) -> SqlResult<String> {
         let (text, ddl) = (&bound.prepared.statement.text, Ddl::View(statement.clone()));
-        let (tag, has_changed) =
-            Box::pin(self.reporter().beside(wire, self.ddl(catalog, text, &ddl))).await?;
+        let (tag, has_changed) = Box::pin(self.ddl(catalog, text, &ddl)).await?;
         if !has_changed {
             return Ok(tag);
         }

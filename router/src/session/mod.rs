@@ -7,6 +7,7 @@
 //! shortcut     what a plan needs checked only once for each catalog
 //! short        an attempt that goes by a shortcut
 //! write        INSERT, UPDATE and DELETE, once their source is open
+//! change       a statement that changes the schema
 //! analyze      EXPLAIN ANALYZE
 //! check        CHECK TABLE
 //! explain      the rows of EXPLAIN, as text or JSON
@@ -46,6 +47,7 @@
 mod absent;
 pub mod activity;
 mod analyze;
+mod change;
 mod check;
 mod check_queries;
 mod extended;

@@ -72,7 +72,7 @@ impl Session {
         self.begin_statement();
         let started = Instant::now();
         let done = self
-            .interrupts(wire, Some(started))
+            .interrupts(wire, None, Some(started))
             .guard(pin!(rest.give(Some(&mut *wire), &ctx, rows_max)))
             .await;
         self.track_portion(&portal.prepared, started.elapsed(), rest, &done);

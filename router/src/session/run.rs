@@ -4,12 +4,12 @@ use super::prepared::{Prepared, Suspended, Verb};
 use super::source::Source;
 use super::transaction::Block;
 use super::write::WriteInput;
-use super::{Session, materialize, slots};
+use super::{Session, slots};
 use crate::wire::{Wire, WireError, backend};
 use datum::Datum;
 use futures::future::BoxFuture;
 use planner::parse::ast::StatementKind;
-use planner::parse::ddl::{Ddl, ObjectName};
+use planner::parse::ddl::ObjectName;
 use planner::plan::{Plan, PlanKind};
 use planner::{CatalogView, Relation};
 use schema::check_by_row;
@@ -149,7 +149,7 @@ impl Session {
         let mut attempts_left = if is_first { ATTEMPTS_MAX } else { 0 };
         loop {
             let result = self
-                .interrupts(wire, Some(timed_from))
+                .interrupts(wire, Some(&bound.prepared.statement.kind), Some(timed_from))
                 .guard(pin!(self.run_attempts(wire, bound, mode)))
                 .await;
             if !result.as_ref().is_err_and(super::waits::is_deadlock)
@@ -232,6 +232,7 @@ impl Session {
                 _ => self.attempt += 1,
             }
             self.recover(error, true).await?;
+            self.shared.forget_waits();
             self.services.metrics.retries.inc();
             pause_before(&self.services.db, self.attempt).await;
         }
@@ -385,9 +386,7 @@ impl Session {
         self.read_past(time, &compiled.plan, &catalog).await?;
         self.shared.read_only.store(self.txn.read_only, std::sync::atomic::Ordering::Relaxed);
         if self.txn.schema.has_changes() && !matches!(compiled.kind, CompiledKind::Other) {
-            // Notices of this wait can reach the client only before the statement's output.
-            Box::pin(self.reporter().beside(wire, self.hold_altered(&compiled.plan, &catalog.snapshot)))
-                .await?;
+            Box::pin(self.hold_altered(&compiled.plan, &catalog.snapshot)).await?;
         }
         match (&compiled.plan.kind, &compiled.kind) {
             _ if bound.prepared.statement.kind.open_current_of().is_some() => {
@@ -406,59 +405,10 @@ impl Session {
                 Ok(done.map_or(Finished::Written, Finished::tag))
             }
             (PlanKind::Ddl(ddl), _) => {
-                for warning in &bound.prepared.statement.warnings {
-                    self.notice(SqlError::warning(SqlState::WARNING, warning.clone()));
-                }
-                if mode.autocommit {
-                    self.consider_deferring(std::slice::from_ref(&bound.prepared));
-                }
-                if let Ddl::Reindex(reindex) = ddl.as_ref()
-                    && let Some(name) = reindex
-                        .standing_alone()
-                        .filter(|_| self.txn.block == super::transaction::Block::Explicit)
-                {
-                    let text = format!("{name} cannot run inside a transaction block");
-                    return Err(SqlError::new(SqlState::ACTIVE_SQL_TRANSACTION, text));
-                }
-                self.check_read_only_change(ddl)?;
-                let emptied = Box::pin(self.reporter().beside(wire, self.use_ddl(ddl, &catalog))).await?;
-                let tag = match ddl.as_ref() {
-                    Ddl::Analyze(statement) => Box::pin(self.analyze_tables(&catalog, statement)).await?,
-                    Ddl::SetAutovacuum { is_on } => {
-                        catalog.allow_change(ddl)?;
-                        Box::pin(self.switch_autovacuum(*is_on)).await?
-                    }
-                    Ddl::CreateSchemaWith { name, owner, elements } => {
-                        let (schema, text) =
-                            ((name.as_str(), owner.as_deref()), &bound.prepared.statement.text);
-                        Box::pin(self.create_schema_with(wire, &catalog, schema, elements, text)).await?
-                    }
-                    Ddl::AlterRoleSet { .. } | Ddl::AlterDatabaseSet { .. } => {
-                        let (ddl, text) = (self.with_checked_setting(ddl)?, &bound.prepared.statement.text);
-                        Box::pin(self.reporter().beside(wire, self.ddl(&catalog, text, &ddl))).await?.0
-                    }
-                    Ddl::View(statement) if materialize::has_rows(statement) => {
-                        Box::pin(self.materialize(wire, &catalog, statement, bound)).await?
-                    }
-                    Ddl::CreateTableAs(create) => {
-                        let types = &compiled.plan.parameters;
-                        self.create_table_as(wire, &catalog, create, bound, types).await?
-                    }
-                    _ => {
-                        let ddl = super::planning::with_parameters(
-                            ddl,
-                            bound.prepared.statement.parameters,
-                            &bound.params,
-                        )?;
-                        let text = &bound.prepared.statement.text;
-                        Box::pin(self.reporter().beside(wire, self.ddl(&catalog, text, &ddl))).await?.0
-                    }
-                };
-                emptied.into_iter().for_each(|id| self.update_at_commit(id, None));
-                if mode.autocommit {
-                    self.commit_reporting(wire).await?;
-                }
-                Ok(Finished::tag(tag))
+                let types = &compiled.plan.parameters;
+                Box::pin(self.change_schema(wire, &catalog, ddl, (bound, types), mode))
+                    .await
+                    .map(Finished::tag)
             }
             (PlanKind::Explain(e), _) => {
                 let rows = Box::pin(self.explain(wire, e, bound, &catalog, mode)).await?;
@@ -509,37 +459,6 @@ impl Session {
             }
             _ => Err(SqlError::internal("a plan of no kind")),
         }
-    }
-
-    /// A schema change; gives its tag, and whether it changed anything.
-    pub(super) async fn ddl(
-        &mut self,
-        catalog: &Arc<SessionCatalog>,
-        text: &Arc<str>,
-        ddl: &Ddl,
-    ) -> SqlResult<(String, bool)> {
-        if self.txn.read_only {
-            return Err(read_only("a schema change"));
-        }
-        self.refuse_pending(catalog, ddl)?;
-        self.notice_migration(ddl, catalog);
-        let catalog = &self.with_temporary_schema(catalog, ddl).await?;
-        let txn = self.transaction();
-        txn.begin_statement();
-        let session = self.ddl_session(catalog, &super::distribute::description(ddl, text));
-        let outcome = self.services.catalog.execute_ddl(&txn, &mut self.txn.schema, &session, ddl).await?;
-        // A statement that has not deferred may have waited, and sent notices.
-        self.txn.may_defer_locks &= self.txn.schema.deferred_locks().is_some();
-        for notice in outcome.notices {
-            self.notice(notice);
-        }
-        if outcome.catalog_changed {
-            self.txn.reading.altered_at = self.services.db.clock().now().to_timestamp().max(txn.read_ts());
-            self.note_on_commit(ddl).await?;
-            self.txn.change_lock_timeout =
-                session.waiter.at_most(self.txn.change_lock_timeout).lock_timeout();
-        }
-        Ok((outcome.tag, outcome.catalog_changed))
     }
 
     /// For an attempt that is taken back.

@@ -41,7 +41,7 @@ impl Session {
                 return Ok(Finished::Tag("BEGIN".into()));
             }
             Work::Commit => {
-                return Ok(self.end(wire, true, false).await?.map_or(Finished::Written, Finished::tag));
+                return Ok(self.end(true, false).await?.map_or(Finished::Written, Finished::tag));
             }
             Work::Row(single) if is_query && mode.rows_max == 0 => {
                 return self.select_one(wire, bound, mode, shortcut, single).await;

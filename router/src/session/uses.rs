@@ -68,8 +68,6 @@ impl Session {
             return Ok(());
         };
 
-        let is_shown = self.shared.others.lock().waits.is_some();
-        let _shown = (!is_shown).then(|| self.reporter());
         let waiter = self.waiter();
         if Publisher::new(lease).wait_for_prepared(uses, &waiter).await? {
             self.transaction().refresh("a prepared transaction has changed what this one has read").await?;

@@ -3,55 +3,82 @@
 use super::Session;
 use super::shared::SessionShared;
 use crate::wire::Wire;
-use schema::{StatementWaits, Uses, Waiter};
+use crate::wire::notices::NoticeSender;
+use planner::parse::ast::StatementKind;
+use schema::{Lease, REPORT_EVERY, StatementWaits, Uses, Waiter};
 use std::sync::Arc;
-use tables::error::{SqlError, SqlResult, SqlState};
+use std::task::Poll;
+use tables::error::{SqlError, SqlState};
+use tokio::time::{Instant, timeout};
 
-/// Shows the waits of one statement until it is dropped.
+/// Tells the client of the waits of one statement. Other sessions see these waits until it is dropped.
 pub(super) struct Reporter {
     shared: Arc<SessionShared>,
-    waits: Arc<StatementWaits>,
+    notices: NoticeSender,
+    pid: i32,
+    /// The router's lease, if the statement or its transaction changes the schema. Then the waits for all locks are reported.
+    of_change: Option<Arc<Lease>>,
 }
 
 impl Reporter {
-    /// Sends notices while `work` runs. The statement has written no output yet, and may be tried again all the same.
-    pub async fn beside<T>(self, wire: &mut Wire, work: impl Future<Output = T>) -> T {
-        let report = async {
-            loop {
-                let notice = self.waits.next_notice().await;
-                if self.shared.settings.lock().derived().min_messages < 1 {
-                    wire.error(&notice);
-                    // The connection finds the same error after the statement.
-                    let _ = wire.flush().await;
-                    wire.set_mark();
-                }
+    /// Poll it after each poll of the statement: nothing wakes it when an attempt makes its first `Waiter`.
+    pub async fn report_forever<T>(&mut self) -> T {
+        let change = self.of_change.take().map(|lease| (lease, Instant::now()));
+        loop {
+            let notice = match &change {
+                Some((lease, started)) => Box::pin(self.notice_of_any_wait(lease, *started)).await,
+                None => self.notice_of_waiter().await,
+            };
+            if self.shared.settings.lock().derived().min_messages < 1 {
+                self.notices.send(&notice).await;
             }
-        };
-        tokio::select! {
-            biased;
-            done = work => done,
-            never = report => never,
         }
+    }
+
+    async fn notice_of_waiter(&self) -> SqlError {
+        std::future::poll_fn(|cx| self.waits().map_or(Poll::Pending, |waits| waits.poll_notice(cx))).await
+    }
+
+    /// A `Waiter` knows better what it waits for, so the cluster is asked only while none waits.
+    async fn notice_of_any_wait(&self, lease: &Lease, started: Instant) -> SqlError {
+        loop {
+            if let Ok(notice) = timeout(REPORT_EVERY, self.notice_of_waiter()).await {
+                return notice;
+            }
+            if self.waits().is_none_or(|waits| waits.is_empty())
+                && let Some(notice) = lease.report_blockers(self.pid, started.elapsed()).await
+            {
+                return notice;
+            }
+        }
+    }
+
+    fn waits(&self) -> Option<Arc<StatementWaits>> {
+        self.shared.others.lock().waits.clone()
     }
 }
 
 impl Drop for Reporter {
     fn drop(&mut self) {
-        self.shared.others.lock().waits = None;
+        self.shared.forget_waits();
+    }
+}
+
+impl SessionShared {
+    /// A job that is taken back may go on waiting, which must not count for the next attempt or statement.
+    pub(super) fn forget_waits(&self) {
+        self.others.lock().waits = None;
     }
 }
 
 impl Session {
-    pub(super) fn reporter(&self) -> Reporter {
-        let waits = self.shared.others.lock().waits.insert(Arc::default()).clone();
-        Reporter { shared: self.shared.clone(), waits }
-    }
-
-    /// As `commit`, with notices while a schema change waits.
-    pub(super) async fn commit_reporting(&mut self, wire: &mut Wire) -> SqlResult<()> {
-        match self.txn.schema.has_changes() {
-            true => Box::pin(self.reporter().beside(wire, self.commit())).await,
-            false => self.commit().await,
+    pub(super) fn reporter(&self, wire: &Wire, statement: Option<&StatementKind>) -> Reporter {
+        let is_change = matches!(statement, Some(StatementKind::Ddl(_))) || self.txn.schema.has_changes();
+        Reporter {
+            shared: self.shared.clone(),
+            notices: wire.notice_sender(),
+            pid: self.handle.pid,
+            of_change: if is_change { self.services.catalog.lease().cloned() } else { None },
         }
     }
 
@@ -61,7 +88,7 @@ impl Session {
 
     pub(super) fn waiter_with(&self, uses: &Uses) -> Waiter {
         let lock_timeout = self.shared.settings.lock().derived().lock_timeout;
-        let waits = self.shared.others.lock().waits.clone().unwrap_or_default();
+        let waits = self.shared.others.lock().waits.get_or_insert_default().clone();
         uses.waiter(self.handle.pid, lock_timeout, waits)
     }
 }

@@ -16,22 +16,11 @@ const FIELD_BYTES: usize = 18;
 impl Wire {
     /// ErrorResponse or NoticeResponse.
     pub fn error(&mut self, error: &SqlError) {
-        self.strings(|out| backend::error(out, error));
+        strings(&mut self.out, self.encoding, |out| backend::error(out, error));
     }
 
     pub fn parameter_status(&mut self, name: &str, value: &str) {
-        self.strings(|out| backend::parameter_status(out, name, value));
-    }
-
-    /// Writes a message that is all text.
-    fn strings(&mut self, write: impl FnOnce(&mut BytesMut)) {
-        let start = self.out.len();
-        write(&mut self.out);
-        if let Some(encoding) = self.encoding {
-            let body = self.out.split_off(start + HEAD_BYTES);
-            self.out.put_slice(&encoding.encode_lossily(&body));
-            set_len(&mut self.out, start + 1);
-        }
+        strings(&mut self.out, self.encoding, |out| backend::parameter_status(out, name, value));
     }
 
     pub fn row_description(&mut self, fields: &[Field], format: impl Fn(usize) -> i16) {
@@ -47,6 +36,17 @@ impl Wire {
             rest = &rest[end + FIELD_BYTES + 1..];
         }
         set_len(&mut self.out, start + 1);
+    }
+}
+
+/// Writes a message that is all text.
+pub(super) fn strings(out: &mut BytesMut, encoding: Option<Encoding>, write: impl FnOnce(&mut BytesMut)) {
+    let start = out.len();
+    write(out);
+    if let Some(encoding) = encoding {
+        let body = out.split_off(start + HEAD_BYTES);
+        out.put_slice(&encoding.encode_lossily(&body));
+        set_len(out, start + 1);
     }
 }
 

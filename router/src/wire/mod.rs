@@ -10,11 +10,14 @@ pub mod hangup;
 pub mod keepalive;
 pub mod row;
 pub mod scram;
+mod stream;
 pub mod socket;
+pub mod notices;
 pub mod startup;
 
 pub use frontend::{Bind, Frontend};
-pub use socket::{AfterBind, Socket, Wire, WireError};
+pub use socket::{AfterBind, Wire, WireError};
+pub use stream::Socket;
 
 /// Longest message that a client may send in the query phase, bytes.
 pub const MESSAGE_BYTES_MAX: usize = 256 << 20;

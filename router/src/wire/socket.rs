@@ -1,18 +1,15 @@
-//! The connection's bytes: a plain or TLS stream, a read buffer, and an output buffer that is sent in large pieces.
+//! The connection's bytes: its stream, a read buffer, and an output buffer that is sent in large pieces.
 //!
 //! Invariant: `out` always holds whole messages behind what was already sent, also when a future that was flushing is
 //! dropped (a cancel), because the buffer moves on only by what the socket took.
 
 use super::hangup::Hangup;
 use super::keepalive::Keepalive;
+use super::stream::{Socket, Stream};
 use super::{Frontend, MESSAGE_BYTES_MAX, OUTPUT_BYTES_FLUSH};
 use bytes::{Buf, Bytes, BytesMut};
-use std::pin::Pin;
-use std::task::{Context, Poll};
 use tables::activity::Encryption;
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadBuf};
-use tokio::net::TcpStream;
-use tokio_rustls::server::TlsStream;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 /// Bytes of buffer that a connection keeps between statements; what a big message needed beyond is given back.
 const BUFFER_BYTES_KEPT: usize = 256 << 10;
@@ -39,64 +36,9 @@ pub enum WireError {
     Closed,
 }
 
-/// A client's stream, before or after TLS.
-pub enum Socket {
-    Plain(TcpStream),
-    Tls(Box<TlsStream<TcpStream>>),
-    /// The simulator has no sockets.
-    Memory(tokio::io::DuplexStream),
-}
-
-impl Socket {
-    pub fn tcp(&self) -> Option<&TcpStream> {
-        match self {
-            Socket::Plain(tcp) => Some(tcp),
-            Socket::Tls(tls) => Some(tls.get_ref().0),
-            Socket::Memory(_) => None,
-        }
-    }
-}
-
-impl AsyncRead for Socket {
-    fn poll_read(
-        self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        buf: &mut ReadBuf<'_>,
-    ) -> Poll<std::io::Result<()>> {
-        match self.get_mut() {
-            Socket::Plain(s) => Pin::new(s).poll_read(cx, buf),
-            Socket::Memory(s) => Pin::new(s).poll_read(cx, buf),
-            Socket::Tls(s) => Pin::new(s.as_mut()).poll_read(cx, buf),
-        }
-    }
-}
-impl AsyncWrite for Socket {
-    fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<std::io::Result<usize>> {
-        match self.get_mut() {
-            Socket::Plain(s) => Pin::new(s).poll_write(cx, buf),
-            Socket::Memory(s) => Pin::new(s).poll_write(cx, buf),
-            Socket::Tls(s) => Pin::new(s.as_mut()).poll_write(cx, buf),
-        }
-    }
-    fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<std::io::Result<()>> {
-        match self.get_mut() {
-            Socket::Plain(s) => Pin::new(s).poll_flush(cx),
-            Socket::Memory(s) => Pin::new(s).poll_flush(cx),
-            Socket::Tls(s) => Pin::new(s.as_mut()).poll_flush(cx),
-        }
-    }
-    fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<std::io::Result<()>> {
-        match self.get_mut() {
-            Socket::Plain(s) => Pin::new(s).poll_shutdown(cx),
-            Socket::Memory(s) => Pin::new(s).poll_shutdown(cx),
-            Socket::Tls(s) => Pin::new(s.as_mut()).poll_shutdown(cx),
-        }
-    }
-}
-
 /// One connection, ready for messages.
 pub struct Wire {
-    socket: Socket,
+    pub(super) stream: Stream,
     read: BytesMut,
     /// Whole messages that wait to be sent.
     pub out: BytesMut,
@@ -118,7 +60,7 @@ pub struct Mark {
 impl Wire {
     pub fn new(socket: Socket) -> Wire {
         Wire {
-            socket,
+            stream: Stream::new(socket),
             read: BytesMut::with_capacity(8 << 10),
             out: BytesMut::with_capacity(8 << 10),
             encoding: None,
@@ -130,7 +72,7 @@ impl Wire {
 
     /// Checks at intervals whether the client has gone.
     pub fn hangup(&self, every: std::time::Duration) -> Hangup {
-        self.socket.tcp().map(|tcp| Hangup::new(tcp, every)).unwrap_or_default()
+        self.stream.with_socket(|socket| socket.tcp().map(|tcp| Hangup::new(tcp, every))).unwrap_or_default()
     }
 
     /// Applies the settings to the socket if they have changed.
@@ -138,17 +80,18 @@ impl Wire {
         if self.keepalive.replace(wanted) == Some(wanted) {
             return;
         }
-        if let Some(Err(error)) = self.socket.tcp().map(|tcp| wanted.apply(tcp)) {
+        if let Some(Err(error)) = self.stream.with_socket(|socket| socket.tcp().map(|tcp| wanted.apply(tcp)))
+        {
             tracing::warn!(%error, "TCP keep-alives could not be set");
         }
     }
 
     /// The verified certificates that the client has shown.
-    pub fn client_certificates(&self) -> Option<&[rustls::pki_types::CertificateDer<'static>]> {
-        match &self.socket {
+    pub fn client_certificates(&self) -> Option<Vec<rustls::pki_types::CertificateDer<'static>>> {
+        self.stream.with_socket(|socket| match socket {
             Socket::Plain(_) | Socket::Memory(_) => None,
-            Socket::Tls(stream) => stream.get_ref().1.peer_certificates(),
-        }
+            Socket::Tls(stream) => stream.get_ref().1.peer_certificates().map(<[_]>::to_vec),
+        })
     }
 
     /// Gives the stream back for a TLS handshake.
@@ -159,7 +102,7 @@ impl Wire {
         if self.read.has_remaining() {
             return Err(WireError::Protocol("received unencrypted data after SSL request".to_owned()));
         }
-        Ok(self.socket)
+        Ok(self.stream.into_socket().expect("no statement runs before the handshake"))
     }
     /// The next message of the query phase. Cancel-safe.
     ///
@@ -261,7 +204,7 @@ impl Wire {
             self.read = BytesMut::new();
         }
         self.read.reserve(8 << 10);
-        if self.socket.read_buf(&mut self.read).await? == 0 {
+        if self.stream.read_buf(&mut self.read).await? == 0 {
             return Err(WireError::Closed);
         }
         Ok(())
@@ -274,7 +217,7 @@ impl Wire {
         if self.out.has_remaining() {
             self.sendings += 1;
             while self.out.has_remaining() {
-                match self.socket.write(&self.out).await? {
+                match self.stream.write(&self.out).await? {
                     0 => return Err(WireError::Closed),
                     // Unlike `advance`, this lets the next answer use the same cache lines.
                     sent if sent == self.out.len() => self.out.clear(),
@@ -285,7 +228,7 @@ impl Wire {
                 self.out = BytesMut::with_capacity(8 << 10);
             }
         }
-        self.socket.flush().await?;
+        self.stream.flush().await?;
         Ok(())
     }
     /// Sends the output if it has reached `OUTPUT_BYTES_FLUSH`.
@@ -325,15 +268,15 @@ impl Wire {
 
     /// `None` for a connection without TLS.
     pub fn encryption(&self) -> Option<Encryption> {
-        match &self.socket {
+        self.stream.with_socket(|socket| match socket {
             Socket::Plain(_) | Socket::Memory(_) => None,
             Socket::Tls(stream) => super::encryption::of(stream.get_ref().1),
-        }
+        })
     }
 
     /// Closes the stream in order (TLS close_notify).
     pub async fn shutdown(&mut self) {
-        let _ = self.socket.shutdown().await;
+        let _ = self.stream.shutdown().await;
     }
 }
 

@@ -48,5 +48,5 @@ pub(crate) use message::{Fence, Question};
 pub use message::{Use, User};
 pub use prepared::{PreparedChange, PreparedDetails};
 pub use uses::{Entered, Uses};
-pub(crate) use waiter::Wait;
-pub use waiter::{StatementWaits, Waiter};
+pub(crate) use waiter::{LOOKS_PER_TIMEOUT, Wait};
+pub use waiter::{REPORT_EVERY, StatementWaits, Waiter};

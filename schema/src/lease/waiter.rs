@@ -2,27 +2,31 @@
 
 use super::holder::Lease;
 use super::message::User;
+use futures::task::AtomicWaker;
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::task::{Context, Poll};
 use tables::activity::Survey;
 use tables::error::{SqlError, SqlResult, SqlState};
 use tables::snapshot::Object;
-use tokio::sync::Notify;
 use tokio::time::{Duration, Instant, sleep, sleep_until, timeout};
 
-const REPORT_EVERY: Duration = Duration::from_secs(10);
+/// How often a schema change says for whom it waits.
+pub const REPORT_EVERY: Duration = Duration::from_secs(10);
 /// Sessions that one report names.
 const NAMED_MAX: usize = 10;
 /// The pause between two searches for a deadlock doubles from the first of these to the second.
 const SEARCH_PAUSE_MIN: Duration = Duration::from_millis(40);
 const SEARCH_PAUSE_MAX: Duration = Duration::from_secs(1);
+/// How often within its `lock_timeout` a client looks whether its job is still held up.
+pub(crate) const LOOKS_PER_TIMEOUT: u32 = 8;
 
 /// What the waits of one statement show to its session. A statement and its job may wait at the same time.
 #[derive(Default)]
 pub struct StatementWaits {
     shown: Mutex<Shown>,
-    has_notice: Notify,
+    session: AtomicWaker,
 }
 
 #[derive(Default)]
@@ -39,14 +43,14 @@ impl StatementWaits {
         self.shown.lock().pids_by_wait.values().flatten().copied().collect()
     }
 
-    /// Cancel-safe.
-    pub async fn next_notice(&self) -> SqlError {
-        loop {
-            self.has_notice.notified().await;
-            if let Some(notice) = self.shown.lock().notice.take() {
-                return notice;
-            }
-        }
+    /// Whether no wait is under way that gives notices.
+    pub fn is_empty(&self) -> bool {
+        self.shown.lock().pids_by_wait.is_empty()
+    }
+
+    pub fn poll_notice(&self, cx: &Context<'_>) -> Poll<SqlError> {
+        self.session.register(cx.waker());
+        self.shown.lock().notice.take().map_or(Poll::Pending, Poll::Ready)
     }
 
     /// Keeps a notice, unless another wait of the statement has just given one.
@@ -54,7 +58,7 @@ impl StatementWaits {
         let mut shown = self.shown.lock();
         if shown.noticed.is_none_or(|at| at.elapsed() > REPORT_EVERY / 2) {
             (shown.notice, shown.noticed) = (Some(notice), Some(Instant::now()));
-            self.has_notice.notify_one();
+            self.session.wake();
         }
     }
 }
@@ -144,6 +148,20 @@ impl Waiter {
     }
 }
 
+impl Lease {
+    /// Logs whose locks keep the session `pid` waiting, if any do, and gives a notice of it. Its statement has run for `so_far`.
+    pub async fn report_blockers(&self, pid: i32, so_far: Duration) -> Option<SqlError> {
+        let survey = self.routers.get()?.survey().await;
+        let (waiter, needed) =
+            (Waiter { pid, ..Default::default() }, "a lock that the statement needs".to_owned());
+        let whom = Wait::amid_work(self, &waiter, needed).describe(&survey)?;
+
+        let seconds = so_far.as_secs();
+        tracing::warn!(pid, seconds, waits_for = whom, "a schema change waits");
+        Some(SqlError::notice(format!("the statement has run for {seconds} s, and waits for {whom}")))
+    }
+}
+
 /// One wait, which may have several phases.
 pub struct Wait<'a> {
     lease: &'a Lease,
@@ -165,10 +183,13 @@ impl<'a> Wait<'a> {
     pub fn new(lease: &'a Lease, waiter: &'a Waiter, otherwise: String) -> Wait<'a> {
         let (mut shown, started) = (waiter.waits.shown.lock(), Instant::now());
         shown.last_wait += 1;
+        let number = shown.last_wait;
+        shown.pids_by_wait.insert(number, BTreeSet::new());
+
         Wait {
             lease,
             waiter,
-            number: shown.last_wait,
+            number,
             otherwise,
             is_amid_work: false,
             job_tables: &[],
@@ -215,9 +236,14 @@ impl<'a> Wait<'a> {
     async fn search_forever<T>(&self) -> T {
         let mut pause = SEARCH_PAUSE_MIN;
         loop {
-            sleep(pause).await;
-            let may_be_stuck =
-                !self.users.lock().is_empty() || !self.job_tables.is_empty() && pause == SEARCH_PAUSE_MAX;
+            // Those who hold up a job count against `lock_timeout` until the next search.
+            let limit = self.waiter.lock_timeout.filter(|_| !self.job_blockers.lock().is_empty());
+            sleep(limit.map_or(pause, |limit| (limit / LOOKS_PER_TIMEOUT).clamp(SEARCH_PAUSE_MIN, pause)))
+                .await;
+
+            let may_be_stuck = limit.is_some()
+                || !self.users.lock().is_empty()
+                || !self.job_tables.is_empty() && pause == SEARCH_PAUSE_MAX;
             pause = (pause * 2).min(SEARCH_PAUSE_MAX);
             let Some(routers) = self.lease.routers.get().filter(|_| may_be_stuck && self.waiter.pid != 0)
             else {

@@ -6,7 +6,7 @@ use super::switch::Switch;
 use super::{classify, drain};
 use crate::cache::{self, CatalogCache};
 use crate::change::{DescriptorChange, has_written};
-use crate::lease::{Lease, Question, Use, User, Wait, Waiter, ask, promise};
+use crate::lease::{LOOKS_PER_TIMEOUT, Lease, Question, Use, User, Wait, Waiter, ask, promise};
 use crate::rows;
 use catalog::Feature;
 use futures::FutureExt;
@@ -19,8 +19,7 @@ use txn::{Db, Transaction};
 
 /// How often a client that waits for a job asks for whom the job waits.
 const JOB_POLL: Duration = Duration::from_millis(500);
-/// Under a `lock_timeout` it asks so many times within that limit, while the job is young or held up.
-const POLLS_PER_TIMEOUT: u32 = 8;
+/// Under a `lock_timeout` it asks more often, while the job is young or held up.
 const JOB_POLL_MIN: Duration = Duration::from_millis(10);
 /// Changes of one commit among which new tables are looked for.
 const MADE_EMPTY_MAX: usize = 32;
@@ -228,7 +227,7 @@ impl Publisher {
 
         let shortest = waiter
             .lock_timeout()
-            .map_or(JOB_POLL, |limit| (limit / POLLS_PER_TIMEOUT).clamp(JOB_POLL_MIN, JOB_POLL));
+            .map_or(JOB_POLL, |limit| (limit / LOOKS_PER_TIMEOUT).clamp(JOB_POLL_MIN, JOB_POLL));
         let follow = async {
             let (mut pause, mut earlier) = (shortest, Vec::new());
             loop {

@@ -1,0 +1,114 @@
+//! An attempt at a statement that changes the schema.
+
+use super::run::{Bound, Mode, read_only};
+use super::transaction::Block;
+use super::{Session, materialize, planning};
+use crate::wire::Wire;
+use datum::SqlType;
+use planner::parse::ddl::Ddl;
+use std::sync::Arc;
+use tables::SessionCatalog;
+use tables::error::{SqlError, SqlResult, SqlState};
+
+impl Session {
+    /// Gives the statement's tag. `types`: of the parameters.
+    ///
+    /// # Errors
+    /// For the client, or for a retry.
+    pub(super) async fn change_schema(
+        &mut self,
+        wire: &mut Wire,
+        catalog: &Arc<SessionCatalog>,
+        ddl: &Ddl,
+        (bound, types): (&Bound, &[SqlType]),
+        mode: Mode,
+    ) -> SqlResult<String> {
+        for warning in &bound.prepared.statement.warnings {
+            self.notice(SqlError::warning(SqlState::WARNING, warning.clone()));
+        }
+        if mode.autocommit {
+            self.consider_deferring(std::slice::from_ref(&bound.prepared));
+        }
+        if let Ddl::Reindex(reindex) = ddl
+            && let Some(name) = reindex.standing_alone().filter(|_| self.txn.block == Block::Explicit)
+        {
+            let text = format!("{name} cannot run inside a transaction block");
+            return Err(SqlError::new(SqlState::ACTIVE_SQL_TRANSACTION, text));
+        }
+        self.check_read_only_change(ddl)?;
+
+        let emptied = Box::pin(self.use_ddl(ddl, catalog)).await?;
+        let tag = self.carry_out(wire, catalog, ddl, (bound, types)).await?;
+        emptied.into_iter().for_each(|id| self.update_at_commit(id, None));
+        if mode.autocommit {
+            Box::pin(self.commit()).await?;
+        }
+        Ok(tag)
+    }
+
+    async fn carry_out(
+        &mut self,
+        wire: &mut Wire,
+        catalog: &Arc<SessionCatalog>,
+        ddl: &Ddl,
+        (bound, types): (&Bound, &[SqlType]),
+    ) -> SqlResult<String> {
+        let text = &bound.prepared.statement.text;
+        match ddl {
+            Ddl::Analyze(statement) => Box::pin(self.analyze_tables(catalog, statement)).await,
+            Ddl::SetAutovacuum { is_on } => {
+                catalog.allow_change(ddl)?;
+                Box::pin(self.switch_autovacuum(*is_on)).await
+            }
+            Ddl::CreateSchemaWith { name, owner, elements } => {
+                let schema = (name.as_str(), owner.as_deref());
+                Box::pin(self.create_schema_with(wire, catalog, schema, elements, text)).await
+            }
+            Ddl::AlterRoleSet { .. } | Ddl::AlterDatabaseSet { .. } => {
+                let ddl = self.with_checked_setting(ddl)?;
+                Ok(Box::pin(self.ddl(catalog, text, &ddl)).await?.0)
+            }
+            Ddl::View(statement) if materialize::has_rows(statement) => {
+                Box::pin(self.materialize(wire, catalog, statement, bound)).await
+            }
+            Ddl::CreateTableAs(create) => {
+                Box::pin(self.create_table_as(wire, catalog, create, bound, types)).await
+            }
+            _ => {
+                let ddl = planning::with_parameters(ddl, bound.prepared.statement.parameters, &bound.params)?;
+                Ok(Box::pin(self.ddl(catalog, text, &ddl)).await?.0)
+            }
+        }
+    }
+
+    /// A schema change; gives its tag, and whether it changed anything.
+    pub(super) async fn ddl(
+        &mut self,
+        catalog: &Arc<SessionCatalog>,
+        text: &Arc<str>,
+        ddl: &Ddl,
+    ) -> SqlResult<(String, bool)> {
+        if self.txn.read_only {
+            return Err(read_only("a schema change"));
+        }
+        self.refuse_pending(catalog, ddl)?;
+        self.notice_migration(ddl, catalog);
+        let catalog = &self.with_temporary_schema(catalog, ddl).await?;
+        let txn = self.transaction();
+        txn.begin_statement();
+        let session = self.ddl_session(catalog, &super::distribute::description(ddl, text));
+        let outcome = self.services.catalog.execute_ddl(&txn, &mut self.txn.schema, &session, ddl).await?;
+        // A statement that has not deferred may have waited, and would wait again if the transaction were repeated.
+        self.txn.may_defer_locks &= self.txn.schema.deferred_locks().is_some();
+        for notice in outcome.notices {
+            self.notice(notice);
+        }
+        if outcome.catalog_changed {
+            self.txn.reading.altered_at = self.services.db.clock().now().to_timestamp().max(txn.read_ts());
+            self.note_on_commit(ddl).await?;
+            self.txn.change_lock_timeout =
+                session.waiter.at_most(self.txn.change_lock_timeout).lock_timeout();
+        }
+        Ok((outcome.tag, outcome.catalog_changed))
+    }
+}
