@@ -3,8 +3,10 @@
 use crate::backends::{session, until};
 use crate::demo::Demo;
 use crate::sql::{refused, rows, run};
+use tokio::time::{Duration, timeout};
 use tokio_postgres::{AsyncMessage, Client};
 
+const NOTICE_WAIT_MAX: Duration = Duration::from_secs(120);
 const UPDATE: &str = "update t set v = 1";
 
 /// Three sessions in a database of their own with the tables `t` and `other`.
@@ -182,8 +184,10 @@ async fn until_notice(demo: &Demo, database: &str, [hold, change, end]: [&str; 3
     run(&s.user, &format!("set application_name = 'slow'; begin; {hold}")).await;
 
     let listen = async {
-        let message = std::future::poll_fn(|cx| connection.poll_message(cx)).await;
-        let Some(Ok(AsyncMessage::Notice(notice))) = message else { panic!("{message:?} is no notice") };
+        let message = timeout(NOTICE_WAIT_MAX, std::future::poll_fn(|cx| connection.poll_message(cx))).await;
+        let Ok(Some(Ok(AsyncMessage::Notice(notice)))) = message else {
+            panic!("{change}: {message:?} is no notice")
+        };
         let whom = format!(r#"process {} (user "root", application "slow"), which {reason}"#, s.user_pid);
         assert!(notice.message().ends_with(&whom), "{notice}");
 

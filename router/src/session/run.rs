@@ -178,6 +178,7 @@ impl Session {
         self.attempt = 1;
         loop {
             self.loading.is_repeatable = true;
+            self.shared.forget_waits();
             self.shared.locks.lock().begin_attempt()?;
             let attempted = match self.shortcut(&bound.prepared) {
                 Some(shortcut) => self.attempt_short(wire, bound, mode, &shortcut).await,
@@ -232,7 +233,6 @@ impl Session {
                 _ => self.attempt += 1,
             }
             self.recover(error, true).await?;
-            self.shared.forget_waits();
             self.services.metrics.retries.inc();
             pause_before(&self.services.db, self.attempt).await;
         }

@@ -5,6 +5,7 @@ use super::shared::SessionShared;
 use crate::wire::Wire;
 use crate::wire::notices::NoticeSender;
 use planner::parse::ast::StatementKind;
+use planner::parse::ddl::Session as Command;
 use schema::{Lease, REPORT_EVERY, StatementWaits, Uses, Waiter};
 use std::sync::Arc;
 use std::task::Poll;
@@ -45,7 +46,7 @@ impl Reporter {
             if let Ok(notice) = timeout(REPORT_EVERY, self.notice_of_waiter()).await {
                 return notice;
             }
-            if self.waits().is_none_or(|waits| waits.is_empty())
+            if self.waits().is_none_or(|waits| !waits.is_reporting())
                 && let Some(notice) = lease.report_blockers(self.pid, started.elapsed()).await
             {
                 return notice;
@@ -73,7 +74,7 @@ impl SessionShared {
 
 impl Session {
     pub(super) fn reporter(&self, wire: &Wire, statement: Option<&StatementKind>) -> Reporter {
-        let is_change = matches!(statement, Some(StatementKind::Ddl(_))) || self.txn.schema.has_changes();
+        let is_change = statement.is_some_and(changes_schema) || self.txn.schema.has_changes();
         Reporter {
             shared: self.shared.clone(),
             notices: wire.notice_sender(),
@@ -90,6 +91,14 @@ impl Session {
         let lock_timeout = self.shared.settings.lock().derived().lock_timeout;
         let waits = self.shared.others.lock().waits.get_or_insert_default().clone();
         uses.waiter(self.handle.pid, lock_timeout, waits)
+    }
+}
+
+fn changes_schema(statement: &StatementKind) -> bool {
+    match statement {
+        StatementKind::Ddl(_) => true,
+        StatementKind::Session(command) => matches!(**command, Command::Citus(_)),
+        _ => false,
     }
 }
 

@@ -27,6 +27,8 @@ pub(crate) const LOOKS_PER_TIMEOUT: u32 = 8;
 pub struct StatementWaits {
     shown: Mutex<Shown>,
     session: AtomicWaker,
+    /// Each wait holds a clone while it gives notices.
+    reporting: Arc<()>,
 }
 
 #[derive(Default)]
@@ -43,9 +45,9 @@ impl StatementWaits {
         self.shown.lock().pids_by_wait.values().flatten().copied().collect()
     }
 
-    /// Whether no wait is under way that gives notices.
-    pub fn is_empty(&self) -> bool {
-        self.shown.lock().pids_by_wait.is_empty()
+    /// Whether a wait is under way that gives notices.
+    pub fn is_reporting(&self) -> bool {
+        Arc::strong_count(&self.reporting) > 1
     }
 
     pub fn poll_notice(&self, cx: &Context<'_>) -> Poll<SqlError> {
@@ -183,13 +185,10 @@ impl<'a> Wait<'a> {
     pub fn new(lease: &'a Lease, waiter: &'a Waiter, otherwise: String) -> Wait<'a> {
         let (mut shown, started) = (waiter.waits.shown.lock(), Instant::now());
         shown.last_wait += 1;
-        let number = shown.last_wait;
-        shown.pids_by_wait.insert(number, BTreeSet::new());
-
         Wait {
             lease,
             waiter,
-            number,
+            number: shown.last_wait,
             otherwise,
             is_amid_work: false,
             job_tables: &[],
@@ -262,6 +261,7 @@ impl<'a> Wait<'a> {
     }
 
     async fn report_forever<T>(&self) -> T {
+        let _reporting = self.waiter.waits.reporting.clone();
         loop {
             let due = *self.reported.lock() + REPORT_EVERY;
             sleep_until(due).await;
