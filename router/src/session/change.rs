@@ -93,11 +93,13 @@ impl Session {
         }
         self.refuse_pending(catalog, ddl)?;
         self.notice_migration(ddl, catalog);
+
         let catalog = &self.with_temporary_schema(catalog, ddl).await?;
         let txn = self.transaction();
         txn.begin_statement();
         let session = self.ddl_session(catalog, &super::distribute::description(ddl, text));
         let outcome = self.services.catalog.execute_ddl(&txn, &mut self.txn.schema, &session, ddl).await?;
+
         // A statement that has not deferred may have waited, and would wait again if the transaction were repeated.
         self.txn.may_defer_locks &= self.txn.schema.deferred_locks().is_some();
         for notice in outcome.notices {

@@ -101,11 +101,13 @@ impl Session {
         self.shared.activity.lock().run(&bound.prepared.statement.text, self.statement_micros, block_start);
         let timed_from = self.first_message.take().unwrap_or(started);
         self.log_statement(&bound.prepared.statement);
+
         if self.txn.opening.is_none() {
             self.fix_snapshot(); // of a portal that was bound and not executed
         }
         let result = self.run_guarded(wire, bound, mode, timed_from).await;
         self.fix_snapshot();
+
         self.follow_asked_read_only();
         self.txn.opening = None;
         (self.loading.is_repeatable, self.loading.is_confirmed) = (false, false);
@@ -114,10 +116,12 @@ impl Session {
         self.shared.sleeps.lock().end_statement();
         self.settle_locks().await;
         self.await_signals(wire).await;
+
         let took = started.elapsed();
         self.services.metrics.statement_seconds.observe(took.as_secs_f64());
         self.services.catalog.note_statement(took);
         self.counters.active_micros.add(took.as_micros() as u64);
+
         match result {
             Ok(mut suspended) => {
                 self.track(&bound.prepared, took, suspended.as_deref_mut());
