@@ -20,6 +20,8 @@ pub(crate) struct Services {
     pub resolver: Resolver,
     pub cleaner: Arc<crate::staged::clean::Cleaner>,
     pub young: crate::heartbeat::Young,
+    /// Runs the heartbeats. A lock may be taken on another runtime, whose threads compute for long.
+    pub runtime: tokio::runtime::Handle,
     pub gateway_region: String,
     /// Its clones count the transactions that keep locks alive.
     pub lock_holders: Arc<()>,

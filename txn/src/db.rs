@@ -53,6 +53,7 @@ impl Db {
             services: Arc::new(Services {
                 cleaner: crate::staged::clean::Cleaner::new(sender.clone()),
                 young: Default::default(),
+                runtime: tokio::runtime::Handle::current(),
                 sender,
                 clock,
                 entropy,

@@ -45,7 +45,7 @@ async fn start_survivors(services: Arc<Services>) {
 }
 
 impl Coordinator {
-    /// To be called when a lock may exist. Needs a tokio runtime.
+    /// To be called when a lock may exist.
     pub fn start_heartbeat(self: &Arc<Self>) {
         if std::mem::replace(&mut self.state.lock().heartbeats, true) {
             return;
@@ -55,7 +55,7 @@ impl Coordinator {
         young.push((Arc::downgrade(self), Instant::now()));
         if young.len() == 1 {
             drop(young);
-            tokio::spawn(start_survivors(self.services.clone()));
+            self.services.runtime.spawn(start_survivors(self.services.clone()));
         }
     }
 

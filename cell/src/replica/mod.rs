@@ -101,6 +101,8 @@ pub struct Shared {
     /// All replicas that are awake, and those that have fallen asleep or gone since the last maintenance.
     pub(crate) woken: Mutex<BTreeSet<RangeId>>,
     seeds: AtomicU64,
+    /// Runs the Raft groups. A request may come from another runtime, whose threads compute for long.
+    runtime: tokio::runtime::Handle,
     pace: Arc<CellPace>,
     blocking: Blocking,
     /// Writes runs of entries that change rows.
@@ -196,6 +198,7 @@ impl Shared {
             has_new_sleepers: AtomicBool::new(false),
             woken: Mutex::default(),
             seeds: AtomicU64::new(seed),
+            runtime: tokio::runtime::Handle::current(),
             pace: Arc::default(),
         })
     }

@@ -54,7 +54,7 @@ impl Replica {
 
     async fn wake_as(&self, role: Role) {
         if let Some(replica) = self.this.upgrade().filter(|_| self.raft().is_none()) {
-            drop(tokio::spawn(replica.revive(role)).await);
+            drop(self.shared.runtime.spawn(replica.revive(role)).await);
         }
     }
 

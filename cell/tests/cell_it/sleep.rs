@@ -68,6 +68,26 @@ async fn change(db: &Db, changes: &[(u64, ReplicaKind)]) {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_range_that_another_runtime_wakes_runs_on_that_of_its_cell() {
+    let (c, db) = sleeping(1).await;
+    let leader = (1..=3).filter_map(|store| replica(&c, store, 0)).find(|r| r.is_in_charge()).unwrap();
+
+    let asked = leader.clone();
+    let query = std::thread::spawn(move || {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
+        runtime.unwrap().block_on(async {
+            asked.rouse();
+            sleep(AT_ONCE).await;
+        });
+    });
+    query.join().unwrap();
+
+    until("the range wakes", 1, || leader.is_raft_leader()).await;
+    db.put(key(0), "new").await.unwrap();
+    assert_eq!(leader.fault(), None);
+}
+
+#[tokio::test(start_paused = true)]
 async fn sleeping_ranges_have_no_task_and_no_log() {
     const RANGES: u64 = 100;
     let (c, _db) = sleeping(RANGES).await;
