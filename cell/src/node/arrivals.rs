@@ -161,22 +161,13 @@ impl Inner {
         if buried.is_some_and(|t| replica.0 < t.next_replica_id) {
             return Err(refused(format_args!("{replica} of range {} was here and is gone", range.id())));
         }
-        for slot in self.slots() {
-            let other = slot.replica.descriptor();
-            if other.range_id == range.range_id && slot.replica.replica_id() != replica {
-                return Err(refused(format_args!(
-                    "range {} has {} here",
-                    range.id(),
-                    slot.replica.replica_id()
-                )));
-            }
-            if other.range_id != range.range_id && other.span.overlaps(&range.span) {
-                return Err(refused(format_args!(
-                    "range {} overlaps {}, which is here",
-                    range.id(),
-                    other.id()
-                )));
-            }
+
+        let id = range.id();
+        if let Some(other) = self.slot(id).map(|slot| slot.replica.replica_id()).filter(|r| *r != replica) {
+            return Err(refused(format_args!("range {id} has {other} here")));
+        }
+        if let Some(other) = self.ranges_within(&range.span).into_iter().find(|other| *other != id) {
+            return Err(refused(format_args!("range {id} overlaps {other}, which is here")));
         }
         Ok(())
     }

@@ -9,7 +9,7 @@ use crate::{
     },
     seam::StoreError,
 };
-use kv::{RangeDescriptor, RangeId, ReplicaId, Timestamp, command::WriteBatch};
+use kv::{RangeDescriptor, RangeId, ReplicaId, Span, Timestamp, command::WriteBatch};
 use std::{sync::Arc, time::Duration};
 
 impl Inner {
@@ -33,16 +33,29 @@ impl Inner {
         granted: bool,
     ) -> Result<Arc<Replica>, CellError> {
         let (range, seed) = (local.range_id(), local.seed);
+        self.shared.unstarted.lock().insert(range, local.descriptor.span.clone());
+
         let replica = Replica::open(self.shared.clone(), local, concurrency.clone())?;
         if granted {
             replica.grant_inherited();
         }
         replica.start(seed).await.map_err(|e| CellError::Start { range, why: e.to_string() })?;
         let evaluator = (self.config.evaluator)(replica.clone(), concurrency);
+
         self.slots.write().insert(range, Slot { replica: replica.clone(), evaluator });
+        self.shared.unstarted.lock().remove(&range);
         self.shared.woken.lock().insert(range);
         self.born.notify_waiters();
         Ok(replica)
+    }
+
+    /// The ranges that hold a part of `span` on this store, whether or not their replicas run.
+    pub(super) fn ranges_within(&self, span: &Span) -> Vec<RangeId> {
+        // The lock is held throughout, or a right half could pass unseen from its left half to its own slot.
+        let unstarted = self.shared.unstarted.lock();
+        let running = self.slots().into_iter().map(|slot| slot.replica.descriptor());
+        let running = running.filter(|range| range.span.overlaps(span)).map(|range| range.id());
+        running.chain(unstarted.iter().filter(|(_, held)| held.overlaps(span)).map(|(id, _)| *id)).collect()
     }
 
     pub(super) async fn create(&self, descriptor: RangeDescriptor) -> Result<(), CellError> {
@@ -61,12 +74,10 @@ impl Inner {
         {
             return Err(CellError::Removed { range, next: t.next_replica_id });
         }
-        for slot in self.slots() {
-            let other = slot.replica.descriptor();
-            if other.span.overlaps(&descriptor.span) {
-                return Err(CellError::Overlap { range, other: other.id() });
-            }
+        if let Some(&other) = self.ranges_within(&descriptor.span).first() {
+            return Err(CellError::Overlap { range, other });
         }
+
         let leader = descriptor.replicas.first().map_or(ReplicaId(0), |r| r.replica());
         let leads = me.replica() == leader;
         let local = LocalState::new(descriptor, leader, LeaseState::default(), Timestamp::ZERO, 0);

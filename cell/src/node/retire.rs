@@ -68,6 +68,7 @@ impl Inner {
         self.config.blocking.run(move || install::clear_buried(&*state, range)).await?;
         // Only now may another replica get the span.
         self.slots.write().remove(&range);
+        self.shared.unstarted.lock().remove(&range);
         tracing::info!(%range, store = %self.config.store_id, "a replica that is no member any more is gone");
         Ok(())
     }

@@ -90,6 +90,17 @@ pub struct Run {
     local: WriteBatch,
 }
 
+impl Run {
+    /// The ranges that its splits make.
+    pub(super) fn right_halves(&self) -> Vec<(kv::RangeId, kv::Span)> {
+        let splits = self.effects.iter().filter_map(|effect| match effect {
+            Effect::Split(split) => Some(&split.0),
+            _ => None,
+        });
+        splits.map(|split| (split.right.id(), split.right.span.clone())).collect()
+    }
+}
+
 impl Applying {
     pub fn of(local: &LocalState) -> Applying {
         Applying {

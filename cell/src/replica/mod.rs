@@ -100,6 +100,9 @@ pub struct Shared {
     pub(crate) has_new_sleepers: AtomicBool,
     /// All replicas that are awake, and those that have fallen asleep or gone since the last maintenance.
     pub(crate) woken: Mutex<BTreeSet<RangeId>>,
+    /// The spans of ranges that have rows here and no running replica: right halves until they start, and ranges that failed to start.
+    /// No other range may come there, because their logs may still write or split anywhere in them.
+    pub(crate) unstarted: Mutex<BTreeMap<RangeId, Span>>,
     seeds: AtomicU64,
     /// Runs the Raft groups. A request may come from another runtime, whose threads compute for long.
     runtime: tokio::runtime::Handle,
@@ -197,6 +200,7 @@ impl Shared {
             faults: OnceLock::new(),
             has_new_sleepers: AtomicBool::new(false),
             woken: Mutex::default(),
+            unstarted: Mutex::default(),
             seeds: AtomicU64::new(seed),
             runtime: tokio::runtime::Handle::current(),
             pace: Arc::default(),
@@ -518,11 +522,13 @@ impl Replica {
 
         // Before anything is gone: who reads without latches looks at it after taking a snapshot.
         self.shown.write().applied.collected_below.forward(next.applied.collected_below);
-        let splits = run.effects.iter().any(|e| matches!(e, Effect::Split(_)));
+        let right_halves = run.right_halves();
         let writer = if run.batches.is_empty() { &self.shared.lease_writer } else { &self.shared.row_writer };
         let (batches, effects) = next.finish(run);
         writer.write(batches).await.map_err(io_error)?;
-        if splits {
+        if !right_halves.is_empty() {
+            self.shared.unstarted.lock().extend(right_halves);
+
             // The right half's rows must be durable before its log says anything (DESIGN 4).
             let host = self.shared.host().ok_or_else(|| io::Error::other("the cell is gone"))?;
             host.persist().await.map_err(io_error)?;

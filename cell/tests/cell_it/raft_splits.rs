@@ -184,3 +184,23 @@ async fn a_split_survives_a_crash_at_any_time() {
         }
     }
 }
+
+/// The follower starts the middle range slowly. A snapshot of the last range must wait, or the second split would overwrite it.
+#[tokio::test(start_paused = true)]
+async fn a_right_half_keeps_its_span_while_it_starts() {
+    let c = Cluster::started().await;
+    split(&c, 10).await;
+    until("all have the first split", 10, || ranges(&c).values().all(|(_, served)| *served == 3)).await;
+    let follower = c.leaseholder(FIRST).unwrap() % 3 + 1;
+
+    c.disks[&follower].log.set_sync_delay(Some(Arc::new(|| Duration::from_secs(4))));
+    split(&c, 100).await;
+    split(&c, 200).await;
+    c.put(300, "last").await.unwrap();
+    until("the follower has all ranges", 60, || {
+        let spans: Vec<_> = c.cell(follower).ranges().iter().map(|r| r.descriptor.span.clone()).collect();
+        assert!(spans.iter().all(|a| spans.iter().filter(|b| a.overlaps(b)).count() == 1), "{spans:?}");
+        spans.len() == ranges(&c).len()
+    })
+    .await;
+}
