@@ -152,7 +152,7 @@ async fn prove(db: Db, readiness: Arc<Readiness>) {
             Ok(Err(error)) => tracing::warn!(%error, "the system domicile does not answer"),
             Err(_) => tracing::warn!("the system domicile does not answer in time"),
         }
-        txn::beat::pause(FRESHEN_EVERY).await;
+        txn::beat::tick(FRESHEN_EVERY).await;
     }
 }
 

@@ -114,6 +114,7 @@ pub(crate) struct Inner {
     homes: travel::Homes,
     program_turns: Arc<Semaphore>,
     disk_level: Mutex<DiskLevel>,
+    disk_level_changed: tokio::sync::Notify,
     disk_free_bytes: AtomicU64,
     disk_used_bytes: AtomicU64,
     last_restart_cause: Mutex<Option<String>>,
@@ -165,6 +166,7 @@ impl Cell {
                 homes: travel::Homes::default(),
                 program_turns: Arc::new(Semaphore::new(config.program_limits.turns_max)),
                 disk_level: Mutex::default(),
+                disk_level_changed: tokio::sync::Notify::new(),
                 disk_free_bytes: AtomicU64::new(u64::MAX),
                 disk_used_bytes: AtomicU64::new(0),
                 last_restart_cause: Mutex::default(),
@@ -274,6 +276,12 @@ impl Cell {
         }
         Ok(())
     }
+
+    /// Ends when the level of the disk has changed since the last call ended. For one caller.
+    pub async fn disk_level_changed(&self) {
+        self.inner.disk_level_changed.notified().await;
+    }
+
     pub fn disk(&self) -> DiskStatus {
         self.inner.disk()
     }

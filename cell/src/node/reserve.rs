@@ -8,7 +8,7 @@
 
 use super::{DISK_RESERVE_BYTES, Inner};
 use crate::seam::{Room, StoreError};
-use kv::StoreId;
+use kv::{DomicileId, StoreId};
 use std::{
     collections::BTreeMap,
     sync::{Weak, atomic::Ordering},
@@ -17,6 +17,9 @@ use std::{
 
 /// Time between two looks at free room and backlog.
 const EVERY: Duration = Duration::from_millis(250);
+/// A cell at rest looks after so many pauses, or sooner if it has applied more entries than heartbeats make.
+const AT_REST_PAUSES: u32 = 4;
+const AT_REST_ENTRIES_MAX: u64 = 32;
 /// Looks between two counts of the bytes in use.
 const USED_EVERY: u32 = 20;
 /// The alarm comes at this many times the reserve.
@@ -74,11 +77,34 @@ pub(super) async fn run(cell: Weak<Inner>) {
         }
 
         drop(inner);
+        pause(&cell).await;
+    }
+}
+
+/// Each look wakes another thread, so a cell at rest leaves some out.
+async fn pause(cell: &Weak<Inner>) {
+    let applied = || cell.upgrade().and_then(|inner| inner.applied_at_rest());
+    let before = applied();
+    for _ in 0..AT_REST_PAUSES {
         txn::beat::pause(EVERY).await;
+        if before.zip(applied()).is_none_or(|(before, now)| now - before > AT_REST_ENTRIES_MAX) {
+            return;
+        }
     }
 }
 
 impl Inner {
+    /// The count of applied entries, if the store is well and only ranges of the system are awake.
+    fn applied_at_rest(&self) -> Option<u64> {
+        let is_at_rest = self.shared.backlog.read().is_none()
+            && !self.is_short_of_room()
+            && self
+                .awake_slots()
+                .iter()
+                .all(|slot| slot.replica.descriptor().domicile() == DomicileId::SYSTEM);
+        is_at_rest.then(|| self.shared.counters.entries_applied.load(Ordering::Relaxed))
+    }
+
     /// Whether this store has raised its alarm, or any store refuses writes.
     pub(super) fn is_short_of_room(&self) -> bool {
         self.disk().level != DiskLevel::Plenty || !self.shared.full.read().is_empty()
@@ -107,6 +133,7 @@ impl Inner {
             DiskLevel::Plenty => tracing::info!("there is room again: {text}"),
         }
         *shown = new;
+        self.disk_level_changed.notify_one();
         let mut full = self.shared.full.write();
         if new == DiskLevel::Full {
             full.insert(store, text);

@@ -6,7 +6,7 @@ use crate::registry::{self, HEARTBEAT_EVERY, Order};
 use cell::node::Cell;
 use kv::{CellDescriptor, DomicileId, StoreId};
 use std::collections::BTreeMap;
-use tokio::time::{Duration, Instant, sleep, timeout};
+use tokio::time::{Duration, Instant, sleep, timeout, timeout_at};
 
 /// A cell whose replicas have all been stopped for so long ends. A replica that starts again by itself needs less.
 const ALL_STOPPED_MAX: Duration = Duration::from_secs(10);
@@ -37,7 +37,8 @@ impl Node {
                     if let Err(error) = self.save_changed_book(&mut progress).await {
                         return error;
                     }
-                    txn::beat::pause(HEARTBEAT_EVERY).await;
+                    // The other cells must soon hear of a full disk.
+                    let _ = timeout_at(txn::beat::next(HEARTBEAT_EVERY), cell.disk_level_changed()).await;
                 }
                 Ok(Err(error)) if is_fatal(&error) => return error,
                 Ok(Err(error)) => {

@@ -25,7 +25,7 @@ const ARCHIVE_AFTER_NS: u64 = 5_000_000_000;
 pub async fn adopt_jobs(cx: &Arc<Context>) {
     let (mut adopted, mut changed) = (JoinSet::new(), cx.claims.changed.subscribe());
     loop {
-        timeout_at(beat::after(ADOPT_EVERY), changed.changed()).await.ok();
+        timeout_at(beat::next(ADOPT_EVERY), changed.changed()).await.ok();
         while adopted.try_join_next().is_some() {}
         if let Err(error) = look_at_jobs(cx, &mut adopted).await {
             tracing::warn!(error = %error.0.message, "jobs could not be read");
@@ -60,7 +60,7 @@ pub async fn run_errands(cx: &Arc<Context>) {
         } else {
             // Only restricted rows need errands, but an idle router may not know of them yet.
             let pause = if restricted.is_any(cx) || !in_work.is_empty() { LOOK_EVERY } else { ADOPT_EVERY };
-            timeout_at(beat::after(pause), versions.changed()).await.is_ok()
+            timeout_at(beat::next(pause), versions.changed()).await.is_ok()
         };
         if (has_changed && restricted.is_any(cx)) || !in_work.is_empty() {
             expected_until = Instant::now() + EXPECTED_FOR;
