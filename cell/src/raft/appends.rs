@@ -3,8 +3,8 @@
 //! ```text
 //! openraft's requests --> held (merged into one) --when due--> in flight --> answers
 //! ```
-//! A follower learns a new commit index once in a slot, so it applies in batches and no commit costs a message of its own. A spare
-//! follower also gets entries only once in a slot (`pace`). The first of each in a slot goes at once: a quiet range never waits.
+//! A follower learns a new commit index once in `pace::LAG`, so it applies in batches and no commit costs a message of its own. A spare
+//! follower gets entries as seldom, unless a commit waits for them. The first of each goes at once: a quiet range never waits.
 
 use super::{
     LogId, Types,
@@ -55,8 +55,8 @@ fn last_of(request: &Request) -> Option<LogId> {
 struct Held {
     request: Request,
     bytes: usize,
-    /// When its first entry came.
-    since: Instant,
+    /// One of its entries that is not committed, and the time from which that commit is late.
+    awaited: Option<(LogId, Instant)>,
 }
 
 impl Held {
@@ -64,10 +64,16 @@ impl Held {
         self.request.entries.len() >= HELD_ENTRIES_MAX || self.bytes >= HELD_BYTES_MAX
     }
 
-    /// Whether the other replicas have had time to commit its first entry, and have not.
+    /// Watches the newest entry once the one before is committed.
+    fn watch(&mut self, now: Instant) {
+        let is_open = |(entry, _): &(LogId, Instant)| Some(*entry) > self.request.leader_commit;
+        let newest = self.request.entries.last().map(|entry| (entry.log_id, now + SLOT / 2));
+        self.awaited = self.awaited.filter(is_open).or(newest.filter(is_open));
+    }
+
+    /// Whether the other replicas have had time to commit one of its entries, and have not.
     fn delays_commit(&self, now: Instant) -> bool {
-        let first = self.request.entries.first().map(|entry| entry.log_id);
-        first > self.request.leader_commit && now >= self.since + SLOT / 2
+        self.awaited.is_some_and(|(_, late)| now >= late)
     }
 }
 
@@ -89,7 +95,7 @@ pub(super) struct Appends<S, F> {
     in_flight: VecDeque<InFlight>,
     /// The commit index of the last message.
     told_commit: Option<LogId>,
-    /// The ends of the slots in which a new commit index, and entries, were last sent.
+    /// When the next new commit index, and the next batch of entries, may go.
     commit_due: Instant,
     entries_due: Instant,
     stands_in_until: Instant,
@@ -119,8 +125,7 @@ impl<S: Stream<Item = Request> + Unpin, F: FnMut(&Request) -> Reply> Appends<S, 
     fn hold(&mut self, mut request: Request, now: Instant) {
         let bytes = request.entries.iter().map(entry_bytes).sum();
         let Some(held) = self.held.as_mut().filter(|held| !held.request.entries.is_empty()) else {
-            self.held = Some(Held { request, bytes, since: now });
-            return;
+            return self.held.insert(Held { request, bytes, awaited: None }).watch(now);
         };
 
         assert_eq!(
@@ -131,6 +136,7 @@ impl<S: Stream<Item = Request> + Unpin, F: FnMut(&Request) -> Reply> Appends<S, 
         held.request.entries.append(&mut request.entries);
         held.request.leader_commit = request.leader_commit;
         held.bytes += bytes;
+        held.watch(now);
     }
 
     /// Sends what is due, and says when the rest is.
@@ -157,7 +163,8 @@ impl<S: Stream<Item = Request> + Unpin, F: FnMut(&Request) -> Reply> Appends<S, 
         let due = if held.request.entries.is_empty() {
             self.commit_due
         } else if urgent == Urgent::Nothing && now >= self.stands_in_until && !held.is_full() {
-            self.entries_due
+            held.awaited
+                .map_or(self.entries_due, |(_, late)| self.pace.end_of_slot(late).min(self.entries_due))
         } else {
             now
         };
@@ -176,12 +183,12 @@ impl<S: Stream<Item = Request> + Unpin, F: FnMut(&Request) -> Reply> Appends<S, 
     fn send(&mut self, mut request: Request, now: Instant) {
         let (prev, last) = (request.prev_log_id, last_of(&request));
         if prev != last && now >= self.entries_due {
-            self.entries_due = self.pace.end_of_slot(now);
+            self.entries_due = self.pace.end_of_lag(now);
         }
 
         if request.leader_commit > self.told_commit {
             if now >= self.commit_due {
-                (self.told_commit, self.commit_due) = (request.leader_commit, self.pace.end_of_slot(now));
+                (self.told_commit, self.commit_due) = (request.leader_commit, self.pace.end_of_lag(now));
             } else {
                 // openraft takes this index for delivered, so it is kept for a later message.
                 let leader_commit = std::mem::replace(&mut request.leader_commit, self.told_commit);

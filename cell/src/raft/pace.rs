@@ -1,9 +1,9 @@
 //! Decides which followers a leader serves at once.
 //!
-//! A commit needs only the quickest followers. The others are *spare*: they get one append in each *slot* of time, and so sync
+//! A commit needs only the quickest followers. The others are *spare*: they get one append in several *slots* of time, and so sync
 //! once for many entries. All groups of a cell use the same slots and the same measurements, so they share frames and syncs.
 //!
-//! Nothing here bears on safety. A wrong choice delays a message until its slot ends, as a network may.
+//! Nothing here bears on safety. A wrong choice delays a commit by a few slots, as a network may.
 
 use super::Membership;
 use kv::StoreId;
@@ -12,8 +12,10 @@ use smallvec::SmallVec;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::time::Instant;
 
-/// The longest time for which entries or a commit index are held back.
+/// How often a leader looks whether a commit waits for entries that it holds back.
 pub(super) const SLOT: Duration = Duration::from_millis(8);
+/// The longest time for which committed entries or a commit index are held back.
+pub(super) const LAG: Duration = SLOT.saturating_mul(5);
 /// A store that can answer an append within this time is near.
 const NEAR: Duration = Duration::from_millis(1);
 /// A longer or failed round trip counts as this long, so that one hiccup is soon forgotten.
@@ -70,6 +72,7 @@ pub(super) enum Urgent {
 struct Choice {
     spares: SmallVec<[StoreId; 4]>,
     hurries_until: Option<Instant>,
+    serves_present: bool,
 }
 
 /// The pace of one group.
@@ -88,6 +91,11 @@ impl Pace {
         self.choice.lock().hurries_until = Some(Instant::now() + HURRY);
     }
 
+    /// Says whether followers serve reads of the present. Nothing is then held back for more than one slot.
+    pub fn set_serves_present(&self, serves_present: bool) {
+        self.choice.lock().serves_present = serves_present;
+    }
+
     pub(super) fn round_trip(&self, store: StoreId) -> Arc<Mutex<RoundTrip>> {
         self.cell.round_trips.lock().entry(store).or_default().clone()
     }
@@ -97,8 +105,17 @@ impl Pace {
     }
 
     pub(super) fn end_of_slot(&self, now: Instant) -> Instant {
-        let used_ns = (now - self.cell.first_slot).as_nanos() % SLOT.as_nanos();
-        now + (SLOT - Duration::from_nanos(used_ns as u64))
+        self.end_of(SLOT, now)
+    }
+
+    /// When the next batch is due for a follower that gets one now.
+    pub(super) fn end_of_lag(&self, now: Instant) -> Instant {
+        self.end_of(if self.choice.lock().serves_present { SLOT } else { LAG }, now)
+    }
+
+    fn end_of(&self, period: Duration, now: Instant) -> Instant {
+        let used_ns = (now - self.cell.first_slot).as_nanos() % period.as_nanos();
+        now + (period - Duration::from_nanos(used_ns as u64))
     }
 
     pub(super) fn urgent_for(&self, store: StoreId, now: Instant) -> Urgent {

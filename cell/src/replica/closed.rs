@@ -146,6 +146,7 @@ impl Replica {
     /// Told by the cell, for replicas that lead their group.
     pub(crate) fn close_future(&self, yes: bool) {
         self.closes_future.store(yes, Ordering::Relaxed);
+        self.network.pace.set_serves_present(yes);
         if yes {
             self.begin_closing();
         }

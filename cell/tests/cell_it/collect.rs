@@ -1,6 +1,6 @@
 //! Old versions are collected on every replica, reads of their time are refused, and newer ones see no difference.
 
-use crate::raft_cluster::{FIRST, key};
+use crate::raft_cluster::{FIRST, key, until};
 use crate::raft_executor::cluster;
 use kv::{
     BatchRequest, KvError, Request, Timestamp,
@@ -18,7 +18,7 @@ async fn replaced_versions_go_and_reads_of_their_time_are_refused() {
     }
     let bytes = || c.statuses(FIRST).values().map(|r| r.bytes).collect::<Vec<_>>();
     let before = c.cell(1).ranges()[0].closed;
-    assert!(bytes().iter().all(|b| *b > 500_000), "{:?}", bytes());
+    until("all replicas have the versions", 1, || bytes().iter().all(|b| *b > 500_000)).await;
 
     let read_at = async |at: Timestamp, follower_read: bool| {
         let header = Header {

@@ -1,7 +1,7 @@
 //! Whatever the pace, a follower gets every entry once and in order, and the leader hears only what the follower has said.
 
 use super::*;
-use crate::raft::{Entry, EntryPayload, Member, Membership, Vote, log_id};
+use crate::raft::{Entry, EntryPayload, Member, Membership, Vote, log_id, pace::LAG};
 use openraft::raft::AppendEntriesResponse;
 use rand::{RngExt, SeedableRng, rngs::SmallRng};
 use std::collections::BTreeMap;
@@ -134,6 +134,36 @@ async fn a_spare_follower_is_served_at_once_after_a_commit_has_waited_for_it() {
     sleep(SLOT + MS).await;
     for index in 3..10 {
         assert_eq!(leader.append(1, index - 1).await.received, index);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_commit_waits_less_than_two_slots_for_a_spare_follower_also_behind_committed_entries() {
+    for count in 1..90 {
+        let mut leader = Leader::of(SPARE, MS);
+        for index in 1..=count {
+            leader.append(1, index - 1).await;
+            sleep(MS).await;
+        }
+        assert!(leader.seen.lock().messages <= 4);
+
+        sleep(SLOT * 3 / 2).await;
+        assert_eq!(leader.seen.lock().received, count);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn followers_that_serve_the_present_lag_by_one_slot() {
+    for (serves_present, lag) in [(true, SLOT), (false, LAG)] {
+        let mut leader = Leader::of(SPARE, MS);
+        leader.pace.set_serves_present(serves_present);
+        leader.append(1, 0).await;
+        leader.append(1, 2).await;
+
+        sleep(lag - MS).await;
+        assert_eq!(leader.seen.lock().commit, 0);
+        sleep(MS * 2).await;
+        assert_eq!(leader.seen.lock().commit, 2);
     }
 }
 
