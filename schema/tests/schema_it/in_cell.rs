@@ -17,6 +17,7 @@ use txn::Sender;
 const ROWS: u32 = 600;
 /// What each scan of a cell takes in these tests. A pass writes what it has gathered after 20 s, and so once before half of the rows.
 const PAGE_TIME: Duration = Duration::from_millis(100);
+const PRIMARY_KEY: &str = "ALTER TABLE t ADD PRIMARY KEY (id)";
 const INDEX: &str = "CREATE UNIQUE INDEX ON t (v)";
 
 /// What becomes of the router's tasks.
@@ -126,6 +127,10 @@ impl Sender for OfRouter {
 
 /// A session at a router whose tasks meet `fate`, and a filled table `t`.
 async fn changer(world: &World, fate: Fate) -> Client {
+    changer_of(world, fate, "CREATE TABLE t (id int PRIMARY KEY, v int)").await
+}
+
+async fn changer_of(world: &World, fate: Fate, create_table: &str) -> Client {
     FATE.set(Some(fate));
     world.tuning.lock().wrap_sender = Some(|sender| Arc::new(OfRouter(sender)));
     world.tuning.lock().options = Some(|_, options| {
@@ -136,7 +141,7 @@ async fn changer(world: &World, fate: Fate) -> Client {
 
     let changer = world.connect(0, "changer").await;
     let rows: Vec<String> = (0..ROWS).map(|id| format!("({id}, {id})")).collect();
-    changer.lines("CREATE TABLE t (id int PRIMARY KEY, v int)").await;
+    changer.lines(create_table).await;
     changer.lines(&format!("INSERT INTO t VALUES {}", rows.join(", "))).await;
     changer
 }
@@ -212,6 +217,51 @@ fn a_duplicate_that_the_cell_meets_fails_the_statement() {
         assert_eq!(changer.refusal(INDEX).await, "23505");
         assert!((1..ROWS / 2).contains(&ROUTER_PAGES.get()), "{}", ROUTER_PAGES.get());
         assert_indexes(world, &changer, "t", 0).await;
+    });
+}
+
+/// As `changer`, but `t` has an index and no primary key.
+async fn changer_without_key(world: &World, fate: Fate) -> Client {
+    changer_of(world, fate, "CREATE TABLE t (id int, v int UNIQUE)").await
+}
+
+#[test]
+fn the_leaseholder_fills_a_new_primary_key() {
+    in_peace(ONE_REGION, async |world| {
+        let changer = changer_without_key(world, Fate::Served).await;
+        changer.lines(PRIMARY_KEY).await;
+
+        assert!(
+            CELL_PAGES.get() >= ROWS && ROUTER_PAGES.get() == 0,
+            "{} and {}",
+            CELL_PAGES.get(),
+            ROUTER_PAGES.get()
+        );
+        assert_indexes(world, &changer, "t", 1).await;
+    });
+}
+
+#[test]
+fn the_router_finishes_a_primary_key_that_a_lost_cell_has_begun() {
+    in_peace(ONE_REGION, async |world| {
+        let changer = changer_without_key(world, Fate::CutOff(ROWS / 2 * PAGE_TIME)).await;
+        changer.lines(PRIMARY_KEY).await;
+
+        assert!(CELL_PAGES.get() > 0 && ROUTER_PAGES.get() > 0);
+        assert_indexes(world, &changer, "t", 1).await;
+        assert_eq!(changer.lines("SELECT id FROM t LIMIT 1000").await.len(), ROWS as usize);
+    });
+}
+
+#[test]
+fn a_duplicate_or_a_null_that_the_cell_meets_forbids_the_primary_key() {
+    in_peace(ONE_REGION, async |world| {
+        let changer = changer_without_key(world, Fate::Served).await;
+        for (id, code) in [("5", "23505"), ("NULL", "23502")] {
+            changer.lines(&format!("UPDATE t SET id = {id} WHERE v = 590")).await;
+            assert_eq!(changer.refusal(PRIMARY_KEY).await, code);
+            assert!(CELL_PAGES.replace(0) > 0);
+        }
     });
 }
 

@@ -193,8 +193,9 @@ impl Build for Fill {
     }
 
     fn for_cell(&self) -> Option<Bytes> {
-        // A cell fills only secondary indexes.
-        if self.table.descriptor.new_primary.is_some() {
+        // Routers fill an index that takes the rows to other domiciles.
+        let TableDescriptor { primary, new_primary, .. } = &*self.table.descriptor;
+        if new_primary.as_ref().is_some_and(|new| new.domiciles() != primary.domiciles()) {
             return None;
         }
 
@@ -248,11 +249,11 @@ impl Fill {
         Ok(Some(Fill { table, source, targets, client: None, domicile: None }))
     }
 
-    /// For secondary indexes in whatever state.
+    /// For indexes in whatever state.
     pub fn of_indexes(table: &TableRef, ids: &[u32]) -> SqlResult<Fill> {
         let (build, table) = (BuildIndex { table_id: table.id, ..Default::default() }, table.clone());
         let source = IndexCodec::new(table.id, &table.descriptor, &table.descriptor.primary)?;
-        let wanted = table.descriptor.indexes.iter().filter(|index| ids.contains(&index.id));
+        let wanted = table.descriptor.all_indexes().filter(|index| ids.contains(&index.id));
         let targets = wanted.map(|index| Target::new(&build, &table, index)).collect::<SqlResult<_>>()?;
         Ok(Fill { table, source, targets, client: None, domicile: None })
     }
