@@ -18,10 +18,12 @@ const CHUNK_BYTES: usize = 32 << 10;
 pub(crate) fn compress(plain: &[u8]) -> Bytes {
     let mut out = Vec::with_capacity(plain.len() / 2);
     out.extend((plain.len() as u32).to_le_bytes());
+
+    let mut packed = vec![0; lz4_flex::block::get_maximum_output_size(plain.len().min(CHUNK_BYTES))];
     for chunk in plain.chunks(CHUNK_BYTES) {
-        let packed = lz4_flex::block::compress(chunk);
-        out.extend((packed.len() as u32).to_le_bytes());
-        out.extend_from_slice(&packed);
+        let len = lz4_flex::block::compress_into(chunk, &mut packed).expect("there is room for any chunk");
+        out.extend((len as u32).to_le_bytes());
+        out.extend_from_slice(&packed[..len]);
         txn::background::offer_core();
     }
     out.into()

@@ -3,11 +3,13 @@
 mod panics;
 mod compress;
 pub mod seam;
+mod merge;
 mod blocking;
 pub mod transport;
 pub mod store;
 pub mod log;
 pub mod memory;
+pub mod buffer;
 pub mod cache;
 pub mod paged;
 pub mod faults;

@@ -7,6 +7,7 @@ use kv::{
     DecodeError, RangeId, Timestamp,
     block::Block,
     command::{Keyspace, WriteBatch},
+    intent_page::PagedIntent,
     mvcc,
 };
 
@@ -45,6 +46,8 @@ pub type Pair = (Bytes, Bytes);
 pub type StoredVersion = (Timestamp, Bytes);
 /// Rows of a keyspace, one after the other.
 pub type Pairs<'a> = Box<dyn Iterator<Item = Result<Pair, StoreError>> + Send + 'a>;
+/// Says whether it has taken the intent.
+pub type TakeIntent<'a> = &'a mut dyn FnMut(PagedIntent<'_>) -> bool;
 
 /// Reads of one consistent state. Keys are those of the keyspace, without any prefix.
 pub trait StateReader: Send + Sync {
@@ -63,6 +66,12 @@ pub trait StateReader: Send + Sync {
     /// Whether a span, which is no point, may hold a lock of another transaction than `own`. It costs one seek.
     fn may_have_locks(&self, span: &kv::Span, _own: kv::TxnId) -> Result<bool, StoreError> {
         Ok(self.first(Keyspace::Locks, &span.start, &span.end)?.is_some())
+    }
+
+    /// Offers the first locks of a span, which is no point, in ascending order, as far as they lie in pages and `take` takes them.
+    /// Returns the key from which `range` must read the others. That spares the making of a record for each.
+    fn take_paged(&self, span: &kv::Span, _take: TakeIntent<'_>) -> Result<kv::Key, StoreError> {
+        Ok(span.start.clone())
     }
 
     /// Whether the span certainly has no version above `since`, without a scan. Writes that are under way may be missed.

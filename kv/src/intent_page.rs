@@ -11,6 +11,7 @@ use crate::{
     DecodeError, Span,
     command::{Keyspace, Write, WriteBatch},
     mvcc::LockRecord,
+    transaction::SequenceRange,
     write_block::BlockWrite,
 };
 use prost::{
@@ -106,15 +107,27 @@ impl<'a> IntentPage<'a> {
 
     /// Bytes of the keys and values of those puts.
     pub fn expanded_bytes(self) -> usize {
-        let field = |write| 1 + delimited_len(value_len(&write));
-        let bytes = |intent: PagedIntent<'a>| {
-            intent.key.len() + FROM_PAGE.len() + self.head.len() + intent.history().map(field).sum::<usize>()
-        };
-        self.intents().map(bytes).sum()
+        self.intents().map(|intent| intent.key.len() + intent.record_len()).sum()
     }
 }
 
 impl<'a> PagedIntent<'a> {
+    /// The encoded lock record without values, which all intents of a page share.
+    pub fn head(&self) -> &'a [u8] {
+        self.head
+    }
+
+    /// The length of what `encode_record` appends.
+    pub fn record_len(&self) -> usize {
+        let field = |write| 1 + delimited_len(value_len(&write));
+        FROM_PAGE.len() + self.head.len() + self.history().map(field).sum::<usize>()
+    }
+
+    /// The newest write that was not rolled back.
+    pub fn last_write(&self, ignored: &[SequenceRange]) -> Option<BlockWrite<'a>> {
+        self.history().filter(|write| !ignored.iter().any(|range| range.contains(write.sequence))).last()
+    }
+
     fn history(mut self) -> impl Iterator<Item = BlockWrite<'a>> {
         std::iter::from_fn(move || BlockWrite::take(&mut self.writes))
     }

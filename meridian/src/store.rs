@@ -2,6 +2,7 @@
 
 use anyhow::Context;
 use cell::{
+    buffer::BufferedStore,
     cache::CachedStore,
     log::{LogOptions, RaftEngineLog},
     store::{FjallStore, StoreOptions},
@@ -22,6 +23,7 @@ pub fn open(dir: &Path, state: &StoreOptions, log: LogOptions) -> anyhow::Result
     let place = || dir.display().to_string();
     let log = may_skip_sync(log)?;
     let store = FjallStore::open(&dir.join("state"), state).with_context(place)?;
+    let store = BufferedStore::new(store, state.buffer_bytes()).with_flusher().with_context(place)?;
     let state = CachedStore::new(store, state.row_cache_bytes);
     let log = RaftEngineLog::open(&dir.join("log"), log).with_context(place)?;
     log.complete_on_runtime().with_context(place)?;

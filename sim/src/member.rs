@@ -42,6 +42,8 @@ const CATALOG_TABLE: key::TableId = 202;
 
 /// Some cells cache everything, and others evict all the time.
 const CACHE_BYTES: [u64; 2] = [4 << 10, 1 << 20];
+/// Some cells buffer their writes. On the others each write is a step at which they can crash.
+const BUFFER_BYTES: [usize; 3] = [0, 32 << 10, 0];
 
 impl Cluster {
     /// Makes the node of a life from its disk; `None`: it cannot start.
@@ -54,7 +56,9 @@ impl Cluster {
     ) -> Option<Arc<Node>> {
         let access = Access { disk: self.disk(host), life: life.clone() };
         let cache_bytes = CACHE_BYTES[host.0 as usize % CACHE_BYTES.len()];
-        let state = cell::cache::CachedStore::new(StateOfLife(access.clone()), cache_bytes);
+        let buffer_bytes = BUFFER_BYTES[host.0 as usize % BUFFER_BYTES.len()];
+        let state = cell::buffer::BufferedStore::new(StateOfLife(access.clone()), buffer_bytes);
+        let state = cell::cache::CachedStore::new(state, cache_bytes);
         let (state, log) = (Arc::new(state), Arc::new(LogOfLife(access)));
         let stores = Stores::load(state, log, clock.now().to_timestamp().wall_ns / 1_000_000);
 

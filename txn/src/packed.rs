@@ -58,11 +58,15 @@ impl Lane {
             return WriteBlock::new(offsets.map(|offset| self.write(offset)), bytes);
         }
 
-        // Most comparisons are decided by the first columns, without a look at the write.
-        let columns = |offset| leading(key(offset).get(INDEX_PREFIX_LEN..).unwrap_or_default());
-        let mut order: Vec<_> = offsets.map(|offset| (columns(offset), offset)).collect();
-        order.sort_by(|a, b| a.0.cmp(&b.0).then_with(|| key(a.1).cmp(key(b.1))));
-        WriteBlock::new(order.into_iter().map(|(_, offset)| self.write(offset)), bytes)
+        // Twelve bytes of the columns and the offset make one number. Only where those bytes are equal do the writes decide.
+        let columns = |offset| leading(key(offset).get(INDEX_PREFIX_LEN..).unwrap_or_default()) >> u32::BITS;
+        let mut order: Vec<u128> =
+            offsets.map(|offset| columns(offset) << u32::BITS | u128::from(offset)).collect();
+        order.sort_unstable();
+        for tied in order.chunk_by_mut(|a, b| a >> u32::BITS == b >> u32::BITS) {
+            tied.sort_by_key(|number| key(*number as u32));
+        }
+        WriteBlock::new(order.into_iter().map(|number| self.write(number as u32)), bytes)
     }
 }
 

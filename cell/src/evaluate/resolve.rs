@@ -20,7 +20,7 @@ impl Evaluator<'_> {
             Outcome { txn_id, status, commit_ts: r.commit_ts, epoch: r.epoch, ignored: r.ignored.clone() };
         let resolved = resolve::resolve(&mut self.workspace, &r.span, &outcome, &mut self.resolves_left)
             .map_err(|e| self.stop(e, LockStrength::Exclusive))?;
-        let count = resolved.keys.len() as u64;
+        let count = resolved.count as u64;
         let mut resume = resolved.resume;
         let mut done = resolve::scanned_part(&r.span, resume.as_ref(), false);
         if let Some(rest) = self.delete_locks(r, &done, txn_id)? {

@@ -30,9 +30,21 @@ pub struct Outcome {
     pub ignored: Vec<SequenceRange>,
 }
 
+impl Outcome {
+    /// Whether the intent simply becomes a version.
+    fn commits(&self, lock: &LockRecord) -> bool {
+        self.status == TxnStatus::Committed
+            && lock.txn_id[..] == self.txn_id.0[..]
+            && lock.epoch == self.epoch
+            && lock.timestamp <= self.commit_ts
+    }
+}
+
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Resolved {
     /// Locks that ended (or moved).
+    pub count: usize,
+    /// Their keys. A commit may leave out those that came in pages.
     pub keys: Vec<Key>,
     /// What is left of the span.
     pub resume: Option<Span>,
@@ -55,6 +67,8 @@ pub fn resolve(
         return Ok(out);
     }
 
+    let (start, taken) = commit_paged(workspace, span, outcome, &mut versions, left)?;
+
     // Says whether the lock is the transaction's.
     let mut take = |key: Key, bytes: Bytes, left: &mut usize| {
         let (len, is_from_page) = (bytes.len(), intent_page::is_from_page(&bytes));
@@ -64,10 +78,7 @@ pub fn resolve(
         }
 
         *left = left.saturating_sub(key.len() + len + if is_from_page { 0 } else { SINGLE_LOCK_BYTES });
-        let is_plain_commit = outcome.status == TxnStatus::Committed
-            && lock.epoch == outcome.epoch
-            && lock.timestamp <= outcome.commit_ts;
-        if !(is_from_page && is_plain_commit) {
+        if !(is_from_page && outcome.commits(&lock)) {
             found.push((key, len, Some(Box::new(lock))));
             return Ok(true);
         }
@@ -82,8 +93,8 @@ pub fn resolve(
         if let Some(bytes) = workspace.get(Keyspace::Locks, &span.start)? {
             take(span.start.clone(), bytes, left)?;
         }
-    } else if span.start < span.end {
-        for row in workspace.range(Keyspace::Locks, &span.start, &span.end, false) {
+    } else if start < span.end {
+        for row in workspace.range(Keyspace::Locks, &start, &span.end, false) {
             let (key, bytes) = row?;
             if *left == 0 || passed == EXAMINED_MAX {
                 out.resume = Some(Span::new(key, span.end.clone()));
@@ -106,7 +117,44 @@ pub fn resolve(
         };
         out.keys.extend(is_changed.then_some(key));
     }
+    out.count = taken + out.keys.len();
     Ok(out)
+}
+
+/// Commits the first intents of `span` straight from their pages. Returns the key at which the others begin, and how many it took.
+fn commit_paged(
+    workspace: &mut Workspace<'_>,
+    span: &Span,
+    outcome: &Outcome,
+    versions: &mut BlockBuilder,
+    left: &mut usize,
+) -> Result<(Key, usize), MvccError> {
+    let is_wanted = outcome.status == TxnStatus::Committed && span.start < span.end;
+    let Some(store) = workspace.stored_locks().filter(|_| is_wanted) else {
+        return Ok((span.start.clone(), 0));
+    };
+
+    let (mut committed_head, mut taken) = (None::<Vec<u8>>, 0);
+    let rest = store.take_paged(span, &mut |intent| {
+        txn::background::step();
+        if committed_head.as_deref() != Some(intent.head()) {
+            let commits = LockRecord::decode_from(intent.head()).is_ok_and(|head| outcome.commits(&head));
+            committed_head = commits.then(|| intent.head().to_vec());
+        }
+        if committed_head.is_none() || *left == 0 {
+            return false;
+        }
+
+        if let Some(write) = intent.last_write(&outcome.ignored) {
+            versions.push(intent.key, write.value());
+        }
+        let len = intent.record_len();
+        workspace.delete(Keyspace::Locks, intent.key, len);
+        *left = left.saturating_sub(intent.key.len() + len);
+        taken += 1;
+        true
+    })?;
+    Ok((rest, taken))
 }
 
 /// Says whether anything changed.

@@ -2,13 +2,14 @@
 
 use crate::{
     faults::Faults,
+    merge,
     seam::{self, Pair, Pairs, StateReader, StoreError, StoredVersion},
 };
 use bytes::Bytes;
 use kv::block::{Block, BlockBuilder};
 use kv::command::{Keyspace, WriteBatch};
 use kv::{Timestamp, intent_page::IntentPage};
-use std::{collections::BTreeMap, iter::Peekable, ops::Bound};
+use std::{collections::BTreeMap, ops::Bound};
 
 /// Reads through to the store, collects writes.
 pub struct Workspace<'a> {
@@ -96,6 +97,11 @@ impl<'a> Workspace<'a> {
         self.bytes_delta += bytes_delta;
     }
 
+    /// The store alone, if reads of locks need no own writes.
+    pub fn stored_locks(&self) -> Option<&'a dyn StateReader> {
+        self.own(Keyspace::Locks).is_none().then_some(self.base)
+    }
+
     pub fn take_blocks(&mut self) -> Vec<Block> {
         std::mem::take(&mut self.blocks)
     }
@@ -161,11 +167,8 @@ impl StateReader for Workspace<'_> {
         }
         let upper = if end.is_empty() { Bound::Unbounded } else { Bound::Excluded(end) };
         let own = own.range::<[u8], _>((Bound::Included(start), upper));
-        if reverse {
-            Box::new(Merge { base: base.peekable(), own: own.rev().peekable(), reverse })
-        } else {
-            Box::new(Merge { base: base.peekable(), own: own.peekable(), reverse })
-        }
+        let own = own.map(|(key, value)| (key.clone(), value.clone()));
+        if reverse { merge::overlay(base, own.rev(), reverse) } else { merge::overlay(base, own, reverse) }
     }
     fn version(&self, key: &[u8], at: kv::Timestamp) -> Result<Option<StoredVersion>, StoreError> {
         let from_key = (Bound::Included(key), Bound::Unbounded);
@@ -178,42 +181,6 @@ impl StateReader for Workspace<'_> {
         match self.own(keyspace) {
             None => self.base.first(keyspace, start, end),
             Some(_) => self.range(keyspace, start, end, false).next().transpose(),
-        }
-    }
-}
-
-/// Merges the store's rows with own writes, which win.
-struct Merge<B: Iterator, O: Iterator> {
-    base: Peekable<B>,
-    own: Peekable<O>,
-    reverse: bool,
-}
-
-impl<'b, B, O> Iterator for Merge<B, O>
-where
-    B: Iterator<Item = Result<Pair, StoreError>>,
-    O: Iterator<Item = (&'b Bytes, &'b Option<Bytes>)>,
-{
-    type Item = Result<Pair, StoreError>;
-    fn next(&mut self) -> Option<Self::Item> {
-        loop {
-            let order = match (self.base.peek(), self.own.peek()) {
-                (None, None) => return None,
-                (Some(Err(_)), _) | (Some(_), None) => return self.base.next(),
-                (None, Some(_)) => std::cmp::Ordering::Greater,
-                (Some(Ok((base, _))), Some((own, _))) if self.reverse => base[..].cmp(own).reverse(),
-                (Some(Ok((base, _))), Some((own, _))) => base[..].cmp(own),
-            };
-            match order {
-                std::cmp::Ordering::Less => return self.base.next(),
-                std::cmp::Ordering::Equal => {
-                    self.base.next();
-                }
-                std::cmp::Ordering::Greater => {}
-            }
-            if let Some((key, Some(value))) = self.own.next() {
-                return Some(Ok((key.clone(), value.clone())));
-            }
         }
     }
 }

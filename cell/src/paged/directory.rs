@@ -24,6 +24,11 @@ impl Layer {
         self.0.range::<[u8], _>((Included(key), Unbounded)).next().map(|(_, page)| page)
     }
 
+    /// The pages that meet `span`, ascending.
+    pub fn meeting(&self, span: &kv::Span) -> impl Iterator<Item = &Arc<Page>> {
+        self.0.range(span.start.clone()..).map(|(_, page)| page).take_while(|page| page.first < span.end)
+    }
+
     /// The last page that begins before `key`.
     pub fn before(&self, key: &[u8]) -> Option<&Arc<Page>> {
         let wholly = || self.0.range::<[u8], _>((Unbounded, Excluded(key))).next_back().map(|(_, page)| page);
@@ -63,10 +68,7 @@ impl Directory {
 
     /// Whether a page of another transaction than `own` meets `span`.
     pub fn has_others(&self, span: &kv::Span, own: kv::TxnId) -> bool {
-        self.layers.iter().any(|layer| {
-            let pages = layer.0.range(span.start.clone()..).map(|(_, page)| page);
-            pages.take_while(|page| page.first < span.end).any(|page| page.txn != Some(own))
-        })
+        self.layers.iter().flat_map(|layer| layer.meeting(span)).any(|page| page.txn != Some(own))
     }
 
     /// Gives the page an id and a place; `None` at the bounds.

@@ -15,7 +15,7 @@ mod directory;
 mod read;
 mod write;
 
-use crate::seam::{Pair, Pairs, Room, StateReader, StateStore, StoreError, StoredVersion};
+use crate::seam::{Pair, Pairs, Room, StateReader, StateStore, StoreError, StoredVersion, TakeIntent};
 use directory::Directory;
 use kv::{
     Bytes, Timestamp,
@@ -104,6 +104,13 @@ impl<S: Deref<Target: StateReader> + Send + Sync> StateReader for Paged<S> {
         let has_pages =
             self.directory(Keyspace::Locks).is_some_and(|directory| directory.has_others(span, own));
         Ok(has_pages || self.inner.may_have_locks(span, own)?)
+    }
+
+    fn take_paged(&self, span: &kv::Span, take: TakeIntent<'_>) -> Result<kv::Key, StoreError> {
+        match self.directory(Keyspace::Locks) {
+            Some(directory) => read::take_paged(&*self.inner, &directory, span, take),
+            None => Ok(span.start.clone()),
+        }
     }
 
     fn version(&self, key: &[u8], at: Timestamp) -> Result<Option<StoredVersion>, StoreError> {

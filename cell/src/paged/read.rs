@@ -4,8 +4,8 @@ use super::{
     directory::{Directory, Layer},
     page::Content,
 };
-use crate::seam::{Pair, Pairs, StateReader, StoreError};
-use kv::{Bytes, key};
+use crate::seam::{Pair, Pairs, StateReader, StoreError, TakeIntent};
+use kv::{Bytes, Key, Span, command::Keyspace, key};
 use std::{cmp::Ordering, sync::Arc};
 
 pub(super) fn get(
@@ -24,6 +24,31 @@ pub(super) fn get(
         }
     }
     Ok(None)
+}
+
+/// See `StateReader::take_paged`. It ends before the first single lock, and leaves pages that may overlap to `merge`.
+pub(super) fn take_paged(
+    reader: &(impl StateReader + ?Sized),
+    directory: &Directory,
+    span: &Span,
+    take: TakeIntent<'_>,
+) -> Result<Key, StoreError> {
+    let mut met = directory.layers.iter().filter(|layer| layer.meeting(span).next().is_some());
+    let (Some(layer), None) = (met.next(), met.next()) else { return Ok(span.start.clone()) };
+    let single = reader.first(Keyspace::Locks, &span.start, &span.end)?;
+    let paged = Span::new(span.start.clone(), single.map_or_else(|| span.end.clone(), |(key, _)| key));
+
+    for page in layer.meeting(&paged) {
+        let Some(content) = page.load(reader)? else { continue };
+        let intents =
+            content.live().map(|(_, intent)| intent).skip_while(|intent| intent.key < &paged.start[..]);
+        if let Some(refused) =
+            intents.take_while(|intent| intent.key < &paged.end[..]).find(|intent| !take(*intent))
+        {
+            return Ok(Key::copy_from_slice(refused.key));
+        }
+    }
+    Ok(paged.end)
 }
 
 /// What is left of a range read.

@@ -33,6 +33,21 @@ fn view(reader: &dyn StateReader, start: u8) -> (Vec<Option<Bytes>>, [Vec<Pair>;
     (points, [range(&[], false), range(&[start + 20], false), range(&[start + 20], true)])
 }
 
+/// The locks of twenty keys, of which up to `taken_max` come straight from their pages.
+fn taken_then_read(store: &PagedStore, start: u8, taken_max: usize) -> Vec<Pair> {
+    let (span, mut locks) = (kv::Span::new(vec![start], vec![start + 20]), Vec::new());
+    let rest = store.take_paged(&span, &mut |intent| {
+        let (mut record, is_taken) = (Vec::new(), locks.len() < taken_max);
+        intent.encode_record(&mut record);
+        assert_eq!(record.len(), intent.record_len());
+        locks.extend(is_taken.then(|| (Bytes::copy_from_slice(intent.key), record.into())));
+        is_taken
+    });
+
+    locks.extend(store.range(Keyspace::Locks, &rest.unwrap(), &span.end, false).map(Result::unwrap));
+    locks
+}
+
 fn delete_all(store: &PagedStore) {
     let mut batch = WriteBatch::default();
     (0..KEYS).for_each(|key| batch.delete(Keyspace::Locks, &[key]));
@@ -84,6 +99,7 @@ proptest! {
             let mut locks = model.range(Keyspace::Locks, &span.start, &span.end, false).map(|row| row.unwrap().1);
             let is_own = |lock| LockRecord::decode_shared(lock).and_then(|lock| lock.txn_id()) == Ok(own);
             prop_assert!(store.may_have_locks(&span, own).unwrap() || locks.all(is_own));
+            prop_assert_eq!(&taken_then_read(&store, start, usize::from(then)), &view(&model, start).1[1]);
         }
 
         delete_all(&store);

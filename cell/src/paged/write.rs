@@ -27,7 +27,8 @@ impl PagedStore {
 
     pub(super) fn write_with_pages(&self, batches: &[&WriteBatch]) -> Result<(), StoreError> {
         let _alone = self.changing.lock();
-        let mut change = Change::default();
+        let singles = Vec::with_capacity(batches.iter().map(|batch| batch.len()).sum());
+        let mut change = Change { singles, ..Change::default() };
         for write in batches.iter().flat_map(|batch| batch.iter()) {
             txn::background::step();
             let write = write.map_err(|e| StoreError::Corrupt(format!("write batch: {e}")))?;

@@ -1,4 +1,4 @@
-//! Applies the blocks of a run of entries, before its other writes and on a thread of their own.
+//! Applies the blocks of a run of entries, before its other writes and on threads of their own.
 //!
 //! A table is durable at once, and the applied index is not. After a crash the store may therefore hold versions of committed entries
 //! that it applies again, which is harmless unless a snapshot from before these entries has deleted them meanwhile: a table cannot
@@ -6,6 +6,7 @@
 
 use super::Replica;
 use crate::seam::{StateStore, StoreError};
+use futures::future::join_all;
 use kv::{
     DecodeError, RangeId, Span, Timestamp,
     block::Block,
@@ -17,6 +18,8 @@ use txn::background::{self, Priority};
 
 /// By range: the timestamp of the newest version that a snapshot has replaced. It counts for all ranges, because ranges split.
 const REPLACED: &[u8] = b"replaced/";
+/// A statement has a block for each index, and its client waits for the leader to store them.
+const LEADER_BLOCKS_AT_ONCE: usize = 4;
 
 impl Replica {
     /// Each block comes with the span of the range at its entry. Returns the writes of those that do not become tables.
@@ -25,23 +28,31 @@ impl Replica {
         blocks: Vec<(Block, Span)>,
         priority: Priority,
     ) -> io::Result<Vec<WriteBatch>> {
-        let state = self.shared.state.clone();
-        let work = move || store(&*state, &blocks);
-        self.shared.blocking.run_in_background(priority, work).await.map_err(io::Error::other)
+        let at_once =
+            if priority == Priority::Usual && self.is_raft_leader() { LEADER_BLOCKS_AT_ONCE } else { 1 };
+        let (mut blocks, mut batches) = (blocks.into_iter(), Vec::new());
+        let store_on_thread = |(block, span)| {
+            let state = self.shared.state.clone();
+            self.shared.blocking.run_in_background(priority, move || store(&*state, &block, &span))
+        };
+
+        // After an error no thread may go on writing, so all of a lot are awaited.
+        while blocks.len() > 0 {
+            for stored in join_all(blocks.by_ref().take(at_once).map(store_on_thread)).await {
+                batches.extend(stored.map_err(io::Error::other)?);
+            }
+        }
+        Ok(batches)
     }
 }
 
-fn store(state: &dyn StateStore, blocks: &[(Block, Span)]) -> Result<Vec<WriteBatch>, StoreError> {
-    let mut batches = Vec::new();
-    for (block, span) in blocks {
-        block.check(span, background::step).map_err(corrupt)?;
-        if block.entries.len() >= state.table_bytes_min() && block.at > newest_replaced(state)? {
-            state.ingest(block)?;
-        } else {
-            batches.push(block.to_batch());
-        }
+/// Makes a table of the block, or returns its writes.
+fn store(state: &dyn StateStore, block: &Block, span: &Span) -> Result<Option<WriteBatch>, StoreError> {
+    block.check(span, background::step).map_err(corrupt)?;
+    if block.entries.len() >= state.table_bytes_min() && block.at > newest_replaced(state)? {
+        return state.ingest(block).map(|()| None);
     }
-    Ok(batches)
+    Ok(Some(block.to_batch()))
 }
 
 /// Adds to `batch` that a snapshot is about to delete the versions of `span`.
@@ -88,18 +99,18 @@ mod tests {
         let versions = || state.range(Keyspace::Versions, &[], &[], false).count();
         let (mut builder, span) = (BlockBuilder::default(), Span::new("a", "z"));
         builder.push(b"k", Some(&vec![1; state.table_bytes_min()]));
-        let blocks = [(builder.finish(Timestamp::new(5, 0)), span.clone())];
-        assert!(store(&state, &blocks).unwrap().is_empty(), "it is a table");
+        let block = builder.finish(Timestamp::new(5, 0));
+        assert!(store(&state, &block, &span).unwrap().is_none(), "it is a table");
         assert_eq!(versions(), 1);
 
         let replicas = vec![ReplicaDescriptor { replica_id: 4, store_id: 1, kind: 0 }];
         let range = RangeDescriptor { range_id: 7, span: span.clone(), replicas, ..Default::default() };
         let head = LocalState::new(range, ReplicaId(4), Default::default(), Timestamp::ZERO, 0);
         install::stage(&state, RangeId(7), 0, &head.encode_head()).unwrap();
-        install::install(&state, RangeId(7), 1, Some(span)).unwrap();
+        install::install(&state, RangeId(7), 1, Some(span.clone())).unwrap();
         assert_eq!(versions(), 0);
 
-        state.write(&store(&state, &blocks).unwrap().iter().collect::<Vec<_>>()).unwrap();
+        state.write(&[&store(&state, &block, &span).unwrap().unwrap()]).unwrap();
         assert_eq!(versions(), 1);
     }
 }

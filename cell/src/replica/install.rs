@@ -155,7 +155,10 @@ pub fn clear_buried(store: &dyn StateStore, range: RangeId) -> Result<(), StoreE
     clear(store, &Span::decode(span).map_err(|e| corrupt("span of a removed replica", e))?)?;
     let mut batch = WriteBatch::default();
     batch.delete(Keyspace::Local, &marker);
-    store.write(&[&batch])
+    store.write(&[&batch])?;
+
+    // A cell whose other ranges sleep would keep the deletions in memory for ever.
+    store.persist()
 }
 
 /// Takes up what a crash cut off: before any replica starts. Returns the ranges whose replicas were removed; their logs

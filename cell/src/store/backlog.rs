@@ -8,7 +8,7 @@ use kv::command::Keyspace;
 /// fjall halts writers at 4 memtables that wait for their flush.
 const SEALED_MEMTABLES_MAX: usize = 3;
 /// fjall slows writers at 20 runs in level 0, and halts them at 30.
-pub(super) const LEVEL_0_RUNS_MAX: usize = 16;
+const LEVEL_0_RUNS_MAX: usize = 16;
 /// Journals pass their bound in ordinary work by the open one and by one that is about to go.
 const JOURNAL_SLACK_BYTES: u64 = 128 << 20;
 /// No keyspace has a row with this key.

@@ -11,7 +11,6 @@ mod options;
 mod journal;
 mod backlog;
 mod brake;
-mod in_place;
 mod source;
 mod ascending;
 mod rows;
@@ -53,7 +52,8 @@ pub struct FjallStore {
     poisoned: OnceLock<String>,
     /// Keeps batches out while a table enters a tree.
     registering: parking_lot::RwLock<()>,
-    journal: in_place::JournalUse,
+    /// Its clones count the tables that are being written.
+    table_writers: Arc<()>,
     /// When a block last became a table.
     last_table: parking_lot::Mutex<Option<std::time::Instant>>,
     /// No batch with a lower sequence number is still being inserted.
@@ -137,7 +137,7 @@ impl FjallStore {
             database: Some(database),
             poisoned: OnceLock::new(),
             registering: Default::default(),
-            journal: Default::default(),
+            table_writers: Arc::default(),
             last_table: Default::default(),
             whole_below: AtomicU64::new(0),
             directory,
@@ -173,11 +173,12 @@ impl FjallStore {
         self.torn_bytes
     }
 
-    fn commit(&self, batches: &[&WriteBatch], flush: Option<PersistMode>) -> Result<(), StoreError> {
+    fn commit(&self, batches: &[&WriteBatch]) -> Result<(), StoreError> {
         self.check()?;
         let _wait = watch::begin(Kind::StoreWrite, "state store");
         let len = batches.iter().map(|batch| batch.len()).sum();
-        let mut batch = OwnedWriteBatch::with_capacity(self.database().clone(), len).durability(flush);
+        let mut batch = OwnedWriteBatch::with_capacity(self.database().clone(), len)
+            .durability(Some(PersistMode::Buffer));
         for write in batches.iter().flat_map(|b| b.iter()) {
             let write = write.map_err(|e| self.poison(StoreError::Corrupt(format!("write batch: {e}"))))?;
             let keyspace = self.keyspace(write.keyspace);
@@ -261,15 +262,10 @@ impl StateStore for FjallStore {
         Box::new(self.whole_snapshot())
     }
     fn write(&self, batches: &[&WriteBatch]) -> Result<(), StoreError> {
-        self.write_waiting(batches)
-    }
-
-    fn try_write(&self, batches: &[&WriteBatch]) -> Option<Result<(), StoreError>> {
-        self.write_in_place(batches)
+        self.commit(batches)
     }
 
     fn persist(&self) -> Result<(), StoreError> {
-        let _user = self.journal.enter();
         self.sync()?;
         self.settle_tables(std::time::Instant::now()).map_err(|e| self.poison(e))?;
         self.bound_journals().map_err(|e| self.poison(e))
@@ -284,7 +280,6 @@ impl StateStore for FjallStore {
         tables::TABLE_BYTES_MIN
     }
     fn used_bytes(&self) -> u64 {
-        let _user = self.journal.enter();
         self.database().disk_space().unwrap_or(0)
     }
     fn room(&self) -> Result<Room, StoreError> {

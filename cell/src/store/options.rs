@@ -8,6 +8,8 @@ use kv::command::Keyspace;
 
 /// Versions are mostly read many at a time: by scans, and for a page of the cache.
 const VERSIONS_BLOCK_BYTES: u32 = 8 << 10;
+/// Half of it holds the writes of some hundred commits over several ranges. A larger buffer would make each flush longer.
+const BUFFER_BYTES_MAX: u64 = 6 << 20;
 
 /// Sizes. Memory is about the caches plus twice `memtable_bytes` under load.
 #[derive(Clone, Debug)]
@@ -71,6 +73,11 @@ impl StoreOptions {
             journal_bytes_max: 64 << 20,
             open_files_max: 100,
         }
+    }
+
+    /// For the `BufferedStore` in front of this store.
+    pub fn buffer_bytes(&self) -> usize {
+        (self.memtable_bytes / 8).min(BUFFER_BYTES_MAX) as usize
     }
 
     /// fjall stores these when it makes the keyspace, and ignores them at later starts.

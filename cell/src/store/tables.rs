@@ -13,7 +13,10 @@ use lsm_tree::{
     CompressionType, InternalValue, KeyRange, SeqNo, Slice, Table, Tree, ValueType,
     config::BloomConstructionPolicy, file::TABLES_FOLDER, table::Writer,
 };
-use std::time::{Duration, Instant};
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
 use txn::{
     background,
     watch::{self, Kind},
@@ -38,13 +41,13 @@ impl FjallStore {
     /// See `StateStore::ingest`.
     pub(super) fn write_block(&self, block: &Block) -> Result<(), StoreError> {
         self.check()?;
-        let keys = || block.iter().map(|(key, _)| key).inspect(|_| background::step());
-        let Some((first, last)) = keys().next().zip(keys().last()) else {
+        if block.entries.is_empty() {
             return Ok(());
-        };
+        }
 
-        let stored_key = |key| Slice::from(mvcc::version_key(key, block.at));
-        if !self.has_room_for_table(&KeyRange::new((stored_key(first), stored_key(last)))) {
+        let writer = self.table_writers.clone();
+        if !self.has_room_for_table(block, Arc::strong_count(&writer) - 2) {
+            drop(writer);
             let batch = block.to_batch();
             return background::run_critical(|| self.write(&[&batch]));
         }
@@ -77,12 +80,26 @@ impl FjallStore {
         Ok(())
     }
 
-    fn has_room_for_table(&self, keys: &KeyRange) -> bool {
+    /// Each of the tables that are `coming` may add a run.
+    fn has_room_for_table(&self, block: &Block, coming: usize) -> bool {
         let version = self.keyspace(Keyspace::Versions).tree.current_version();
         let level = version.l0();
-        let overlapping = level.iter().filter(|run| !run.get_overlapping(keys).is_empty()).count();
-        overlapping < OVERLAPPING_RUNS_MAX && level.run_count() < RUNS_MAX && level.table_count() < TABLES_MAX
+        let overlapping = || {
+            let keys = key_range(block);
+            level.iter().filter(|run| !run.get_overlapping(&keys).is_empty()).count()
+        };
+
+        level.run_count() + coming < RUNS_MAX
+            && level.table_count() < TABLES_MAX
+            && (level.run_count() < OVERLAPPING_RUNS_MAX || overlapping() < OVERLAPPING_RUNS_MAX)
     }
+}
+
+/// It takes a pass over the whole block.
+fn key_range(block: &Block) -> KeyRange {
+    let keys = || block.iter().map(|(key, _)| key).inspect(|_| background::step());
+    let ends = [keys().next(), keys().last()];
+    KeyRange::new(ends.map(|key| Slice::from(mvcc::version_key(key.unwrap_or_default(), block.at))).into())
 }
 
 /// Writes and syncs the file of a block that is not empty. If it is never registered, the next start removes it.

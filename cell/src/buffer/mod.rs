@@ -1,0 +1,247 @@
+//! Gathers small writes in memory, and hands them to the state store as one sorted batch.
+//!
+//! ```text
+//! small write -> open layer --seal--> sealed layer --flush--> store
+//! large write -> flush, then straight to the store
+//! ```
+//! Most intents and votes are deleted within a fraction of a second, and each command replaces its range's applied state. Such rows
+//! then never reach the LSM, and apply needs no other thread.
+//!
+//! Invariant: the store never holds a write without all that had returned before it began. A crash loses the rest, as it loses
+//! whatever is not synced, and the Raft log brings it back. Only ingested blocks may be ahead.
+
+mod layer;
+mod read;
+
+use crate::{
+    panics,
+    seam::{Pair, Pairs, Room, StateReader, StateStore, StoreError},
+};
+use bytes::Bytes;
+use kv::{
+    block::Block,
+    command::{Keyspace, WriteBatch},
+};
+use parking_lot::{Mutex, RwLock};
+use read::{Layers, Snapshot};
+use std::{
+    sync::{Arc, OnceLock, mpsc},
+    thread::JoinHandle,
+    time::{Duration, Instant},
+};
+use txn::{background::Paced, watch};
+
+/// A write that takes more memory passes by the buffer: it would hold a thread of the runtime for too long.
+const SMALL_WRITE_BYTES_MAX: usize = 128 << 10;
+/// Beside a flush or sync of this age writers wait, so that a leader notices a disk that hangs (`replica::stall`).
+const ROWS_WAIT_AFTER: Duration = Duration::from_secs(1);
+const LEASES_WAIT_AFTER: Duration = Duration::from_secs(10);
+
+/// A state store behind a buffer of writes. Dropping it flushes the buffer.
+pub struct BufferedStore<S: StateStore> {
+    inner: Arc<Inner<S>>,
+    bytes_max: usize,
+    flusher: Option<Flusher>,
+}
+
+struct Inner<S> {
+    store: S,
+    layers: Mutex<Layers>,
+    /// Held for a whole flush.
+    flushing: Mutex<()>,
+    flush_began: Mutex<Option<Instant>>,
+    failure: OnceLock<String>,
+    /// Keeps the sealed layer as it is while a snapshot is taken. That may wait for the disk, which nobody does under `layers`.
+    sealing: RwLock<()>,
+}
+
+struct Flusher {
+    wake: mpsc::SyncSender<()>,
+    thread: JoinHandle<()>,
+}
+
+impl<S: StateStore + 'static> BufferedStore<S> {
+    /// Each of the two layers takes about `bytes_max` at most. The writer that finds no room flushes the buffer.
+    pub fn new(store: S, bytes_max: usize) -> Self {
+        let inner = Inner {
+            store,
+            layers: Mutex::default(),
+            flushing: Mutex::default(),
+            flush_began: Mutex::default(),
+            failure: OnceLock::new(),
+            sealing: RwLock::default(),
+        };
+        BufferedStore { inner: Arc::new(inner), bytes_max, flusher: None }
+    }
+
+    /// Adds a thread that flushes the buffer when it is half full.
+    ///
+    /// # Errors
+    /// The operating system has no thread to give.
+    pub fn with_flusher(mut self) -> std::io::Result<Self> {
+        let (inner, (wake, woken)) = (self.inner.clone(), mpsc::sync_channel(1));
+        let thread = watch::thread("state-flusher", move || {
+            for () in woken {
+                let _paced = Paced::begin();
+                inner.flush_or_warn();
+            }
+        })?;
+
+        self.flusher = Some(Flusher { wake, thread });
+        Ok(self)
+    }
+}
+
+impl<S: StateStore> Inner<S> {
+    fn layers(&self) -> Layers {
+        self.layers.lock().clone()
+    }
+
+    /// Brings all writes that have returned into the store, and then runs `finish` on it.
+    fn flush(&self, finish: impl FnOnce(&S) -> Result<(), StoreError>) -> Result<(), StoreError> {
+        let _alone = self.flushing.lock();
+        self.check()?;
+        self.seal();
+
+        *self.flush_began.lock() = Some(Instant::now());
+        let flushed = self.or_poison(|| self.write_sealed().and_then(|()| finish(&self.store)));
+        *self.flush_began.lock() = None;
+        flushed
+    }
+
+    /// Runs a write of the store. After its failure the buffer must take nothing more, or replicas would go on without a store.
+    fn or_poison(&self, write: impl FnOnce() -> Result<(), StoreError>) -> Result<(), StoreError> {
+        let written = panics::catch(write).unwrap_or_else(|why| Err(StoreError::Io(why)));
+        written.inspect_err(|error| drop(self.failure.set(error.to_string())))
+    }
+
+    fn check(&self) -> Result<(), StoreError> {
+        self.failure.get().map_or(Ok(()), |why| Err(StoreError::Poisoned(why.clone())))
+    }
+
+    fn seal(&self) {
+        self.change_layers(|layers| {
+            assert_eq!(layers.sealed.bytes, 0, "the store has the writes of the last sealed layer");
+            layers.sealed = std::mem::take(&mut layers.open);
+        });
+    }
+
+    /// The next writer gets the error too.
+    fn flush_or_warn(&self) {
+        if let Err(error) = self.flush(|_| Ok(())) {
+            tracing::warn!(%error, "buffered writes have not reached the state store");
+        }
+    }
+
+    fn write_sealed(&self) -> Result<(), StoreError> {
+        let sealed = self.layers().sealed;
+        if sealed.bytes > 0 {
+            self.store.write(&[&sealed.to_batch(&self.store)])?;
+            self.change_layers(|layers| layers.sealed = Arc::default());
+        }
+        Ok(())
+    }
+
+    fn change_layers(&self, change: impl FnOnce(&mut Layers)) {
+        let _no_snapshot = self.sealing.write();
+        change(&mut self.layers.lock());
+    }
+}
+
+/// Whether the batches change nothing but leases and applied states. A range has few such rows, and they must not wait for room:
+/// a range that is only read keeps its lease while the store holds rows back.
+fn is_local(batches: &[&WriteBatch]) -> bool {
+    batches.iter().flat_map(|batch| batch.iter().flatten()).all(|write| write.keyspace == Keyspace::Local)
+}
+
+impl<S: StateStore> StateReader for BufferedStore<S> {
+    fn get(&self, keyspace: Keyspace, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
+        self.inner.layers().get(&self.inner.store, keyspace, key)
+    }
+
+    fn range<'a>(&'a self, keyspace: Keyspace, start: &[u8], end: &[u8], reverse: bool) -> Pairs<'a> {
+        self.inner.layers().range(&self.inner.store, keyspace, (start, end), reverse)
+    }
+
+    fn first(&self, keyspace: Keyspace, start: &[u8], end: &[u8]) -> Result<Option<Pair>, StoreError> {
+        self.inner.layers().first(&self.inner.store, keyspace, (start, end))
+    }
+}
+
+impl<S: StateStore> StateStore for BufferedStore<S> {
+    fn snapshot(&self) -> Box<dyn StateReader> {
+        let _no_change = self.inner.sealing.read();
+        Box::new(Snapshot { layers: self.inner.layers(), store: self.inner.store.snapshot() })
+    }
+
+    fn write(&self, batches: &[&WriteBatch]) -> Result<(), StoreError> {
+        self.try_write(batches).unwrap_or_else(|| {
+            self.inner.flush(|_| Ok(()))?;
+            self.inner.or_poison(|| self.inner.store.write(batches))
+        })
+    }
+
+    fn try_write(&self, batches: &[&WriteBatch]) -> Option<Result<(), StoreError>> {
+        if let Err(error) = self.inner.check() {
+            return Some(Err(error));
+        }
+
+        let flush_age = self.inner.flush_began.lock().map_or(Duration::ZERO, |began| began.elapsed());
+        let (bytes, half) = (layer::bytes_of(batches), self.bytes_max / 2);
+        if bytes > SMALL_WRITE_BYTES_MAX.min(half) || flush_age >= LEASES_WAIT_AFTER {
+            return None;
+        }
+
+        let mut layers = self.inner.layers.lock();
+        let before = layers.open.bytes;
+        if (before + bytes > self.bytes_max || flush_age >= ROWS_WAIT_AFTER) && !is_local(batches) {
+            return None;
+        }
+        let added = Arc::make_mut(&mut layers.open).add(batches);
+        drop(layers);
+
+        if let Some(flusher) = self.flusher.as_ref().filter(|_| (before..before + bytes).contains(&half)) {
+            // A full channel means that a flush is due already.
+            let _ = flusher.wake.try_send(());
+        }
+        Some(added)
+    }
+
+    fn persist(&self) -> Result<(), StoreError> {
+        self.inner.flush(S::persist)
+    }
+
+    fn ingest(&self, block: &Block) -> Result<(), StoreError> {
+        self.inner.or_poison(|| self.inner.store.ingest(block))
+    }
+
+    fn table_bytes_min(&self) -> usize {
+        self.inner.store.table_bytes_min()
+    }
+
+    fn used_bytes(&self) -> u64 {
+        self.inner.store.used_bytes()
+    }
+
+    fn room(&self) -> Result<Room, StoreError> {
+        self.inner.store.room()
+    }
+
+    fn backlog(&self) -> Option<String> {
+        self.inner.store.backlog()
+    }
+}
+
+impl<S: StateStore> Drop for BufferedStore<S> {
+    fn drop(&mut self) {
+        if let Some(Flusher { wake, thread }) = self.flusher.take() {
+            drop(wake);
+            // The watchdog has reported a panic.
+            drop(thread.join());
+        }
+        self.inner.flush_or_warn();
+    }
+}
+
+#[cfg(test)]
+mod tests;
