@@ -184,6 +184,18 @@ mod tests {
     }
 
     #[test]
+    fn tables_that_are_being_written_count_as_runs() {
+        let dir = tempfile::tempdir().unwrap();
+        let store = FjallStore::open(dir.path(), &StoreOptions::small()).unwrap();
+        let _others = vec![store.table_writers.clone(); RUNS_MAX - 1];
+        store.ingest(&block("a", 1)).unwrap();
+        store.ingest(&block("b", 2)).unwrap();
+
+        assert_eq!(store.keyspace(Keyspace::Versions).table_count(), 1);
+        assert_eq!(keys(&store), "ab");
+    }
+
+    #[test]
     fn many_tables_in_one_run_make_room_for_the_next_load() {
         let dir = tempfile::tempdir().unwrap();
         let store = FjallStore::open(dir.path(), &StoreOptions::small()).unwrap();
