@@ -21,7 +21,7 @@ use crate::{
 use bytes::Bytes;
 use kv::{RangeDescriptor, RangeId, ReplicaId, Span};
 use std::{sync::Arc, time::Duration};
-use tokio::time::Instant;
+use tokio::{sync::OwnedMutexGuard, time::Instant};
 
 /// Snapshots that may come in at the same time.
 const ARRIVALS_MAX: usize = 2;
@@ -38,6 +38,8 @@ pub(super) struct Arrival {
     bytes: u64,
     /// When the last part came; `None` while it is being kept.
     since: Option<Instant>,
+    /// Held while the parts are installed or discarded. An installation goes on when its group stops, and must find them all.
+    parts_in_use: Arc<tokio::sync::Mutex<()>>,
 }
 
 fn refused(e: impl std::fmt::Display) -> TransportError {
@@ -84,6 +86,7 @@ impl Inner {
         if part.vote().is_some() {
             let done = self.finish(request, part).await;
             let (state, range) = (self.config.state.clone(), request.range_id);
+            let _held = self.hold_parts(range).await.map_err(refused)?;
             let rest = self.config.blocking.run(move || install::discard(&*state, range)).await;
             return rest.map_err(refused).and(done);
         }
@@ -105,7 +108,7 @@ impl Inner {
         let (range, replica) = (request.range_id, request.to_replica);
         let head = LocalState::decode_head(part.body.clone()).map_err(refused)?;
         let store = self.config.store_id;
-        if self.is_stopping() || head.range_id() != range || head.replica_on(store) != Some(replica) {
+        if head.range_id() != range || head.replica_on(store) != Some(replica) {
             return Err(refused(format_args!("{store} takes no snapshot of range {range} for {replica}")));
         }
         if let Some(reason) = self.shared.full.read().get(&store) {
@@ -128,8 +131,14 @@ impl Inner {
             let (span, bytes) = (head.descriptor.span.clone(), head.applied.bytes);
             let others = arrivals.iter().filter(|(other, _)| **other != range).map(|(_, a)| a.bytes);
             self.check_room(others.fold(bytes, u64::saturating_add))?;
-            let arrival =
-                Arrival { snapshot: part.snapshot, next: 0, span, bytes, since: Some(Instant::now()) };
+            let arrival = Arrival {
+                snapshot: part.snapshot,
+                next: 0,
+                span,
+                bytes,
+                since: Some(Instant::now()),
+                parts_in_use: Arc::default(),
+            };
             arrivals.insert(range, arrival);
         }
         let state = self.config.state.clone();
@@ -152,6 +161,10 @@ impl Inner {
 
     /// Whether this store may hold the replica: it was not removed, and nothing else lies there.
     fn check_place(&self, range: &RangeDescriptor, replica: ReplicaId) -> Result<(), TransportError> {
+        if self.is_stopping() {
+            return Err(refused("the cell is stopping"));
+        }
+
         let state = &*self.config.state;
         // The apply of a split writes the right half's rows before its left half gives the span away.
         if self.slot(range.id()).is_none() && LocalState::exists(state, range.id()).map_err(refused)? {
@@ -176,6 +189,7 @@ impl Inner {
         let (range, vote) = (request.range_id, part.vote().ok_or_else(|| refused("no vote"))?);
         let head = install::staged_head(&*self.config.state, range).map_err(refused)?;
         if let Some(Slot { replica, .. }) = self.slot(range) {
+            self.check_place(&head.descriptor, request.to_replica)?;
             replica.wake().await;
             let raft = replica.raft().ok_or_else(|| refused("the replica has stopped"))?;
             let meta =
@@ -201,9 +215,16 @@ impl Inner {
         range: RangeId,
         before: Option<Span>,
     ) -> Result<LocalState, StoreError> {
-        let parts = self.arrivals.lock().get(&range).map(|a| a.next);
-        let parts = parts.ok_or_else(|| StoreError::Refused(format!("no snapshot of {range} is here")))?;
+        let (parts, _held) = self.hold_parts(range).await?;
         let state = self.config.state.clone();
         self.config.blocking.run(move || install::install(&*state, range, parts, before)).await
+    }
+
+    /// Waits until nobody else uses the parts that have come, and counts them.
+    async fn hold_parts(&self, range: RangeId) -> Result<(u32, OwnedMutexGuard<()>), StoreError> {
+        let found = self.arrivals.lock().get(&range).map(|a| (a.next, a.parts_in_use.clone()));
+        let (parts, in_use) =
+            found.ok_or_else(|| StoreError::Refused(format!("no snapshot of {range} is here")))?;
+        Ok((parts, in_use.lock_owned().await))
     }
 }

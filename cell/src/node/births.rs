@@ -68,6 +68,13 @@ impl Inner {
             let same = slot.replica.descriptor().replicas == descriptor.replicas;
             return if same { Ok(()) } else { Err(CellError::Exists(range)) };
         }
+        if LocalState::exists(&*self.config.state, range)? {
+            return Err(CellError::Start {
+                range,
+                why: "it has rows here, and no replica runs on them".to_owned(),
+            });
+        }
+
         let me = descriptor.replica_on(store).ok_or(CellError::NotMember { range, store })?;
         if let Some(t) = state::tombstone(&*self.config.state, range)?
             && me.replica_id < t.next_replica_id

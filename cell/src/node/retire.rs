@@ -6,7 +6,7 @@
 use super::{Cell, CellError, Inner};
 use crate::{
     raft::log::write_synced,
-    replica::install,
+    replica::{install, state::LocalState},
     seam::{LogChange, StoreError},
     transport::TransportError,
 };
@@ -58,10 +58,19 @@ impl Inner {
     /// Destroys this store's replica of a range if its id is `below`.
     pub(super) async fn retire(&self, range: RangeId, below: ReplicaId) -> Result<(), StoreError> {
         let _no_births = self.births.lock().await;
+        if self.is_stopping() {
+            return Err(StoreError::Refused("the cell is stopping".to_owned()));
+        }
+
         let Some(slot) = self.slot(range).filter(|s| s.replica.replica_id() < below) else { return Ok(()) };
         slot.replica.stop().await;
         slot.replica.end_reads();
-        let (state, span) = (self.config.state.clone(), slot.replica.descriptor().span.clone());
+
+        // A replica that failed between two splits still shows the span of a right half.
+        let state = self.config.state.clone();
+        let stored = LocalState::load(&*state, range).ok().flatten();
+        let span =
+            stored.map_or_else(|| slot.replica.descriptor().span.clone(), |local| local.descriptor.span);
         self.config.blocking.run(move || install::bury(&*state, range, &span, below.0)).await?;
         write_synced(&self.config.log, range, vec![LogChange::Remove]).await?;
         let state = self.config.state.clone();

@@ -1,6 +1,6 @@
 //! How a cell stops: its leases and leaderships go to others first, so that nobody waits for an expiration or an election.
 
-use super::{Cell, Inner, Slot, persist};
+use super::{Cell, Inner, persist};
 use crate::seam::StoreError;
 use futures::future::BoxFuture;
 use std::{sync::atomic::Ordering, time::Duration};
@@ -44,9 +44,12 @@ impl Cell {
             task.abort();
             drop(task.await);
         }
+
+        // The second round stops the right halves of splits that were under way. Those start no further replica.
         let _no_births = self.inner.births.lock().await;
-        let slots: Vec<Slot> = self.inner.slots.read().values().cloned().collect();
-        futures::future::join_all(slots.iter().map(|s| s.replica.stop())).await;
+        for _ in 0..2 {
+            futures::future::join_all(self.inner.slots().iter().map(|s| s.replica.stop())).await;
+        }
     }
 }
 

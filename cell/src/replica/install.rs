@@ -82,6 +82,9 @@ pub fn install(
     parts: u32,
     before: Option<Span>,
 ) -> Result<LocalState, StoreError> {
+    // A marker without its parts would fail every later start.
+    staged_head(store, range)?;
+
     let install = Install { parts, before };
     let mut batch = WriteBatch::default();
     batch.put(Keyspace::Local, &row(range, TAG_INSTALL), &install.encode_to_vec());
@@ -281,6 +284,16 @@ mod tests {
             }
         }
         assert!(survived > 3);
+    }
+
+    #[test]
+    fn a_discarded_snapshot_is_not_begun() {
+        let store = staged_store();
+        discard(&store, RangeId(7)).unwrap();
+        assert!(install(&store, RangeId(7), 2, Some(range("x").descriptor.span)).is_err());
+
+        recover(&store).unwrap();
+        assert_eq!(keys(&store).len(), 5);
     }
 
     #[test]

@@ -400,7 +400,8 @@ impl Replica {
         raft::machine::wait_until_gone(&self.alive).await;
     }
 
-    pub(crate) fn has_ended(&self) -> bool {
+    /// Whether `stop` was called.
+    pub fn has_ended(&self) -> bool {
         self.ended.load(Ordering::Acquire)
     }
 

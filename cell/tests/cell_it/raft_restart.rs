@@ -104,5 +104,7 @@ async fn corrupt_local_rows_stop_one_range_by_name() {
     let cell = c.start(follower).await;
     let broken = cell.broken_ranges();
     assert!(broken[&FIRST].contains("applied state of range r1"), "{broken:?}");
+    let refusal = cell.create_range(crate::raft_cluster::first_range()).await.unwrap_err();
+    assert!(refusal.to_string().contains("it has rows here"), "{refusal}");
     c.put(2, "y").await.unwrap();
 }

@@ -204,3 +204,21 @@ async fn a_right_half_keeps_its_span_while_it_starts() {
     })
     .await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_cell_that_stops_during_a_split_stops_the_right_half_too() {
+    let c = Cluster::started().await;
+    split(&c, 10).await;
+    until("all have the first split", 10, || ranges(&c).values().all(|(_, served)| *served == 3)).await;
+    let follower = c.leaseholder(FIRST).unwrap() % 3 + 1;
+    let cell = c.cell(follower);
+
+    c.disks[&follower].log.set_sync_delay(Some(Arc::new(|| Duration::from_secs(4))));
+    split(&c, 100).await;
+    until("the left half is cut", 60, || !cell.ranges().iter().any(|r| r.descriptor.contains(&key(100))))
+        .await;
+    cell.stop().await;
+
+    assert_eq!(cell.replicas().len(), ranges(&c).len());
+    assert!(cell.replicas().iter().all(|replica| replica.has_ended()));
+}

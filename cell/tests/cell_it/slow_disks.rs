@@ -16,7 +16,11 @@ use kv::{
 };
 use parking_lot::Mutex;
 use std::{sync::Arc, time::Duration};
-use tokio::{runtime::Handle, sync::RwLock, time::Instant};
+use tokio::{
+    runtime::Handle,
+    sync::{Notify, RwLock},
+    time::{Instant, timeout},
+};
 
 /// Sends until it succeeds: by the real clock, a busy machine may lose a lease at any time.
 async fn insist(c: &Arc<Cluster>, request: Request) {
@@ -69,6 +73,52 @@ async fn the_runtime_and_the_range_go_on_while_the_leaseholders_store_blocks() {
     drop(blocked);
     until("it catches up", 120, || c.cell(3).ranges().len() == 3).await;
     assert_eq!(*on_runtime.lock(), []);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_cell_that_stops_while_it_installs_a_snapshot_starts_again() {
+    let (gate, is_installing) = (Arc::new(RwLock::new(())), Arc::new(Notify::new()));
+    let shared = (gate.clone(), is_installing.clone());
+    let c = Cluster::started_with(move |config| {
+        let (gate, is_installing) = shared.clone();
+        config.purge_entries_min = 1;
+        if gate.try_read().is_err() {
+            config.blocking = Blocking::Threads;
+            hook(config, move |call| {
+                if call == Call::WriteRows {
+                    is_installing.notify_one();
+                    drop(gate.blocking_read());
+                }
+            });
+        }
+    })
+    .await;
+    let missed = leave_behind(&c, 3).await;
+
+    tokio::time::resume();
+    let blocked = gate.write().await;
+    let cell = c.start(3).await;
+    timeout(Duration::from_secs(120), is_installing.notified()).await.expect("a snapshot comes");
+    assert!(timeout(Duration::from_secs(1), cell.stop()).await.is_err(), "it waits for the installation");
+    drop(blocked);
+    cell.shutdown().await.unwrap();
+
+    c.start(3).await;
+    assert!(c.statuses(FIRST)[&3].applied_index >= missed);
+}
+
+/// Crashes a cell that has rows, and has the others purge an entry that it lacks. Returns the entry's index.
+async fn leave_behind(c: &Arc<Cluster>, store: u64) -> u64 {
+    let applied = || c.statuses(FIRST).values().map(|range| range.applied_index).max().unwrap();
+    insist(c, put(0)).await;
+    until("it has the row", 10, || c.statuses(FIRST)[&store].applied_index == applied()).await;
+    c.cell(store).persist().await.unwrap();
+    c.crash(store).await;
+
+    insist(c, put(1)).await;
+    let missed = applied();
+    until("the logs are purged", 300, || c.statuses(FIRST).values().all(|r| r.purged_index >= missed)).await;
+    missed
 }
 
 #[tokio::test(start_paused = true)]
