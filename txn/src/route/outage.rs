@@ -15,6 +15,7 @@ use kv::{CellDescriptor, KvError, RangeDescriptor, StoreId};
 use parking_lot::RwLock;
 use std::collections::{BTreeMap, BTreeSet, btree_map::Entry};
 use std::sync::{Arc, Weak};
+use tokio::runtime::Handle;
 use tokio::time::{Duration, Instant, sleep, timeout};
 
 const PROBE_EVERY: Duration = Duration::from_millis(500);
@@ -29,6 +30,8 @@ pub(super) struct Outages {
     transport: Arc<dyn CellTransport>,
     /// Each has one task that probes it.
     suspects: RwLock<BTreeMap<String, Suspect>>,
+    /// Where probes run. On the threads for queries they could wait for long behind a computation.
+    runtime: Option<Handle>,
 }
 
 struct Suspect {
@@ -53,7 +56,7 @@ enum Heard {
 
 impl Outages {
     pub fn new(transport: Arc<dyn CellTransport>) -> Arc<Outages> {
-        Arc::new(Outages { transport, suspects: RwLock::default() })
+        Arc::new(Outages { transport, suspects: RwLock::default(), runtime: Handle::try_current().ok() })
     }
 
     /// Begins to probe the region of a store, if the error may mean that the store is down.
@@ -72,6 +75,7 @@ impl Outages {
         let stores = cells.iter().filter(|cell| cell.region == *region).map(|cell| StoreId(cell.store_id));
         if let Entry::Vacant(entry) = self.suspects.write().entry(region.clone()) {
             entry.insert(Suspect { stores: stores.collect(), silent_rounds: 0, needed_at: Instant::now() });
+            let _entered = self.runtime.as_ref().map(Handle::enter);
             crate::watch::spawn("region probe", watch_region(Arc::downgrade(self), region.clone()));
         }
     }
