@@ -32,10 +32,8 @@ use crate::{
     },
     faults::Faults,
     mvcc::{
-        Conflict, MvccError, ReadAt, TxnView, Workspace,
-        resolve::{REFRESHED_MAX, RESOLVED_MAX},
-        scan::Limits,
-        write::KeyState,
+        Conflict, MvccError, ReadAt, TxnView, Workspace, refresh::REFRESHED_MAX, resolve::RESOLVED_MAX,
+        scan::Limits, write::KeyState,
     },
     seam::StateReader,
 };
@@ -141,6 +139,8 @@ pub enum Stop {
     NotOnePhase(Timestamp),
     /// What `reads` were seen to be is part of the answer.
     Failed { error: KvError, reads: Vec<Span> },
+    /// Ask once for the fate of this intent's holder. Evaluate again if it has ended, and else fail.
+    FailedUnlessEnded { conflict: Box<Conflict>, error: Box<KvError> },
 }
 
 impl From<KvError> for Stop {

@@ -7,7 +7,7 @@ use crate::{
         lock_table::Want,
     },
     mvcc::{
-        Conflict, MvccError, ReadAt, presence, read, resolve,
+        Conflict, MvccError, ReadAt, presence, read, refresh,
         scan::{self, Held, ScanLocks},
     },
 };
@@ -130,7 +130,7 @@ impl<'a> Evaluator<'a> {
         self.limits = limits;
         self.out.skipped = skipped.into_inner();
 
-        let read = resolve::scanned_part(&r.span, scanned.resume.as_ref(), r.reverse);
+        let read = scan::scanned_part(&r.span, scanned.resume.as_ref(), r.reverse);
         if read.is_point() || read.start < read.end {
             self.out.reads.push(read);
         }
@@ -162,31 +162,42 @@ impl<'a> Evaluator<'a> {
         }
 
         let resume =
-            resolve::rest_after(&self.workspace, &r.span, &mut self.refreshes_left).map_err(Self::bad_row)?;
+            refresh::rest_after(&self.workspace, &r.span, &mut self.refreshes_left).map_err(Self::bad_row)?;
         if resume.is_some() && self.input.mode == Mode::Version {
             // Too much for the latches of a commit: the coordinator refreshes by itself.
             return Err(Stop::NotOnePhase(self.write_ts));
         }
 
-        let span = resolve::scanned_part(&r.span, resume.as_ref(), false);
+        let span = scan::scanned_part(&r.span, resume.as_ref(), false);
         let (state, to) = (&self.workspace, self.input.read_ts);
         let changed = if r.presence_only {
-            presence::gone_between(state, &span, r.from, to, txn.id)
+            presence::gone_between(state, &span, r.from, to, txn.id, &|id| self.ended(id))
         } else {
-            resolve::changed_between(state, &span, r.from, to, txn.id, &|id| self.ended(id))
+            refresh::changed_between(state, &span, r.from, to, txn.id, &|id| self.ended(id))
         };
         if let Some((key, at)) = changed.map_err(|e| self.stop(e, LockStrength::None))? {
-            return Err(KvError::TxnRetry(TxnRetry {
-                retry_at: self.input.read_ts.max(at),
-                reason: format!("what it has read was written at {at}"),
-                key,
-            })
-            .into());
+            return Err(self.failed_refresh(r.from, key, at).unwrap_or_else(Self::bad_row));
         }
 
         let proved = if r.presence_only { &mut self.out.presences } else { &mut self.out.reads };
         proved.push(span);
         Ok(Reply::Done(DoneReply { count: 0, resume }))
+    }
+
+    /// An intent from before the read lies at a key that was not really read, as between two spans that were merged. Its transaction
+    /// may have ended long ago.
+    fn failed_refresh(&self, from: kv::Timestamp, key: Key, at: kv::Timestamp) -> Result<Stop, MvccError> {
+        let old = if at <= from { read::lock_of(&self.workspace, &key)? } else { None };
+        let conflict = old.map(|lock| Conflict::with_intent(&key, &lock)).transpose()?;
+
+        let reason = format!("what it has read was written at {at}");
+        let error = KvError::TxnRetry(TxnRetry { retry_at: self.input.read_ts.max(at), reason, key });
+        Ok(match conflict {
+            Some(conflict) => {
+                Stop::FailedUnlessEnded { conflict: Box::new(conflict), error: Box::new(error) }
+            }
+            None => error.into(),
+        })
     }
 
     /// Whether a span has no intent of others, and its table no later version. Only at a leaseholder do latches keep writes away meanwhile.

@@ -1,7 +1,10 @@
 //! ResolveIntent: ends the locks of a transaction in a span, or moves its intents up.
 
 use super::{Evaluator, LockChange, Stop};
-use crate::mvcc::resolve::{self, Outcome};
+use crate::mvcc::{
+    resolve::{self, Outcome},
+    scan,
+};
 use kv::{
     KvError, Reply, Span, TxnId, TxnStatus,
     mvcc::LockStrength,
@@ -22,7 +25,7 @@ impl Evaluator<'_> {
             .map_err(|e| self.stop(e, LockStrength::Exclusive))?;
         let count = resolved.count as u64;
         let mut resume = resolved.resume;
-        let mut done = resolve::scanned_part(&r.span, resume.as_ref(), false);
+        let mut done = scan::scanned_part(&r.span, resume.as_ref(), false);
         if let Some(rest) = self.delete_locks(r, &done, txn_id)? {
             resume = Some(Span::new(rest.clone(), r.span.end.clone()));
             done.end = rest;

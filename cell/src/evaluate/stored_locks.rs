@@ -6,7 +6,7 @@ use crate::{
         lock_table::Want,
         stored_locks::{ROWS_MAX, SPANS_MAX},
     },
-    mvcc::{MvccError, resolve, stored_locks},
+    mvcc::{MvccError, refresh, scan, stored_locks},
 };
 use kv::{
     Bytes, Key, KvError, Reply, Span, TxnId, TxnStatus,
@@ -49,8 +49,8 @@ impl Evaluator<'_> {
     pub(super) fn hold_reads(&mut self, r: &Refresh) -> Result<Reply, Stop> {
         let strength = if r.presence_only { LockStrength::KeyShare } else { LockStrength::Share };
         let resume =
-            resolve::rest_after(&self.workspace, &r.span, &mut self.refreshes_left).map_err(Self::bad_row)?;
-        let span = resolve::scanned_part(&r.span, resume.as_ref(), false);
+            refresh::rest_after(&self.workspace, &r.span, &mut self.refreshes_left).map_err(Self::bad_row)?;
+        let span = scan::scanned_part(&r.span, resume.as_ref(), false);
         if (!span.is_point() && span.start >= span.end) || self.input.faults.hold_no_reads() {
             return Ok(Reply::Done(DoneReply { count: 0, resume }));
         }

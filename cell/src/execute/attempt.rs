@@ -41,6 +41,11 @@ pub(super) enum Again {
     NotBefore(Instant),
     /// These locks would be skipped: ask first whether their holders have ended.
     AskSkipped(Vec<Conflict>),
+    /// The batch fails with `error` unless the holder of this intent has ended.
+    AskHolder {
+        conflict: Box<Conflict>,
+        error: Box<KvError>,
+    },
     Conflict {
         conflicts: Vec<Conflict>,
         want: Want,
@@ -95,6 +100,9 @@ impl Executor {
             }
             Err(Stop::Conflict { conflicts, want }) => {
                 Ok(Outcome::Again(Again::Conflict { conflicts, want }))
+            }
+            Err(Stop::FailedUnlessEnded { conflict, error }) => {
+                Ok(Outcome::Again(Again::AskHolder { conflict, error }))
             }
             Err(Stop::Forward(at)) => {
                 if passage.is_locking_read() {

@@ -134,6 +134,13 @@ impl Executor {
                 passage.has_asked_skipped = true;
                 self.until(deadline, "the holders of skipped rows", self.note_ended(&skipped)).await
             }
+            Again::AskHolder { conflict, error } => {
+                if self.has_ended(passage, &conflict).await {
+                    Ok(())
+                } else {
+                    Err(*error)
+                }
+            }
             Again::Later(at) => self.until(deadline, "the time of a value", self.clock.reach(at)).await,
             Again::NotBefore(at) => {
                 self.until(deadline, "locks of a former leaseholder", sleep_until(at)).await

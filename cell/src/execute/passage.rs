@@ -31,6 +31,8 @@ pub(super) struct Passage {
     pub too_old: Option<kv::Key>,
     /// Whether the holders of the intents that it skips have been asked for their fate.
     pub has_asked_skipped: bool,
+    /// The holders of old intents that its refreshes have asked.
+    pub holders_asked: usize,
     /// How often newer rows have moved a locking read.
     pub moves: usize,
 }
@@ -96,6 +98,7 @@ impl Executor {
             places: Vec::new(),
             too_old: None,
             moves: 0,
+            holders_asked: 0,
             has_asked_skipped: batch.header.locks_again,
             batch,
         };

@@ -2,13 +2,17 @@
 //!
 //! The sender gets one answer: the key at which a step ends is a row's value, which may have to stay in its region.
 
-use super::Executor;
+use super::{Executor, Passage};
+use crate::mvcc::Conflict;
 use kv::{
     BatchReply, BatchRequest, KvError, Reply, Request,
     reply::{DoneReply, ReplyUnion},
     request::Refresh,
 };
 use tokio::time::{Duration, Instant};
+
+/// Each costs a round trip and another evaluation. Beyond them a restart of the transaction is cheaper.
+const HOLDERS_ASKED_MAX: usize = 16;
 
 impl Executor {
     /// Serves a batch that holds only refreshes.
@@ -31,6 +35,22 @@ impl Executor {
             }
         };
         self.until(deadline, "a refresh", steps).await?
+    }
+
+    /// Asks for the fate of an intent's holder. One that is alive is neither pushed nor waited for.
+    pub(super) async fn has_ended(&self, passage: &mut Passage, conflict: &Conflict) -> bool {
+        passage.holders_asked += 1;
+        if passage.holders_asked > HOLDERS_ASKED_MAX {
+            return false;
+        }
+
+        // Without an answer in time, the holder counts as alive.
+        let asking = self.note_ended(std::slice::from_ref(conflict));
+        let _ = self.until(passage.deadline, "the holder of an intent", asking).await;
+        conflict
+            .holder
+            .as_ref()
+            .is_some_and(|holder| self.concurrency.locks().finished(holder.txn_id).is_some())
     }
 }
 

@@ -12,6 +12,7 @@
 
 mod ahead;
 pub mod read;
+pub mod refresh;
 pub mod presence;
 pub mod collect;
 pub mod markers;

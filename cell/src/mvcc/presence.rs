@@ -3,7 +3,7 @@
 //! An intent or a version matters only if it changes the answer. A transaction whose intent was passed may still delete the key,
 //! but that is a new write, which the timestamp cache moves above the read.
 
-use super::{Conflict, MvccError, ReadAt, read};
+use super::{Conflict, MvccError, ReadAt, read, refresh::intrusion};
 use crate::seam::StateReader;
 use kv::{
     Key, Span, Timestamp, TxnId,
@@ -63,11 +63,9 @@ pub fn gone_between(
     from: Timestamp,
     to: Timestamp,
     own: TxnId,
+    ended: super::Ended<'_>,
 ) -> Result<Option<(Key, Timestamp)>, MvccError> {
-    let gone = |key: Key| match deletion(reader, &key, to, own)? {
-        Some(at) if has_value(reader, &key, from)? => Ok(Some((key, at))),
-        _ => Ok::<_, MvccError>(None),
-    };
+    let gone = |key: Key| deletion(reader, &key, own, (from, to), ended).map(|at| Some((key, at?)));
     if span.is_point() {
         return gone(span.start.clone());
     }
@@ -98,17 +96,25 @@ pub fn gone_between(
     Ok(None)
 }
 
-/// The timestamp of the tombstone or of the foreign intent by which `key` may have no value at `at`.
+/// The timestamp of the tombstone or of the foreign intent by which `key` may lose by `to` the value that it had at `from`.
 fn deletion(
     reader: &dyn StateReader,
     key: &Key,
-    at: Timestamp,
     own: TxnId,
+    (from, to): (Timestamp, Timestamp),
+    ended: super::Ended<'_>,
 ) -> Result<Option<Timestamp>, MvccError> {
-    if let Some(lock) = deleting_intent(reader, key, own)?.filter(|lock| lock.timestamp <= at) {
-        return Ok(Some(lock.timestamp));
+    if let Some(lock) = deleting_intent(reader, key, own)?
+        && has_value(reader, key, from)?
+        && let Some(at) = intrusion(key, &lock, own, (from, to), ended)?
+    {
+        return Ok(Some(at));
     }
-    Ok(read::version_at(reader, key, at)?.filter(|(_, value)| value.is_none()).map(|(ts, _)| ts))
+
+    match read::version_at(reader, key, to)? {
+        Some((at, None)) if has_value(reader, key, from)? => Ok(Some(at)),
+        _ => Ok(None),
+    }
 }
 
 fn has_value(reader: &dyn StateReader, key: &Key, at: Timestamp) -> Result<bool, MvccError> {

@@ -1,6 +1,6 @@
 //! Turns intents of a transaction into versions, removes them, or moves them up.
 
-use super::{MvccError, Workspace, read};
+use super::{MvccError, Workspace};
 use crate::seam::StateReader;
 use kv::{
     Bytes, Key, Span, Timestamp, TxnId, TxnStatus,
@@ -15,8 +15,6 @@ use kv::{
 pub const RESOLVED_MAX: usize = 12 << 20;
 /// A lock counts for so many bytes more unless it came in a page: it costs two rows in a memtable.
 const SINGLE_LOCK_BYTES: usize = 3 << 10;
-/// Versions and locks that one evaluation looks at to refresh spans, about.
-pub const REFRESHED_MAX: usize = 10_000;
 /// Locks of others that one request looks at most.
 pub const EXAMINED_MAX: usize = 10_000;
 
@@ -206,114 +204,5 @@ fn resolve_lock(
             workspace.put(Keyspace::Locks, key, &lock.encode_to_bytes());
             Ok(true)
         }
-    }
-}
-
-/// The rest of `span` behind its first `left` versions or locks, if there is any; lowers `left`. It never cuts within a key.
-///
-/// # Errors
-/// The store's.
-pub fn rest_after(
-    reader: &dyn StateReader,
-    span: &Span,
-    left: &mut usize,
-) -> Result<Option<Span>, MvccError> {
-    if span.is_point() || span.start >= span.end {
-        return Ok(None);
-    }
-    if *left == 0 {
-        return Ok(Some(span.clone()));
-    }
-
-    let (mut end, allowed) = (span.end.clone(), *left);
-    for keyspace in [Keyspace::Versions, Keyspace::Locks] {
-        for (seen, row) in reader.range(keyspace, &span.start, &end, false).enumerate() {
-            let mut key = row?.0;
-            *left = left.saturating_sub(1);
-            if keyspace == Keyspace::Versions {
-                key.truncate(mvcc::split_version_key(&key)?.0.len());
-            }
-            if seen >= allowed && key > span.start {
-                end = key;
-                break;
-            }
-        }
-    }
-    Ok((end < span.end).then(|| Span::new(end, span.end.clone())))
-}
-
-/// Whether any version or intent of others lies in `span` in `(from, to]`: where, and at what timestamp.
-///
-/// # Errors
-/// The store's.
-pub fn changed_between(
-    reader: &dyn StateReader,
-    span: &Span,
-    from: Timestamp,
-    to: Timestamp,
-    own: TxnId,
-    ended: super::Ended<'_>,
-) -> Result<Option<(Key, Timestamp)>, MvccError> {
-    if span.is_point() {
-        if let Some(lock) = read::lock_of(reader, &span.start)?
-            && let Some(at) = intrusion(&span.start, &lock, own, (from, to), ended)?
-        {
-            return Ok(Some((span.start.clone(), at)));
-        }
-        let newest = read::version_at(reader, &span.start, to)?;
-        return Ok(newest.filter(|(ts, _)| *ts > from).map(|(ts, _)| (span.start.clone(), ts)));
-    }
-    if span.start >= span.end {
-        return Ok(None);
-    }
-    for row in reader.range(Keyspace::Locks, &span.start, &span.end, false) {
-        let (key, bytes) = row?;
-        let lock = LockRecord::decode_from(&bytes)?;
-        if let Some(at) = intrusion(&key, &lock, own, (from, to), ended)? {
-            return Ok(Some((key, at)));
-        }
-    }
-    let end = read::versions_end(&span.end);
-    for row in reader.range(Keyspace::Versions, &span.start, &end, false) {
-        let bytes = row?.0;
-        let (key, ts) = mvcc::split_version_key(&bytes)?;
-        if from < ts && ts <= to && span.contains(key) {
-            return Ok(Some((bytes.slice(..key.len()), ts)));
-        }
-    }
-    Ok(None)
-}
-
-/// Where another's intent may become a version in `(from, to]`. A staged intent is decided soon, and the reader may have seen its
-/// value: it is a conflict until its outcome is known.
-fn intrusion(
-    key: &Key,
-    lock: &LockRecord,
-    own: TxnId,
-    (from, to): (Timestamp, Timestamp),
-    ended: super::Ended<'_>,
-) -> Result<Option<Timestamp>, MvccError> {
-    if lock.txn_id[..] == own.0[..]
-        || lock.strength != mvcc::LockStrength::Intent as i32
-        || lock.timestamp > to
-    {
-        return Ok(None);
-    }
-    if lock.vote_key.is_none() {
-        return Ok(Some(lock.timestamp));
-    }
-
-    let Some(record) = ended(lock.txn_id()?) else {
-        return Err(MvccError::Conflict(vec![super::Conflict::with_intent(key, lock)?]));
-    };
-    Ok(read::concluded_version(lock, &record).map(|(at, _)| at).filter(|at| from < *at && *at <= to))
-}
-
-/// The part of `span` that a scan with this `resume` has read.
-pub fn scanned_part(span: &Span, resume: Option<&Span>, reverse: bool) -> Span {
-    match resume {
-        None => span.clone(),
-        Some(rest) if reverse => Span::new(rest.end.clone(), span.end_key()),
-        Some(rest) => Span::new(span.start.clone(), rest.start.clone()),
     }
 }

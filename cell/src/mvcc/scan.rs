@@ -406,6 +406,15 @@ pub fn scan(
     Ok(out)
 }
 
+/// The part of `span` that a scan with this `resume` has read.
+pub fn scanned_part(span: &Span, resume: Option<&Span>, reverse: bool) -> Span {
+    match resume {
+        None => span.clone(),
+        Some(rest) if reverse => Span::new(rest.end.clone(), span.end_key()),
+        Some(rest) => Span::new(span.start.clone(), rest.start.clone()),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

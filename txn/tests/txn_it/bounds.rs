@@ -1,7 +1,7 @@
 //! Work that is too much for one step: long refreshes, many records, passes that outlast the collection of versions.
 
 use crate::{bytes, cells::Cells, copies::records, presence::begin, row};
-use cell::mvcc::resolve::REFRESHED_MAX;
+use cell::mvcc::refresh::REFRESHED_MAX;
 use kv::{
     BatchRequest, DomicileId, Header, Request, Span, Txn, TxnId, TxnStatus, key,
     request::{EndTxn, Ingest, PushKind, PushTxn},

@@ -1,0 +1,113 @@
+//! Finds out whether others have written to a span between two timestamps.
+
+use super::{MvccError, read};
+use crate::seam::StateReader;
+use kv::{
+    Key, Span, Timestamp, TxnId, TxnStatus,
+    command::Keyspace,
+    mvcc::{self, LockRecord},
+};
+
+/// Versions and locks that one evaluation looks at to refresh spans, about.
+pub const REFRESHED_MAX: usize = 10_000;
+
+/// The rest of `span` behind its first `left` versions or locks, if there is any; lowers `left`. It never cuts within a key.
+///
+/// # Errors
+/// The store's.
+pub fn rest_after(
+    reader: &dyn StateReader,
+    span: &Span,
+    left: &mut usize,
+) -> Result<Option<Span>, MvccError> {
+    if span.is_point() || span.start >= span.end {
+        return Ok(None);
+    }
+    if *left == 0 {
+        return Ok(Some(span.clone()));
+    }
+
+    let (mut end, allowed) = (span.end.clone(), *left);
+    for keyspace in [Keyspace::Versions, Keyspace::Locks] {
+        for (seen, row) in reader.range(keyspace, &span.start, &end, false).enumerate() {
+            let mut key = row?.0;
+            *left = left.saturating_sub(1);
+            if keyspace == Keyspace::Versions {
+                key.truncate(mvcc::split_version_key(&key)?.0.len());
+            }
+            if seen >= allowed && key > span.start {
+                end = key;
+                break;
+            }
+        }
+    }
+    Ok((end < span.end).then(|| Span::new(end, span.end.clone())))
+}
+
+/// Whether any version or intent of others lies in `span` in `(from, to]`: where, and at what timestamp.
+///
+/// # Errors
+/// The store's.
+pub fn changed_between(
+    reader: &dyn StateReader,
+    span: &Span,
+    from: Timestamp,
+    to: Timestamp,
+    own: TxnId,
+    ended: super::Ended<'_>,
+) -> Result<Option<(Key, Timestamp)>, MvccError> {
+    if span.is_point() {
+        if let Some(lock) = read::lock_of(reader, &span.start)?
+            && let Some(at) = intrusion(&span.start, &lock, own, (from, to), ended)?
+        {
+            return Ok(Some((span.start.clone(), at)));
+        }
+        let newest = read::version_at(reader, &span.start, to)?;
+        return Ok(newest.filter(|(ts, _)| *ts > from).map(|(ts, _)| (span.start.clone(), ts)));
+    }
+    if span.start >= span.end {
+        return Ok(None);
+    }
+    for row in reader.range(Keyspace::Locks, &span.start, &span.end, false) {
+        let (key, bytes) = row?;
+        let lock = LockRecord::decode_from(&bytes)?;
+        if let Some(at) = intrusion(&key, &lock, own, (from, to), ended)? {
+            return Ok(Some((key, at)));
+        }
+    }
+    let end = read::versions_end(&span.end);
+    for row in reader.range(Keyspace::Versions, &span.start, &end, false) {
+        let bytes = row?.0;
+        let (key, ts) = mvcc::split_version_key(&bytes)?;
+        if from < ts && ts <= to && span.contains(key) {
+            return Ok(Some((bytes.slice(..key.len()), ts)));
+        }
+    }
+    Ok(None)
+}
+
+/// Where another's intent may become a version in `(from, to]`. A staged intent is decided soon, and the reader may have seen its
+/// value: it is a conflict until its outcome is known. Any other intent without a known outcome gives its own timestamp, which may
+/// lie at or below `from`.
+pub(super) fn intrusion(
+    key: &Key,
+    lock: &LockRecord,
+    own: TxnId,
+    (from, to): (Timestamp, Timestamp),
+    ended: super::Ended<'_>,
+) -> Result<Option<Timestamp>, MvccError> {
+    if lock.txn_id[..] == own.0[..]
+        || lock.strength != mvcc::LockStrength::Intent as i32
+        || lock.timestamp > to
+    {
+        return Ok(None);
+    }
+
+    let committed_at = match (ended(lock.txn_id()?), &lock.vote_key) {
+        (None, None) => return Ok(Some(lock.timestamp)),
+        (None, Some(_)) => return Err(MvccError::Conflict(vec![super::Conflict::with_intent(key, lock)?])),
+        (Some(record), None) => (record.txn_status() == TxnStatus::Committed).then_some(record.write_ts),
+        (Some(record), Some(_)) => read::concluded_version(lock, &record).map(|(at, _)| at),
+    };
+    Ok(committed_at.filter(|at| from < *at && *at <= to))
+}
