@@ -12,10 +12,10 @@ use crate::{
         Push, Pusher,
         lock_table::{Place, Turn, Want},
     },
-    mvcc::{Conflict, Holder},
+    mvcc::{Conflict, Holder, read},
 };
 use kv::{
-    Key, KvError, Span, Timestamp, TxnId, TxnStatus,
+    Key, KvError, Request, Span, Timestamp, TxnId, TxnStatus,
     error::{Deadlock, LockConflict, Message},
     reply::TxnReply,
     request::{PushKind, WaitPolicy},
@@ -282,6 +282,10 @@ impl super::Executor {
         if spans.is_empty() {
             return Ok(());
         }
+
+        if let [only] = &spans[..] {
+            spans.extend(self.intents_ahead(passage, only, holder.txn_id));
+        }
         if holder.vote_key.is_some() && record.txn_status() == TxnStatus::Committed {
             locks.note_finished(holder.txn_id.twin(), record);
             spans.iter().for_each(|span| locks.release_span(span, holder.txn_id.twin()));
@@ -296,6 +300,14 @@ impl super::Executor {
 
         let resolving = self.pusher.resolve(spans, holder.txn_id, record);
         self.until(passage.deadline, "the locks of an ended transaction", resolving).await?
+    }
+
+    /// The intents of `holder` at the single keys that a batch names after `met`. An evaluation stops at the first, so each would
+    /// cost another one, and a command. They are read without latches: the next evaluation finds what was missed, and any error.
+    fn intents_ahead(&self, passage: &Passage, met: &Span, holder: TxnId) -> Vec<Span> {
+        let is_held = |span: &Span| matches!(read::lock_of(self.replica.reader(), &span.start), Ok(Some(lock)) if lock.txn_id[..] == holder.0[..]);
+        let ahead = passage.batch.iter().map(Request::span).skip_while(|span| span != met);
+        ahead.filter(|span| span.is_point() && span != met && is_held(span)).take(MANY_INTENTS).collect()
     }
 }
 

@@ -508,3 +508,32 @@ async fn a_write_below_what_followers_serve_fails_an_assertion_and_is_not_propos
     assert!(matches!(&refused, Err(KvError::Bug(m)) if m.text.contains("is closed")), "{refused:?}");
     assert_eq!(range.replica.proposals.load(Ordering::Relaxed), 0);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_batch_of_many_keys_clears_the_intents_of_one_holder_in_few_commands() {
+    let write: fn(&str) -> Request = |k| put(k, "2", 1);
+    let cases = [
+        (lock as fn(&str) -> Request, TxnStatus::Committed),
+        (write, TxnStatus::Aborted),
+        (get, TxnStatus::Pending),
+    ];
+    for ((request, status), count) in cases.into_iter().flat_map(|case| [(case, 100), (case, 1_500)]) {
+        let (range, holder) = (Range::new(), txn(1, 2));
+        let keys: Vec<String> = (0..count).map(|n| format!("k{n:04}")).collect();
+        range.send(with_txn(&holder), keys.iter().map(|k| put(k, "1", 1)).collect()).await.unwrap();
+        if status != TxnStatus::Pending {
+            end(&range, &holder, &[], status).await;
+        }
+
+        range.set_clock(3);
+        let before = range.replica.proposals.load(Ordering::Relaxed);
+        let reply =
+            range.send(with_txn(&txn(2, 3)), keys.iter().map(|k| request(k)).collect()).await.unwrap();
+        let commands = range.replica.proposals.load(Ordering::Relaxed) - before;
+        assert!(commands <= 3 + count / 50, "{commands} commands for {count} intents that are {status:?}");
+
+        let values =
+            reply.replies.iter().filter(|r| matches!(&r.reply, Some(Reply::Get(got)) if got.value.is_some()));
+        assert_eq!(values.count(), if status == TxnStatus::Committed { keys.len() } else { 0 });
+    }
+}
