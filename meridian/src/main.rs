@@ -1,6 +1,7 @@
 //! The binary: one file per role. This file is its table of contents.
 
 mod allocator;
+mod workers;
 mod telemetry;
 mod watchdog;
 mod cpu;
@@ -122,15 +123,14 @@ fn main() -> ExitCode {
     txn::beat::start();
     proto::tls::install_provider();
     let cli = Cli::parse();
-    let runtime =
-        match tokio::runtime::Builder::new_multi_thread().thread_stack_size(STACK_BYTES).enable_all().build()
-        {
-            Ok(runtime) => runtime,
-            Err(error) => {
-                eprintln!("meridian: no threads could be started: {error}");
-                return ExitCode::FAILURE;
-            }
-        };
+    let mut builder = tokio::runtime::Builder::new_multi_thread();
+    let runtime = match workers::Workers::start(builder.thread_stack_size(STACK_BYTES).enable_all()) {
+        Ok(runtime) => runtime,
+        Err(error) => {
+            eprintln!("meridian: no threads could be started: {error}");
+            return ExitCode::FAILURE;
+        }
+    };
     let done = runtime.block_on(async {
         let _telemetry = telemetry::init(&cli.telemetry, cli.role.name())?;
         // A storm of connections must not take the descriptors that the store needs; the usual soft limit is 1,024.

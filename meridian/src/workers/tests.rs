@@ -1,0 +1,106 @@
+//! Real runtimes. Most have no lookout, which would free a task that is lost behind a worker.
+
+use super::*;
+use std::{
+    sync::{Barrier, mpsc},
+    thread,
+    time::{Duration, Instant},
+};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+
+const WORKERS: usize = 4;
+const PATIENCE: Duration = Duration::from_secs(60);
+
+fn builder() -> Builder {
+    let mut builder = Builder::new_multi_thread();
+    builder.worker_threads(WORKERS).enable_all();
+    builder
+}
+
+fn without_lookout() -> Workers {
+    let mut builder = builder();
+    let standby = Standby::hook_into(&mut builder);
+    Workers { runtime: builder.build().unwrap(), standby }
+}
+
+/// Repeats `step` until it says that it is done.
+fn until(what: &str, mut step: impl FnMut() -> bool) {
+    let begun = Instant::now();
+    while !step() {
+        assert!(begun.elapsed() < PATIENCE, "never: {what}");
+        thread::sleep(Duration::from_micros(100));
+    }
+}
+
+fn leave_one(workers: &Workers) {
+    until("one worker is left", || {
+        workers.standby.recruit(workers.runtime.handle());
+        workers.standby.count() == WORKERS - 1
+    });
+}
+
+#[test]
+fn tasks_that_block_get_all_workers_back() {
+    let workers = Workers::start(&mut builder()).unwrap();
+    for _ in 0..2 {
+        until("one worker is left", || workers.standby.count() == WORKERS - 1);
+
+        let (together, (passed, passes)) = (Arc::new(Barrier::new(WORKERS)), mpsc::channel());
+        for _ in 0..WORKERS {
+            let (together, passed) = (together.clone(), passed.clone());
+            workers.runtime.spawn(async move { passed.send(together.wait()) });
+        }
+        assert!((0..WORKERS).all(|_| passes.recv_timeout(PATIENCE).is_ok()), "they never ran side by side");
+    }
+}
+
+#[test]
+fn a_worker_without_a_pause_releases_the_others() {
+    let workers = without_lookout();
+    leave_one(&workers);
+
+    workers.runtime.spawn(async {
+        loop {
+            tokio::task::yield_now().await;
+        }
+    });
+    until("all workers are back", || workers.standby.count() == 0);
+}
+
+#[test]
+fn no_task_is_left_behind_a_worker_that_stands_by() {
+    let workers = without_lookout();
+    for _ in 0..1_000 {
+        workers.standby.release();
+        let standby = workers.standby.clone();
+        let story = workers.runtime.spawn(async move {
+            let (mut near, mut far) = tokio::net::UnixStream::pair().unwrap();
+            let reader = tokio::spawn(async move { far.read_u8().await.unwrap() });
+            for _ in 0..WORKERS {
+                standby.recruit(&tokio::runtime::Handle::current());
+                tokio::task::yield_now().await;
+            }
+
+            tokio::time::sleep(Duration::from_micros(1)).await;
+            near.write_u8(7).await.unwrap();
+            reader.await.unwrap()
+        });
+
+        until("the tasks end", || {
+            if workers.standby.count() < WORKERS - 1 {
+                workers.standby.recruit(workers.runtime.handle());
+            }
+            story.is_finished()
+        });
+        assert_eq!(workers.block_on(story).unwrap(), 7);
+    }
+}
+
+#[test]
+fn a_runtime_ends_while_workers_stand_by() {
+    let workers = without_lookout();
+    leave_one(&workers);
+
+    let ending = thread::spawn(|| drop(workers));
+    until("the runtime ends", || ending.is_finished());
+}
