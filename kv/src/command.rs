@@ -193,6 +193,9 @@ pub struct Command {
     /// A job has ingested it into a range without writers. Releases that lack the field ignore it.
     #[prost(bool, tag = "261")]
     pub has_low_priority: bool,
+    /// It resolves the intents of a large write. Releases that lack the field ignore it.
+    #[prost(bool, tag = "262")]
+    pub is_clean_up: bool,
 }
 
 /// What a command changes besides keys.

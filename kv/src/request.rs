@@ -636,4 +636,13 @@ impl BatchRequest {
     pub fn is_write(&self) -> bool {
         self.header.lock_generation != 0 || self.iter().any(Request::is_write)
     }
+
+    /// Whether it only resolves the intents of a large write.
+    pub fn is_clean_up(&self) -> bool {
+        self.header.is_background && self.only_resolves()
+    }
+
+    pub fn only_resolves(&self) -> bool {
+        self.iter().all(|request| matches!(request, Request::ResolveIntent(_)))
+    }
 }

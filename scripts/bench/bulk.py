@@ -78,17 +78,20 @@ def compare(options, servers):
 def digest(options, servers):
     """Point reads of 8 clients at rest, and in the turns that follow a load at once."""
 
-    def p99_ms():
+    def turn():
         tally = short.Tally()
         short.drive(options, servers.meridian, "read", [3, 3, 2], tally)
-        return tally.percentile_ms(99)
+        return tally
 
     rows = million_rows()
-    before = median(p99_ms() for _ in range(short.TURNS))
+    before = median(turn().percentile_ms(99) for _ in range(short.TURNS))
     with servers.meridian.connect() as client:
         client.execute(f"create table digested {COLUMNS}")
         copy(client, "digested", rows * 3)
-    after = [p99_ms() for _ in range(2 * short.TURNS)]
+    after = [turn() for _ in range(2 * short.TURNS)]
 
-    ratios = " ".join(f"{p99 / before:.2f}" for p99 in after)
+    ratios = " ".join(f"{tally.percentile_ms(99) / before:.2f}" for tally in after)
     print(f"\np99 of point reads: {before:.3f} ms at rest; times that, turn by turn after a COPY of three million rows: {ratios}")
+
+    # A stall holds up only one read of each client, which no percentile shows.
+    print(f"the slowest read after the COPY: {max(max(tally.times_us) for tally in after) / 1000:.0f} ms")

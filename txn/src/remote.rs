@@ -1,6 +1,9 @@
 //! Cells over streams, or by function call where the store is in this process.
 
-use crate::{CellTransport, Clock, background::Priority};
+use crate::{
+    CellTransport, Clock,
+    background::{self, Priority},
+};
 use async_trait::async_trait;
 use futures::future::BoxFuture;
 use kv::{
@@ -61,6 +64,10 @@ impl CellTransport for RemoteCells {
         let asks_for_time = crate::clock::asks_for_time(&batch);
         let traffic = TrafficClass::of_batch(&batch);
         let (is_background, priority) = (batch.header.is_background, Priority::of_batch(&batch));
+        if !is_background {
+            background::note_short_request();
+        }
+
         let (class, payload) = if is_background && batch.encoded_len() > SHORT_BYTES_MAX {
             priority.run(move || encoded(&batch)).await
         } else {

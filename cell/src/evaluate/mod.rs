@@ -202,6 +202,14 @@ fn distinct_writes(batch: &BatchRequest) -> Option<Vec<(&Key, usize)>> {
     keys.windows(2).all(|pair| pair[0].0 != pair[1].0).then_some(keys)
 }
 
+/// Beside statements a large resolution is applied slowly. Writers and the lease wait behind each command, so these are smaller.
+fn resolved_max(batch: &BatchRequest) -> usize {
+    const BESIDE_STATEMENTS_DIVISOR: usize = 4;
+
+    let is_slow = batch.only_resolves() && txn::background::is_beside_statements();
+    if is_slow { RESOLVED_MAX / BESIDE_STATEMENTS_DIVISOR } else { RESOLVED_MAX }
+}
+
 /// Whether a batch only resolves intents, in spans that do not meet: its requests do not see each other either.
 fn resolves_apart(batch: &BatchRequest) -> bool {
     let mut end = Key::new();
@@ -245,7 +253,7 @@ pub fn evaluate<'a>(input: &'a Input<'a>, batch: &'a BatchRequest) -> Result<Eva
         written: Default::default(),
         several,
         ahead,
-        resolves_left: RESOLVED_MAX,
+        resolves_left: resolved_max(batch),
         unmet: None,
         refreshes_left: REFRESHED_MAX
             + blocks().map(|block| block.writes.len() / BLOCK_BYTES_PER_REFRESHED).sum::<usize>(),

@@ -177,6 +177,7 @@ impl Executor {
         };
 
         let _wait = txn::watch::begin(txn::watch::Kind::Latch, range.id());
+        let _awaited = passage.end_patience();
         Box::pin(self.until(passage.deadline, "latches", queued.granted())).await
     }
 

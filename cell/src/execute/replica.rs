@@ -26,6 +26,8 @@ pub struct Proposal {
     pub collect_below: Option<Timestamp>,
     /// It holds only versions that a job has sent in `Ingest`.
     pub is_ingested: bool,
+    /// See `BatchRequest::is_clean_up`.
+    pub is_clean_up: bool,
 }
 
 /// The proposal was applied.

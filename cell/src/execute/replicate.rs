@@ -52,7 +52,8 @@ impl Executor {
             .map_err(|why| self.replica.assertion_failed(why))?;
 
         let is_ingested = passage.batch.iter().all(|request| matches!(request, Request::Ingest(_)));
-        let proposal = Proposal { writes, blocks, bytes_delta, collect_below, is_ingested };
+        let is_clean_up = passage.batch.is_clean_up();
+        let proposal = Proposal { writes, blocks, bytes_delta, collect_below, is_ingested, is_clean_up };
 
         // The latches are held until the fate is known, whatever becomes of the caller.
         let (replica, concurrency) = (self.replica.clone(), self.concurrency.clone());

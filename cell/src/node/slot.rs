@@ -4,7 +4,7 @@ use super::Evaluate;
 use crate::{execute::asks_only, replica::Replica};
 use kv::{BatchReply, BatchRequest, KvError, Lease, RangeDescriptor, ReplicaId, Request, StoreId, Timestamp};
 use std::sync::Arc;
-use txn::background::Priority;
+use txn::background::{self, Priority, Urgency};
 
 #[derive(Clone)]
 pub(crate) struct Slot {
@@ -24,9 +24,12 @@ impl Slot {
                 Priority::Low => self.replica.priority_of_jobs(),
                 Priority::Usual => Priority::Usual,
             };
-            let work = priority.drive(async move { evaluator.evaluate(batch).await });
+            let urgency = if batch.is_clean_up() { Urgency::PATIENT } else { Urgency::default() };
+            let work = urgency.scope(priority.drive(async move { evaluator.evaluate(batch).await }));
             return self.replica.guarded(Box::pin(work)).await?;
         }
+
+        background::note_short_request();
         self.replica.guarded(self.evaluator.evaluate(batch)).await?
     }
 

@@ -26,7 +26,11 @@ impl PagedStore {
     }
 
     pub(super) fn write_with_pages(&self, batches: &[&WriteBatch]) -> Result<(), StoreError> {
-        let _alone = self.changing.lock();
+        let _alone = self.changing.try_lock().unwrap_or_else(|| {
+            let _awaited = txn::background::Awaited::begin();
+            self.changing.lock()
+        });
+
         let singles = Vec::with_capacity(batches.iter().map(|batch| batch.len()).sum());
         let mut change = Change { singles, ..Change::default() };
         for write in batches.iter().flat_map(|batch| batch.iter()) {

@@ -13,15 +13,11 @@ use super::{
 use crate::raft::EntryPayload;
 use crate::raft::{Entry, StoredMembership};
 use kv::{
-    Bytes, Lease, RangeDescriptor, ReplicaDescriptor, ReplicaId, ReplicaKind, Timestamp,
+    Lease, RangeDescriptor, ReplicaDescriptor, ReplicaId, ReplicaKind, Timestamp,
     command::{COMMAND_VERSION, Change, Command, Keyspace, LeaseChange, Split, WriteBatch, WriteIter},
 };
 use prost::Message;
 use std::sync::Arc;
-use txn::background::Priority;
-
-/// Entries of so many bytes, which may be compressed, take too long for a worker of the runtime.
-const LARGE_RUN_BYTES_MIN: usize = 128 << 10;
 
 /// A committed entry that this build cannot apply: the replica stops by name.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -232,21 +228,6 @@ impl Applying {
     }
 }
 
-/// The priority at which a large run is applied. `None`: it is small.
-pub(super) fn background_priority(entries: &[Entry]) -> Option<Priority> {
-    let mut commands = entries.iter().filter_map(|entry| match &entry.payload {
-        EntryPayload::Normal(data) => Some(&data.0),
-        _ => None,
-    });
-    if commands.clone().map(Bytes::len).sum::<usize>() < LARGE_RUN_BYTES_MIN {
-        return None;
-    }
-
-    let is_low = commands
-        .all(|command| Command::decode(command.clone()).is_ok_and(|command| command.has_low_priority));
-    Some(if is_low { Priority::Low } else { Priority::Usual })
-}
-
 fn decode_writes(index: u64, bytes: &[u8]) -> Result<WriteBatch, ApplyError> {
     let mut count = 0;
     for write in WriteIter::new(bytes) {
@@ -324,20 +305,6 @@ mod tests {
     }
     fn change(lease: Lease, transfer: bool) -> Option<Change> {
         Some(Change::Lease(LeaseChange { lease, read_summary: None, transfer }))
-    }
-
-    #[test]
-    fn a_large_run_has_a_low_priority_only_if_all_its_commands_have() {
-        let large = Command { writes: vec![0; LARGE_RUN_BYTES_MIN].into(), ..command(1, 1, None) };
-        let ingested = Command { has_low_priority: true, ..large.clone() };
-        let (write, extension) = (command(1, 2, None), command(1, 0, change(lease(1, 11, 0, 9), false)));
-        let priority = |run: [&Command; 2]| background_priority(&run.map(|command| entry(1, command)));
-
-        assert_eq!(priority([&write, &extension]), None);
-        assert_eq!(priority([&ingested, &ingested]), Some(Priority::Low));
-        for other in [&large, &write, &extension] {
-            assert_eq!(priority([&ingested, other]), Some(Priority::Usual));
-        }
     }
 
     #[test]

@@ -15,6 +15,7 @@ pub mod control;
 mod fault;
 pub mod install;
 pub mod invariants;
+mod large_runs;
 pub mod lease;
 mod quorum;
 pub mod members;
@@ -510,10 +511,9 @@ impl Replica {
         Some(self.descriptor().generation) == *self.published.lock()
     }
 
-    async fn apply_run(&self, entries: Vec<Entry>) -> io::Result<()> {
+    async fn apply_run(&self, entries: Vec<Entry>, priority: Option<Priority>) -> io::Result<()> {
         let Some(last) = entries.last().map(RaftEntry::log_id) else { return Ok(()) };
         let count = entries.len() as u64;
-        let priority = apply::background_priority(&entries);
         let (next, mut run) = self.judge(entries, priority).await.map_err(|e| self.apply_failed(e))?;
         if !run.blocks.is_empty() {
             let blocks = std::mem::take(&mut run.blocks);
@@ -681,7 +681,12 @@ impl Apply for Replica {
         (Some(applying.applied.log_id()), applying.membership.clone())
     }
     fn apply(&self, entries: Vec<Entry>) -> BoxFuture<'_, io::Result<()>> {
-        Box::pin(self.apply_guarded(self.apply_run(entries)))
+        let (priority, urgency) = self.pace_of_run(&entries).unzip();
+        let applying = Box::pin(self.apply_guarded(self.apply_run(entries, priority)));
+        match urgency {
+            Some(urgency) => Box::pin(urgency.scope(applying)),
+            None => applying,
+        }
     }
     fn install(&self, at: Option<LogId>) -> BoxFuture<'_, io::Result<()>> {
         Box::pin(self.apply_guarded(self.install_staged(at)))

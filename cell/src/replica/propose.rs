@@ -105,7 +105,7 @@ impl Replica {
         proposal: Proposal,
         change: Option<Change>,
     ) -> Result<Applied, ProposeError> {
-        let Proposal { writes, blocks, bytes_delta, collect_below, is_ingested } = proposal;
+        let Proposal { writes, blocks, bytes_delta, collect_below, is_ingested, is_clean_up } = proposal;
         let is_empty = writes.is_empty() && blocks.is_empty();
         if !is_ingested && !is_empty {
             self.proposals.note_writer(Instant::now());
@@ -124,6 +124,7 @@ impl Replica {
             blocks,
             is_compressed: false,
             has_low_priority: is_ingested && self.priority_of_jobs() == Priority::Low,
+            is_clean_up,
         };
         let _wait = watch::begin(Kind::Proposal, self.range_id);
         let block_bytes: usize = command.blocks.iter().map(|block| block.entries.len()).sum();

@@ -1,8 +1,8 @@
 //! Takes background work to other threads than the runtime's workers.
 
 use super::low_pool::{self, LowPool};
-use super::pace::Paced;
-use super::{kernel, lag};
+use super::pace::{Paced, Urgency};
+use super::{kernel, lag, statements};
 use kv::{BatchRequest, Request};
 use std::io;
 use std::pin::Pin;
@@ -46,6 +46,11 @@ fn uses_threads() -> bool {
     LOW_POOL.get().is_some()
 }
 
+/// Whether the process serves a stream of short requests. Never where background work runs in place.
+pub fn is_beside_statements() -> bool {
+    uses_threads() && statements::are_streaming()
+}
+
 fn low_pool() -> Option<&'static LowPool> {
     LOW_POOL.get()?.as_ref()
 }
@@ -77,8 +82,9 @@ impl Priority {
 
     /// Like [`Priority::run`], but never in place.
     pub async fn run_on_thread<T: Send + 'static>(self, work: impl FnOnce() -> T + Send + 'static) -> T {
-        let paced = || {
-            let _paced = uses_threads().then(Paced::begin);
+        let urgency = Urgency::current();
+        let paced = move || {
+            let _paced = uses_threads().then(|| Paced::with(urgency));
             work()
         };
         let Some(pool) = low_pool().filter(|_| self == Priority::Low) else {
