@@ -15,7 +15,7 @@ use crate::{
 use kv::command::WriteBatch;
 use std::sync::{Arc, Weak};
 use tokio::sync::{mpsc, oneshot};
-use txn::background::{self, Priority};
+use txn::background::{self, Priority, Urgency};
 use txn::watch;
 
 /// Jobs that wait for a writer. A range has at most one; further ranges wait as tasks.
@@ -24,6 +24,8 @@ const JOBS_MAX: usize = 1_024;
 const WRITE_BYTES_MAX: usize = 4 << 20;
 /// A write of so many bytes is background work, and small ones do not queue behind it.
 const LARGE_WRITE_BYTES_MIN: usize = 512 << 10;
+/// The same for a patient clean-up, whose commands are smaller.
+const PATIENT_WRITE_BYTES_MIN: usize = 128 << 10;
 
 /// Where work runs that may wait for the disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -101,7 +103,10 @@ impl StateWriter {
     pub(crate) async fn write(&self, batches: Vec<WriteBatch>) -> Result<(), StoreError> {
         let borrowed: Vec<_> = batches.iter().collect();
         let Some(jobs) = &self.jobs else { return self.state.write(&borrowed) };
-        if batches.iter().map(|batch| batch.as_bytes().len()).sum::<usize>() >= LARGE_WRITE_BYTES_MIN {
+        let bytes: usize = batches.iter().map(|batch| batch.as_bytes().len()).sum();
+        if bytes >= LARGE_WRITE_BYTES_MIN
+            || bytes >= PATIENT_WRITE_BYTES_MIN && Urgency::current().is_patient()
+        {
             let state = self.state.clone();
             let write = move || state.write(&batches.iter().collect::<Vec<_>>());
             return Priority::Usual.run_on_thread(write).await;

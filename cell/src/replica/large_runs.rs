@@ -11,7 +11,7 @@ use txn::background::{Priority, Urgency};
 const LARGE_RUN_BYTES_MIN: usize = 128 << 10;
 /// A transaction has two clean-ups under way. With more entries than this behind a run, writers wait or the replica lags.
 const PATIENT_BACKLOG_MAX: u64 = 8;
-/// Time for some large commands at full speed. The extension of a lease is proposed earlier than this before its end.
+/// Time for some large commands at full speed. With the default offset of clocks, a run is due only after the extension was proposed.
 const LEASE_MARGIN_NS: u64 = 500_000_000;
 
 impl Replica {

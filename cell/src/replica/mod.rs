@@ -681,12 +681,14 @@ impl Apply for Replica {
         (Some(applying.applied.log_id()), applying.membership.clone())
     }
     fn apply(&self, entries: Vec<Entry>) -> BoxFuture<'_, io::Result<()>> {
-        let (priority, urgency) = self.pace_of_run(&entries).unzip();
-        let applying = Box::pin(self.apply_guarded(self.apply_run(entries, priority)));
-        match urgency {
-            Some(urgency) => Box::pin(urgency.scope(applying)),
-            None => applying,
-        }
+        Box::pin(self.apply_guarded(async move {
+            match self.pace_of_run(&entries) {
+                Some((priority, urgency)) => {
+                    Box::pin(urgency.scope(self.apply_run(entries, Some(priority)))).await
+                }
+                None => self.apply_run(entries, None).await,
+            }
+        }))
     }
     fn install(&self, at: Option<LogId>) -> BoxFuture<'_, io::Result<()>> {
         Box::pin(self.apply_guarded(self.install_staged(at)))

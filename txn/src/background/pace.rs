@@ -53,7 +53,12 @@ impl Urgency {
         URGENCY.scope(self, future)
     }
 
-    pub(super) fn current() -> Urgency {
+    pub fn is_patient(self) -> bool {
+        self.is_patient
+    }
+
+    /// That of the scope in which the caller runs.
+    pub fn current() -> Urgency {
         URGENCY.try_with(|urgency| *urgency).unwrap_or_default()
     }
 }
