@@ -42,16 +42,17 @@ fn measure(
     span: &Span,
     stop_at: u64,
 ) -> Result<(u64, Option<kv::Key>), StoreError> {
-    let (version_bytes, stop) = measure_versions(snapshot, span, Timestamp::MAX, stop_at)?;
+    let (version_bytes, stop) = measure_versions(snapshot, span, (snapshot, Timestamp::MAX), stop_at)?;
     let passed = Span::new(span.start.clone(), stop.clone().unwrap_or_else(|| span.end.clone()));
     Ok((version_bytes + measure_locks(snapshot, &passed)?, stop))
 }
 
-/// Leaves out versions after `until`.
+/// Leaves out the versions that have come since `snapshot` was taken. Their timestamp alone does not tell: a transaction that writes
+/// a GLOBAL table commits in the future, also in its other ranges.
 fn measure_versions(
     reader: &dyn StateReader,
     span: &Span,
-    until: Timestamp,
+    (snapshot, taken_at): (&dyn StateReader, Timestamp),
     stop_at: u64,
 ) -> Result<(u64, Option<kv::Key>), StoreError> {
     let (mut bytes, mut previous) = (0, Vec::new());
@@ -64,7 +65,7 @@ fn measure_versions(
         }
 
         key.clone_into(&mut previous);
-        if at <= until {
+        if at <= taken_at || snapshot.get(Keyspace::Versions, &stored_key)?.is_some() {
             bytes += (stored_key.len() + version.len()) as u64;
         }
     }
@@ -139,7 +140,7 @@ impl Replica {
         // The live state is much quicker to read. But a count of it would miss an intent that is resolved meanwhile.
         let count = move || match snapshot.first(Keyspace::Locks, &span.start, &span.end)? {
             Some(_) => measure(&*snapshot, &span, stop_at),
-            None => measure_versions(&*state, &span, now, stop_at),
+            None => measure_versions(&*state, &span, (&*snapshot, now), stop_at),
         };
         self.shared.blocking.run_in_background(self.priority_of_jobs(), count).await
     }
@@ -255,21 +256,41 @@ impl Replica {
 mod tests {
     use super::*;
     use crate::{memory::MemoryStore, seam::StateStore};
-    use kv::block::BlockBuilder;
+    use kv::{block::BlockBuilder, command::WriteBatch};
 
     #[test]
     fn a_count_leaves_out_what_was_written_after_it_began() {
         let (state, begun) = (MemoryStore::default(), Timestamp::new(5, 0));
+        let snapshot = state.snapshot();
         let bytes_after_write = |key: &[u8], at| {
             let mut block = BlockBuilder::default();
             block.push(key, Some(b"value"));
             state.write(&[&block.finish(at).to_batch()]).unwrap();
-            measure_versions(&state, &Span::new("a", "z"), begun, u64::MAX).unwrap().0
+            measure_versions(&state, &Span::new("a", "z"), (&*snapshot, begun), u64::MAX).unwrap().0
         };
 
         let one_row = bytes_after_write(b"b", begun);
         assert!(one_row > 0);
         assert_eq!(bytes_after_write(b"c", begun.add_ns(1)), one_row);
         assert_eq!(bytes_after_write(b"d", begun), 2 * one_row);
+    }
+
+    #[test]
+    fn versions_of_the_future_count_unless_they_came_during_the_count() {
+        let (store, now, future) = (MemoryStore::default(), Timestamp::new(5, 0), Timestamp::new(6, 0));
+        let put = |key: &[u8]| {
+            let (mut batch, key) = (WriteBatch::default(), mvcc::version_key(key, future));
+            batch.put(Keyspace::Versions, &key, &vec![1; 100 - key.len()]);
+            store.write(&[&batch]).unwrap();
+        };
+        put(b"b");
+        put(b"c");
+        let snapshot = store.snapshot();
+        put(b"d");
+
+        let count =
+            |stop_at| measure_versions(&store, &Span::new("a", "z"), (&*snapshot, now), stop_at).unwrap();
+        assert_eq!(count(u64::MAX), (200, None));
+        assert_eq!(count(100), (100, Some("c".into())));
     }
 }
