@@ -1,14 +1,14 @@
 //! The thread that samples the workers, and decides when they stand by. It also notices a worker that is stuck in one poll.
+//! It has no timer while all workers are parked.
 
 use super::standby::Standby;
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
 use tokio::runtime::Handle;
 
 const LOOK_EVERY: Duration = Duration::from_millis(10);
-/// Between two looks at a process that only does its chores. It is far below the time after which peers give a process up.
-const AT_REST_LOOK_EVERY: Duration = Duration::from_millis(240);
-/// A process is at rest if its workers wake no more often than this.
-const AT_REST_WAKE_EVERY: Duration = Duration::from_millis(15);
 /// The load is light if so many of the last 16 looks have found all workers parked.
 const IDLE_LOOKS_MIN: u32 = 5;
 
@@ -16,13 +16,19 @@ const IDLE_LOOKS_MIN: u32 = 5;
 pub(super) fn run(runtime: &Handle, standby: &Arc<Standby>) {
     let (metrics, mut lookout) = (runtime.metrics(), Lookout::default());
     while !standby.is_closed() {
+        standby.forget_wakes();
         let turns = (0..metrics.num_workers()).map(|worker| metrics.worker_park_unpark_count(worker));
         match lookout.look(turns.collect(), standby.count()) {
             Some(Order::StandBy) => standby.recruit(runtime),
             Some(Order::Release) => standby.release(),
+            None if lookout.was_idle() => {
+                let parked = Instant::now();
+                standby.await_wake();
+                lookout.note_skipped(parked.elapsed());
+            }
             None => {}
         }
-        std::thread::sleep(lookout.pause);
+        std::thread::sleep(LOOK_EVERY);
     }
 }
 
@@ -40,33 +46,41 @@ struct Lookout {
     idle_looks: u16,
     /// Looks before the next order to stand by. That order wakes every worker, so many workers get it less often.
     looks_owed: usize,
-    pause: Duration,
 }
 
 impl Lookout {
     fn look(&mut self, turns: Vec<u64>, standing: usize) -> Option<Order> {
         let before = std::mem::replace(&mut self.turns, turns);
-        let pairs = || self.turns.iter().zip(&before);
         let is_idle = self.turns.iter().filter(|now| now.is_multiple_of(2)).count() <= standing;
-        let is_stuck =
-            pairs().filter(|(now, before)| now == before && now.is_multiple_of(2)).count() > standing;
-        let wakes = pairs().map(|(now, before)| now - before).sum::<u64>() / 2;
+        let is_stuck = self
+            .turns
+            .iter()
+            .zip(&before)
+            .filter(|(now, before)| now == before && now.is_multiple_of(2))
+            .count()
+            > standing;
 
-        let is_at_rest =
-            is_idle && u128::from(wakes) * AT_REST_WAKE_EVERY.as_millis() <= self.pause.as_millis();
-        self.pause = if is_at_rest { AT_REST_LOOK_EVERY } else { LOOK_EVERY };
         self.idle_looks = self.idle_looks << 1 | u16::from(is_idle);
         self.looks_owed = self.looks_owed.saturating_sub(1);
 
         let is_light = is_idle && self.idle_looks.count_ones() >= IDLE_LOOKS_MIN;
         if is_stuck && standing > 0 {
             Some(Order::Release)
-        } else if is_light && standing + 1 < self.turns.len() && (is_at_rest || self.looks_owed == 0) {
+        } else if is_light && standing + 1 < self.turns.len() && self.looks_owed == 0 {
             self.looks_owed = self.turns.len();
             Some(Order::StandBy)
         } else {
             None
         }
+    }
+
+    fn note_skipped(&mut self, time: Duration) {
+        self.looks_owed = self.looks_owed.saturating_sub(time.div_duration_f32(LOOK_EVERY) as usize);
+    }
+
+    /// Whether the last look has found no worker running.
+    fn was_idle(&self) -> bool {
+        self.idle_looks & 1 == 1
     }
 }
 
@@ -91,13 +105,12 @@ mod tests {
     }
 
     #[test]
-    fn a_worker_that_runs_is_looked_at_again_soon_and_is_stuck_if_it_has_not_parked() {
+    fn a_worker_that_runs_is_looked_at_again_and_is_stuck_if_it_has_not_parked() {
         let mut lookout = Lookout::default();
-        let looks = [1, 9, 10, 12, 12].map(|turns| (lookout.look(vec![4, turns], 1), lookout.pause));
-        let (slow, quick) = (AT_REST_LOOK_EVERY, LOOK_EVERY);
+        let looks = [1, 9, 10, 12, 12].map(|turns| (lookout.look(vec![4, turns], 1), lookout.was_idle()));
         assert_eq!(
             looks,
-            [(None, slow), (None, slow), (None, quick), (None, quick), (Some(Order::Release), quick)]
+            [(None, true), (None, true), (None, false), (None, false), (Some(Order::Release), false)]
         );
     }
 }

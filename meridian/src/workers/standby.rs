@@ -8,7 +8,10 @@ use std::{
     cell::Cell,
     sync::{
         Arc,
-        atomic::{AtomicUsize, Ordering::Relaxed},
+        atomic::{
+            AtomicBool, AtomicUsize,
+            Ordering::{AcqRel, Relaxed},
+        },
     },
     time::{Duration, Instant},
 };
@@ -29,6 +32,9 @@ pub(super) struct Standby {
     count: AtomicUsize,
     state: Mutex<State>,
     released: Condvar,
+    /// A worker has woken since `forget_wakes`.
+    has_woken: AtomicBool,
+    woken: Condvar,
 }
 
 #[derive(Default)]
@@ -41,9 +47,9 @@ impl Standby {
     /// Without `tokio_unstable` no poll is counted, and so no worker stands by.
     pub fn hook_into(builder: &mut Builder) -> Arc<Standby> {
         let standby = Arc::<Standby>::default();
-        builder.on_thread_unpark(|| {
-            WOKE_AT.set(Some(Instant::now()));
-            POLLS.set(0);
+        builder.on_thread_unpark({
+            let standby = standby.clone();
+            move || standby.note_wake()
         });
 
         #[cfg(tokio_unstable)]
@@ -52,6 +58,26 @@ impl Standby {
             move |_| standby.note_poll()
         });
         standby
+    }
+
+    fn note_wake(&self) {
+        WOKE_AT.set(Some(Instant::now()));
+        POLLS.set(0);
+        if !self.has_woken.swap(true, AcqRel) {
+            let _state = self.state.lock();
+            self.woken.notify_one();
+        }
+    }
+
+    /// Afterwards tokio's metrics show every wake-up that `await_wake` does not.
+    pub fn forget_wakes(&self) {
+        self.has_woken.swap(false, AcqRel);
+    }
+
+    /// Blocks until a worker has woken since `forget_wakes`, or until `close`.
+    pub fn await_wake(&self) {
+        self.woken
+            .wait_while(&mut self.state.lock(), |state| !state.is_closed && !self.has_woken.load(Relaxed));
     }
 
     fn note_poll(&self) {
@@ -109,6 +135,7 @@ impl Standby {
     /// Releases the workers for good.
     pub fn close(&self) {
         self.state.lock().is_closed = true;
+        self.woken.notify_one();
         self.release();
     }
 

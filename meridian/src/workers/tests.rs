@@ -2,6 +2,7 @@
 
 use super::*;
 use std::{
+    mem::ManuallyDrop,
     sync::{Barrier, mpsc},
     thread,
     time::{Duration, Instant},
@@ -10,6 +11,8 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 const WORKERS: usize = 4;
 const PATIENCE: Duration = Duration::from_secs(60);
+/// Long enough for the lookout to give up its timer.
+const CHORE_EVERY: Duration = Duration::from_millis(50);
 
 fn builder() -> Builder {
     let mut builder = Builder::new_multi_thread();
@@ -41,9 +44,14 @@ fn leave_one(workers: &Workers) {
 
 #[test]
 fn tasks_that_block_get_all_workers_back() {
-    let workers = Workers::start(&mut builder()).unwrap();
+    // After a failure the drop would wait for the blocked tasks.
+    let workers = ManuallyDrop::new(Workers::start(&mut builder()).unwrap());
     for _ in 0..2 {
-        until("one worker is left", || workers.standby.count() == WORKERS - 1);
+        until("a light load leaves one worker", || {
+            workers.runtime.spawn(async {});
+            thread::sleep(CHORE_EVERY);
+            workers.standby.count() == WORKERS - 1
+        });
 
         let (together, (passed, passes)) = (Arc::new(Barrier::new(WORKERS)), mpsc::channel());
         for _ in 0..WORKERS {
@@ -52,6 +60,7 @@ fn tasks_that_block_get_all_workers_back() {
         }
         assert!((0..WORKERS).all(|_| passes.recv_timeout(PATIENCE).is_ok()), "they never ran side by side");
     }
+    drop(ManuallyDrop::into_inner(workers));
 }
 
 #[test]
