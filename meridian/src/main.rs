@@ -120,7 +120,7 @@ pub const STACK_BYTES: usize = 128 << 20;
 fn main() -> ExitCode {
     allocator::purge_seldom();
     let background = txn::background::use_threads(STACK_BYTES);
-    txn::beat::start();
+    txn::beat::start(txn::PhysicalClock::wall_ns(&txn::SystemClock));
     proto::tls::install_provider();
     let cli = Cli::parse();
     let mut builder = tokio::runtime::Builder::new_multi_thread();

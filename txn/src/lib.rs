@@ -27,7 +27,6 @@
 //! recover, deadlock    what whoever meets a lock does
 //! remote               the CellTransport over streams and function calls
 //! background           bulk work beside the threads that serve statements
-//! beat                 lets the chores of an idle process wake it together
 //! watch                tasks that died and waits that last, for the whole process
 //! ```
 //! The server half (evaluation, lock table, records) is in `cell`; the two share no state but `kv`'s messages.
@@ -35,7 +34,6 @@
 
 mod alive;
 pub mod background;
-pub mod beat;
 mod buffer;
 pub mod clock;
 mod commit;
@@ -92,6 +90,7 @@ pub use lock::LockRequest;
 pub use observer::{Observed, Observer};
 pub use prepared::{MayHold, PREPARED_MAX, PrepareError, PreparedTxn, Progress, Verdict};
 pub use presence::Hold;
+pub use proto::beat;
 pub use read::{ScanOptions, ScanPage, Values};
 pub use remote::{LocalCells, RemoteCells};
 pub use resolve::resolve_intents;

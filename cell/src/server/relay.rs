@@ -13,7 +13,7 @@ use proto::wire::{Letter, RelayAsk, RelayReply, RelayRequest, relay_request::Cal
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::{
     sync::{Notify, oneshot},
-    time::{Instant, timeout},
+    time::{Instant, timeout, timeout_at},
 };
 
 /// A router that has not listened for this long has stopped, or listens at another cell.
@@ -79,7 +79,7 @@ impl Relay {
             mailbox.listened = listened;
             mailbox.arrived.clone()
         };
-        let _ = timeout(proto::RELAY_WAIT, arrived.notified()).await;
+        let _ = timeout_at(proto::beat::after(proto::RELAY_WAIT), arrived.notified()).await;
 
         let mut state = self.0.lock();
         let Some(mailbox) = state.by_router.get_mut(&router) else { return Vec::new() };

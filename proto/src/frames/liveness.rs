@@ -3,11 +3,11 @@
 //! Any byte from the peer proves that it lives, so a busy connection needs no pings. Its one timer is set about once a second, and never
 //! for a call.
 
-use crate::{KEEP_ALIVE_INTERVAL, KEEP_ALIVE_TIMEOUT};
+use crate::{KEEP_ALIVE_INTERVAL, KEEP_ALIVE_TIMEOUT, beat};
 use std::{io, pin::Pin, task::Context, time::Duration};
 use tokio::time::{Instant, Sleep, sleep};
 
-/// The silence before a ping while nothing depends on the peer.
+/// The longest silence before a ping while nothing depends on the peer.
 pub(super) const IDLE_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Whether anything depends on the peer at the moment.
@@ -79,7 +79,7 @@ impl Liveness {
         match (self.pinged, self.interest) {
             (Some(pinged), _) => pinged + KEEP_ALIVE_TIMEOUT,
             (None, Interest::Waiting) => self.silent_since + KEEP_ALIVE_INTERVAL,
-            (None, Interest::Idle) => self.silent_since + IDLE_INTERVAL,
+            (None, Interest::Idle) => beat::second_of(self.silent_since + IDLE_INTERVAL),
         }
     }
 

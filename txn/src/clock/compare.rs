@@ -18,7 +18,7 @@ use std::{
     mem::discriminant,
     sync::{Arc, Weak},
 };
-use tokio::time::{Duration, sleep, timeout, timeout_at};
+use tokio::time::{Duration, Instant, sleep_until, timeout, timeout_at};
 
 /// The pause between two rounds while the clock is trusted.
 const TRUSTED_PAUSE: Duration = Duration::from_secs(2);
@@ -81,11 +81,12 @@ pub(super) async fn run(clock: Arc<Clock>, transport: Weak<dyn CellTransport>) {
         log_change(&mut logged, clock.check().err());
         drop(transport);
 
-        sleep(PAUSE_MIN).await;
+        let earliest = Instant::now() + PAUSE_MIN;
         if clock.check().is_ok() {
             // Whichever comes first.
             let _ = timeout_at(crate::beat::after(TRUSTED_PAUSE), clock.suspicion.notified()).await;
         }
+        sleep_until(earliest).await;
     }
 }
 

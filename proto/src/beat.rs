@@ -1,8 +1,7 @@
-//! One beat for the chores of a process, so that an idle process wakes a few times a second, and not once for each chore.
+//! One beat for the chores of a process, so that an idle process wakes once a second, and not once for each chore.
 //!
 //! There is no beat until the process calls [`start`]. The simulator never does.
 
-use crate::clock::{PhysicalClock, SystemClock};
 use std::sync::OnceLock;
 use tokio::time::{Duration, Instant, Sleep, sleep_until};
 
@@ -13,8 +12,8 @@ static FIRST: OnceLock<Instant> = OnceLock::new();
 
 /// Counts from the last full minute of the wall clock. Processes then beat together: the messages of one find the others awake, and
 /// their heartbeats share a round of replication. Only the cost depends on that.
-pub fn start() {
-    let (now, into_minute) = (Instant::now(), Duration::from_nanos(SystemClock.wall_ns() % MINUTE_NS));
+pub fn start(wall_ns: u64) {
+    let (now, into_minute) = (Instant::now(), Duration::from_nanos(wall_ns % MINUTE_NS));
     FIRST.get_or_init(|| now.checked_sub(into_minute).unwrap_or(now));
 }
 
@@ -24,9 +23,10 @@ pub fn first() -> Instant {
 }
 
 /// When a pause ends that begins now: at the nearest beat, so up to half a period early or late. A pause below one period is exact.
+/// A pause of whole seconds that would not end at a full second ends one beat sooner, so such chores fall into step.
 pub fn after(pause: Duration) -> Instant {
-    let end = Instant::now() + pause;
-    FIRST.get().filter(|_| pause >= PERIOD).map_or(end, |first| nearest(*first, end))
+    let now = Instant::now();
+    FIRST.get().filter(|_| pause >= PERIOD).map_or(now + pause, |first| end_of_pause(*first, pause, now))
 }
 
 pub fn pause(pause: Duration) -> Sleep {
@@ -42,6 +42,17 @@ pub fn next(every: Duration) -> Instant {
 
 pub fn tick(every: Duration) -> Sleep {
     sleep_until(next(every))
+}
+
+/// The last full second up to `at`.
+pub(crate) fn second_of(at: Instant) -> Instant {
+    FIRST.get().map_or(at, |first| *first + Duration::from_secs((at - *first).as_secs()))
+}
+
+fn end_of_pause(first: Instant, pause: Duration, now: Instant) -> Instant {
+    let end = nearest(first, now + pause);
+    let is_out_of_step = pause.subsec_nanos() == 0 && (end - first).subsec_nanos() != 0;
+    if is_out_of_step { end - PERIOD } else { end }
 }
 
 fn next_multiple(first: Instant, every: Duration, now: Instant) -> Instant {
@@ -66,6 +77,15 @@ mod tests {
             [376, 500, 503, 624, 625].map(|ms| nearest(first, at(ms))),
             [500, 500, 500, 500, 750].map(at)
         );
+    }
+
+    #[test]
+    fn pauses_of_whole_seconds_move_to_full_seconds() {
+        let first = Instant::now();
+        let at = |ms| first + Duration::from_millis(ms);
+        let end = |pause_ms, now_ms| end_of_pause(first, Duration::from_millis(pause_ms), at(now_ms));
+        assert_eq!([760, 2_503, 4_251, 6_002].map(|ms| end(2_000, ms)), [2_500, 4_250, 6_000, 8_000].map(at));
+        assert_eq!(end(500, 760), at(1_250));
     }
 
     #[test]
