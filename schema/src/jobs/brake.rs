@@ -55,6 +55,8 @@ pub struct Brake {
     level: AtomicU32,
     /// The last window had enough statements to be judged.
     has_statements: AtomicBool,
+    /// Statements or pages have come. An idle router has no windows.
+    used: tokio::sync::Notify,
     owed_rest: Mutex<Duration>,
     page_divisor: u64,
 }
@@ -66,6 +68,7 @@ impl Default for Brake {
             pages: 0.into(),
             level: 0.into(),
             has_statements: false.into(),
+            used: Default::default(),
             owed_rest: Mutex::default(),
             page_divisor: PAGE_DIVISOR,
         }
@@ -91,11 +94,14 @@ impl Brake {
     /// Says that a pass of this router is under way.
     pub fn note_work(&self) {
         self.pages.fetch_add(1, Relaxed);
+        self.used.notify_one();
     }
 
     pub fn note_statement(&self, took: Duration) {
         let bucket = (took.as_secs_f32() * 1e6).log2() * BUCKETS_PER_DOUBLING as f32;
-        self.latencies[(bucket as usize).min(BUCKETS - 1)].fetch_add(1, Relaxed);
+        if self.latencies[(bucket as usize).min(BUCKETS - 1)].fetch_add(1, Relaxed) < WINDOW_STATEMENTS_MIN {
+            self.used.notify_one();
+        }
     }
 
     /// A pass works on one page at a time while this holds.
@@ -131,11 +137,15 @@ impl Brake {
         let (mut baseline, mut level) = (Baseline::default(), Level::default());
         let [mut passing, mut strained] = [JobIndex::Passing, JobIndex::Strained].map(Signal::new);
         loop {
-            txn::beat::pause(WINDOW).await;
+            txn::beat::tick(WINDOW).await;
             let window = self.take_window();
             let judging = judge(db, window, &mut baseline, &mut strained);
             if let Err(error) = tokio::try_join!(judging, self.adjust(db, window, &mut level, &mut passing)) {
                 tracing::debug!(error = %error.0.message, "the brake of jobs stays as it is");
+            }
+
+            if window.is_none() && level.now == 0 {
+                self.used.notified().await;
             }
         }
     }

@@ -290,10 +290,16 @@ impl Lease {
         tokio::join!(self.keep_forever(poll, idle_after), self.poll_forever(poll), self.sweep_forever());
     }
 
+    /// A router without a lease has nothing to keep fresh, and leaves out every other poll.
+    fn pause_between(&self, polls: Duration) -> Duration {
+        if self.state.lock().term.is_some() { polls } else { 2 * polls }
+    }
+
     async fn keep_forever(&self, poll: Duration, idle_after: Duration) {
         let mut versions = self.cache.versions();
         loop {
-            let pause = if self.state.lock().retired.is_empty() { poll } else { RETIRED_POLL };
+            let has_retired = !self.state.lock().retired.is_empty();
+            let pause = if has_retired { RETIRED_POLL } else { self.pause_between(poll) };
             let _ = timeout_at(beat::after(pause), versions.changed()).await;
             if let Err(error) = self.keep(idle_after).await {
                 tracing::warn!(error = %error.0.message, "the lease on the catalog could not be kept");
@@ -352,7 +358,7 @@ impl Lease {
         let (mut promised, mut since) = (None, Instant::now());
         loop {
             let often = promised.is_some() && since.elapsed() < CHANGES_FOLLOW;
-            let pause = if often { poll / POLLS_MEANWHILE } else { poll };
+            let pause = if often { poll / POLLS_MEANWHILE } else { self.pause_between(poll) };
             let is_behind = timeout_at(beat::after(pause), self.behind.notified()).await.is_ok();
 
             let is_held = self.state.lock().term.is_some();
