@@ -11,7 +11,7 @@ use kv::{
     BatchReply, BatchRequest, Bytes, Header, Key, KvError, Reply, Request, Span, Timestamp,
     error::ErrorKind,
     reply::Contested,
-    request::{ConditionalPut, Get, Increment, Ingest, Put, RangeInfo, Scan},
+    request::{ConditionalPut, Get, Increment, Ingest, Put, RangeInfo, Refresh, Scan, WaitPolicy},
 };
 use std::sync::atomic::Ordering;
 use std::{future::Future, sync::Arc};
@@ -167,6 +167,21 @@ impl Db {
             Reply::Get(found) if reply.timestamp <= since => found.value,
             _ => None,
         }
+    }
+
+    /// Whether it is certain that nobody has written in `span` in `(from, to]`. If nobody has written its table, the cost does not
+    /// grow with the rows.
+    pub async fn is_unchanged(&self, span: Span, from: Timestamp, to: Timestamp) -> bool {
+        let reader =
+            Coordinator::new(self.services.clone(), TxnOptions { start: Some(to), ..Default::default() });
+        let mut header = reader.header_without_deadline(&reader.state.lock(), 0, WaitPolicy::Error);
+        if let Some(txn) = &mut header.txn {
+            // The range learns from it how far clocks may differ.
+            txn.uncertainty_limit = to.add_ns(self.services.clock.max_offset_ns());
+        }
+
+        let refresh = Request::Refresh(Refresh { span, from, presence_only: false });
+        from <= to && reader.refresh_lot(&header, vec![refresh]).await.is_ok()
     }
 
     /// Writes one value, at once and by itself.
