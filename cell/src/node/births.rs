@@ -44,7 +44,7 @@ impl Inner {
 
         self.slots.write().insert(range, Slot { replica: replica.clone(), evaluator });
         self.shared.unstarted.lock().remove(&range);
-        self.shared.woken.lock().insert(range);
+        self.shared.note_awake(range);
         self.born.notify_waiters();
         Ok(replica)
     }

@@ -1,6 +1,10 @@
 //! What every replica that is awake needs now and then: its lease extended, its leadership moved to the lease, its size looked at.
 
-use super::{Inner, large_ranges::Splits};
+use super::{
+    Inner,
+    large_ranges::Splits,
+    quiet::{self, Quiet},
+};
 use crate::replica::{Host, Replica};
 use futures::FutureExt;
 use std::{
@@ -12,22 +16,43 @@ use std::{
 /// Time between two looks: well below half a lease.
 const EVERY: Duration = Duration::from_millis(250);
 /// Looks between two of sizes.
-const SIZES_EVERY: u32 = 8;
+const SIZES_EVERY: u64 = 8;
 /// Looks between two searches for replicas that nobody speaks to.
-const FORGOTTEN_EVERY: u32 = 20;
+const FORGOTTEN_EVERY: u64 = 20;
 /// Looks between two signs of life of a group.
 const PROBE_EVERY: u64 = 20;
 
+/// The numbers of the looks for which the present one stands. In a quiet cell these are several.
+#[derive(Clone, Copy, Default)]
+struct Looks {
+    first: u64,
+    last: u64,
+}
+
+impl Looks {
+    fn advance(&mut self, pause: Duration) {
+        *self =
+            Looks { first: self.last + 1, last: self.last + (pause.as_millis() / EVERY.as_millis()) as u64 };
+    }
+
+    /// For a chore that recurs `every` so many looks, one of which has the number `turn`.
+    fn is_due(self, every: u64, turn: u64) -> bool {
+        (self.first..=self.last).any(|look| look % every == turn % every)
+    }
+}
+
 pub(super) async fn run(cell: Weak<Inner>) {
-    let mut looks = 0u32;
+    let mut looks = Looks::default();
     // Ranges led at the last look, with the generation that was to be published.
     let mut led: BTreeMap<kv::RangeId, u64> = BTreeMap::new();
-    let splits = Splits::default();
+    let (splits, mut quiet) = (Splits::default(), Quiet::default());
     loop {
-        txn::beat::pause(EVERY).await;
+        quiet::pause(&cell, EVERY).await;
         let Some(inner) = cell.upgrade() else { return };
-        looks = looks.wrapping_add(1);
+        looks.advance(if inner.is_quiet() { quiet::EVERY } else { EVERY });
         let (awake, led_before) = (inner.awake_slots(), std::mem::take(&mut led));
+        quiet.look(&inner, &awake);
+
         for slot in &awake {
             let (range, leads) = (slot.replica.range_id(), slot.replica.is_raft_leader());
             let generation = slot.replica.descriptor().generation;
@@ -53,11 +78,11 @@ pub(super) async fn run(cell: Weak<Inner>) {
         }
 
         inner.look_at_clock();
-        if looks.is_multiple_of(FORGOTTEN_EVERY) {
+        if looks.is_due(FORGOTTEN_EVERY, 0) {
             let inner = inner.clone();
             tokio::spawn(async move { inner.retire_forgotten().await });
         }
-        if looks.is_multiple_of(SIZES_EVERY) {
+        if looks.is_due(SIZES_EVERY, 0) {
             splits.forget_gone(&inner);
             for slot in awake {
                 splits.begin_if_due(&inner, slot);
@@ -88,13 +113,13 @@ async fn tend(replica: &Replica) {
 }
 
 impl Inner {
-    fn look_after(self: &Arc<Self>, replica: Arc<Replica>, look: u32) {
+    fn look_after(self: &Arc<Self>, replica: Arc<Replica>, looks: Looks) {
         if replica.fault().is_some() {
             return begin(self.clone().restart_if_due(replica));
         }
 
         // The groups take turns.
-        if u64::from(look) % PROBE_EVERY == replica.range_id().0 % PROBE_EVERY {
+        if looks.is_due(PROBE_EVERY, replica.range_id().0) {
             let replica = replica.clone();
             tokio::spawn(async move { replica.probe_group().await });
         }

@@ -15,6 +15,7 @@
 //! reads from elsewhere  -> travel, before the executor
 //! scans with a program  -> programs, around the executor
 //! a wrong clock         -> fence                         idle, roll_call: ranges that sleep
+//!                                                        quiet:    fewer looks while nothing happens
 //! ```
 
 mod arrivals;
@@ -27,6 +28,7 @@ mod config;
 pub mod counts;
 mod fence;
 mod idle;
+mod quiet;
 mod split_sizes;
 mod large_ranges;
 pub mod maintain;
@@ -252,6 +254,20 @@ impl Cell {
     /// All replicas, in order of range ids.
     pub fn replicas(&self) -> Vec<Arc<Replica>> {
         self.inner.slots.read().values().map(|slot| slot.replica.clone()).collect()
+    }
+
+    /// The replicas that do not sleep, which includes those that have stopped.
+    pub fn awake_replicas(&self) -> Vec<Arc<Replica>> {
+        self.inner.awake_slots().into_iter().map(|slot| slot.replica).collect()
+    }
+
+    pub fn replica_count(&self) -> usize {
+        self.inner.slots.read().len()
+    }
+
+    /// The estimated size of all replicas.
+    pub fn replica_bytes(&self) -> u64 {
+        self.inner.slots.read().values().map(|slot| slot.replica.applied().bytes).sum()
     }
 
     /// For how long the past can be read.

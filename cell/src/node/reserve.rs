@@ -6,9 +6,9 @@
 //!
 //! A task of its own asks the stores, off the runtime: their answers wait for a sync. Everybody else reads its last look.
 
-use super::{DISK_RESERVE_BYTES, Inner};
+use super::{DISK_RESERVE_BYTES, Inner, quiet};
 use crate::seam::{Room, StoreError};
-use kv::{DomicileId, StoreId};
+use kv::StoreId;
 use std::{
     collections::BTreeMap,
     sync::{Weak, atomic::Ordering},
@@ -17,9 +17,6 @@ use std::{
 
 /// Time between two looks at free room and backlog.
 const EVERY: Duration = Duration::from_millis(250);
-/// A cell at rest looks after so many pauses, or sooner if it has applied more entries than heartbeats make.
-const AT_REST_PAUSES: u32 = 4;
-const AT_REST_ENTRIES_MAX: u64 = 32;
 /// Looks between two counts of the bytes in use.
 const USED_EVERY: u32 = 20;
 /// The alarm comes at this many times the reserve.
@@ -77,34 +74,11 @@ pub(super) async fn run(cell: Weak<Inner>) {
         }
 
         drop(inner);
-        pause(&cell).await;
-    }
-}
-
-/// Each look wakes another thread, so a cell at rest leaves some out.
-async fn pause(cell: &Weak<Inner>) {
-    let applied = || cell.upgrade().and_then(|inner| inner.applied_at_rest());
-    let before = applied();
-    for _ in 0..AT_REST_PAUSES {
-        txn::beat::pause(EVERY).await;
-        if before.zip(applied()).is_none_or(|(before, now)| now - before > AT_REST_ENTRIES_MAX) {
-            return;
-        }
+        quiet::pause(&cell, EVERY).await;
     }
 }
 
 impl Inner {
-    /// The count of applied entries, if the store is well and only ranges of the system are awake.
-    fn applied_at_rest(&self) -> Option<u64> {
-        let is_at_rest = self.shared.backlog.read().is_none()
-            && !self.is_short_of_room()
-            && self
-                .awake_slots()
-                .iter()
-                .all(|slot| slot.replica.descriptor().domicile() == DomicileId::SYSTEM);
-        is_at_rest.then(|| self.shared.counters.entries_applied.load(Ordering::Relaxed))
-    }
-
     /// Whether this store has raised its alarm, or any store refuses writes.
     pub(super) fn is_short_of_room(&self) -> bool {
         self.disk().level != DiskLevel::Plenty || !self.shared.full.read().is_empty()

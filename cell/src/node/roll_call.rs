@@ -7,7 +7,7 @@
 //! majority of the voters still sleeps at the same entry, the next lease is applied later than now, and its holder writes nothing
 //! more than `CLOSED_LAG_NS` before that (`Replica::lease_applied`).
 
-use super::Inner;
+use super::{Inner, quiet};
 use crate::{
     raft::{LogId, codec::kind},
     replica::Replica,
@@ -80,7 +80,7 @@ pub(super) async fn run(cell: Weak<Inner>) {
     // Whether a round for the non-voters may find anybody to call.
     let mut has_callers = true;
     loop {
-        txn::beat::pause(EVERY).await;
+        quiet::pause(&cell, EVERY).await;
         let Some(inner) = cell.upgrade() else { return };
 
         let has_new = inner.shared.has_new_sleepers.swap(false, Ordering::AcqRel);

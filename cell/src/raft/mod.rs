@@ -27,6 +27,7 @@ pub(crate) use openraft::{
 };
 
 use bytes::Bytes;
+use futures::FutureExt;
 use openraft::{
     AnyError, SnapshotPolicy, alias,
     error::{RPCError, Unreachable},
@@ -63,6 +64,13 @@ pub(crate) async fn start(
         }),
     )
     .await
+}
+
+/// Has a leader send heartbeats now, unless its queue is full.
+pub(crate) fn send_heartbeat(raft: &Raft) {
+    if raft.is_leader() {
+        drop(tokio::task::unconstrained(raft.trigger().heartbeat()).now_or_never());
+    }
 }
 
 fn unreachable(why: impl std::fmt::Display) -> RPCError<Types> {
@@ -164,7 +172,7 @@ pub const SEED_INDEX: u64 = 10;
 /// Term of the seed; the first election is of a later one.
 pub const SEED_TERM: u64 = 1;
 
-/// Time between two heartbeats of a leader, milliseconds.
+/// Time between two heartbeats of a leader, milliseconds. A quiet cell leaves out every other one.
 pub const HEARTBEAT_MS: u64 = 2 * runtime::TICK.as_millis() as u64;
 /// A heartbeat is due this much earlier, so that it does not miss its tick after a late one.
 const HEARTBEAT_SLACK_MS: u64 = 20;

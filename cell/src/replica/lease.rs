@@ -38,7 +38,7 @@ const COMMAND_WAIT: Duration = Duration::from_millis(1_000);
 const RETRY: Duration = Duration::from_millis(10);
 /// The same while a range wakes.
 const RETRY_WAKING: Duration = Duration::from_millis(1);
-/// A follower that answered within this time is alive: some heartbeats.
+/// A follower that answered within this time is alive: three heartbeats, or more than one of a quiet cell.
 const HEARD_LATELY: Duration = Duration::from_millis(3 * raft::HEARTBEAT_MS);
 
 fn lease_ns() -> u64 {
@@ -72,6 +72,14 @@ impl Replica {
         let following =
             voters().filter(|voter| voter.replica() == self.replica_id || is_heard(&metrics, voter));
         following.count() * 2 > voters().count()
+    }
+
+    /// Whether it holds the lease, or has only let it lapse for want of requests.
+    pub fn keeps_lease(&self) -> bool {
+        self.holds_lease()
+            || self.granted.load(Ordering::Acquire) > 0
+                && self.shared.clock.check().is_ok()
+                && self.is_followed()
     }
 
     /// See `RangeReplica::check_lease`.

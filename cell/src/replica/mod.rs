@@ -101,6 +101,7 @@ pub struct Shared {
     pub(crate) has_new_sleepers: AtomicBool,
     /// All replicas that are awake, and those that have fallen asleep or gone since the last maintenance.
     pub(crate) woken: Mutex<BTreeSet<RangeId>>,
+    pub(crate) activity: watch::Sender<Activity>,
     /// The spans of ranges that have rows here and no running replica: right halves until they start, and ranges that failed to start.
     /// No other range may come there, because their logs may still write or split anywhere in them.
     pub(crate) unstarted: Mutex<BTreeMap<RangeId, Span>>,
@@ -113,6 +114,13 @@ pub struct Shared {
     row_writer: StateWriter,
     /// Writes the other runs, so that a range that is only read keeps its lease while the store holds rows back.
     lease_writer: StateWriter,
+}
+
+/// When a cell last had something to do; see `node::quiet`.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Activity {
+    LastAt(tokio::time::Instant),
+    Quiet,
 }
 
 /// Counts for metrics, all since the process began.
@@ -201,6 +209,7 @@ impl Shared {
             faults: OnceLock::new(),
             has_new_sleepers: AtomicBool::new(false),
             woken: Mutex::default(),
+            activity: watch::Sender::new(Activity::LastAt(tokio::time::Instant::now())),
             unstarted: Mutex::default(),
             seeds: AtomicU64::new(seed),
             runtime: tokio::runtime::Handle::current(),
@@ -213,6 +222,19 @@ impl Shared {
         const STEP: u64 = 0x9e37_79b9_7f4a_7c15;
         self.seeds.fetch_add(STEP, Ordering::Relaxed)
     }
+
+    /// Hands a replica to the maintenance of the cell.
+    pub(crate) fn note_awake(&self, range: RangeId) {
+        self.woken.lock().insert(range);
+        self.note_activity();
+    }
+
+    /// Ends the quiet of the cell, or puts it off.
+    pub(crate) fn note_activity(&self) {
+        let now = Activity::LastAt(tokio::time::Instant::now());
+        self.activity.send_if_modified(|activity| std::mem::replace(activity, now) == Activity::Quiet);
+    }
+
     fn host(&self) -> Option<Arc<dyn Host>> {
         self.host.get().and_then(std::sync::Weak::upgrade)
     }

@@ -89,7 +89,7 @@ impl Replica {
     /// Hands the replica back to the maintenance of the cell.
     pub(super) fn end_sleep(&self) {
         self.sleep.is_asleep.store(false, Ordering::Release);
-        self.shared.woken.lock().insert(self.range_id);
+        self.shared.note_awake(self.range_id);
     }
 
     /// The entry at which the replica sleeps, if it does.

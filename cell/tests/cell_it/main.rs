@@ -10,6 +10,7 @@ mod collect;
 mod placement;
 mod placement_leases;
 mod past_reads;
+mod quiet;
 mod raft_executor;
 mod raft_leases;
 mod raft_log;
