@@ -6,7 +6,7 @@ use crate::error::ControlResult;
 use crate::groups::Groups;
 use crate::leases::Held;
 use crate::pins;
-use crate::registry::{self, Order};
+use crate::registry::{self, KnownDomiciles, Order};
 use crate::view::{LocalCells, NEVER, View};
 use cell::{
     node::Cell,
@@ -22,7 +22,7 @@ use txn::Db;
 
 /// Between two looks.
 const LOOK_EVERY: Duration = Duration::from_secs(3);
-/// Between two reads of all ranges while nothing moves, and two looks of a cell whose ranges all sleep.
+/// Between two reads of all ranges while nothing moves.
 const AT_REST_EVERY: Duration = Duration::from_secs(15);
 /// Between two rounds in which leases move: cells tell their load every few seconds.
 const EVEN_EVERY: Duration = Duration::from_secs(10);
@@ -31,27 +31,28 @@ const CHANGE_MS: u64 = 5_000;
 
 /// Moves replicas while this cell holds the lease of the root range, and its own leases always; never ends. It takes a cell
 /// for lost only after it has watched for `lost_after` itself: when all cells come back after a long night, the first
-/// heartbeats are old. `observe` gets the view of each look, or `None` while another cell drives.
+/// heartbeats are old. `observe` gets each view that may differ from the last, or `None` while another cell drives.
 pub async fn run(cell: &Cell, db: &Db, lost_after: Duration, observe: impl Fn(Option<&View>)) {
     let mut since: Option<Instant> = None;
-    let (mut held, mut driver, mut looked) = (Held::default(), Driver::new(), Instant::now());
+    let (mut held, mut driver, mut known) = (Held::default(), Driver::new(), KnownDomiciles::default());
     loop {
         txn::beat::tick(LOOK_EVERY).await;
-        let (holds, drives) = (held.look(cell), holds_root(cell));
+        let (sends_home, drives) = (held.look(cell), holds_root(cell));
         if !drives {
             (since, driver.last) = (None, None);
             observe(None);
-            if !holds && looked.elapsed() < AT_REST_EVERY {
+            if !sends_home {
                 continue;
             }
         }
 
-        looked = Instant::now();
         let watched = if drives { since.get_or_insert_with(Instant::now).elapsed() } else { Duration::ZERO };
         let lost_after = if watched < lost_after { NEVER } else { lost_after };
         let look = async {
-            let view = View::read_cells(db, None, lost_after).await?;
-            held.send_home(cell, db, &view).await;
+            let view = View::read_cells(db, &mut known, None, lost_after).await?;
+            if sends_home {
+                held.send_home(cell, db, &view).await;
+            }
             if drives {
                 driver.look(db, view, |view| observe(Some(view))).await?;
             }
@@ -64,14 +65,15 @@ pub async fn run(cell: &Cell, db: &Db, lost_after: Duration, observe: impl Fn(Op
 /// As [`run`], for all cells of this process, none of which is ever lost alone.
 pub async fn run_here(cells: Vec<Cell>, db: Db, local: LocalCells) {
     let mut held: Vec<Held> = cells.iter().map(|_| Held::default()).collect();
-    let mut driver = Driver::new();
+    let (mut driver, mut known) = (Driver::new(), KnownDomiciles::default());
     loop {
         txn::beat::tick(LOOK_EVERY).await;
         let look = async {
-            let view = View::read_cells(&db, Some(local()), NEVER).await?;
+            let view = View::read_cells(&db, &mut known, Some(local()), NEVER).await?;
             for (cell, held) in cells.iter().zip(&mut held) {
-                held.look(cell);
-                held.send_home(cell, &db, &view).await;
+                if held.look(cell) {
+                    held.send_home(cell, &db, &view).await;
+                }
             }
             driver.look(&db, view, |_| ()).await
         };
@@ -85,9 +87,9 @@ fn say(looked: ControlResult<()>) {
     }
 }
 
-/// Whether a cell holds the lease of the root range.
+/// Whether a cell holds the lease of the root range, or would extend it at the next request.
 pub(crate) fn holds_root(cell: &Cell) -> bool {
-    cell.replica(RangeId(ROOT_RANGE)).is_some_and(|root| root.holds_lease())
+    cell.replica(RangeId(ROOT_RANGE)).is_some_and(|root| root.keeps_lease())
 }
 
 /// What the driver remembers between two looks, so that a cluster at rest costs little.
@@ -116,9 +118,9 @@ impl Driver {
                 self.groups.match_ranges(db, &mut view).await;
                 let is_same = |last: View| last.ranges == view.ranges && last.matching == view.matching;
                 self.confirmed = last.is_some_and(is_same).then(Instant::now);
+                observe(&view);
             }
         }
-        observe(&view);
 
         let changes = if self.confirmed.is_some() { 0 } else { move_replicas(db, &view).await? };
         for store in view.replaced() {

@@ -5,12 +5,14 @@
 //! one that has just started may fail again.
 
 use crate::view::{STEADY, View};
-use cell::node::Cell;
+use cell::{node::Cell, replica::Replica};
 use kv::{DomicileId, RangeId, Request, request::AdminTransferLease};
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::time::Instant;
 use txn::Db;
 
+/// Between two looks of a cell whose ranges all sleep.
+const ASLEEP_EVERY: Duration = Duration::from_secs(15);
 /// Leases that one cell sends home in one look.
 const SENT_MAX: usize = 32;
 /// How long one may take.
@@ -18,22 +20,34 @@ const SEND_MS: u64 = 5_000;
 
 /// The ranges that a cell leads or has put to sleep, and since when. The system's ranges have no home, and are left out.
 #[derive(Default)]
-pub struct Held(BTreeMap<RangeId, Instant>);
+pub struct Held {
+    since: BTreeMap<RangeId, Instant>,
+    /// When they were last listed, if all of them slept and none was too new to be sent home.
+    slept_at: Option<Instant>,
+}
 
 impl Held {
-    /// Says whether any of them is awake.
+    /// Lists them, and says that it is time to `send_home`. While all of them sleep, most looks do neither.
     pub fn look(&mut self, cell: &Cell) -> bool {
-        let mut led = cell.replicas();
-        led.retain(|replica| replica.is_in_charge() && replica.descriptor().domicile() != DomicileId::SYSTEM);
+        let is_held = |replica: &Arc<Replica>| {
+            replica.is_in_charge() && replica.descriptor().domicile() != DomicileId::SYSTEM
+        };
+        let all_sleep = !cell.awake_replicas().iter().any(is_held);
+        if all_sleep && self.slept_at.is_some_and(|at| at.elapsed() < ASLEEP_EVERY) {
+            return false;
+        }
 
-        let since = |range| (range, self.0.get(&range).copied().unwrap_or_else(Instant::now));
-        self.0 = led.iter().map(|replica| since(replica.range_id())).collect();
-        led.iter().any(|replica| !replica.is_asleep())
+        let since = |range| (range, self.since.get(&range).copied().unwrap_or_else(Instant::now));
+        self.since =
+            cell.replicas().into_iter().filter(is_held).map(|replica| since(replica.range_id())).collect();
+        self.slept_at =
+            (all_sleep && self.since.values().all(|since| since.elapsed() >= STEADY)).then(Instant::now);
+        true
     }
 
     /// Gives away what belongs elsewhere.
     pub async fn send_home(&self, cell: &Cell, db: &Db, view: &View) {
-        let steady = self.0.iter().filter(|(_, since)| since.elapsed() >= STEADY);
+        let steady = self.since.iter().filter(|(_, since)| since.elapsed() >= STEADY);
         let replicas = steady.filter_map(|(range, _)| cell.replica(*range));
         let astray = replicas.filter_map(|replica| {
             let home = view.homeward(&replica.descriptor(), cell.store_id());

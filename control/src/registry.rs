@@ -12,6 +12,7 @@ use kv::{
 };
 use prost::Message;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 use txn::{Db, ScanOptions};
 
@@ -61,14 +62,14 @@ pub(crate) async fn next_number<N: TryFrom<i64>>(db: &Db, counter: Key) -> Contr
 
 /// Completes the row of a cell by what the cell holds now.
 pub fn with_counts(row: CellDescriptor, cell: &Cell) -> CellDescriptor {
-    let replicas = cell.replicas();
-    let leased = || replicas.iter().filter(|replica| replica.holds_lease());
+    let awake = cell.awake_replicas();
+    let leased = || awake.iter().filter(|replica| replica.holds_lease());
     let count = |n: usize| u32::try_from(n).unwrap_or(u32::MAX);
     CellDescriptor {
-        replica_count: count(replicas.len()),
+        replica_count: count(cell.replica_count()),
         lease_count: count(leased().count()),
         leased_ranges: leased().take(LEASES_TOLD_MAX).map(|replica| replica.range_id().0).collect(),
-        used_bytes: replicas.iter().map(|replica| replica.applied().bytes).sum(),
+        used_bytes: cell.replica_bytes(),
         ..row
     }
 }
@@ -194,7 +195,38 @@ pub async fn domiciles(db: &Db) -> ControlResult<Vec<DomicileDescriptor>> {
 }
 
 pub(crate) async fn all_domiciles(db: &Db) -> ControlResult<Vec<DomicileDescriptor>> {
-    rows(db, key::index_span(DomicileId::SYSTEM, key::TABLE_DOMICILE, 1)).await
+    rows(db, domiciles_span()).await
+}
+
+fn domiciles_span() -> Span {
+    key::index_span(DomicileId::SYSTEM, key::TABLE_DOMICILE, 1)
+}
+
+pub type DomicilesById = Arc<BTreeMap<DomicileId, DomicileDescriptor>>;
+
+/// Keeps [`domiciles`] for whoever asks again and again. There may be thousands, and they seldom change.
+#[derive(Default)]
+pub struct KnownDomiciles {
+    rows: DomicilesById,
+    /// The rows hold all that was written up to here.
+    as_of: Option<Timestamp>,
+}
+
+impl KnownDomiciles {
+    /// Reads the rows again if one has changed. A write by a clock that runs ahead may show only at the next call.
+    ///
+    /// # Errors
+    /// As [`domiciles`].
+    pub async fn read(&mut self, db: &Db) -> ControlResult<DomicilesById> {
+        let now = db.clock().now().to_timestamp();
+        match self.as_of.take() {
+            Some(before) if db.is_unchanged(domiciles_span(), before, now).await => {}
+            _ => self.rows = Arc::new(domiciles(db).await?.into_iter().map(|row| (row.id(), row)).collect()),
+        }
+
+        self.as_of = Some(now);
+        Ok(self.rows.clone())
+    }
 }
 
 /// The first range of each domicile, as the root knows it.

@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 use txn::Db;
 
 /// The domiciles that the descriptors of existing databases name.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct NamedDomiciles {
     pub present: BTreeSet<DomicileId>,
     /// Of dropped regions: only their past is read.

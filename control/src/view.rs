@@ -1,7 +1,7 @@
 //! The cluster as its registry shows it, and what follows: how well ranges are, which cells may stop, what should move.
 
 use crate::error::ControlResult;
-use crate::registry::{self, Order};
+use crate::registry::{self, DomicilesById, KnownDomiciles, Order};
 use cell::placement::{Advice, CellState, HeldLease, Standing, advise, leaders};
 use futures::StreamExt as _;
 use kv::{CellDescriptor, DomicileDescriptor, DomicileId, RangeDescriptor, RangeId, StoreId, Timestamp, key};
@@ -40,7 +40,7 @@ pub struct View {
     /// Domiciles that do not answer: of their ranges only the first is known.
     pub silent: Vec<DomicileId>,
     orders: BTreeMap<StoreId, Order>,
-    domiciles: BTreeMap<DomicileId, DomicileDescriptor>,
+    domiciles: DomicilesById,
     /// What is wanted of a range whose domicile has no row yet.
     unknown: DomicileDescriptor,
     now: Timestamp,
@@ -79,7 +79,7 @@ impl View {
         local: Option<Vec<CellDescriptor>>,
         lost_after: Duration,
     ) -> ControlResult<View> {
-        let mut view = View::read_cells(db, local, lost_after).await?;
+        let mut view = View::read_cells(db, &mut KnownDomiciles::default(), local, lost_after).await?;
         view.read_ranges(db).await?;
         Ok(view)
     }
@@ -117,10 +117,13 @@ impl View {
 
     /// Whether cells and domiciles are as in an earlier view. A split or a move shows in the cells' counts of replicas.
     pub(crate) fn has_same_premises(&self, earlier: &View) -> bool {
-        let count = |cell: &CellDescriptor| cell.replica_count;
-        self.cells == earlier.cells
-            && self.domiciles == earlier.domiciles
-            && self.descriptors.iter().map(count).eq(earlier.descriptors.iter().map(count))
+        let counts = |view: &View| -> Vec<_> {
+            view.descriptors
+                .iter()
+                .map(|cell| (cell.replica_count, view.is_up(StoreId(cell.store_id))))
+                .collect()
+        };
+        self.cells == earlier.cells && self.domiciles == earlier.domiciles && counts(self) == counts(earlier)
     }
 
     /// As [`View::read`], without ranges: one read of the system domicile.
@@ -129,6 +132,7 @@ impl View {
     /// It does not answer.
     pub async fn read_cells(
         db: &Db,
+        known: &mut KnownDomiciles,
         local: Option<Vec<CellDescriptor>>,
         lost_after: Duration,
     ) -> ControlResult<View> {
@@ -140,7 +144,7 @@ impl View {
             }
             None => futures::try_join!(registry::cells(db), registry::orders(db))?,
         };
-        let domiciles = registry::domiciles(db).await?.into_iter().map(|d| (d.id(), d)).collect();
+        let domiciles = known.read(db).await?;
         descriptors.retain(|c| {
             orders.get(&StoreId(c.store_id)) != Some(&Order::Gone) || !registry::is_silent(c, now)
         });
@@ -151,7 +155,7 @@ impl View {
         descriptors: Vec<CellDescriptor>,
         orders: BTreeMap<StoreId, Order>,
         ranges: Vec<RangeDescriptor>,
-        domiciles: BTreeMap<DomicileId, DomicileDescriptor>,
+        domiciles: DomicilesById,
         now: Timestamp,
         lost_after: Duration,
     ) -> View {
@@ -306,11 +310,10 @@ impl View {
     }
 
     pub fn health(&self, range: &RangeDescriptor) -> Health {
-        let voters = voting(range);
-        let up = voters.iter().filter(|s| self.is_up(**s)).count();
+        let (voters, up) = (voting(range).count(), voting(range).filter(|s| self.is_up(*s)).count());
         match () {
-            () if up * 2 <= voters.len() => Health::Unavailable,
-            () if up < voters.len().max(self.domicile(range).voters as usize) => Health::UnderReplicated,
+            () if up * 2 <= voters => Health::Unavailable,
+            () if up < voters.max(self.domicile(range).voters as usize) => Health::UnderReplicated,
             () => Health::Ok,
         }
     }
@@ -325,7 +328,7 @@ impl View {
             return Some(format!("{name} does not answer, and some of its ranges may need this cell"));
         }
         for range in self.ranges.iter().filter(|r| r.replica_on(store).is_some()) {
-            let voters = voting(range);
+            let voters: Vec<StoreId> = voting(range).collect();
             if !voters.contains(&store) {
                 continue;
             }
@@ -359,8 +362,8 @@ async fn ranges_of(db: &Db, id: DomicileId, first: Option<&RangeDescriptor>) -> 
     timeout(DOMICILE_WAIT, registry::ranges(db, id)).await.ok().and_then(Result::ok).or(near)
 }
 
-fn voting(range: &RangeDescriptor) -> Vec<StoreId> {
-    range.replicas.iter().filter(|r| r.votes()).map(|r| r.store()).collect()
+fn voting(range: &RangeDescriptor) -> impl Iterator<Item = StoreId> {
+    range.replicas.iter().filter(|r| r.votes()).map(|r| r.store())
 }
 
 #[cfg(test)]
@@ -392,7 +395,14 @@ mod tests {
             next_replica_id: 4,
             domicile_id: 1,
         };
-        View::new(cells, BTreeMap::new(), vec![range], BTreeMap::new(), NOW, Duration::from_secs(300))
+        View::new(
+            cells,
+            BTreeMap::new(),
+            vec![range],
+            DomicilesById::default(),
+            NOW,
+            Duration::from_secs(300),
+        )
     }
 
     #[test]
@@ -409,6 +419,14 @@ mod tests {
         }
         let view = view(vec![cell(1), silent(2), silent(3)]);
         assert_eq!(view.health(&view.ranges[0]), Health::Unavailable);
+    }
+
+    #[test]
+    fn a_cell_that_has_caught_up_changes_the_premises_and_a_heartbeat_does_not() {
+        let with = |second| view(vec![cell(1), second, cell(3)]);
+        let has_same = |second| with(cell(2)).has_same_premises(&with(second));
+        assert!(has_same(CellDescriptor { heartbeat: NOW.prev(), cpu_percent: 3, ..cell(2) }));
+        assert!(!has_same(CellDescriptor { catching_up: true, ..cell(2) }));
     }
 
     #[test]
@@ -433,7 +451,8 @@ mod tests {
             let mut view = view(all);
             let home_region = "us".to_owned();
             view.domiciles =
-                [(DomicileId(1), DomicileDescriptor { home_region, ..Default::default() })].into();
+                BTreeMap::from([(DomicileId(1), DomicileDescriptor { home_region, ..Default::default() })])
+                    .into();
             view
         };
         let both = cells(CellDescriptor { leased_ranges: vec![7], ..cell(2) });

@@ -227,7 +227,7 @@ fn node_parts(
         entropy: Arc::new(SystemEntropy),
         stores,
         blocking: Blocking::Threads,
-        catalog: Arc::new(SqlCatalog { dialer }),
+        catalog: Arc::new(SqlCatalog { dialer, databases: Default::default() }),
         policies: Arc::new(CellSettings {
             disk_reserve_bytes: options
                 .disk_reserve

@@ -234,7 +234,8 @@ impl LocalCluster {
         let (cells, db) = (self.cells.values().cloned().collect::<Vec<_>>(), self.home());
         async move {
             cells.iter().for_each(Cell::allow_sleep);
-            Remover { cells: &cells, db: &db, users: &crate::wiring::Databases, grace: GRACE }.run().await;
+            let users = crate::wiring::Databases::default();
+            Remover { cells: &cells, db: &db, users: &users, grace: GRACE }.run().await;
         }
     }
 

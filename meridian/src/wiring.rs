@@ -5,7 +5,8 @@ use async_trait::async_trait;
 use cell::node::{CellConfig, SplitSizes};
 use control::seam::{Catalog, CellPolicies, DomicileUsers, NamedDomiciles};
 use control::{ControlError, ControlResult, view::View};
-use kv::DomicileId;
+use kv::{Bytes, DomicileId};
+use parking_lot::Mutex;
 use proto::{Dialer, admin::AdminError, wire};
 use schema::{SeedOptions, seed, set_password, used_domiciles};
 use std::collections::BTreeSet;
@@ -18,6 +19,7 @@ use txn::Db;
 pub struct SqlCatalog {
     /// An upgrade asks every cell.
     pub dialer: Dialer,
+    pub databases: Databases,
 }
 
 #[async_trait]
@@ -37,7 +39,7 @@ impl Catalog for SqlCatalog {
     }
 
     fn domicile_users(&self) -> &dyn DomicileUsers {
-        &Databases
+        &self.databases
     }
 
     async fn set_password(&self, db: &Db, role: &str, password: &str) -> ControlResult<bool> {
@@ -56,11 +58,20 @@ impl Catalog for SqlCatalog {
 }
 
 /// The users of domiciles in SQL.
-pub struct Databases;
+#[derive(Default)]
+pub struct Databases {
+    /// The last answer, and the counter of the catalog from before it was read.
+    known: Mutex<Option<(Bytes, NamedDomiciles)>>,
+}
 
 #[async_trait]
 impl DomicileUsers for Databases {
     async fn named_domiciles(&self, db: &Db) -> ControlResult<Option<NamedDomiciles>> {
+        let version = db.get(catalog::reserved::catalog_version_key()).await?;
+        if let Some((_, named)) = self.known.lock().as_ref().filter(|(of, _)| Some(of) == version.as_ref()) {
+            return Ok(Some(named.clone()));
+        }
+
         let unread = |error: tables::error::SqlError| ControlError::Catalog(error.into());
         if !schema::cluster_version(db).await.map_err(unread)?.allows(catalog::Feature::IndependentChanges) {
             return Ok(None);
@@ -71,6 +82,7 @@ impl DomicileUsers for Databases {
             named.former.extend(database.former_domicile_ids.drain(..).map(DomicileId));
             named.present.extend(database.domiciles());
         }
+        *self.known.lock() = version.map(|version| (version, named.clone()));
         Ok(Some(named))
     }
 

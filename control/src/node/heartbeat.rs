@@ -111,15 +111,15 @@ fn is_fatal(error: &ControlError) -> bool {
 }
 
 fn check_replicas(cell: &Cell, all_stopped_since: &mut Option<Instant>) -> ControlResult<()> {
-    let faults: Option<Vec<String>> = cell.replicas().iter().map(|replica| replica.fault()).collect();
-    let Some(first) = faults.into_iter().flatten().next() else {
+    let faults: Vec<String> = cell.awake_replicas().iter().filter_map(|replica| replica.fault()).collect();
+    let Some(first) = faults.first().filter(|_| faults.len() == cell.replica_count()) else {
         *all_stopped_since = None;
         return Ok(());
     };
 
     match all_stopped_since.get_or_insert_with(Instant::now).elapsed() < ALL_STOPPED_MAX {
         true => Ok(()),
-        false => Err(ControlError::ReplicasStopped(first)),
+        false => Err(ControlError::ReplicasStopped(first.clone())),
     }
 }
 

@@ -7,17 +7,17 @@ use kv::DomicileDescriptor;
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 /// Takes one step of marking, sweeping and clearing, without a grace period. Returns the domiciles that are left.
-async fn look(cluster: &local::LocalCluster) -> Vec<DomicileDescriptor> {
+async fn look(cluster: &local::LocalCluster, users: &Databases) -> Vec<DomicileDescriptor> {
     let (cells, db) = (cluster.cells.values().cloned().collect::<Vec<_>>(), cluster.home());
-    Remover { cells: &cells, db: &db, users: &Databases, grace: Duration::ZERO }.look().await.unwrap();
+    Remover { cells: &cells, db: &db, users, grace: Duration::ZERO }.look().await.unwrap();
     registry::domiciles(&db).await.unwrap()
 }
 
 /// Takes all three steps. Returns the names of the domiciles that are left.
-async fn remove_unused(cluster: &local::LocalCluster) -> BTreeSet<String> {
-    look(cluster).await;
-    look(cluster).await;
-    let rows = look(cluster).await;
+async fn remove_unused(cluster: &local::LocalCluster, users: &Databases) -> BTreeSet<String> {
+    look(cluster, users).await;
+    look(cluster, users).await;
+    let rows = look(cluster, users).await;
 
     let held: BTreeSet<_> =
         cluster.cells.values().flat_map(|cell| cell.ranges()).map(|r| r.descriptor.domicile()).collect();
@@ -37,7 +37,7 @@ async fn domiciles_go_when_no_database_needs_them() {
         workload::postgres::connect(&url).await.unwrap()
     };
 
-    let root = connect("postgres").await;
+    let (root, users) = (connect("postgres").await, Databases::default());
     root.batch_execute(r#"create database shop primary region "eu-west""#).await.unwrap();
     connect("shop")
         .await
@@ -47,21 +47,24 @@ async fn domiciles_go_when_no_database_needs_them() {
     let add = r#"alter database shop add region "us-east""#;
 
     root.batch_execute(&format!("begin; {add}")).await.unwrap();
-    assert!(remove_unused(&cluster).await.contains("shop/us-east"), "an open transaction has claimed it");
+    assert!(
+        remove_unused(&cluster, &users).await.contains("shop/us-east"),
+        "an open transaction has claimed it"
+    );
     root.batch_execute("rollback").await.unwrap();
     // The lock is freed after the answer, so the three steps may begin at any look.
-    let gone = async { while look(&cluster).await.iter().any(|row| row.name == "shop/us-east") {} };
+    let gone = async { while look(&cluster, &users).await.iter().any(|row| row.name == "shop/us-east") {} };
     tokio::time::timeout(Duration::from_secs(60), gone).await.expect("it goes once the lock is free");
-    assert!(!remove_unused(&cluster).await.contains("shop/us-east"));
+    assert!(!remove_unused(&cluster, &users).await.contains("shop/us-east"));
 
     root.batch_execute(add).await.unwrap();
     root.batch_execute(r#"alter database shop drop region "us-east""#).await.unwrap();
-    assert!(remove_unused(&cluster).await.contains("shop/us-east"), "its past can be read");
+    assert!(remove_unused(&cluster, &users).await.contains("shop/us-east"), "its past can be read");
 
     root.batch_execute("drop database shop").await.unwrap();
     root.batch_execute("drop database app").await.unwrap();
     assert_eq!(
-        Vec::from_iter(remove_unused(&cluster).await),
+        Vec::from_iter(remove_unused(&cluster, &users).await),
         ["app/primary", "system"],
         "postgres shares one"
     );

@@ -55,7 +55,10 @@ async fn the_cluster_answers_after_the_driver_has_read_without_leases() {
 
 /// The pauses say how long each fault lasts. The cluster must answer afterwards, however they fall.
 async fn read_during_an_outage(cluster: &LocalCluster) {
-    let mut view = View::read_cells(&cluster.home(), Some(cluster.peers.cells()), NEVER).await.unwrap();
+    let mut view =
+        View::read_cells(&cluster.home(), &mut Default::default(), Some(cluster.peers.cells()), NEVER)
+            .await
+            .unwrap();
     between_cells(cluster, Verdict::Drop);
     until_all_leases_end(cluster).await;
 
