@@ -9,7 +9,7 @@
 use super::{
     LogId, Types,
     codec::{self, entry_bytes},
-    pace::{Pace, ROUND_TRIP_MAX, RoundTrip, SLOT, Urgent},
+    pace::{Pace, ROUND_TRIP_MAX, RoundTrip, Urgent},
     unreachable,
 };
 use crate::transport::TransportError;
@@ -65,9 +65,9 @@ impl Held {
     }
 
     /// Watches the newest entry once the one before is committed.
-    fn watch(&mut self, now: Instant) {
+    fn watch(&mut self, late: Instant) {
         let is_open = |(entry, _): &(LogId, Instant)| Some(*entry) > self.request.leader_commit;
-        let newest = self.request.entries.last().map(|entry| (entry.log_id, now + SLOT / 2));
+        let newest = self.request.entries.last().map(|entry| (entry.log_id, late));
         self.awaited = self.awaited.filter(is_open).or(newest.filter(is_open));
     }
 
@@ -124,8 +124,9 @@ impl<S: Stream<Item = Request> + Unpin, F: FnMut(&Request) -> Reply> Appends<S, 
 
     fn hold(&mut self, mut request: Request, now: Instant) {
         let bytes = request.entries.iter().map(entry_bytes).sum();
+        let late = now + 2 * self.pace.round_time();
         let Some(held) = self.held.as_mut().filter(|held| !held.request.entries.is_empty()) else {
-            return self.held.insert(Held { request, bytes, awaited: None }).watch(now);
+            return self.held.insert(Held { request, bytes, awaited: None }).watch(late);
         };
 
         assert_eq!(
@@ -136,7 +137,7 @@ impl<S: Stream<Item = Request> + Unpin, F: FnMut(&Request) -> Reply> Appends<S, 
         held.request.entries.append(&mut request.entries);
         held.request.leader_commit = request.leader_commit;
         held.bytes += bytes;
-        held.watch(now);
+        held.watch(late);
     }
 
     /// Sends what is due, and says when the rest is.

@@ -18,6 +18,9 @@ pub(super) const SLOT: Duration = Duration::from_millis(8);
 pub(super) const LAG: Duration = SLOT.saturating_mul(5);
 /// A store that can answer an append within this time is near.
 const NEAR: Duration = Duration::from_millis(1);
+/// The bounds of the time that a round of replication is expected to take; see `Pace::round_time`.
+const ROUND_TIME_MIN: Duration = Duration::from_millis(2);
+const ROUND_TIME_MAX: Duration = SLOT;
 /// A longer or failed round trip counts as this long, so that one hiccup is soon forgotten.
 pub(super) const ROUND_TRIP_MAX: Duration = Duration::from_millis(500);
 /// Outlasts a change of lease or members, with a round trip over an ocean.
@@ -71,6 +74,8 @@ pub(super) enum Urgent {
 #[derive(Default)]
 struct Choice {
     spares: SmallVec<[StoreId; 4]>,
+    /// The mean round trip to a quorum, if only queues make it long.
+    round_trip: Duration,
     hurries_until: Option<Instant>,
     serves_present: bool,
 }
@@ -118,6 +123,12 @@ impl Pace {
         now + (period - Duration::from_nanos(used_ns as u64))
     }
 
+    /// The time within which most rounds end. It grows with the load: a leader that took a slow round for a stuck one would send more
+    /// messages just when processors or disks are short. For a quorum that is far away it is the least.
+    pub(super) fn round_time(&self) -> Duration {
+        (2 * self.choice.lock().round_trip).clamp(ROUND_TIME_MIN, ROUND_TIME_MAX)
+    }
+
     pub(super) fn urgent_for(&self, store: StoreId, now: Instant) -> Urgent {
         let choice = self.choice.lock();
         if choice.hurries_until.is_some_and(|until| now < until) {
@@ -145,7 +156,10 @@ impl Pace {
         followers.sort_by_key(|(is_learner, trip, store)| (*is_learner, trip.mean, *store));
 
         let (needed, spares) = followers.split_at(followers.len().min(voters.len() / 2));
-        self.choice.lock().spares = spares.iter().map(|(_, _, store)| *store).collect();
+        let slowest = needed.last().map(|(_, trip, _)| trip).filter(|trip| trip.least < ROUND_TIME_MIN);
+        let mut choice = self.choice.lock();
+        choice.spares = spares.iter().map(|(_, _, store)| *store).collect();
+        choice.round_trip = slowest.map_or(Duration::ZERO, |trip| trip.mean);
         if needed.iter().all(|(_, trip, _)| trip.least < NEAR) { Distance::Near } else { Distance::Far }
     }
 }

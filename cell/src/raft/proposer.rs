@@ -8,7 +8,7 @@ use super::{
     pace::{Distance, Pace},
 };
 use openraft::AsyncRuntime;
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 use tokio::{
     sync::mpsc,
     time::{Instant, timeout_at},
@@ -16,8 +16,6 @@ use tokio::{
 
 /// Commands that wait for a round. Further proposers wait as tasks.
 const QUEUED_MAX: usize = 1_024;
-/// The next round begins after this time at the latest.
-const ROUND_WAIT: Duration = Duration::from_millis(2);
 /// Turns of the runtime for which a busy group puts off its round. The first looks at the sockets, and the second runs what it has found.
 const GATHER_TURNS: usize = 2;
 
@@ -53,7 +51,7 @@ async fn run(raft: Raft, pace: Arc<Pace>, mut queue: mpsc::Receiver<Queued>) {
             let committed = async {
                 while has_round_under_way(&metrics.borrow_and_update()) && metrics.changed().await.is_ok() {}
             };
-            let _ = timeout_at(began + ROUND_WAIT, committed).await;
+            let _ = timeout_at(began + pace.round_time(), committed).await;
         }
 
         // A lone writer never waits for others.

@@ -1,7 +1,10 @@
 //! Whatever the pace, a follower gets every entry once and in order, and the leader hears only what the follower has said.
 
 use super::*;
-use crate::raft::{Entry, EntryPayload, Member, Membership, Vote, log_id, pace::LAG};
+use crate::raft::{
+    Entry, EntryPayload, Member, Membership, Vote, log_id,
+    pace::{LAG, SLOT},
+};
 use openraft::raft::AppendEntriesResponse;
 use rand::{RngExt, SeedableRng, rngs::SmallRng};
 use std::collections::BTreeMap;
@@ -32,8 +35,7 @@ struct Leader {
 impl Leader {
     fn of(follower: StoreId, answers_after: Duration) -> Leader {
         let pace = Arc::new(Pace::new(Arc::default()));
-        let members: BTreeMap<_, _> = (1..=3).map(|id| (id, Member { store_id: id })).collect();
-        pace.choose(1, &Membership::from(members));
+        choose(&pace);
 
         let seen = Arc::<Mutex<Seen>>::default();
         let (at_follower, at_leader) = (seen.clone(), seen.clone());
@@ -67,6 +69,11 @@ impl Leader {
         tokio::task::yield_now().await;
         *self.seen.lock()
     }
+}
+
+fn choose(pace: &Pace) {
+    let members: BTreeMap<_, _> = (1..=3).map(|id| (id, Member { store_id: id })).collect();
+    pace.choose(1, &Membership::from(members));
 }
 
 fn follow(shared: Arc<Mutex<Seen>>, request: &Request, answers_after: Duration) -> Reply {
@@ -149,6 +156,26 @@ async fn a_commit_waits_less_than_two_slots_for_a_spare_follower_also_behind_com
 
         sleep(SLOT * 3 / 2).await;
         assert_eq!(leader.seen.lock().received, count);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_spare_follower_stands_in_later_where_queues_make_all_rounds_slow() {
+    for (least, mean, slots) in [(MS, MS / 2, 1), (MS, MS * 3, 2), (MS, MS * 90, 3), (MS * 30, MS * 30, 1)] {
+        let mut leader = Leader::of(SPARE, MS);
+        for store in [NEEDED, SPARE] {
+            for took in [mean; 30].into_iter().chain([least]) {
+                leader.pace.round_trip(store).lock().note(took);
+            }
+        }
+        choose(&leader.pace);
+        leader.append(1, 0).await;
+        leader.append(1, 1).await;
+
+        sleep(SLOT * slots - MS).await;
+        assert_eq!(leader.seen.lock().received, 1, "{mean:?}");
+        sleep(MS * 2).await;
+        assert_eq!(leader.seen.lock().received, 2, "{mean:?}");
     }
 }
 
