@@ -14,8 +14,8 @@ use std::{
     time::Duration,
 };
 
-/// How long a lot gathers, and at how many keys it leaves earlier.
-const GATHER: Duration = Duration::from_millis(200);
+/// How long a lot gathers, and at how many keys it leaves earlier. Each lot costs two rounds of replication in each of its ranges.
+const GATHER: Duration = Duration::from_millis(500);
 const LOT_KEYS_MAX: usize = 1_024;
 /// With so many keys left to resolve, commits go through records, whose queue holds their callers back.
 const BACKLOG_KEYS_MAX: usize = 64 * LOT_KEYS_MAX;
