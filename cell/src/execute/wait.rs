@@ -26,7 +26,10 @@ use txn::watch::{self, Kind, Subject};
 
 /// How long a request waits for one holder before it asks for its fate: most transactions are done by then.
 const PUSH_AFTER: Duration = Duration::from_millis(50);
-/// How often it asks again.
+/// The announcement of an older staged commit is not waited for. It has probably gone to a former leaseholder, and so have those of
+/// hundreds of others that the same scan meets.
+const ANNOUNCED_WITHIN_NS: u64 = 200_000_000;
+/// How often a request asks again.
 const PUSH_EVERY: Duration = Duration::from_millis(250);
 /// Holders of one key through which a circle is looked for. The others move up when these have ended.
 const BLOCKERS_MAX: usize = txn::deadlock::VISITS_MAX / 2;
@@ -129,7 +132,7 @@ impl super::Executor {
                 Turn::Held(holder) => {
                     if holder.txn_id != last_holder {
                         watched.now_for(Subject::Lock { range, waiter, holder: Some(holder.txn_id) });
-                        push_at = now + PUSH_AFTER + self.crowd_delay(place, &holder, want);
+                        push_at = now + self.patience_with(&holder) + self.crowd_delay(place, &holder, want);
                     }
                     last_holder = holder.txn_id;
                     Some(holder)
@@ -167,6 +170,13 @@ impl super::Executor {
                 () = sleep_until(end) => {}
             }
         }
+    }
+
+    /// How long a request waits for a holder before it first asks for its fate.
+    fn patience_with(&self, holder: &Holder) -> Duration {
+        let is_overdue = holder.vote_key.is_some()
+            && holder.start_ts.add_ns(ANNOUNCED_WITHIN_NS) < self.clock.now().to_timestamp();
+        if is_overdue { Duration::ZERO } else { PUSH_AFTER }
     }
 
     /// How much longer a request pauses because many wait in this range. One that has to push the holder does not.

@@ -169,6 +169,21 @@ async fn the_rows_of_an_acknowledged_commit_are_free_before_it_is_announced() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_scan_waits_for_no_announcement_that_is_long_overdue() {
+    let world = World::start().await;
+    let db = world.db_that_stops(Step::Announce, row(16, 0)).await;
+    for n in 0..90 {
+        updater(&db, &pair(n)).await.commit().await.unwrap();
+    }
+
+    // In virtual time. A wait at each commit would take 4.5 s.
+    let reader = world.cells.db();
+    let scan = reader.scan(Span::new(row(16, 0), row(16, 100)), Default::default());
+    let page = tokio::time::timeout(Duration::from_secs(1), scan).await.unwrap().unwrap();
+    assert_eq!(page.rows.len(), 90);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_dead_coordinator_has_committed_only_if_its_last_part_came_before_a_reader() {
     let world = World::start().await;
     for (n, expected) in [(1, [1, 1]), (2, [0, 0])] {
