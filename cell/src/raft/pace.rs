@@ -124,7 +124,7 @@ impl Pace {
     }
 
     /// The time within which most rounds end. It grows with the load: a leader that took a slow round for a stuck one would send more
-    /// messages just when processors or disks are short. For a quorum that is far away it is the least.
+    /// messages just when processors or disks are short. It is the least for a far quorum, and where followers serve the present.
     pub(super) fn round_time(&self) -> Duration {
         (2 * self.choice.lock().round_trip).clamp(ROUND_TIME_MIN, ROUND_TIME_MAX)
     }
@@ -159,7 +159,8 @@ impl Pace {
         let slowest = needed.last().map(|(_, trip, _)| trip).filter(|trip| trip.least < ROUND_TIME_MIN);
         let mut choice = self.choice.lock();
         choice.spares = spares.iter().map(|(_, _, store)| *store).collect();
-        choice.round_trip = slowest.map_or(Duration::ZERO, |trip| trip.mean);
+        choice.round_trip =
+            slowest.filter(|_| !choice.serves_present).map_or(Duration::ZERO, |trip| trip.mean);
         if needed.iter().all(|(_, trip, _)| trip.least < NEAR) { Distance::Near } else { Distance::Far }
     }
 }
