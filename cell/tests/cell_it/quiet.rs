@@ -96,17 +96,21 @@ async fn a_range_of_a_database_ends_the_quiet_at_once_and_until_it_sleeps() {
 #[tokio::test(start_paused = true)]
 async fn a_span_is_unchanged_only_between_its_writes() {
     let (_c, db) = quiet().await;
-    let now = || db.clock().now().to_timestamp();
+    // The pause lets this clock pass the logical part of the cells' clocks.
+    let now = async || {
+        sleep(Duration::from_millis(1)).await;
+        db.clock().now().to_timestamp()
+    };
     let is_unchanged = |from, to| db.is_unchanged(Span::new(key(0), key(5)), from, to);
 
-    let first = now();
+    let first = now().await;
     db.put(key(5), "outside").await.unwrap();
-    let second = now();
+    let second = now().await;
     assert!(is_unchanged(first, second).await);
     assert!(!is_unchanged(second, first).await, "the clock was set back");
 
     db.put(key(4), "inside").await.unwrap();
-    let third = now();
+    let third = now().await;
     assert!(!is_unchanged(second, third).await);
-    assert!(is_unchanged(third, now()).await);
+    assert!(is_unchanged(third, now().await).await);
 }
