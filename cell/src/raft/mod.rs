@@ -5,6 +5,8 @@
 //!                             |  \---appends.rs, network.rs --> PeerTransport --> the peer's network::receive --> openraft
 //!                             \------machine.rs --> replica's Apply (one store write for a run of entries)
 //! ```
+//! `pace.rs` and `rounds.rs` time what the groups of one cell send, so that they share syncs and frames.
+//!
 //! Facts that lose data if ignored (DEPENDENCIES 1.5): a restarted leader never leads by the memory of its last vote
 //! (`enable_leader_restore` is off); votes and appends of a group go through one queue; `shutdown` does not wait for
 //! the state machine, so whoever starts a group again waits for [`machine::Alive`] first.
@@ -13,6 +15,7 @@ mod runtime;
 pub mod codec;
 pub mod log;
 pub mod machine;
+mod rounds;
 pub mod pace;
 mod proposer;
 mod appends;

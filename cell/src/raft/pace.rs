@@ -5,7 +5,7 @@
 //!
 //! Nothing here bears on safety. A wrong choice delays a commit by a few slots, as a network may.
 
-use super::Membership;
+use super::{Membership, rounds::Rounds};
 use kv::StoreId;
 use parking_lot::Mutex;
 use smallvec::SmallVec;
@@ -48,11 +48,12 @@ impl RoundTrip {
 pub struct CellPace {
     first_slot: Instant,
     round_trips: Mutex<BTreeMap<StoreId, Arc<Mutex<RoundTrip>>>>,
+    rounds: Arc<Rounds>,
 }
 
 impl Default for CellPace {
     fn default() -> CellPace {
-        CellPace { first_slot: txn::beat::first(), round_trips: Mutex::default() }
+        CellPace { first_slot: txn::beat::first(), round_trips: Mutex::default(), rounds: Arc::default() }
     }
 }
 
@@ -103,6 +104,10 @@ impl Pace {
 
     pub(super) fn round_trip(&self, store: StoreId) -> Arc<Mutex<RoundTrip>> {
         self.cell.round_trips.lock().entry(store).or_default().clone()
+    }
+
+    pub(super) fn rounds(&self) -> &Arc<Rounds> {
+        &self.cell.rounds
     }
 
     pub(super) fn first_slot(&self) -> Instant {

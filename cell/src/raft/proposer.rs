@@ -1,23 +1,19 @@
-//! Group commit: commands that come while a round of replication is under way share the next one.
+//! Hands a group's commands to openraft in batches: those that come while a round of replication is under way share the next one.
 //!
-//! A round costs two syncs, two messages and a write of the state, however many commands it carries. Commands wait only where
-//! rounds are short. Towards a far quorum they are pipelined.
+//! Commands wait only where rounds are short, and then for the [rounds](super::rounds) of the whole cell. Towards a far quorum they are
+//! pipelined.
 
 use super::{
     ClientWriteResult, Data, Metrics, ProgressResponder, Raft, Runtime, Types, WatchReceiver,
     pace::{Distance, Pace},
+    rounds::{Committed, Crowd, gather},
 };
 use openraft::AsyncRuntime;
 use std::sync::Arc;
-use tokio::{
-    sync::mpsc,
-    time::{Instant, timeout_at},
-};
+use tokio::{sync::mpsc, time::Instant};
 
 /// Commands that wait for a round. Further proposers wait as tasks.
 const QUEUED_MAX: usize = 1_024;
-/// Turns of the runtime for which a busy group puts off its round. The first looks at the sockets, and the second runs what it has found.
-const GATHER_TURNS: usize = 2;
 
 type Queued = (Data, ProgressResponder<Types, ClientWriteResult<Types>>);
 
@@ -34,37 +30,34 @@ fn has_round_under_way(metrics: &Metrics) -> bool {
     metrics.local_committed.map(|entry| entry.index) < metrics.last_log_index
 }
 
-/// Lets the requests that have reached this cell become commands. It waits for none that has not arrived.
-async fn gather() {
-    for _ in 0..GATHER_TURNS {
-        tokio::task::yield_now().await;
-    }
+/// Ends when the group has committed its whole log, or has stopped.
+fn committed(raft: &Raft) -> Committed {
+    let mut metrics = raft.metrics();
+    Box::pin(async move {
+        while has_round_under_way(&metrics.borrow_and_update()) && metrics.changed().await.is_ok() {}
+    })
 }
 
 async fn run(raft: Raft, pace: Arc<Pace>, mut queue: mpsc::Receiver<Queued>) {
-    let mut metrics = raft.metrics();
-    let (mut began, mut chosen_until, mut distance) = (Instant::now(), Instant::now(), Distance::Far);
+    let (mut chosen_until, mut distance) = (Instant::now(), Distance::Far);
     let mut was_shared = false;
 
     while let Some(first) = queue.recv().await {
-        if distance == Distance::Near {
-            let committed = async {
-                while has_round_under_way(&metrics.borrow_and_update()) && metrics.changed().await.is_ok() {}
-            };
-            let _ = timeout_at(began + pace.round_time(), committed).await;
-        }
-
         // A lone writer never waits for others.
-        if was_shared || !queue.is_empty() {
-            gather().await;
+        let crowd = if was_shared || !queue.is_empty() { Crowd::Several } else { Crowd::Alone };
+        match (distance, crowd) {
+            (Distance::Near, _) => pace.rounds().join(committed(&raft), crowd, pace.round_time()).await,
+            (Distance::Far, Crowd::Several) => gather().await,
+            (Distance::Far, Crowd::Alone) => {}
         }
         was_shared = !queue.is_empty();
 
-        began = Instant::now();
-        if began >= chosen_until {
+        let now = Instant::now();
+        if now >= chosen_until {
+            let metrics = raft.metrics();
             let metrics = metrics.borrow_watched();
             distance = pace.choose(metrics.id, metrics.membership_config.membership());
-            chosen_until = pace.end_of_slot(began);
+            chosen_until = pace.end_of_slot(now);
         }
 
         // openraft runs only when this task pauses, and then merges all that it finds into one append.
