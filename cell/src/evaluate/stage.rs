@@ -77,6 +77,7 @@ impl Evaluator<'_> {
             at: Some(self.write_ts),
             other_parts: stage.parts.iter().filter(|part| **part != stage.key).cloned().collect(),
             other_keys: by_key().skip(1).map(|of_key| of_key[0].key.clone()).collect(),
+            is_announced: false,
         };
         if self.input.faults.vote_alone() {
             vote.other_parts = vec![stage.key.clone()];

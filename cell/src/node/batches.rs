@@ -1,10 +1,10 @@
 //! Leads a batch to the evaluator of its range. A split also needs the id of a new range.
 
-use super::{Cell, Inner, Slot};
+use super::{Cell, Inner, Slot, tallies::Part};
 use crate::transport::KvHandler;
 use futures::future::BoxFuture;
 use kv::{
-    BatchReply, BatchRequest, KvError, RangeId, Request,
+    BatchReply, BatchRequest, KvError, RangeId, Reply, Request,
     error::{Message, RangeNotFound},
     request::{AdminSplit, Header, Increment},
 };
@@ -48,9 +48,10 @@ impl Inner {
         if !batch.iter().any(Request::is_admin) {
             self.check_travel(&batch).await?;
             let columns = batch.header.columns.clone().filter(|_| batch.header.shows_values());
-            let reply = match run {
-                Some(run) => Box::pin(self.clone().run_program(slot.clone(), batch, run)).await,
-                None => slot.evaluate(batch).await,
+            let reply = match (run, Part::of(&batch)) {
+                (Some(run), _) => Box::pin(self.clone().run_program(slot.clone(), batch, run)).await,
+                (None, Some(part)) => Box::pin(self.stage(&slot, batch, part)).await,
+                (None, None) => slot.evaluate(batch).await,
             };
             return match reply.and_then(|reply| self.trim(reply, columns.as_ref())) {
                 Err(KvError::Corrupt(m)) => {
@@ -70,6 +71,19 @@ impl Inner {
         let stopped =
             |_| Err(KvError::Ambiguous(Message::new("the cell stopped with the request in flight")));
         task.await.unwrap_or_else(stopped)
+    }
+
+    /// Evaluates one part of a staged commit, and counts its vote.
+    async fn stage(&self, slot: &Slot, batch: BatchRequest, part: Part) -> Result<BatchReply, KvError> {
+        let tally = self.tallies.open(part.staged_id);
+        let mut reply = slot.evaluate(batch).await?;
+
+        if let Some(Reply::Vote(vote)) = reply.replies.last_mut().and_then(|last| last.reply.as_mut())
+            && let Some(at) = vote.at
+        {
+            vote.is_announced = tally.count(part, at, slot.replica.concurrency().locks());
+        }
+        Ok(reply)
     }
 
     /// Takes range ids ahead of need: a split asks for one under latches that may cover their counter.

@@ -14,6 +14,7 @@
 //!                                                        stop:     leases given away, then the end
 //! reads from elsewhere  -> travel, before the executor
 //! scans with a program  -> programs, around the executor
+//! staged commits        -> tallies, behind the executor
 //! a wrong clock         -> fence                         idle, roll_call: ranges that sleep
 //!                                                        quiet:    fewer looks while nothing happens
 //! ```
@@ -43,6 +44,7 @@ mod retire;
 mod roll_call;
 mod slot;
 mod stop;
+mod tallies;
 mod travel;
 
 pub use crate::blocking::Blocking;
@@ -115,6 +117,7 @@ pub(crate) struct Inner {
     closing: closing::Closing,
     homes: travel::Homes,
     program_turns: Arc<Semaphore>,
+    tallies: tallies::Tallies,
     disk_level: Mutex<DiskLevel>,
     disk_level_changed: tokio::sync::Notify,
     disk_free_bytes: AtomicU64,
@@ -167,6 +170,7 @@ impl Cell {
                 closing: closing::Closing::default(),
                 homes: travel::Homes::default(),
                 program_turns: Arc::new(Semaphore::new(config.program_limits.turns_max)),
+                tallies: tallies::Tallies::default(),
                 disk_level: Mutex::default(),
                 disk_level_changed: tokio::sync::Notify::new(),
                 disk_free_bytes: AtomicU64::new(u64::MAX),

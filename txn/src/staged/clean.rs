@@ -26,6 +26,14 @@ struct Lot {
     keys: usize,
 }
 
+/// Whether the leaseholders have yet to hear the outcome of a commit.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Announcement {
+    Owed,
+    /// One cell has all their leases, and has counted the votes.
+    Made,
+}
+
 pub(crate) struct Cleaner {
     sender: Arc<dyn Sender>,
     /// By domicile, so that a lost region holds up no other. Each entry has a task that will remove it.
@@ -42,11 +50,13 @@ impl Cleaner {
         self.backlog_keys.load(Ordering::Relaxed) >= BACKLOG_KEYS_MAX
     }
 
-    pub fn submit(self: &Arc<Self>, staged: Staged) {
+    pub fn submit(self: &Arc<Self>, staged: Staged, announcement: Announcement) {
         self.backlog_keys.fetch_add(staged.keys.len(), Ordering::Relaxed);
         let cleaner = self.clone();
         tokio::spawn(async move {
-            if let Err(error) = staged.announce(&*cleaner.sender).await {
+            if announcement == Announcement::Owed
+                && let Err(error) = staged.announce(&*cleaner.sender).await
+            {
                 tracing::debug!(txn = %staged.staged_id.twin(), %error, "an outcome was not announced");
             }
             if let Some(lot) = cleaner.gather(staged).await {

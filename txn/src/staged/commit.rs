@@ -7,7 +7,7 @@
 //! ```
 //! A transaction stages at most once. A range gives no reason for a refusal: the commit through the record finds it again.
 
-use super::votes::Staged;
+use super::{clean::Announcement, votes::Staged};
 use crate::{
     CommitInfo, TxnError,
     buffer::BufferedWrite,
@@ -86,9 +86,11 @@ impl Coordinator {
             Err(error) => !is_lost(error),
         });
         let committed = if has_refusal {
-            self.end_staging(None)
+            self.end_staging(None, Announcement::Owed)
         } else if answers.iter().all(Result::is_ok) {
-            self.end_staging(tally(answers.iter().flatten()))
+            let is_announced = answers.iter().flatten().any(|vote| vote.is_announced);
+            let announcement = if is_announced { Announcement::Made } else { Announcement::Owed };
+            self.end_staging(tally(answers.iter().flatten()), announcement)
         } else {
             self.settle_staging().await?
         };
@@ -143,7 +145,7 @@ impl Coordinator {
 
         let why = match staging.staged.ask(&*self.services.sender, ASK_TIMEOUT_MS).await {
             Ok((votes, now)) if now < staging.sent_at.add_ns(VOTES_KEPT_NS) => {
-                return Ok(self.end_staging(tally(&votes)));
+                return Ok(self.end_staging(tally(&votes), Announcement::Owed));
             }
             Ok(_) => "its votes may have been collected".to_owned(),
             Err(error) => error.to_string(),
@@ -153,13 +155,13 @@ impl Coordinator {
     }
 
     /// Notes the outcome, and has what is left cleaned up.
-    fn end_staging(&self, commit_ts: Option<Timestamp>) -> Option<CommitInfo> {
+    fn end_staging(&self, commit_ts: Option<Timestamp>, announcement: Announcement) -> Option<CommitInfo> {
         let mut state = self.state.lock();
         let Some(Decision::Votes(staging)) = state.decision.take() else { return state.committed };
         let besides = state.footprint.locks_besides(staging.staged.keys.iter());
         state.phase = if commit_ts.is_some() { Phase::Ended } else { Phase::Active };
         drop(state);
-        self.services.cleaner.submit(Staged { commit_ts, ..staging.staged });
+        self.services.cleaner.submit(Staged { commit_ts, ..staging.staged }, announcement);
 
         // Other locks, and a record that heartbeats have made, end as after one phase.
         let record = as_record(Some(commit_ts?));

@@ -13,13 +13,20 @@ use cell::seam::StateStore;
 use kv::{
     Key, Request, Span, TxnStatus,
     command::Keyspace,
-    request::{ResolveIntent, WaitPolicy},
+    request::{AdminTransferLease, ResolveIntent, WaitPolicy},
     staged::Step,
 };
 use parking_lot::Mutex;
 use std::{sync::Arc, time::Duration};
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 use txn::{CellTransport, Db, Transaction, TxnError, TxnErrorKind};
+
+/// Whether one cell has the leases of both ranges, and so sees all votes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Leases {
+    Together,
+    Apart,
+}
 
 /// Two ranges, which meet at row 100. The clock is virtual.
 struct World {
@@ -28,11 +35,11 @@ struct World {
 }
 
 impl World {
-    async fn start() -> World {
-        World::keeping_versions_for(Duration::from_secs(4 * 3_600)).await
+    async fn start(leases: Leases) -> World {
+        World::keeping_versions_for(leases, Duration::from_secs(4 * 3_600)).await
     }
 
-    async fn keeping_versions_for(collect_after: Duration) -> World {
+    async fn keeping_versions_for(leases: Leases, collect_after: Duration) -> World {
         let stores = Mutex::new(Vec::new());
         let cells = Cells::start_configured(&[16], 0, |config| {
             config.collect_after = collect_after;
@@ -40,6 +47,13 @@ impl World {
         })
         .await;
         split(&cells.db(), row(16, 100)).await;
+
+        if leases == Leases::Apart {
+            // Store 3 has led from the start. A new leaseholder grants no locks for a second.
+            let transfer = AdminTransferLease { key: row(16, 100), target_store: 1 };
+            cells.db().send(vec![Request::AdminTransferLease(transfer)], 10_000).await.unwrap();
+            sleep(Duration::from_millis(1_100)).await;
+        }
         World { cells, stores: stores.into_inner() }
     }
 
@@ -110,7 +124,7 @@ fn is_second_part(request: &Request) -> bool {
 
 #[tokio::test(start_paused = true)]
 async fn updates_of_hot_rows_cost_one_request_for_each_row_and_range_and_leave_nothing() {
-    let world = World::start().await;
+    let world = World::start(Leases::Together).await;
     let db = world.db().await;
     for n in 1..=5 {
         // Its second row gets a newer version, and then a later reader.
@@ -132,7 +146,12 @@ async fn updates_of_hot_rows_cost_one_request_for_each_row_and_range_and_leave_n
 
 #[tokio::test(start_paused = true)]
 async fn a_commit_stays_whole_and_is_collected_wherever_its_coordinator_stops() {
-    let world = World::start().await;
+    for leases in [Leases::Together, Leases::Apart] {
+        stop_at_each_step(World::start(leases).await).await;
+    }
+}
+
+async fn stop_at_each_step(world: World) {
     let mut keys = Vec::new();
     for step in [Step::Announce, Step::Resolve, Step::Forget] {
         for from in pair(0) {
@@ -159,7 +178,7 @@ async fn a_commit_stays_whole_and_is_collected_wherever_its_coordinator_stops() 
 
 #[tokio::test(start_paused = true)]
 async fn the_rows_of_an_acknowledged_commit_are_free_before_it_is_announced() {
-    let world = World::start().await;
+    let world = World::start(Leases::Apart).await;
     let db = world.db_that_stops(Step::Announce, row(16, 0)).await;
     updater(&db, &pair(1)).await.commit().await.unwrap();
 
@@ -169,8 +188,35 @@ async fn the_rows_of_an_acknowledged_commit_are_free_before_it_is_announced() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_cell_that_has_seen_all_votes_frees_the_rows_and_needs_no_announcement() {
+    for (leases, needs_announcement) in [(Leases::Together, false), (Leases::Apart, true)] {
+        let world = World::start(leases).await;
+        let (faults, was_sent) = (Faults::new(world.cells.transport(), 1, 0, 0), Arc::new(Mutex::new(false)));
+        *faults.filter.lock() = Some(Box::new({
+            let was_sent = was_sent.clone();
+            move |request| {
+                let announces = matches!(request, Request::Conclude(c) if c.step() == Step::Announce);
+                *was_sent.lock() |= announces;
+                !matches!(request, Request::Conclude(_))
+            }
+        }));
+        let (db, next) = (world.db_over(faults).await, world.db().await);
+        updater(&db, &pair(1)).await.commit().await.unwrap();
+
+        // In virtual time. Without the outcome, the next writer asks for the votes after 50 ms.
+        let start = Instant::now();
+        updater(&next, &pair(1)).await.commit().await.unwrap();
+        assert_eq!(start.elapsed() >= Duration::from_millis(50), needs_announcement, "{leases:?}");
+        assert_eq!(world.values(&pair(1)).await, [2, 2]);
+
+        sleep(Duration::from_millis(100)).await;
+        assert_eq!(*was_sent.lock(), needs_announcement, "{leases:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_scan_waits_for_no_announcement_that_is_long_overdue() {
-    let world = World::start().await;
+    let world = World::start(Leases::Apart).await;
     let db = world.db_that_stops(Step::Announce, row(16, 0)).await;
     for n in 0..90 {
         updater(&db, &pair(n)).await.commit().await.unwrap();
@@ -185,7 +231,7 @@ async fn a_scan_waits_for_no_announcement_that_is_long_overdue() {
 
 #[tokio::test(start_paused = true)]
 async fn a_dead_coordinator_has_committed_only_if_its_last_part_came_before_a_reader() {
-    let world = World::start().await;
+    let world = World::start(Leases::Together).await;
     for (n, expected) in [(1, [1, 1]), (2, [0, 0])] {
         let trap = Trap::new(world.cells.transport(), is_second_part);
         let txn = updater(&world.db_over(trap.clone()).await, &pair(n)).await;
@@ -201,7 +247,7 @@ async fn a_dead_coordinator_has_committed_only_if_its_last_part_came_before_a_re
 
 #[tokio::test(start_paused = true)]
 async fn a_refused_commit_keeps_its_turn_and_goes_through_its_record() {
-    let world = World::start().await;
+    let world = World::start(Leases::Together).await;
     let (db, keys) = (world.db().await, [row(16, 1), row(16, 101), row(16, 201)]);
     let txn = updater(&db, &keys).await;
     split(&world.cells.db(), row(16, 200)).await;
@@ -215,7 +261,7 @@ async fn a_refused_commit_keeps_its_turn_and_goes_through_its_record() {
 
 #[tokio::test(start_paused = true)]
 async fn a_staged_commit_minds_its_other_reads_its_limit_and_its_conditions() {
-    let world = World::start().await;
+    let world = World::start(Leases::Together).await;
     let db = world.db().await;
 
     let skewed = updater(&db, &pair(1)).await;
@@ -239,7 +285,7 @@ async fn a_staged_commit_minds_its_other_reads_its_limit_and_its_conditions() {
 
 #[tokio::test(start_paused = true)]
 async fn every_way_to_commit_finds_that_a_deferred_read_has_changed() {
-    let world = World::start().await;
+    let world = World::start(Leases::Together).await;
     let db = world.db().await;
     let ways = ["one phase", "staged", "too large to stage", "flushed", "rolled back", "written elsewhere"];
     for (n, way) in (1..).zip(ways) {
@@ -269,7 +315,7 @@ async fn every_way_to_commit_finds_that_a_deferred_read_has_changed() {
 
 #[tokio::test(start_paused = true)]
 async fn a_staged_commit_does_not_bring_back_a_row_whose_deletion_was_collected() {
-    let world = World::keeping_versions_for(Duration::from_secs(2 * 60)).await;
+    let world = World::keeping_versions_for(Leases::Together, Duration::from_secs(2 * 60)).await;
     let (db, keys) = (world.db().await, pair(1));
     updater(&db, &keys[..1]).await.commit().await.unwrap();
 
