@@ -19,6 +19,7 @@ pub struct Faults {
     trust_locks: AtomicBool,
     ask_without_refusing: AtomicBool,
     vote_alone: AtomicBool,
+    tally_first_part: AtomicBool,
     forget_stored_locks: AtomicBool,
     hold_no_reads: AtomicBool,
 }
@@ -93,6 +94,15 @@ impl Faults {
 
     pub(crate) fn vote_alone(&self) -> bool {
         self.vote_alone.load(Ordering::Relaxed)
+    }
+
+    /// A cell announces a commit when its first part has voted.
+    pub fn set_tally_first_part(&self, on: bool) {
+        self.tally_first_part.store(on, Ordering::Relaxed);
+    }
+
+    pub(crate) fn tally_first_part(&self) -> bool {
+        self.tally_first_part.load(Ordering::Relaxed)
     }
 
     /// A part may still vote after somebody has found its vote missing.

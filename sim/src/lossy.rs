@@ -4,8 +4,8 @@
 use crate::tally::Tally;
 use async_trait::async_trait;
 use kv::{
-    BatchReply, BatchRequest, CellDescriptor, KvError, RangeDescriptor, Request, StoreId, error::Message,
-    staged::Step,
+    BatchReply, BatchRequest, CellDescriptor, KvError, RangeDescriptor, Reply, Request, StoreId,
+    error::Message, staged::Step,
 };
 use parking_lot::Mutex;
 use rand::{RngExt, SeedableRng, rngs::StdRng};
@@ -53,6 +53,7 @@ impl Lossy {
             Some(Request::Conclude(r)) if is_hit() => {
                 self.tally.count(match r.step() {
                     Step::Ask => "commits left before asking",
+                    Step::Announce if r.commit_ts.is_none() => "aborts left before announcing",
                     Step::Announce => "commits left before announcing",
                     Step::Resolve => "commits left before resolving",
                     Step::Forget => "commits left before forgetting",
@@ -63,6 +64,10 @@ impl Lossy {
         }
         Ok(())
     }
+}
+
+fn is_announced(reply: &BatchReply) -> bool {
+    reply.replies.iter().any(|union| matches!(&union.reply, Some(Reply::Vote(vote)) if vote.is_announced))
 }
 
 #[async_trait]
@@ -82,6 +87,9 @@ impl CellTransport for Lossy {
             self.cells.send(store, batch).await
         };
 
+        if answer.as_ref().is_ok_and(is_announced) {
+            self.tally.count("commits announced by their cell");
+        }
         if is_lost {
             self.tally.count("lost answers");
             return lost();

@@ -5,6 +5,7 @@
 //!                                  -> 50 ms with the same holder: look for a circle; the first in the queue (and each
 //!                                     reader) pushes: ended -> resolve; moved up -> resolve; pending -> wait on
 //! ```
+//! A staged commit whose announcement is overdue is asked about at once.
 
 use super::{Executor, Passage};
 use crate::{
@@ -174,8 +175,9 @@ impl super::Executor {
 
     /// How long a request waits for a holder before it first asks for its fate.
     fn patience_with(&self, holder: &Holder) -> Duration {
-        let is_overdue = holder.vote_key.is_some()
-            && holder.start_ts.add_ns(ANNOUNCED_WITHIN_NS) < self.clock.now().to_timestamp();
+        // The coordinator's clock has told the start.
+        let due = holder.start_ts.add_ns(ANNOUNCED_WITHIN_NS + self.clock.max_offset_ns());
+        let is_overdue = holder.vote_key.is_some() && due < self.clock.now().to_timestamp();
         if is_overdue { Duration::ZERO } else { PUSH_AFTER }
     }
 

@@ -74,7 +74,11 @@ impl Inner {
     }
 
     /// Evaluates one part of a staged commit, and counts its vote.
-    async fn stage(&self, slot: &Slot, batch: BatchRequest, part: Part) -> Result<BatchReply, KvError> {
+    async fn stage(&self, slot: &Slot, batch: BatchRequest, mut part: Part) -> Result<BatchReply, KvError> {
+        if self.shared.faults.get().is_some_and(|faults| faults.tally_first_part()) {
+            part.parts.truncate(1);
+        }
+
         let tally = self.tallies.open(part.staged_id);
         let mut reply = slot.evaluate(batch).await?;
 

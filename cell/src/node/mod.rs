@@ -20,6 +20,7 @@
 //! ```
 
 mod arrivals;
+mod tallies;
 mod batches;
 mod births;
 mod closing;
@@ -44,7 +45,6 @@ mod retire;
 mod roll_call;
 mod slot;
 mod stop;
-mod tallies;
 mod travel;
 
 pub use crate::blocking::Blocking;

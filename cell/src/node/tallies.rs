@@ -4,6 +4,7 @@
 //! rule that holds for everybody (`kv::staged`), and only for a commit: a missing vote may lie in another cell.
 //!
 //! A tally lasts only while a part of its commit is in the cell. One that ends too early leaves the announcement to the coordinator.
+//! If a lease moves or a range splits between two votes, the announcement misses the new leaseholder, whose waiters then ask for the votes.
 
 use crate::concurrency::lock_table::LockTable;
 use kv::{BatchRequest, Key, Request, Timestamp, TxnId};
@@ -16,7 +17,7 @@ pub(super) struct Part {
     /// The keys that it writes. The first names the part.
     keys: Vec<Key>,
     /// The first keys of all parts.
-    parts: Vec<Key>,
+    pub parts: Vec<Key>,
 }
 
 impl Part {

@@ -4,7 +4,8 @@
 //! the last round is committed, or late --> gather --> the round is open for one turn of the runtime --> one sync, one frame
 //! ```
 //! A round costs two syncs and two frames, however many ranges take part. The first group that finds no open round *opens* the next
-//! one, and the others wait for that group. Nothing here bears on safety, and a lone writer never waits.
+//! one, and the others wait for that group. A slow range thus delays the others, but by no more than a usual round.
+//! Nothing here bears on safety.
 
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
@@ -20,10 +21,8 @@ use tokio::{
 
 /// Turns of the runtime for which a busy leader puts off its round. The first looks at the sockets, and the second runs what it has found.
 const GATHER_TURNS: usize = 2;
-/// An opener whose task is stuck, for example in a read of the disk, holds up other ranges only so long.
-const OPENER_WAIT: Duration = Duration::from_millis(50);
 
-/// Ends when a group has committed what it wrote in its round. It is first polled after that round's turn.
+/// Ends when a group has committed what it has written. It is first polled when the next round is being opened.
 pub(super) type Committed = BoxFuture<'static, ()>;
 
 /// Lets the requests that have reached this cell become commands. It waits for none that has not arrived.
@@ -81,14 +80,15 @@ enum Role {
 }
 
 impl Rounds {
-    /// Returns when the caller's group may write. The last round holds it up until that is `round_time` old at most.
+    /// Returns when the caller's group may write. It waits for other groups for `round_time` at most.
     pub(super) async fn join(self: &Arc<Self>, committed: Committed, crowd: Crowd, round_time: Duration) {
         let (number, role) = self.enter(committed, crowd);
         let _opens = OpensOnDrop { rounds: self, number };
 
         match role {
             Role::Member => {}
-            Role::Waiter(opened) => drop(timeout(OPENER_WAIT, opened).await),
+            // The opener may have more patience, or be stuck in a read of the disk.
+            Role::Waiter(opened) => drop(timeout(round_time, opened).await),
             Role::Opener { last } => {
                 let all_committed = async {
                     for committed in last.members {
@@ -235,7 +235,7 @@ mod tests {
         let mut stuck = pin!(join_for_ever(&rounds));
         assert!(poll!(&mut stuck).is_pending());
         join_for_ever(&rounds).await;
-        assert_eq!(start.elapsed(), OPENER_WAIT);
+        assert_eq!(start.elapsed(), ROUND);
         end_turn().await;
 
         let (mut opener, mut waiter) = (pin!(join_for_ever(&rounds)), pin!(join_for_ever(&rounds)));

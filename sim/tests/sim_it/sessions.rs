@@ -53,6 +53,7 @@ fn staged_commits_keep_every_promise_wherever_their_coordinators_stop() {
     let kinds = [
         "late parts",
         "dead processes",
+        "commits announced by their cell",
         "commits left before asking",
         "commits left before announcing",
         "commits left before resolving",
@@ -134,7 +135,9 @@ fn finds_groups_that_hang_after_a_long_sync() {
 
 #[test]
 fn finds_the_faults_of_staged_commits() {
-    for planted in [Planted::VoteAlone, Planted::AskWithoutRefusing, Planted::TrustLocks] {
+    for planted in
+        [Planted::VoteAlone, Planted::TallyFirstPart, Planted::AskWithoutRefusing, Planted::TrustLocks]
+    {
         let symptoms = ["not serializable", "transaction committed at", "commit is stored at"];
         assert_found(planted, Mix::Transfers, Strain::None, &symptoms);
     }

@@ -124,7 +124,12 @@ fn is_second_part(request: &Request) -> bool {
 
 #[tokio::test(start_paused = true)]
 async fn updates_of_hot_rows_cost_one_request_for_each_row_and_range_and_leave_nothing() {
-    let world = World::start(Leases::Together).await;
+    for leases in [Leases::Together, Leases::Apart] {
+        update_hot_rows(World::start(leases).await).await;
+    }
+}
+
+async fn update_hot_rows(world: World) {
     let db = world.db().await;
     for n in 1..=5 {
         // Its second row gets a newer version, and then a later reader.
