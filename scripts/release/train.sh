@@ -25,6 +25,14 @@ short_transactions() {
   everywhere -M simple -c 1 -T 3 -b simple-update -b select-only -f scripts/release/rows.sql
 }
 
+# Pins one range of the accounts to the next cell, so that commits must be announced.
+move_one_lease() {
+  local range holder
+  IFS='|' read -r range holder < <(psql -X -At "$url" -c "select range_id, substr(leaseholder, 2) from meridian_catalog.table_ranges
+    where table_name = 'pgbench_accounts' and leaseholder is not null order by range_id desc limit 1")
+  "$MERIDIAN" cell pin $((holder % 3 + 1)) --range "$range" --join "127.0.0.1:$((BASE_PORT + 1))" --certs "$work/three/certs/admin" >/dev/null
+}
+
 echo "training: loads, indexes and queries"
 pgbench -i -q -s 3 -I dtgp "$url" 2>"$work/load" || { cat "$work/load" >&2 && exit 1; }
 psql -X -q -v ON_ERROR_STOP=1 -o /dev/null -f scripts/release/large.sql "${routers[1]}"
@@ -33,6 +41,10 @@ echo "training: short transactions, in one range and in several"
 short_transactions
 psql -X -q -o /dev/null -c "alter table pgbench_accounts split at values (1), (150000)" "$url"
 short_transactions
+
+echo "training: short transactions over two cells"
+move_one_lease
+everywhere -M prepared -c 2 -T 20 -b tpcb-like
 
 echo "training: schema changes"
 for router in "${routers[@]}"; do
