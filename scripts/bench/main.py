@@ -47,6 +47,7 @@ def short_transactions(options, servers, case):
         servers.cut_apart()
     if case == "spread":
         servers.pin_apart()
+        short.warm_up(options, [servers.quorum, servers.meridian])
 
     leases = servers.leases()
     print(f"\nleases: {leases}\n{short.HEADING}")

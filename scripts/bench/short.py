@@ -57,6 +57,13 @@ def drive(options, server, case, shares, tally):
         log.unlink()
 
 
+def warm_up(options, servers):
+    """Reads accounts, because a cell that has just got a lease has none of its rows in memory."""
+    for server in servers:
+        for _ in range(TURNS):
+            drive(options, server, "read", [3, 3, 2], Tally())
+
+
 def compare(options, servers, case, clients):
     """Prints a line for each server, with the ratio of its rate to that of the first."""
     tallies = [Tally() for _ in servers]
