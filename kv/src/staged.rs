@@ -84,7 +84,7 @@ pub struct Vote {
     /// The keys of this part behind its first.
     #[prost(bytes = "bytes", repeated, tag = "3")]
     pub other_keys: Vec<Key>,
-    /// All parts have voted in the cell that answers, and their leaseholders know it. No `Step::Announce` is needed. It is never stored.
+    /// All parts have voted in the cell that answers, and it has told its own replicas. No `Step::Announce` follows. It is never stored.
     #[prost(bool, tag = "4")]
     pub is_announced: bool,
 }

@@ -43,7 +43,7 @@ async fn run(raft: Raft, pace: Arc<Pace>, mut queue: mpsc::Receiver<Queued>) {
     let mut was_shared = false;
 
     while let Some(first) = queue.recv().await {
-        // A lone writer never waits for others.
+        // Only a crowd is worth a look for further requests.
         let crowd = if was_shared || !queue.is_empty() { Crowd::Several } else { Crowd::Alone };
         match (distance, crowd) {
             (Distance::Near, _) => pace.rounds().join(committed(&raft), crowd, pace.round_time()).await,

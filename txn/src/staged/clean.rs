@@ -30,7 +30,7 @@ struct Lot {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Announcement {
     Owed,
-    /// One cell has all their leases, and has counted the votes.
+    /// One cell has counted all votes. Where a lease has moved since, waiters ask for them.
     Made,
 }
 
