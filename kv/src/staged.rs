@@ -58,7 +58,7 @@ pub enum Step {
     Forget = 3,
 }
 
-/// One step at one key. Its batch holds only this step, and no transaction.
+/// One step at one key. A sender puts only this step into the batch, and no transaction.
 #[derive(Clone, PartialEq, Eq, Hash, Message)]
 pub struct Conclude {
     #[prost(bytes = "bytes", tag = "1")]

@@ -219,7 +219,7 @@ impl Executor {
     }
 
     /// Whether the lease is still the one that was checked before the evaluation: only then was what it found served under it.
-    fn still_holds(&self, passage: &Passage, lease: Option<&Lease>) -> bool {
+    pub(super) fn still_holds(&self, passage: &Passage, lease: Option<&Lease>) -> bool {
         let Some(lease) = lease else { return true };
         self.replica.check_lease(passage.covers()).map(|l| l.sequence) == Ok(lease.sequence)
             || !passage.is_write && self.faults.read_without_lease()

@@ -19,6 +19,7 @@ mod wait;
 mod skipped;
 mod replicate;
 mod attempt;
+mod replaced;
 mod follower;
 mod refresh;
 
@@ -102,6 +103,7 @@ impl Executor {
             return reply;
         }
 
+        self.skip_replaced_intents(&mut passage);
         for _ in 0..ATTEMPTS_MAX {
             let guard = self.latch(&passage).await?;
             let reply = match self.attempt(&mut passage, guard)? {

@@ -7,4 +7,5 @@ mod harness;
 mod model;
 mod scripts;
 mod speed;
+mod staged_clean_up;
 mod waiting;

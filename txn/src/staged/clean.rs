@@ -14,11 +14,14 @@ use std::{
     time::Duration,
 };
 
-/// How long a lot gathers, and at how many keys it leaves earlier. Each lot costs two rounds of replication in each of its ranges.
+/// How long a lot gathers, and at how many keys it leaves earlier. Each lot costs two commands in each of its ranges. Those of a larger
+/// lot would not fit into the write buffer of a cell, and would push all its intents and votes into the LSM.
 const GATHER: Duration = Duration::from_millis(500);
-const LOT_KEYS_MAX: usize = 1_024;
+const LOT_KEYS_MAX: usize = 256;
+/// A gathered lot waits so long. By then later writers have replaced its intents at hot rows, which the leaseholder need not latch.
+const AGE: Duration = Duration::from_millis(100);
 /// With so many keys left to resolve, commits go through records, whose queue holds their callers back.
-const BACKLOG_KEYS_MAX: usize = 64 * LOT_KEYS_MAX;
+const BACKLOG_KEYS_MAX: usize = 64 << 10;
 
 #[derive(Default)]
 struct Lot {
@@ -60,6 +63,7 @@ impl Cleaner {
                 tracing::debug!(txn = %staged.staged_id.twin(), %error, "an outcome was not announced");
             }
             if let Some(lot) = cleaner.gather(staged).await {
+                tokio::time::sleep(AGE).await;
                 cleaner.clean(lot).await;
             }
         });
