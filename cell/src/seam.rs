@@ -90,6 +90,9 @@ pub(crate) fn seek_version(
     found.map(|(stored_key, version)| Ok((mvcc::split_version_key(&stored_key)?.1, version))).transpose()
 }
 
+/// While it lives, the `ingest` of an equal block is quick. It must not outlive its store.
+pub type Draft = std::sync::Arc<dyn Send + Sync>;
+
 /// The state of all ranges of one cell. Reads see the newest writes.
 pub trait StateStore: StateReader {
     /// A reader that later writes do not change.
@@ -109,6 +112,11 @@ pub trait StateStore: StateReader {
     /// Adds a checked block, none of whose versions this store has ever deleted. It may be durable before earlier writes are.
     fn ingest(&self, block: &Block) -> Result<(), StoreError> {
         self.write(&[&block.to_batch()])
+    }
+    /// Does the slow part of `ingest` ahead, for a block that may never come. Nothing of it can be read, or outlasts a restart.
+    /// `None`: there is nothing to gain.
+    fn draft(&self, _block: &Block) -> Option<Draft> {
+        None
     }
     /// The size from which `ingest` is cheaper than `write`.
     fn table_bytes_min(&self) -> usize {

@@ -15,7 +15,7 @@ mod read;
 
 use crate::{
     panics,
-    seam::{Pair, Pairs, Room, StateReader, StateStore, StoreError},
+    seam::{Draft, Pair, Pairs, Room, StateReader, StateStore, StoreError},
 };
 use bytes::Bytes;
 use kv::{
@@ -213,6 +213,10 @@ impl<S: StateStore> StateStore for BufferedStore<S> {
 
     fn ingest(&self, block: &Block) -> Result<(), StoreError> {
         self.inner.or_poison(|| self.inner.store.ingest(block))
+    }
+
+    fn draft(&self, block: &Block) -> Option<Draft> {
+        self.inner.store.draft(block)
     }
 
     fn table_bytes_min(&self) -> usize {

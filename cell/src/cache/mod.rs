@@ -13,7 +13,7 @@ mod newest;
 mod live_keys;
 mod last_writes;
 
-use crate::seam::{Pair, Pairs, Room, StateReader, StateStore, StoreError, StoredVersion};
+use crate::seam::{Draft, Pair, Pairs, Room, StateReader, StateStore, StoreError, StoredVersion};
 use bytes::Bytes;
 use kv::{
     Timestamp,
@@ -162,6 +162,10 @@ impl<S: StateStore> StateStore for CachedStore<S> {
         }
         self.newest.note_block(block);
         Ok(())
+    }
+
+    fn draft(&self, block: &Block) -> Option<Draft> {
+        self.store.draft(block)
     }
 
     fn table_bytes_min(&self) -> usize {

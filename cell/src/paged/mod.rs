@@ -15,7 +15,7 @@ mod directory;
 mod read;
 mod write;
 
-use crate::seam::{Pair, Pairs, Room, StateReader, StateStore, StoreError, StoredVersion, TakeIntent};
+use crate::seam::{Draft, Pair, Pairs, Room, StateReader, StateStore, StoreError, StoredVersion, TakeIntent};
 use directory::Directory;
 use kv::{
     Bytes, Timestamp,
@@ -146,6 +146,10 @@ impl StateStore for PagedStore {
 
     fn ingest(&self, block: &Block) -> Result<(), StoreError> {
         self.inner.ingest(block)
+    }
+
+    fn draft(&self, block: &Block) -> Option<Draft> {
+        self.inner.draft(block)
     }
 
     fn table_bytes_min(&self) -> usize {

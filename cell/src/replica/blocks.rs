@@ -5,16 +5,19 @@
 //! bring a deleted version back. So a snapshot notes the newest version that it replaces, and no block up to there becomes a table.
 
 use super::Replica;
-use crate::seam::{StateStore, StoreError};
-use futures::future::join_all;
+use crate::{
+    execute::Proposal,
+    seam::{StateStore, StoreError},
+};
+use futures::future::{Either, join_all, select};
 use kv::{
     DecodeError, RangeId, Span, Timestamp,
     block::Block,
     command::{Keyspace, WriteBatch},
     key, mvcc,
 };
-use std::io;
-use txn::background::{self, Priority};
+use std::{io, pin::pin};
+use txn::background::{self, Priority, Urgency};
 
 /// By range: the timestamp of the newest version that a snapshot has replaced. It counts for all ranges, because ranges split.
 const REPLACED: &[u8] = b"replaced/";
@@ -22,6 +25,33 @@ const REPLACED: &[u8] = b"replaced/";
 const LEADER_BLOCKS_AT_ONCE: usize = 4;
 
 impl Replica {
+    /// The blocks whose tables are worth writing ahead. Background work has several commands under way anyway.
+    pub(super) fn blocks_to_draft(&self, proposal: &Proposal) -> Vec<Block> {
+        if proposal.is_ingested || proposal.is_clean_up {
+            return Vec::new();
+        }
+
+        let is_table = |block: &&Block| block.entries.len() >= self.shared.state.table_bytes_min();
+        proposal.blocks.iter().filter(is_table).take(LEADER_BLOCKS_AT_ONCE).cloned().collect()
+    }
+
+    /// Writes the tables of `blocks` while their command is replicated, so that its apply only has to add them to the store.
+    /// It returns with `proposing`, and waits for no draft that has come too late.
+    pub(super) async fn draft_beside<T>(&self, blocks: Vec<Block>, proposing: impl Future<Output = T>) -> T {
+        let draft_on_thread = |block| {
+            // The store must outlive a draft that its caller has left.
+            let state = self.shared.state.clone();
+            self.shared.blocking.run_in_background(Priority::Usual, move || (state.draft(&block), state))
+        };
+        let drafting = join_all(blocks.into_iter().map(draft_on_thread));
+        let drafting = self.before_lease_ends(Urgency::default()).scope(drafting);
+
+        match select(pin!(drafting), pin!(proposing)).await {
+            Either::Left((_drafts, proposing)) => proposing.await,
+            Either::Right((fate, _)) => fate,
+        }
+    }
+
     /// Each block comes with the span of the range at its entry. Returns the writes of those that do not become tables.
     pub(super) async fn store_blocks(
         &self,

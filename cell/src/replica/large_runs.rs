@@ -17,15 +17,15 @@ const LEASE_MARGIN_NS: u64 = 500_000_000;
 impl Replica {
     /// `None`: the run is small.
     pub(super) fn pace_of_run(&self, entries: &[Entry]) -> Option<(Priority, Urgency)> {
-        let (priority, mut urgency) = classify(entries, || self.entries_behind(entries))?;
+        let (priority, urgency) = classify(entries, || self.entries_behind(entries))?;
+        Some((priority, if self.is_raft_leader() { self.before_lease_ends(urgency) } else { urgency }))
+    }
 
-        // The next change of the lease is applied behind this run. If that came late, all reads of the range would wait.
-        if self.is_raft_leader() {
-            let clock = &self.shared.clock;
-            urgency =
-                urgency.due_in(spare_time(&self.lease(), clock.now().to_timestamp(), clock.max_offset_ns()));
-        }
-        Some((priority, urgency))
+    /// For work that holds up the leader's apply. The next change of the lease is applied behind it, and if that came late, all reads
+    /// of the range would wait.
+    pub(super) fn before_lease_ends(&self, urgency: Urgency) -> Urgency {
+        let clock = &self.shared.clock;
+        urgency.due_in(spare_time(&self.lease(), clock.now().to_timestamp(), clock.max_offset_ns()))
     }
 
     fn entries_behind(&self, run: &[Entry]) -> u64 {

@@ -91,7 +91,9 @@ impl RangeReplica for Replica {
     }
 
     async fn propose(&self, lease: &Lease, proposal: Proposal) -> Result<Applied, ProposeError> {
-        self.propose_command(lease, proposal, None).await
+        let blocks = self.blocks_to_draft(&proposal);
+        let proposing = self.propose_command(lease, proposal, None);
+        if blocks.is_empty() { proposing.await } else { Box::pin(self.draft_beside(blocks, proposing)).await }
     }
     async fn admin_split(&self, lease: &Lease, key: &[u8]) -> Result<(), KvError> {
         self.split_at(lease, key).await

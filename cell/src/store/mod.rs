@@ -15,12 +15,13 @@ mod source;
 mod ascending;
 mod rows;
 mod snapshot;
+mod drafts;
 mod tables;
 
 pub use directory::{make_private_directory, room_at};
 pub use options::StoreOptions;
 
-use crate::seam::{Pair, Pairs, Room, StateReader, StateStore, StoreError};
+use crate::seam::{Draft, Pair, Pairs, Room, StateReader, StateStore, StoreError};
 use ascending::Ascending;
 use bytes::Bytes;
 use directory::Directory;
@@ -54,6 +55,7 @@ pub struct FjallStore {
     registering: parking_lot::RwLock<()>,
     /// Its clones count the tables that are being written.
     table_writers: Arc<()>,
+    drafts: drafts::Drafts,
     /// When a block last became a table.
     last_table: parking_lot::Mutex<Option<std::time::Instant>>,
     /// No batch with a lower sequence number is still being inserted.
@@ -138,6 +140,7 @@ impl FjallStore {
             poisoned: OnceLock::new(),
             registering: Default::default(),
             table_writers: Arc::default(),
+            drafts: Default::default(),
             last_table: Default::default(),
             whole_below: AtomicU64::new(0),
             directory,
@@ -275,6 +278,9 @@ impl StateStore for FjallStore {
     }
     fn ingest(&self, block: &kv::block::Block) -> Result<(), StoreError> {
         self.write_block(block)
+    }
+    fn draft(&self, block: &kv::block::Block) -> Option<Draft> {
+        self.draft_table(block)
     }
     fn table_bytes_min(&self) -> usize {
         tables::TABLE_BYTES_MIN

@@ -5,12 +5,16 @@
 //! number instead and needs neither: replay and removal of journals go by the highest number in the tables, which stays as it is.
 //! The compaction after the next flush takes all such tables at once.
 
-use super::{FjallStore, standard, store_error};
-use crate::seam::{StateStore, StoreError};
+use super::{
+    FjallStore,
+    drafts::{TableFile, discard},
+    standard, store_error,
+};
+use crate::seam::{Draft, StateStore, StoreError};
 use fjall::AbstractTree;
 use kv::{block::Block, command::Keyspace, mvcc};
 use lsm_tree::{
-    CompressionType, InternalValue, KeyRange, SeqNo, Slice, Table, Tree, ValueType,
+    Checksum, CompressionType, InternalValue, KeyRange, SeqNo, Slice, Table, Tree, ValueType,
     config::BloomConstructionPolicy, file::TABLES_FOLDER, table::Writer,
 };
 use std::{
@@ -55,7 +59,8 @@ impl FjallStore {
         let _wait = watch::begin(Kind::StoreWrite, "state store");
         let failed = |e: lsm_tree::Error| self.poison(store_error(e.into()));
         let tree = standard(self.keyspace(Keyspace::Versions));
-        let tables = [write_table(tree, block).map_err(failed)?];
+        let file = self.drafts.take(block).map_or_else(|| write_table(tree, block), Ok).map_err(failed)?;
+        let tables = [open_table(tree, file).map_err(failed)?];
         *self.last_table.lock() = Some(Instant::now());
 
         background::run_critical(|| {
@@ -64,6 +69,20 @@ impl FjallStore {
             let unseen = self.database().supervisor.snapshot_tracker.get_seqno_safe_to_gc();
             tree.register_tables(&tables, None, None, &[], unseen).map_err(failed)
         })
+    }
+
+    /// See `StateStore::draft`. A failure is left to `write_block`, which writes the table again.
+    pub(super) fn draft_table(&self, block: &Block) -> Option<Draft> {
+        let tree = standard(self.keyspace(Keyspace::Versions));
+        let write = || {
+            write_table(tree, block)
+                .inspect_err(|error| tracing::warn!(%error, "a table was not written ahead"))
+                .ok()
+        };
+
+        let is_of_use =
+            self.check().is_ok() && !block.entries.is_empty() && self.has_room_for_table(block, 0);
+        is_of_use.then(|| self.drafts.add(block, write) as Draft)
     }
 
     /// Starts the compaction of the runs that a load has left. A store that is only read afterwards would never flush.
@@ -103,10 +122,18 @@ fn key_range(block: &Block) -> KeyRange {
 }
 
 /// Writes and syncs the file of a block that is not empty. If it is never registered, the next start removes it.
-fn write_table(tree: &Tree, block: &Block) -> lsm_tree::Result<Table> {
-    let (id, config) = (tree.table_id_counter.next(), &tree.config);
-    let path = config.path.join(TABLES_FOLDER).join(id.to_string());
-    let mut writer = Writer::new(path.clone(), id, 0)?
+fn write_table(tree: &Tree, block: &Block) -> lsm_tree::Result<TableFile> {
+    let id = tree.table_id_counter.next();
+    let path = tree.config.path.join(TABLES_FOLDER).join(id.to_string());
+    let writer = Writer::new(path.clone(), id, 0)?;
+
+    // A fragment could keep the last free space of the disk.
+    let checksum = fill_table(writer, block).inspect_err(|_| discard(&path))?;
+    Ok(TableFile { path, checksum })
+}
+
+fn fill_table(writer: Writer, block: &Block) -> lsm_tree::Result<Checksum> {
+    let mut writer = writer
         .use_data_block_size(DATA_BLOCK_BYTES)
         .use_data_block_compression(CompressionType::Lz4)
         .use_bloom_policy(BloomConstructionPolicy::BitsPerKey(0.0));
@@ -120,6 +147,11 @@ fn write_table(tree: &Tree, block: &Block) -> lsm_tree::Result<Table> {
     }
 
     let (_, checksum) = writer.finish()?.expect("the block has an entry");
+    Ok(checksum)
+}
+
+fn open_table(tree: &Tree, TableFile { path, checksum }: TableFile) -> lsm_tree::Result<Table> {
+    let config = &tree.config;
     let (cache, files, pins_filter, pins_index) =
         (config.cache.clone(), config.descriptor_table.clone(), false, true);
     Table::recover(path, checksum, OLDEST, tree.id, cache, files, pins_filter, pins_index)
@@ -168,6 +200,39 @@ mod tests {
         store.keyspace(Keyspace::Versions).rotate_memtable_and_wait().unwrap();
         store.keyspace(Keyspace::Versions).major_compact().unwrap();
         assert_eq!(keys(&store), "abdz");
+    }
+
+    fn files(store: &FjallStore) -> Vec<std::ffi::OsString> {
+        let folder = standard(store.keyspace(Keyspace::Versions)).config.path.join(TABLES_FOLDER);
+        std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().file_name()).collect()
+    }
+
+    #[test]
+    fn a_draft_becomes_the_table_of_an_equal_block_only() {
+        let dir = tempfile::tempdir().unwrap();
+        let store = FjallStore::open(dir.path(), &StoreOptions::small()).unwrap();
+        let used = store.draft(&block("ab", 1)).unwrap();
+        let drafted = files(&store);
+        assert_eq!((drafted.len(), keys(&store).len()), (1, 0));
+
+        let unused = [block("ac", 1), block("ab", 2)].map(|other| store.draft(&other).unwrap());
+        store.ingest(&block("ab", 1)).unwrap();
+        drop((used, unused));
+        assert_eq!((files(&store), keys(&store)), (drafted, "ab".to_owned()));
+    }
+
+    #[test]
+    fn a_crash_leaves_nothing_of_a_draft() {
+        let (dir, copy) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let store = FjallStore::open(dir.path(), &StoreOptions::small()).unwrap();
+        store.ingest(&block("a", 1)).unwrap();
+        let _draft = store.draft(&block("b", 2)).unwrap();
+
+        copy_as_on_disk(dir.path(), copy.path());
+        let restarted = FjallStore::open(copy.path(), &StoreOptions::small()).unwrap();
+        assert_eq!((files(&restarted).len(), keys(&restarted)), (1, "a".to_owned()));
+        restarted.ingest(&block("c", 3)).unwrap();
+        assert_eq!(keys(&restarted), "ac");
     }
 
     #[test]
