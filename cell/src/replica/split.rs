@@ -36,13 +36,19 @@ pub fn meta_cut(range: &RangeDescriptor) -> Option<kv::Key> {
     (range.contains(&end) && range.span.start < end).then_some(end)
 }
 
-/// The first key at which at least `stop_at` bytes of versions lie before it, and the bytes of `span` up to there or to its end.
+/// The first key at which at least `stop_at` bytes of versions lie before it, and the bytes of `span` up to there.
+/// With `u64::MAX` it counts all of `span`. If it finds no key for another bound, its count means nothing.
 fn measure(
     snapshot: &dyn StateReader,
     span: &Span,
     stop_at: u64,
 ) -> Result<(u64, Option<kv::Key>), StoreError> {
     let (version_bytes, stop) = measure_versions(snapshot, span, (snapshot, Timestamp::MAX), stop_at)?;
+    if stop.is_none() && stop_at != u64::MAX {
+        // There is no place for a cut, so nobody needs the size. The intents of a large load would take seconds to count.
+        return Ok((version_bytes, None));
+    }
+
     let passed = Span::new(span.start.clone(), stop.clone().unwrap_or_else(|| span.end.clone()));
     Ok((version_bytes + measure_locks(snapshot, &passed)?, stop))
 }
