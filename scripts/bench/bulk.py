@@ -10,6 +10,8 @@ import short
 
 MILLION = 1_000_000
 COLUMNS = "(id int not null, a int, b int, note text)"
+# Beside readers that use all cores, the clean-up of three million rows takes about so long.
+DIGEST_S = 120
 SHAPES = {"primary key": [], "three indexes": ["a", "b"]}
 
 
@@ -88,10 +90,15 @@ def digest(options, servers):
     with servers.meridian.connect() as client:
         client.execute(f"create table digested {COLUMNS}")
         copy(client, "digested", rows * 3)
-    after = [turn() for _ in range(2 * short.TURNS)]
+    after, end = [], time.monotonic() + DIGEST_S
+    while time.monotonic() < end:
+        after.append(turn())
 
-    ratios = " ".join(f"{tally.percentile_ms(99) / before:.2f}" for tally in after)
-    print(f"\np99 of point reads: {before:.3f} ms at rest; times that, turn by turn after a COPY of three million rows: {ratios}")
+    ratios = [tally.percentile_ms(99) / before for tally in after]
+    whole = short.Tally(times_us=[took for tally in after for took in tally.times_us])
+    print(f"\np99 of point reads: {before:.3f} ms at rest")
+    print(f"times that in the {DIGEST_S} s after a COPY of three million rows: {whole.percentile_ms(99) / before:.2f}")
+    print("turn by turn:", *(f"{ratio:.1f}" for ratio in ratios))
 
     # A stall holds up only one read of each client, which no percentile shows.
-    print(f"the slowest read after the COPY: {max(max(tally.times_us) for tally in after) / 1000:.0f} ms")
+    print(f"the slowest read after the COPY: {max(whole.times_us) / 1000:.0f} ms")

@@ -10,6 +10,7 @@
 //!
 //! Plain reads wait for intents only and have no turn: all of them go when the intent is gone or above them.
 
+use super::finished::Finished;
 pub use super::lock_entry::{Asker, Turn, Want};
 use super::lock_entry::{Entry, Waiter};
 use super::lock_runs::{LockRuns, SortedKeys};
@@ -20,7 +21,7 @@ use kv::{Key, KvError, Span, Timestamp, TxnId, TxnStatus, error::Message, reply:
 use parking_lot::Mutex;
 use std::{
     collections::{
-        BTreeMap, HashMap, VecDeque,
+        BTreeMap,
         btree_map::{Entry as Slot, OccupiedEntry},
     },
     sync::{
@@ -36,8 +37,6 @@ pub const WAITERS_MAX: usize = 10_000;
 pub const UNREPLICATED_MAX: usize = 100_000;
 /// Entries that `has_others` looks at.
 const SURVEYED_MAX: usize = 256;
-/// Finished transactions that are remembered, so that their other intents need no question.
-const FINISHED_MAX: usize = 4_096;
 
 #[derive(Default)]
 struct State {
@@ -45,8 +44,7 @@ struct State {
     runs: LockRuns,
     stored: StoredLocks,
     counts: Counts,
-    finished: HashMap<TxnId, TxnReply, foldhash::fast::RandomState>,
-    finished_order: VecDeque<TxnId>,
+    finished: Finished,
 }
 
 impl State {
@@ -176,7 +174,7 @@ impl LockTable {
     /// A scan has locked many keys.
     pub fn acquired_run(&self, keys: Arc<SortedKeys>, holder: Holder) {
         self.with(|state| {
-            if !state.finished.contains_key(&holder.txn_id) {
+            if !state.finished.has(holder.txn_id) {
                 state.runs.add(keys, holder);
             }
         });
@@ -200,8 +198,7 @@ impl LockTable {
             }
 
             // The holder may have ended since it was met, and then nobody would wake this request.
-            let intent =
-                conflict.holder.clone().filter(|h| h.replicated && !state.finished.contains_key(&h.txn_id));
+            let intent = conflict.holder.clone().filter(|h| h.replicated && !state.finished.has(h.txn_id));
             state.change_or_add(&conflict.key, |entry| {
                 entry.queue.insert(asker.sequence, Waiter { asker, want, active: true, wake: wake.clone() });
                 entry.intent = intent.or(entry.intent.take());
@@ -222,7 +219,7 @@ impl LockTable {
             }
 
             // A request may get its turn after its transaction has ended; nobody would release that lock.
-            let has_ended = state.finished.contains_key(&holder.txn_id);
+            let has_ended = state.finished.has(holder.txn_id);
             let is_upgrade = || state.entries.get(key).is_some_and(|entry| entry.is_held_by(holder.txn_id));
             if !has_ended && (state.counts.unreplicated < UNREPLICATED_MAX || is_upgrade()) {
                 state.change_or_add(key, |entry| entry.lock(holder));
@@ -290,19 +287,7 @@ impl LockTable {
         }
         self.with(|state| {
             state.runs.release_all(txn);
-            // A commit looks aborted to whoever asks after its clean-up.
-            if state.finished.get(&txn).is_some_and(|known| known.txn_status() == TxnStatus::Committed) {
-                return;
-            }
-
-            if state.finished.insert(txn, record.clone()).is_none() {
-                state.finished_order.push_back(txn);
-            }
-            if state.finished_order.len() > FINISHED_MAX
-                && let Some(oldest) = state.finished_order.pop_front()
-            {
-                state.finished.remove(&oldest);
-            }
+            state.finished.note(txn, record);
         });
     }
 
@@ -317,8 +302,18 @@ impl LockTable {
 
     /// How a transaction ended, if that is remembered.
     pub fn finished(&self, txn: TxnId) -> Option<TxnReply> {
-        self.state.lock().finished.get(&txn).cloned()
+        self.state.lock().finished.get(txn).cloned()
     }
+
+    /// As `finished`, for a statement that has come across what the transaction has left. Its clean-up then takes no more rests.
+    pub fn meet(&self, txn: TxnId) -> Option<TxnReply> {
+        self.state.lock().finished.meet(txn).cloned()
+    }
+
+    pub fn was_met(&self, txn: TxnId) -> bool {
+        self.state.lock().finished.was_met(txn)
+    }
+
     /// Forgets all holders and lets all waiters try again: the lease is over.
     pub fn clear(&self) {
         self.with(|state| {
@@ -347,9 +342,9 @@ impl LockTable {
             }
             moved
         });
-        let runs = self.with(|state| state.runs.split_off(key));
+        let (runs, finished) = self.with(|state| (state.runs.split_off(key), state.finished.clone()));
         right.with(|state| {
-            state.runs = runs;
+            (state.runs, state.finished) = (runs, finished);
             for (key, entry) in moved {
                 entry.queue.values().for_each(|w| w.wake.notify_one());
                 state.change_or_add(&key, |new| (new.locks, new.intent) = (entry.locks, entry.intent));
@@ -643,6 +638,14 @@ mod tests {
         }
         table.acquired(&key(), holder(1, false));
         assert!(table.is_empty());
+    }
+
+    #[test]
+    fn both_halves_of_a_split_know_who_has_ended() {
+        let (left, right, ended) = (LockTable::default(), LockTable::default(), TxnId([1; 16]));
+        left.note_finished(ended, &kv::staged::as_record(None));
+        left.split_off(&key(), &right);
+        assert!(left.finished(ended).is_some() && right.finished(ended).is_some());
     }
 
     #[test]

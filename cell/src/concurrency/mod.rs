@@ -1,6 +1,7 @@
 //! What keeps the requests of one range apart: latches (one request), locks (outlive it), and the timestamp cache.
 
 pub mod latches;
+mod finished;
 mod lock_entry;
 pub mod lock_runs;
 pub mod stored_locks;

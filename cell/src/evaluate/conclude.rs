@@ -78,9 +78,11 @@ impl Evaluator<'_> {
     }
 
     /// How a transaction has ended, if the leaseholder knows. A follower may still have intents that were resolved long ago, and
-    /// a transaction looks aborted to those who ask after its clean-up.
+    /// a transaction looks aborted to those who ask after its clean-up. A statement that asks ends the rests of that clean-up.
     pub(super) fn ended(&self, id: TxnId) -> Option<TxnReply> {
-        self.input.locks.finished(id).filter(|_| self.input.has_lease)
+        let locks = self.input.locks;
+        let record = if self.input.header.is_background { locks.finished(id) } else { locks.meet(id) };
+        record.filter(|_| self.input.has_lease)
     }
 
     /// Reads the key of an intent that a point read has met, if the intent is staged and its outcome is known.

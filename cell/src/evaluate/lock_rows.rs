@@ -31,6 +31,6 @@ impl Evaluator<'_> {
         }
 
         self.out.locks.push(LockChange::LockedRun(SortedKeys::new(r.keys.iter()).into(), strength));
-        Ok(Reply::Done(DoneReply { count: r.keys.len() as u64, resume: None }))
+        Ok(Reply::Done(DoneReply { count: r.keys.len() as u64, ..Default::default() }))
     }
 }

@@ -203,10 +203,19 @@ fn distinct_writes(batch: &BatchRequest) -> Option<Vec<(&Key, usize)>> {
 }
 
 /// Beside statements a large resolution is applied slowly. Writers and the lease wait behind each command, so these are smaller.
-fn resolved_max(batch: &BatchRequest) -> usize {
+/// So are all in the first moment after a commit, because its client often goes on with statements that have not arrived yet.
+fn resolved_max(batch: &BatchRequest, now: Timestamp) -> usize {
     const BESIDE_STATEMENTS_DIVISOR: usize = 4;
+    const FRESH_NS: u64 = 500_000_000;
 
-    let is_slow = batch.only_resolves() && txn::background::is_beside_statements();
+    let is_fresh = |request: &Request| match request {
+        Request::ResolveIntent(r) => {
+            r.status == TxnStatus::Committed as i32 && now < r.commit_ts.add_ns(FRESH_NS)
+        }
+        _ => false,
+    };
+    let is_slow =
+        batch.only_resolves() && (txn::background::is_beside_statements() || batch.iter().any(is_fresh));
     if is_slow { RESOLVED_MAX / BESIDE_STATEMENTS_DIVISOR } else { RESOLVED_MAX }
 }
 
@@ -253,7 +262,7 @@ pub fn evaluate<'a>(input: &'a Input<'a>, batch: &'a BatchRequest) -> Result<Eva
         written: Default::default(),
         several,
         ahead,
-        resolves_left: resolved_max(batch),
+        resolves_left: resolved_max(batch, input.now),
         unmet: None,
         refreshes_left: REFRESHED_MAX
             + blocks().map(|block| block.writes.len() / BLOCK_BYTES_PER_REFRESHED).sum::<usize>(),

@@ -181,7 +181,7 @@ impl<'a> Evaluator<'a> {
 
         let proved = if r.presence_only { &mut self.out.presences } else { &mut self.out.reads };
         proved.push(span);
-        Ok(Reply::Done(DoneReply { count: 0, resume }))
+        Ok(Reply::Done(DoneReply { resume, ..Default::default() }))
     }
 
     /// An intent from before the read lies at a key that was not really read, as between two spans that were merged. Its transaction

@@ -197,6 +197,6 @@ impl Evaluator<'_> {
             let at = mvcc::version_key(&r.record_key, Timestamp::ZERO);
             self.workspace.delete(Keyspace::Versions, &at, record.encoded_len());
         }
-        Ok(Reply::Done(DoneReply { count: u64::from(gone), resume: None }))
+        Ok(Reply::Done(DoneReply { count: u64::from(gone), ..Default::default() }))
     }
 }

@@ -48,6 +48,10 @@ impl Evaluator<'_> {
             };
             self.out.locks.push(LockChange::Finished(txn_id, end));
         }
-        Ok(Reply::Done(DoneReply { count, resume }))
+
+        let may_rest = self.input.header.is_background
+            && !self.input.locks.was_met(txn_id)
+            && txn::background::is_crowded();
+        Ok(Reply::Done(DoneReply { count, resume, may_rest }))
     }
 }

@@ -52,7 +52,7 @@ impl Evaluator<'_> {
             refresh::rest_after(&self.workspace, &r.span, &mut self.refreshes_left).map_err(Self::bad_row)?;
         let span = scan::scanned_part(&r.span, resume.as_ref(), false);
         if (!span.is_point() && span.start >= span.end) || self.input.faults.hold_no_reads() {
-            return Ok(Reply::Done(DoneReply { count: 0, resume }));
+            return Ok(Reply::Done(DoneReply { resume, ..Default::default() }));
         }
 
         let newest = match stored_locks::newest_write(&self.workspace, &span, self.txn()?.id, strength) {
@@ -70,7 +70,7 @@ impl Evaluator<'_> {
             (_, SPANS_MAX..) => return Err(too_many(SPANS_MAX, "spans")),
             _ => self.store_lock(span, strength)?,
         }
-        Ok(Reply::Done(DoneReply { count: 0, resume }))
+        Ok(Reply::Done(DoneReply { resume, ..Default::default() }))
     }
 
     fn store_lock(&mut self, span: Span, strength: LockStrength) -> Result<(), Stop> {

@@ -269,6 +269,9 @@ impl super::Executor {
         let ended = matches!(record.txn_status(), TxnStatus::Committed | TxnStatus::Aborted);
         if ended {
             locks.note_finished(holder.txn_id, record);
+            if !passage.batch.header.is_background {
+                locks.meet(holder.txn_id);
+            }
         }
         if let Some(first) = conflicts.first().filter(|_| ended && !holder.replicated) {
             self.pass_stored_locks(passage, &first.key, holder.txn_id, record).await?;

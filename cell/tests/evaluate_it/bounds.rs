@@ -26,7 +26,12 @@ async fn a_command_above_the_bound_is_refused_before_it_is_proposed() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn large_intents_are_resolved_by_several_commands() {
+async fn large_intents_are_resolved_by_several_commands_which_are_smaller_right_after_the_commit() {
+    assert_eq!([left_by_one_command(2).await, left_by_one_command(3).await], [2, 1]);
+}
+
+/// How many of three large intents that have committed at 2 s are left by a resolution at `now_s`.
+async fn left_by_one_command(now_s: u64) -> usize {
     let (range, value, writer) = (Range::new(), Bytes::from(vec![0; 9 << 20]), txn(1, 2));
     let names = ["a", "b", "c"];
     range.send(with_txn(&writer), names.map(|name| put(name, &value, 1)).into()).await.unwrap();
@@ -40,9 +45,10 @@ async fn large_intents_are_resolved_by_several_commands() {
             ..Default::default()
         })
     });
+    range.set_clock(now_s);
     let last = range.send(header(), resolves.into()).await.unwrap().replies.pop().unwrap().reply;
     assert!(matches!(last, Some(Reply::Done(done)) if done.resume == Some(Span::point(row("c")))));
-    assert_eq!(range.replica.store.rows(Keyspace::Locks).len(), 1);
+    range.replica.store.rows(Keyspace::Locks).len()
 }
 
 #[tokio::test(start_paused = true)]

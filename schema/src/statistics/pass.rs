@@ -8,14 +8,18 @@ use kv::{DomicileId, Span, Timestamp, key, reply::Row};
 use prost::{Enumeration, Message};
 use tables::SqlResult;
 use tokio::sync::Semaphore;
-use tokio::time::Instant;
-use txn::{Db, ScanOptions, ScanPage, Transaction, TxnError, background};
+use tokio::time::{Duration, Instant};
+use txn::background::{self, Urgency};
+use txn::{Db, ScanOptions, ScanPage, Transaction, TxnError};
 
 const PAGE_ROWS_MAX: u64 = 10_000;
 const PAGE_BYTES_MAX: u64 = 1 << 20;
 /// How long a pass waits for a transaction whose intents it meets. A commit that is under way ends sooner.
 const WRITER_WAIT_MS: u64 = 500;
 const LONG_PASSES_MAX: usize = 2;
+/// Where statements crowd the cores, an automatic pass rests so many times as long as a page has taken.
+const CROWDED_REST_PER_WORK: u32 = 4;
+const CROWDED_REST_MAX: Duration = Duration::from_secs(1);
 
 /// Bounds the passes that go beyond their first page at one time, and so the memory of their samples.
 pub struct LongPasses(Semaphore);
@@ -75,11 +79,11 @@ impl Pass {
             tokio::task::yield_now().await;
 
             let (begun, ScanPage { rows, resume, .. }) = (Instant::now(), page);
-            let (gathered, next) =
-                tokio::join!(background::Priority::Low.run(move || add(gatherer, rows)), pages.read(resume));
+            let adding = self.urgency().scope(background::Priority::Low.run(move || add(gatherer, rows)));
+            let (gathered, next) = tokio::join!(adding, pages.read(resume));
             (gatherer, page) = (gathered?, next?);
-            if let Some(brake) = brake.filter(|_| !page.rows.is_empty()) {
-                brake.rest(begun.elapsed()).await;
+            if !page.rows.is_empty() {
+                self.rest(begun.elapsed(), brake).await;
             }
         }
         let (counts, values) =
@@ -87,6 +91,24 @@ impl Pass {
 
         // Rows that a job is moving must leave no value behind.
         Ok((counts, if self.table.residency_change.is_none() { values } else { PartValues::default() }))
+    }
+
+    fn urgency(&self) -> Urgency {
+        match self.trigger() {
+            Trigger::Manual => Urgency::default(),
+            Trigger::Automatic => Urgency::PATIENT,
+        }
+    }
+
+    /// Follows each page. The brake alone leaves a pass more time than statements on crowded cores can spare.
+    async fn rest(&self, worked: Duration, brake: Option<&dyn CatalogStore>) {
+        let began = Instant::now();
+        if let Some(brake) = brake {
+            brake.rest(worked).await;
+        }
+        if self.urgency().is_patient() && background::is_crowded() {
+            tokio::time::sleep_until(began + (worked * CROWDED_REST_PER_WORK).min(CROWDED_REST_MAX)).await;
+        }
     }
 
     fn reader(&self, db: &Db) -> Transaction {

@@ -20,5 +20,5 @@ mod pace;
 mod threads;
 
 pub use pace::{Paced, Urgency, offer_core, step};
-pub use statements::{Awaited, note_short_request};
+pub use statements::{Awaited, is_crowded, note_short_request};
 pub use threads::{Priority, Threads, is_beside_statements, run_blocking, run_critical, use_threads};

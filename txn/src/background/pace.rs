@@ -168,7 +168,10 @@ pub fn offer_core() {
 
     match offer {
         Offer::Yield => std::thread::yield_now(),
-        Offer::Nap => std::thread::sleep(NAP),
+        Offer::Nap => {
+            statements::note_nap();
+            std::thread::sleep(NAP);
+        }
     }
     pace.note_return(offer, left, Instant::now(), statements::want_patience);
     PACE.set(Some(pace));

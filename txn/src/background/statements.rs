@@ -8,9 +8,12 @@ use std::time::{Duration, Instant};
 /// A stream is so many requests on one thread within `WINDOW`. The chores of a process stay far below that.
 const REQUESTS_MIN: u32 = 32;
 const WINDOW: Duration = Duration::from_millis(100);
+/// The cores count as crowded for so long after a nap. That outlasts the rest between two commands of a clean-up.
+const NAP_COUNTS_FOR: Duration = Duration::from_secs(3);
 
 /// Threads count for themselves, and seldom write here.
 static LAST_STREAM: Mutex<Option<Instant>> = Mutex::new(None);
+static LAST_NAP: Mutex<Option<Instant>> = Mutex::new(None);
 static WAITERS: AtomicUsize = AtomicUsize::new(0);
 
 thread_local!(static COUNT: Cell<Count> = const { Cell::new(Count::NONE) });
@@ -27,6 +30,16 @@ pub fn note_short_request() {
 pub(super) fn are_streaming() -> bool {
     let last = *LAST_STREAM.lock();
     last.is_some_and(|at| at.elapsed() < WINDOW)
+}
+
+pub(super) fn note_nap() {
+    *LAST_NAP.lock() = Some(Instant::now());
+}
+
+/// Whether statements leave patient work so little room that it has lately taken naps. Never where background work runs in place.
+pub fn is_crowded() -> bool {
+    let last = *LAST_NAP.lock();
+    last.is_some_and(|at| at.elapsed() < NAP_COUNTS_FOR) && are_streaming()
 }
 
 /// Whether statements gain if patient work is slow.

@@ -93,7 +93,7 @@ impl Distributor {
             }
             let reply = match request {
                 Request::Scan(_) => Reply::Scan(ScanReply { rows, resume: rest, output: None }),
-                _ => Reply::Done(kv::reply::DoneReply { count: 0, resume: rest }),
+                _ => Reply::Done(kv::reply::DoneReply { resume: rest, ..Default::default() }),
             };
             gathered.add_reply(index, reply);
         }

@@ -490,7 +490,7 @@ impl Eval<'_> {
                     self.world.data.locks.remove(&key);
                     self.resolve(&key, lock, r);
                 }
-                Reply::Done(DoneReply { count, resume: None })
+                Reply::Done(DoneReply { count, ..Default::default() })
             }
             Request::RemoveTxnRecord(r) => {
                 // What others ask to remove is never old enough here.

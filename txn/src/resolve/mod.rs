@@ -4,7 +4,13 @@
 //! the queue is full, whoever decides cleans up by itself. What is not done because the process ends is done by whoever
 //! meets the intents (`recover`).
 
+mod intents;
+
+pub use intents::resolve_intents;
+pub(crate) use intents::system_header;
+
 use crate::Sender;
+use intents::{Haste, RESOLVE_TIMEOUT_MS, Unawaited, resolve_with};
 use kv::{
     BatchRequest, DomicileId, Header, Key, KvError, Reply, Request, Span, Timestamp, TxnId, TxnStatus,
     request::{EndTxn, RemoveTxnRecord, ResolveIntent},
@@ -25,9 +31,6 @@ const REMOVED_MAX: usize = 2_048;
 const REMOVE_EVERY_MS: u64 = 100;
 /// With so many lots in the queue, records are removed without that pause.
 const REMOVE_BACKLOG_MAX: usize = 128;
-/// Spans of one batch.
-const RESOLVE_SPANS_MAX: usize = 128;
-const RESOLVE_TIMEOUT_MS: u64 = 20_000;
 
 /// An ended transaction's remains.
 pub(crate) struct Ended {
@@ -47,61 +50,6 @@ pub(crate) struct Ended {
     pub txn: kv::Txn,
     /// Held by the heartbeat while one is under way: a record must not come back after its removal.
     pub heartbeat: Arc<tokio::sync::Mutex<()>>,
-}
-
-pub(crate) fn system_header(timeout_ms: u64) -> Header {
-    Header { timeout_ms, principal: kv::request::SYSTEM_PRINCIPAL.into(), ..Default::default() }
-}
-
-/// Ends locks; goes on where a range stopped short.
-///
-/// # Errors
-/// Some may be left; sending it again is harmless.
-pub async fn resolve_intents(sender: &dyn Sender, mut todo: Vec<ResolveIntent>) -> Result<(), KvError> {
-    while !todo.is_empty() {
-        let resumed = resolve_batch(sender, &mut todo, system_header(RESOLVE_TIMEOUT_MS)).await?;
-        // A range that stops short has the intents of a large write.
-        if resumed > 0 {
-            return Box::pin(resolve_large_write(sender, todo)).await;
-        }
-    }
-    Ok(())
-}
-
-/// Works on both halves of the spans at once, so that a leaseholder evaluates one command while the other is replicated.
-async fn resolve_large_write(sender: &dyn Sender, mut lower: Vec<ResolveIntent>) -> Result<(), KvError> {
-    lower.sort_by(|a, b| a.span.cmp(&b.span));
-    let upper = lower.split_off(lower.len() / 2);
-
-    let resolve_half = |mut todo: Vec<ResolveIntent>| async move {
-        while !todo.is_empty() {
-            let header = Header { is_background: true, ..system_header(RESOLVE_TIMEOUT_MS) };
-            resolve_batch(sender, &mut todo, header).await?;
-        }
-        Ok(())
-    };
-    futures::future::try_join(resolve_half(lower), resolve_half(upper)).await.map(drop)
-}
-
-/// Sends the first spans of `todo`. What the ranges leave of them goes back to its front, and is counted.
-async fn resolve_batch(
-    sender: &dyn Sender,
-    todo: &mut Vec<ResolveIntent>,
-    header: Header,
-) -> Result<usize, KvError> {
-    let mut intents: Vec<_> = todo.drain(..todo.len().min(RESOLVE_SPANS_MAX)).collect();
-    // A range sees at a glance that ascending spans do not meet.
-    intents.sort_by(|a, b| a.span.cmp(&b.span));
-    let requests = intents.iter().cloned().map(Request::ResolveIntent);
-    let reply = sender.send(BatchRequest::new(header, requests)).await?;
-
-    let resumed = intents.into_iter().zip(reply.replies).filter_map(|(intent, reply)| match reply.reply {
-        Some(Reply::Done(done)) => done.resume.map(|span| ResolveIntent { span, ..intent }),
-        _ => None,
-    });
-    let unsent = todo.len();
-    todo.splice(..0, resumed);
-    Ok(todo.len() - unsent)
 }
 
 /// Removes records after their intents; where there is none that costs no command. Of others' transactions (`own` is false)
@@ -177,11 +125,11 @@ struct Cleaner {
 
 impl Cleaner {
     /// Resolves the intents of several transactions in one message, and so one command, for each range.
-    async fn clean_up(&self, lot: Vec<Ended>) {
+    async fn clean_up(&self, lot: Vec<Ended>, haste: Haste<'_>) {
         for ended in &lot {
             drop(ended.heartbeat.lock().await); // none is sent after the end
         }
-        if let Err(error) = self.resolve(&lot).await {
+        if let Err(error) = self.resolve(&lot, haste).await {
             let ids: Vec<String> = lot.iter().map(|e| e.id.to_string()).collect();
             tracing::debug!(txns = ids.join(" "), %error, "not cleaned up; whoever meets the locks will");
             return;
@@ -195,11 +143,11 @@ impl Cleaner {
             tracing::debug!("too many records to remove; some are left to the pass that collects old ones");
         }
     }
-    async fn resolve(&self, lot: &[Ended]) -> Result<(), KvError> {
+    async fn resolve(&self, lot: &[Ended], haste: Haste<'_>) -> Result<(), KvError> {
         for ended in lot.iter().filter(|e| e.status == TxnStatus::Aborted && e.may_have_records()) {
             abort_records(&*self.sender, ended).await?;
         }
-        resolve_intents(&*self.sender, lot.iter().flat_map(Ended::resolve).collect()).await
+        resolve_with(&*self.sender, lot.iter().flat_map(Ended::resolve).collect(), haste).await
     }
 }
 
@@ -239,6 +187,7 @@ impl Resolver {
         let worker = cleaner.clone();
         crate::watch::spawn("resolve intents", async move {
             let slots = Arc::new(tokio::sync::Semaphore::new(RESOLVE_PARALLEL_MAX));
+            let unawaited = Unawaited::default();
             while let Some(first) = ended.recv().await {
                 let Ok(slot) = slots.clone().acquire_owned().await else { return };
                 let mut lot = vec![first];
@@ -249,9 +198,9 @@ impl Resolver {
                 {
                     lot.push(next);
                 }
-                let worker = worker.clone();
+                let (worker, unawaited) = (worker.clone(), unawaited.clone());
                 let cleaning = tokio::spawn(async move {
-                    worker.clean_up(lot).await;
+                    worker.clean_up(lot, Haste::Unawaited(&unawaited)).await;
                     drop(slot);
                 });
                 // What ends meanwhile goes together next, unless a range does not answer.
@@ -263,13 +212,13 @@ impl Resolver {
     /// Queues, or cleans up before it returns if the queue is full.
     pub async fn submit(&self, ended: Ended) {
         if let Err(refused) = self.queue.try_send(ended) {
-            self.cleaner.clean_up(vec![refused.into_inner()]).await;
+            self.cleaner.clean_up(vec![refused.into_inner()], Haste::Awaited).await;
         }
     }
     /// Cleans up in a task of its own, for which the caller can wait.
     pub fn spawn(&self, ended: Ended) -> tokio::task::JoinHandle<()> {
         let cleaner = self.cleaner.clone();
-        tokio::spawn(async move { cleaner.clean_up(vec![ended]).await })
+        tokio::spawn(async move { cleaner.clean_up(vec![ended], Haste::Awaited).await })
     }
 
     /// Queues; if the queue is full, whoever meets the intents cleans up. For drops, which cannot wait.
