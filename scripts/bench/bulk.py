@@ -10,7 +10,7 @@ import short
 
 MILLION = 1_000_000
 COLUMNS = "(id int not null, a int, b int, note text)"
-# Beside readers that use all cores, the clean-up of three million rows takes about so long.
+# Beside readers that use all cores the clean-up rests, so a short look would see only its beginning.
 DIGEST_S = 120
 SHAPES = {"primary key": [], "three indexes": ["a", "b"]}
 
