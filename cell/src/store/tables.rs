@@ -211,14 +211,15 @@ mod tests {
     fn a_draft_becomes_the_table_of_an_equal_block_only() {
         let dir = tempfile::tempdir().unwrap();
         let store = FjallStore::open(dir.path(), &StoreOptions::small()).unwrap();
-        let used = store.draft(&block("ab", 1)).unwrap();
-        let drafted = files(&store);
-        assert_eq!((drafted.len(), keys(&store).len()), (1, 0));
-
         let unused = [block("ac", 1), block("ab", 2)].map(|other| store.draft(&other).unwrap());
+        let others = files(&store);
+        let used = store.draft(&block("ab", 1)).unwrap();
+        let own: Vec<_> = files(&store).into_iter().filter(|file| !others.contains(file)).collect();
+        assert_eq!((others.len(), own.len(), keys(&store).len()), (2, 1, 0));
+
         store.ingest(&block("ab", 1)).unwrap();
         drop((used, unused));
-        assert_eq!((files(&store), keys(&store)), (drafted, "ab".to_owned()));
+        assert_eq!((files(&store), keys(&store)), (own, "ab".to_owned()));
     }
 
     #[test]

@@ -51,11 +51,14 @@ impl Distributor {
         {
             return gathered.add(whole, reply);
         }
+
+        // Several ranges would move the read timestamp to different times.
         let header = &Header { can_forward_read_ts: false, ..header.clone() };
         let mut left = Limits { keys: header.keys_max, bytes: header.bytes_max, met: false };
         if requests.len() > 1 && requests.iter().all(|r| matches!(r, Request::Scan(s) if !s.reverse)) {
             return self.send_scans(call, header, requests, left, gathered).await;
         }
+
         for (index, request) in requests.iter().enumerate() {
             if !split::is_divisible(request) {
                 if !left.met {
@@ -66,6 +69,7 @@ impl Distributor {
                 }
                 continue;
             }
+
             let whole = request.span();
             let reverse = matches!(request, Request::Scan(s) if s.reverse);
             let (mut rest, mut rows) = (Some(whole.clone()), Vec::new());
@@ -78,6 +82,7 @@ impl Distributor {
                     continue;
                 };
                 call.reset();
+
                 let resume = match reply.replies.first_mut().and_then(|r| r.reply.as_mut()) {
                     Some(Reply::Scan(scan)) => {
                         left.take(&scan.rows);
@@ -91,6 +96,7 @@ impl Distributor {
                 rest = split::resume_of(&span, reverse, resume.as_ref(), &part);
                 gathered.add(&[], BatchReply { replies: Vec::new(), ..reply })?;
             }
+
             let reply = match request {
                 Request::Scan(_) => Reply::Scan(ScanReply { rows, resume: rest, output: None }),
                 _ => Reply::Done(kv::reply::DoneReply { resume: rest, ..Default::default() }),
