@@ -74,6 +74,11 @@ pub trait StateReader: Send + Sync {
         Ok(span.start.clone())
     }
 
+    /// At most so much of a span's size lies in pages of intents. It costs a look into memory for each page.
+    fn paged_bytes(&self, _span: &kv::Span) -> u64 {
+        0
+    }
+
     /// Whether the span certainly has no version above `since`, without a scan. Writes that are under way may be missed.
     fn is_unwritten_since(&self, _span: &kv::Span, _since: Timestamp, _now: Timestamp) -> bool {
         false

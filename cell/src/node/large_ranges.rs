@@ -97,6 +97,9 @@ impl Splits {
             }
             return;
         }
+        if waits_for_intents(cell, &slot.replica, bytes_max) {
+            return;
+        }
 
         let before = self.0.lock().insert(range, Attempt::Running);
         let (cell, attempts) = (cell.clone(), self.0.clone());
@@ -112,6 +115,16 @@ impl Splits {
             };
         });
     }
+}
+
+/// Whether a range is too large only with the intents of large writes, or has too few versions for its middle to lie among them.
+///
+/// Intents are larger than their versions will be. A count would find nothing or cut a range that is about to shrink, and it would take
+/// cores from statements just when the resolution does.
+fn waits_for_intents(cell: &Inner, replica: &Replica, bytes_max: u64) -> bool {
+    let bytes = replica.applied().bytes;
+    let settled_bytes = bytes.saturating_sub(cell.config.state.paged_bytes(&replica.descriptor().span));
+    settled_bytes <= bytes_max.max(bytes / 2)
 }
 
 impl Inner {

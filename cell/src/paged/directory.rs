@@ -66,6 +66,11 @@ impl Directory {
         reaching.filter(move |page| page.first <= key && page.may_have(key))
     }
 
+    /// See `StateReader::paged_bytes`.
+    pub fn bytes_in(&self, span: &kv::Span) -> u64 {
+        self.layers.iter().flat_map(|layer| layer.meeting(span)).map(|page| page.record_bytes).sum()
+    }
+
     /// Whether a page of another transaction than `own` meets `span`.
     pub fn has_others(&self, span: &kv::Span, own: kv::TxnId) -> bool {
         self.layers.iter().flat_map(|layer| layer.meeting(span)).any(|page| page.txn != Some(own))

@@ -106,6 +106,10 @@ impl<S: Deref<Target: StateReader> + Send + Sync> StateReader for Paged<S> {
         Ok(has_pages || self.inner.may_have_locks(span, own)?)
     }
 
+    fn paged_bytes(&self, span: &kv::Span) -> u64 {
+        self.directory(Keyspace::Locks).map_or(0, |directory| directory.bytes_in(span))
+    }
+
     fn take_paged(&self, span: &kv::Span, take: TakeIntent<'_>) -> Result<kv::Key, StoreError> {
         match self.directory(Keyspace::Locks) {
             Some(directory) => read::take_paged(&*self.inner, &directory, span, take),

@@ -22,6 +22,8 @@ pub(super) struct Page {
     pub first: Key,
     pub last: Key,
     count: usize,
+    /// What its intents add to the size of their range, before any is gone.
+    pub record_bytes: u64,
     /// A Bloom filter, made when a key is first looked for.
     filter: OnceLock<Box<[u64]>>,
 }
@@ -36,15 +38,14 @@ impl Page {
     /// `None`: it has no intent.
     pub fn new(id: u64, page: IntentPage<'_>) -> Option<Page> {
         let first = Key::copy_from_slice(page.intents().next()?.key);
-        let (at, last) = page.intents().enumerate().last()?;
-        Some(Page {
-            id,
-            txn: page.txn_id().ok(),
-            first,
-            last: Key::copy_from_slice(last.key),
-            count: at + 1,
-            filter: OnceLock::new(),
-        })
+        let (mut last, mut count, mut record_bytes) = (&first[..], 0, 0);
+        for intent in page.intents() {
+            (last, count) = (intent.key, count + 1);
+            record_bytes += (intent.key.len() + intent.record_len()) as u64;
+        }
+
+        let last = Key::copy_from_slice(last);
+        Some(Page { id, txn: page.txn_id().ok(), first, last, count, record_bytes, filter: OnceLock::new() })
     }
 
     /// The id of the page whose content lies at `row`.

@@ -109,6 +109,25 @@ proptest! {
 }
 
 #[test]
+fn the_bytes_of_a_span_are_those_of_the_pages_that_meet_it() {
+    let store = PagedStore::open(Arc::new(MemoryStore::default())).unwrap();
+    let mut batch = WriteBatch::default();
+    batch.put(Keyspace::Locks, &[0], &page(0..10, 1));
+    batch.put(Keyspace::Locks, &[20], &page(20..50, 1));
+    store.write(&[&batch]).unwrap();
+
+    let paged = |start, end| store.paged_bytes(&kv::Span::new(vec![start], vec![end]));
+    let counted = |start, end| {
+        let locks = store.range(Keyspace::Locks, &[start], &[end], false).map(Result::unwrap);
+        locks.map(|(key, record)| (key.len() + record.len()) as u64).sum::<u64>()
+    };
+    assert_eq!([paged(0, KEYS), paged(5, 20), paged(10, 20)], [counted(0, KEYS), counted(0, 10), 0]);
+
+    delete_all(&store);
+    assert_eq!(paged(0, KEYS), 0);
+}
+
+#[test]
 fn a_page_takes_one_row_until_too_many_overlap() {
     let disk = Arc::new(MemoryStore::default());
     let store = PagedStore::open(disk.clone()).unwrap();

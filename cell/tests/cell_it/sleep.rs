@@ -209,10 +209,10 @@ async fn collection_wakes_only_a_range_with_old_versions() {
     assert!(replica(&c, 1, 1).unwrap().is_asleep());
 }
 
-/// Three cells that cut ranges above 20,000 bytes, with a range that begins at the key 0.
-async fn with_small_ranges() -> (Arc<Cluster>, Db) {
+/// Three cells that cut ranges above `bytes_max`, with a range that begins at the key 0.
+async fn with_small_ranges(bytes_max: u64) -> (Arc<Cluster>, Db) {
     let mut c = Cluster::new();
-    (c.plain, c.split_sizes) = (false, cell::node::SplitSizes::all(20_000));
+    (c.plain, c.split_sizes) = (false, cell::node::SplitSizes::all(bytes_max));
     let c = Arc::new(c);
     c.begin().await;
     c.cells().iter().for_each(Cell::allow_sleep);
@@ -228,8 +228,30 @@ fn pieces(c: &Cluster) -> Vec<Arc<Replica>> {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_range_that_only_the_intents_of_a_large_write_make_too_large_is_cut_after_their_commit() {
+    const BYTES_MAX: u64 = 300_000;
+    let (c, db) = with_small_ranges(BYTES_MAX).await;
+    for n in 0..28 {
+        db.put(key(n), vec![b'v'; 10_000]).await.unwrap();
+    }
+
+    db.allow_fast_writes();
+    let load = db.begin(Default::default());
+    for n in 100..1_300 {
+        load.put(key(n), vec![b'v'; 30]).await.unwrap();
+    }
+    load.flush().await.unwrap();
+    sleep(Duration::from_secs(30)).await;
+    let sizes: Vec<u64> = pieces(&c).iter().map(|piece| piece.applied().bytes).collect();
+    assert!(matches!(sizes[..], [bytes] if bytes > BYTES_MAX), "{sizes:?}");
+
+    load.commit().await.unwrap();
+    until("it is cut", 60, || pieces(&c).len() == 2).await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_large_range_is_cut_without_further_use_and_sleeps_when_no_place_is_left() {
-    let (c, db) = with_small_ranges().await;
+    let (c, db) = with_small_ranges(20_000).await;
     let txn = db.begin(Default::default());
     for n in 0..32 {
         txn.put(key(n), vec![b'v'; 30_000]).await.unwrap();
