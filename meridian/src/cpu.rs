@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 /// The unit of the times in /proc.
-const TICK: Duration = Duration::from_millis(10);
+pub const TICK: Duration = Duration::from_millis(10);
 
 pub struct CpuMeter {
     /// Within the limit of a container.
@@ -15,8 +15,7 @@ pub struct CpuMeter {
 
 impl CpuMeter {
     pub fn start() -> CpuMeter {
-        let processors = std::thread::available_parallelism().map_or(1, usize::from);
-        CpuMeter { processors, read_at: Instant::now(), used: used(), share: 0.0 }
+        CpuMeter { processors: cell::cores::count(), read_at: Instant::now(), used: used(), share: 0.0 }
     }
 
     /// A moving average, in which the time since the last call weighs half. 0 on systems other than Linux.
@@ -30,7 +29,8 @@ impl CpuMeter {
     }
 }
 
-fn used() -> Duration {
+/// The processor time of the whole process. Zero on systems other than Linux.
+pub fn used() -> Duration {
     std::fs::read_to_string("/proc/self/stat")
         .ok()
         .and_then(|stat| user_and_system(&stat))

@@ -19,7 +19,7 @@ use kv::{
     reply::{Row, ScanReply},
     request::Scan,
 };
-use std::{num::NonZero, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 use tokio::time::Instant;
 use txn::background;
 
@@ -55,7 +55,7 @@ pub struct ProgramLimits {
 impl Default for ProgramLimits {
     fn default() -> Self {
         ProgramLimits {
-            turns_max: std::thread::available_parallelism().map_or(1, NonZero::get),
+            turns_max: crate::cores::count(),
             first_page_rows: 512,
             page_rows_max: 4_096,
             answer_time: Duration::from_secs(1),

@@ -6,12 +6,13 @@
 use super::source::{Origin, Scan, Source};
 use bytes::Bytes;
 use lsm_tree::{AbstractTree, Tree, file_accessor::FileAccessor};
-use std::{cmp::Ordering, num::NonZero, sync::LazyLock};
+use std::cmp::Ordering;
 
 /// The index of a table is read through the block cache, and may take this share of it. The cache has up to eight shards for each
 /// core, and keeps no block that fills one.
-static INDEX_SHARE_MAX: LazyLock<u64> =
-    LazyLock::new(|| 16 * std::thread::available_parallelism().map_or(1, NonZero::get) as u64);
+fn index_share_max() -> u64 {
+    16 * crate::cores::count() as u64
+}
 
 pub(super) struct Ascending {
     scan: Scan,
@@ -31,7 +32,7 @@ impl Ascending {
         let is_whole = is_only && tree.active_memtable().id() == memtable.id();
         let Some(files) = tree.config.descriptor_table.clone().filter(|_| is_whole) else { return Ok(None) };
 
-        let index_bytes_max = tree.config.cache.capacity() / *INDEX_SHARE_MAX;
+        let index_bytes_max = tree.config.cache.capacity() / index_share_max();
         let span = super::bounds(start, end);
         let mut origins = vec![Origin::Memtable(memtable)];
         for run in version.iter_levels().flat_map(|level| level.iter()) {

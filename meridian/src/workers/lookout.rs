@@ -1,7 +1,7 @@
 //! The thread that samples the workers, and decides when they stand by. It also notices a worker that is stuck in one poll.
-//! It has no timer while all workers are parked.
+//! It has no timer while all workers are parked and none is bound to a core.
 
-use super::standby::Standby;
+use super::{queueing::Queueing, standby::Standby};
 use std::{
     sync::Arc,
     time::{Duration, Instant},
@@ -13,7 +13,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(10);
 const IDLE_LOOKS_MIN: u32 = 5;
 
 /// Ends when `standby` is closed.
-pub(super) fn run(runtime: &Handle, standby: &Arc<Standby>) {
+pub(super) fn run(runtime: &Handle, standby: &Arc<Standby>, mut queueing: Queueing) {
     let (metrics, mut lookout) = (runtime.metrics(), Lookout::default());
     while !standby.is_closed() {
         standby.forget_wakes();
@@ -21,12 +21,18 @@ pub(super) fn run(runtime: &Handle, standby: &Arc<Standby>) {
         match lookout.look(turns.collect(), standby.count()) {
             Some(Order::StandBy) => standby.recruit(runtime),
             Some(Order::Release) => standby.release(),
-            None if lookout.was_idle() => {
+            None if lookout.was_idle() && !queueing.needs_looks() => {
                 let parked = Instant::now();
                 standby.await_wake();
                 lookout.note_skipped(parked.elapsed());
             }
             None => {}
+        }
+
+        if lookout.was_idle() {
+            queueing.note_idle_look();
+        } else {
+            queueing.note_busy_look();
         }
         std::thread::sleep(LOOK_EVERY);
     }

@@ -7,10 +7,17 @@
 //! all workers --- the lookout often finds them all parked ------------------------------> one worker
 //!             <-- that worker goes 2 ms without a pause, or the lookout finds it stuck ---
 //! ```
+//! The lookout also notices when the workers queue for one core beside an idle one, and then binds each to its own for a while.
 
+#[cfg_attr(not(target_os = "linux"), path = "no_affinity.rs")]
+mod affinity;
+mod homes;
+mod queueing;
 mod standby;
 mod lookout;
 
+use homes::Homes;
+use queueing::Queueing;
 use standby::Standby;
 use std::{io, sync::Arc};
 use tokio::runtime::{Builder, Runtime};
@@ -25,12 +32,18 @@ impl Workers {
     /// # Errors
     /// The operating system has no thread to give.
     pub fn start(builder: &mut Builder) -> io::Result<Workers> {
-        let standby = Standby::hook_into(builder);
+        // Its first call must come before any worker is bound.
+        cell::cores::count();
+
+        let (standby, homes) = hook_into(builder);
         let workers = Workers { runtime: builder.build()?, standby: standby.clone() };
 
         let runtime = workers.runtime.handle().clone();
-        if cfg!(tokio_unstable) && runtime.metrics().num_workers() > 1 {
-            txn::watch::thread("lookout", move || lookout::run(&runtime, &standby))?;
+        let count = runtime.metrics().num_workers();
+        if cfg!(tokio_unstable) && count > 1 {
+            homes.set_workers(count);
+            let queueing = Queueing::new(homes);
+            txn::watch::thread("lookout", move || lookout::run(&runtime, &standby, queueing))?;
         }
         Ok(workers)
     }
@@ -38,6 +51,31 @@ impl Workers {
     pub fn block_on<F: Future>(&self, future: F) -> F::Output {
         self.runtime.block_on(future)
     }
+}
+
+/// Without `tokio_unstable` no poll is counted, so no worker stands by, and none has a home.
+fn hook_into(builder: &mut Builder) -> (Arc<Standby>, Arc<Homes>) {
+    let (standby, homes): (Arc<Standby>, Arc<Homes>) = Default::default();
+    builder.on_thread_unpark({
+        let standby = standby.clone();
+        move || standby.note_wake()
+    });
+
+    #[cfg(tokio_unstable)]
+    builder.on_thread_park({
+        let homes = homes.clone();
+        move || {
+            // Only workers park. The threads for blocking work come and go, and would gain little.
+            crate::allocator::keep_freed_blocks();
+            tokio::runtime::worker_index().inspect(|worker| homes.note_park(*worker));
+        }
+    });
+    #[cfg(tokio_unstable)]
+    builder.on_before_task_poll({
+        let standby = standby.clone();
+        move |_| standby.note_poll()
+    });
+    (standby, homes)
 }
 
 impl Drop for Workers {

@@ -15,7 +15,7 @@ use std::{
     },
     time::{Duration, Instant},
 };
-use tokio::runtime::{Builder, Handle};
+use tokio::runtime::Handle;
 
 /// A worker that has run tasks for so long without a pause releases the others.
 const STRETCH_MAX: Duration = Duration::from_millis(2);
@@ -44,23 +44,7 @@ struct State {
 }
 
 impl Standby {
-    /// Without `tokio_unstable` no poll is counted, and so no worker stands by.
-    pub fn hook_into(builder: &mut Builder) -> Arc<Standby> {
-        let standby = Arc::<Standby>::default();
-        builder.on_thread_unpark({
-            let standby = standby.clone();
-            move || standby.note_wake()
-        });
-
-        #[cfg(tokio_unstable)]
-        builder.on_before_task_poll({
-            let standby = standby.clone();
-            move |_| standby.note_poll()
-        });
-        standby
-    }
-
-    fn note_wake(&self) {
+    pub fn note_wake(&self) {
         WOKE_AT.set(Some(Instant::now()));
         POLLS.set(0);
         if !self.has_woken.swap(true, AcqRel) {
@@ -80,7 +64,7 @@ impl Standby {
             .wait_while(&mut self.state.lock(), |state| !state.is_closed && !self.has_woken.load(Relaxed));
     }
 
-    fn note_poll(&self) {
+    pub fn note_poll(&self) {
         POLLS.set(POLLS.get() + 1);
         if self.count() > 0 && WOKE_AT.get().is_none_or(|at| at.elapsed() > STRETCH_MAX) {
             self.release();

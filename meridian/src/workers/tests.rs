@@ -22,7 +22,7 @@ fn builder() -> Builder {
 
 fn without_lookout() -> Workers {
     let mut builder = builder();
-    let standby = Standby::hook_into(&mut builder);
+    let (standby, _) = hook_into(&mut builder);
     Workers { runtime: builder.build().unwrap(), standby }
 }
 
@@ -112,4 +112,46 @@ fn a_runtime_ends_while_workers_stand_by() {
 
     let ending = thread::spawn(|| drop(workers));
     until("the runtime ends", || ending.is_finished());
+}
+
+/// Runs in a thread that has two cores.
+#[cfg(target_os = "linux")]
+fn bind_and_free(cores: &[usize]) {
+    use affinity::{Cores, this_thread};
+
+    let mut builder = builder();
+    let (_, homes) = hook_into(builder.worker_threads(cores.len()));
+    homes.set_workers(cores.len());
+    let runtime = builder.build().unwrap();
+    until("all workers have parked", || !homes.threads().contains(&0));
+    let of_thread = |thread| Cores::of(thread).unwrap().numbers();
+    let of_workers = || homes.threads().into_iter().map(of_thread).collect::<Vec<_>>();
+
+    homes.bind();
+    assert_eq!(of_workers(), [[cores[0]], [cores[1]]]);
+
+    // The thread lives until `_end` is dropped.
+    let ((started, start), (_end, ended)) = (mpsc::channel(), mpsc::channel::<()>());
+    runtime.spawn(async { thread::spawn(move || (started.send(this_thread()), ended.recv())) });
+    let child = start.recv().unwrap();
+    assert_eq!(of_thread(child).len(), 1);
+    homes.bind();
+    assert_eq!(of_thread(child), cores);
+
+    homes.free();
+    assert_eq!(of_workers(), [cores, cores]);
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn each_worker_gets_its_own_core_and_a_thread_that_it_starts_gets_all_back() {
+    use affinity::{Cores, this_thread};
+
+    let on_two_cores = || {
+        if let Some(cores) = Cores::of(this_thread()).unwrap().numbers().get(..2) {
+            Cores::with_numbers(cores).give_to(this_thread());
+            bind_and_free(cores);
+        }
+    };
+    thread::spawn(on_two_cores).join().unwrap();
 }
