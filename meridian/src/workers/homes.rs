@@ -3,9 +3,12 @@
 //! A thread that a bound worker starts inherits its one core. So each call also looks at all other threads of the process, and frees those.
 
 use super::affinity::{Cores, this_thread};
-use std::sync::{
-    OnceLock,
-    atomic::{AtomicI32, Ordering::Relaxed},
+use std::{
+    io,
+    sync::{
+        OnceLock,
+        atomic::{AtomicI32, Ordering::Relaxed},
+    },
 };
 
 /// On more cores Linux goes on looking for an idle one up to a higher load, and a home is more often shared with a foreign process.
@@ -48,27 +51,33 @@ impl Homes {
     }
 
     /// The caller must be no worker, and must not have been started by one.
-    pub fn bind(&self) {
-        assign(&self.threads().into_iter().zip(self.cores().unwrap_or_default()).collect::<Vec<_>>());
+    ///
+    /// # Errors
+    /// The threads cannot be listed, as when the process is out of descriptors. Some may have been changed.
+    pub fn bind(&self) -> io::Result<()> {
+        assign(&self.threads().into_iter().zip(self.cores().unwrap_or_default()).collect::<Vec<_>>())
     }
 
     /// The caller is as for `bind`. A thread that is being started meanwhile may be missed.
-    pub fn free(&self) {
-        assign(&[]);
+    ///
+    /// # Errors
+    /// As `bind`.
+    pub fn free(&self) -> io::Result<()> {
+        assign(&[])
     }
 }
 
 /// Gives these threads their homes, and the caller's cores to each other thread that has only one.
-fn assign(homes: &[(i32, usize)]) {
-    let (Some(all), Ok(tasks)) = (Cores::of(this_thread()), std::fs::read_dir("/proc/self/task")) else {
-        return;
-    };
+fn assign(homes: &[(i32, usize)]) -> io::Result<()> {
+    let all = Cores::of(this_thread()).ok_or(io::ErrorKind::Unsupported)?;
 
-    for thread in tasks.filter_map(|task| task.ok()?.file_name().to_str()?.parse().ok()) {
+    for task in std::fs::read_dir("/proc/self/task")? {
+        let Some(thread) = task?.file_name().to_str().and_then(|name| name.parse().ok()) else { continue };
         match homes.iter().find(|(worker, _)| *worker == thread) {
             Some((_, home)) => Cores::with_numbers(&[*home]).give_to(thread),
             None if Cores::of(thread).is_some_and(|cores| cores.count() == 1) => all.give_back_to(thread),
             None => {}
         }
     }
+    Ok(())
 }

@@ -174,12 +174,18 @@ impl Queueing {
             (Some(reading), Some(before)) => reading.since(&before),
             _ => Finding::Calm,
         };
-        if self.schedule.after(finding, Instant::now()) {
-            self.homes.bind();
+
+        let changed = if self.schedule.after(finding, Instant::now()) {
             self.frees_owed = FREES;
+            self.homes.bind()
         } else if self.frees_owed > 0 {
-            self.homes.free();
-            self.frees_owed -= 1;
+            // One that fails stays owed, or the workers would be bound for good.
+            self.homes.free().map(|()| self.frees_owed -= 1)
+        } else {
+            Ok(())
+        };
+        if let Err(error) = changed {
+            tracing::debug!(%error, "the cores of threads are not changed in this window");
         }
     }
 }

@@ -127,7 +127,7 @@ fn bind_and_free(cores: &[usize]) {
     let of_thread = |thread| Cores::of(thread).unwrap().numbers();
     let of_workers = || homes.threads().into_iter().map(of_thread).collect::<Vec<_>>();
 
-    homes.bind();
+    homes.bind().unwrap();
     assert_eq!(of_workers(), [[cores[0]], [cores[1]]]);
 
     // The thread lives until `_end` is dropped.
@@ -135,10 +135,10 @@ fn bind_and_free(cores: &[usize]) {
     runtime.spawn(async { thread::spawn(move || (started.send(this_thread()), ended.recv())) });
     let child = start.recv().unwrap();
     assert_eq!(of_thread(child).len(), 1);
-    homes.bind();
+    homes.bind().unwrap();
     assert_eq!(of_thread(child), cores);
 
-    homes.free();
+    homes.free().unwrap();
     assert_eq!(of_workers(), [cores, cores]);
 }
 
