@@ -9,7 +9,7 @@ unexport RUSTFLAGS
 TARGET_DIR := $(or $(CARGO_TARGET_DIR),target)
 CARGO := scripts/cargo.sh
 
-.PHONY: help demo bin/meridian test sim sim-schema test-root test-starvation test-queries test-upgrade test-apps test-drivers test-regress accept e2e generate release bench bench-queries bench-schema bench-policies bench-foreign-keys fmt lint clean
+.PHONY: help demo bin/meridian test sim sim-schema test-release test-root test-starvation test-queries test-upgrade test-apps test-drivers test-regress accept e2e generate release bench bench-queries bench-schema bench-policies bench-foreign-keys fmt lint clean
 
 help: ## lists the targets
 	@grep -hE '^[a-zA-Z/_-]+:.*##' Makefile | sed 's/:.*## /\t/' | expand -t 16
@@ -29,6 +29,9 @@ sim: ## seeds of the simulator: SEEDS=N (100), FIRST=N, or SEED=N alone
 
 sim-schema: ## seeds of schema changes in the simulator: SEEDS=N (100), FIRST=N, or SEED=N alone
 	@SEEDS=$(or $(SEEDS),100) $(CARGO) test --workspace --test schema_it --test meridian_it are_whole_under_faults -- --nocapture
+
+test-release: release ## the tests that start the program, with the optimised binary
+	@scripts/test.sh $(TARGET_DIR)/release/meridian
 
 test-root: ## tests that need root: power loss on loop devices, a full disk
 	@scripts/test-root.sh
@@ -63,7 +66,7 @@ e2e: ## scenarios on a real Kubernetes of its own; needs root and Go; ARGS="1 6 
 generate: ## writes the definitions in the chart and the Kustomize base from their sources
 	@e2e-kind/generate
 
-release: ## the optimised binary, in target/release; ARGS=--train renews the profile that guides the compiler
+release: ## the optimised binary, in target/release; ARGS=--train renews its profile; LAYOUT=no leaves out BOLT
 	@scripts/release.sh $(ARGS)
 
 bench: ## Meridian beside PostgreSQL 15, release build; ARGS="--seconds 5 --clients 8 --cases read,update"

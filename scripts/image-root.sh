@@ -6,7 +6,16 @@ binary=$1 dir=$2
 rm -rf "$dir"
 mkdir -p "$dir"/{etc/ssl/certs,tmp,data,certs}
 chmod 1777 "$dir/tmp"
-strip -o "$dir/meridian" "$binary"
+
+# GNU strip succeeds on a binary that BOLT has laid out, but the result crashes.
+strip=strip
+if readelf -S "$binary" | grep '\.bolt\.' >/dev/null; then
+  "$(dirname "$0")/packages.sh" llvm-strip-19=llvm-19
+  strip=llvm-strip-19
+fi
+$strip -o "$dir/meridian" "$binary"
+"$dir/meridian" --version >/dev/null
+
 # As the loader finds them; the kernel's own has no file.
 ldd "$binary" | grep -o '/[^ ]*' | sort -u | while read -r library; do
   mkdir -p "$dir$(dirname "$library")"

@@ -3,12 +3,14 @@
 #   release.sh [--train]
 # The first build compiles our crates twice: with counters, which release/train.sh fills, and then by these counts. Later ones keep
 # the profile, unless --train is given or a dependency has changed. A function that has changed since is optimised as without one.
+# On x86-64 Linux, BOLT then lays out each new binary, unless LAYOUT=no. That takes five minutes and 8 GiB, and drops the line tables.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 [[ $# -eq 0 || $* == --train ]] || { echo "usage: $0 [--train]" >&2; exit 2; }
 release=$(realpath -m "${CARGO_TARGET_DIR:-target}/release")
-# Symbols, by which a profile names its functions, change with these files.
-profile=$release/meridian-$(cat Cargo.toml Cargo.lock rust-toolchain.toml | cksum | cut -d' ' -f1).profdata
+sum() { cat "$@" | cksum | cut -d' ' -f1; }
+# Symbols, by which a profile names its functions, change with these files. A change of rustc.sh needs a whole build too, which cargo does not know.
+profile=$release/meridian-$(sum Cargo.toml Cargo.lock rust-toolchain.toml scripts/release/rustc.sh).profdata
 
 # Cargo does not know of the flags that the wrapper adds, so `forget` must come between two builds with different ones.
 export RUSTC_WORKSPACE_WRAPPER=$PWD/scripts/release/rustc.sh
@@ -40,5 +42,29 @@ train() {
   rm -r "$counts" "$release/meridian-counting"
 }
 
+# BOLT 19 fails on Rust's code for ARM. Source: llvm/llvm-project issues 89549 and 124157.
+wants_layout() { [[ ${LAYOUT:-yes} != no && $(uname -sm) == "Linux x86_64" ]]; }
+
+need_bolt() {
+  scripts/packages.sh llvm-bolt-19=bolt-19 /usr/lib/llvm-19/lib/libbolt_rt_instr.a=libbolt-19-dev llvm-nm-19=llvm-19 && return
+  echo "LAYOUT=no builds without these, and short statements are then a few percent slower" >&2
+  exit 1
+}
+
+# The result is kept under a second name, because each `build` links cargo's own binary to release/meridian again.
+lay_out() {
+  local laid_out profdata
+  laid_out=$release/meridian-$(sum "$release/meridian" scripts/release/*).laid-out
+
+  if [ ! -e "$laid_out" ]; then
+    profdata=$(merger)
+    rm -f "$release"/meridian-*.laid-out
+    PROFDATA=$profdata scripts/release/lay-out.sh "$release/meridian" "$profile" "$laid_out"
+  fi
+  ln -f "$laid_out" "$release/meridian"
+}
+
+if wants_layout; then need_bolt; fi
 [[ -e $profile && $# -eq 0 ]] || train
 build "-Cprofile-use=$profile"
+if wants_layout; then lay_out; fi

@@ -1,16 +1,29 @@
 #!/usr/bin/env bash
 # Every test that needs no root: formatting, the workspace's tests, then real programs against a demo of its own.
+#   test.sh [BINARY]
+# With a binary, such as that of a release, it runs only the tests that start the program, and gives them that one.
 set -euo pipefail
+binary=${1:+$(realpath -e "$1")}
 cd "$(dirname "$0")/.."
 scripts/packages.sh psql=postgresql-client-15 pgbench=postgresql-contrib script=bsdutils zstd=zstd \
   /usr/lib/python3/dist-packages/psycopg=python3-psycopg
 step() { echo "== $1"; }
-step "formatting"
-scripts/cargo.sh fmt --all --check
-step "unit, golden, integration and simulation tests"
-scripts/cargo.sh test --workspace --quiet
+
+if [ -n "$binary" ]; then
+  step "integration tests of $binary"
+  MERIDIAN_UNDER_TEST=$binary scripts/cargo.sh test --workspace --quiet --test meridian_it
+  unset MERIDIAN
+  trap 'rm bin/meridian' EXIT
+  mkdir -p bin && ln -sf "$binary" bin/meridian
+else
+  step "formatting"
+  scripts/cargo.sh fmt --all --check
+  step "unit, golden, integration and simulation tests"
+  scripts/cargo.sh test --workspace --quiet
+  make bin/meridian
+fi
+
 step "psql, pgbench and psycopg against a demo"
-make bin/meridian
 scripts/test-programs.sh
 step "cells and a router as processes of their own, stopped and killed"
 scripts/test-processes.sh

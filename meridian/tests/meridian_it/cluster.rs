@@ -114,7 +114,7 @@ impl Cluster {
     fn launch(&self, cell: &Cell, join: &str) -> Child {
         let log = File::options().create(true).append(true).open(self.dir.join("logs").join(&cell.name));
         let [listen, sql, http] = cell.ports.map(address);
-        let mut command = Command::new(env!("CARGO_BIN_EXE_meridian"));
+        let mut command = crate::binary::command();
         command.args(["cell", "--region", cell.region, "--zone", &cell.name, "--join", join]);
         command.args(["--listen", &listen, "--listen-http", &http, "--memory", "268435456"]);
         command.arg("--certs").arg(self.dir.join("certs/cell"));
@@ -180,7 +180,7 @@ fn free_ports() -> Vec<u16> {
 }
 
 fn succeeds(args: &[&str]) -> bool {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_meridian"));
+    let mut command = crate::binary::command();
     let status = command.args(args).stdout(Stdio::null()).stderr(Stdio::null()).status();
     status.expect("the program starts").success()
 }

@@ -2,7 +2,7 @@
 
 use std::io::{BufRead, BufReader};
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Stdio};
 use std::sync::mpsc;
 use std::time::Duration;
 
@@ -35,7 +35,7 @@ impl Demo {
     }
     /// Over a directory that outlives it; `log` takes standard error.
     pub fn open(data: &Path, options: &[&str], log: Stdio) -> Self {
-        let child = Command::new(env!("CARGO_BIN_EXE_meridian"))
+        let child = crate::binary::command()
             .args([
                 "demo",
                 "--no-sample",

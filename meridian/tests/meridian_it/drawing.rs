@@ -2,14 +2,13 @@
 
 use super::demo::Demo;
 use super::sql::{rows, run};
-use std::process::Command;
 use workload::postgres::connect;
 
 /// The picture, or what the command has said instead.
 fn draw(url: &str, arguments: &[&str]) -> Result<String, String> {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let svg = dir.path().join("plan.svg");
-    let mut command = Command::new(env!("CARGO_BIN_EXE_meridian"));
+    let mut command = crate::binary::command();
     command.args(["explain", "--url", url, "--svg"]).arg(&svg).args(arguments);
 
     let done = command.output().expect("the binary starts");

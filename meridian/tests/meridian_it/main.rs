@@ -8,6 +8,7 @@
 mod advisory_locks;
 mod applications;
 mod backends;
+mod binary;
 mod buckets;
 mod catalogs;
 mod cluster;

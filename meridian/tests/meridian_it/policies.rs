@@ -4,7 +4,6 @@
 use super::demo::Demo;
 use super::sql::{refused, rows, run, table};
 use std::collections::BTreeMap;
-use std::process::Command;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::Receiver;
@@ -103,7 +102,7 @@ async fn modules_are_tested_before_they_are_there(client: &Client) {
 
 async fn the_program_sends_a_module(url: &str, client: &Client) {
     let load = |arguments: &[&str]| {
-        let run = Command::new(env!("CARGO_BIN_EXE_meridian"))
+        let run = crate::binary::command()
             .args(["policy", "load", PREFIX, "--url", url])
             .args(arguments)
             .output()
