@@ -12,6 +12,9 @@ MILLION = 1_000_000
 COLUMNS = "(id int not null, a int, b int, note text)"
 # Beside readers that use all cores the clean-up rests, so a short look would see only its beginning.
 DIGEST_S = 120
+AT_REST_S = 20
+# Longer than a cell waits before it compacts the tables of a load.
+COMPACTION_DELAY_S = 15
 SHAPES = {"primary key": [], "three indexes": ["a", "b"]}
 
 
@@ -78,27 +81,39 @@ def compare(options, servers):
 
 
 def digest(options, servers):
-    """Point reads of 8 clients at rest, and in the turns that follow a load at once."""
+    """Point reads of 8 clients in the turns that follow a load at once, and at rest. The machine's speed drifts, so that is before and after."""
 
-    def turn():
-        tally = short.Tally()
-        short.drive(options, servers.meridian, "read", [3, 3, 2], tally)
-        return tally
+    def turns_for(seconds):
+        tallies, end = [], time.monotonic() + seconds
+        while time.monotonic() < end:
+            tallies.append(short.Tally())
+            short.drive(options, servers.meridian, "read", [3, 3, 2], tallies[-1])
+        return tallies
+
+    def p99_ms(tallies):
+        return short.Tally(times_us=[took for tally in tallies for took in tally.times_us]).percentile_ms(99)
 
     rows = million_rows()
-    before = median(turn().percentile_ms(99) for _ in range(short.TURNS))
+    short.warm_up(options, [servers.meridian])
+    before = turns_for(AT_REST_S)
+
     with servers.meridian.connect() as client:
         client.execute(f"create table digested {COLUMNS}")
         copy(client, "digested", rows * 3)
-    after, end = [], time.monotonic() + DIGEST_S
-    while time.monotonic() < end:
-        after.append(turn())
+    during = turns_for(DIGEST_S)
 
-    ratios = [tally.percentile_ms(99) / before for tally in after]
-    whole = short.Tally(times_us=[took for tally in after for took in tally.times_us])
-    print(f"\np99 of point reads: {before:.3f} ms at rest")
-    print(f"times that in the {DIGEST_S} s after a COPY of three million rows: {whole.percentile_ms(99) / before:.2f}")
-    print("turn by turn:", *(f"{ratio:.1f}" for ratio in ratios))
+    cpu_s = servers.meridian.cpu_s()
+    servers.await_rest()
+    time.sleep(COMPACTION_DELAY_S)
+    servers.await_rest()
+    left_s = servers.meridian.cpu_s() - cpu_s
+    after = turns_for(AT_REST_S)
+
+    at_rest = median(tally.percentile_ms(99) for tally in before + after)
+    print(f"\np99 of point reads at rest: {at_rest:.3f} ms in the median turn, {p99_ms(before):.3f} before and {p99_ms(after):.3f} after")
+    print(f"times that in the {DIGEST_S} s after a COPY of three million rows: {p99_ms(during) / at_rest:.2f}")
+    print("turn by turn:", *(f"{tally.percentile_ms(99) / at_rest:.1f}" for tally in during))
+    print(f"work left after those turns: {left_s:.1f} s of processor time")
 
     # A stall holds up only one read of each client, which no percentile shows.
-    print(f"the slowest read after the COPY: {max(whole.times_us) / 1000:.0f} ms")
+    print(f"the slowest read after the COPY: {max(max(tally.times_us) for tally in during) / 1000:.0f} ms")
