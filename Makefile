@@ -30,8 +30,9 @@ sim: ## seeds of the simulator: SEEDS=N (100), FIRST=N, or SEED=N alone
 sim-schema: ## seeds of schema changes in the simulator: SEEDS=N (100), FIRST=N, or SEED=N alone
 	@SEEDS=$(or $(SEEDS),100) $(CARGO) test --workspace --test schema_it --test meridian_it are_whole_under_faults -- --nocapture
 
-test-release: release ## the tests that start the program, with the optimised binary
-	@scripts/test.sh $(TARGET_DIR)/release/meridian
+test-release: release ## the tests that start the program, with the optimised binary as an image holds it
+	@scripts/image-root.sh $(TARGET_DIR)/release/meridian $(TARGET_DIR)/release/image
+	@scripts/test.sh $(TARGET_DIR)/release/image/meridian
 
 test-root: ## tests that need root: power loss on loop devices, a full disk
 	@scripts/test-root.sh
