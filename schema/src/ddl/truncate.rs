@@ -10,6 +10,7 @@ use catalog::descriptor::ElementState;
 use catalog::rewrite::RewriteStage;
 use catalog::rights::Dependents;
 use datum::Datum;
+use kv::mvcc::LockStrength;
 use planner::parse::ddl::{Ddl, ObjectName, SequenceOptions};
 use planner::{CatalogView, Relation, TableRef};
 use tables::compiled::rewrite::draft::Pages;
@@ -151,11 +152,15 @@ async fn truncate(txn: &Transaction, table: &TableRef) -> SqlResult<()> {
     }
 
     for index in table.descriptor.occupied_indexes() {
+        // A write alone would pass the locks of a lease that has just moved. Only locking reads wait until their holders are known.
+        let is_primary = index.id == table.descriptor.primary.id;
+        let lock = if is_primary { LockStrength::Exclusive } else { LockStrength::None };
+
         for domicile in index.domiciles() {
             let mut span = Some(kv::key::index_span(domicile, table.id, index.id));
             while let Some(next) = span {
                 let options =
-                    ScanOptions { keys_max: PAGE_ENTRIES, values: Values::None, ..Default::default() };
+                    ScanOptions { lock, keys_max: PAGE_ENTRIES, values: Values::None, ..Default::default() };
                 let page = txn.scan(next, options).await.map_err(|error| match error {
                     // It looks into all regions, so no other one is a better place.
                     TxnError::TravelRefused(_) => SqlError::from(error).with_hint(

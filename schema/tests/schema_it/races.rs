@@ -1,6 +1,8 @@
 //! Races that seeds have found, played step by step, because a seed takes another course when the product changes.
 
 use crate::world::{ONE_REGION, in_peace, in_peace_with};
+use kv::{Request, request::AdminTransferLease};
+use sim::cluster::OPEN;
 use std::time::Duration;
 use tokio::time::sleep;
 
@@ -178,5 +180,33 @@ fn a_reader_that_holds_up_the_switch_of_a_job_cannot_wait_for_that_job() {
                 Err(error) => assert_eq!(error.code, "40P01", "after {ms} ms"),
             }
         }
+    });
+}
+
+#[test]
+fn truncate_goes_on_waiting_for_a_locked_row_when_its_lease_moves() {
+    in_peace(ONE_REGION, async |world| {
+        let (holder, emptier) = (world.connect(0, "holder").await, world.connect(1, "emptier").await);
+        holder.lines(TABLE).await;
+        let (id, table) = world.tables().await.remove(0);
+        let key = kv::key::index_span(OPEN, id, table.primary.id).start;
+
+        holder.lines("BEGIN; UPDATE t SET v = 7 WHERE id = 2").await;
+        let move_leases_and_commit = async {
+            let mut moves = 0;
+            for store in world.cluster.stores() {
+                sleep(2 * SETTLE).await;
+                let transfer = AdminTransferLease { key: key.clone(), target_store: store.0 };
+                let sent = world.db.send(vec![Request::AdminTransferLease(transfer)], 5_000).await;
+                moves += u32::from(sent.is_ok());
+            }
+            // One cell has no replica, and one may hold the lease already.
+            assert!(moves >= 2, "{moves}");
+
+            sleep(2 * SETTLE).await;
+            holder.lines("COMMIT").await;
+        };
+        tokio::join!(emptier.lines("TRUNCATE t"), move_leases_and_commit);
+        assert_eq!(holder.lines("SELECT count(*) FROM t").await, ["0"]);
     });
 }
