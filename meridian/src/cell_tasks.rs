@@ -1,6 +1,7 @@
 //! `meridian cell list|drain|decommission|pin|unpin|password|replicas`: what people do to cells that run. The cells answer; the tool asks them.
 
 use crate::remote;
+use anstream::println;
 use anyhow::Context;
 use clap::{Args, Subcommand};
 use proto::{AdminClient, wire};

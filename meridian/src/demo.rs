@@ -7,6 +7,7 @@ use crate::local::{LocalCluster, Place};
 use crate::local_relays::LocalRelays;
 use crate::traffic::Counted;
 use crate::{sample, sql, wan};
+use anstream::println;
 use anyhow::Context;
 use clap::Args;
 use control::driver;

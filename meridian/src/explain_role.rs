@@ -1,6 +1,7 @@
 //! `meridian explain`: draws the plan of a statement.
 
 use crate::drawing::{self, Operator};
+use anstream::println;
 use anyhow::Context;
 use clap::{ArgGroup, Args};
 use std::path::{Path, PathBuf};

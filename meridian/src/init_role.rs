@@ -5,6 +5,7 @@ use anyhow::Context;
 use clap::Args;
 use control::registry;
 use proto::{AdminClient, wire};
+use std::io::Write;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -60,11 +61,14 @@ pub async fn run(options: Options) -> anyhow::Result<()> {
         ..Default::default()
     };
     let reply = AdminClient::connect(&dialer, to, INIT).await?.init(request).await?;
-    println!("cluster {}", registry::hex(&reply.cluster_id));
-    println!("database {}", options.database);
-    println!("user {}", options.user);
+
+    // A password that was not written is lost, so a closed pipe is an error here.
+    let mut out = std::io::stdout();
+    writeln!(out, "cluster {}", registry::hex(&reply.cluster_id))?;
+    writeln!(out, "database {}", options.database)?;
+    writeln!(out, "user {}", options.user)?;
     if given.is_none() {
-        println!("password {password}");
+        writeln!(out, "password {password}")?;
     }
     Ok(())
 }

@@ -38,6 +38,7 @@ mod drawing;
 mod explain_role;
 mod workload_role;
 
+use anstream::{eprintln, print};
 use clap::{Parser, Subcommand};
 use std::process::ExitCode;
 use tokio_util::sync::CancellationToken;

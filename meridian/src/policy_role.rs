@@ -1,5 +1,6 @@
 //! `meridian policy`: sends policy modules to a database.
 
+use anstream::{eprintln, println};
 use anyhow::Context;
 use clap::{Args, Subcommand};
 use datum::functions::string_any::{quote_ident, quote_literal};

@@ -1,5 +1,6 @@
 //! The sample of a new demo: a small bookshop, loaded over the router's own protocol with its progress shown.
 
+use anstream::println;
 use anyhow::Context;
 use router::Router;
 use std::net::SocketAddr;

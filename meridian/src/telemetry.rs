@@ -1,5 +1,6 @@
 //! Logs as text or JSON on standard error, and spans over OTLP where an endpoint is given.
 
+use anstream::eprintln;
 use clap::{Args, ValueEnum};
 use opentelemetry::trace::TracerProvider as _;
 use opentelemetry_sdk::{Resource, trace::SdkTracerProvider};

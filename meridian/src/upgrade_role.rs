@@ -1,6 +1,7 @@
 //! `meridian upgrade status|finish`: shows how far a rolling upgrade is, and ends it.
 
 use crate::cell_tasks::Cluster;
+use anstream::println;
 use catalog::ClusterVersion;
 use clap::{Args, Subcommand};
 use proto::{AdminClient, wire};

@@ -1,5 +1,6 @@
 //! `meridian workload`: writes against any PostgreSQL URL and checks what came of it.
 
+use anstream::println;
 use clap::{Args, Subcommand};
 use std::time::{Duration, Instant};
 use tokio_util::sync::CancellationToken;

@@ -11,6 +11,7 @@ mod backends;
 mod binary;
 mod buckets;
 mod catalogs;
+mod closed_output;
 mod cluster;
 mod column_types;
 mod cost;
