@@ -18,21 +18,26 @@ use std::{
 const WINDOW_LOOKS: u32 = 16;
 const BUSY_LOOKS_MIN: u32 = 3;
 /// Homes are used for so long. A window without them then shows whether they are still needed.
-const STAY: Duration = Duration::from_secs(4);
-/// Long work comes in bursts with rests between them, and at other times in each replica.
+const STAY: Duration = Duration::from_secs(10);
+/// So many windows in a row that speak against homes end them sooner. The kernel counts idle time in ticks, so a single one says little.
+const DOUBTS_MAX: u32 = 3;
+/// Long work comes in bursts with rests between them, and at other times in each replica. One window of it is probably a flush.
 const AFTER_LONG_WORK: Duration = Duration::from_secs(3);
 /// `Homes::free` may miss a thread that is just being started, so it is called in so many windows.
 const FREES: u32 = 2;
 
 /// The workers queue if they wait for this part of the time that they run, while the cores are idle for this part of theirs.
 const WAITED_PER_RUN_MIN: f64 = 0.5;
-const IDLE_MIN: f64 = 0.08;
+const IDLE_MIN: f64 = 0.05;
 /// The other threads of the process do long work if they take this part of a core. The log and the flushes of short writes take half of it.
 const OTHERS_MAX: f64 = 0.3;
 
 /// What a window has shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Finding {
+    /// It was not measured, or the cores were nearly full.
+    Unclear,
+    /// The workers hardly waited.
     Calm,
     Queues,
     /// No core was idle. Perhaps another process does long work.
@@ -78,10 +83,12 @@ impl Reading {
             Finding::LongWork
         } else if self.idle == before.idle {
             Finding::Full
-        } else if waited > ran * WAITED_PER_RUN_MIN && share(self.idle, before.idle) >= IDLE_MIN {
+        } else if waited <= ran * WAITED_PER_RUN_MIN {
+            Finding::Calm
+        } else if share(self.idle, before.idle) >= IDLE_MIN {
             Finding::Queues
         } else {
-            Finding::Calm
+            Finding::Unclear
         }
     }
 }
@@ -101,21 +108,26 @@ fn mean_idle(stat: &str, cores: &[usize]) -> Option<Duration> {
 #[derive(Default)]
 struct Schedule {
     used_until: Option<Instant>,
-    unused_until: Option<Instant>,
+    doubts: u32,
+    /// When long work was last seen, and whether that was within `AFTER_LONG_WORK` of the time before.
+    long_work: Option<(Instant, bool)>,
 }
 
 impl Schedule {
     /// Says whether they are used in the window that begins `now`.
     fn after(&mut self, finding: Finding, now: Instant) -> bool {
         let was_used = self.used_until.is_some();
-        self.used_until.take_if(|until| now >= *until);
-        self.unused_until.take_if(|until| now >= *until);
+        self.long_work.take_if(|(seen, _)| now >= *seen + AFTER_LONG_WORK);
+        self.doubts = if matches!(finding, Finding::Calm | Finding::Full) { self.doubts + 1 } else { 0 };
+        self.used_until.take_if(|until| now >= *until || self.doubts >= DOUBTS_MAX);
 
+        let goes_on = self.long_work.is_some_and(|(_, is_repeated)| is_repeated);
         match finding {
-            Finding::LongWork => (self.used_until, self.unused_until) = (None, Some(now + AFTER_LONG_WORK)),
-            Finding::Full => self.used_until = None,
-            Finding::Queues if !was_used && self.unused_until.is_none() => self.used_until = Some(now + STAY),
-            Finding::Queues | Finding::Calm => {}
+            Finding::LongWork => {
+                (self.used_until, self.long_work) = (None, Some((now, self.long_work.is_some())));
+            }
+            Finding::Queues if !was_used && !goes_on => self.used_until = Some(now + STAY),
+            Finding::Queues | Finding::Unclear | Finding::Calm | Finding::Full => {}
         }
         self.used_until.is_some()
     }
@@ -172,7 +184,7 @@ impl Queueing {
             // Patient work takes too little time to show in the counters.
             _ if txn::background::is_crowded() => Finding::LongWork,
             (Some(reading), Some(before)) => reading.since(&before),
-            _ => Finding::Calm,
+            _ => Finding::Unclear,
         };
 
         let changed = if self.schedule.after(finding, Instant::now()) {
@@ -214,31 +226,30 @@ mod tests {
 
         assert_eq!(finding([40, 40, 50, 20]), Finding::Queues);
         assert_eq!(finding([40, 10, 50, 20]), Finding::Calm);
-        assert_eq!(finding([40, 40, 50, 2]), Finding::Calm);
+        assert_eq!(finding([40, 40, 50, 2]), Finding::Unclear);
         assert_eq!(finding([40, 40, 50, 0]), Finding::Full);
         assert_eq!(finding([40, 40, 90, 20]), Finding::LongWork);
     }
 
-    #[test]
-    fn homes_are_used_for_a_while_and_not_soon_after_long_work() {
+    /// Takes a finding for each second by its first letter, and marks the windows in which homes are used.
+    fn uses(findings: &str) -> String {
         let (mut schedule, start) = (Schedule::default(), Instant::now());
-        let windows = [
-            (Finding::Calm, false),
-            (Finding::Queues, true),
-            (Finding::Calm, true),
-            (Finding::Queues, true),
-            (Finding::Queues, true),
-            (Finding::Queues, false),
-            (Finding::Queues, true),
-            (Finding::Full, false),
-            (Finding::Queues, true),
-            (Finding::LongWork, false),
-            (Finding::Queues, false),
-            (Finding::Queues, false),
-            (Finding::Queues, true),
-        ];
-        for (second, (finding, are_used)) in (0..).zip(windows) {
-            assert_eq!(schedule.after(finding, start + Duration::from_secs(second)), are_used, "{second}");
-        }
+        let all = [Finding::Unclear, Finding::Calm, Finding::Queues, Finding::Full, Finding::LongWork];
+        let mark = |(second, letter)| {
+            let finding = all.into_iter().find(|finding| format!("{finding:?}").starts_with(letter)).unwrap();
+            if schedule.after(finding, start + Duration::from_secs(second)) { '+' } else { '-' }
+        };
+        (0..).zip(findings.chars()).map(mark).collect()
+    }
+
+    #[test]
+    fn homes_last_for_a_while_unless_several_windows_in_a_row_speak_against_them() {
+        assert_eq!(uses("UCFQUUUQQQQQQQQ"), "---++++++++++-+");
+        assert_eq!(uses("QFFQCFUFCFUQ"), "+++++++++--+");
+    }
+
+    #[test]
+    fn long_work_ends_homes_at_once_and_keeps_them_off_if_it_comes_again() {
+        assert_eq!(uses("QLQQQLQLQQQ"), "+-+++-+---+");
     }
 }
