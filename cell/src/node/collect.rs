@@ -26,12 +26,12 @@ use kv::{
     request::{Collect, Header, PushKind},
 };
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::{BTreeMap, BTreeSet, btree_map::Entry},
     sync::{Weak, atomic::Ordering},
     time::Duration,
 };
 use txn::{
-    background::Priority,
+    background::{self, Priority},
     recover::{self, Pushee},
     staged::votes,
 };
@@ -102,10 +102,20 @@ pub(super) async fn run(cell: Weak<Inner>) {
 
 impl Inner {
     /// A range that has not changed since the last look, or was looked at a moment ago, is left in peace.
+    ///
+    /// Beside statements the first look is put off once. A range is new after a load or a start, when other work competes with them too.
     fn may_have_garbage(&self, slot: &Slot) -> bool {
-        let Some(last) = self.collected.lock().get(&slot.replica.range_id()).copied() else { return true };
-        let has_changed = slot.replica.applied().lease_index != last.lease_index;
-        (has_changed || last.has_more_later) && last.at.elapsed() >= self.config.collect_after / 8
+        let (lease_index, at) = (slot.replica.applied().lease_index, tokio::time::Instant::now());
+        let last = match self.collected.lock().entry(slot.replica.range_id()) {
+            Entry::Occupied(last) => *last.get(),
+            Entry::Vacant(none) if background::is_beside_statements() => {
+                *none.insert(Looked { lease_index, at, has_more_later: true })
+            }
+            Entry::Vacant(_) => return true,
+        };
+
+        let has_changed = lease_index != last.lease_index;
+        (has_changed || last.has_more_later) && at - last.at >= self.config.collect_after / 8
     }
 
     /// An empty command is no reason to look at a range again.

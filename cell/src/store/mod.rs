@@ -23,6 +23,7 @@ pub use options::StoreOptions;
 
 use crate::seam::{Draft, Pair, Pairs, Room, StateReader, StateStore, StoreError};
 use ascending::Ascending;
+use brake::Brake;
 use bytes::Bytes;
 use directory::Directory;
 use fjall::{AbstractTree, Database, OwnedWriteBatch, PersistMode, SeqNo, Slice};
@@ -128,12 +129,16 @@ impl FjallStore {
                 tracing::warn!(dir = %dir.display(), torn_bytes, "cut the torn tail of the state journal");
             }
         }
-        let database = Self::open_database(&data, options)?;
+
+        let brake_of_versions = Brake::new(options.worker_threads);
+        let database = Self::open_database(&data, options, &brake_of_versions)?;
         let open = |keyspace| {
             database.keyspace(name(keyspace), || options.of_keyspace(keyspace)).map_err(store_error)
         };
         let [versions, locks, markers, local, store] = Keyspace::ALL.map(open);
         let keyspaces = [versions?, locks?, markers?, local?, store?];
+        brake_of_versions.watch(standard(&keyspaces[Keyspace::Versions as usize]));
+
         Ok(FjallStore {
             keyspaces,
             database: Some(database),
@@ -149,16 +154,28 @@ impl FjallStore {
         })
     }
 
-    fn open_database(data: &Path, options: &StoreOptions) -> Result<Database, StoreError> {
+    fn open_database(
+        data: &Path,
+        options: &StoreOptions,
+        of_versions: &Brake,
+    ) -> Result<Database, StoreError> {
+        let of_versions = of_versions.clone();
+        let brake_of = move |keyspace: &str| {
+            if keyspace == name(Keyspace::Versions) { of_versions.clone() } else { Brake::default() }
+        };
+
         let mut tries = 0;
         loop {
+            let brake_of = brake_of.clone();
             let opened = Database::builder(data)
                 .cache_size(options.cache_bytes)
                 .worker_threads(options.worker_threads.max(1))
                 .max_cached_files(Some(options.open_files_max))
                 .max_journaling_size(options.journal_bytes_max.max(64 << 20))
                 .manual_journal_persist(true)
-                .with_compaction_filter_factories(Arc::new(|_| Some(Arc::new(brake::Brake))))
+                .with_compaction_filter_factories(Arc::new(move |keyspace| {
+                    Some(Arc::new(brake_of(keyspace)))
+                }))
                 .open();
             match opened {
                 // The directory's own lock is ours, so this can only be an earlier instance of this process, going.

@@ -34,7 +34,7 @@ const OLDEST: SeqNo = 0;
 /// Beyond these bounds of level 0 a block goes into the memtable, whose flush starts a compaction. A read asks every table that
 /// overlaps its key, and `backlog` refuses writers at 16 runs.
 const OVERLAPPING_RUNS_MAX: usize = 10;
-const RUNS_MAX: usize = 12;
+pub(super) const RUNS_MAX: usize = 12;
 const TABLES_MAX: usize = 512;
 /// If no table has come for so long, level 0 may keep only so many runs and tables. That leaves room for the next load.
 const SETTLED_AFTER: Duration = Duration::from_secs(10);
@@ -87,7 +87,9 @@ impl FjallStore {
 
     /// Starts the compaction of the runs that a load has left. A store that is only read afterwards would never flush.
     pub(super) fn settle_tables(&self, now: Instant) -> Result<(), StoreError> {
-        if self.last_table.lock().take_if(|last| now >= *last + SETTLED_AFTER).is_none() {
+        // fjall forgets a request for a compaction while another has the tables.
+        let is_compacting = self.database().active_compactions() > 0;
+        if is_compacting || self.last_table.lock().take_if(|last| now >= *last + SETTLED_AFTER).is_none() {
             return Ok(());
         }
 

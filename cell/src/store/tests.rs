@@ -114,8 +114,10 @@ fn pages_and_sectors_lost_in_the_unsynced_tail_lose_no_persisted_row() {
         drop(file);
         let as_it_is = dir.path().join(format!("{seed}-uncut"));
         copy_as_on_disk(&torn, &as_it_is);
-        refused_without_cut +=
-            u32::from(FjallStore::open_database(&as_it_is.join("data"), &StoreOptions::small()).is_err());
+        refused_without_cut += u32::from(
+            FjallStore::open_database(&as_it_is.join("data"), &StoreOptions::small(), &Brake::default())
+                .is_err(),
+        );
         let store = open(&torn);
         cut += u32::from(store.torn_bytes() > 0);
         let applied = store.get(Keyspace::Local, b"applied").unwrap().unwrap();

@@ -27,6 +27,11 @@ const LOOKS: u32 = 6;
 const PAGE_ENTRIES: u64 = 200;
 /// An entry for which the eraser would have to wait longer stays for the next round.
 const WAIT_MS_MAX: u64 = 2_000;
+/// No client waits for the eraser. Under the brake it rests after each block, for so many times as long as that took.
+const REST_PER_WORK: u32 = 3;
+const REST_MAX: Duration = Duration::from_secs(5);
+/// It does not rest for an entry that is so many times `CatalogOptions::erase_after` old, or it could fall behind for ever.
+const RESTING_AGES_MAX: u32 = 10;
 /// How often all descriptors are read until the upgrade to 0.4 is finished: older routers drop objects without queueing them.
 const SURVEY_EVERY_NS: u64 = 3_600 * 1_000_000_000;
 
@@ -214,12 +219,18 @@ async fn erase_in(cx: &Context, entry: &Garbage, domicile: DomicileId) -> SqlRes
     let spans = entry.spans(domicile, stored.as_ref());
     erase_values(&cx.db, entry.id, domicile, &spans).await?;
 
+    let rests_until = entry.since.add_ns((cx.options.erase_after * RESTING_AGES_MAX).as_nanos() as u64);
     let mut erased = 0;
     for whole in &spans {
         let mut unread = Some(whole.clone());
         while let Some(rest) = unread {
+            let begun = Instant::now();
             let (rows, resume) = erase_block(cx, entry, domicile, rest).await?;
             (erased, unread) = (erased + rows, resume);
+
+            if unread.is_some() && cx.brake.is_on() && cx.now() < rests_until {
+                sleep((begun.elapsed() * REST_PER_WORK).min(REST_MAX)).await;
+            }
         }
     }
 

@@ -2,6 +2,7 @@
 //!
 //! Most work yields. On a crowded core that takes it away for milliseconds, which it then makes up for in one go, and statements
 //! wait for that. *Patient* work takes short naps there instead. It ends later, but never holds the core for long.
+//! Work that holds up nobody may also [rest](Paced::rest), which lowers its share.
 
 use super::{kernel, statements};
 use std::cell::Cell;
@@ -20,6 +21,9 @@ const CEDED_MIN: Duration = Duration::from_micros(500);
 /// Patient work alternates between these two. Shorter times cost more in wake-ups than they save.
 const BETWEEN_NAPS: Duration = Duration::from_micros(100);
 const NAP: Duration = Duration::from_micros(600);
+/// Work that rests takes one part in so many of the time.
+const TIME_PER_WORKED_WITH_RESTS: u32 = 30;
+const REST_MAX: Duration = Duration::from_millis(250);
 /// A core that comes back so late counts as crowded for a while.
 const CROWDED_DELAY_MIN: Duration = Duration::from_micros(300);
 const CROWDED_FOR: Duration = Duration::from_millis(30);
@@ -95,6 +99,14 @@ impl Pace {
         (now - self.slice_began >= slice && has_time).then_some(offer)
     }
 
+    /// How long to rest. It is zero unless statements have had the core.
+    fn rest_at(&self, now: Instant) -> Duration {
+        let took = now - self.began;
+        let worked = took.saturating_sub(self.away);
+        let rest = (worked * TIME_PER_WORKED_WITH_RESTS).saturating_sub(took).min(REST_MAX);
+        if self.ceded.is_zero() { Duration::ZERO } else { rest }
+    }
+
     /// A crowd of other background work is no reason for naps, so it asks `wants_patience`.
     fn note_return(
         &mut self,
@@ -132,6 +144,15 @@ impl Paced {
         lengthen_time_slice_once();
         PACE.set(Some(Pace::new(urgency, Instant::now())));
         Paced(())
+    }
+
+    /// Sleeps if statements have crowded the core since the last call. Work that nobody waits for calls it every few milliseconds.
+    pub fn rest(&self) {
+        let Some(pace) = PACE.get() else { return };
+        if statements::are_streaming() {
+            std::thread::sleep(pace.rest_at(Instant::now()));
+        }
+        PACE.set(Some(Pace::new(pace.urgency, Instant::now())));
     }
 }
 
@@ -215,6 +236,17 @@ mod tests {
         let napping = Pace { naps_until: began + CROWDED_FOR, ..Pace::new(Urgency::PATIENT, began) };
         assert!(run(napping, Duration::ZERO, || true).0 < WORK + CROWDED_FOR);
         assert_eq!(run(napping, CROWDED, || false).1, 1);
+    }
+
+    #[test]
+    fn work_rests_only_if_statements_have_had_its_core_and_for_a_bounded_time() {
+        let rest_ms = |worked_ms, away_ms, ceded_ms| {
+            let [worked, away, ceded] = [worked_ms, away_ms, ceded_ms].map(Duration::from_millis);
+            let pace = Pace { away, ceded, ..Pace::new(Urgency::default(), Instant::now()) };
+            pace.rest_at(pace.began + worked + away).as_millis()
+        };
+        assert_eq!([rest_ms(2, 18, 18), rest_ms(2, 90, 90), rest_ms(50, 60, 60)], [40, 0, 250]);
+        assert_eq!([rest_ms(2, 0, 0), rest_ms(2, 18, 0), rest_ms(2, 1, 1)], [0, 0, 57]);
     }
 
     #[test]
