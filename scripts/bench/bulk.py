@@ -13,8 +13,9 @@ COLUMNS = "(id int not null, a int, b int, note text)"
 # Beside readers that use all cores the clean-up rests, so a short look would see only its beginning.
 DIGEST_S = 120
 AT_REST_S = 20
-# Longer than a cell waits before it compacts the tables of a load.
-COMPACTION_DELAY_S = 15
+# Longer than a cell waits before it compacts the tables of a load, and than the rests of the eraser.
+QUIET_S = 20
+QUIET_WAIT_S = 300
 SHAPES = {"primary key": [], "three indexes": ["a", "b"]}
 
 
@@ -103,9 +104,7 @@ def digest(options, servers):
     during = turns_for(DIGEST_S)
 
     cpu_s = servers.meridian.cpu_s()
-    servers.await_rest()
-    time.sleep(COMPACTION_DELAY_S)
-    servers.await_rest()
+    servers.meridian.await_rest(QUIET_WAIT_S, QUIET_S)
     left_s = servers.meridian.cpu_s() - cpu_s
     after = turns_for(AT_REST_S)
 

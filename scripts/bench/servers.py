@@ -39,12 +39,14 @@ class Server:
                     ticks += sum(map(int, fields[11:15]))
         return ticks / os.sysconf("SC_CLK_TCK")
 
-    def await_rest(self, wait_s=REST_WAIT_S):
-        """Waits until it no longer digests what came before."""
+    def await_rest(self, wait_s=REST_WAIT_S, quiet_s=1):
+        """Waits until it no longer digests what came before, for so many seconds in a row."""
+        quiet_for_s = 0
         for _ in range(wait_s):
             before = self.cpu_s()
             time.sleep(1)
-            if self.cpu_s() - before < 0.1:
+            quiet_for_s = quiet_for_s + 1 if self.cpu_s() - before < 0.1 else 0
+            if quiet_for_s == quiet_s:
                 return
         print(f"{self.name} is still at work after {wait_s} s")
 
