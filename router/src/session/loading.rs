@@ -7,7 +7,7 @@ use super::Session;
 use super::as_of::ReadTime;
 use datum::{Datum, TypeId};
 use planner::parse::ddl::{Ddl, Session as Command, TEMPORARY_SCHEMA};
-use planner::{Plan, PlanKind};
+use planner::{CatalogView, Plan, PlanKind};
 use std::sync::Arc;
 use std::time::Duration;
 use tables::SessionCatalog;
@@ -88,12 +88,16 @@ impl Session {
         }
     }
 
-    /// Catches up before a statement that shows the catalog, which another router may have changed a moment ago. Says whether the
-    /// statement must be planned again.
+    /// Catches up before a statement that shows the catalog or misses a table, because another router may have changed it a moment
+    /// ago. Says whether the statement must be planned again.
     pub(super) async fn catch_up_for(&self, plan: &Plan, catalog: &SessionCatalog) -> bool {
-        if self.txn.as_of.is_some() || self.txn.kept_catalog.is_some() || !shows_catalog(plan, catalog) {
+        if self.txn.as_of.is_some() || self.txn.kept_catalog.is_some() {
             return false;
         }
+        if !shows_catalog(plan, catalog) && !truncates_unknown_table(plan, catalog) {
+            return false;
+        }
+
         let newest = Box::pin(tokio::time::timeout(NEWEST_WAIT_MAX, self.services.catalog.refresh())).await;
         matches!(newest, Ok(Ok(newest)) if newest.version != catalog.snapshot.version)
     }
@@ -115,6 +119,13 @@ fn source(plan: &Plan) -> Source {
 
 fn relation_named(catalog: &SessionCatalog, name: &str) -> Option<u32> {
     catalog.virtuals.reg_in(catalog, TypeId::REGCLASS.0, name).ok().flatten()
+}
+
+/// Planning looks up no names of a schema change. The others read the newest catalog when they lock it, but TRUNCATE does not.
+fn truncates_unknown_table(plan: &Plan, catalog: &SessionCatalog) -> bool {
+    let PlanKind::Ddl(ddl) = &plan.kind else { return false };
+    let Ddl::Truncate { names, .. } = &**ddl else { return false };
+    names.iter().any(|name| catalog.relation(name.schema.as_deref(), &name.name).is_none())
 }
 
 pub(super) fn shows_catalog(plan: &Plan, catalog: &SessionCatalog) -> bool {

@@ -186,8 +186,8 @@ fn a_reader_that_holds_up_the_switch_of_a_job_cannot_wait_for_that_job() {
 #[test]
 fn truncate_goes_on_waiting_for_a_locked_row_when_its_lease_moves() {
     in_peace(ONE_REGION, async |world| {
+        world.connect(0, "setup").await.lines(TABLE).await;
         let (holder, emptier) = (world.connect(0, "holder").await, world.connect(1, "emptier").await);
-        holder.lines(TABLE).await;
         let (id, table) = world.tables().await.remove(0);
         let key = kv::key::index_span(OPEN, id, table.primary.id).start;
 
@@ -207,6 +207,17 @@ fn truncate_goes_on_waiting_for_a_locked_row_when_its_lease_moves() {
             holder.lines("COMMIT").await;
         };
         tokio::join!(emptier.lines("TRUNCATE t"), move_leases_and_commit);
-        assert_eq!(holder.lines("SELECT count(*) FROM t").await, ["0"]);
+        assert_eq!(holder.lines("SELECT v FROM t WHERE id = 2").await, [""; 0]);
+    });
+}
+
+#[test]
+fn truncate_finds_a_table_that_another_router_has_just_created() {
+    in_peace(ONE_REGION, async |world| {
+        let (maker, emptier) = (world.connect(0, "maker").await, world.connect(1, "emptier").await);
+        maker.lines(TABLE).await;
+        emptier.lines("TRUNCATE t").await;
+        assert_eq!(maker.lines("SELECT v FROM t WHERE id = 2").await, [""; 0]);
+        assert_eq!(emptier.refusal("TRUNCATE nothing").await, "42P01");
     });
 }
