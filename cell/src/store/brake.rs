@@ -112,6 +112,7 @@ mod tests {
     use super::*;
     use crate::seam::StateStore;
     use kv::{Timestamp, block::BlockBuilder, command::Keyspace};
+    use std::time::{Duration, Instant};
 
     /// A store, and a brake that watches it and lets one compaction rest.
     fn watched(dir: &tempfile::TempDir) -> (FjallStore, Brake) {
@@ -158,6 +159,12 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let (store, brake) = watched(&dir);
         drop(store);
-        assert!(brake.look.get().is_some_and(|look| look().is_none()));
+
+        // fjall's threads may end a moment later.
+        let (look, begun) = (brake.look.get().unwrap(), Instant::now());
+        while look().is_some() {
+            assert!(begun.elapsed() < Duration::from_secs(60), "the tree stays open");
+            std::thread::yield_now();
+        }
     }
 }

@@ -277,8 +277,8 @@ mod tests {
     /// Waits until level 0 is empty.
     fn settle(store: &FjallStore) {
         let begun = Instant::now();
-        store.settle_tables(begun + SETTLED_AFTER).unwrap();
         while store.keyspace(Keyspace::Versions).tree.l0_run_count() > 0 {
+            store.settle_tables(begun + SETTLED_AFTER).unwrap();
             assert!(begun.elapsed() < Duration::from_secs(60), "no compaction has come");
             std::thread::yield_now();
         }
