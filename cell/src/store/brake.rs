@@ -144,6 +144,16 @@ mod tests {
     }
 
     #[test]
+    fn no_compaction_rests_while_level_0_is_overfull() {
+        let rests = [RUNS_MAX, RUNS_MAX + 1].map(|runs| {
+            let brake = Brake::new(SPARE_THREADS + 1);
+            brake.look.get_or_init(|| Box::new(move || Some(runs)));
+            brake.begin().may_rest()
+        });
+        assert_eq!(rests, [true, false]);
+    }
+
+    #[test]
     fn no_compaction_rests_while_threads_are_scarce() {
         let dir = tempfile::tempdir().unwrap();
         let (_store, brake) = watched(&dir);

@@ -118,7 +118,8 @@ impl Schedule {
     fn after(&mut self, finding: Finding, now: Instant) -> bool {
         let was_used = self.used_until.is_some();
         self.long_work.take_if(|(seen, _)| now >= *seen + AFTER_LONG_WORK);
-        self.doubts = if matches!(finding, Finding::Calm | Finding::Full) { self.doubts + 1 } else { 0 };
+        let speaks_against = matches!(finding, Finding::Calm | Finding::Full);
+        self.doubts = if speaks_against { DOUBTS_MAX.min(self.doubts + 1) } else { 0 };
         self.used_until.take_if(|until| now >= *until || self.doubts >= DOUBTS_MAX);
 
         let goes_on = self.long_work.is_some_and(|(_, is_repeated)| is_repeated);
