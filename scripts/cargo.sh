@@ -5,5 +5,4 @@ set -euo pipefail
 [ -x "$HOME/.cargo/bin/cargo" ] && PATH="$HOME/.cargo/bin:$PATH"
 command -v cargo >/dev/null || { echo "missing: Rust, by rustup (rust-toolchain.toml names the version)" >&2; exit 1; }
 unset RUSTFLAGS
-[ -z "${MERIDIAN_CARGO_CONFIG:-}" ] || [ "$1" = fmt ] || set -- "$1" --config "$MERIDIAN_CARGO_CONFIG" "${@:2}"
 exec cargo "$@"
