@@ -7,6 +7,8 @@ use std::path::{Path, PathBuf};
 #[derive(Debug, Default)]
 pub struct Member {
     pub name: String,
+    /// From the root of the workspace.
+    pub folder: String,
     pub dependencies: BTreeSet<String>,
     pub build_dependencies: BTreeSet<String>,
     pub dev_dependencies: BTreeSet<String>,
@@ -15,10 +17,10 @@ pub struct Member {
 /// The root folder of the workspace, seen from this crate's, where cargo runs its tests. A path fixed at build time would
 /// name the clone that built the test.
 pub fn root() -> PathBuf {
-    PathBuf::from("..")
+    PathBuf::from("../..")
 }
 
-/// All members, by folder.
+/// All members, by the names of their packages.
 ///
 /// # Panics
 /// If a manifest cannot be read: the workspace is broken.
@@ -34,7 +36,8 @@ pub fn members(root: &Path) -> BTreeMap<String, Member> {
         .map(|folder| {
             let text = std::fs::read_to_string(root.join(&folder).join("Cargo.toml"))
                 .unwrap_or_else(|e| panic!("{folder}/Cargo.toml: {e}"));
-            (folder, member(&text))
+            let member = Member { folder, ..member(&text) };
+            (member.name.clone(), member)
         })
         .collect()
 }
@@ -81,14 +84,14 @@ pub fn locked(root: &Path) -> BTreeMap<String, BTreeSet<String>> {
     out
 }
 
-/// Everything that `folder` needs to be built, through other members' normal dependencies too.
+/// Everything that the member `name` needs to be built, through other members' normal dependencies too.
 pub fn closure(
-    folder: &str,
+    name: &str,
     members: &BTreeMap<String, Member>,
     locked: &BTreeMap<String, BTreeSet<String>>,
 ) -> BTreeSet<String> {
     let mut seen = BTreeSet::new();
-    let mut todo: Vec<String> = members[folder].dependencies.iter().cloned().collect();
+    let mut todo: Vec<String> = members[name].dependencies.iter().cloned().collect();
     while let Some(name) = todo.pop() {
         if !seen.insert(name.clone()) {
             continue;

@@ -3,7 +3,7 @@
 mod cluster;
 mod copy;
 mod protocol;
-#[path = "../../../txn/tests/txn_it/server.rs"]
+#[path = "../../../../cluster/txn/tests/txn_it/server.rs"]
 #[allow(dead_code)]
 mod server;
 mod statements;

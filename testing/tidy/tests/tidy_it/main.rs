@@ -11,21 +11,18 @@ fn edges() -> BTreeMap<&'static str, &'static [&'static str]> {
 fn a_crate_names_only_those_that_the_map_allows() {
     let root = workspace::root();
     let (members, edges) = (workspace::members(&root), edges());
-    let by_name: BTreeMap<&str, &str> =
-        members.iter().map(|(folder, m)| (m.name.as_str(), folder.as_str())).collect();
-    for (folder, member) in &members {
+    let is_ours = |dep: &&String| members.contains_key(*dep);
+    for (name, member) in &members {
         let allowed =
-            edges.get(folder.as_str()).unwrap_or_else(|| panic!("{folder} is not on the map of tidy::rules"));
-        for dep in member.dependencies.iter().chain(&member.build_dependencies) {
-            if let Some(target) = by_name.get(dep.as_str()) {
-                assert!(allowed.contains(target), "{folder} must not depend on {target}");
-            }
+            edges.get(name.as_str()).unwrap_or_else(|| panic!("{name} is not on the map of tidy::rules"));
+        for target in member.dependencies.iter().chain(&member.build_dependencies).filter(is_ours) {
+            assert!(allowed.contains(&target.as_str()), "{name} must not depend on {target}");
         }
 
-        let in_tests = rules::TEST_EDGES.iter().find(|(of, _)| of == folder).map_or(&[][..], |(_, to)| to);
-        for target in member.dev_dependencies.iter().filter_map(|dep| by_name.get(dep.as_str())) {
-            let is_allowed = allowed.contains(target) || in_tests.contains(target);
-            assert!(is_allowed, "the tests of {folder} must not depend on {target}");
+        let in_tests = rules::TEST_EDGES.iter().find(|(of, _)| of == name).map_or(&[][..], |(_, to)| to);
+        for target in member.dev_dependencies.iter().filter(is_ours) {
+            let is_allowed = allowed.contains(&target.as_str()) || in_tests.contains(&target.as_str());
+            assert!(is_allowed, "the tests of {name} must not depend on {target}");
         }
     }
 }
@@ -34,12 +31,12 @@ fn a_crate_names_only_those_that_the_map_allows() {
 fn light_crates_build_without_what_is_heavy() {
     let root = workspace::root();
     let (members, locked) = (workspace::members(&root), workspace::locked(&root));
-    for folder in rules::LIGHT {
-        let all = workspace::closure(folder, &members, &locked);
-        assert!(members[*folder].dependencies.is_empty() || !all.is_empty());
+    for name in rules::LIGHT {
+        let all = workspace::closure(name, &members, &locked);
+        assert!(members[*name].dependencies.is_empty() || !all.is_empty());
         for heavy in rules::HEAVY {
             let found: Vec<_> = all.iter().filter(|p| p.starts_with(heavy)).collect();
-            assert!(found.is_empty(), "{folder} pulls in {found:?}");
+            assert!(found.is_empty(), "{name} pulls in {found:?}");
         }
     }
     let exec = workspace::closure("exec", &members, &locked);
@@ -50,9 +47,10 @@ fn light_crates_build_without_what_is_heavy() {
 fn pure_crates_have_no_clock_no_randomness_and_no_runtime() {
     let root = workspace::root();
     let members = workspace::members(&root);
-    for folder in rules::PURE {
+    for name in rules::PURE {
+        let folder = &members[*name].folder;
         for impure in rules::IMPURE {
-            assert!(!members[*folder].dependencies.contains(*impure), "{folder} depends on {impure}");
+            assert!(!members[*name].dependencies.contains(*impure), "{folder} depends on {impure}");
         }
         for path in workspace::sources(&root, folder) {
             let text = std::fs::read_to_string(&path).unwrap();
@@ -66,8 +64,8 @@ fn pure_crates_have_no_clock_no_randomness_and_no_runtime() {
 #[test]
 fn each_outside_library_has_one_owner() {
     let root = workspace::root();
-    for folder in workspace::members(&root).keys().filter(|f| *f != "tidy") {
-        for path in workspace::sources(&root, folder) {
+    for member in workspace::members(&root).values().filter(|member| member.name != "tidy") {
+        for path in workspace::sources(&root, &member.folder) {
             let relative = path.strip_prefix(&root).unwrap().to_string_lossy().into_owned();
             let text = std::fs::read_to_string(&path).unwrap();
             let code: Vec<&str> = text.lines().filter(|l| !l.trim_start().starts_with("//")).collect();
@@ -99,9 +97,8 @@ fn names(line: &str, library: &str) -> bool {
 fn rights_have_one_authority() {
     let root = workspace::root();
     let members = workspace::members(&root);
-    let users =
-        members.iter().filter(|(folder, m)| *folder == "catalog" || m.dependencies.contains("catalog"));
-    let sources = users.flat_map(|(folder, _)| workspace::sources(&root, folder));
+    let users = members.values().filter(|m| m.name == "catalog" || m.dependencies.contains("catalog"));
+    let sources = users.flat_map(|member| workspace::sources(&root, &member.folder));
     let sources: Vec<_> = sources.map(|path| (std::fs::read_to_string(&path).unwrap(), path)).collect();
 
     for (field, keepers) in rules::RIGHTS {
@@ -123,8 +120,8 @@ fn names_field(text: &str, field: &str) -> bool {
 #[test]
 fn every_file_says_first_what_it_is() {
     let root = workspace::root();
-    for folder in workspace::members(&root).keys() {
-        for path in workspace::sources(&root, folder) {
+    for member in workspace::members(&root).values() {
+        for path in workspace::sources(&root, &member.folder) {
             let text = std::fs::read_to_string(&path).unwrap();
             let first = text.lines().next().unwrap_or_default();
             if text.trim().is_empty() || first.starts_with("fn main") {
@@ -137,7 +134,7 @@ fn every_file_says_first_what_it_is() {
 
 #[test]
 fn modules_of_schema_exec_and_control_form_no_circle() {
-    for source in ["schema/src", "exec/src", "control/src"] {
+    for source in ["sql/schema/src", "sql/exec/src", "cluster/control/src"] {
         let mut found = tidy::modules::forward_references(&workspace::root().join(source));
         // Statements call each other as their objects depend on each other.
         found.retain(|place| !(place.starts_with("ddl::") && place.contains(" names ddl::")));

@@ -6,7 +6,7 @@
 //!       the first element of every key is the domicile: the set of places that may hold the row
 //! ```
 //! Requests, replies and commands derive `prost::Message`: one spelling for wire, log and memory.
-//! Golden bytes of every encoding are in `kv/tests/kv_it`.
+//! Golden bytes of every encoding are in `cluster/kv/tests/kv_it`.
 
 pub mod block;
 pub mod command;

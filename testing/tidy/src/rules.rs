@@ -1,23 +1,23 @@
 //! The rules: the map of crates, and the one owner of each outside library.
 
-/// A crate may name only those on its right. Crates of later work are known already.
+/// A crate may name only those on its right. Crates go by the names of their packages.
 pub const EDGES: &[(&str, &[&str])] = &[
     ("kv", &[]),
-    ("datum", &[]),
-    ("catalog", &["kv", "datum"]),
-    ("planner", &["kv", "datum", "catalog"]),
-    ("exec", &["datum", "catalog", "planner"]),
     ("proto", &["kv"]),
     ("txn", &["kv", "proto"]),
     ("cell", &["kv", "proto", "txn"]),
     ("control", &["kv", "catalog", "proto", "txn", "cell"]),
-    ("wasm-policies/host", &[]),
-    ("wasm-policies/sdk", &[]),
-    ("wasm-policies/policies", &["wasm-policies/sdk"]),
-    ("wasm-policies/template", &["wasm-policies/sdk"]),
-    ("tables", &["kv", "datum", "catalog", "planner", "proto", "txn", "wasm-policies/host"]),
-    ("schema", &["kv", "datum", "catalog", "planner", "proto", "txn", "wasm-policies/host", "tables"]),
-    ("virtual-catalog", &["kv", "datum", "catalog", "planner", "wasm-policies/host", "tables"]),
+    ("policies", &[]),
+    ("meridian-policy", &[]),
+    ("ready-made-policies", &["meridian-policy"]),
+    ("my-policy", &["meridian-policy"]),
+    ("datum", &[]),
+    ("catalog", &["kv", "datum"]),
+    ("planner", &["kv", "datum", "catalog"]),
+    ("exec", &["datum", "catalog", "planner"]),
+    ("tables", &["kv", "datum", "catalog", "planner", "proto", "txn", "policies"]),
+    ("schema", &["kv", "datum", "catalog", "planner", "proto", "txn", "policies", "tables"]),
+    ("virtual-catalog", &["kv", "datum", "catalog", "planner", "policies", "tables"]),
     (
         "router",
         &[
@@ -27,7 +27,7 @@ pub const EDGES: &[(&str, &[&str])] = &[
             "planner",
             "proto",
             "txn",
-            "wasm-policies/host",
+            "policies",
             "tables",
             "schema",
             "virtual-catalog",
@@ -47,7 +47,7 @@ pub const EDGES: &[(&str, &[&str])] = &[
             "txn",
             "cell",
             "control",
-            "wasm-policies/host",
+            "policies",
             "tables",
             "schema",
             "virtual-catalog",
@@ -59,7 +59,6 @@ pub const EDGES: &[(&str, &[&str])] = &[
     ),
     ("workload", &[]),
     ("sim", &["kv", "proto", "txn", "cell", "control", "workload"]),
-    ("e2e-kind", &["crds", "workload"]),
     ("tidy", &[]),
 ];
 
@@ -79,28 +78,28 @@ pub const IMPURE: &[&str] = &["tokio", "rand", "getrandom", "fjall", "tonic", "f
 
 /// Where the attributes of roles may be named: the one authority, and the code that parses, stores or prints them.
 const ROLE_KEEPERS: &[&str] = &[
-    "catalog/src/rights",
+    "sql/catalog/src/rights",
     "planner/src/parse",
     "planner/src/needs.rs",
-    "schema/src/ddl/role.rs",
-    "schema/src/ddl/membership.rs",
-    "virtual-catalog/src/roles.rs",
+    "sql/schema/src/ddl/role.rs",
+    "sql/schema/src/ddl/membership.rs",
+    "sql/virtual-catalog/src/roles.rs",
 ];
 
 /// Memberships are also references between descriptors, which `schema::rows` locks and verifies.
 const MEMBERSHIP_KEEPERS: &[&str] = &[
-    "catalog/src/rights",
-    "schema/src/rows/references.rs",
-    "schema/src/rows/verify.rs",
-    "schema/src/ddl/role.rs",
-    "schema/src/ddl/membership.rs",
-    "virtual-catalog/src/roles.rs",
+    "sql/catalog/src/rights",
+    "sql/schema/src/rows/references.rs",
+    "sql/schema/src/rows/verify.rs",
+    "sql/schema/src/ddl/role.rs",
+    "sql/schema/src/ddl/membership.rs",
+    "sql/virtual-catalog/src/roles.rs",
 ];
 
 /// A field that says who may do what, and the only places that name it. All others ask `catalog::rights::may`.
 pub const RIGHTS: &[(&str, &[&str])] = &[
-    (".grants", &["catalog/src/rights"]),
-    (".withheld", &["catalog/src/rights"]),
+    (".grants", &["sql/catalog/src/rights"]),
+    (".withheld", &["sql/catalog/src/rights"]),
     (".superuser", ROLE_KEEPERS),
     (".create_role", ROLE_KEEPERS),
     (".bypass_rls", ROLE_KEEPERS),
@@ -116,12 +115,12 @@ pub const OWNERS: &[(&str, &[&str])] = &[
     ("raft_engine::", &["cell/src/log"]),
     ("rustix::", &["cell/src/store"]),
     ("openraft::", &["cell/src/raft"]),
-    ("datafusion", &["exec/src"]),
-    ("pgwire::", &["router/src/wire"]),
+    ("datafusion", &["sql/exec/src"]),
+    ("pgwire::", &["sql/router/src/wire"]),
     ("wasmtime::", &["wasm-policies/host"]),
     ("kube::", &["crds", "operator", "e2e-kind"]),
     ("opentelemetry", &["meridian/src"]),
     ("axum::", &["meridian/src"]),
-    ("adya::", &["workload/src/lists.rs"]),
-    ("turmoil::", &["sim/src"]),
+    ("adya::", &["testing/workload/src/lists.rs"]),
+    ("turmoil::", &["testing/sim/src"]),
 ];
