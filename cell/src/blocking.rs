@@ -13,10 +13,10 @@ use crate::{
     seam::{StateStore, StoreError},
 };
 use kv::command::WriteBatch;
+use runtime::background::{self, Priority, Urgency};
+use runtime::watch;
 use std::sync::{Arc, Weak};
 use tokio::sync::{mpsc, oneshot};
-use txn::background::{self, Priority, Urgency};
-use txn::watch;
 
 /// Jobs that wait for a writer. A range has at most one; further ranges wait as tasks.
 const JOBS_MAX: usize = 1_024;

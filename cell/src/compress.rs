@@ -24,7 +24,7 @@ pub(crate) fn compress(plain: &[u8]) -> Bytes {
         let len = lz4_flex::block::compress_into(chunk, &mut packed).expect("there is room for any chunk");
         out.extend((len as u32).to_le_bytes());
         out.extend_from_slice(&packed[..len]);
-        txn::background::offer_core();
+        runtime::background::offer_core();
     }
     out.into()
 }
@@ -42,7 +42,7 @@ fn try_expand(packed: &[u8]) -> Option<Vec<u8>> {
         let (packed, after) = take_length(rest).and_then(|(len, rest)| rest.split_at_checked(len))?;
         lz4_flex::block::decompress_into(packed, chunk).ok().filter(|len| *len == chunk.len())?;
         rest = after;
-        txn::background::offer_core();
+        runtime::background::offer_core();
     }
     rest.is_empty().then_some(plain)
 }

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! raft, replica --PeerTransport::call--> [stream | function call] --RaftHandler::handle--> the peer's raft
-//! txn ---------txn::CellTransport------> [stream | function call] --KvHandler::handle----> the peer's replica
+//! txn ---------kv_client::CellTransport------> [stream | function call] --KvHandler::handle----> the peer's replica
 //! ```
 //! `server` carries both over streams; [`LocalPeers`] carries them by function call, without serialisation, where
 //! several cells share one process (the demo) and in tests. Both pass `proto::traffic`, which counts what goes between regions.
@@ -242,7 +242,7 @@ impl PeerTransport for LocalPeers {
 }
 
 #[async_trait::async_trait]
-impl txn::CellTransport for LocalPeers {
+impl kv_client::CellTransport for LocalPeers {
     async fn send(&self, store: StoreId, batch: BatchRequest) -> Result<BatchReply, KvError> {
         let (cell, link, verdict) = self.find(StoreId(0), store).map_err(kv_error)?;
         if let Verdict::Delay(time) = verdict {
@@ -250,7 +250,7 @@ impl txn::CellTransport for LocalPeers {
         }
         let class = TrafficClass::of_batch(&batch);
         // As behind a stream, the cell's locks and latches must not depend on whether the caller keeps polling.
-        let handle = move |batch| txn::driven(cell.kv.handle(batch));
+        let handle = move |batch| runtime::driven(cell.kv.handle(batch));
         let answer = if link.crosses() {
             link.note_request(class, &batch);
             let lost = |e| Err(kv_error(e));
@@ -283,7 +283,7 @@ impl txn::CellTransport for LocalPeers {
     }
 }
 
-impl txn::LocalCells for LocalPeers {
+impl kv_client::LocalCells for LocalPeers {
     fn call(
         &self,
         store: StoreId,
@@ -295,11 +295,11 @@ impl txn::LocalCells for LocalPeers {
             let handler = cell.kv.clone();
             cell.own_link.note_local_call(TrafficClass::of_batch(&batch));
             drop(state);
-            return Ok(Box::pin(txn::driven(handler.handle(batch))));
+            return Ok(Box::pin(runtime::driven(handler.handle(batch))));
         }
 
         let local = self.clone();
-        Ok(Box::pin(async move { txn::CellTransport::send(&local, store, batch).await }))
+        Ok(Box::pin(async move { kv_client::CellTransport::send(&local, store, batch).await }))
     }
 }
 
@@ -316,9 +316,9 @@ pub fn kv_error(e: TransportError) -> KvError {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use kv_client::CellTransport;
     use parking_lot::Mutex;
     use tokio::time::Instant;
-    use txn::CellTransport;
 
     #[derive(Default)]
     struct Echo(Mutex<Vec<u8>>);

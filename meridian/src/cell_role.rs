@@ -22,13 +22,13 @@ use kv::{Bytes, StoreId};
 use prometheus::Registry;
 use proto::{Dialer, Peers, TlsFiles, Traffic};
 use router::{Router, RouterOptions, backends::RelayCell};
+use runtime::{Clock, SystemClock, SystemEntropy};
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::{net::TcpListener, task::JoinSet};
 use tokio_util::sync::CancellationToken;
-use txn::{Clock, SystemClock, SystemEntropy};
 
 /// Between two looks whether the cluster is complete.
 const ASK_AGAIN: Duration = Duration::from_millis(500);
@@ -187,8 +187,8 @@ pub async fn run(options: Options, stop: CancellationToken) -> anyhow::Result<()
         relay: relay.clone(),
     };
     let served = server.serve(accept(listener, Some(tls.clone())), closing.clone());
-    let server = txn::watch::spawn("cell server", async {
-        served.await.inspect_err(|why| txn::watch::died("cell server", why))
+    let server = runtime::watch::spawn("cell server", async {
+        served.await.inspect_err(|why| runtime::watch::died("cell server", why))
     });
     tracing::info!(address, resumed, "listening");
 
@@ -278,17 +278,17 @@ async fn live(
     // Dropping the set ends its tasks.
     let mut tasks = JoinSet::new();
     let (member, own, readiness) = (node.clone(), cell.clone(), readiness.clone());
-    tasks.spawn(txn::watch::watched("heartbeat", async move {
+    tasks.spawn(runtime::watch::watched("heartbeat", async move {
         let mut cpu = CpuMeter::start();
         Err(member.keep_registered(&own, || cpu.percent(), || readiness.proved()).await)
     }));
     let (member, own) = (node.clone(), cell.clone());
-    tasks.spawn(txn::watch::watched("idle ranges", async move {
+    tasks.spawn(runtime::watch::watched("idle ranges", async move {
         member.tend_idle_ranges(&own, control::removal::GRACE).await;
         Ok(())
     }));
     let (db, own, lost_after) = (node.db.clone(), cell.clone(), Duration::from_secs(options.lost_after));
-    tasks.spawn(txn::watch::watched("placement driver", async move {
+    tasks.spawn(runtime::watch::watched("placement driver", async move {
         let observe = |view: Option<&View>| match view {
             Some(view) => gauges.set(view),
             None => gauges.clear(),

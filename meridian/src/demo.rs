@@ -198,9 +198,11 @@ async fn start(
         routers.push((region, router, listener));
     }
     let cells = cluster.cells.values().cloned().collect();
-    background
-        .push(txn::watch::spawn("placement", driver::run_here(cells, cluster.home(), cluster.local_cells())));
-    background.push(txn::watch::spawn("idle ranges", cluster.tend_idle_ranges()));
+    background.push(runtime::watch::spawn(
+        "placement",
+        driver::run_here(cells, cluster.home(), cluster.local_cells()),
+    ));
+    background.push(runtime::watch::spawn("idle ranges", cluster.tend_idle_ranges()));
     let registries =
         crate::metrics::of_demo(&cluster, routers.iter().map(|(name, router, _)| (*name, router)))?;
     let readiness = Readiness::new("starting", stop);
@@ -287,9 +289,9 @@ impl Running {
         let mut handles = Vec::new();
         for (region, router, listener) in self.routers {
             handles.push(router.clone());
-            serving.push(txn::watch::spawn("sql listener", async move {
+            serving.push(runtime::watch::spawn("sql listener", async move {
                 if let Err(error) = router.serve(listener).await {
-                    txn::watch::died("sql listener", format_args!("in {region}: {error}"));
+                    runtime::watch::died("sql listener", format_args!("in {region}: {error}"));
                 }
             }));
         }

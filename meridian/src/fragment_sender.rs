@@ -75,7 +75,7 @@ impl FragmentSender for Sender {
                 Cut::Whole(_) | Cut::Regions(_) => cut.slices(&[], &[]),
             })
         });
-        Box::pin(txn::driven(found))
+        Box::pin(runtime::driven(found))
     }
 
     fn send(
@@ -102,7 +102,7 @@ impl FragmentSender for Sender {
             Ok(Some(Sent { answer, cell, outbox, kept: done.drop_guard() }))
         });
         // Operators stop polling at any time, and a read that is under way holds up its transaction's refresh.
-        Box::pin(txn::driven(sent))
+        Box::pin(runtime::driven(sent))
     }
 
     fn give_up(&self) {
@@ -137,7 +137,7 @@ pub fn pages(txn: &Transaction, claim: Claim) -> BoxStream<'static, Result<Vec<u
         let (cell, request) = (cell.clone(), Request::Page { partition: claim.partition, number });
         let page: BoxFuture<'static, _> =
             Box::pin(async move { cell.fetch(request.encode(claim.outbox).into()).await });
-        txn::driven(page)
+        runtime::driven(page)
     };
     stream::iter(0..claim.pages).then(fetch).map_ok(Vec::from).map_err(SqlError::from).boxed()
 }

@@ -6,6 +6,7 @@ use crate::watchdog;
 use axum::{Router, extract::State, http::StatusCode, routing::get};
 use parking_lot::Mutex;
 use prometheus::{Encoder, Registry, TextEncoder, proto::MetricFamily};
+use runtime::{Clock, watch};
 use std::collections::BTreeMap;
 use std::{
     net::SocketAddr,
@@ -14,7 +15,6 @@ use std::{
 };
 use tokio::{net::TcpListener, runtime::Builder};
 use tokio_util::sync::CancellationToken;
-use txn::{Clock, watch};
 
 /// Threads that gather metrics or check readiness at one time.
 const READERS_MAX: usize = 4;

@@ -14,15 +14,15 @@ use control::identity::{Identity, STORE_VERSION, Stores};
 use control::removal::{GRACE, Remover};
 use control::{ControlError, ControlResult};
 use kv::{CellDescriptor, DomicileId, RangeDescriptor, StoreId, key};
+use kv_client::{CellTransport, Distributor, RouteOptions, Sender};
 use prost::Message;
+use runtime::{Clock, SystemClock, SystemEntropy};
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 use tables::policy::TravelPolicies;
-use txn::{
-    CellTransport, Clock, Db, DbOptions, Distributor, RouteOptions, Sender, SystemClock, SystemEntropy,
-};
+use txn::{Db, DbOptions};
 
 /// How long the first lease and leader may take.
 const FIRST_ANSWER: Duration = Duration::from_secs(20);
@@ -262,7 +262,7 @@ impl RangeSeeder for LocalCluster {
 }
 
 fn new_cluster_id() -> String {
-    use txn::Entropy;
+    use runtime::Entropy;
     let id = SystemEntropy.txn_id();
     id.0.iter().map(|b| format!("{b:02x}")).collect()
 }

@@ -120,8 +120,8 @@ pub const STACK_BYTES: usize = 128 << 20;
 
 fn main() -> ExitCode {
     allocator::purge_seldom();
-    let background = txn::background::use_threads(STACK_BYTES);
-    txn::beat::start(txn::PhysicalClock::wall_ns(&txn::SystemClock));
+    let background = runtime::background::use_threads(STACK_BYTES);
+    runtime::beat::start(runtime::PhysicalClock::wall_ns(&runtime::SystemClock));
     proto::tls::install_provider();
     let cli = Cli::parse();
     let mut builder = tokio::runtime::Builder::new_multi_thread();

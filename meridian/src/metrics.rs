@@ -38,7 +38,7 @@ pub fn of_demo<'a>(
 ///
 /// # Errors
 /// The registry has it already: a fault in this program.
-pub fn register_clock(registry: &Registry, clock: Arc<txn::Clock>) -> prometheus::Result<()> {
+pub fn register_clock(registry: &Registry, clock: Arc<runtime::Clock>) -> prometheus::Result<()> {
     let is_trusted = Box::new(move || f64::from(clock.check().is_ok()));
     let help = "1 while the clock agrees with those of the cells";
     registry.register(Box::new(PullingGauge::new("meridian_clock_trusted", help, is_trusted)?))

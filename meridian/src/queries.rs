@@ -218,7 +218,7 @@ impl ScanSource for Rows {
             Err(error) => stream::once(async move { Err(BoxError::from(error)) }).boxed(),
             // Operators and clients stop polling at any time, and a read that is under way holds up its transaction's refresh.
             Ok(cursor) => stream::try_unfold(cursor, |mut cursor| {
-                txn::driven(Box::pin(async move {
+                runtime::driven(Box::pin(async move {
                     Ok(cursor.next().await.map_err(BoxError::from)?.map(|rows| (rows, cursor)))
                 }))
             })
@@ -252,7 +252,7 @@ impl ScanSource for Rows {
         let (schema, name, pinned) =
             (scan.schema.clone(), scan.name.clone(), scan.pinned.with(&client.query.params));
         let rows = async move { catalog.virtuals.scan(&schema, &name, &pinned, &catalog).await };
-        txn::driven(Box::pin(rows)).await.map_err(|e| BoxError::from(SqlError::from(e)))
+        runtime::driven(Box::pin(rows)).await.map_err(|e| BoxError::from(SqlError::from(e)))
     }
     fn lookup(&self, scan: &Scan, env: ScanEnv) -> Result<Option<Arc<dyn exec::Lookup>>, BoxError> {
         let lookup = Lookup::new(scan, env.params, env.slots, env.eval, self.txn.clone())?;
@@ -277,6 +277,6 @@ impl exec::Lookup for TableLookup {
         let found: BoxFuture<'static, _> = Box::pin(async move {
             self.0.find(probes, bounds.key_rows_max, bounds.bytes_max).await.map_err(BoxError::from)
         });
-        Box::pin(txn::driven(found))
+        Box::pin(runtime::driven(found))
     }
 }

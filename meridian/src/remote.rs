@@ -3,10 +3,10 @@
 use anyhow::Context;
 use control::network::StreamNetwork;
 use proto::{Dialer, Peers, TcpDial, TlsFiles};
+use runtime::Clock;
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
-use txn::Clock;
 
 pub use control::network::ASK;
 

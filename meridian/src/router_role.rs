@@ -11,19 +11,18 @@ use clap::Args;
 use control::domiciles::{Domiciles, RemoteSeeder};
 use control::registry;
 use kv::StoreId;
+use kv_client::{CellTransport, Distributor, RemoteCells, RouteOptions, Sender};
 use prometheus::Registry;
 use proto::{AdminClient, Dialer, Peers, Traffic, wire};
 use router::RouterOptions;
+use runtime::{Clock, SystemClock, SystemEntropy};
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
-use txn::{
-    CellTransport, Clock, Db, DbOptions, Distributor, RemoteCells, RouteOptions, Sender, SystemClock,
-    SystemEntropy,
-};
+use txn::{Db, DbOptions};
 
 const ASK_AGAIN: Duration = Duration::from_millis(500);
 /// How often the address book is read again.
@@ -101,7 +100,7 @@ pub async fn run(options: Options, stop: CancellationToken) -> anyhow::Result<()
     crate::metrics::register_clock(&metrics, clock.clone())?;
     let peers = Peers::new(dialer, StoreId(0), status.cluster_id);
     let freshen =
-        txn::watch::spawn("address book", peers.clone().keep_fresh(options.join.clone(), FRESHEN_EVERY));
+        runtime::watch::spawn("address book", peers.clone().keep_fresh(options.join.clone(), FRESHEN_EVERY));
     let transport: Arc<dyn CellTransport> = Arc::new(RemoteCells::new(peers.clone(), None, clock.clone()));
     let route_options = RouteOptions { region: options.region.clone(), ..Default::default() };
     let sender: Arc<dyn Sender> =
@@ -110,7 +109,7 @@ pub async fn run(options: Options, stop: CancellationToken) -> anyhow::Result<()
     let seeder = Arc::new(RemoteSeeder(remote::network(peers.clone(), &options.region, clock.clone())));
     let db = Db::new(sender, clock, Arc::new(SystemEntropy), db_options);
     let domiciles = Domiciles { db: db.clone(), transport, seeder };
-    let proving = txn::watch::spawn("readiness", prove(db.clone(), readiness));
+    let proving = runtime::watch::spawn("readiness", prove(db.clone(), readiness));
     let parts = sql::Parts {
         db,
         domiciles: Arc::new(CatalogDomiciles(Arc::new(domiciles))),
@@ -152,7 +151,7 @@ async fn prove(db: Db, readiness: Arc<Readiness>) {
             Ok(Err(error)) => tracing::warn!(%error, "the system domicile does not answer"),
             Err(_) => tracing::warn!("the system domicile does not answer in time"),
         }
-        txn::beat::tick(FRESHEN_EVERY).await;
+        runtime::beat::tick(FRESHEN_EVERY).await;
     }
 }
 

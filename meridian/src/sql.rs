@@ -56,7 +56,7 @@ pub fn router(parts: Parts, options: RouterOptions) -> (Router, impl Future<Outp
     let upkeep = async move {
         tokio::join!(catalog.run(), sweep, listen, statistics);
     };
-    (router, txn::watch::watched("router upkeep", upkeep))
+    (router, runtime::watch::watched("router upkeep", upkeep))
 }
 
 /// Runs in a cell what routers leave to it. `db` is a client in the cell's region, and `store` its directory.

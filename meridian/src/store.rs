@@ -8,9 +8,9 @@ use cell::{
     store::{FjallStore, StoreOptions},
 };
 use control::identity::Stores;
+use runtime::{PhysicalClock, SystemClock};
 use std::path::Path;
 use std::sync::Arc;
-use txn::{PhysicalClock, SystemClock};
 
 /// Environment variable with which a test shows that without syncs rows are lost. No help text names it.
 const SKIP_SYNC: &str = "MERIDIAN_UNSAFE_SKIP_SYNC";

@@ -2,9 +2,9 @@
 
 use parking_lot::Mutex;
 use prometheus::proto::{Bucket, Counter, Gauge, Histogram, LabelPair, Metric, MetricFamily, MetricType};
+use runtime::watch::{self, Detector, Kind};
 use std::sync::{Arc, LazyLock};
 use tokio::{runtime::Handle, task::JoinHandle, time::Instant};
-use txn::watch::{self, Detector, Kind};
 
 /// A copy, so that probes are answered while the detector's thread is blocked on the log.
 static FOUND: LazyLock<Mutex<Arc<Detector>>> = LazyLock::new(Mutex::default);
@@ -29,7 +29,7 @@ fn run(runtime: &Handle) {
         }
 
         // The pulse wakes a worker, so it comes with the other chores.
-        std::thread::sleep(txn::beat::after(watch::LOOK_EVERY) - Instant::now());
+        std::thread::sleep(runtime::beat::after(watch::LOOK_EVERY) - Instant::now());
         detector.note(watch::waits().look(), watch::deaths());
         *FOUND.lock() = Arc::new(detector.clone());
     }

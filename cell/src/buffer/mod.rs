@@ -24,12 +24,12 @@ use kv::{
 };
 use parking_lot::{Mutex, RwLock};
 use read::{Layers, Snapshot};
+use runtime::{background::Paced, watch};
 use std::{
     sync::{Arc, OnceLock, mpsc},
     thread::JoinHandle,
     time::{Duration, Instant},
 };
-use txn::{background::Paced, watch};
 
 /// A write that takes more memory passes by the buffer: it would hold a thread of the runtime for too long.
 const SMALL_WRITE_BYTES_MAX: usize = 128 << 10;

@@ -158,7 +158,7 @@ impl<S: StateStore> StateStore for CachedStore<S> {
         self.store.ingest(block).map_err(|e| self.fail(e))?;
         for (key, _) in block.iter() {
             self.last_writes.note(key, block.at);
-            txn::background::step();
+            runtime::background::step();
         }
         self.newest.note_block(block);
         Ok(())

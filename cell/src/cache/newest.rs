@@ -143,7 +143,7 @@ impl NewestVersions {
     pub fn note_block(&self, block: &kv::block::Block) {
         let (mut index, mut may_hold, mut absent): (_, _, &[u8]) = (None, false, &[]);
         for (key, version) in block.iter() {
-            txn::background::step();
+            runtime::background::step();
             let of_key = Some(ReadIndexes::index_of(key));
             if index != of_key {
                 (index, may_hold) = (of_key, self.read_indexes.may_hold(key));

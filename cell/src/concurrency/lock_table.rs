@@ -478,14 +478,14 @@ impl Place {
     }
 
     /// Tells `pg_locks` whom this request waits for at the time of asking, up to `count_max` holders.
-    pub fn describer(&self, count_max: usize) -> txn::watch::DescribeLock {
+    pub fn describer(&self, count_max: usize) -> runtime::watch::DescribeLock {
         let (table, key, asker) = (self.table.clone(), self.key.clone(), self.asker);
         let bytes = |id: TxnId| kv::Bytes::copy_from_slice(&id.0);
         Arc::new(move || {
             let state = table.state.lock();
             let entry = state.entries.get(&key)?;
             let want = entry.queue.get(&asker.sequence)?.want;
-            Some(proto::wire::LockWait {
+            Some(runtime::watch::LockWait {
                 waiter: bytes(asker.txn?),
                 holders: entry.blockers(asker, want).take(count_max).map(|h| bytes(h.txn_id)).collect(),
                 table_id: kv::key::split_prefix(&key).ok()?.1,

@@ -2,11 +2,11 @@
 
 use async_trait::async_trait;
 use kv::{Key, KvError, Span, Timestamp, TxnId, key, reply::TxnReply, request::PushKind};
-use std::sync::Arc;
-use txn::{
+use kv_client::{
     Sender, deadlock,
     recover::{self, Pushee},
 };
+use std::sync::Arc;
 
 /// A question about the holder of a lock.
 #[derive(Clone, Debug)]
@@ -64,7 +64,7 @@ pub struct SenderPusher {
 impl Pusher for SenderPusher {
     async fn push(&self, push: Push) -> Result<TxnReply, KvError> {
         if let Some(vote_key) = push.vote_key {
-            let staged = txn::staged::votes::decide(&*self.sender, push.pushee_id, vote_key).await?;
+            let staged = kv_client::staged::votes::decide(&*self.sender, push.pushee_id, vote_key).await?;
             return Ok(kv::staged::as_record(staged.commit_ts));
         }
 

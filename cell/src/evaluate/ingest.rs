@@ -26,7 +26,7 @@ impl Evaluator<'_> {
         let mut block =
             r.block_at(self.input.header.timestamp).map_err(|e| KvError::invalid(e.to_string()))?;
         self.out.adds_data = block.iter().any(|(_, version)| mvcc::is_tombstone(version) != Ok(true));
-        txn::background::offer_core();
+        runtime::background::offer_core();
 
         let mut contested = Vec::new();
         if !r.is_uncontested && !block.entries.is_empty() {
@@ -56,7 +56,7 @@ impl Evaluator<'_> {
             if let Some(conflict) = input.locks.conflict(&block.entries.slice_ref(key), input.asker, want) {
                 return Err(Stop::Conflict { conflicts: vec![conflict], want });
             }
-            txn::background::step();
+            runtime::background::step();
         }
 
         let mut walk = Walk::new(input.reader, span);
@@ -85,7 +85,7 @@ impl Evaluator<'_> {
                     other: other.map(Option::unwrap_or_default),
                 });
             }
-            txn::background::step();
+            runtime::background::step();
         }
         Ok(missing.finish(block.at))
     }

@@ -215,7 +215,7 @@ fn resolved_max(batch: &BatchRequest, now: Timestamp) -> usize {
         _ => false,
     };
     let is_slow =
-        batch.only_resolves() && (txn::background::is_beside_statements() || batch.iter().any(is_fresh));
+        batch.only_resolves() && (runtime::background::is_beside_statements() || batch.iter().any(is_fresh));
     if is_slow { RESOLVED_MAX / BESIDE_STATEMENTS_DIVISOR } else { RESOLVED_MAX }
 }
 

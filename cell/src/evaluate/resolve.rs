@@ -51,7 +51,7 @@ impl Evaluator<'_> {
 
         let may_rest = self.input.header.is_background
             && !self.input.locks.was_met(txn_id)
-            && txn::background::is_crowded();
+            && runtime::background::is_crowded();
         Ok(Reply::Done(DoneReply { count, resume, may_rest }))
     }
 }

@@ -66,7 +66,7 @@ impl Evaluator<'_> {
         while pass.conflicts.len() < CONFLICTS_MAX
             && let Some(write) = writes.next()
         {
-            txn::background::step();
+            runtime::background::step();
             of_key.push(write);
             if writes.peek().is_some_and(|next| next.key == write.key) {
                 continue;

@@ -34,9 +34,9 @@ use kv::{
 };
 use passage::Passage;
 pub use replica::{Applied, Proposal, ProposeError, RangeReplica};
+use runtime::Clock;
 use std::sync::{Arc, atomic::AtomicU64};
 use tokio::time::{Instant, sleep_until};
-use txn::Clock;
 
 /// Evaluations of one batch at most, waits included: each conflict, moved timestamp and lost lease costs one.
 const ATTEMPTS_MAX: usize = 1_000;
@@ -178,7 +178,7 @@ impl Executor {
             Err(queued) => queued,
         };
 
-        let _wait = txn::watch::begin(txn::watch::Kind::Latch, range.id());
+        let _wait = runtime::watch::begin(runtime::watch::Kind::Latch, range.id());
         let _awaited = passage.end_patience();
         Box::pin(self.until(passage.deadline, "latches", queued.granted())).await
     }

@@ -66,7 +66,7 @@ fn validate_block(batch: &BatchRequest, block: &Ingest) -> Result<(), KvError> {
     }
     let checked = block
         .block_at(header.timestamp)
-        .and_then(|versions| versions.check(&block.span, txn::background::step));
+        .and_then(|versions| versions.check(&block.span, runtime::background::step));
     checked.map(drop).map_err(|e| KvError::invalid(e.to_string()))
 }
 

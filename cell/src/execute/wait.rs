@@ -21,9 +21,9 @@ use kv::{
     reply::TxnReply,
     request::{PushKind, WaitPolicy},
 };
+use runtime::watch::{self, Kind, Subject};
 use std::{sync::Arc, time::Duration};
 use tokio::time::Instant;
-use txn::watch::{self, Kind, Subject};
 
 /// How long a request waits for one holder before it asks for its fate: most transactions are done by then.
 const PUSH_AFTER: Duration = Duration::from_millis(50);
@@ -33,7 +33,7 @@ const ANNOUNCED_WITHIN_NS: u64 = 200_000_000;
 /// How often a request asks again.
 const PUSH_EVERY: Duration = Duration::from_millis(250);
 /// Holders of one key through which a circle is looked for. The others move up when these have ended.
-const BLOCKERS_MAX: usize = txn::deadlock::VISITS_MAX / 2;
+const BLOCKERS_MAX: usize = kv_client::deadlock::VISITS_MAX / 2;
 /// A request that meets so many intents of an ended transaction resolves all that lie in their index and range.
 const MANY_INTENTS: usize = 200;
 /// Waiters of one range that look for circles at the full rate.
@@ -187,7 +187,7 @@ impl super::Executor {
         if crowd == 0 || matches!(want, Want::Read(_)) || place.is_first(holder.txn_id) {
             return Duration::ZERO;
         }
-        Duration::from_millis((crowd * CROWD_DELAY_MS).min(txn::deadlock::LOOK_DELAY_MAX_MS))
+        Duration::from_millis((crowd * CROWD_DELAY_MS).min(kv_client::deadlock::LOOK_DELAY_MAX_MS))
     }
 
     /// Looks for a circle, and pushes the holder if that is this request's part.

@@ -31,7 +31,7 @@ impl Completions {
         let ready = Arc::default();
         let completions = Completions { ready: Arc::downgrade(&ready), pipe };
 
-        txn::watch::spawn("log completions", async move {
+        runtime::watch::spawn("log completions", async move {
             while reader.read(&mut [0; 8]).await.is_ok_and(|bytes| bytes > 0) {
                 let taken = std::mem::take(&mut *ready.lock());
                 run(taken);

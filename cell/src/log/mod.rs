@@ -35,6 +35,7 @@ use kv::RangeId;
 use parking_lot::{Condvar, Mutex, RwLock};
 use raft_engine::{Config, MessageExt, ReadableSize, RecoveryMode};
 use raft_proto::eraftpb::Entry;
+use runtime::watch;
 use std::{
     collections::{BTreeMap, VecDeque},
     path::Path,
@@ -46,7 +47,6 @@ use std::{
     thread::JoinHandle,
     time::Duration,
 };
-use txn::watch;
 use writer::Item;
 
 /// Format of the directory, of the entries and of the values' names.

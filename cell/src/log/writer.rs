@@ -7,8 +7,8 @@ use crate::{
 };
 use kv::RangeId;
 use raft_engine::LogBatch;
+use runtime::watch::{self, Kind};
 use std::{collections::VecDeque, sync::atomic::Ordering};
-use txn::watch::{self, Kind};
 
 /// Most bytes of one batch (it may pass it by one submission).
 const BATCH_BYTES_MAX: usize = 8 << 20;

@@ -98,14 +98,14 @@ pub fn resolve(
                 out.resume = Some(Span::new(key, span.end.clone()));
                 break;
             }
-            txn::background::step();
+            runtime::background::step();
             passed += usize::from(!take(key, bytes, left)?);
         }
     }
 
     workspace.put_ascending(versions, outcome.commit_ts);
     for (key, len, lock) in found {
-        txn::background::step();
+        runtime::background::step();
         let is_changed = match lock {
             Some(lock) => resolve_lock(workspace, &key, *lock, len, outcome)?,
             None => {
@@ -134,7 +134,7 @@ fn commit_paged(
 
     let (mut committed_head, mut taken) = (None::<Vec<u8>>, 0);
     let rest = store.take_paged(span, &mut |intent| {
-        txn::background::step();
+        runtime::background::step();
         if committed_head.as_deref() != Some(intent.head()) {
             let commits = LockRecord::decode_from(intent.head()).is_ok_and(|head| outcome.commits(&head));
             committed_head = commits.then(|| intent.head().to_vec());

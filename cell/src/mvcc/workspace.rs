@@ -59,7 +59,7 @@ impl<'a> Workspace<'a> {
     /// Adds a checked block, which later requests of the batch do not read. Only for requests that came with 0.5.
     pub fn put_block(&mut self, block: Block) {
         if !block.entries.is_empty() {
-            self.bytes_delta += block.stored_bytes(txn::background::step) as i64;
+            self.bytes_delta += block.stored_bytes(runtime::background::step) as i64;
             self.blocks.push(block);
         }
     }

@@ -26,7 +26,7 @@ impl Inner {
         if self.is_stopping() {
             return Err(KvError::NotServing(Message::new(format!("{} is stopping", self.config.store_id))));
         }
-        if txn::clock::asks_for_time(&batch) {
+        if kv_client::time::asks_for_time(&batch) {
             return Ok(self.config.clock.tell_time());
         }
         self.check_clock(&batch)?;

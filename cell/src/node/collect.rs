@@ -25,15 +25,15 @@ use kv::{
     key,
     request::{Collect, Header, PushKind},
 };
+use kv_client::{
+    recover::{self, Pushee},
+    staged::votes,
+};
+use runtime::background::{self, Priority};
 use std::{
     collections::{BTreeMap, BTreeSet, btree_map::Entry},
     sync::{Weak, atomic::Ordering},
     time::Duration,
-};
-use txn::{
-    background::{self, Priority},
-    recover::{self, Pushee},
-    staged::votes,
 };
 
 /// Time between two passes.
@@ -129,7 +129,7 @@ impl Inner {
     pub(super) async fn oldest_held(&self) -> Result<Timestamp, KvError> {
         self.config.clock.check()?;
         let Some(sender) = self.sender() else { return Ok(Timestamp::MAX) };
-        let held = txn::history::oldest_held(&*sender, self.config.clock.now().to_timestamp()).await;
+        let held = kv_client::holds::oldest_held(&*sender, self.config.clock.now().to_timestamp()).await;
         held.inspect_err(|error| tracing::debug!(%error, "old versions are collected later"))
     }
 
@@ -246,7 +246,7 @@ impl Inner {
 
 /// Finishes one record, unless it needs other domiciles that were `silent` in this pass. If it fails, returns those that it needs.
 async fn finish(
-    sender: &dyn txn::Sender,
+    sender: &dyn kv_client::Sender,
     record_key: &Key,
     record: &TxnRecord,
     silent: &BTreeSet<Vec<u32>>,

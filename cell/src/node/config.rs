@@ -11,9 +11,9 @@ use futures::future::BoxFuture;
 use kv::{
     BatchReply, BatchRequest, KvError, StoreId, error::Message, program::ProgramRunner, travel::TravelPolicy,
 };
+use kv_client::Sender;
 use parking_lot::RwLock;
 use std::{sync::Arc, time::Duration};
-use txn::Sender;
 
 /// Room for what goes on when writes are refused: memtables that are flushed, compactions, log files.
 pub const DISK_RESERVE_BYTES: u64 = 512 << 20;
@@ -34,7 +34,7 @@ impl Evaluate for Executor {
 }
 
 /// Evaluators that are executors, which reach other ranges through `sender`.
-pub fn executors(clock: Arc<txn::Clock>, sender: LateSender, faults: Arc<Faults>) -> MakeEvaluator {
+pub fn executors(clock: Arc<runtime::Clock>, sender: LateSender, faults: Arc<Faults>) -> MakeEvaluator {
     let pusher: Arc<dyn Pusher> = Arc::new(SenderPusher { sender: Arc::new(sender) });
     Arc::new(move |replica, concurrency| {
         Executor::new(replica, concurrency, clock.clone(), pusher.clone(), faults.clone())
@@ -71,7 +71,7 @@ pub struct CellConfig {
     pub store_id: StoreId,
     pub state: Arc<dyn StateStore>,
     pub log: Arc<dyn LogStore>,
-    pub clock: Arc<txn::Clock>,
+    pub clock: Arc<runtime::Clock>,
     pub peers: Arc<dyn PeerTransport>,
     pub evaluator: MakeEvaluator,
     /// The cell's own way to other ranges; set later by `Cell::set_sender`.
@@ -101,7 +101,7 @@ pub struct CellConfig {
     pub programs: Option<Arc<dyn ProgramRunner>>,
     pub program_limits: ProgramLimits,
     /// Runs parts of transactions of other regions; `None`: they are refused.
-    pub task_host: Option<Arc<txn::TaskHost>>,
+    pub task_host: Option<Arc<dyn kv_client::TaskServer>>,
 }
 
 impl CellConfig {
@@ -110,7 +110,7 @@ impl CellConfig {
         store_id: StoreId,
         state: Arc<dyn StateStore>,
         log: Arc<dyn LogStore>,
-        clock: Arc<txn::Clock>,
+        clock: Arc<runtime::Clock>,
         peers: Arc<dyn PeerTransport>,
     ) -> CellConfig {
         let sender = LateSender::default();
@@ -122,7 +122,7 @@ impl CellConfig {
         store_id: StoreId,
         state: Arc<dyn StateStore>,
         log: Arc<dyn LogStore>,
-        clock: Arc<txn::Clock>,
+        clock: Arc<runtime::Clock>,
         peers: Arc<dyn PeerTransport>,
         evaluator: MakeEvaluator,
     ) -> CellConfig {

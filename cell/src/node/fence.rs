@@ -1,10 +1,10 @@
-//! What a cell does while its clock is not trusted (`txn::clock`): it serves nothing, and lets others lead its groups.
+//! What a cell does while its clock is not trusted (`runtime::clock`): it serves nothing, and lets others lead its groups.
 //!
 //! Its replicas go on voting and appending, because Raft needs no wall clock.
 
 use super::{Inner, Slot};
 use kv::{BatchRequest, KvError, error::Message};
-use txn::clock::Role;
+use runtime::clock::Role;
 
 impl Inner {
     /// # Errors

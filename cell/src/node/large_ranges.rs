@@ -8,9 +8,9 @@ use super::{Inner, Slot};
 use crate::replica::Replica;
 use kv::{Key, KvError, RangeId, key::prefix_end, split::SplitPolicy};
 use parking_lot::Mutex;
+use runtime::background::Urgency;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::time::{Instant, timeout};
-use txn::background::Urgency;
 
 /// How long a split waits for the catalog to name a place.
 const PLACE_WAIT_MAX: Duration = Duration::from_secs(3);

@@ -63,6 +63,7 @@ use crate::{
 };
 use futures::future::BoxFuture;
 use kv::{BatchReply, BatchRequest, KvError, RangeDescriptor, RangeId, StoreId, request::Header};
+use kv_client::Sender;
 use parking_lot::{Mutex, RwLock};
 use reserve::{DiskLevel, DiskStatus};
 use std::{
@@ -78,7 +79,6 @@ use tokio::{
     sync::{Notify, Semaphore},
     task::JoinHandle,
 };
-use txn::Sender;
 
 /// Why a cell or a range was not started or made.
 #[derive(Debug, thiserror::Error)]
@@ -194,14 +194,14 @@ impl Cell {
             }
             inner.look_at_clock();
             let tasks = [
-                txn::watch::spawn("maintain", maintain::run(Arc::downgrade(&inner))),
-                txn::watch::spawn("persist", persist::run(Arc::downgrade(&inner))),
-                txn::watch::spawn("publish", publish::run(Arc::downgrade(&inner))),
-                txn::watch::spawn("collect", collect::run(Arc::downgrade(&inner))),
-                txn::watch::spawn("closing", closing::run(Arc::downgrade(&inner))),
-                txn::watch::spawn("roll call", roll_call::run(Arc::downgrade(&inner))),
+                runtime::watch::spawn("maintain", maintain::run(Arc::downgrade(&inner))),
+                runtime::watch::spawn("persist", persist::run(Arc::downgrade(&inner))),
+                runtime::watch::spawn("publish", publish::run(Arc::downgrade(&inner))),
+                runtime::watch::spawn("collect", collect::run(Arc::downgrade(&inner))),
+                runtime::watch::spawn("closing", closing::run(Arc::downgrade(&inner))),
+                runtime::watch::spawn("roll call", roll_call::run(Arc::downgrade(&inner))),
             ];
-            inner.tasks.lock().push(txn::watch::spawn("reserve", reserve::run(Arc::downgrade(&inner))));
+            inner.tasks.lock().push(runtime::watch::spawn("reserve", reserve::run(Arc::downgrade(&inner))));
             inner.tasks.lock().extend(tasks);
             Ok(Cell { inner })
         })

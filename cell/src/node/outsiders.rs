@@ -8,8 +8,8 @@ use kv::{
     reply::Row,
     request::{ResolveIntent, Scan},
 };
+use kv_client::Sender;
 use prost::Message;
-use txn::Sender;
 
 impl Inner {
     pub(super) async fn serve_outsider(&self, mut batch: BatchRequest) -> Result<BatchReply, KvError> {
@@ -61,7 +61,7 @@ impl Inner {
                 rest.extend(done.resume.take().map(|span| ResolveIntent { span, ..resolution }));
             }
         }
-        txn::resolve_intents(&self.sender, rest).await?;
+        kv_client::resolve_intents(&self.sender, rest).await?;
         Ok(reply)
     }
 

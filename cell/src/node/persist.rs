@@ -29,7 +29,7 @@ const PURGE_WAIT: Duration = Duration::from_secs(2);
 pub(super) async fn run(cell: Weak<Inner>) {
     loop {
         let Some(every) = cell.upgrade().map(|i| i.config.persist_every) else { return };
-        txn::beat::pause(every).await;
+        runtime::beat::pause(every).await;
         let Some(inner) = cell.upgrade() else { return };
         if let Err(e) = once(&inner).await {
             tracing::error!(store = %inner.config.store_id, "state was not made durable: {e}");

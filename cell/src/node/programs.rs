@@ -19,9 +19,9 @@ use kv::{
     reply::{Row, ScanReply},
     request::Scan,
 };
+use runtime::background;
 use std::{sync::Arc, time::Duration};
 use tokio::time::Instant;
-use txn::background;
 
 /// Bytes of the first page, which is read on a thread that serves statements.
 const FIRST_PAGE_BYTES_MAX: u64 = 128 << 10;

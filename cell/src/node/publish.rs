@@ -10,13 +10,13 @@ use kv::{
     BatchRequest, Bytes, Key, KvError, RangeDescriptor, Reply, Request, key,
     request::{ConditionalPut, Get, Header},
 };
+use kv_client::Sender;
 use prost::Message;
 use std::{
     collections::BTreeSet,
     sync::{Arc, Weak},
     time::Duration,
 };
-use txn::Sender;
 
 /// After a failure, and between two looks without one.
 const RETRY: Duration = Duration::from_millis(500);

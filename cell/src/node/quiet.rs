@@ -6,12 +6,12 @@
 use super::{Cell, Inner, Slot};
 use crate::replica::{Activity, Replica};
 use kv::DomicileId;
+use runtime::beat;
 use std::{
     sync::{Weak, atomic::Ordering},
     time::Duration,
 };
 use tokio::time::timeout_at;
-use txn::beat;
 
 /// Between two looks of a quiet cell, and so between two heartbeats of its leaders.
 pub(super) const EVERY: Duration = Duration::from_secs(1);

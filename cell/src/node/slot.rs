@@ -3,8 +3,8 @@
 use super::Evaluate;
 use crate::{execute::asks_only, replica::Replica};
 use kv::{BatchReply, BatchRequest, KvError, Lease, RangeDescriptor, ReplicaId, Request, StoreId, Timestamp};
+use runtime::background::{self, Priority, Urgency};
 use std::sync::Arc;
-use txn::background::{self, Priority, Urgency};
 
 #[derive(Clone)]
 pub(crate) struct Slot {

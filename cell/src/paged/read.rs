@@ -108,7 +108,7 @@ fn of_layer<'a>(reader: &'a (impl StateReader + ?Sized), layer: Arc<Layer>, mut 
 
             let page = if left.reverse { layer.before(&left.end) } else { layer.reaching(&left.start) };
             let page = page.filter(|page| page.first < left.end && page.last >= left.start)?;
-            txn::background::offer_core();
+            runtime::background::offer_core();
             let read = page.load(reader).map(|content| content.map(|content| rows_of(&content, &left)));
             if left.reverse {
                 left.end = page.first.to_vec();

@@ -27,14 +27,14 @@ impl PagedStore {
 
     pub(super) fn write_with_pages(&self, batches: &[&WriteBatch]) -> Result<(), StoreError> {
         let _alone = self.changing.try_lock().unwrap_or_else(|| {
-            let _awaited = txn::background::Awaited::begin();
+            let _awaited = runtime::background::Awaited::begin();
             self.changing.lock()
         });
 
         let singles = Vec::with_capacity(batches.iter().map(|batch| batch.len()).sum());
         let mut change = Change { singles, ..Change::default() };
         for write in batches.iter().flat_map(|batch| batch.iter()) {
-            txn::background::step();
+            runtime::background::step();
             let write = write.map_err(|e| StoreError::Corrupt(format!("write batch: {e}")))?;
             if let Some(page) = IntentPage::of(&write) {
                 change.settle_singles(self)?;
@@ -102,7 +102,7 @@ impl<'a> Change<'a> {
                 let end = rest.partition_point(|single| page.last >= single.write.key);
                 self.take_out(store, page, &mut rest[start..end])?;
                 rest = &mut rest[end..];
-                txn::background::offer_core();
+                runtime::background::offer_core();
             }
         }
 

@@ -53,7 +53,7 @@ pub struct CellPace {
 
 impl Default for CellPace {
     fn default() -> CellPace {
-        CellPace { first_slot: txn::beat::first(), round_trips: Mutex::default(), rounds: Arc::default() }
+        CellPace { first_slot: runtime::beat::first(), round_trips: Mutex::default(), rounds: Arc::default() }
     }
 }
 

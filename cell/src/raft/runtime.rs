@@ -27,7 +27,7 @@ use tokio::{sync::oneshot, time::Instant};
 const PASSES_MAX: usize = 16;
 
 /// All groups of a cell tick at the same moments, so an idle cell wakes seldom and its heartbeats share frames.
-pub(super) const TICK: Duration = txn::beat::PERIOD;
+pub(super) const TICK: Duration = runtime::beat::PERIOD;
 
 type Task = BoxFuture<'static, ()>;
 

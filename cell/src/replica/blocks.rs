@@ -16,8 +16,8 @@ use kv::{
     command::{Keyspace, WriteBatch},
     key, mvcc,
 };
+use runtime::background::{self, Priority, Urgency};
 use std::{io, pin::pin};
-use txn::background::{self, Priority, Urgency};
 
 /// By range: the timestamp of the newest version that a snapshot has replaced. It counts for all ranges, because ranges split.
 const REPLACED: &[u8] = b"replaced/";

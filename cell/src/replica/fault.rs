@@ -7,9 +7,9 @@
 use super::Replica;
 use crate::{panics, raft::WatchReceiver};
 use kv::KvError;
+use runtime::watch::{self, Kind};
 use std::{fmt::Display, sync::atomic::Ordering, time::Duration};
 use tokio::time::Instant;
-use txn::watch::{self, Kind};
 
 /// A group that owes a sign of life for this long gets no more messages: they would only pile up in memory.
 const SILENT_MAX: Duration = Duration::from_secs(5);

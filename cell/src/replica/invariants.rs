@@ -106,7 +106,7 @@ pub(super) fn command(command: &Command, range: &RangeDescriptor) -> Result<(), 
 
 fn writes(flat: &Bytes, span: &Span) -> Result<(), Violation> {
     for write in WriteIter::new(flat) {
-        txn::background::step();
+        runtime::background::step();
         let write = write?;
         let key = match write.keyspace {
             Keyspace::Versions => mvcc::split_version_key(write.key)?.0,

@@ -4,8 +4,8 @@ use super::Replica;
 use crate::raft::{Entry, EntryPayload, WatchReceiver};
 use kv::{Bytes, Lease, Timestamp, command::Command};
 use prost::Message;
+use runtime::background::{Priority, Urgency};
 use std::time::Duration;
-use txn::background::{Priority, Urgency};
 
 /// Entries of so many bytes, which may be compressed, take too long for a worker of the runtime.
 const LARGE_RUN_BYTES_MIN: usize = 128 << 10;

@@ -15,12 +15,12 @@ use kv::{
     command::{COMMAND_VERSION, Change, Command, LeaseChange},
     error::Message,
 };
+use runtime::clock::ClockFault;
 use std::{
     sync::{Arc, atomic::Ordering},
     time::Duration,
 };
 use tokio::time::Instant;
-use txn::clock::ClockFault;
 
 /// How long a request waits for a lease: an old one may have to expire, a leader may have to be elected.
 const ACQUIRE_WAIT: Duration = Duration::from_millis(5_000);
@@ -102,7 +102,7 @@ impl Replica {
     /// See `RangeReplica::acquire_lease`.
     pub(super) async fn get_lease(&self, at: Timestamp) -> Result<Arc<Lease>, KvError> {
         self.used.store(true, Ordering::Relaxed);
-        let _wait = txn::watch::begin(txn::watch::Kind::Lease, self.range_id);
+        let _wait = runtime::watch::begin(runtime::watch::Kind::Lease, self.range_id);
         let until = Instant::now() + ACQUIRE_WAIT;
         let mut elected: Option<Instant> = None;
         let mut leaderless: Option<Instant> = None;

@@ -56,6 +56,7 @@ use kv::{
 };
 use parking_lot::{Mutex, RwLock};
 use proposals::{Fate, Proposals};
+use runtime::background::Priority;
 use state::{AppliedState, LeaseState, LocalState};
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -67,7 +68,6 @@ use std::{
     time::Duration,
 };
 use tokio::sync::watch;
-use txn::background::Priority;
 
 /// Length of an expiration lease.
 pub const LEASE: Duration = Duration::from_secs(3);
@@ -77,13 +77,13 @@ pub struct Shared {
     pub store_id: StoreId,
     pub state: Arc<dyn StateStore>,
     pub log: Arc<dyn LogStore>,
-    pub clock: Arc<txn::Clock>,
+    pub clock: Arc<runtime::Clock>,
     pub transport: Arc<dyn PeerTransport>,
     pub raft_config: Arc<raft::Config>,
     pub network_counters: Arc<NetworkCounters>,
     pub counters: Counters,
     /// Leases that start up to the greatest clock offset after it may be from before this process: they are not used.
-    pub process_start: txn::clock::Moment,
+    pub process_start: runtime::clock::Moment,
     /// Stores whose disk reserve is met, with what to say: ranges that lie on them take no data.
     pub full: RwLock<BTreeMap<StoreId, String>>,
     /// What the state store is behind with, as of the last look: leaseholders here take no new rows meanwhile.
@@ -181,7 +181,7 @@ impl Shared {
         store_id: StoreId,
         state: Arc<dyn StateStore>,
         log: Arc<dyn LogStore>,
-        clock: Arc<txn::Clock>,
+        clock: Arc<runtime::Clock>,
         transport: Arc<dyn PeerTransport>,
         seed: u64,
         blocking: Blocking,

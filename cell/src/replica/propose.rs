@@ -16,10 +16,10 @@ use kv::{
     error::Message,
 };
 use prost::Message as _;
+use runtime::background::Priority;
+use runtime::watch::{self, Kind};
 use std::{sync::atomic::Ordering, time::Duration};
 use tokio::{sync::oneshot, time::Instant};
-use txn::background::Priority;
-use txn::watch::{self, Kind};
 
 /// How long a proposal waits for its replica to become leader (again) before the sender is sent elsewhere.
 const LEADERSHIP_WAIT: Duration = Duration::from_millis(1_500);

@@ -83,7 +83,7 @@ pub fn accept(
 ) -> ReceiverStream<io::Result<ServerSocket>> {
     let (ready, sockets) = mpsc::channel(HANDSHAKES_MAX);
     let mut handshakes: VecDeque<JoinHandle<()>> = VecDeque::new();
-    txn::watch::spawn("accept", async move {
+    runtime::watch::spawn("accept", async move {
         loop {
             let accepted = tokio::select! {
                 biased;

@@ -14,8 +14,8 @@ use kv::{
 };
 use prost::Message;
 use proto::wire::RaftMessage;
+use runtime::background::Priority;
 use std::{future::ready, sync::Arc};
-use txn::background::Priority;
 
 /// A larger batch gets a task, which also decodes it. A background thread encodes a larger reply to a background batch.
 const SHORT_BYTES_MAX: usize = 16 << 10;
@@ -26,7 +26,7 @@ const SHORT_REQUESTS_MAX: usize = 32;
 pub(super) struct KvCalls {
     pub handler: Arc<dyn KvHandler>,
     pub peer: PeerInfo,
-    pub clock: Arc<txn::Clock>,
+    pub clock: Arc<runtime::Clock>,
 }
 
 impl KvCalls {

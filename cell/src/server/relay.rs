@@ -79,7 +79,7 @@ impl Relay {
             mailbox.listened = listened;
             mailbox.arrived.clone()
         };
-        let _ = timeout_at(proto::beat::after(proto::RELAY_WAIT), arrived.notified()).await;
+        let _ = timeout_at(runtime::beat::after(proto::RELAY_WAIT), arrived.notified()).await;
 
         let mut state = self.0.lock();
         let Some(mailbox) = state.by_router.get_mut(&router) else { return Vec::new() };
@@ -91,7 +91,11 @@ impl Relay {
     async fn ask(&self, from: u64, ask: &RelayAsk) -> RelayReply {
         let mut reply = RelayReply::default();
         if ask.wants_lock_waits {
-            reply.lock_waits = txn::watch::waits().lock_waits();
+            let to_wire = |wait: runtime::watch::LockWait| {
+                let runtime::watch::LockWait { waiter, holders, table_id, strength, waited_us } = wait;
+                proto::wire::LockWait { waiter, holders, table_id, strength, waited_us }
+            };
+            reply.lock_waits = runtime::watch::waits().lock_waits().into_iter().map(to_wire).collect();
         }
 
         let (routers, answers): (Vec<_>, Vec<_>) = self.post(from, ask).into_iter().unzip();

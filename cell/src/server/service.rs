@@ -40,7 +40,7 @@ pub struct CellServer {
     pub peers: Arc<Peers>,
     pub callers: Callers,
     /// Its reading goes with every error.
-    pub clock: Arc<txn::Clock>,
+    pub clock: Arc<runtime::Clock>,
     /// A router of the same process calls it directly.
     pub relay: Relay,
 }
@@ -107,7 +107,7 @@ impl CellServer {
 
 struct Streams {
     kv: Arc<dyn KvHandler>,
-    clock: Arc<txn::Clock>,
+    clock: Arc<runtime::Clock>,
     raft: Arc<dyn Handle>,
     peers: Arc<Peers>,
     callers: Callers,

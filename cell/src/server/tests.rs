@@ -12,6 +12,7 @@ use kv::{
     BatchReply, BatchRequest, CellDescriptor, Header, KvError, RangeDescriptor, RangeId, ReplicaId, StoreId,
     error::Message as Text,
 };
+use kv_client::CellTransport;
 use parking_lot::Mutex;
 use prost::Message;
 use proto::{
@@ -20,7 +21,6 @@ use proto::{
 };
 use std::{io, path::Path, sync::Arc, time::Duration};
 use tokio::sync::{Notify, Semaphore};
-use txn::CellTransport;
 
 const CLUSTER: &[u8] = b"sixteen bytes id";
 const LIMIT: Duration = Duration::from_secs(20);
@@ -32,8 +32,8 @@ async fn soon<T>(what: &str, future: impl Future<Output = T>) -> T {
     }
 }
 
-fn clock() -> Arc<txn::Clock> {
-    txn::Clock::new(Arc::new(txn::SystemClock), 250_000_000)
+fn clock() -> Arc<runtime::Clock> {
+    runtime::Clock::new(Arc::new(runtime::SystemClock), 250_000_000)
 }
 
 /// Answers by what it is asked; notes the order of the calls.
@@ -201,7 +201,7 @@ async fn until_answered(transport: &StreamPeers) -> Bytes {
 async fn a_batch_is_dropped_at_the_cell_when_its_caller_stops_waiting() {
     let server = listen_at("127.0.0.1:0", None, CLUSTER).await;
     let cells =
-        txn::RemoteCells::new(peers(Arc::new(TcpDial), None, CLUSTER, &server.address), None, clock());
+        kv_client::RemoteCells::new(peers(Arc::new(TcpDial), None, CLUSTER, &server.address), None, clock());
     let send = |principal: &str| {
         cells.send(
             StoreId(2),
@@ -256,7 +256,7 @@ async fn calls_over_mutual_tls_arrive_in_order_and_are_answered_in_any() {
         CLUSTER,
         &server.address,
     );
-    let cells = txn::RemoteCells::new(router.clone(), None, clock());
+    let cells = kv_client::RemoteCells::new(router.clone(), None, clock());
     let batch = |principal: &str| BatchRequest {
         header: Header { principal: principal.into(), ..Default::default() },
         requests: Vec::new(),

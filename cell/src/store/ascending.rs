@@ -79,7 +79,7 @@ impl Ascending {
 
     fn try_next(&mut self) -> lsm_tree::Result<Option<(Bytes, Bytes)>> {
         loop {
-            txn::background::step();
+            runtime::background::step();
             if std::mem::take(&mut self.has_taken) {
                 if self.sources[0].go_on(&self.scan)? {
                     self.place(0)?;

@@ -8,11 +8,11 @@ use fjall::AbstractTree;
 use fjall::compaction::filter::{
     CompactionFilter, CompactionFilterResult, Context, Factory, ItemAccessor, Verdict,
 };
+use runtime::background::{self, Paced};
 use std::sync::{
     Arc, OnceLock,
     atomic::{AtomicUsize, Ordering::Relaxed},
 };
-use txn::background::{self, Paced};
 
 /// A few milliseconds of work.
 const ROWS_BETWEEN_RESTS: u32 = 2_048;

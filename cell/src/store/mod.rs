@@ -28,6 +28,7 @@ use bytes::Bytes;
 use directory::Directory;
 use fjall::{AbstractTree, Database, OwnedWriteBatch, PersistMode, SeqNo, Slice};
 use kv::command::{Keyspace, WriteBatch};
+use runtime::watch::{self, Kind};
 use std::{
     ops::Bound,
     path::Path,
@@ -37,7 +38,6 @@ use std::{
     },
     time::Duration,
 };
-use txn::watch::{self, Kind};
 
 /// Format of the directory and of what is in the keyspaces.
 pub const STATE_FORMAT: u32 = 1;

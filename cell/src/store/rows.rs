@@ -55,7 +55,7 @@ fn pairs(
 ) -> Pairs<'static> {
     let mut arena = Arena::default();
     Box::new(rows.map(move |row| {
-        txn::background::step();
+        runtime::background::step();
         let (key, value) = row.map_err(|e| read_error(keyspace, e.into()))?;
         Ok::<_, StoreError>((arena.keep(key), arena.keep(value)))
     }))

@@ -17,13 +17,13 @@ use lsm_tree::{
     Checksum, CompressionType, InternalValue, KeyRange, SeqNo, Slice, Table, Tree, ValueType,
     config::BloomConstructionPolicy, file::TABLES_FOLDER, table::Writer,
 };
+use runtime::{
+    background,
+    watch::{self, Kind},
+};
 use std::{
     sync::Arc,
     time::{Duration, Instant},
-};
-use txn::{
-    background,
-    watch::{self, Kind},
 };
 
 /// A table costs seven syncs, so a smaller block is cheaper in the memtable.

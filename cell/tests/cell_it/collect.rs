@@ -6,8 +6,8 @@ use kv::{
     BatchRequest, KvError, Request, Timestamp,
     request::{Get, Header},
 };
+use kv_client::Sender;
 use std::time::Duration;
-use txn::Sender;
 
 #[tokio::test(start_paused = true)]
 async fn replaced_versions_go_and_reads_of_their_time_are_refused() {

@@ -8,12 +8,12 @@ use kv::{
     request::{AdminSplit, Get, Header, Put},
     timestamp::FOLLOWER_READ_LAG_NS,
 };
+use kv_client::Sender;
 use parking_lot::Mutex;
 use std::{
     sync::{Arc, atomic::Ordering},
     time::Duration,
 };
-use txn::Sender;
 
 /// Messages by sender (0: a client) and receiver.
 type Seen = Arc<Mutex<Vec<(u64, u64)>>>;

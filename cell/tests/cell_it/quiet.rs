@@ -3,12 +3,13 @@
 use crate::raft_cluster::{Cluster, FIRST, first_range, key, until};
 use cell::node::Cell;
 use kv::{DomicileId, RangeDescriptor, Span};
+use runtime::SeededEntropy;
 use std::{
     sync::{Arc, atomic::Ordering},
     time::Duration,
 };
 use tokio::time::sleep;
-use txn::{Db, DbOptions, SeededEntropy};
+use txn::{Db, DbOptions};
 
 async fn quiet() -> (Arc<Cluster>, Db) {
     let mut c = Cluster::new();

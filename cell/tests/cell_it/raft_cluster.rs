@@ -12,10 +12,11 @@ use kv::{
     ReplicaDescriptor, Reply, Request, StoreId, key,
     request::{Get, Header, Put},
 };
+use kv_client::{CellTransport, Sender};
 use parking_lot::Mutex;
+use runtime::PhysicalClock;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::time::Instant;
-use txn::{CellTransport, PhysicalClock, Sender};
 
 /// The system domicile's first range.
 pub const FIRST: RangeId = RangeId(1);
@@ -120,19 +121,19 @@ impl Cluster {
         cell
     }
     /// The product's router over this cluster.
-    pub fn distributor(&self, seed: u64) -> Arc<txn::Distributor> {
+    pub fn distributor(&self, seed: u64) -> Arc<kv_client::Distributor> {
         self.peers.set_root_range(first_range());
         let clock = self.clock();
-        txn::Distributor::new(
+        kv_client::Distributor::new(
             Arc::new(self.peers.clone()),
             clock,
-            Arc::new(txn::SeededEntropy::new(seed)),
-            txn::RouteOptions::default(),
+            Arc::new(runtime::SeededEntropy::new(seed)),
+            kv_client::RouteOptions::default(),
         )
     }
 
-    pub fn clock(&self) -> Arc<txn::Clock> {
-        txn::Clock::new(Arc::new(TokioClock(self.zero)), 0)
+    pub fn clock(&self) -> Arc<runtime::Clock> {
+        runtime::Clock::new(Arc::new(TokioClock(self.zero)), 0)
     }
 
     /// What all clocks show.

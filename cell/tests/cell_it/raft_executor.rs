@@ -5,11 +5,11 @@ use kv::{
     BatchRequest, Bytes, KvError, Reply, Request,
     request::{AdminSplit, Get, Header, Put},
 };
+use kv_client::Sender;
 use std::{sync::Arc, time::Duration};
 use tokio::time::Instant;
-use txn::Sender;
 
-pub struct Client(pub Arc<txn::Distributor>);
+pub struct Client(pub Arc<kv_client::Distributor>);
 
 impl Client {
     pub async fn send(&self, request: Request) -> Result<Reply, KvError> {

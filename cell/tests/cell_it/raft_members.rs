@@ -6,12 +6,13 @@ use kv::{
     KvError, RangeDescriptor, ReplicaChange, ReplicaKind, Request, StoreId,
     request::{AdminChangeReplicas, AdminSplit, AdminTransferLease, WaitPolicy},
 };
+use runtime::SeededEntropy;
 use std::{
     collections::BTreeSet,
     sync::{Arc, atomic::Ordering},
     time::Duration,
 };
-use txn::{Db, DbOptions, SeededEntropy};
+use txn::{Db, DbOptions};
 
 /// A voter comes to one store, and the replica of another goes; 0: none.
 fn swap(n: u64, add: u64, remove: u64) -> AdminChangeReplicas {

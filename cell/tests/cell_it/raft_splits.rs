@@ -5,9 +5,10 @@ use kv::{
     DomicileId, RangeDescriptor, RangeId, Request,
     request::{AdminSplit, Get},
 };
+use runtime::SeededEntropy;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::time::Instant;
-use txn::{Db, DbOptions, SeededEntropy};
+use txn::{Db, DbOptions};
 
 /// All ranges of the cluster by id, and on how many cells each is served without a fault.
 fn ranges(c: &Cluster) -> BTreeMap<RangeId, (RangeDescriptor, usize)> {

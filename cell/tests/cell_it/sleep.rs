@@ -7,12 +7,14 @@ use kv::{
     command::Keyspace,
     request::{AdminChangeReplicas, AdminSplit},
 };
+use kv_client::staged::votes;
+use runtime::SeededEntropy;
 use std::{
     sync::{Arc, atomic::Ordering},
     time::Duration,
 };
 use tokio::time::{Instant, sleep};
-use txn::{Db, DbOptions, SeededEntropy, staged::votes};
+use txn::{Db, DbOptions};
 
 /// Far below an election timeout, in virtual time.
 const AT_ONCE: Duration = Duration::from_millis(50);

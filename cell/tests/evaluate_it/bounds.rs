@@ -77,7 +77,7 @@ async fn both_halves_of_a_large_write_are_resolved_at_once() {
     let status = TxnStatus::Committed as i32;
     let record = TxnReply { status, write_ts: writer.write_ts, ..Default::default() };
     let sender = Slow { range: &range, under_way: 0.into(), under_way_max: 0.into() };
-    txn::recover::resolve(&sender, spans.collect(), id(1), &record).await.unwrap();
+    kv_client::recover::resolve(&sender, spans.collect(), id(1), &record).await.unwrap();
 
     let rows = |keyspace| range.replica.store.rows(keyspace).len();
     assert_eq!((rows(Keyspace::Locks), rows(Keyspace::Versions)), (0, ROWS));
@@ -92,7 +92,7 @@ struct Slow<'a> {
 }
 
 #[async_trait::async_trait]
-impl txn::Sender for Slow<'_> {
+impl kv_client::Sender for Slow<'_> {
     async fn send(&self, batch: BatchRequest) -> Result<BatchReply, KvError> {
         self.under_way_max.fetch_max(self.under_way.fetch_add(1, Relaxed) + 1, Relaxed);
         tokio::time::sleep(Duration::from_millis(1)).await;

@@ -16,7 +16,9 @@ use kv::{
     reply::RangeInfoReply,
     request::AdminChangeReplicas,
 };
+use kv_client::Sender;
 use parking_lot::{Mutex, RwLock};
+use runtime::{Clock, PhysicalClock};
 use std::{
     collections::BTreeMap,
     sync::{
@@ -25,7 +27,6 @@ use std::{
     },
 };
 use tokio::sync::Semaphore;
-use txn::{Clock, PhysicalClock, Sender};
 
 pub const DOMICILE: DomicileId = DomicileId(16);
 pub const OFFSET_NS: u64 = 250_000_000;

@@ -10,11 +10,12 @@ use kv::{
     CellDescriptor, DomicileDescriptor, DomicileId, RangeDescriptor, ReplicaDescriptor, ReplicaKind, StoreId,
     key,
 };
+use kv_client::CellTransport;
 use prost::Message;
 use proto::wire;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use txn::{CellTransport, Db};
+use txn::Db;
 
 /// Voters of a range.
 pub const VOTERS: usize = 3;

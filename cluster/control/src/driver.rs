@@ -36,7 +36,7 @@ pub async fn run(cell: &Cell, db: &Db, lost_after: Duration, observe: impl Fn(Op
     let mut since: Option<Instant> = None;
     let (mut held, mut driver, mut known) = (Held::default(), Driver::new(), KnownDomiciles::default());
     loop {
-        txn::beat::tick(LOOK_EVERY).await;
+        runtime::beat::tick(LOOK_EVERY).await;
         let (sends_home, drives) = (held.look(cell), holds_root(cell));
         if !drives {
             (since, driver.last) = (None, None);
@@ -67,7 +67,7 @@ pub async fn run_here(cells: Vec<Cell>, db: Db, local: LocalCells) {
     let mut held: Vec<Held> = cells.iter().map(|_| Held::default()).collect();
     let (mut driver, mut known) = (Driver::new(), KnownDomiciles::default());
     loop {
-        txn::beat::tick(LOOK_EVERY).await;
+        runtime::beat::tick(LOOK_EVERY).await;
         let look = async {
             let view = View::read_cells(&db, &mut known, Some(local()), NEVER).await?;
             for (cell, held) in cells.iter().zip(&mut held) {

@@ -16,7 +16,7 @@
 //! removal       removes domiciles that no database uses
 //! node          a cell's process: founding, joining, heartbeats, admin calls
 //! ```
-//! The simulator runs all of it. Time is `tokio::time` and `txn::Clock`, randomness is `txn::Entropy`, the disk is `cell::seam`, and
+//! The simulator runs all of it. Time is `tokio::time` and `runtime::Clock`, randomness is `runtime::Entropy`, the disk is `cell::seam`, and
 //! the network is [`network::Network`]. SQL, certificates and metrics are deliberately absent.
 
 pub mod error;

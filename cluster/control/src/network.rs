@@ -8,10 +8,11 @@ use cell::{
 };
 use futures::future::BoxFuture;
 use kv::{CellDescriptor, StoreId};
+use kv_client::{CellTransport, RemoteCells};
 use proto::{AdminClient, Peers, Traffic, admin::AdminError, wire};
+use runtime::Clock;
 use std::sync::Arc;
 use std::time::Duration;
-use txn::{CellTransport, Clock, RemoteCells};
 
 /// For one admin call that does no long work.
 pub const ASK: Duration = Duration::from_secs(3);

@@ -56,7 +56,7 @@ impl Remover<'_> {
             let looked = self.look().await.inspect_err(|error| {
                 tracing::debug!(%error, "unused domiciles are removed later");
             });
-            txn::beat::pause(if looked.is_ok() { self.grace / LOOKS_PER_GRACE } else { RETRY }).await;
+            runtime::beat::pause(if looked.is_ok() { self.grace / LOOKS_PER_GRACE } else { RETRY }).await;
         }
     }
 

@@ -212,6 +212,17 @@ impl Message {
 }
 
 impl KvError {
+    /// The timestamp that a transaction must read at so that this error goes away, if that is what it asks for.
+    pub fn refresh_target(&self) -> Option<Timestamp> {
+        match self {
+            KvError::WriteTooOld(e) => Some(e.actual.next()),
+            KvError::UncertainRead(e) => Some(e.value_ts),
+            // A key names the span whose refresh failed: no use in trying it again.
+            KvError::TxnRetry(e) if e.key.is_empty() => Some(e.retry_at),
+            _ => None,
+        }
+    }
+
     pub fn bug(text: impl Into<String>) -> KvError {
         KvError::Bug(Message::new(text))
     }

@@ -2,7 +2,6 @@
 //!
 //! ```text
 //! wire     generated: envelopes, services
-//! beat     the moments at which pings and all other chores of a process are due
 //! certs    makes a CA and certificates
 //! identity what a certificate says, and which calls that allows
 //! tls      mutual TLS from a directory, read again when its files change; a peer is its certificate's name
@@ -21,7 +20,6 @@ pub mod wire {
     tonic::include_proto!("meridian.cell.v1");
 }
 pub mod admin;
-pub mod beat;
 pub mod certs;
 pub mod dial;
 pub mod frames;

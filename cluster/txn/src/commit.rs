@@ -16,7 +16,6 @@ use crate::{
     TxnError,
     buffer::BufferedWrite,
     coordinator::{Coordinator, Gate, REFRESHES_MAX},
-    resolve::Ended,
     settle::Decision,
     state::{Phase, Requirement, State},
 };
@@ -29,6 +28,7 @@ use kv::{
     request::{EndTxn, WaitPolicy},
     transaction::HEARTBEAT_EXPIRY_MS,
 };
+use kv_client::resolve::Ended;
 use std::{collections::BTreeMap, sync::Arc};
 
 /// A transaction that is older makes sure of its records before it decides.

@@ -1,15 +1,19 @@
 //! One transaction's coordinator: its state and what it needs to send. The interceptors are in the files that follow.
 
 use crate::{
-    Clock, Cost, Entropy, Sender, TxnError, TxnOptions,
-    resolve::{Ended, Resolver},
+    TxnError, TxnOptions,
     state::{Phase, State},
 };
 use kv::{
     BatchReply, BatchRequest, Header, KvError, Request, Timestamp, TxnId, TxnStatus,
     request::{SYSTEM_PRINCIPAL, WaitPolicy},
 };
+use kv_client::{
+    Cost, Sender,
+    resolve::{Ended, Resolver},
+};
 use parking_lot::Mutex;
+use runtime::{Clock, Entropy};
 use std::sync::{Arc, OnceLock};
 
 /// What all transactions of a process share.
@@ -18,7 +22,7 @@ pub(crate) struct Services {
     pub clock: Arc<Clock>,
     pub entropy: Arc<dyn Entropy>,
     pub resolver: Resolver,
-    pub cleaner: Arc<crate::staged::clean::Cleaner>,
+    pub cleaner: Arc<kv_client::staged::clean::Cleaner>,
     pub young: crate::heartbeat::Young,
     /// Runs the heartbeats. A lock may be taken on another runtime, whose threads compute for long.
     pub runtime: tokio::runtime::Handle,

@@ -1,9 +1,8 @@
 //! The way in: transactions, and single requests without one.
 
 use crate::{
-    Clock, Entropy, ScanOptions, ScanPage, Sender, Transaction, TxnError, TxnErrorKind, TxnOptions,
+    ScanOptions, ScanPage, Transaction, TxnError, TxnErrorKind, TxnOptions,
     coordinator::{Coordinator, Services},
-    resolve::Resolver,
     sequence::Sequences,
     state::State,
 };
@@ -13,6 +12,8 @@ use kv::{
     reply::Contested,
     request::{ConditionalPut, Get, Increment, Ingest, Put, RangeInfo, Refresh, Scan, WaitPolicy},
 };
+use kv_client::{Sender, resolve::Resolver};
+use runtime::{Clock, Entropy};
 use std::sync::atomic::Ordering;
 use std::{future::Future, sync::Arc};
 use tokio::time::{Duration, sleep};
@@ -51,7 +52,7 @@ impl Db {
         let gateway_region = options.gateway_region;
         Db {
             services: Arc::new(Services {
-                cleaner: crate::staged::clean::Cleaner::new(sender.clone()),
+                cleaner: kv_client::staged::clean::Cleaner::new(sender.clone()),
                 young: Default::default(),
                 runtime: tokio::runtime::Handle::current(),
                 sender,
@@ -309,7 +310,7 @@ impl Db {
                     return Ok(reply);
                 }
                 Err(error) if error.kind() == ErrorKind::RestartTxn && attempt < SINGLE_ATTEMPTS_MAX => {
-                    let at = crate::error::refresh_target(&error).unwrap_or(Timestamp::ZERO);
+                    let at = error.refresh_target().unwrap_or(Timestamp::ZERO);
                     if !header.timestamp.is_zero() {
                         header.timestamp.forward(at);
                     }

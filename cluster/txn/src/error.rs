@@ -119,17 +119,6 @@ impl TxnError {
     }
 }
 
-/// The timestamp that a transaction must read at so that `error` goes away, if that is what it asks for.
-pub(crate) fn refresh_target(error: &KvError) -> Option<Timestamp> {
-    match error {
-        KvError::WriteTooOld(e) => Some(e.actual.next()),
-        KvError::UncertainRead(e) => Some(e.value_ts),
-        // A key names the span whose refresh failed: no use in trying it again.
-        KvError::TxnRetry(e) if e.key.is_empty() => Some(e.retry_at),
-        _ => None,
-    }
-}
-
 fn txn_id(bytes: &[u8]) -> TxnId {
     TxnId::from_slice(bytes).unwrap_or_default()
 }
@@ -204,8 +193,8 @@ mod tests {
     fn a_failed_refresh_is_not_tried_again() {
         let at = Timestamp::new(9, 0);
         let push = TxnRetry { retry_at: at, reason: String::new(), key: Key::new() };
-        assert_eq!(refresh_target(&KvError::TxnRetry(push.clone())), Some(at));
+        assert_eq!(KvError::TxnRetry(push.clone()).refresh_target(), Some(at));
         let failed = TxnRetry { key: Key::from_static(b"k"), ..push };
-        assert_eq!(refresh_target(&KvError::TxnRetry(failed)), None);
+        assert_eq!(KvError::TxnRetry(failed).refresh_target(), None);
     }
 }

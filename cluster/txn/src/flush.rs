@@ -137,7 +137,7 @@ impl Coordinator {
         };
 
         let coordinator = self.clone();
-        crate::watch::spawn("flush", async move {
+        runtime::watch::spawn("flush", async move {
             let _alone = coordinator.flush_gate.lock().await;
             tokio::select! {
                 biased;

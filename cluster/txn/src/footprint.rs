@@ -1,12 +1,10 @@
 //! Where a transaction may have locks, and in which domiciles it has a record.
 
-use crate::{spans::SpanSet, unlock::LockLayers};
+use crate::unlock::LockLayers;
 use kv::{DomicileId, Key, Span, key, mvcc::LockStrength};
+use kv_client::spans::{LOCK_SPANS_BYTES_MAX, SpanSet};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Bytes of lock spans per domicile; then they are condensed, so that a transaction of any size has bounded memory and a
-/// bounded record.
-pub(crate) const LOCK_SPANS_BYTES_MAX: usize = 64 << 10;
 /// Unreplicated locks that are taken again from a new leaseholder; of more it may lose some, and then the transaction restarts.
 const UNREPLICATED_MAX: usize = 256;
 

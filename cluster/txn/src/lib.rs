@@ -1,4 +1,4 @@
-//! The client half of transactions: clock, routing, retries, coordination. One file per interceptor, in the order in which
+//! The coordinator of a transaction: buffering, refreshes, heartbeats, the commit. One file per interceptor, in the order in which
 //! a request passes them downwards.
 //!
 //! ```text
@@ -15,35 +15,23 @@
 //!   deferred           reads of locked rows, which the commit proves
 //!   weak               READ COMMITTED and REPEATABLE READ: snapshots, and what their commits prove
 //!   task               parts of the transaction that a cell of another region runs
-//!   cost               by region, for who asks
 //!   heartbeat, alive   keep the records and the unreplicated locks alive
-//!   commit, resolve    one phase, two phases, several domiciles; cleaning up after the decision
+//!   commit             one phase, two phases, several domiciles
 //!   release            an end that waits for its clean-up
 //!   staged             a commit over several ranges in one round
 //!   settle             a commit that is cut off: forbids it, or learns that it has happened
 //!   prepared           a transaction that leaves its coordinator before its commit
 //! history              holds the collection of old versions back for a long pass
-//! route                from spans to ranges and leaseholders, over a CellTransport
-//! recover, deadlock    what whoever meets a lock does
-//! remote               the CellTransport over streams and function calls
-//! background           bulk work beside the threads that serve statements
-//! watch                tasks that died and waits that last, for the whole process
 //! ```
 //! The server half (evaluation, lock table, records) is in `cell`; the two share no state but `kv`'s messages.
-//! Time is `tokio::time` and the [`Clock`]; randomness is [`Entropy`]; the network is [`CellTransport`].
+//! Batches leave through a [`kv_client::Sender`], and time and randomness come from `runtime`.
 
 mod alive;
-pub mod background;
 mod buffer;
-pub mod clock;
 mod commit;
 mod coordinator;
-mod cost;
 mod db;
-pub mod deadlock;
 mod deferred;
-mod driven;
-pub mod entropy;
 pub mod error;
 mod flush;
 mod footprint;
@@ -56,46 +44,31 @@ mod packed;
 mod prepared;
 mod presence;
 mod read;
-pub mod recover;
 mod refresh;
 mod release;
-pub mod remote;
-mod resolve;
-pub mod route;
-pub mod sender;
 mod sequence;
 mod settle;
 mod sole_read;
-pub mod spans;
-pub mod staged;
+mod staged;
 mod state;
 mod stored;
 mod task;
 mod transaction;
 mod unlock;
 mod view;
-pub mod watch;
 mod weak;
 mod write;
 
-pub use clock::{Clock, PhysicalClock, SystemClock};
 pub use commit::CommitInfo;
-pub use cost::{Cost, Measure, RegionCost};
 pub use db::{Db, DbOptions};
-pub use driven::{attended, driven};
-pub use entropy::{Entropy, SeededEntropy, SystemEntropy};
 pub use error::{TxnError, TxnErrorKind};
 pub use flush::BlockLimits;
 pub use lock::LockRequest;
 pub use observer::{Observed, Observer};
 pub use prepared::{MayHold, PREPARED_MAX, PrepareError, PreparedTxn, Progress, Verdict};
 pub use presence::Hold;
-pub use proto::beat;
 pub use read::{ScanOptions, ScanPage, Values};
-pub use remote::{LocalCells, RemoteCells};
-pub use resolve::resolve_intents;
-pub use route::{Distributor, RouteOptions};
-pub use sender::{CellTransport, Sender};
+pub use runtime::beat;
 pub use sequence::Savepoint;
 pub use state::TxnOptions;
 pub use task::{Findings, NoFindings, READING_TASKS_MAX, ReadingTask, TaskReader};

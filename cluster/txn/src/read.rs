@@ -3,7 +3,6 @@
 use crate::{
     TxnError,
     coordinator::{Coordinator, Gate, REFRESHES_MAX},
-    spans::SpanSet,
     state::State,
     view::View,
     weak::{Basis, Reads},
@@ -15,6 +14,7 @@ use kv::{
     reply::{GetReply, ReplyUnion, Row},
     request::{ColumnIds, Get, Scan, WaitPolicy},
 };
+use kv_client::spans::SpanSet;
 use std::sync::Arc;
 
 /// Keys or spans that one batch of reads names at most.

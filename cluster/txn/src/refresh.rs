@@ -1,6 +1,6 @@
 //! Read refresh: instead of restarting, the transaction proves that what it has read is the same at a later timestamp.
 
-use crate::{TxnError, coordinator::Coordinator, error::refresh_target};
+use crate::{TxnError, coordinator::Coordinator};
 use futures::future::BoxFuture;
 use kv::{
     KvError, Request, Timestamp,
@@ -18,7 +18,7 @@ impl Coordinator {
     /// Nothing can be done.
     pub fn react(&self, error: KvError) -> BoxFuture<'_, Result<(), TxnError>> {
         Box::pin(async move {
-            match refresh_target(&error) {
+            match error.refresh_target() {
                 Some(at) if self.options.start.is_none() => {
                     if matches!(error, KvError::UncertainRead(_)) {
                         // A value of the future: whoever hears of it now must find that others see it too.
@@ -68,7 +68,7 @@ impl Coordinator {
                         if !matches!(error, KvError::DeadlineExceeded(_)) =>
                     {
                         let mut retry_at = at;
-                        retry_at.forward(refresh_target(&error).unwrap_or_default());
+                        retry_at.forward(error.refresh_target().unwrap_or_default());
                         TxnError::Restart { retry_at, source: cause }
                     }
                     _ => error.into(),

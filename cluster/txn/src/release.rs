@@ -2,7 +2,8 @@
 //!
 //! A lock that no write of the commit has ended stays until the clean-up reaches it. NOWAIT and SKIP LOCKED would meet it meanwhile.
 
-use crate::{Transaction, coordinator::Coordinator, resolve::Ended};
+use crate::{Transaction, coordinator::Coordinator};
+use kv_client::resolve::Ended;
 use tokio::{
     task::JoinHandle,
     time::{Duration, timeout},

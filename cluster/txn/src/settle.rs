@@ -9,7 +9,8 @@
 //! ```
 //! The marker and the aborted record stay for as long as a copy of the commit may arrive.
 
-use crate::{CommitInfo, TxnError, coordinator::Coordinator, staged::commit::Staging, state::Phase};
+use crate::staged::Staging;
+use crate::{CommitInfo, TxnError, coordinator::Coordinator, state::Phase};
 use kv::{
     DomicileId, Header, Key, KvError, Reply, Request, TxnStatus,
     error::Message,

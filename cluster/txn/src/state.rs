@@ -6,11 +6,11 @@ use crate::{
     footprint::Footprint,
     sequence::{Savepoint, Sequences},
     settle::Decision,
-    spans::SpanSet,
     task::Tasks,
     weak::WeakState,
 };
 use kv::{BatchReply, Bytes, KvError, Timestamp, Txn, TxnId, mvcc::LockStrength, request::Refresh};
+use kv_client::spans::SpanSet;
 use tokio::time::{Duration, Instant};
 
 /// Bytes of read spans of one transaction; then they are condensed.

@@ -1,8 +1,8 @@
 //! The handle of a transaction: cheap to clone, usable from several tasks at once.
 
 use crate::{
-    CommitInfo, Findings, Hold, Measure, ReadingTask, RemoteTask, Savepoint, ScanOptions, ScanPage,
-    TaskCells, Ticket, TxnError, TxnErrorKind,
+    CommitInfo, Findings, Hold, ReadingTask, RemoteTask, Savepoint, ScanOptions, ScanPage, TaskCells, Ticket,
+    TxnError, TxnErrorKind,
     buffer::{Check, WriteKind},
     coordinator::Coordinator,
     read::Values,
@@ -14,6 +14,7 @@ use kv::{
     Bytes, DomicileId, Key, KvError, Span, StoreId, Timestamp, TxnId, error::TxnRetry, mvcc::LockStrength,
     reply::GetReply, request::WaitPolicy,
 };
+use kv_client::Measure;
 use std::sync::Arc;
 
 /// A transaction, serializable unless `with_isolation` says otherwise. Clones are handles of the same one; when the last is dropped without an end, it is rolled
@@ -551,7 +552,7 @@ impl Transaction {
 
     /// Whether a refresh would look into one of these spans.
     pub fn has_read_in(&self, spans: &[Span]) -> bool {
-        let mut asked = crate::spans::SpanSet::new(usize::MAX);
+        let mut asked = kv_client::spans::SpanSet::new(usize::MAX);
         spans.iter().for_each(|span| asked.insert(span.clone()));
 
         let reads = self.inner.state.lock().refreshes();
@@ -564,7 +565,7 @@ impl Transaction {
     /// Spares later refreshes what has been read in these spans. The caller guarantees that nobody else writes there between the read
     /// timestamp and the commit.
     pub fn forget_reads(&self, spans: Vec<Span>) {
-        let mut exclusive = crate::spans::SpanSet::new(usize::MAX);
+        let mut exclusive = kv_client::spans::SpanSet::new(usize::MAX);
         spans.into_iter().for_each(|span| exclusive.insert(span));
 
         let state = &mut *self.inner.state.lock();

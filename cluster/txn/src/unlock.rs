@@ -6,14 +6,14 @@
 //! Serializability does not depend on this: a range removes only intents whose values are all undone, and locks in memory may be
 //! lost at any time. A release that comes late leaves the stored locks that were taken after it.
 
-use crate::{
-    coordinator::Coordinator, footprint::LOCK_SPANS_BYTES_MAX, resolve_intents, spans::SpanSet, state::State,
-};
+use crate::{coordinator::Coordinator, state::State};
 use futures::{
     FutureExt,
     future::{BoxFuture, Shared},
 };
 use kv::{Bytes, Span, TxnStatus, request::ResolveIntent};
+use kv_client::spans::LOCK_SPANS_BYTES_MAX;
+use kv_client::{resolve_intents, spans::SpanSet};
 use std::{sync::Arc, time::Duration};
 use tokio::sync::RwLock;
 

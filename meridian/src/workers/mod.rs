@@ -43,7 +43,7 @@ impl Workers {
         if cfg!(tokio_unstable) && count > 1 {
             homes.set_workers(count);
             let queueing = Queueing::new(homes);
-            txn::watch::thread("lookout", move || lookout::run(&runtime, &standby, queueing))?;
+            runtime::watch::thread("lookout", move || lookout::run(&runtime, &standby, queueing))?;
         }
         Ok(workers)
     }

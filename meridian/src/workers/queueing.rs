@@ -183,7 +183,7 @@ impl Queueing {
 
         let finding = match (&self.reading, before) {
             // Patient work takes too little time to show in the counters.
-            _ if txn::background::is_crowded() => Finding::LongWork,
+            _ if runtime::background::is_crowded() => Finding::LongWork,
             (Some(reading), Some(before)) => reading.since(&before),
             _ => Finding::Unclear,
         };

@@ -35,7 +35,7 @@ pub fn sweep_temporary(publisher: Publisher, sessions: Arc<dyn TemporarySchemas>
     Box::pin(async move {
         let mut sweeper = Sweeper::default();
         loop {
-            txn::beat::pause(ROUND).await;
+            runtime::beat::pause(ROUND).await;
             if let Err(error) = sweeper.round(&publisher, &*sessions).await {
                 tracing::debug!(%error, "abandoned temporary tables are dropped later");
             }

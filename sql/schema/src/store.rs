@@ -73,7 +73,7 @@ impl KvCatalogStore {
     /// Finishes a COMMIT PREPARED whose router has died while it held the catalog's counter.
     async fn finish_forever(self: &Arc<Self>) {
         loop {
-            txn::beat::pause(FINISH_EVERY).await;
+            runtime::beat::pause(FINISH_EVERY).await;
             if !self.lease.is_beside_prepared() {
                 continue;
             }

@@ -57,7 +57,7 @@ struct SkewedClock {
     error_ms: Arc<AtomicI64>,
 }
 
-impl txn::PhysicalClock for SkewedClock {
+impl runtime::PhysicalClock for SkewedClock {
     fn wall_ns(&self) -> u64 {
         let skew_ns =
             (self.skew.0.load(Ordering::Relaxed) + self.error_ms.load(Ordering::Relaxed)) * 1_000_000;
@@ -78,12 +78,12 @@ pub struct Clocks {
 
 impl Clocks {
     /// The clock of a new process on `node`, off by `skew`.
-    pub fn make(&self, node: u64, time: Time, skew: Skew) -> Arc<txn::Clock> {
+    pub fn make(&self, node: u64, time: Time, skew: Skew) -> Arc<runtime::Clock> {
         let error_ms = self.errors_ms.lock().entry(node).or_default().clone();
         let physical = Arc::new(SkewedClock { time, skew, error_ms });
         match self.is_unguarded.load(Ordering::Relaxed) {
-            true => txn::Clock::new(physical, MAX_OFFSET_NS),
-            false => txn::Clock::guarded(physical, MAX_OFFSET_NS),
+            true => runtime::Clock::new(physical, MAX_OFFSET_NS),
+            false => runtime::Clock::guarded(physical, MAX_OFFSET_NS),
         }
     }
 

@@ -12,16 +12,18 @@ use crate::{
 use cell::{faults::Faults, node::Cell};
 use control::{domiciles::VOTERS, network::Network};
 use kv::{DomicileId, RangeDescriptor, RangeId, ReplicaDescriptor, ReplicaKind, StoreId};
+use kv_client::{Distributor, RouteOptions};
 use parking_lot::Mutex;
 use proto::Peers;
 use rand::{RngExt, SeedableRng, rngs::StdRng};
+use runtime::{Clock, SeededEntropy};
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
     sync::atomic::Ordering,
     time::Duration,
 };
-use txn::{Clock, Db, DbOptions, Distributor, RouteOptions, SeededEntropy};
+use txn::{Db, DbOptions};
 
 /// Region of all cells in the story of the workloads.
 pub const HOME: &str = "home";

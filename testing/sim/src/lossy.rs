@@ -7,6 +7,7 @@ use kv::{
     BatchReply, BatchRequest, CellDescriptor, KvError, RangeDescriptor, Reply, Request, StoreId,
     error::Message, staged::Step,
 };
+use kv_client::CellTransport;
 use parking_lot::Mutex;
 use rand::{RngExt, SeedableRng, rngs::StdRng};
 use std::sync::{
@@ -14,7 +15,6 @@ use std::sync::{
     atomic::{AtomicU32, Ordering},
 };
 use tokio::time::{Duration, sleep};
-use txn::CellTransport;
 
 /// Longer than others wait at a staged intent before they decide it.
 const LATE_MS_MAX: u64 = 250;

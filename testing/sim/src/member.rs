@@ -24,8 +24,9 @@ use control::{
 use kv::{DomicileId, Key, key};
 use proto::{admin::AdminError, wire};
 use rand::RngExt;
+use runtime::{Clock, SeededEntropy};
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
-use txn::{Clock, Db, SeededEntropy};
+use txn::Db;
 
 /// How often a cell makes its state durable.
 const PERSIST_EVERY: Duration = Duration::from_secs(2);

@@ -226,7 +226,7 @@ impl Wires for Network {
         &self,
         node: Node,
         life: &Life,
-        _: &Arc<txn::Clock>,
+        _: &Arc<runtime::Clock>,
         book: Arc<Peers>,
     ) -> Arc<dyn control::network::Network> {
         self.seen_from(node, life.clone(), book)
@@ -303,7 +303,7 @@ impl control::network::Network for Port {
         &self.book
     }
 
-    fn kv_transport(self: Arc<Self>) -> Arc<dyn txn::CellTransport> {
+    fn kv_transport(self: Arc<Self>) -> Arc<dyn kv_client::CellTransport> {
         self
     }
 
@@ -383,7 +383,7 @@ impl PeerTransport for Port {
 }
 
 #[async_trait]
-impl txn::CellTransport for Port {
+impl kv_client::CellTransport for Port {
     async fn send(&self, store: StoreId, batch: BatchRequest) -> Result<BatchReply, KvError> {
         let call = async {
             let to = self.locate(store).map_err(kv_error)?;

@@ -25,9 +25,11 @@ use cell::{
 use control::network::{Network, StreamNetwork};
 use futures::future::BoxFuture;
 use kv::{BatchReply, BatchRequest, CellDescriptor, KvError, RangeDescriptor, StoreId};
+use kv_client::CellTransport;
 use parking_lot::Mutex;
 use proto::{AdminClient, Dial, Dialer, Peers, Socket, admin::AdminError, wire};
 use rand::{RngExt, SeedableRng, rngs::StdRng};
+use runtime::Clock;
 use std::{
     io,
     net::Ipv4Addr,
@@ -38,7 +40,6 @@ use std::{
     time::Duration,
 };
 use turmoil::net::{TcpListener, TcpStream};
-use txn::{CellTransport, Clock};
 
 const PORT: u16 = 26300;
 /// Time between two looks at the network.

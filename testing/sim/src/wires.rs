@@ -6,8 +6,8 @@ use control::network::Network;
 use futures::future::BoxFuture;
 use kv::{Bytes, StoreId};
 use proto::{Dial, Dialer, Peers, Socket, admin::AdminError, wire};
+use runtime::Clock;
 use std::{fmt, io, sync::Arc, time::Duration};
-use txn::Clock;
 
 /// How long an administrator waits for a cell.
 pub const ADMIN_TIMEOUT: Duration = Duration::from_secs(30);

@@ -3,10 +3,12 @@
 /// A crate may name only those on its right. Crates go by the names of their packages.
 pub const EDGES: &[(&str, &[&str])] = &[
     ("kv", &[]),
-    ("proto", &["kv"]),
-    ("txn", &["kv", "proto"]),
-    ("cell", &["kv", "proto", "txn"]),
-    ("control", &["kv", "catalog", "proto", "txn", "cell"]),
+    ("runtime", &["kv"]),
+    ("proto", &["kv", "runtime"]),
+    ("kv-client", &["kv", "runtime", "proto"]),
+    ("txn", &["kv", "runtime", "kv-client"]),
+    ("cell", &["kv", "runtime", "proto", "kv-client"]),
+    ("control", &["kv", "catalog", "runtime", "proto", "kv-client", "txn", "cell"]),
     ("policies", &[]),
     ("meridian-policy", &[]),
     ("ready-made-policies", &["meridian-policy"]),
@@ -15,8 +17,11 @@ pub const EDGES: &[(&str, &[&str])] = &[
     ("catalog", &["kv", "datum"]),
     ("planner", &["kv", "datum", "catalog"]),
     ("exec", &["datum", "catalog", "planner"]),
-    ("tables", &["kv", "datum", "catalog", "planner", "proto", "txn", "policies"]),
-    ("schema", &["kv", "datum", "catalog", "planner", "proto", "txn", "policies", "tables"]),
+    ("tables", &["kv", "datum", "catalog", "planner", "runtime", "proto", "kv-client", "txn", "policies"]),
+    (
+        "schema",
+        &["kv", "datum", "catalog", "planner", "runtime", "proto", "kv-client", "txn", "policies", "tables"],
+    ),
     ("virtual-catalog", &["kv", "datum", "catalog", "planner", "policies", "tables"]),
     (
         "router",
@@ -25,7 +30,9 @@ pub const EDGES: &[(&str, &[&str])] = &[
             "datum",
             "catalog",
             "planner",
+            "runtime",
             "proto",
+            "kv-client",
             "txn",
             "policies",
             "tables",
@@ -43,7 +50,9 @@ pub const EDGES: &[(&str, &[&str])] = &[
             "catalog",
             "planner",
             "exec",
+            "runtime",
             "proto",
+            "kv-client",
             "txn",
             "cell",
             "control",
@@ -58,16 +67,20 @@ pub const EDGES: &[(&str, &[&str])] = &[
         ],
     ),
     ("workload", &[]),
-    ("sim", &["kv", "proto", "txn", "cell", "control", "workload"]),
+    ("sim", &["kv", "runtime", "proto", "kv-client", "txn", "cell", "control", "workload"]),
     ("tidy", &[]),
 ];
 
 /// The tests of a crate may also name these.
-pub const TEST_EDGES: &[(&str, &[&str])] =
-    &[("txn", &["cell"]), ("schema", &["cell", "control", "sim", "virtual-catalog", "router"])];
+pub const TEST_EDGES: &[(&str, &[&str])] = &[
+    ("txn", &["cell"]),
+    ("cell", &["txn"]),
+    ("schema", &["cell", "control", "sim", "virtual-catalog", "router"]),
+];
 
 /// These build without what is heavy, so that an edit there is checked in seconds.
-pub const LIGHT: &[&str] = &["kv", "txn", "cell", "control", "sim", "planner", "datum", "catalog"];
+pub const LIGHT: &[&str] =
+    &["kv", "runtime", "kv-client", "txn", "cell", "control", "sim", "planner", "datum", "catalog"];
 /// What a light crate must not pull in, by the start of the package's name.
 pub const HEAVY: &[&str] = &["datafusion", "arrow", "kube", "wasmtime", "pgwire"];
 

@@ -46,7 +46,7 @@ async fn either_end_may_speak_only_grpc() {
         assert!(soon("the echo", echoed).await.unwrap() == big);
         assert_eq!(*server.handler.kinds.lock(), [100, 201]);
 
-        let (cells, gate) = (txn::RemoteCells::new(peers, None, clock()), &server.handler.gate);
+        let (cells, gate) = (kv_client::RemoteCells::new(peers, None, clock()), &server.handler.gate);
         gate.add_permits(1);
         let mut stuck = cells.send(StoreId(2), batch("stuck", [scan()]));
         assert!((&mut stuck).now_or_never().is_none());
@@ -158,9 +158,9 @@ impl KvHandler for Tasks {
     }
 }
 
-fn cells_of(tasks: Arc<Tasks>) -> txn::RemoteCells {
+fn cells_of(tasks: Arc<Tasks>) -> kv_client::RemoteCells {
     let pipe = Piped::to(KvCalls { handler: tasks, peer: PeerInfo::Plain, clock: clock() });
-    txn::RemoteCells::new(peers(pipe, None, CLUSTER, "pipe"), None, clock())
+    kv_client::RemoteCells::new(peers(pipe, None, CLUSTER, "pipe"), None, clock())
 }
 
 #[tokio::test(start_paused = true)]

@@ -82,7 +82,7 @@ async fn each_role_makes_only_its_own_calls() {
         let mut admin = client(tls.clone(), &member).await.unwrap();
         let mut founder = client(tls.clone(), &waiting).await.unwrap();
         let streams = peers(Arc::new(TcpDial), tls, CLUSTER, &member.address);
-        let cells = txn::RemoteCells::new(streams.clone(), None, clock());
+        let cells = kv_client::RemoteCells::new(streams.clone(), None, clock());
         let answers = [
             ("status", refusal(admin.status().await)),
             ("peers", refusal(admin.peers().await)),
@@ -116,7 +116,7 @@ async fn a_process_speaks_only_for_the_region_of_its_certificate() {
 
     let router =
         peers(Arc::new(TcpDial), ca.issue(Identity::Router, in_eu("shop")), CLUSTER, &server.address);
-    let cells = txn::RemoteCells::new(router, None, clock());
+    let cells = kv_client::RemoteCells::new(router, None, clock());
     cells.send(StoreId(2), batch_from("eu")).await.unwrap();
     assert!(refusal(cells.send(StoreId(2), batch_from("us")).await).contains(wrong));
 

@@ -38,7 +38,7 @@ impl Node {
                         return error;
                     }
                     // The other cells must soon hear of a full disk.
-                    let _ = timeout_at(txn::beat::next(HEARTBEAT_EVERY), cell.disk_level_changed()).await;
+                    let _ = timeout_at(runtime::beat::next(HEARTBEAT_EVERY), cell.disk_level_changed()).await;
                 }
                 Ok(Err(error)) if is_fatal(&error) => return error,
                 Ok(Err(error)) => {

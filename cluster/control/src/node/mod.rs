@@ -31,8 +31,10 @@ use cell::{
 };
 use futures::future::BoxFuture;
 use kv::{BatchReply, BatchRequest, CellDescriptor, KvError, StoreId, error::Message as Text};
+use kv_client::{Distributor, RouteOptions, Sender};
 use parking_lot::RwLock;
 use proto::{Peers, wire};
+use runtime::{Clock, Entropy};
 use std::sync::{
     Arc, OnceLock,
     atomic::{AtomicBool, Ordering},
@@ -40,7 +42,7 @@ use std::sync::{
 use std::time::Duration;
 use tokio::sync::{Mutex, Notify};
 use tokio_util::sync::CancellationToken;
-use txn::{Clock, Db, DbOptions, Distributor, Entropy, RouteOptions, Sender};
+use txn::{Db, DbOptions};
 
 /// Between two questions whether there is a cluster to join, and two calls to others until one answers.
 const ASK_AGAIN: Duration = Duration::from_millis(500);

@@ -3,7 +3,8 @@
 //! Any byte from the peer proves that it lives, so a busy connection needs no pings. Its one timer is set about once a second, and never
 //! for a call.
 
-use crate::{KEEP_ALIVE_INTERVAL, KEEP_ALIVE_TIMEOUT, beat};
+use crate::{KEEP_ALIVE_INTERVAL, KEEP_ALIVE_TIMEOUT};
+use runtime::beat;
 use std::{io, pin::Pin, task::Context, time::Duration};
 use tokio::time::{Instant, Sleep, sleep};
 

@@ -2,10 +2,7 @@
 //!
 //! A row for each name would leave a tombstone for each, which every listing would have to pass.
 
-use crate::{
-    Db, Transaction, TxnError, TxnOptions,
-    recover::{self, Pushee},
-};
+use crate::{Db, Transaction, TxnError, TxnOptions};
 use kv::{
     Bytes, DomicileId, Key, KvError, Reply, Request, Span, Timestamp, Txn, TxnId, TxnStatus, encoding,
     error::Message as Text,
@@ -13,6 +10,7 @@ use kv::{
     reply::TxnReply,
     request::{Get, PushKind, WaitPolicy},
 };
+use kv_client::recover::{self, Pushee};
 use prost::Message;
 
 /// Prepared transactions of a cluster. Those that are prepared at the same moment do not count each other.

@@ -3,16 +3,16 @@
 //! The deciding record stays for the pass that collects old ones, so whoever comes second learns the outcome.
 
 use super::directory::PreparedTxn;
-use crate::{
-    Db, TxnError,
-    recover::{self, Pushee},
-    resolve::{remove_records, system_header},
-};
+use crate::{Db, TxnError};
 use futures::future::BoxFuture;
 use kv::{
     BatchRequest, DomicileId, Header, Key, KvError, Reply, Request, Span, Timestamp, Txn, TxnStatus, key,
     reply::TxnReply,
     request::{EndTxn, PushKind},
+};
+use kv_client::{
+    recover::{self, Pushee},
+    resolve::{remove_records, system_header},
 };
 use tokio::time::{Duration, timeout};
 

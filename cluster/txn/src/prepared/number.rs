@@ -7,13 +7,14 @@
 //! the commit leaves the counter above all such values for good.
 
 use super::directory::PreparedTxn;
-use crate::{Db, resolve::system_header};
+use crate::Db;
 use kv::{
     BatchReply, BatchRequest, Bytes, Header, Key, KvError, Reply, Request, Timestamp, Txn, TxnId, TxnStatus,
     error::ErrorKind,
     mvcc::LockStrength,
     request::{ConditionalPut, Get, WaitPolicy},
 };
+use kv_client::resolve::system_header;
 
 const NUMBER_TIMEOUT_MS: u64 = 20_000;
 /// An attempt fails only if it has lost its lock to a new leaseholder or a deadlock.

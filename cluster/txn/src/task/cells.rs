@@ -1,13 +1,14 @@
 //! What the sender of tasks knows of cells: where a task should run, and how to fetch what a task has left in its cell.
 
 use super::root::{request, retry};
-use crate::{Cost, Sender, TxnError, coordinator::Coordinator};
+use crate::{TxnError, coordinator::Coordinator};
 use futures::future::BoxFuture;
 use kv::{
     BatchRequest, Bytes, DomicileId, Header, KvError, Reply, Request, Span, StoreId, Timestamp, key,
     request::{Get, WaitPolicy},
     task::{RunTask, TaskOrder},
 };
+use kv_client::{Cost, Sender};
 use std::sync::Arc;
 
 /// How long [`TaskCell::fetch`] asks a cell that is busy or does not answer.

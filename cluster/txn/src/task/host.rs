@@ -6,7 +6,6 @@ use crate::{
     Db, Transaction, TxnError, TxnOptions,
     coordinator::Coordinator,
     sequence::Sequences,
-    spans::SpanSet,
     state::{Phase, READ_SPANS_BYTES_MAX, State},
 };
 use futures::future::BoxFuture;
@@ -18,6 +17,7 @@ use kv::{
     reply::DoneReply,
     task::{RunTask, Task, TaskOrder, TaskReads, TaskReply},
 };
+use kv_client::spans::SpanSet;
 use parking_lot::Mutex;
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -58,6 +58,12 @@ struct Caller<'a> {
     header: &'a Header,
 }
 
+impl kv_client::TaskServer for TaskHost {
+    fn serve<'a>(&'a self, header: &'a Header, task: Task) -> BoxFuture<'a, Result<BatchReply, KvError>> {
+        Box::pin(self.obey(header, task))
+    }
+}
+
 impl TaskHost {
     /// `db` is a client in the cell's own region.
     pub fn new(db: Db, runner: Arc<dyn TaskRunner>) -> Arc<TaskHost> {
@@ -74,9 +80,7 @@ impl TaskHost {
         Arc::new(TaskHost { db, runner, running: Mutex::default(), finished: Mutex::default(), reading })
     }
 
-    /// # Errors
-    /// `Ambiguous` if a task has begun and has no answer. After any other error no task has begun.
-    pub async fn serve(&self, header: &Header, task: Task) -> Result<BatchReply, KvError> {
+    async fn obey(&self, header: &Header, task: Task) -> Result<BatchReply, KvError> {
         let clock = self.db.clock();
         clock
             .update(header.now)

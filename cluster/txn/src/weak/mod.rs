@@ -24,7 +24,8 @@ pub use proofs::Recheck;
 pub(crate) use reading::Reads;
 pub(crate) use snapshot::{KeptSnapshot, SnapshotView};
 
-use crate::{spans::SpanSet, state::READ_SPANS_BYTES_MAX};
+use crate::state::READ_SPANS_BYTES_MAX;
+use kv_client::spans::SpanSet;
 use proofs::Proofs;
 use snapshot::Snapshots;
 

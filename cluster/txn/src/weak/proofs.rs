@@ -2,7 +2,7 @@
 //!
 //! Locked keys are kept exactly. A span around them would also cover rows that others are free to write.
 
-use crate::{Transaction, spans::SpanSet};
+use crate::Transaction;
 use futures::future::BoxFuture;
 use kv::{
     DomicileId, Key, Span, Timestamp,
@@ -10,6 +10,7 @@ use kv::{
     request::Refresh,
     transaction::SequenceRange,
 };
+use kv_client::spans::SpanSet;
 use std::{collections::BTreeMap, sync::Arc};
 
 /// Memory for exact keys. Further ones are kept as spans, in which a write to another row fails the commit.

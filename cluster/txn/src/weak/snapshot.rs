@@ -11,10 +11,10 @@ use super::Isolation;
 use crate::{
     TxnError,
     coordinator::Coordinator,
-    spans::SpanSet,
     state::{READ_SPANS_BYTES_MAX, State},
 };
 use kv::{Header, Key, KvError, Timestamp, error::TxnRetry, request::Refresh};
+use kv_client::spans::SpanSet;
 use std::{collections::BTreeMap, sync::Arc};
 
 /// How a handle reads a snapshot.

@@ -18,7 +18,9 @@ use kv::{
     transaction::{HEARTBEAT_EXPIRY_MS, LOCK_AGAIN_INTERVAL_MS},
     travel::TravelPolicy,
 };
+use kv_client::{CellTransport, Distributor, RouteOptions, Sender};
 use prost::Message;
+use runtime::{Clock, Entropy, SeededEntropy};
 use std::{
     sync::{
         Arc,
@@ -26,10 +28,7 @@ use std::{
     },
     time::Duration,
 };
-use txn::{
-    CellTransport, Clock, Db, DbOptions, Distributor, Entropy, RouteOptions, SeededEntropy, Sender, TxnError,
-    TxnErrorKind, TxnOptions,
-};
+use txn::{Db, DbOptions, TxnError, TxnErrorKind, TxnOptions};
 
 /// Gives the pusher of a cell the cell's own client half, which is made after the cell.
 struct Later(std::sync::OnceLock<Arc<dyn Sender>>);

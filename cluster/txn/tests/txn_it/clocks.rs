@@ -2,13 +2,15 @@
 
 use async_trait::async_trait;
 use kv::{BatchReply, BatchRequest, CellDescriptor, ClockTimestamp, KvError, RangeDescriptor, StoreId};
+use kv_client::{CellTransport, Distributor};
 use parking_lot::Mutex;
-use std::sync::Arc;
-use tokio::time::{Duration, Instant, sleep};
-use txn::{
-    CellTransport, Clock, Db, Distributor, PhysicalClock, SeededEntropy, TxnErrorKind,
+use runtime::{
+    Clock, PhysicalClock, SeededEntropy,
     clock::{ClockFault, Role},
 };
+use std::sync::Arc;
+use tokio::time::{Duration, Instant, sleep};
+use txn::{Db, TxnErrorKind};
 
 const HOUR_MS: i64 = 3_600_000;
 const BOUND_NS: u64 = 250_000_000;

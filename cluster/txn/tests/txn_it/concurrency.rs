@@ -2,11 +2,12 @@
 
 use crate::{Cluster, bytes, number, row};
 use kv::{DomicileId, key, request::WaitPolicy};
+use runtime::{Entropy, SeededEntropy};
 use std::sync::{
     Arc,
     atomic::{AtomicBool, AtomicI64, Ordering},
 };
-use txn::{Db, Entropy, ScanOptions, SeededEntropy, Transaction, TxnError, TxnErrorKind, TxnOptions};
+use txn::{Db, ScanOptions, Transaction, TxnError, TxnErrorKind, TxnOptions};
 
 #[tokio::test]
 async fn write_skew_does_not_commit() {

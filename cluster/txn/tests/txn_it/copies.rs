@@ -13,6 +13,7 @@ use kv::{
     key,
     request::EndTxn,
 };
+use kv_client::{CellTransport, recover};
 use parking_lot::Mutex;
 use prost::Message as _;
 use std::{
@@ -22,7 +23,7 @@ use std::{
     },
     time::Duration,
 };
-use txn::{CellTransport, Db, ScanOptions, Transaction, TxnError, TxnErrorKind, TxnOptions, recover};
+use txn::{Db, ScanOptions, Transaction, TxnError, TxnErrorKind, TxnOptions};
 
 /// What becomes of a batch that is not simply sent.
 enum Fate {

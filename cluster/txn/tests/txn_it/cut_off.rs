@@ -11,13 +11,14 @@ use async_trait::async_trait;
 use kv::{
     BatchReply, BatchRequest, CellDescriptor, Key, KvError, RangeDescriptor, Request, StoreId, TxnStatus,
 };
+use kv_client::CellTransport;
 use parking_lot::Mutex;
 use std::{
     sync::{Arc, atomic::Ordering},
     time::Duration,
 };
 use tokio::sync::Notify;
-use txn::{CellTransport, Transaction, TxnError};
+use txn::{Transaction, TxnError};
 
 /// Keeps the first batch with a certain request on its way, and never answers it.
 pub struct Trap {

@@ -4,12 +4,13 @@ use async_trait::async_trait;
 use kv::{
     BatchReply, BatchRequest, CellDescriptor, KvError, RangeDescriptor, Request, StoreId, error::Message,
 };
+use kv_client::CellTransport;
 use parking_lot::Mutex;
+use runtime::{Entropy, SeededEntropy};
 use std::sync::{
     Arc,
     atomic::{AtomicBool, Ordering},
 };
-use txn::{CellTransport, Entropy, SeededEntropy};
 
 /// Which requests get through from now on.
 pub type Filter = Box<dyn Fn(&Request) -> bool + Send + Sync>;

@@ -31,6 +31,8 @@ mod weak;
 
 use faults::Faults;
 use kv::{DomicileId, Key, key};
+use kv_client::{CellTransport, Distributor, RouteOptions};
+use runtime::{Clock, PhysicalClock, SeededEntropy};
 use server::Server;
 use std::{
     sync::{
@@ -39,7 +41,7 @@ use std::{
     },
     time::Duration,
 };
-use txn::{CellTransport, Clock, Db, DbOptions, Distributor, PhysicalClock, RouteOptions, SeededEntropy};
+use txn::{Db, DbOptions};
 
 /// Real time plus a skew, so that two processes can disagree.
 pub struct Skewed {

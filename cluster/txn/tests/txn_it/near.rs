@@ -12,11 +12,12 @@ use kv::{
     request::{AdminTransferLease, Put, WaitPolicy},
     timestamp::FOLLOWER_READ_LAG_NS,
 };
+use kv_client::CellTransport;
 use parking_lot::Mutex;
 use prost::Message;
 use std::{sync::Arc, time::Duration};
 use tokio::time::Instant;
-use txn::{CellTransport, Db, Hold, TxnError, TxnOptions};
+use txn::{Db, Hold, TxnError, TxnOptions};
 
 /// The domicile of these tests.
 const D: u32 = 16;

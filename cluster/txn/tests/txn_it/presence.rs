@@ -6,7 +6,8 @@ use crate::{
     row,
 };
 use kv::{Key, Span};
-use txn::{Db, Hold, Measure, ScanOptions, Transaction, TxnError, TxnErrorKind, TxnOptions};
+use kv_client::Measure;
+use txn::{Db, Hold, ScanOptions, Transaction, TxnError, TxnErrorKind, TxnOptions};
 
 pub fn parent() -> Key {
     row(16, 1)

@@ -8,14 +8,16 @@ use kv::{
     RangeDescriptor, Request, Span, StoreId, TxnId, key,
     travel::{Answer, Journey, TravelPolicy},
 };
+use kv_client::CellTransport;
 use parking_lot::Mutex;
 use prost::Message;
+use runtime::SeededEntropy;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::JoinSet;
 use txn::{
-    CellTransport, Db, DbOptions, Findings, NoFindings, READING_TASKS_MAX, ReadingTask, ScanOptions,
-    SeededEntropy, TaskHost, TaskReader, TaskRunner, Transaction, TxnError, TxnErrorKind, TxnOptions,
+    Db, DbOptions, Findings, NoFindings, READING_TASKS_MAX, ReadingTask, ScanOptions, TaskHost, TaskReader,
+    TaskRunner, Transaction, TxnError, TxnErrorKind, TxnOptions,
 };
 
 /// At home in r1.

@@ -2,8 +2,9 @@
 
 use crate::{Cluster, bytes, row, wait_for};
 use kv::{DomicileId, Request, Span, TxnId, TxnStatus, key, request::PushKind};
+use kv_client::recover;
 use std::sync::atomic::Ordering;
-use txn::{ScanOptions, TxnError, TxnOptions, recover};
+use txn::{ScanOptions, TxnError, TxnOptions};
 
 #[tokio::test]
 async fn an_abandoned_transaction_holds_nobody_up() {

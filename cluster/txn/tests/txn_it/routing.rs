@@ -6,13 +6,12 @@ use kv::{
     BatchReply, BatchRequest, CellDescriptor, DomicileDescriptor, DomicileId, Header, KvError,
     RangeDescriptor, ReplicaKind, Request, Span, StoreId, key, request::Get,
 };
+use kv_client::{CellTransport, Distributor, RouteOptions, Sender};
 use parking_lot::Mutex;
 use prost::Message;
+use runtime::{Clock, SeededEntropy, SystemClock};
 use std::sync::Arc;
-use txn::{
-    CellTransport, Clock, Distributor, RouteOptions, ScanOptions, SeededEntropy, Sender, SystemClock,
-    TxnOptions,
-};
+use txn::{ScanOptions, TxnOptions};
 
 async fn filled(cluster: &Cluster) -> txn::Db {
     let db = cluster.db();

@@ -13,11 +13,12 @@ use kv::{
     request::{PushKind, WaitPolicy},
     transaction::{HEARTBEAT_EXPIRY_MS, TXN_RECORD_VERSION},
 };
+use kv_client::{CellTransport, Sender, deadlock, recover};
 use parking_lot::Mutex;
 use prost::Message as _;
+use runtime::Clock;
 use std::{collections::BTreeMap, sync::Arc};
 use tokio::time::{Duration, sleep};
-use txn::{CellTransport, Clock, Sender, deadlock, recover};
 
 /// What evaluation says besides an error: the request must wait for a lock.
 enum Stop {

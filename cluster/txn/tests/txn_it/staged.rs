@@ -16,10 +16,11 @@ use kv::{
     request::{AdminTransferLease, ResolveIntent, WaitPolicy},
     staged::Step,
 };
+use kv_client::CellTransport;
 use parking_lot::Mutex;
 use std::{sync::Arc, time::Duration};
 use tokio::time::{Instant, sleep};
-use txn::{CellTransport, Db, Transaction, TxnError, TxnErrorKind};
+use txn::{Db, Transaction, TxnError, TxnErrorKind};
 
 /// Whether one cell has the leases of both ranges, and so sees all votes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

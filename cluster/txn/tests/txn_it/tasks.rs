@@ -7,13 +7,15 @@ use kv::{
     BatchReply, BatchRequest, Bytes, CellDescriptor, DomicileDescriptor, DomicileId, Key, KvError,
     RangeDescriptor, Request, Span, StoreId, error::ErrorReply, key, task::TaskOrder,
 };
+use kv_client::CellTransport;
 use parking_lot::Mutex;
 use prost::Message;
+use runtime::SeededEntropy;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use txn::{
-    CellTransport, Db, DbOptions, RemoteTask, ScanOptions, SeededEntropy, TaskHost, TaskRunner, Transaction,
-    TxnError, TxnErrorKind, TxnOptions,
+    Db, DbOptions, RemoteTask, ScanOptions, TaskHost, TaskRunner, Transaction, TxnError, TxnErrorKind,
+    TxnOptions,
 };
 
 /// Hides its keys outside of r1.

@@ -1,9 +1,9 @@
 //! Watched tasks and waits.
 
 use kv::RangeId;
-use proto::wire::LockWait;
+use runtime::watch::LockWait;
+use runtime::watch::{self, Death, Detector, Kind, Stall, Subject, Waits};
 use std::sync::Arc;
-use txn::watch::{self, Death, Detector, Kind, Stall, Subject, Waits};
 
 fn has_died(task: &str) -> bool {
     watch::deaths().iter().any(|death| death.task == task)
@@ -47,8 +47,8 @@ async fn a_simulation_sees_no_lock_waits_of_another() {
     let waits = Waits::default();
     let wait_in = |table_id: u32| {
         let wait = waits.begin(Kind::Lock, Subject::Range(RangeId(7)));
-        let shown = LockWait { table_id, holders: vec![kv::Bytes::new()], ..Default::default() };
-        wait.describe_by(Arc::new(move || Some(shown.clone())));
+        let shown = move || LockWait { table_id, holders: vec![kv::Bytes::new()], ..Default::default() };
+        wait.describe_by(Arc::new(move || Some(shown())));
         wait
     };
     let _own = wait_in(1);

@@ -3,12 +3,12 @@
 use crate::local::{LocalCluster, Place};
 use control::{driver::run_here, registry};
 use kv::{DomicileDescriptor, StoreId, SurvivalGoal, key};
+use kv_client::CellTransport;
 use prost::Message;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
-use txn::CellTransport;
 
 /// How long a change of a domicile may take to come true: three looks, copies, and a lease that must be steady.
 const FOLLOWS: Duration = Duration::from_secs(120);

@@ -8,11 +8,11 @@ use control::registry;
 use control::view::{DOMICILE_WAIT, NEVER, View};
 use futures::FutureExt;
 use kv::{DomicileDescriptor, StoreId};
+use kv_client::CellTransport;
 use std::sync::Arc;
 use std::time::Duration;
 use tempfile::TempDir;
 use tokio::time::{sleep, timeout};
-use txn::CellTransport;
 
 /// Only a standstill takes so long.
 const PATIENCE: Duration = Duration::from_secs(60);

@@ -4,13 +4,13 @@
 use super::Session;
 use super::run::{Bound, Mode};
 use crate::wire::Wire;
+use kv_client::RegionCost;
 use planner::explain::{Profile, Value};
 use planner::parse::ast::StatementKind;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 use tables::error::{SqlError, SqlResult};
 use tokio::time::Instant;
-use txn::RegionCost;
 
 impl Session {
     /// Runs `inner`, and gives what comes after the plan. A statement that is a transaction by itself has committed by then, and the

@@ -58,7 +58,7 @@ pub struct SessionShared {
     pub read_only: AtomicBool,
     /// The statement has made its transaction read-only by `set_config`.
     pub asks_read_only: AtomicBool,
-    pub clock: Arc<txn::Clock>,
+    pub clock: Arc<runtime::Clock>,
     pub row_ids: Arc<RowIds>,
     /// After `setseed`.
     pub random: Mutex<Option<rand::rngs::SmallRng>>,

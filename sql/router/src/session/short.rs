@@ -8,13 +8,14 @@ use super::source::Source;
 use super::write::WriteInput;
 use crate::wire::{Wire, frontend::format_at, row::write_only_row};
 use datum::{Datum, EvalContext};
+use runtime::attended;
 use std::pin::pin;
 use std::sync::{Arc, atomic::Ordering};
 use tables::compiled::CompiledKind;
 use tables::compiled::eval::Env;
 use tables::compiled::pipeline::{Cursor, SingleRow};
 use tables::error::SqlResult;
-use txn::{Transaction, attended};
+use txn::Transaction;
 
 impl Session {
     /// # Errors

@@ -169,7 +169,7 @@ impl Session {
         let interrupt = shield.interrupted().map(drop);
         let result = match (&txn, change) {
             (Some(txn), Some(change)) => Box::pin(change.commit(txn, interrupt)).await.map(Some),
-            (Some(txn), None) => txn::attended(pin!(txn.commit_unless(interrupt))).await.map(|_| None),
+            (Some(txn), None) => runtime::attended(pin!(txn.commit_unless(interrupt))).await.map(|_| None),
             (None, _) => Ok(None),
         };
 

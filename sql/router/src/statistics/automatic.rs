@@ -45,7 +45,7 @@ async fn analyse_due_tables(services: &Arc<Services>) {
 
     let mut pause = LOOK_EVERY;
     loop {
-        txn::beat::pause(pause).await;
+        runtime::beat::pause(pause).await;
         pause = LOOK_EVERY;
         let Some(id) = services.changes.next_due(now(services)) else { continue };
 

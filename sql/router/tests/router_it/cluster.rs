@@ -9,10 +9,12 @@ use catalog::{
 };
 use datum::{Datum, DatumError, TypeId};
 use futures::future::BoxFuture;
+use kv_client::{Distributor, RouteOptions};
 use parking_lot::Mutex;
 use planner::plan::{Plan, Rel};
 use planner::view::VirtualTable;
 use router::{Metrics, Router, RouterOptions};
+use runtime::{Clock, SeededEntropy, SystemClock};
 use schema::{CatalogStore, DdlOutcome, DdlSession};
 use std::sync::Arc;
 use tables::query::{QueryContext, QueryError, QueryRunner, RowStream};
@@ -21,7 +23,7 @@ use tables::{SessionCatalog, VirtualCatalog};
 use tables::{SqlError, SqlResult};
 use tokio::net::TcpListener;
 use tokio_postgres::{Client, NoTls};
-use txn::{Clock, Db, DbOptions, Distributor, RouteOptions, SeededEntropy, SystemClock, Transaction};
+use txn::{Db, DbOptions, Transaction};
 
 pub const DOMICILE: u32 = 16;
 pub const PASSWORD: &str = "secret";

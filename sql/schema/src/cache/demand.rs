@@ -9,6 +9,7 @@ use super::newest::{CatalogCache, Meanwhile, ROUNDS_MAX, apply_all};
 use crate::rows;
 use catalog::reserved;
 use kv::Timestamp;
+use runtime::watch::{self, Kind};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tables::error::{SqlError, SqlResult, SqlState};
@@ -16,7 +17,6 @@ use tables::policy::Reader;
 use tables::snapshot::{CatalogSnapshot, Entry, Lack, Lacks};
 use tokio::sync::Mutex as AsyncMutex;
 use tokio::time::Instant;
-use txn::watch::{self, Kind};
 use txn::{Transaction, TxnOptions};
 
 /// What nobody has used for a whole period is evicted.

@@ -6,6 +6,7 @@ use crate::rows;
 use catalog::reserved;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
+use runtime::watch::{self, Kind, Subject};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -18,7 +19,6 @@ use tokio::sync::{
 };
 use tokio::time::Instant;
 use txn::Db;
-use txn::watch::{self, Kind, Subject};
 
 /// Checks for a newer version that run side by side. Further callers share the next one.
 const CHECKS_AT_ONCE: usize = 4;

@@ -6,13 +6,13 @@ use super::errand::{self, EXPECTED_FOR, LOOK_EVERY, LOOK_SOON};
 use super::kinds::kind_of_job;
 use super::{record, run};
 use catalog::reserved;
+use runtime::beat;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tables::error::SqlResult;
 use tables::snapshot::CatalogSnapshot;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout_at};
-use txn::beat;
 
 /// How often a router looks for jobs whose worker died. It looks at once for one that it was told to resume.
 const ADOPT_EVERY: Duration = Duration::from_secs(3);

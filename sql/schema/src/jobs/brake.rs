@@ -137,7 +137,7 @@ impl Brake {
         let (mut baseline, mut level) = (Baseline::default(), Level::default());
         let [mut passing, mut strained] = [JobIndex::Passing, JobIndex::Strained].map(Signal::new);
         loop {
-            txn::beat::tick(WINDOW).await;
+            runtime::beat::tick(WINDOW).await;
             let window = self.take_window();
             let judging = judge(db, window, &mut baseline, &mut strained);
             if let Err(error) = tokio::try_join!(judging, self.adjust(db, window, &mut level, &mut passing)) {

@@ -8,13 +8,14 @@ use catalog::job::{Errand, Job};
 use kv::{Bytes, Key, Timestamp};
 use parking_lot::Mutex;
 use prost::Message;
+use runtime::beat;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 use tables::error::{SqlError, SqlResult};
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
-use txn::{Db, TxnError, beat};
+use txn::{Db, TxnError};
 
 /// How long a claim holds without renewal.
 pub const CLAIM_NS: u64 = 10_000_000_000;

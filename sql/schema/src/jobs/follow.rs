@@ -90,7 +90,7 @@ async fn behind<T>(cx: &Context, id: u64, waiter: &Waiter, wait: impl Future<Out
 /// The table of locks if the job waits there. Returns when that differs from what is `known`.
 async fn awaited_locks(cx: &Context, id: u64, known: Option<u32>) -> Option<u32> {
     loop {
-        txn::beat::pause(LOOK_EVERY).await;
+        runtime::beat::pause(LOOK_EVERY).await;
         let Ok(Some(job)) = record::read(&cx.db, id).await else { continue };
         let awaited = (job.waiting_for == LOCK_HOLDER).then_some(TABLE_LOCKS);
         if awaited != known {

@@ -217,7 +217,8 @@ impl Run {
     /// If a region is missing, a young job fails, so that its statement says so and nothing queues behind it. An older job rests
     /// until its claim lapses, and SHOW JOBS says why.
     fn judge_outage(&mut self, error: SqlError) -> SqlError {
-        if error.code() != SqlState::CANNOT_CONNECT_NOW || !txn::route::names_missing_region(&error.0.message)
+        if error.code() != SqlState::CANNOT_CONNECT_NOW
+            || !kv_client::route::names_missing_region(&error.0.message)
         {
             return error;
         }

@@ -14,6 +14,7 @@ use kv::block::BlockBuilder;
 use kv::sort::{self, Page};
 use kv::{Bytes, DomicileId, Key, Timestamp, key, reply::Row, request::Ingest};
 use parking_lot::Mutex;
+use runtime::background::{self, Priority};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use tables::compiled::row_entries::{Parts, RowEntries};
@@ -22,7 +23,6 @@ use tables::error::{SqlError, SqlResult, SqlState};
 use tokio::time::Instant;
 use tokio_util::task::AbortOnDropHandle;
 use txn::Db;
-use txn::background::{self, Priority};
 
 /// One command of the log, and one table of each store.
 const BLOCK_BYTES: usize = 4 << 20;

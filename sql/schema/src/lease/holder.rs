@@ -11,6 +11,7 @@ use catalog::locks::{LockKind, LockTag, Modes};
 use kv::{Bytes, Timestamp};
 use parking_lot::Mutex;
 use prost::Message;
+use runtime::beat;
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 use tables::activity::{Backend, Survey};
@@ -18,7 +19,7 @@ use tables::error::SqlResult;
 use tables::snapshot::CatalogSnapshot;
 use tokio::sync::{Mutex as AsyncMutex, MutexGuard, Notify};
 use tokio::time::{Duration, Instant, sleep, timeout, timeout_at};
-use txn::{Db, beat};
+use txn::Db;
 
 /// How long a lease holds, and so how long a dead router delays schema changes.
 const LEASE_NS: u64 = 10_000_000_000;

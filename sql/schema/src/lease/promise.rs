@@ -6,9 +6,9 @@
 use catalog::{descriptor::CatalogLease, reserved};
 use kv::{Timestamp, reply::Row};
 use prost::Message;
+use runtime::watch::{self, Kind, Subject};
 use std::time::Duration;
 use tables::error::{SqlError, SqlResult};
-use txn::watch::{self, Kind, Subject};
 use txn::{Db, ScanOptions, TxnError};
 
 /// How often a waiting schema change looks.

@@ -1,9 +1,9 @@
 //! Waits until the users of objects are gone. Only a change that has met a user gets as far as a pause.
 
 use crate::lease::{Lease, Question, Use, User, Wait, ask};
+use runtime::watch::{self, Kind, Subject};
 use tables::error::SqlResult;
 use tokio::time::{Duration, Instant, sleep};
-use txn::watch::{self, Kind, Subject};
 
 const PAUSE_MIN: Duration = Duration::from_millis(1);
 const PAUSE_MAX: Duration = Duration::from_millis(200);

@@ -231,7 +231,7 @@ impl Publisher {
         let follow = async {
             let (mut pause, mut earlier) = (shortest, Vec::new());
             loop {
-                txn::beat::pause(pause).await;
+                runtime::beat::pause(pause).await;
                 let users = Box::pin(ask::known(&self.lease, &question, 0)).await.unwrap_or_default().users;
                 pause = if users.is_empty() { JOB_POLL.min(pause + pause / 4) } else { shortest };
 

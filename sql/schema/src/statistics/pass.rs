@@ -6,10 +6,10 @@ use catalog::{CatalogError, TableDescriptor};
 use kv::request::WaitPolicy;
 use kv::{DomicileId, Span, Timestamp, key, reply::Row};
 use prost::{Enumeration, Message};
+use runtime::background::{self, Urgency};
 use tables::SqlResult;
 use tokio::sync::Semaphore;
 use tokio::time::{Duration, Instant};
-use txn::background::{self, Urgency};
 use txn::{Db, ScanOptions, ScanPage, Transaction, TxnError};
 
 const PAGE_ROWS_MAX: u64 = 10_000;

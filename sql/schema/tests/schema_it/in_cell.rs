@@ -7,11 +7,11 @@ use crate::world::{ONE_REGION, World, in_peace};
 use async_trait::async_trait;
 use kv::task::{Task, TaskOrder};
 use kv::{BatchReply, BatchRequest, DomicileId, KvError, Request, Span, StoreId, Timestamp, error::Message};
+use kv_client::Sender;
 use std::cell::{Cell, OnceCell};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
-use txn::Sender;
 
 /// Each is a page.
 const ROWS: u32 = 600;

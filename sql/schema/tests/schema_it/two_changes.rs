@@ -85,7 +85,7 @@ async fn lose_locks(world: &World, held: Name) {
         status: TxnStatus::Pending as i32,
         ..Default::default()
     };
-    txn::resolve_intents(&**world.db.sender(), vec![release]).await.unwrap();
+    kv_client::resolve_intents(&**world.db.sender(), vec![release]).await.unwrap();
 }
 
 #[test]

@@ -96,7 +96,7 @@ fn as_entries(entries: Entries, scan: &Scan, demand: Demand, txn: Transaction) -
 
     // Operators and clients stop polling at any time, and a read that is under way holds up its transaction's refresh.
     let pages = stream::try_unfold((entries, txn), move |(mut entries, txn)| {
-        txn::driven(Box::pin(async move {
+        runtime::driven(Box::pin(async move {
             let Some(page) = entries.next(&txn, options).await? else { return Ok(None) };
             let page = page.entries.into_iter().map(|(key, value)| Entry { key, value }).collect();
             Ok(Some((Piece::Entries(page), (entries, txn))))
@@ -170,7 +170,7 @@ impl Reader {
                 let (txn, spans) = (reader.txn.clone(), Vec::from(reader.spans.clone()));
                 return Ok(Some((after_flush(txn, spans, move || reader.of_ranges()), None)));
             }
-            let answer = txn::driven(Box::pin(reader.next())).await?;
+            let answer = runtime::driven(Box::pin(reader.next())).await?;
             Ok(answer.map(|(piece, reader)| (stream::iter([Ok(piece)]).boxed(), Some(reader))))
         });
         steps.try_flatten().boxed()
@@ -181,7 +181,7 @@ impl Reader {
         let (txn, spans) = (self.txn.clone(), std::mem::take(&mut self.spans));
         let cut = move |span| {
             let txn = txn.clone();
-            txn::driven(Box::pin(async move { txn.parts(span).await }))
+            runtime::driven(Box::pin(async move { txn.parts(span).await }))
         };
         let readers = stream::iter(spans).then(cut).map_err(SqlError::from).map_ok(move |parts| {
             let each = self.over(parts).spans.into_iter().map(|part| Ok(self.over(vec![part])));
@@ -223,7 +223,7 @@ impl Reader {
 /// and a flush that is dropped with one of them would leave the transaction unusable.
 fn after_flush(txn: Transaction, spans: Vec<Span>, open: impl FnOnce() -> Pieces + Send + 'static) -> Pieces {
     let opened = async move {
-        txn::driven(Box::pin(async move { txn.flush_for(&spans).await })).await?;
+        runtime::driven(Box::pin(async move { txn.flush_for(&spans).await })).await?;
         SqlResult::Ok(open())
     };
     stream::once(opened).try_flatten().boxed()

@@ -6,9 +6,9 @@
 //! A load takes more than one id a tick, and so runs ahead of the clock. A router that restarts keeps its tag and would come
 //! by those ticks again. So ids that lead the clock carry a random tag, which is new in each process.
 
+use runtime::Clock;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use txn::Clock;
 
 const TICK_NS: u64 = 10_000;
 const TAG_BITS: u32 = 15;
@@ -61,7 +61,7 @@ mod tests {
 
     struct Stopped(u64);
 
-    impl txn::PhysicalClock for Stopped {
+    impl runtime::PhysicalClock for Stopped {
         fn wall_ns(&self) -> u64 {
             1_800_000_000_000_000_000 + self.0 * 1_000_000
         }

@@ -118,7 +118,7 @@ impl Monitor {
                 failures: HashMap::new(),
                 unsaved: BTreeMap::new(),
             };
-            txn::watch::spawn("policy monitor", count.forever(rows));
+            runtime::watch::spawn("policy monitor", count.forever(rows));
             queue
         });
         let length = |value: &Datum| match value {

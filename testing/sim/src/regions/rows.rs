@@ -39,7 +39,7 @@ impl Rows {
                     let row = (key(domicile, number), db.clock().now().to_timestamp());
                     self.written.lock().entry(domicile).or_default().push(row);
                 }
-                Err(why) if txn::route::names_missing_region(&why) => *self.refusal.lock() = Some(why),
+                Err(why) if kv_client::route::names_missing_region(&why) => *self.refusal.lock() = Some(why),
                 Err(_) => {}
             }
             tokio::time::sleep(WRITE_EVERY).await;

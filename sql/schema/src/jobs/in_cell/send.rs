@@ -5,9 +5,10 @@ use crate::jobs::failure;
 use crate::jobs::pages::{self, PAGE_BYTES, Pages};
 use kv::{DomicileId, KvError, StoreId};
 use prost::Message;
+use runtime::beat;
 use tables::error::SqlResult;
 use tokio::time::{Duration, Instant, timeout_at};
-use txn::{ScanOptions, TaskCells, TxnOptions, Values, beat};
+use txn::{ScanOptions, TaskCells, TxnOptions, Values};
 
 /// More often than the brake changes its level.
 const LOOK_EVERY: Duration = beat::PERIOD;

@@ -225,8 +225,9 @@ impl Build for Fill {
             };
 
             let fill = self.clone();
-            let claims =
-                txn::background::Priority::Low.run(move || fill.claims(target, &written, contested)).await?;
+            let claims = runtime::background::Priority::Low
+                .run(move || fill.claims(target, &written, contested))
+                .await?;
             self.settle(&db, target, claims).await
         })
     }

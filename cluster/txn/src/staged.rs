@@ -7,7 +7,6 @@
 //! ```
 //! A transaction stages at most once. A range gives no reason for a refusal: the commit through the record finds it again.
 
-use super::{clean::Announcement, votes::Staged};
 use crate::{
     CommitInfo, TxnError,
     buffer::BufferedWrite,
@@ -21,6 +20,7 @@ use kv::{
     request::WaitPolicy,
     staged::{Stage, VOTES_KEPT_NS, Vote, as_record, tally},
 };
+use kv_client::staged::{clean::Announcement, votes::Staged};
 use std::sync::Arc;
 
 /// Votes list keys, and many commits are resolved in one command, so only small transactions are staged.

@@ -9,7 +9,8 @@
 //! The verdict counts rounds, not seconds. Refused connections reach it in three seconds, time-outs in fifteen, and a pause of this
 //! process spoils one round at most. A probe touches no range, so elections and slow disks play no part.
 
-use crate::{CellTransport, clock::time_request};
+use crate::CellTransport;
+use crate::time::time_request;
 use futures::{StreamExt, future::join_all, stream::FuturesUnordered};
 use kv::{CellDescriptor, KvError, RangeDescriptor, StoreId};
 use parking_lot::RwLock;
@@ -76,7 +77,7 @@ impl Outages {
         if let Entry::Vacant(entry) = self.suspects.write().entry(region.clone()) {
             entry.insert(Suspect { stores: stores.collect(), silent_rounds: 0, needed_at: Instant::now() });
             let _entered = self.runtime.as_ref().map(Handle::enter);
-            crate::watch::spawn("region probe", watch_region(Arc::downgrade(self), region.clone()));
+            runtime::watch::spawn("region probe", watch_region(Arc::downgrade(self), region.clone()));
         }
     }
 

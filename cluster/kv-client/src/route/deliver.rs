@@ -214,7 +214,7 @@ impl Distributor {
                     Next::Elsewhere(e) | Next::Later(e) => last = e,
                 }
             }
-            call.waits_for(crate::watch::Subject::Domicile(domicile.id()));
+            call.waits_for(runtime::watch::Subject::Domicile(domicile.id()));
             call.backoff(&*self.entropy, &last).await?;
         }
     }

@@ -2,10 +2,14 @@
 
 use crate::Cost;
 use async_trait::async_trait;
-use kv::{BatchReply, BatchRequest, CellDescriptor, DomicileId, KvError, RangeDescriptor, Span, StoreId};
+use futures::future::BoxFuture;
+use kv::{
+    BatchReply, BatchRequest, CellDescriptor, DomicileId, Header, KvError, RangeDescriptor, Span, StoreId,
+    task::Task,
+};
 use std::sync::Arc;
 
-/// Sends a batch to where its spans live. `route::Router` of this crate implements it over a `CellTransport`; the
+/// Sends a batch to where its spans live. `route::Distributor` of this crate implements it over a `CellTransport`; the
 /// header's `range_id` need not be set.
 #[async_trait]
 pub trait Sender: Send + Sync {
@@ -68,4 +72,11 @@ pub trait CellTransport: Send + Sync {
     fn cells(&self) -> Vec<CellDescriptor>;
     /// The newest known descriptor of the system domicile's first range: where every look-up starts.
     fn root_range(&self) -> Option<RangeDescriptor>;
+}
+
+/// Runs the parts of transactions that their coordinators hand to a cell.
+pub trait TaskServer: Send + Sync {
+    /// # Errors
+    /// `Ambiguous` if a task has begun and has no answer. After any other error no task has begun.
+    fn serve<'a>(&'a self, header: &'a Header, task: Task) -> BoxFuture<'a, Result<BatchReply, KvError>>;
 }

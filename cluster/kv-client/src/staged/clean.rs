@@ -31,13 +31,13 @@ struct Lot {
 
 /// Whether the leaseholders have yet to hear the outcome of a commit.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Announcement {
+pub enum Announcement {
     Owed,
     /// One cell has counted all votes. Where a lease has moved since, waiters ask for them.
     Made,
 }
 
-pub(crate) struct Cleaner {
+pub struct Cleaner {
     sender: Arc<dyn Sender>,
     /// By domicile, so that a lost region holds up no other. Each entry has a task that will remove it.
     lots: Mutex<BTreeMap<Option<DomicileId>, Lot>>,

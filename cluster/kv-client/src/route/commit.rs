@@ -16,7 +16,7 @@ use super::{
     retry::Call,
     split::{self, Gathered, Piece},
 };
-use crate::{footprint::LOCK_SPANS_BYTES_MAX, spans::SpanSet};
+use crate::spans::{LOCK_SPANS_BYTES_MAX, SpanSet};
 use kv::{
     BatchReply, Header, Key, KvError, Reply, Request, TxnStatus,
     error::{Message, TxnAborted},

@@ -1,9 +1,10 @@
 //! How long one batch is tried, and what is said when its time is over.
 
-use crate::watch::{self, Kind, Subject, Wait};
-use crate::{Cost, Entropy};
+use crate::Cost;
 use kv::{Header, KvError, RangeDescriptor, RangeId, error::Message};
 use parking_lot::Mutex;
+use runtime::Entropy;
+use runtime::watch::{self, Kind, Subject, Wait};
 use std::collections::BTreeSet;
 use std::sync::{
     Arc, OnceLock,
@@ -136,7 +137,7 @@ impl Call {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::SeededEntropy;
+    use runtime::SeededEntropy;
 
     #[tokio::test]
     async fn a_call_ends_at_its_deadline_and_says_what_is_known() {

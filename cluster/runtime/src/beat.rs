@@ -45,7 +45,7 @@ pub fn tick(every: Duration) -> Sleep {
 }
 
 /// The last full second up to `at`.
-pub(crate) fn second_of(at: Instant) -> Instant {
+pub fn second_of(at: Instant) -> Instant {
     FIRST.get().map_or(at, |first| *first + Duration::from_secs((at - *first).as_secs()))
 }
 

@@ -40,11 +40,7 @@ impl Staged {
     }
 
     /// Returns the votes of its parts, and the latest clock of their ranges.
-    pub(crate) async fn ask(
-        &self,
-        sender: &dyn Sender,
-        timeout_ms: u64,
-    ) -> Result<(Vec<Vote>, Timestamp), KvError> {
+    pub async fn ask(&self, sender: &dyn Sender, timeout_ms: u64) -> Result<(Vec<Vote>, Timestamp), KvError> {
         let reply = send(sender, std::slice::from_ref(self), Step::Ask, timeout_ms).await?;
         let votes = reply.replies.into_iter().map(|reply| match reply.reply {
             Some(Reply::Vote(vote)) => Ok(vote),
@@ -53,7 +49,7 @@ impl Staged {
         Ok((votes.collect::<Result<_, _>>()?, reply.now.to_timestamp()))
     }
 
-    pub(crate) async fn announce(&self, sender: &dyn Sender) -> Result<(), KvError> {
+    pub async fn announce(&self, sender: &dyn Sender) -> Result<(), KvError> {
         send(sender, std::slice::from_ref(self), Step::Announce, ASK_TIMEOUT_MS).await.map(drop)
     }
 }

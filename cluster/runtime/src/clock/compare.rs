@@ -10,14 +10,9 @@ use super::{
     guard::NS_PER_MS,
     physical::{PRECISION_NS, Setting, difference},
 };
-use crate::CellTransport;
-use futures::{StreamExt, stream::FuturesUnordered};
-use kv::{BatchRequest, DomicileId, Header, Request, StoreId, WIRE_VERSION, key, request::RangeInfo};
-use std::{
-    collections::BTreeMap,
-    mem::discriminant,
-    sync::{Arc, Weak},
-};
+use futures::{StreamExt, future::BoxFuture, stream::FuturesUnordered};
+use kv::StoreId;
+use std::{collections::BTreeMap, mem::discriminant, sync::Arc};
 use tokio::time::{Duration, Instant, sleep_until, timeout, timeout_at};
 
 /// The pause between two rounds while the clock is trusted.
@@ -29,20 +24,17 @@ const ANSWER_WAIT: Duration = Duration::from_secs(2);
 const SAMPLE_CELLS: usize = 3;
 /// An answer clears a suspected clock only if it excludes an offset of more than the bound and this: a way over an ocean.
 const CLEARS_WITHIN_NS: u64 = 250_000_000;
-/// A batch to this range asks for the time. Cells before 0.3 answer that they lack the range, with their clock as in any error.
-const NO_RANGE: u64 = u64::MAX;
 
-/// A batch that a cell answers at once, with its wall clock and without a look at its replicas.
-pub(crate) fn time_request() -> BatchRequest {
-    let header = Header { version: WIRE_VERSION, range_id: NO_RANGE, ..Default::default() };
-    let request = Request::RangeInfo(RangeInfo { key: key::domicile_span(DomicileId::SYSTEM).start });
-    BatchRequest::new(header, [request])
+/// The cells that a clock is compared with.
+pub trait Witnesses: Send + Sync {
+    /// All cells that are known now, this process among them if it is one.
+    fn stores(&self) -> Vec<StoreId>;
+    /// Asks a cell for its wall clock. `None` if it does not answer.
+    fn wall_ns(&self, store: StoreId) -> BoxFuture<'_, Option<u64>>;
 }
 
-/// Whether a batch asks for nothing but the cell's wall clock.
-pub fn asks_for_time(batch: &BatchRequest) -> bool {
-    batch.header.range_id == NO_RANGE
-}
+/// Gives the cells for one round, or `None` when the comparisons are to end.
+pub type FindWitnesses = Box<dyn Fn() -> Option<Box<dyn Witnesses>> + Send>;
 
 /// How far this clock is ahead of a cell's.
 #[derive(Clone, Copy)]
@@ -69,17 +61,16 @@ struct Votes {
     disagreeing: BTreeMap<StoreId, i64>,
 }
 
-/// Runs until the transport is dropped.
-pub(super) async fn run(clock: Arc<Clock>, transport: Weak<dyn CellTransport>) {
+pub(super) async fn run(clock: Arc<Clock>, find: FindWitnesses) {
     let mut logged = Some(ClockFault::Unchecked);
     for turn in 0.. {
-        let Some(transport) = transport.upgrade() else { return };
+        let Some(witnesses) = find() else { return };
         log_change(&mut logged, clock.check().err());
         if let Some(setting) = Setting::measure(&*clock.physical) {
-            Round { clock: &clock, transport: &*transport, setting, fault: logged }.run(turn).await;
+            Round { clock: &clock, witnesses: &*witnesses, setting, fault: logged }.run(turn).await;
         }
         log_change(&mut logged, clock.check().err());
-        drop(transport);
+        drop(witnesses);
 
         let earliest = Instant::now() + PAUSE_MIN;
         if clock.check().is_ok() {
@@ -102,7 +93,7 @@ fn log_change(logged: &mut Option<ClockFault>, fault: Option<ClockFault>) {
 /// One vote on one setting of the wall clock.
 struct Round<'a> {
     clock: &'a Clock,
-    transport: &'a dyn CellTransport,
+    witnesses: &'a dyn Witnesses,
     setting: Setting,
     fault: Option<ClockFault>,
 }
@@ -110,7 +101,7 @@ struct Round<'a> {
 impl Round<'_> {
     async fn run(&self, turn: usize) {
         let role = *self.clock.role.lock();
-        let cells = self.transport.cells().into_iter().map(|cell| StoreId(cell.store_id));
+        let cells = self.witnesses.stores().into_iter();
         let mut others: Vec<StoreId> = cells.filter(|store| Some(*store) != role.store()).collect();
 
         let is_calm = self.fault.is_none() && self.clock.wrong_cells.lock().is_empty();
@@ -150,8 +141,8 @@ impl Round<'_> {
         let wall = || self.setting.wall_at(self.clock.physical.steady_ns());
 
         let asked = wall();
-        let answer = timeout(ANSWER_WAIT, self.transport.send(store, time_request()));
-        let theirs = answer.await.ok()?.ok()?.now.wall_ns;
+        let answer = timeout(ANSWER_WAIT, self.witnesses.wall_ns(store));
+        let theirs = answer.await.ok()??;
         Some((store, Offset { min_ns: difference(asked, theirs), max_ns: difference(wall(), theirs) }))
     }
 

@@ -63,7 +63,7 @@ struct Progress {
     may_rest: bool,
 }
 
-pub(crate) fn system_header(timeout_ms: u64) -> Header {
+pub fn system_header(timeout_ms: u64) -> Header {
     Header { timeout_ms, principal: kv::request::SYSTEM_PRINCIPAL.into(), ..Default::default() }
 }
 

@@ -4,8 +4,8 @@
 //! *looks* of the stall detector, not in time: a process that was suspended does not find all its waits overdue when it wakes.
 
 use super::{Kind, Latencies, Subject};
+use kv::Bytes;
 use parking_lot::Mutex;
-use proto::wire::LockWait;
 use std::{
     collections::BTreeMap,
     sync::{
@@ -23,6 +23,17 @@ pub const LOOK_EVERY: Duration = Duration::from_secs(1);
 const SHARDS: usize = 16;
 /// Lock waits that one process shows at most.
 const LOCK_WAITS_MAX: usize = 10_000;
+
+/// A transaction that waits for a lock. The key is a value of a row, and stays in the cell.
+#[derive(Default)]
+pub struct LockWait {
+    pub waiter: Bytes,
+    pub holders: Vec<Bytes>,
+    pub table_id: u32,
+    /// A `kv::mvcc::LockStrength`.
+    pub strength: i32,
+    pub waited_us: u64,
+}
 
 /// Reads the present state of a lock wait from its lock table; `None` if it is over or not of a transaction.
 pub type DescribeLock = Arc<dyn Fn() -> Option<LockWait> + Send + Sync>;

@@ -1,9 +1,6 @@
 //! Cells over streams, or by function call where the store is in this process.
 
-use crate::{
-    CellTransport, Clock,
-    background::{self, Priority},
-};
+use crate::CellTransport;
 use async_trait::async_trait;
 use futures::future::BoxFuture;
 use kv::{
@@ -13,6 +10,10 @@ use kv::{
 };
 use prost::Message;
 use proto::{CallError, Class, Peers, Reply, TrafficClass};
+use runtime::{
+    Clock,
+    background::{self, Priority},
+};
 use std::sync::Arc;
 
 /// A longer batch travels apart from the short ones. Background work also encodes and decodes such messages on its own threads.
@@ -61,7 +62,7 @@ impl CellTransport for RemoteCells {
             // The batch was carried out; what came of it cannot be read.
             KvError::Ambiguous(Text { text: format!("answer of store {store} does not decode: {e}") })
         };
-        let asks_for_time = crate::clock::asks_for_time(&batch);
+        let asks_for_time = crate::time::asks_for_time(&batch);
         let traffic = TrafficClass::of_batch(&batch);
         let (is_background, priority) = (batch.header.is_background, Priority::of_batch(&batch));
         if !is_background {

@@ -7,7 +7,7 @@
 mod intents;
 
 pub use intents::resolve_intents;
-pub(crate) use intents::system_header;
+pub use intents::system_header;
 
 use crate::Sender;
 use intents::{Haste, RESOLVE_TIMEOUT_MS, Unawaited, resolve_with};
@@ -20,7 +20,7 @@ use std::sync::Arc;
 use tokio::{sync::mpsc, time::Duration};
 
 /// Ended transactions that wait to be cleaned up.
-pub(crate) const RESOLVE_QUEUE_MAX: usize = 4_096;
+pub const RESOLVE_QUEUE_MAX: usize = 4_096;
 /// Lots of transactions that are cleaned up at once; transactions of one lot.
 const RESOLVE_PARALLEL_MAX: usize = 32;
 const RESOLVE_LOT_MAX: usize = 64;
@@ -33,7 +33,7 @@ const REMOVE_EVERY_MS: u64 = 100;
 const REMOVE_BACKLOG_MAX: usize = 128;
 
 /// An ended transaction's remains.
-pub(crate) struct Ended {
+pub struct Ended {
     pub id: TxnId,
     pub status: TxnStatus,
     pub commit_ts: Timestamp,
@@ -54,7 +54,7 @@ pub(crate) struct Ended {
 
 /// Removes records after their intents; where there is none that costs no command. Of others' transactions (`own` is false)
 /// the record's leaseholder removes old ones only.
-pub(crate) async fn remove_records(sender: &dyn Sender, keys: Vec<Key>, own: bool) -> Result<(), KvError> {
+pub async fn remove_records(sender: &dyn Sender, keys: Vec<Key>, own: bool) -> Result<(), KvError> {
     if keys.is_empty() {
         return Ok(());
     }
@@ -172,7 +172,7 @@ async fn remove_later(sender: Arc<dyn Sender>, mut queue: mpsc::Receiver<Records
     }
 }
 
-pub(crate) struct Resolver {
+pub struct Resolver {
     queue: mpsc::Sender<Ended>,
     cleaner: Cleaner,
 }
@@ -182,10 +182,10 @@ impl Resolver {
     pub fn start(sender: Arc<dyn Sender>) -> Resolver {
         let (queue, mut ended) = mpsc::channel::<Ended>(RESOLVE_QUEUE_MAX);
         let (records, removed) = mpsc::channel(RESOLVE_QUEUE_MAX);
-        crate::watch::spawn("remove records", remove_later(sender.clone(), removed));
+        runtime::watch::spawn("remove records", remove_later(sender.clone(), removed));
         let cleaner = Cleaner { sender, records };
         let worker = cleaner.clone();
-        crate::watch::spawn("resolve intents", async move {
+        runtime::watch::spawn("resolve intents", async move {
             let slots = Arc::new(tokio::sync::Semaphore::new(RESOLVE_PARALLEL_MAX));
             let unawaited = Unawaited::default();
             while let Some(first) = ended.recv().await {

@@ -75,7 +75,7 @@ pub async fn push(
 fn is_pending(record: &TxnReply) -> bool {
     matches!(record.txn_status(), TxnStatus::Pending | TxnStatus::Staging | TxnStatus::Prepared)
 }
-pub(crate) async fn push_record(
+pub async fn push_record(
     sender: &dyn Sender,
     pushee: &Pushee,
     domicile: DomicileId,

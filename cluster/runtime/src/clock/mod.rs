@@ -6,9 +6,7 @@ mod physical;
 mod guard;
 mod compare;
 
-use crate::CellTransport;
-pub use compare::asks_for_time;
-pub(crate) use compare::time_request;
+pub use compare::{FindWitnesses, Witnesses};
 pub use guard::ClockFault;
 use guard::Guard;
 use kv::{BatchReply, ClockTimestamp, Header, StoreId, Timestamp};
@@ -213,15 +211,16 @@ impl Clock {
         *self.role.lock() = role;
     }
 
-    /// The answer to a batch that [`asks_for_time`]. It gives the wall clock, trusted or not, so that cells can confirm a step
+    /// The answer to a batch that asks for the time. It gives the wall clock, trusted or not, so that cells can confirm a step
     /// that all of them have made.
     pub fn tell_time(&self) -> BatchReply {
         BatchReply { now: ClockTimestamp::new(self.physical.wall_ns(), 0), ..Default::default() }
     }
 
-    pub(crate) fn start_comparing(self: &Arc<Self>, transport: &Arc<dyn CellTransport>) {
+    /// Starts the task that compares a guarded clock with those of the cells. Only the first call counts.
+    pub fn start_comparing(self: &Arc<Self>, find: FindWitnesses) {
         if self.state.lock().guard.is_some() {
-            let comparisons = compare::run(self.clone(), Arc::downgrade(transport));
+            let comparisons = compare::run(self.clone(), find);
             self.comparing.call_once(|| drop(crate::watch::spawn("clock comparison", comparisons)));
         }
     }

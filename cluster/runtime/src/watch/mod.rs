@@ -19,4 +19,4 @@ pub use detector::{Detector, UNHEALTHY_AFTER_S, UNREADY_AFTER_S};
 pub use kind::{Blame, Kind, Subject};
 pub use latency::{BUCKETS_US, Latencies};
 pub use tasks::{Death, deaths, died, spawn, thread, watched};
-pub use waits::{DescribeLock, LOOK_EVERY, Stall, Wait, Waits, begin, waits};
+pub use waits::{DescribeLock, LOOK_EVERY, LockWait, Stall, Wait, Waits, begin, waits};

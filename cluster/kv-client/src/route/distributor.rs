@@ -7,7 +7,7 @@ use super::{
     retry::Call,
     split::{self, Gathered, Piece},
 };
-use crate::{CellTransport, Clock, Cost, Entropy, Sender, clock::ClockFault};
+use crate::{CellTransport, Cost, Sender};
 use async_trait::async_trait;
 use futures::{FutureExt, StreamExt, future::BoxFuture, stream};
 use kv::{
@@ -15,6 +15,7 @@ use kv::{
     StoreId, Timestamp, error::ErrorKind,
 };
 use parking_lot::Mutex;
+use runtime::{Clock, Entropy, clock::ClockFault};
 use std::{borrow::Cow, collections::BTreeMap, sync::Arc};
 use tokio::time::Instant;
 
@@ -74,7 +75,7 @@ impl Distributor {
         entropy: Arc<dyn Entropy>,
         options: RouteOptions,
     ) -> Arc<Distributor> {
-        clock.start_comparing(&transport);
+        crate::time::start_comparing(&clock, &transport);
         let favourite = usize::try_from(entropy.below(1 << 16)).unwrap_or_default();
         Arc::new(Distributor {
             favourite,
@@ -409,9 +410,7 @@ fn worse(old: Option<KvError>, new: KvError) -> KvError {
     };
     match old {
         Some(old) if rank(&old) > rank(&new) => old,
-        Some(old) if rank(&old) == rank(&new) => {
-            raise(new, crate::error::refresh_target(&old).unwrap_or_default())
-        }
+        Some(old) if rank(&old) == rank(&new) => raise(new, old.refresh_target().unwrap_or_default()),
         _ => new,
     }
 }

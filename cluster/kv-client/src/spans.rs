@@ -6,6 +6,10 @@
 use kv::{Key, Span, key};
 use std::collections::BTreeMap;
 
+/// Bytes of lock spans per domicile; then they are condensed, so that a transaction of any size has bounded memory and a
+/// bounded record.
+pub const LOCK_SPANS_BYTES_MAX: usize = 64 << 10;
+
 /// Bytes that one span costs besides its keys, about.
 const SPAN_OVERHEAD_BYTES: usize = 64;
 

@@ -28,7 +28,7 @@ pub struct Cost {
 }
 
 impl Cost {
-    pub(crate) fn count_outputs_by(&self, rows_in_output: fn(&[u8]) -> u64) {
+    pub fn count_outputs_by(&self, rows_in_output: fn(&[u8]) -> u64) {
         self.rows_in_output.get_or_init(|| rows_in_output);
     }
 
@@ -67,7 +67,7 @@ pub struct Measure {
 }
 
 impl Measure {
-    pub(crate) fn new(cost: Arc<Cost>) -> Measure {
+    pub fn new(cost: Arc<Cost>) -> Measure {
         let before = cost.regions.lock().clone();
         Measure { cost, before }
     }

@@ -1,0 +1,15 @@
+//! What every task of a process runs on: time, randomness, threads for bulk work, and the record of its own health.
+//!
+//! Cells and routers take time from `tokio::time` and the [`Clock`], and randomness from [`Entropy`], so the simulator can replace both.
+//! There is no socket and no disk here.
+
+pub mod beat;
+pub mod watch;
+pub mod entropy;
+pub mod clock;
+mod driven;
+pub mod background;
+
+pub use clock::{Clock, PhysicalClock, SystemClock};
+pub use driven::{attended, driven};
+pub use entropy::{Entropy, SeededEntropy, SystemEntropy};
