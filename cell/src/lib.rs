@@ -1,6 +1,5 @@
 //! The server half: stores and logs, versions and locks, evaluation, Raft, replicas.
 
-pub mod cores;
 mod panics;
 mod compress;
 pub mod seam;

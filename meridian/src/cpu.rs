@@ -15,7 +15,7 @@ pub struct CpuMeter {
 
 impl CpuMeter {
     pub fn start() -> CpuMeter {
-        CpuMeter { processors: cell::cores::count(), read_at: Instant::now(), used: used(), share: 0.0 }
+        CpuMeter { processors: runtime::cores::count(), read_at: Instant::now(), used: used(), share: 0.0 }
     }
 
     /// A moving average, in which the time since the last call weighs half. 0 on systems other than Linux.

@@ -1,7 +1,6 @@
 //! The binary: one file per role. This file is its table of contents.
 
 mod allocator;
-mod workers;
 mod telemetry;
 mod watchdog;
 mod cpu;
@@ -125,7 +124,7 @@ fn main() -> ExitCode {
     proto::tls::install_provider();
     let cli = Cli::parse();
     let mut builder = tokio::runtime::Builder::new_multi_thread();
-    let runtime = match workers::Workers::start(builder.thread_stack_size(STACK_BYTES).enable_all()) {
+    let runtime = match builder.thread_stack_size(STACK_BYTES).enable_all().build() {
         Ok(runtime) => runtime,
         Err(error) => {
             eprintln!("meridian: no threads could be started: {error}");

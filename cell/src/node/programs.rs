@@ -55,7 +55,7 @@ pub struct ProgramLimits {
 impl Default for ProgramLimits {
     fn default() -> Self {
         ProgramLimits {
-            turns_max: crate::cores::count(),
+            turns_max: runtime::cores::count(),
             first_page_rows: 512,
             page_rows_max: 4_096,
             answer_time: Duration::from_secs(1),

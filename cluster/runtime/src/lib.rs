@@ -4,6 +4,7 @@
 //! There is no socket and no disk here.
 
 pub mod beat;
+pub mod cores;
 pub mod watch;
 pub mod entropy;
 pub mod clock;
