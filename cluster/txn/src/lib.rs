@@ -16,7 +16,8 @@
 //!   weak               READ COMMITTED and REPEATABLE READ: snapshots, and what their commits prove
 //!   task               parts of the transaction that a cell of another region runs
 //!   heartbeat, alive   keep the records and the unreplicated locks alive
-//!   commit             one phase, two phases, several domiciles
+//!   commit             chooses how to commit; two phases, and several domiciles
+//!   one_batch          a commit together with all its writes
 //!   release            an end that waits for its clean-up
 //!   staged             a commit over several ranges in one round
 //!   settle             a commit that is cut off: forbids it, or learns that it has happened
@@ -38,6 +39,7 @@ mod footprint;
 mod heartbeat;
 pub mod history;
 mod number;
+mod one_batch;
 mod observer;
 mod lock;
 mod packed;

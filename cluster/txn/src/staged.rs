@@ -131,8 +131,7 @@ impl Coordinator {
         let batches = parts.iter().map(batch).collect();
 
         let staged = Staged { staged_id: self.id.twin(), parts: first_keys, keys, commit_ts: None };
-        state.phase = Phase::Deciding;
-        state.decision = Some(Decision::Votes(Box::new(Staging { staged, sent_at })));
+        state.begin_decision(Decision::Votes(Box::new(Staging { staged, sent_at })));
         Ok((header, batches))
     }
 

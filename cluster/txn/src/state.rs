@@ -265,6 +265,16 @@ impl State {
             }
         }
     }
+
+    /// Notes that a commit is about to be sent. Until its answer has come, only `decision` says where to ask for the outcome.
+    pub fn begin_decision(&mut self, decision: Decision) {
+        assert!(self.committed.is_none(), "a transaction commits once");
+        assert!(self.decision.is_none(), "a commit is sent only after the one before has certainly failed");
+        assert!(self.write_ts >= self.read_ts, "a transaction commits at or above its reads");
+        self.phase = Phase::Deciding;
+        self.decision = Some(decision);
+    }
+
     pub fn mark_aborted(&mut self, error: &KvError) {
         if matches!(self.phase, Phase::Active | Phase::FlushIncomplete) {
             self.phase = Phase::Aborted(error.clone());
