@@ -8,9 +8,78 @@ use super::same::same;
 use super::{Binder, error};
 use crate::error::{PlanErrorKind, Result};
 use crate::parse::ast::*;
-use crate::plan::{Column, ProjectItem, Rel, RelKind, SetCall, SortKey, WindowRel};
+use crate::plan::{
+    AggregateCall, Column, ProjectItem, Rel, RelKind, SetCall, SortKey, WindowCall, WindowRel,
+};
 use crate::scalar::Scalar;
 use std::collections::HashSet;
+
+/// The id of its column, the call, PARTITION BY and ORDER BY.
+type Window = (usize, WindowCall, Vec<Scalar>, Vec<SortKey>);
+
+/// The expressions of a SELECT behind WHERE. Placeholders stand for the calls of windows and set-returning functions.
+struct Clauses {
+    targets: Vec<Target>,
+    grouping: Option<Grouping>,
+    order: Vec<OrderItem>,
+    /// Each with the target that it names.
+    distinct_on: Vec<(Scalar, Option<usize>)>,
+    windows: Vec<Window>,
+    set_calls: Vec<(usize, SetCall)>,
+}
+
+/// What makes a SELECT aggregate its rows.
+struct Grouping {
+    groups: Vec<Scalar>,
+    sets: Option<Vec<Vec<usize>>>,
+    aggregates: Vec<(usize, AggregateCall)>,
+    /// Calls of GROUPING.
+    groupings: Vec<(usize, Vec<Scalar>, usize)>,
+    having: Option<(Scalar, usize)>,
+}
+
+struct OrderItem {
+    key: SortKey,
+    /// The target that it names by position or by name.
+    target: Option<usize>,
+    at: usize,
+}
+
+/// ORDER BY and DISTINCT ON, over the columns of the projection.
+#[derive(Default)]
+struct Output {
+    order: Vec<SortKey>,
+    /// The position of the column of each key of `order`.
+    ordered: Vec<usize>,
+    distinct_on: Vec<usize>,
+}
+
+impl Clauses {
+    /// All other expressions above the aggregation, each with its place in the text, or 0.
+    fn besides_targets(&mut self) -> impl Iterator<Item = (&mut Scalar, usize)> {
+        let of_windows = self.windows.iter_mut().flat_map(|(_, call, partition, keys)| {
+            let of_call = call.args.iter_mut().chain(&mut call.filter);
+            of_call.chain(partition).chain(keys.iter_mut().map(|key| &mut key.expr))
+        });
+        let of_sets = self.set_calls.iter_mut().flat_map(|(_, call)| &mut call.args);
+        let unplaced = self.distinct_on.iter_mut().map(|(e, _)| e).chain(of_windows).chain(of_sets);
+        self.order.iter_mut().map(|item| (&mut item.key.expr, item.at)).chain(unplaced.map(|e| (e, 0)))
+    }
+
+    /// Replaces the placeholders by the columns that `rel` now has for them.
+    fn fill_placeholders(&mut self, rel: &mut Rel) {
+        let mut fill = |e: &mut Scalar| {
+            e.transform(&mut |s| {
+                if let Scalar::Placeholder { index, ty } = s {
+                    *s = Scalar::Column { index: *index, ty: *ty };
+                }
+            });
+        };
+        self.targets.iter_mut().for_each(|t| fill(&mut t.expr));
+        self.besides_targets().for_each(|(e, _)| fill(e));
+        crate::rules::for_each_scalar_mut(rel, &mut fill);
+    }
+}
 
 impl Binder<'_> {
     pub(super) fn select(&mut self, s: &Select, q: &Query) -> Result<Rel> {
@@ -48,6 +117,32 @@ impl Binder<'_> {
             let predicate = self.coerce_bool(bound, "WHERE", f.location())?;
             rel = filter(rel, predicate);
         }
+        let mut clauses = self.clauses(s, q, untyped)?;
+        let mut known = rel.columns.clone();
+
+        let grouping = clauses.grouping.take();
+        let is_grouped = grouping.is_some();
+        if let Some(grouping) = grouping {
+            rel = self.group_rows(rel, grouping, &mut clauses)?;
+        }
+        rel = add_windows(rel, std::mem::take(&mut clauses.windows));
+        rel = add_sets(rel, std::mem::take(&mut clauses.set_calls));
+        clauses.fill_placeholders(&mut rel);
+
+        known.extend(rel.columns.iter().cloned());
+        let (mut rel, output) = self.project_targets(rel, s, &clauses, &known)?;
+        if let Some(first) = q.locks.first() {
+            check_lockable(s, first, is_grouped)?;
+            self.lock(&mut rel, &q.locks)?;
+        }
+
+        rel = self.distinct_and_sort(rel, s, &output)?;
+        rel = self.limit(rel, q, output.order)?;
+        Ok(first_columns(rel, clauses.targets.len()))
+    }
+
+    /// Binds the expressions of all clauses behind WHERE, over the columns of FROM.
+    fn clauses(&mut self, s: &Select, q: &Query, untyped: bool) -> Result<Clauses> {
         let mut targets = self.targets(&s.items, untyped)?;
         let (groups, sets) = self.groups(&s.group_by, s.group_distinct, &mut targets)?;
         let having = match &s.having {
@@ -57,265 +152,143 @@ impl Binder<'_> {
             }
             None => None,
         };
-        let (mut order, mut order_targets) = (Vec::new(), Vec::new());
+
+        let mut order = Vec::new();
         for o in &q.order_by {
             let (expr, target) = self.key(&o.expr, &targets, "ORDER BY")?;
             self.check_sortable(&expr, o.expr.at)?;
-            order.push((sort_key(expr, o), o.expr.at));
-            order_targets.push(target);
+            order.push(OrderItem { key: sort_key(expr, o), target, at: o.expr.at });
         }
-        let (mut distinct_on, mut distinct_targets) = (Vec::new(), Vec::new());
+
+        let mut distinct_on = Vec::new();
         match &s.distinct {
             Some(Distinct::On(list)) => {
                 for e in list {
                     let (expr, target) = self.key(e, &targets, "DISTINCT ON")?;
                     check_equality(expr.ty(), e.at)?;
-                    distinct_on.push(expr);
-                    distinct_targets.push(target);
+                    distinct_on.push((expr, target));
                 }
             }
             Some(Distinct::All) => targets.iter().try_for_each(|t| check_equality(t.expr.ty(), t.at))?,
             None => {}
         }
-        let state = match self.selects.last_mut() {
-            Some(s) => std::mem::take(s),
-            None => SelectState::default(),
-        };
-        let known: Vec<Column> = rel.columns.clone();
 
-        // aggregation
-        let grouped = !state.aggregates.is_empty()
+        let SelectState { aggregates, groupings, windows, sets: set_calls, is_cursor, .. } =
+            self.selects.last_mut().map(std::mem::take).unwrap_or_default();
+        let is_grouped = !aggregates.is_empty()
             || !groups.is_empty()
             || sets.is_some()
             || having.is_some()
-            || !state.groupings.is_empty();
-        if state.is_cursor && !grouped && s.distinct.is_none() && state.windows.is_empty() {
+            || !groupings.is_empty();
+        if is_cursor && !is_grouped && s.distinct.is_none() && windows.is_empty() {
             self.add_cursor_keys(s, q, &mut targets);
         }
-        let mut windows = state.windows;
-        let mut set_calls = state.sets;
-        let mut having = having;
-        if grouped {
-            let mut named = HashSet::new();
-            let mut name = |e: &Scalar| crate::rules::used(e, &mut named);
-            targets.iter().for_each(|t| name(&t.expr));
-            having.iter().for_each(|(e, _)| name(e));
-            order.iter().for_each(|(k, _)| name(&k.expr));
-            distinct_on.iter().for_each(&mut name);
-            self.direct_arguments.values().for_each(|(e, _)| name(e));
-            set_calls.iter().flat_map(|(_, c)| &c.args).for_each(&mut name);
-            for (_, call, partition, keys) in &windows {
-                let exprs = call.args.iter().chain(&call.filter).chain(partition);
-                exprs.chain(keys.iter().map(|k| &k.expr)).for_each(&mut name);
-            }
-            let (aggregate, rewrite) =
-                self.aggregate(rel, groups, sets, state.aggregates, &state.groupings, &named)?;
-            rel = aggregate;
-            let fix = |e: &mut Scalar, at: usize| rewrite.apply(e, at);
-            for t in &mut targets {
-                match t.group.map(|group| &rewrite.groups[group].1) {
-                    Some(column) => t.expr = Scalar::column(column.id, column.ty),
-                    None => fix(&mut t.expr, t.at)?,
-                }
-            }
-            if let Some((h, at)) = &mut having {
-                fix(h, *at)?;
-            }
-            for (k, at) in &mut order {
-                fix(&mut k.expr, *at)?;
-            }
-            for e in &mut distinct_on {
-                fix(e, 0)?;
-            }
-            for (_, w, partition, keys) in &mut windows {
-                for e in w
-                    .args
-                    .iter_mut()
-                    .chain(&mut w.filter)
-                    .chain(partition.iter_mut())
-                    .chain(keys.iter_mut().map(|k| &mut k.expr))
-                {
-                    fix(e, 0)?;
-                }
-            }
-            for (_, c) in &mut set_calls {
-                for e in &mut c.args {
-                    fix(e, 0)?;
-                }
-            }
-        }
-        if let Some((h, _)) = having {
-            rel = filter(rel, h);
-        }
-        // windows, one operator for each partitioning and order
-        while let Some((id, call, partition, keys)) = windows.first().cloned() {
-            let mut calls = vec![(id, call)];
-            windows.remove(0);
-            windows.retain(|(id, c, p, k)| {
-                let alike = p.len() == partition.len()
-                    && k.len() == keys.len()
-                    && p.iter().zip(&partition).all(|(a, b)| same(a, b))
-                    && k.iter().zip(&keys).all(|(a, b)| {
-                        same(&a.expr, &b.expr)
-                            && a.descending == b.descending
-                            && a.nulls_first == b.nulls_first
-                    });
-                if alike {
-                    calls.push((*id, c.clone()));
-                }
-                !alike
-            });
-            let mut columns = rel.columns.clone();
-            columns.extend(calls.iter().map(|(id, c)| Column {
-                id: *id,
-                name: "window".into(),
-                ty: c.ty,
-                source: None,
-            }));
-            let calls = calls.into_iter().map(|(_, c)| c).collect();
-            let window = WindowRel { input: rel, partition, order: keys, calls };
-            rel = Rel::new(RelKind::Window(Box::new(window)), columns);
-        }
-        // Sets over the rows of other sets come after these.
-        while !set_calls.is_empty() {
-            let open: HashSet<usize> = set_calls.iter().map(|(id, _)| *id).collect();
-            let nested = |c: &SetCall| {
-                let inner =
-                    |s: &Scalar| matches!(s, Scalar::Placeholder { index, .. } if open.contains(index));
-                c.args.iter().any(|a| a.any(&mut |s| inner(s)))
-            };
-            let (later, ready): (Vec<_>, Vec<_>) = set_calls.into_iter().partition(|(_, c)| nested(c));
-            set_calls = later;
-            let mut columns = rel.columns.clone();
-            let mut exprs: Vec<ProjectItem> =
-                rel.columns.iter().map(|c| ProjectItem::Scalar(Scalar::column(c.id, c.ty))).collect();
-            for (id, call) in ready {
-                columns.push(Column { id, name: "set".into(), ty: call.value_type(), source: None });
-                exprs.push(ProjectItem::Set(call));
-            }
-            rel = Rel::new(RelKind::ProjectSet { input: Box::new(rel), exprs }, columns);
-        }
-        let placeholders = |e: &mut Scalar| {
-            e.transform(&mut |s| {
-                if let Scalar::Placeholder { index, ty } = s {
-                    *s = Scalar::Column { index: *index, ty: *ty };
-                }
-            });
-        };
-        targets.iter_mut().for_each(|t| placeholders(&mut t.expr));
-        order.iter_mut().for_each(|(k, _)| placeholders(&mut k.expr));
-        distinct_on.iter_mut().for_each(placeholders);
-        crate::rules::for_each_scalar_mut(&mut rel, &mut |e| placeholders(e));
+        let grouping = is_grouped.then_some(Grouping { groups, sets, aggregates, groupings, having });
+        Ok(Clauses { targets, grouping, order, distinct_on, windows, set_calls })
+    }
 
-        // projection: the targets, then what ORDER BY and DISTINCT ON need beside them
-        let mut known = known;
-        known.extend(rel.columns.iter().cloned());
+    /// Adds the aggregation and HAVING, and lets all later expressions read their columns.
+    fn group_rows(&mut self, rel: Rel, grouping: Grouping, clauses: &mut Clauses) -> Result<Rel> {
+        let Grouping { groups, sets, aggregates, groupings, mut having } = grouping;
+        let mut named = HashSet::new();
+        let mut name = |e: &Scalar| crate::rules::used(e, &mut named);
+        clauses.targets.iter().for_each(|t| name(&t.expr));
+        having.iter().for_each(|(e, _)| name(e));
+        clauses.besides_targets().for_each(|(e, _)| name(e));
+        self.direct_arguments.values().for_each(|(e, _)| name(e));
+        let (rel, rewrite) = self.aggregate(rel, groups, sets, aggregates, &groupings, &named)?;
+
+        for t in &mut clauses.targets {
+            match t.group.map(|group| &rewrite.groups[group].1) {
+                Some(column) => t.expr = Scalar::column(column.id, column.ty),
+                None => rewrite.apply(&mut t.expr, t.at)?,
+            }
+        }
+        if let Some((condition, at)) = &mut having {
+            rewrite.apply(condition, *at)?;
+        }
+        clauses.besides_targets().try_for_each(|(e, at)| rewrite.apply(e, at))?;
+
+        Ok(match having {
+            Some((condition, _)) => filter(rel, condition),
+            None => rel,
+        })
+    }
+
+    /// Computes the targets, and behind them what only ORDER BY and DISTINCT ON need. `known`: the columns that lend their sources.
+    fn project_targets(
+        &mut self,
+        rel: Rel,
+        s: &Select,
+        clauses: &Clauses,
+        known: &[Column],
+    ) -> Result<(Rel, Output)> {
+        let targets = &clauses.targets;
         let mut exprs: Vec<Scalar> = Vec::new();
         let mut columns: Vec<Column> = Vec::new();
-        for t in &targets {
-            columns.push(self.output_column(&t.expr, &t.name, &columns, &known));
+        for t in targets {
+            columns.push(self.output_column(&t.expr, &t.name, &columns, known));
             exprs.push(t.expr.clone());
         }
-        let width = columns.len();
-        let locate =
-            |b: &mut Self, e: &Scalar, exprs: &mut Vec<Scalar>, columns: &mut Vec<Column>| -> usize {
-                if let Some(i) = exprs.iter().position(|x| same(x, e)) {
-                    return i;
-                }
-                columns.push(b.output_column(e, "?sort?", columns, &known));
+
+        let mut locate = |binder: &mut Self, e: &Scalar, target: Option<usize>| {
+            let found = target
+                .map(|i| first_equal_target(targets, i))
+                .or_else(|| exprs.iter().position(|x| same(x, e)));
+            let position = found.unwrap_or_else(|| {
+                columns.push(binder.output_column(e, "?sort?", &columns, known));
                 exprs.push(e.clone());
                 exprs.len() - 1
-            };
-        // Of equal targets the first stands for all, but each volatile one has a value of its own.
-        let position_of = |i: usize| {
-            let e = &targets[i].expr;
-            targets[..i]
-                .iter()
-                .position(|t| same(&t.expr, e) && !crate::rules::calls_volatile(e))
-                .unwrap_or(i)
+            });
+            (position, Scalar::column(columns[position].id, columns[position].ty))
         };
-        let mut keys = Vec::new();
-        let mut key_positions = Vec::new();
-        for ((k, at), target) in order.iter().zip(order_targets) {
-            let i =
-                target.map(position_of).unwrap_or_else(|| locate(self, &k.expr, &mut exprs, &mut columns));
-            if i >= width && matches!(s.distinct, Some(Distinct::All)) {
+
+        let mut output = Output::default();
+        for OrderItem { key, target, at } in &clauses.order {
+            let (position, column) = locate(self, &key.expr, *target);
+            if position >= targets.len() && matches!(s.distinct, Some(Distinct::All)) {
                 let what = "for SELECT DISTINCT, ORDER BY expressions must appear in select list".to_string();
                 return error(PlanErrorKind::InvalidColumnReference(what), *at);
             }
-            key_positions.push(i);
-            let expr = self.keyed(Scalar::column(columns[i].id, columns[i].ty), Purpose::Sort, *at)?;
-            keys.push(SortKey { expr, ..k.clone() });
+            output.ordered.push(position);
+            output.order.push(SortKey { expr: self.keyed(column, Purpose::Sort, *at)?, ..key.clone() });
         }
-        let mut on = Vec::new();
-        for (e, target) in distinct_on.iter().zip(distinct_targets) {
-            on.push(target.map(position_of).unwrap_or_else(|| locate(self, e, &mut exprs, &mut columns)));
-        }
-        rel = Rel::new(RelKind::Project { input: Box::new(rel), exprs }, columns.clone());
-        if !q.locks.is_empty() {
-            if grouped || s.distinct.is_some() {
-                let part = match (&s.distinct, &s.group_by[..], &s.having) {
-                    (Some(_), ..) => "DISTINCT clause",
-                    (_, [_, ..], _) => "GROUP BY clause",
-                    (.., Some(_)) => "HAVING clause",
-                    _ => "aggregate functions",
-                };
-                let what = format!("{} is not allowed with {part}", q.locks[0].strength.clause());
-                return error(PlanErrorKind::FeatureNotSupported(what), q.locks[0].at);
-            }
-            self.lock(&mut rel, &q.locks)?;
-        }
+        output.distinct_on =
+            clauses.distinct_on.iter().map(|(e, target)| locate(self, e, *target).0).collect();
+        Ok((Rel::new(RelKind::Project { input: Box::new(rel), exprs }, columns), output))
+    }
+
+    fn distinct_and_sort(&mut self, mut rel: Rel, s: &Select, output: &Output) -> Result<Rel> {
         match &s.distinct {
-            Some(Distinct::All) => {
-                rel = self.distinct_rows(rel)?;
-            }
-            Some(Distinct::On(_)) => {
-                // The leading ORDER BY keys must be the DISTINCT ON expressions.
-                let lead: Vec<usize> = key_positions.iter().copied().take_while(|p| on.contains(p)).collect();
-                if key_positions.iter().any(|p| on.contains(p)) || !key_positions.is_empty() {
-                    let all_led = on.iter().all(|p| lead.contains(p));
-                    if !all_led && lead.len() < key_positions.len() {
-                        let what = "SELECT DISTINCT ON expressions must match initial ORDER BY expressions"
-                            .to_string();
-                        return error(PlanErrorKind::InvalidColumnReference(what), s.at);
-                    }
-                }
-                let mut all_keys = keys.clone();
-                let mut at_front = lead.len();
-                for p in &on {
-                    if !key_positions.contains(p) {
-                        let key = SortKey {
-                            expr: self.keyed(
-                                Scalar::column(columns[*p].id, columns[*p].ty),
-                                Purpose::Sort,
-                                s.at,
-                            )?,
-                            descending: false,
-                            nulls_first: false,
-                        };
-                        all_keys.insert(at_front.min(all_keys.len()), key);
-                        at_front += 1;
-                    }
-                }
-                rel = sort(rel, all_keys);
-                let on_key = |p: &usize| {
-                    self.keyed(Scalar::column(columns[*p].id, columns[*p].ty), Purpose::Group, s.at)
-                };
-                let on_keys = on.iter().map(on_key).collect::<Result<_>>()?;
-                rel = Rel::new(RelKind::DistinctOn { input: Box::new(rel), keys: on_keys }, columns.clone());
-            }
+            Some(Distinct::On(_)) => return self.distinct_on(rel, output, s.at),
+            Some(Distinct::All) => rel = self.distinct_rows(rel)?,
             None => {}
         }
-        if !keys.is_empty() && !matches!(s.distinct, Some(Distinct::On(_))) {
-            rel = sort(rel, keys.clone());
+        Ok(if output.order.is_empty() { rel } else { sort(rel, output.order.clone()) })
+    }
+
+    /// Sorts by the expressions of DISTINCT ON and then by the rest of ORDER BY, and keeps the first row of each group.
+    fn distinct_on(&mut self, rel: Rel, output: &Output, at: usize) -> Result<Rel> {
+        let Output { order, ordered, distinct_on: on } = output;
+        let leading = &ordered[..ordered.iter().take_while(|p| on.contains(p)).count()];
+        if leading.len() < ordered.len() && !on.iter().all(|p| leading.contains(p)) {
+            let what = "SELECT DISTINCT ON expressions must match initial ORDER BY expressions".to_string();
+            return error(PlanErrorKind::InvalidColumnReference(what), at);
         }
-        rel = self.limit(rel, q, keys)?;
-        if rel.columns.len() > width {
-            let columns: Vec<Column> = rel.columns[..width].to_vec();
-            let exprs = columns.iter().map(|c| Scalar::column(c.id, c.ty)).collect();
-            rel = Rel::new(RelKind::Project { input: Box::new(rel), exprs }, columns);
+
+        let columns = rel.columns.clone();
+        let key = |p: &usize, purpose: Purpose| {
+            self.keyed(Scalar::column(columns[*p].id, columns[*p].ty), purpose, at)
+        };
+        let mut sort_keys = order[..leading.len()].to_vec();
+        for p in on.iter().filter(|p| !ordered.contains(p)) {
+            sort_keys.push(SortKey { expr: key(p, Purpose::Sort)?, descending: false, nulls_first: false });
         }
-        Ok(rel)
+        sort_keys.extend_from_slice(&order[leading.len()..]);
+
+        let input = Box::new(sort(rel, sort_keys));
+        let keys = on.iter().map(|p| key(p, Purpose::Group)).collect::<Result<_>>()?;
+        Ok(Rel::new(RelKind::DistinctOn { input, keys }, columns))
     }
 
     /// A key of ORDER BY or DISTINCT ON, with the target that it names by position or by name.
@@ -326,4 +299,84 @@ impl Binder<'_> {
         let bound = self.expr(e)?;
         Ok((self.settle(bound, e.at)?, None))
     }
+}
+
+/// Adds one operator for each partitioning and order.
+fn add_windows(mut rel: Rel, mut windows: Vec<Window>) -> Rel {
+    while !windows.is_empty() {
+        let (id, call, partition, order) = windows.remove(0);
+        let is_alike = |(_, _, p, k): &mut Window| {
+            let same_key = |(a, b): (&SortKey, &SortKey)| {
+                same(&a.expr, &b.expr) && a.descending == b.descending && a.nulls_first == b.nulls_first
+            };
+            p.len() == partition.len()
+                && k.len() == order.len()
+                && p.iter().zip(&partition).all(|(a, b)| same(a, b))
+                && k.iter().zip(&order).all(same_key)
+        };
+        let mut calls = vec![(id, call)];
+        calls.extend(windows.extract_if(.., is_alike).map(|(id, call, ..)| (id, call)));
+
+        let mut columns = rel.columns.clone();
+        columns.extend(calls.iter().map(|(id, c)| Column {
+            id: *id,
+            name: "window".into(),
+            ty: c.ty,
+            source: None,
+        }));
+        let calls = calls.into_iter().map(|(_, c)| c).collect();
+        rel = Rel::new(RelKind::Window(Box::new(WindowRel { input: rel, partition, order, calls })), columns);
+    }
+    rel
+}
+
+/// Adds the set-returning functions. Those over the rows of others come after these.
+fn add_sets(mut rel: Rel, mut set_calls: Vec<(usize, SetCall)>) -> Rel {
+    while !set_calls.is_empty() {
+        let open: HashSet<usize> = set_calls.iter().map(|(id, _)| *id).collect();
+        let is_open = |s: &Scalar| matches!(s, Scalar::Placeholder { index, .. } if open.contains(index));
+        let is_nested = |c: &SetCall| c.args.iter().any(|a| a.any(&mut |s| is_open(s)));
+        let (later, ready): (Vec<_>, Vec<_>) = set_calls.into_iter().partition(|(_, c)| is_nested(c));
+        set_calls = later;
+
+        let mut columns = rel.columns.clone();
+        let mut exprs: Vec<ProjectItem> =
+            rel.columns.iter().map(|c| ProjectItem::Scalar(Scalar::column(c.id, c.ty))).collect();
+        for (id, call) in ready {
+            columns.push(Column { id, name: "set".into(), ty: call.value_type(), source: None });
+            exprs.push(ProjectItem::Set(call));
+        }
+        rel = Rel::new(RelKind::ProjectSet { input: Box::new(rel), exprs }, columns);
+    }
+    rel
+}
+
+/// Of equal targets the first stands for all, but each volatile one has a value of its own.
+fn first_equal_target(targets: &[Target], position: usize) -> usize {
+    let e = &targets[position].expr;
+    let is_equal = |t: &Target| same(&t.expr, e) && !crate::rules::calls_volatile(e);
+    targets[..position].iter().position(is_equal).unwrap_or(position)
+}
+
+/// A locking clause needs output rows that each come from one stored row.
+fn check_lockable(s: &Select, lock: &LockClause, is_grouped: bool) -> Result<()> {
+    let part = match (&s.distinct, &s.group_by[..], &s.having) {
+        (Some(_), ..) => "DISTINCT clause",
+        _ if !is_grouped => return Ok(()),
+        (_, [_, ..], _) => "GROUP BY clause",
+        (.., Some(_)) => "HAVING clause",
+        _ => "aggregate functions",
+    };
+    let what = format!("{} is not allowed with {part}", lock.strength.clause());
+    error(PlanErrorKind::FeatureNotSupported(what), lock.at)
+}
+
+/// Leaves out the columns that only ORDER BY and DISTINCT ON have needed.
+fn first_columns(rel: Rel, width: usize) -> Rel {
+    if rel.columns.len() <= width {
+        return rel;
+    }
+    let columns: Vec<Column> = rel.columns[..width].to_vec();
+    let exprs = columns.iter().map(|c| Scalar::column(c.id, c.ty)).collect();
+    Rel::new(RelKind::Project { input: Box::new(rel), exprs }, columns)
 }
