@@ -182,9 +182,9 @@ fn of_command(command: &Session) -> Vec<Requirement<'_>> {
 /// What a schema change requires, in the order in which PostgreSQL asks.
 pub fn of_change(ddl: &Ddl) -> Vec<Requirement<'_>> {
     match ddl {
-        Ddl::CreateDatabase { name, if_not_exists, owner, .. } => {
-            let unless_exists = if_not_exists.then_some(name.as_str());
-            and(CreateDatabase { unless_exists }, owner.as_deref().map(Become))
+        Ddl::CreateDatabase(create) => {
+            let unless_exists = create.if_not_exists.then_some(create.name.as_str());
+            and(CreateDatabase { unless_exists }, create.owner.as_deref().map(Become))
         }
         Ddl::AlterRegions { database: name, .. }
         | Ddl::LimitConnections { database: name, .. }

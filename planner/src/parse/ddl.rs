@@ -124,18 +124,21 @@ pub struct Analyze {
 }
 
 #[derive(Clone, Debug)]
+pub struct CreateDatabase {
+    pub name: String,
+    pub if_not_exists: bool,
+    pub owner: Option<String>,
+    pub encoding: Option<String>,
+    pub template: Option<String>,
+    pub locale: LocaleOptions,
+    pub regions: RegionOptions,
+    pub connection_limit: Option<i64>,
+    pub isolation: Option<String>,
+}
+
+#[derive(Clone, Debug)]
 pub enum Ddl {
-    CreateDatabase {
-        name: String,
-        if_not_exists: bool,
-        owner: Option<String>,
-        encoding: Option<String>,
-        template: Option<String>,
-        locale: Box<LocaleOptions>,
-        regions: RegionOptions,
-        connection_limit: Option<i64>,
-        isolation: Option<String>,
-    },
+    CreateDatabase(Box<CreateDatabase>),
     /// Without a value: RESET.
     AlterDatabaseSet {
         database: String,

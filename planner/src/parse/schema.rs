@@ -77,7 +77,7 @@ impl Parser<'_> {
             self.eat("with");
             let (mut owner, mut encoding, mut template) = (None, None, None);
             let (mut connection_limit, mut isolation) = (None, None);
-            let mut locale = Box::<super::collation::LocaleOptions>::default();
+            let mut locale = super::collation::LocaleOptions::default();
             let mut regions = RegionOptions::default();
             while let Some(option) = self.word().map(str::to_string) {
                 if self.region_option(&mut regions)? {
@@ -118,7 +118,7 @@ impl Parser<'_> {
                     }
                 }
             }
-            return Ok(Ddl::CreateDatabase {
+            return Ok(Ddl::CreateDatabase(Box::new(CreateDatabase {
                 name,
                 if_not_exists,
                 owner,
@@ -128,7 +128,7 @@ impl Parser<'_> {
                 regions,
                 connection_limit,
                 isolation,
-            });
+            })));
         }
         if self.eat("schema") {
             let if_not_exists = self.eat_if_not_exists();

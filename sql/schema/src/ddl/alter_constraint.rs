@@ -1,0 +1,167 @@
+//! ALTER TABLE ... ADD, DROP, VALIDATE and RENAME CONSTRAINT. Keys and foreign keys are made by their own modules.
+
+use super::foreign_key::{self, Occasion};
+use super::views::{self, Going};
+use super::{index, key_layout, keys, references, table as create_table};
+use crate::attached::{self, Need};
+use crate::editor::Editor;
+use catalog::{TableDescriptor, rights::Dependents};
+use planner::parse::ddl::TableConstraint;
+use tables::error::{SqlError, SqlResult, SqlState};
+
+pub async fn add(
+    edit: &mut Editor<'_>,
+    id: u32,
+    mut table: TableDescriptor,
+    constraint: &TableConstraint,
+) -> SqlResult<()> {
+    match constraint {
+        TableConstraint::PrimaryKey { name, columns, layout, include, timing } => {
+            keys::add_primary_key(
+                edit,
+                id,
+                table,
+                keys::NewKey { name: name.as_deref(), columns, layout, include, timing: *timing },
+            )
+            .await
+        }
+        TableConstraint::UsingIndex { name, primary: true, index, timing } => {
+            keys::primary_key_using(edit, id, table, name.as_deref().unwrap_or(index), index, *timing).await
+        }
+        TableConstraint::UsingIndex { name, primary: false, index, timing } => {
+            keys::unique_using(edit, id, table, name.as_deref().unwrap_or(index), index, *timing).await
+        }
+        TableConstraint::Unique { name, columns, layout, include, nulls_not_distinct, timing } => {
+            let mut index = index::unique(edit, &mut table, name.as_deref(), columns, include).await?;
+            (index.nulls_not_distinct, index.timing) = (*nulls_not_distinct, *timing as i32);
+            key_layout::apply(edit, &mut index, layout)?;
+            index::add(edit, id, table, index).await
+        }
+        TableConstraint::Exclude { index: written, timing } => {
+            let index = index::exclusion(edit, &mut table, written, *timing).await?;
+            index::add(edit, id, table, index).await
+        }
+        TableConstraint::ForeignKey(def) => foreign_key::add(edit, id, def).await,
+        other => {
+            let check = create_table::check_constraint(edit, &table, other).await?;
+            let need = (!check.not_valid).then_some(Need::Check(check.oid));
+            table.checks.push(check);
+            match need {
+                Some(need) => attached::declare(edit, id, table, need).await,
+                None => edit.put_table(id, table).await,
+            }
+        }
+    }
+}
+
+pub async fn drop_one(
+    edit: &mut Editor<'_>,
+    id: u32,
+    table: TableDescriptor,
+    name: &str,
+    if_exists: bool,
+    dependents: Dependents,
+) -> SqlResult<()> {
+    if let Some(key) = table.foreign_keys.iter().find(|key| key.name == name) {
+        return references::remove(edit, id, key).await;
+    }
+    if table.foreign_keys.iter().any(|key| key.has_derived(name)) {
+        let text = format!("cannot drop inherited constraint \"{name}\" of relation \"{}\"", table.name);
+        return Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, text));
+    }
+
+    let index = table.all_indexes().find(|index| index.constraint && index.name == name);
+    if let Some(index) = index {
+        if index.id == table.primary.id {
+            views::release(edit, Going::PrimaryKey { table: id }, dependents).await?;
+        }
+        references::release_index(edit, id, index.id, dependents).await?;
+    }
+    drop_released(edit, id, edit.table_to_edit(id)?, name, if_exists).await
+}
+
+/// Drops a constraint on which nothing depends any more.
+async fn drop_released(
+    edit: &mut Editor<'_>,
+    id: u32,
+    mut table: TableDescriptor,
+    name: &str,
+    if_exists: bool,
+) -> SqlResult<()> {
+    if let Some(at) = table.checks.iter().position(|c| c.name == name) {
+        table.checks.remove(at);
+        return edit.put_table(id, table).await;
+    }
+    if let Some(index) = table.indexes.iter().find(|i| i.constraint && i.name == name) {
+        let index_id = index.id;
+        return index::remove(edit, id, table, index_id).await;
+    }
+    if table.primary.constraint && table.primary.name == name {
+        keys::drop_primary_key(edit, &mut table)?;
+        return edit.put_table(id, table).await;
+    }
+    if if_exists {
+        edit.notice(format!("constraint \"{name}\" of relation \"{}\" does not exist, skipping", table.name));
+        return Ok(());
+    }
+    Err(no_constraint(&table, name))
+}
+
+pub async fn validate(
+    edit: &mut Editor<'_>,
+    id: u32,
+    mut table: TableDescriptor,
+    name: &str,
+) -> SqlResult<()> {
+    match table.foreign_keys.iter().find(|key| key.name == name || key.has_derived(name)) {
+        Some(key) if key.not_valid => {
+            return foreign_key::validate(edit, id, key.oid, Occasion::Validate).await;
+        }
+        Some(_) => return Ok(()),
+        None => {}
+    }
+    if table.all_indexes().any(|index| index.constraint && index.name == name) {
+        let what = format!("constraint \"{name}\" of relation \"{}\"", table.name);
+        let text = format!("{what} is not a foreign key or check constraint");
+        return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, text));
+    }
+
+    let Some(check) = table.checks.iter_mut().find(|c| c.name == name) else {
+        return Err(no_constraint(&table, name));
+    };
+    if std::mem::take(&mut check.not_valid) {
+        let need = Need::Check(check.oid);
+        return attached::declare(edit, id, table, need).await;
+    }
+    edit.put_table(id, table).await
+}
+
+pub async fn rename(
+    edit: &mut Editor<'_>,
+    id: u32,
+    mut table: TableDescriptor,
+    from: &str,
+    to: &str,
+) -> SqlResult<()> {
+    keys::check_rename(edit, &table, from, to)?;
+
+    let names = table.checks.iter_mut().map(|c| &mut c.name);
+    let names = names.chain(table.foreign_keys.iter_mut().flat_map(|key| {
+        std::iter::once(&mut key.name).chain(key.derived.iter_mut().map(|derived| &mut derived.name))
+    }));
+    let indexes = std::iter::once(&mut table.primary).chain(&mut table.indexes).filter(|i| i.constraint);
+    let found = names.chain(indexes.map(|i| &mut i.name)).find(|n| *n == from);
+
+    match found {
+        Some(name) => *name = to.to_owned(),
+        None => return Err(no_constraint(&table, from)),
+    }
+    edit.put_table(id, table).await
+}
+
+fn no_constraint(table: &TableDescriptor, name: &str) -> SqlError {
+    SqlError::new(
+        SqlState::UNDEFINED_OBJECT,
+        format!("constraint \"{name}\" of relation \"{}\" does not exist", table.name),
+    )
+}
