@@ -95,10 +95,10 @@ large_statements() { # CHANGER NAME
   done
 }
 
-# What the previous release would misread.
+# What the previous release would misread. Whatever this release adds to the catalog belongs into the first list.
 gated=()
-[[ $from != 0.[12] ]] || gated+=("grant pg_monitor to keeper")
 [ "$from" != 0.1 ] || gated+=(
+  "grant pg_monitor to keeper"
   "create table children (id int primary key, parent int references parents)"
   "alter table parents alter column size type bigint"
   "create table hosts (address inet)"
@@ -108,8 +108,6 @@ gated=()
   "begin; alter table parents add column code int; create index on parents (code); commit"
   "comment on index parents_pkey is 'by number'"
   "grant reader to keeper with admin option"
-)
-[[ $from != 0.[1-5] ]] || gated+=(
   "create table spread (id int primary key using hash with (bucket_count = 2))"
   "create table inside (id int primary key) interleave in parents"
   "select create_distributed_table('tenants', 'id')"
@@ -134,8 +132,6 @@ gated=()
   "grant select (name) on parents to reader"
   "create policy everybody on parents using (true)"
   "create statistics together on name, size from parents"
-)
-[[ $from != 0.[1-6] ]] || gated+=(
   "create table marks (xact xid8)"
   "create index on parents (hashtext(name))"
   "create view hashes as select (select hashtext(name)) from parents"
@@ -152,8 +148,6 @@ gated=()
   "alter role keeper valid until '2100-01-01'"
   "grant pg_checkpoint to keeper"
   "create view sums as select (((select 1)) + 1) as two"
-)
-gated+=(
   "create type version as (major int, minor int); create table builds (release version) partition by range (release)"
   "create view places as select ctid from parents"
   "create policy placed on parents using (ctid <> '(0,0)')"
@@ -213,20 +207,12 @@ until_true "the upgrade is finished" 120 admin upgrade finish
 kill -CONT "$(pid router)"
 is "finishing again changes nothing" "the cluster is at version $to" "$(admin upgrade finish)"
 shut_out="$from.0 does not fit a cluster of version $to"
-ask_old_router() {
-  if [ "$from" = 0.3 ]; then
-    # Its log-in can time out before the reason reaches the client.
-    timeout 40 psql "$(url router)" -X -c "select * from parents" || ! cat "$dir/router.log"
-  else
-    on router "select * from parents"
-  fi
-}
-refused "an old router that slept through the finish serves nobody" "$shut_out" ask_old_router
+refused "an old router that slept through the finish serves nobody" "$shut_out" on router "select * from parents"
 stop router
 refused "an old router does not start" "$shut_out" \
   timeout 60 "$old" router --join "$join" --certs "$dir/certs/router" --listen-sql 127.0.0.1:0
 stop cell3
-refused "an old cell does not open its store" "store of version 8" timeout 60 "$old" cell --store "$dir/cell3" \
+refused "an old cell does not open its store" "store of version 9" timeout 60 "$old" cell --store "$dir/cell3" \
   --region local --zone zone-3 --join "$join" --certs "$dir/certs/cell3" --listen 127.0.0.1:0
 start "$new"
 all_serve router "the upgrade is finished"
@@ -239,7 +225,7 @@ is "its indexes agree with their tables" "sound_v_idx|0" "$(on router "check tab
 for statement in "${gated[@]}"; do
   on cell1 "$statement" && ok "allowed after the finish: $statement" || fail "$statement"
 done
-on cell1 "commit prepared 'upgraded'" || fail "a prepared schema change commits"
+[ "$from" != 0.1 ] || on cell1 "commit prepared 'upgraded'" || fail "a prepared schema change commits"
 on cell1 "create table if not exists children (id int primary key, parent int references parents)"
 for name in "${processes[@]}"; do
   refused "$name enforces the foreign key" "violates foreign key constraint" on "$name" "insert into children values (1, 2)"

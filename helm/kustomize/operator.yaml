@@ -8,9 +8,9 @@ metadata:
   labels:
     app.kubernetes.io/name: meridian-operator
     app.kubernetes.io/instance: meridian
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: meridian-0.8.0
+    helm.sh/chart: meridian-0.9.0
 ---
 # Source: meridian/templates/crds.yaml
 apiVersion: apiextensions.k8s.io/v1
@@ -946,9 +946,9 @@ metadata:
   labels:
     app.kubernetes.io/name: meridian-operator
     app.kubernetes.io/instance: meridian
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: meridian-0.8.0
+    helm.sh/chart: meridian-0.9.0
 rules:
   - apiGroups: [meridiandb.dev]
     resources: [databases]
@@ -1011,9 +1011,9 @@ metadata:
   labels:
     app.kubernetes.io/name: meridian-operator
     app.kubernetes.io/instance: meridian
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: meridian-0.8.0
+    helm.sh/chart: meridian-0.9.0
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
@@ -1029,9 +1029,9 @@ metadata:
   labels:
     app.kubernetes.io/name: meridian-operator
     app.kubernetes.io/instance: meridian
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: meridian-0.8.0
+    helm.sh/chart: meridian-0.9.0
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
   - apiGroups: [meridiandb.dev]
@@ -1046,9 +1046,9 @@ metadata:
   labels:
     app.kubernetes.io/name: meridian-operator
     app.kubernetes.io/instance: meridian
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: meridian-0.8.0
+    helm.sh/chart: meridian-0.9.0
 roleRef: { apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: meridian-operator }
 subjects:
   - { kind: ServiceAccount, name: meridian-operator, namespace: meridian-system }
@@ -1063,9 +1063,9 @@ metadata:
   labels:
     app.kubernetes.io/name: meridian-operator
     app.kubernetes.io/instance: meridian
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: meridian-0.8.0
+    helm.sh/chart: meridian-0.9.0
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -1080,9 +1080,9 @@ metadata:
   labels:
     app.kubernetes.io/name: meridian-operator
     app.kubernetes.io/instance: meridian
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: meridian-0.8.0
+    helm.sh/chart: meridian-0.9.0
 roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: meridian-operator }
 subjects:
   - { kind: ServiceAccount, name: meridian-operator, namespace: meridian-system }
@@ -1096,9 +1096,9 @@ metadata:
   labels:
     app.kubernetes.io/name: meridian-operator
     app.kubernetes.io/instance: meridian
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: meridian-0.8.0
+    helm.sh/chart: meridian-0.9.0
 spec:
   replicas: 1
   selector:
@@ -1119,11 +1119,11 @@ spec:
         seccompProfile: { type: RuntimeDefault }
       containers:
         - name: operator
-          image: meridiandb/meridian:0.8.0
+          image: meridiandb/meridian:0.9.0
           imagePullPolicy: IfNotPresent
           args: [operator]
           env:
-            - { name: MERIDIAN_IMAGE, value: "meridiandb/meridian:0.8.0" }
+            - { name: MERIDIAN_IMAGE, value: "meridiandb/meridian:0.9.0" }
             - { name: POD_NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
             - { name: POD_NAMESPACE, valueFrom: { fieldRef: { fieldPath: metadata.namespace } } }
           ports: [{ name: http, containerPort: 8080 }]

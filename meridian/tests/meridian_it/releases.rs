@@ -41,6 +41,11 @@ async fn data_of_format_7_is_read_whole_and_upgraded() {
     is_read_whole_and_upgraded(Path::new("tests/releases/format-7")).await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn data_of_format_8_is_read_whole_and_upgraded() {
+    is_read_whole_and_upgraded(Path::new("tests/releases/format-8")).await;
+}
+
 async fn is_read_whole_and_upgraded(release: &Path) {
     let expected = std::fs::read_to_string(release.join("read.expected")).expect("the expected answers");
     let dir = tempfile::tempdir().expect("a temporary directory");

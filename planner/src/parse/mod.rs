@@ -41,6 +41,7 @@ mod vocabulary;
 mod release_0_5;
 mod release_0_6;
 mod release_0_7;
+mod since;
 pub mod references;
 pub mod search_cycle;
 mod schema;

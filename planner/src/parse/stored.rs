@@ -10,7 +10,7 @@ use super::release_0_7::{is_unknown_to_0_7, names_ctid};
 use crate::error::Result;
 use catalog::{DescriptorKind, Feature, TableDescriptor};
 use datum::functions::string_any::quote_ident;
-use datum::{TypeId, functions::network};
+use datum::{Release, TypeId, functions::network};
 use std::collections::HashMap;
 
 /// Whether an item of any select list in the query passes the test.
@@ -75,6 +75,8 @@ pub fn expression_features(kind: &DescriptorKind, before: Option<&DescriptorKind
 
     used.extend((is_misparsed || anywhere(is_unknown_to_0_6)).then_some(Feature::ExpressionsOf0_7));
     used.extend((anywhere(is_unknown_to_0_7) || in_queries(names_ctid)).then_some(Feature::ExpressionsOf0_8));
+    let is_of_0_9 = anywhere(|node| super::since::of_node(node) == Release::V0_9);
+    used.extend(is_of_0_9.then_some(Feature::Of0_9("this expression in a definition")));
     used
 }
 

@@ -22,6 +22,7 @@ static LIKE_PREFIX: Function = Function {
     eval: |_, args| {
         Ok(args.first().and_then(Datum::as_str).map(|p| like::prefix(p).0).map_or(Datum::Null, Datum::text))
     },
+    since: datum::Release::Earlier,
 };
 
 /// A condition that confines its subject by a value.

@@ -9,6 +9,7 @@
 use crate::descriptor::{ClusterDescriptor, Descriptor, DescriptorKind, IndexDescriptor, TableDescriptor};
 use crate::job::JobDetails;
 use crate::{CatalogError, reserved, rights};
+use datum::{Release, TypeId};
 use std::fmt;
 
 /// `major.minor` of the oldest release whose binaries may run in a cluster.
@@ -121,6 +122,9 @@ pub enum Feature {
     ExpressionsOf0_7,
     /// As `ExpressionsOf0_7`, for what 0.8 added.
     ExpressionsOf0_8,
+
+    /// Anything that 0.9 has added, by its name in "cannot use ...". The release is one step, so its features need no variants.
+    Of0_9(&'static str),
 }
 
 impl Feature {
@@ -188,6 +192,7 @@ impl Feature {
             Feature::ExpressionsOf0_6 => (ClusterVersion::V0_6, "this expression in a table's definition"),
             Feature::ExpressionsOf0_7 => (ClusterVersion::V0_7, "this expression in a definition"),
             Feature::ExpressionsOf0_8 => (ClusterVersion::V0_8, "this expression in a definition"),
+            Feature::Of0_9(name) => (ClusterVersion::V0_9, name),
         }
     }
 }
@@ -223,7 +228,21 @@ pub fn descriptor_features(kind: &DescriptorKind) -> Vec<Feature> {
     used.extend(names_isolation.then_some(Feature::WeakIsolation));
     used.extend(rights::predefined::are_named_in(kind).then_some(Feature::PredefinedRoles));
     used.extend(rights_features(kind));
+    used.extend((newest_type(kind) == Release::V0_9).then_some(Feature::Of0_9("this type")));
     used
+}
+
+/// The latest release among the types of a table's columns, or of the parts of a type.
+fn newest_type(kind: &DescriptorKind) -> Release {
+    let columns: Vec<&crate::ColumnDescriptor> = match kind {
+        DescriptorKind::Table(table) => {
+            let converted = table.conversions().map(|assignment| &assignment.column);
+            table.shapes().flat_map(|shape| &shape.columns).chain(converted).collect()
+        }
+        DescriptorKind::Enum(ty) => ty.definition.iter().flat_map(|definition| &definition.columns).collect(),
+        _ => Vec::new(),
+    };
+    columns.iter().map(|column| TypeId(column.type_oid).since()).max().unwrap_or(Release::Earlier)
 }
 
 /// What release 0.7 has added to roles and privileges.
@@ -334,14 +353,14 @@ fn table_features(table: &TableDescriptor) -> Vec<Feature> {
 }
 
 fn has_packed_type(column: &crate::ColumnDescriptor) -> bool {
-    datum::TypeId(column.type_oid).holds_packed_values()
+    TypeId(column.type_oid).holds_packed_values()
 }
 
 fn has_new_type_or_shape(column: &crate::ColumnDescriptor) -> bool {
     let missing =
         column.missing_value.as_ref().and_then(|bytes| datum::value_format::decode(&mut &bytes[..]).ok());
-    datum::TypeId(column.type_oid).is_time_or_bit_type()
-        || datum::TypeId(column.type_oid).holds_system_values()
+    TypeId(column.type_oid).is_time_or_bit_type()
+        || TypeId(column.type_oid).holds_system_values()
         || matches!(missing, Some(datum::Datum::Array(array)) if array.is_multidimensional())
 }
 
@@ -370,8 +389,9 @@ impl ClusterVersion {
     pub const V0_6: ClusterVersion = ClusterVersion { major: 0, minor: 6 };
     pub const V0_7: ClusterVersion = ClusterVersion { major: 0, minor: 7 };
     pub const V0_8: ClusterVersion = ClusterVersion { major: 0, minor: 8 };
+    pub const V0_9: ClusterVersion = ClusterVersion { major: 0, minor: 9 };
     /// The version of this binary: new clusters begin with it, and a finished upgrade raises a cluster to it.
-    pub const CURRENT: ClusterVersion = ClusterVersion::V0_8;
+    pub const CURRENT: ClusterVersion = ClusterVersion::V0_9;
 
     /// Reads `major.minor` from the start of a version such as `0.2` or `0.2.1`.
     pub fn parse(text: &str) -> Option<ClusterVersion> {

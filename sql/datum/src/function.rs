@@ -1,6 +1,6 @@
 //! What a function, an operator, a cast and an aggregate are to the binder and to both executors.
 
-use crate::{Datum, DatumError, EvalContext, TypeId};
+use crate::{Datum, DatumError, EvalContext, Release, TypeId};
 
 /// When a function's result may change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -31,6 +31,7 @@ pub struct Function {
     pub strict: bool,
     pub volatility: Volatility,
     pub eval: EvalFn,
+    pub since: Release,
 }
 
 /// An operator, one row for each overload, as in `pg_operator`.
@@ -45,6 +46,7 @@ pub struct Operator {
     /// NULL in, NULL out, without a call: all but `||` of arrays.
     pub strict: bool,
     pub eval: EvalFn,
+    pub since: Release,
 }
 
 /// Where a cast may be used without being written.
@@ -99,7 +101,10 @@ pub struct Aggregate {
     pub direct_args: Option<u8>,
     /// Given the actual argument types (for anyelement).
     pub create: fn(&[TypeId]) -> Box<dyn Accumulator>,
+    pub since: Release,
 }
+
+crate::release::dated!(Function, Operator, Aggregate);
 
 impl Aggregate {
     /// Whether its state holds every value, so that it grows with the rows and depends on their order.

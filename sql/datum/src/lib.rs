@@ -3,6 +3,7 @@
 //! Reading order: `types` (what a type is), `value` (what a value is), `enums` (types that users make), then the formats, casts, functions, operators and
 //! aggregates over them. What a function needs from the session (time zone, now, user) comes in an `EvalContext`.
 
+mod release;
 pub mod aggregates;
 pub mod array;
 pub mod binary_format;
@@ -59,5 +60,6 @@ pub use network::Inet;
 pub use numeric::Numeric;
 pub use range_types::RangeValue;
 pub use record::Record;
+pub use release::Release;
 pub use types::{SqlType, TypeId};
 pub use value::Datum;

@@ -5,6 +5,7 @@
 mod json;
 mod system;
 
+use crate::Release;
 use crate::datetime::{Zone, is_infinite, timestamp_add, timestamptz_add};
 use crate::function::Volatility;
 use crate::functions::args::{IntoDatum, Timestamp, Timestamptz, get};
@@ -44,7 +45,10 @@ pub struct TableFunction {
     pub strict: bool,
     pub volatility: Volatility,
     pub open: OpenFn,
+    pub since: Release,
 }
+
+crate::release::dated!(TableFunction);
 
 const fn t(oid: u32, name: &'static str, args: &'static [T], result: T, open: OpenFn) -> TableFunction {
     TableFunction {
@@ -57,6 +61,7 @@ const fn t(oid: u32, name: &'static str, args: &'static [T], result: T, open: Op
         strict: true,
         volatility: Volatility::Immutable,
         open,
+        since: Release::Earlier,
     }
 }
 

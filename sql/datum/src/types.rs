@@ -1,5 +1,6 @@
 //! Types by PostgreSQL's own numbers, so that drivers recognise them.
 
+use crate::Release;
 use std::borrow::Cow;
 use std::fmt;
 
@@ -34,24 +35,35 @@ pub struct TypeInfo {
     pub array: TypeId,
     /// Of an array: its element; 0: not an array.
     pub element: TypeId,
+    pub since: Release,
+}
+
+macro_rules! since {
+    () => {
+        Release::Earlier
+    };
+    ($release:ident) => {
+        Release::$release
+    };
 }
 
 macro_rules! types {
-    ($($konst:ident $oid:literal $name:literal $sql:literal $len:literal $cat:literal $pref:literal $array:literal $elem:literal;)*) => {
+    ($($konst:ident $oid:literal $name:literal $sql:literal $len:literal $cat:literal $pref:literal $array:literal $elem:literal
+        $(since $since:ident)?;)*) => {
         impl TypeId {
             $(pub const $konst: TypeId = TypeId($oid);)*
         }
         /// All types that a value can have, and the pseudo-types that functions declare.
         pub static TYPES: &[TypeInfo] = &[
             $(TypeInfo { id: TypeId($oid), name: $name, sql_name: $sql, len: $len, category: $cat, preferred: $pref,
-                array: TypeId($array), element: TypeId($elem) },)*
+                array: TypeId($array), element: TypeId($elem), since: since!($($since)?) },)*
         ];
         /// The row of a type, without a search.
         fn find(id: TypeId) -> Option<&'static TypeInfo> {
             match id.0 {
                 $($oid => {
                     static INFO: TypeInfo = TypeInfo { id: TypeId($oid), name: $name, sql_name: $sql, len: $len, category: $cat,
-                        preferred: $pref, array: TypeId($array), element: TypeId($elem) };
+                        preferred: $pref, array: TypeId($array), element: TypeId($elem), since: since!($($since)?) };
                     Some(&INFO)
                 })*
                 _ => crate::extensions::citext::TYPES.iter().find(|info| info.id == id),
@@ -211,6 +223,11 @@ impl TypeId {
     /// What is known of it without the catalog.
     pub fn info(self) -> Option<&'static TypeInfo> {
         find(self)
+    }
+    /// The release that has brought it, or the elements of its arrays. The catalog's own types have their own gates.
+    pub fn since(self) -> Release {
+        let since = |id: TypeId| id.info().map_or(Release::Earlier, |info| info.since);
+        since(self).max(since(self.innermost()))
     }
     /// The built-in type whose arrays have this number, also if no value has such an array here (`xid[]`).
     pub fn listed_element(self) -> Option<&'static TypeInfo> {

@@ -2,6 +2,7 @@
 //!
 //! Every aggregate is a window function too; these are the ones that only make sense over a window.
 
+use crate::Release;
 use crate::TypeId;
 
 /// What a window function computes.
@@ -28,7 +29,10 @@ pub struct WindowFunction {
     /// ANYELEMENT: the type of the first argument; ANYCOMPATIBLE: the common type of value and default.
     pub result: TypeId,
     pub kind: WindowKind,
+    pub since: Release,
 }
+
+crate::release::dated!(WindowFunction);
 
 const fn w(
     oid: u32,
@@ -37,7 +41,7 @@ const fn w(
     result: TypeId,
     kind: WindowKind,
 ) -> WindowFunction {
-    WindowFunction { oid, name, args, result, kind }
+    WindowFunction { oid, name, args, result, kind, since: Release::Earlier }
 }
 
 use TypeId as T;

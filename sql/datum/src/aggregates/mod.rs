@@ -7,6 +7,7 @@ pub mod numeric;
 pub mod range_values;
 pub mod simple;
 
+use crate::Release;
 use crate::TypeId;
 use crate::function::{Accumulator, Aggregate};
 use std::collections::HashMap;
@@ -21,7 +22,17 @@ pub(crate) const fn aggregate(
     state: &'static [TypeId],
     create: fn(&[TypeId]) -> Box<dyn Accumulator>,
 ) -> Aggregate {
-    Aggregate { oid, name, args, result, state, skips_null: true, direct_args: None, create }
+    Aggregate {
+        oid,
+        name,
+        args,
+        result,
+        state,
+        skips_null: true,
+        direct_args: None,
+        create,
+        since: Release::Earlier,
+    }
 }
 
 static CHAPTERS: &[&[Aggregate]] = &[

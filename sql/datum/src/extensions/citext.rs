@@ -2,6 +2,7 @@
 //!
 //! Its values are plain text here. The binder compares their sort keys (`collation::Order`), and gives searches their forms below.
 
+use crate::Release;
 use crate::function::Function;
 use crate::functions::args::{eval, pure};
 use crate::functions::{f, text};
@@ -33,6 +34,7 @@ pub static TYPES: [TypeInfo; 2] = [
         preferred: false,
         array: T::CITEXT_ARRAY,
         element: T(0),
+        since: Release::Earlier,
     },
     TypeInfo {
         id: T::CITEXT_ARRAY,
@@ -43,6 +45,7 @@ pub static TYPES: [TypeInfo; 2] = [
         preferred: false,
         array: T(0),
         element: T::CITEXT,
+        since: Release::Earlier,
     },
 ];
 

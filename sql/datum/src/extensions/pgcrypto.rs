@@ -181,4 +181,5 @@ pub const TABLE_FUNCTIONS: &[TableFunction] = &[TableFunction {
     strict: true,
     volatility: Volatility::Immutable,
     open: |_, args| Ok(Box::new(armor::headers(get(args, 0)?)?.into_iter())),
+    since: crate::Release::Earlier,
 }];

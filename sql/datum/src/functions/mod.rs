@@ -42,6 +42,7 @@ pub mod text;
 pub mod time;
 pub mod uuid;
 
+use crate::Release;
 use crate::TypeId;
 use crate::function::{EvalFn, Function, Volatility};
 use std::collections::HashMap;
@@ -56,7 +57,18 @@ const fn function(
     volatility: Volatility,
     eval: EvalFn,
 ) -> Function {
-    Function { oid, name, args, variadic: false, optional: 0, result, strict, volatility, eval }
+    Function {
+        oid,
+        name,
+        args,
+        variadic: false,
+        optional: 0,
+        result,
+        strict,
+        volatility,
+        eval,
+        since: Release::Earlier,
+    }
 }
 
 macro_rules! constructors {

@@ -33,6 +33,7 @@ fn parse(line: &'static str) -> Option<Function> {
         strict: operator.strict,
         volatility: operator.volatility,
         eval: operator.eval,
+        since: operator.since,
     })
 }
 

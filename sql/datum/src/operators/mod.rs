@@ -12,6 +12,7 @@ pub mod range_values;
 mod record_image;
 pub mod text;
 
+use crate::Release;
 use crate::TypeId;
 use crate::function::{EvalFn, Operator, Volatility};
 use std::collections::HashMap;
@@ -25,7 +26,17 @@ pub(crate) const fn op(
     result: TypeId,
     eval: EvalFn,
 ) -> Operator {
-    Operator { oid, name, left, right, result, volatility: Volatility::Immutable, strict: true, eval }
+    Operator {
+        oid,
+        name,
+        left,
+        right,
+        result,
+        volatility: Volatility::Immutable,
+        strict: true,
+        eval,
+        since: Release::Earlier,
+    }
 }
 pub(crate) const fn ops(
     oid: u32,
@@ -35,7 +46,17 @@ pub(crate) const fn ops(
     result: TypeId,
     eval: EvalFn,
 ) -> Operator {
-    Operator { oid, name, left, right, result, volatility: Volatility::Stable, strict: true, eval }
+    Operator {
+        oid,
+        name,
+        left,
+        right,
+        result,
+        volatility: Volatility::Stable,
+        strict: true,
+        eval,
+        since: Release::Earlier,
+    }
 }
 
 /// Is called with NULL operands too.

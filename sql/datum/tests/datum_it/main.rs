@@ -7,4 +7,5 @@ mod json;
 mod network;
 mod patterns;
 mod range_values;
+mod releases;
 mod shapes;
