@@ -32,6 +32,9 @@ impl Keepalive {
 
         let socket = SockRef::from(stream);
         socket.set_tcp_keepalive(&probes)?;
-        socket.set_tcp_user_timeout(self.user_timeout)
+        // Other systems lack this option, and PostgreSQL ignores the setting there too.
+        #[cfg(target_os = "linux")]
+        socket.set_tcp_user_timeout(self.user_timeout)?;
+        Ok(())
     }
 }
