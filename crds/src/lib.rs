@@ -22,7 +22,7 @@ pub use status::{
     CONDITION_DEGRADED, CONDITION_PROGRESSING, CONDITION_READY, DatabaseStatus, Endpoint, Operation,
     RegionStatus,
 };
-pub use yaml::definitions;
+pub use yaml::{definitions, definitions_as_json};
 
 /// Of all resources here.
 pub const GROUP: &str = "meridiandb.dev";

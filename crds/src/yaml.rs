@@ -13,16 +13,25 @@ const KEEP: (&str, &str) = ("helm.sh/resource-policy", "keep");
 /// # Panics
 /// Never: the types are fixed when this is compiled, and a test calls it.
 pub fn definitions() -> String {
-    let all: String = [Database::crd(), PolicyModule::crd()].iter().map(document).collect();
+    let all: String = definitions_as_json().iter().map(document).collect();
     format!("# Generated from the types in crds/src; `make generate` writes it.\n{all}")
 }
 
-fn document(crd: &CustomResourceDefinition) -> String {
+/// All definitions, as the API server gets them.
+pub fn definitions_as_json() -> [Value; 2] {
+    [Database::crd(), PolicyModule::crd()].each_ref().map(to_json)
+}
+
+fn to_json(crd: &CustomResourceDefinition) -> Value {
     let mut crd = serde_json::to_value(crd).expect("a definition is JSON");
     crd["metadata"]["annotations"] =
         Value::Object([(KEEP.0.to_owned(), KEEP.1.into())].into_iter().collect());
     shorten(&mut crd);
-    let text = serde_saphyr::to_string(&crd).expect("JSON is YAML");
+    crd
+}
+
+fn document(crd: &Value) -> String {
+    let text = serde_saphyr::to_string(crd).expect("JSON is YAML");
     format!("---\n{}\n", text.trim_end())
 }
 

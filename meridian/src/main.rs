@@ -36,15 +36,18 @@ mod policy_role;
 mod drawing;
 mod explain_role;
 mod workload_role;
+mod help_role;
+#[cfg(test)]
+mod reference;
 
 use anstream::{eprintln, print};
-use clap::{Parser, Subcommand};
+use clap::{CommandFactory, Parser, Subcommand};
 use std::process::ExitCode;
 use tokio_util::sync::CancellationToken;
 
 /// Meridian: a distributed SQL database that PostgreSQL clients use.
 #[derive(Parser)]
-#[command(version, about, propagate_version = true)]
+#[command(version, propagate_version = true)]
 struct Cli {
     #[command(flatten)]
     telemetry: telemetry::Options,
@@ -76,6 +79,10 @@ enum Role {
     Explain(explain_role::Options),
     /// Writes against a database, and checks that nothing acknowledged is lost
     Workload(workload_role::Options),
+    /// Prints the script that completes this program's commands in a shell
+    Completions(help_role::Completions),
+    /// Writes the manual pages of this program into a directory
+    Manual(help_role::Manual),
 }
 
 impl Role {
@@ -92,6 +99,8 @@ impl Role {
             Role::Policy(_) => "policy",
             Role::Explain(_) => "explain",
             Role::Workload(_) => "workload",
+            Role::Completions(_) => "completions",
+            Role::Manual(_) => "manual",
         }
     }
     async fn run(self, stop: CancellationToken) -> anyhow::Result<()> {
@@ -110,6 +119,11 @@ impl Role {
             Role::Policy(options) => policy_role::run(options).await,
             Role::Explain(options) => explain_role::run(options).await,
             Role::Workload(options) => workload_role::run(options, stop).await,
+            Role::Completions(options) => {
+                help_role::print_completions(&options, Cli::command());
+                Ok(())
+            }
+            Role::Manual(options) => help_role::write_manual(&options, Cli::command()),
         }
     }
 }

@@ -273,7 +273,7 @@ fn parse_int(text: &str, unit: Unit) -> Option<i64> {
 }
 
 /// As SHOW prints it: in the greatest unit that divides it.
-fn show_int(value: i64, unit: Unit) -> String {
+pub fn show_int(value: i64, unit: Unit) -> String {
     let units: &[(i64, &str)] = match unit {
         Unit::None => return value.to_string(),
         Unit::Ms => &[(86_400_000, "d"), (3_600_000, "h"), (60_000, "min"), (1000, "s"), (1, "ms")],
