@@ -78,6 +78,22 @@ pub const TEST_EDGES: &[(&str, &[&str])] = &[
     ("schema", &["cell", "control", "sim", "virtual-catalog", "router"]),
 ];
 
+/// How many modules of a crate lie in circles; a crate that is not listed has none. A count may only fall.
+pub const MODULES_IN_CIRCLES: &[(&str, usize)] = &[
+    ("catalog", 11),
+    ("cell", 8),
+    ("datum", 42),
+    ("kv", 14),
+    ("meridian-policy", 2),
+    ("operator", 2),
+    ("planner", 77),
+    ("router", 29),
+    ("schema", 40),
+    ("tables", 17),
+    ("txn", 25),
+    ("virtual-catalog", 27),
+];
+
 /// These build without what is heavy, so that an edit there is checked in seconds.
 pub const LIGHT: &[&str] =
     &["kv", "runtime", "kv-client", "txn", "cell", "control", "sim", "planner", "datum", "catalog"];

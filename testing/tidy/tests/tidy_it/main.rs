@@ -141,3 +141,21 @@ fn modules_of_schema_exec_and_control_form_no_circle() {
         assert!(found.is_empty(), "in {source}, modules name later siblings: {found:#?}");
     }
 }
+
+#[test]
+fn the_number_of_modules_in_circles_only_falls() {
+    let root = workspace::root();
+    let allowed: BTreeMap<&str, usize> = rules::MODULES_IN_CIRCLES.iter().copied().collect();
+    let mut faults = Vec::new();
+    for (name, member) in workspace::members(&root) {
+        let found = tidy::modules::in_circles(&root.join(&member.folder).join("src"));
+        let (count, limit) = (found.len(), allowed.get(name.as_str()).copied().unwrap_or(0));
+        if count > limit {
+            faults.push(format!("{name} has {count} modules in circles, and may have {limit}: {found:?}"));
+        } else if count < limit {
+            faults
+                .push(format!("{name} has only {count} modules in circles: lower its count in tidy::rules"));
+        }
+    }
+    assert!(faults.is_empty(), "{}", faults.join("\n"));
+}
