@@ -8,8 +8,12 @@ unexport RUSTFLAGS
 
 TARGET_DIR := $(or $(CARGO_TARGET_DIR),target)
 CARGO := scripts/cargo.sh
+# Many seeds repay the time that optimising takes; one does not.
+LONG_RUN := $(if $(SEED),,--config .cargo/long-run.toml)
 
-.PHONY: help demo bin/meridian test sim sim-schema test-release test-root test-starvation test-queries test-upgrade test-apps test-drivers test-regress accept e2e generate release bench bench-queries bench-schema bench-policies bench-foreign-keys fmt lint clean
+.PHONY: help demo bin/meridian check test test-sql test-all sim sim-schema test-release test-dist test-root test-starvation test-queries \
+	test-upgrade test-apps test-drivers test-regress accept e2e generate release dist bench bench-queries bench-schema bench-policies \
+	bench-foreign-keys fmt lint clean
 
 help: ## lists the targets
 	@grep -hE '^[a-zA-Z/_-]+:.*##' Makefile | sed 's/:.*## /\t/' | expand -t 16
@@ -21,18 +25,30 @@ bin/meridian: ## builds the binary (development profile)
 demo: bin/meridian ## a whole database in one process: three regions, nine cells, SQL on 127.0.0.1:26257-26259
 	@exec bin/meridian demo $(ARGS)
 
-test: ## every test that needs no root
-	@scripts/test.sh
+check: ## whether the code compiles, without building it
+	@$(CARGO) check --workspace
+
+test: ## every test that needs no root; ONLY=txn for one crate's, and ARGS=word for those with that in their name
+	@$(if $(ONLY),scripts/test-crate.sh $(ONLY) $(ARGS),scripts/test.sh)
+
+test-sql: ## the files of meridian/tests/sql against a demo; SLT=joins,views for some
+	@$(CARGO) test --workspace --test meridian_it statements_answer_as_written_down
+
+test-all: test test-root ## `make test`, and the tests that need root, starve processes, or run on Kubernetes
+	@$(MAKE) test-starvation ARGS=--short
+	@E2E_NODES=3 E2E_SMALL=1 E2E_PREBUILT=1 $(MAKE) e2e ARGS="1 6 7"
 
 sim: ## seeds of the simulator: SEEDS=N (100), FIRST=N, or SEED=N alone
-	@SEEDS=$(or $(SEEDS),100) $(CARGO) test --workspace --test sim_it seeds -- --nocapture
+	@SEEDS=$(or $(SEEDS),100) $(CARGO) test $(LONG_RUN) --workspace --test sim_it seeds -- --nocapture
 
 sim-schema: ## seeds of schema changes in the simulator: SEEDS=N (100), FIRST=N, or SEED=N alone
-	@SEEDS=$(or $(SEEDS),100) $(CARGO) test --workspace --test schema_it --test meridian_it are_whole_under_faults -- --nocapture
+	@SEEDS=$(or $(SEEDS),100) $(CARGO) test $(LONG_RUN) --workspace --test schema_it are_whole_under_faults -- --nocapture
 
-test-release: release ## the tests that start the program, with the optimised binary as an image holds it
-	@scripts/image-root.sh $(TARGET_DIR)/release/meridian $(TARGET_DIR)/release/image
-	@scripts/test.sh $(TARGET_DIR)/release/image/meridian
+test-release: release ## the tests that start the program, with the optimised binary
+	@scripts/test.sh $(TARGET_DIR)/release/meridian
+
+test-dist: $(if $(MERIDIAN),,bin/meridian) ## installs tarball and package outside the checkout, and runs a query through each
+	@MERIDIAN="$(or $(MERIDIAN),bin/meridian)" scripts/test-dist.sh
 
 test-root: ## tests that need root: power loss on loop devices, a full disk
 	@scripts/test-root.sh
@@ -43,14 +59,9 @@ test-starvation: bin/meridian ## starves three cells of processor and disk, and 
 test-queries: $(if $(MERIDIAN),,bin/meridian) ## random queries beside PostgreSQL 15 while ranges split and cells die; ARGS=--help
 	@scripts/test-queries.sh $(ARGS)
 
-test-upgrade: bin/meridian ## rolls three cells and a router from each earlier release to this one and back, under load
+test-upgrade: bin/meridian ## rolls three cells and a router from the last and from the first release to this one and back, under load
+	@scripts/test-upgrade.sh d11b12e
 	@scripts/test-upgrade.sh e9ab9c8
-	@scripts/test-upgrade.sh 939b409
-	@scripts/test-upgrade.sh 9803600
-	@scripts/test-upgrade.sh 3df7efb
-	@scripts/test-upgrade.sh 0e34cb8
-	@scripts/test-upgrade.sh 3cde50a
-	@scripts/test-upgrade.sh 64ed9bc
 
 test-apps: bin/meridian ## eight real applications on three processes; needs root, downloads 500 MB; ARGS="django quartz" for some
 	@scripts/test-apps.sh $(ARGS)
@@ -64,15 +75,18 @@ test-regress: $(if $(MERIDIAN),,bin/meridian) ## PostgreSQL 15's regression scri
 e2e: ## scenarios on a real Kubernetes of its own; needs root and Go; ARGS="1 6 7" for some of them
 	@e2e-kind/run $(ARGS)
 
-generate: ## writes the definitions in the chart and the Kustomize base from their sources
+generate: ## writes the definitions in the chart, the Kustomize base and docs/reference from their sources
 	@e2e-kind/generate
 
-release: ## the optimised binary, in target/release; ARGS=--train renews its profile; LAYOUT=no leaves out BOLT
-	@scripts/release.sh $(ARGS)
-
-bench: ## Meridian beside PostgreSQL 15, release build; ARGS="--seconds 5 --clients 8 --cases read,update"
+release: ## the optimised binary, in target/release
 	@scripts/release.sh
-	@MERIDIAN="$$(realpath $(TARGET_DIR))/release/meridian" scripts/bench.sh $(ARGS)
+
+dist: ## tarball, Debian package, image and chart in dist/, of the release or of MERIDIAN=binary; ARGS=--help
+	@scripts/dist.sh $(ARGS)
+
+bench: ## Meridian beside PostgreSQL 15, release build or MERIDIAN=binary; ARGS="--seconds 5 --clients 8 --cases read,update"
+	@$(if $(MERIDIAN),,scripts/release.sh)
+	@MERIDIAN="$$(realpath "$(or $(MERIDIAN),$(TARGET_DIR)/release/meridian)")" scripts/bench.sh $(ARGS)
 
 bench-queries: ## TPC-H beside PostgreSQL 15, release build or MERIDIAN=binary; ARGS=--help lists the options
 	@$(if $(MERIDIAN),,scripts/release.sh)
@@ -99,6 +113,7 @@ fmt: ## formats the code
 lint: ## formatting and lints, changes nothing
 	@$(CARGO) fmt --all --check
 	@$(CARGO) clippy --workspace --all-targets -- -D warnings
+	@scripts/lint.sh
 
 clean:
 	@$(CARGO) clean

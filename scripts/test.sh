@@ -25,6 +25,8 @@ fi
 
 step "psql, pgbench and psycopg against a demo"
 scripts/test-programs.sh
+step "tarball, package and image, installed outside the checkout"
+MERIDIAN=bin/meridian scripts/test-dist.sh
 step "cells and a router as processes of their own, stopped and killed"
 scripts/test-processes.sh
 step "cells that join and leave, and a disk that is lost"

@@ -1,0 +1,25 @@
+#!/usr/bin/env bash
+# Lints the shell and Python programs: shellcheck, ruff and mypy. scripts/lint/exempt.txt lists those that were written without them.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+scripts/packages.sh shellcheck=shellcheck
+
+tools=${XDG_CACHE_HOME:-$HOME/.cache}/meridian/linters
+if ! cmp -s scripts/lint/requirements.txt "$tools/requirements.txt"; then
+  python3 -c "import ensurepip" 2>/dev/null || scripts/packages.sh ensurepip=python3-venv
+  python3 -m venv --clear "$tools"
+  "$tools/bin/pip" install --quiet --disable-pip-version-check --requirement scripts/lint/requirements.txt
+  cp scripts/lint/requirements.txt "$tools/"
+fi
+
+programs() { # PATTERN
+  find .ci e2e-kind meridian scripts sql wasm-policies -name "$1" -type f -not -path '*/node_modules/*' -not -path '*/target/*' |
+    grep -vxFf scripts/lint/exempt.txt
+}
+mapfile -t shell < <(programs '*.sh')
+mapfile -t python < <(programs '*.py')
+
+shellcheck --external-sources .ci/run "${shell[@]}"
+"$tools/bin/ruff" check --quiet --no-cache --line-length 130 "${python[@]}"
+"$tools/bin/ruff" format --check --quiet --no-cache --line-length 130 "${python[@]}"
+"$tools/bin/mypy" --strict --no-error-summary --cache-dir "$tools/mypy" "${python[@]}"
