@@ -37,6 +37,7 @@ pub async fn run(cell: &Cell, db: &Db, lost_after: Duration, observe: impl Fn(Op
     let (mut held, mut driver, mut known) = (Held::default(), Driver::new(), KnownDomiciles::default());
     loop {
         runtime::beat::tick(LOOK_EVERY).await;
+        // Cells send their heartbeats on the same tick, so this pass still reads the previous ones.
         let (sends_home, drives) = (held.look(cell), holds_root(cell));
         if !drives {
             (since, driver.last) = (None, None);

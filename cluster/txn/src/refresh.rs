@@ -32,6 +32,8 @@ impl Coordinator {
     }
     /// Moves the read timestamp up to `at`.
     ///
+    /// A refresh that is rejected for another reason also ends as `Restart` with `cause`, and its own error is lost.
+    ///
     /// # Errors
     /// `Restart` with `cause` if something that was read has changed since.
     pub async fn refresh_to(&self, at: Timestamp, cause: KvError) -> Result<(), TxnError> {

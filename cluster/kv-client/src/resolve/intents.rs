@@ -17,6 +17,7 @@ pub(super) const RESOLVE_TIMEOUT_MS: u64 = 20_000;
 /// A rest lasts so many times as long as its command took.
 const REST_PER_WORK: u32 = 6;
 /// A statement that meets the intents ends the rests only with the next command, so none lasts longer than this.
+/// Commands that take more than a third of a second therefore get more than their seventh of the time.
 const REST_MAX: Duration = Duration::from_secs(2);
 /// With more large writes than this to resolve, loads come faster than rests allow, so there are none.
 const RESTING_MAX: usize = 2;
@@ -33,6 +34,7 @@ pub(super) enum Haste<'a> {
 pub(super) struct Unawaited(Arc<AtomicUsize>);
 
 /// One large write in that count.
+/// It counts its holders as `runtime::background::Awaited` does.
 struct Counted<'a>(&'a AtomicUsize);
 
 impl Unawaited {

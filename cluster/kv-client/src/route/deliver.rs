@@ -182,6 +182,7 @@ impl Distributor {
     }
 
     /// Gives a batch whole to a cell inside a domicile that hides its keys; that cell routes it.
+    /// Gateways are tried in a fixed order, so the first live cell of a region gets all such batches and remote tasks.
     async fn send_to_gateway(
         &self,
         call: &Call,

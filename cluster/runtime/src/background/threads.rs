@@ -56,6 +56,8 @@ fn low_pool() -> Option<&'static LowPool> {
 }
 
 /// How background work competes with statements for a core.
+///
+/// It is passed as an argument, while `Urgency` is a task-local. A caller that hands work on has to carry both.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Priority {
     /// For the work of a statement, and for work whose latches statements wait for.

@@ -223,6 +223,8 @@ impl Coordinator {
 
     /// Proves that what tasks have read is the same at `at`. The caller holds the read gate alone.
     ///
+    /// If this succeeds and the coordinator's own refresh then fails, the tasks' reads stay at the later timestamp.
+    ///
     /// # Errors
     /// `Restart` if something has changed.
     pub async fn refresh_tasks(&self, at: Timestamp) -> Result<(), TxnError> {

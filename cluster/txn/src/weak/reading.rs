@@ -226,6 +226,7 @@ impl Coordinator {
     }
 
     /// As `read_by_task`, once the own writes are flushed.
+    /// The two repeat much of each other, so a change usually belongs in both.
     pub(crate) async fn read_snapshot_by_task(
         self: &Arc<Self>,
         task: ReadingTask,
