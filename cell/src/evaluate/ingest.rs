@@ -10,6 +10,8 @@
 //! ```
 //! The index's writers keep it right from before the block's timestamp on, so whatever is newer is right; only a unique
 //! index must look again at the keys that are named. The blocks of other indexes are written without a look.
+//!
+//! Every block takes a latch on its span, also for an index that is not unique, and the index's writers wait for it.
 
 use super::{Evaluator, Stop};
 use crate::{concurrency::lock_table::Want, mvcc::Walk};

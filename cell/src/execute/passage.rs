@@ -53,6 +53,7 @@ impl Passage {
     }
 
     /// Whether a locking read asks for this key without a lock.
+    /// Such a read pushes no writer. No field of the request says so: it follows from the shape of the batch.
     pub(super) fn reads_beside_locks(&self, key: &kv::Key) -> bool {
         let is_plain = |r: &Request| matches!(r, Request::Get(get) if get.key == *key) && !takes_lock(r);
         self.is_locking_read() && self.batch.iter().any(is_plain)

@@ -320,6 +320,9 @@ impl super::Executor {
 
     /// The intents of `holder` at the single keys that a batch names after `met`. An evaluation stops at the first, so each would
     /// cost another one, and a command. They are read without latches: the next evaluation finds what was missed, and any error.
+    ///
+    /// This covers one holder. The batch is still evaluated once for each holder, and each key unpacks its page of intents
+    /// anew, because only scans gather all their conflicts in one evaluation.
     fn intents_ahead(&self, passage: &Passage, met: &Span, holder: TxnId) -> Vec<Span> {
         let is_held = |span: &Span| matches!(read::lock_of(self.replica.reader(), &span.start), Ok(Some(lock)) if lock.txn_id[..] == holder.0[..]);
         let ahead = passage.batch.iter().map(Request::span).skip_while(|span| span != met);

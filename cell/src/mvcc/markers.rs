@@ -21,6 +21,8 @@ pub struct OldMarkers {
 
 /// The markers in `span` that were written before `before`; at most `rows_max`.
 ///
+/// Each call begins at the start of the span. Votes that cannot be decided can fill `rows_max` and hide later ones.
+///
 /// # Errors
 /// The store's.
 pub fn old_markers(

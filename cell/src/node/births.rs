@@ -1,4 +1,7 @@
 //! Starts the replicas of a cell: those that its store has, and new ones.
+//!
+//! A range that fails to start is never retired, and the store takes no other range in its span. One whose local rows do not
+//! decode has no known span, and so blocks none.
 
 use super::{CellError, Inner, Slot};
 use crate::{

@@ -64,6 +64,7 @@ impl Tallies {
 
 impl Tally<'_> {
     /// Counts the stored vote of a part whose range has `locks`. Returns whether it was the last one, and the commit is announced.
+    /// The commit timestamp is the greatest vote. This repeats the rule of `kv::staged::tally`, and must agree with it.
     pub fn count(&self, part: Part, at: Timestamp, locks: &Arc<LockTable>) -> bool {
         let mut tallies = self.tallies.0.lock();
         let voted = &mut tallies.get_mut(&self.staged_id).expect("this tally keeps its entry").voted;

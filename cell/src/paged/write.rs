@@ -1,6 +1,8 @@
 //! Turns writes of locks into writes of pages and their bitmaps.
 //!
 //! A write takes its key out of every page that has it, so a log that is applied again leaves the same locks.
+//!
+//! All ranges of a cell share the lock of the pages. Two resolutions end each other's naps while one waits for it.
 
 use super::{
     PagedStore,

@@ -49,6 +49,7 @@ pub const QUEUED_BYTES_MAX: usize = 64 << 20;
 const PURGE_BYTES_MIN: u64 = 4 << 20;
 
 /// How long an append waits for the snapshot before it: longer than any installation.
+/// This bound is fixed, while the time that `replica::snapshot` allows grows with the size of the range.
 const GAP_WAIT: std::time::Duration = std::time::Duration::from_secs(600);
 
 pub fn io_error(e: StoreError) -> io::Error {

@@ -5,6 +5,7 @@
 //! ```
 //! A round costs two syncs and two frames, however many ranges take part. The first group that finds no open round *opens* the next
 //! one, and the others wait for that group. A slow range thus delays the others, but by no more than a usual round.
+//! If it keeps proposing, it delays every round by that much: it is not left out until it has caught up.
 //! Nothing here bears on safety.
 
 use futures::future::BoxFuture;

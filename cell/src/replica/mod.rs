@@ -100,6 +100,7 @@ pub struct Shared {
     /// A replica has fallen asleep since the last roll call.
     pub(crate) has_new_sleepers: AtomicBool,
     /// All replicas that are awake, and those that have fallen asleep or gone since the last maintenance.
+    /// Nothing derives it: code that sleeps or wakes a replica must keep it and `has_new_sleepers` in step.
     pub(crate) woken: Mutex<BTreeSet<RangeId>>,
     pub(crate) activity: watch::Sender<Activity>,
     /// The spans of ranges that have rows here and no running replica: right halves until they start, and ranges that failed to start.

@@ -2,6 +2,10 @@
 //!
 //! The right half's replicas are born on the same stores by apply; see `state` for the order of writes, and
 //! `raft` for why `initialize` is not used.
+//!
+//! A range's size is never counted again as a whole. A split shares out in proportion what was written while it counted, and
+//! a wrong size stays wrong. Older binaries left such sizes: near zero, after a split right behind a commit that wrote a
+//! GLOBAL table.
 
 use super::Replica;
 use crate::{

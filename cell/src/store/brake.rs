@@ -2,6 +2,8 @@
 //!
 //! fjall has no rate limiter. A compaction filter is called for each row while the tree's locks are free, so it can yield there.
 //! That share is for writers, who need room in level 0. A compaction of versions also rests, for as long as they have that room.
+//!
+//! The rests go on when the disk is nearly full. Flushes of the memtable never yield.
 
 use super::tables::RUNS_MAX;
 use fjall::AbstractTree;
