@@ -171,6 +171,7 @@ impl Parser<'_> {
     }
 
     /// Takes what says how PostgreSQL stores a materialised view, which has no options of a view.
+    /// It repeats three clauses of `storage_clauses`.
     fn view_storage(&mut self) -> Result<Vec<(String, String)>> {
         self.eat_all(&["using", "heap"]);
         let parameters = self.storage_parameters()?;

@@ -1,4 +1,7 @@
 //! Folds constant expressions: immutable functions of constants, and the logic of known booleans.
+//!
+//! It runs on the thread that plans, whatever a call costs. `crypt` or `pgp_pub_decrypt` of constants can hold a worker for
+//! seconds.
 
 use crate::bind::collate::collate_clause;
 use crate::eval::eval;

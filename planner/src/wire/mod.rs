@@ -156,6 +156,7 @@ fn take_call(input: &mut Reader<'_>) -> Option<AggregateCall> {
     call.can_be_partial().then_some(call)
 }
 
+/// These are the settings that `catalog::rewrite::StepSettings` stores, numbered separately. A new setting belongs in both.
 fn put_settings(out: &mut Writer, settings: &EvalContext) -> Option<()> {
     out.bytes(settings.time_zone.as_bytes());
     out.choice(&DATE_STYLES, settings.date_style)?;

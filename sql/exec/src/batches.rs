@@ -59,6 +59,7 @@ impl BatchExec {
 }
 
 /// A batch that may have no columns.
+/// `column::batch` repeats this.
 pub(crate) fn batch_of(schema: &SchemaRef, columns: Vec<ArrayRef>, rows: usize) -> DfResult<RecordBatch> {
     let options = RecordBatchOptions::new().with_row_count(Some(rows));
     Ok(RecordBatch::try_new_with_options(schema.clone(), columns, &options)?)

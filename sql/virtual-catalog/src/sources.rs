@@ -32,6 +32,7 @@ pub fn source_of(schema: &str, name: &str) -> Source {
 }
 
 /// Looks up the relations that a scan needs beyond its `Source`.
+/// `pg_type` is a special case by name: here, in this crate's `lib.rs`, and in the planner's `rules::lookups`.
 pub fn need_pinned(catalog: &SessionCatalog, name: &str, pinned: &Pinned) {
     if name == "pg_type" {
         row_types::tables(catalog, pinned);

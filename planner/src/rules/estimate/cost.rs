@@ -7,6 +7,7 @@ use std::collections::HashMap;
 
 const SCANNED_ROW_NS: f64 = 200.0;
 const RETURNED_ROW_NS: f64 = 50.0;
+/// For a cached block. In a table larger than the cache each key unpacks a block of 8 KiB, which takes 10 to 20 us.
 const SEEK_NS: f64 = 4000.0;
 const SOUGHT_ROW_NS: f64 = 400.0;
 /// What a locking scan reads is also what it conflicts on.

@@ -1,4 +1,6 @@
 //! Whether a statement's joins are planned for the router's region or for that of their rows.
+//!
+//! A table that names the primary region and one that names no region count as lying apart, although they lie together.
 
 use crate::plan::{PlanKind, Rel, RelKind};
 use crate::rules::for_each_rel_mut;

@@ -1,4 +1,6 @@
 //! Walks the columns of a stored row without building their values.
+//!
+//! `IndexCodec::locate` walks the same layout by itself. A change of the layout must change both.
 
 use super::{IndexCodec, ROW_FORMAT, take_varint};
 use crate::CatalogError;

@@ -26,6 +26,7 @@ pub(super) enum Input {
     States(Arc<dyn Fn() -> RowStream + Send + Sync>),
 }
 
+/// It implements DataFusion's operator by itself, where a `BatchExec` would do.
 #[derive(Clone)]
 pub(super) struct GroupExec {
     name: &'static str,

@@ -389,6 +389,7 @@ impl Session {
         }
         self.read_past(time, &compiled.plan, &catalog).await?;
         self.shared.read_only.store(self.txn.read_only, std::sync::atomic::Ordering::Relaxed);
+        // `use_plan` holds these tables too. Notices do not depend on this earlier call.
         if self.txn.schema.has_changes() && !matches!(compiled.kind, CompiledKind::Other) {
             Box::pin(self.hold_altered(&compiled.plan, &catalog.snapshot)).await?;
         }

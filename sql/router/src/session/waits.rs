@@ -13,6 +13,7 @@ use tables::error::{SqlError, SqlState};
 use tokio::time::{Instant, timeout};
 
 /// Tells the client of the waits of one statement. Other sessions see these waits until it is dropped.
+/// It keeps a timer of its own beside those of the waits that it reports.
 pub(super) struct Reporter {
     shared: Arc<SessionShared>,
     notices: NoticeSender,

@@ -3,6 +3,8 @@
 //! Cells collect them like any other old version, so reads in the past see the rows for as long as they see any.
 //!
 //! One router at a time claims the queue (`rows::garbage`), and erases what its region may read.
+//!
+//! Every key gets a deletion of its own. No table of the LSM is dropped whole, so compactions pay for each erased row.
 
 use super::claim::{self, Claim, Claimable};
 use super::context::Context;

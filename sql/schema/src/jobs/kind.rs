@@ -30,7 +30,7 @@ pub enum TakenBack {
 /// A kind of job, implemented on its parameters. A worker may stop at any point, and the next one begins again with `prepare` or
 /// `take_back`. So every method finds out from the descriptors what is left to do.
 ///
-/// `async_trait` is deliberately absent: see "Building" in ARCHITECTURE.md.
+/// `async_trait` is deliberately absent: see docs/internals/async.md.
 pub trait JobKind: Send + Sync {
     /// The objects that its statement has named.
     fn objects(&self) -> Vec<u32>;

@@ -20,6 +20,7 @@ const NAMED_MAX: usize = 10;
 const SEARCH_PAUSE_MIN: Duration = Duration::from_millis(40);
 const SEARCH_PAUSE_MAX: Duration = Duration::from_secs(1);
 /// How often within its `lock_timeout` a client looks whether its job is still held up.
+/// The wait is only sampled, so a brief one can trip a `lock_timeout` below `SEARCH_PAUSE_MIN` plus a round trip.
 pub(crate) const LOOKS_PER_TIMEOUT: u32 = 8;
 
 /// What the waits of one statement show to its session. A statement and its job may wait at the same time.

@@ -101,6 +101,7 @@ impl Pass {
     }
 
     /// Follows each page. The brake alone leaves a pass more time than statements on crowded cores can spare.
+    /// The brake knows nothing of crowded cores, so a second pause is added here.
     async fn rest(&self, worked: Duration, brake: Option<&dyn CatalogStore>) {
         let began = Instant::now();
         if let Some(brake) = brake {

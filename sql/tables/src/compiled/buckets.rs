@@ -1,4 +1,7 @@
 //! Keys and spans of an index with buckets. They are formed as if it had none, and then put into the buckets where they can lie.
+//!
+//! Unordered reads visit the buckets one after the other. The spans of look-ups in many buckets are not charged to the
+//! query's memory.
 
 use crate::error::{SqlError, SqlResult, SqlState};
 use catalog::row::bucket::{Bucketing, bucket_at, key_in_bucket, span_in_bucket};

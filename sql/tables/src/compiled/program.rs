@@ -6,6 +6,8 @@
 //! a range     one answer after the other
 //! ```
 //! Complete keys, and regions that must be merged by key, are read as entries. Every column that a program reads counts as travelled.
+//!
+//! Answers that are read ahead are bounded in number, but not charged to the query's memory.
 
 use super::entries::{Entries, Guard, PageOptions};
 use super::eval::Env;

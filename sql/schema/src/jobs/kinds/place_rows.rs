@@ -104,6 +104,7 @@ impl JobKind for PlaceRows {
 }
 
 /// Without a policy, rows stay where they are.
+/// DROP RESIDENCY is stored as an empty expression.
 fn drops_policy(place: &PlaceRows) -> bool {
     place.generated_sql.is_empty()
 }
