@@ -27,6 +27,9 @@ build() {
   borrow_dependencies "${CARGO_TARGET_DIR:-target}/debug" "$work/target/debug"
   # The sources get the present time, so cargo compiles all of the release's own crates anew.
   git archive "$commit" | tar -x --touch -C "$work"
+  # With today's profiles it finds most of its libraries built.
+  sed -i '/^\[profile\./,$d' "$work/Cargo.toml"
+  sed -n '/^\[profile\./,$p' Cargo.toml >>"$work/Cargo.toml"
   (cd "$work" && CARGO_TARGET_DIR=$work/target scripts/cargo.sh build --locked --workspace --bin meridian)
   mv "$work/target/debug/meridian" "$binary"
 }
