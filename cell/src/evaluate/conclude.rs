@@ -1,6 +1,6 @@
 //! Conclude: the steps that follow the staging of a commit, and reads of intents whose outcome was announced (`kv::staged`).
 
-use super::{Evaluator, LockChange, Stop, record::ENDED_KEPT_MS};
+use super::{Evaluator, LockChange, Stop};
 use crate::{
     mvcc::{
         Conflict, MvccError, ReadAt, read,
@@ -14,6 +14,7 @@ use kv::{
     mvcc,
     reply::{DoneReply, TxnReply},
     staged::{Conclude, Step, VOTES_KEPT_NS, Vote, as_record},
+    transaction::ENDED_KEPT_MS,
 };
 
 /// A coordinator resolves its intents sooner. A reader resolves older ones, or followers could not serve their keys.

@@ -44,7 +44,7 @@ impl Evaluator<'_> {
                 return Err(aborted(txn.id, "its record is gone"));
             }
             // A coordinator that is alive makes a record in time; this is a copy that was long on its way.
-            None if wanted != TxnStatus::Aborted && self.is_expired(txn.start_ts) => {
+            None if wanted != TxnStatus::Aborted && self.is_lost_without_record(txn.start_ts) => {
                 return Err(aborted(txn.id, "it is old and has no record"));
             }
             None => self.new_record(TxnStatus::Pending)?,

@@ -44,7 +44,11 @@ impl Evaluator<'_> {
             },
         };
         if status_of(&record)? == TxnStatus::Pending {
-            if kind == PushKind::Abort || self.is_expired(record.heartbeat) {
+            let is_gone = match &found {
+                Some(record) => self.is_expired(record.heartbeat),
+                None => self.is_lost_without_record(r.pushee_start),
+            };
+            if kind == PushKind::Abort || is_gone {
                 record.status = TxnStatus::Aborted as i32;
                 record.heartbeat.forward(now);
             } else if kind == PushKind::Timestamp {

@@ -11,13 +11,10 @@ use kv::{
     key, mvcc,
     reply::{DoneReply, TxnReply},
     request::{HeartbeatTxn, RemoveTxnRecord},
-    transaction::{HEARTBEAT_EXPIRY_MS, TXN_RECORD_VERSION},
+    transaction::{ENDED_KEPT_MS, HEARTBEAT_EXPIRY_MS, MISSING_PROVES_NS, TXN_RECORD_VERSION},
 };
 use prost::Message as _;
 
-/// The record of an ended transaction that another than its coordinator removes must be older: no copy of a commit can
-/// come any more, and no coordinator asks what became of one.
-pub const ENDED_KEPT_MS: u64 = 600_000;
 /// How long a new leaseholder listens for heartbeats before it takes a coordinator for gone: an interval, and a try that
 /// failed because the lease was on its way.
 const LISTEN_MS: u64 = 3_500;
@@ -115,6 +112,17 @@ impl Evaluator<'_> {
         now > heartbeat.add_ns(HEARTBEAT_EXPIRY_MS * NS_PER_MS)
             && now > self.input.lease_start.add_ns(LISTEN_MS * NS_PER_MS)
     }
+
+    /// Whether an ABORTED record that was written at `since` may have been collected. A new lease does not change that.
+    fn may_be_collected(&self, since: Timestamp) -> bool {
+        self.input.now > since.add_ns(MISSING_PROVES_NS)
+    }
+
+    /// Whether a transaction that began at `start` and has no record counts as aborted.
+    pub(super) fn is_lost_without_record(&self, start: Timestamp) -> bool {
+        self.is_expired(start) || self.may_be_collected(start)
+    }
+
     pub(super) fn read_record(&self, record_key: &Key) -> Result<Option<TxnRecord>, Stop> {
         record_at(&self.workspace, record_key)
     }
@@ -154,6 +162,9 @@ impl Evaluator<'_> {
         Self::check_record_key(&r.record_key, txn.id)?;
         let record = match self.read_record(&r.record_key)? {
             None if self.has_record() => return Err(aborted(txn.id, "its record is gone")),
+            None if r.needed_since.is_some_and(|since| self.may_be_collected(since)) => {
+                return Err(aborted(txn.id, "it was silent for so long that another may have aborted it"));
+            }
             None => {
                 let record = self.new_record(TxnStatus::Pending)?;
                 self.write_record(&r.record_key, &record);

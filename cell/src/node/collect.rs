@@ -7,10 +7,7 @@ use super::{
     remains::{Remains, records_of},
 };
 use crate::{
-    evaluate::{
-        collect::DELETES_MAX,
-        record::{self, ENDED_KEPT_MS},
-    },
+    evaluate::{collect::DELETES_MAX, record},
     execute::{Proposal, RangeReplica},
     mvcc::{
         MvccError,
@@ -24,6 +21,7 @@ use kv::{
     error::Message,
     key,
     request::{Collect, Header, PushKind},
+    transaction::ENDED_KEPT_MS,
 };
 use kv_client::{
     recover::{self, Pushee},

@@ -258,7 +258,10 @@ impl Script {
                 };
                 return (header(), vec![Request::ResolveIntent(undo)]);
             }
-            "heartbeat" => vec![Request::HeartbeatTxn(HeartbeatTxn { record_key: record(DOMICILE) })],
+            "heartbeat" => vec![Request::HeartbeatTxn(HeartbeatTxn {
+                record_key: record(DOMICILE),
+                needed_since: args.at("since"),
+            })],
             "push" => {
                 let kind = match w[2] {
                     "query" => PushKind::Query,

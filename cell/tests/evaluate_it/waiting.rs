@@ -53,7 +53,10 @@ async fn end(range: &Range, txn: &Txn, keys: &[&str], status: TxnStatus) {
 }
 async fn heartbeat(range: &Range, txn: &Txn) {
     let record_key = key::txn_record(DOMICILE, txn.txn_id().unwrap());
-    range.one(with_txn(txn), Request::HeartbeatTxn(HeartbeatTxn { record_key })).await.unwrap();
+    range
+        .one(with_txn(txn), Request::HeartbeatTxn(HeartbeatTxn { record_key, needed_since: None }))
+        .await
+        .unwrap();
 }
 
 #[tokio::test(start_paused = true)]

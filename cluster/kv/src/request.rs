@@ -364,6 +364,10 @@ pub struct EndTxn {
 pub struct HeartbeatTxn {
     #[prost(bytes = "bytes", tag = "1")]
     pub record_key: Key,
+    /// From when on another could have written the record as aborted. Long after that, none is made: see
+    /// [`MISSING_PROVES_NS`](crate::transaction::MISSING_PROVES_NS). Routers before 0.9 do not send it.
+    #[prost(message, optional, tag = "2")]
+    pub needed_since: Option<Timestamp>,
 }
 /// What the pusher wants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, prost::Enumeration)]

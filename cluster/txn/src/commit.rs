@@ -185,7 +185,8 @@ impl Coordinator {
             return Err(KvError::TxnRetry(TxnRetry { retry_at, reason, key: Default::default() }));
         }
 
-        self.state.lock().begin_decision(Decision::Record { domicile: deciding, first_key: None });
+        let sent_at = self.services.clock.now().to_timestamp();
+        self.state.lock().begin_decision(Decision::Record { domicile: deciding, first_key: None, sent_at });
         let domiciles: Vec<u32> = local.iter().map(|d| d.0).collect();
         let record = self.end(deciding, TxnStatus::Committed, &domiciles).await?;
         if record.txn_status() != TxnStatus::Committed {

@@ -156,6 +156,14 @@ impl Coordinator {
         requests: Vec<Request>,
         forwarded: bool,
     ) -> Result<BatchReply, KvError> {
+        {
+            let state = &mut *self.state.lock();
+            // Without either it holds nothing that an abort could take from it.
+            if state.heartbeats || state.footprint.has_intents() {
+                state.footprint.note_needed_records(|| self.services.clock.now().to_timestamp());
+            }
+        }
+
         let batch = BatchRequest::new(header, requests);
         let result = match self.cost.get() {
             None => self.services.sender.send(batch).await,

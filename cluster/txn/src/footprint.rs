@@ -1,7 +1,7 @@
 //! Where a transaction may have locks, and in which domiciles it has a record.
 
 use crate::unlock::LockLayers;
-use kv::{DomicileId, Key, Span, key, mvcc::LockStrength};
+use kv::{DomicileId, Key, Span, Timestamp, key, mvcc::LockStrength};
 use kv_client::spans::{LOCK_SPANS_BYTES_MAX, SpanSet};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -23,6 +23,8 @@ pub(crate) struct Footprint {
     pub domiciles: BTreeMap<DomicileId, DomicileFootprint>,
     /// Whether a heartbeat has made the deciding record of several domiciles.
     pub has_deciding_record: bool,
+    /// For each domicile that needs a record: a time before the first request that made it need one.
+    pub records_needed_since: BTreeMap<DomicileId, Timestamp>,
     /// An end has been sent to a record. If it fails, the records must hear of the abort before any intent goes: a copy of
     /// it may still be on its way.
     pub end_sent: bool,
@@ -146,6 +148,13 @@ impl Footprint {
             all.push(deciding);
         }
         all
+    }
+
+    /// Dates the domiciles that have come to need a record. To be called before a request leaves.
+    pub fn note_needed_records(&mut self, now: impl Fn() -> Timestamp) {
+        for domicile in self.record_domiciles() {
+            self.records_needed_since.entry(domicile).or_insert_with(&now);
+        }
     }
 }
 

@@ -234,7 +234,9 @@ impl Coordinator {
 
         if let (Some(txn), Some(domicile)) = (&mut header.txn, batch.domicile) {
             txn.has_record = state.footprint.has_record(domicile);
-            state.begin_decision(Decision::Record { domicile, first_key: Some(batch.record_key.clone()) });
+            let (first_key, sent_at) =
+                (Some(batch.record_key.clone()), self.services.clock.now().to_timestamp());
+            state.begin_decision(Decision::Record { domicile, first_key, sent_at });
         }
         Ok((header, reads, end))
     }

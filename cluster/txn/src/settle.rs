@@ -12,11 +12,12 @@
 use crate::staged::Staging;
 use crate::{CommitInfo, TxnError, coordinator::Coordinator, state::Phase};
 use kv::{
-    DomicileId, Header, Key, KvError, Reply, Request, TxnStatus,
+    DomicileId, Header, Key, KvError, Reply, Request, Timestamp, TxnStatus,
     error::Message,
     key,
     reply::TxnReply,
     request::{EndTxn, WaitPolicy},
+    transaction::MISSING_PROVES_NS,
 };
 use std::{pin::pin, sync::Arc};
 use tokio::time::{Duration, Instant, timeout};
@@ -34,6 +35,7 @@ pub(crate) enum Decision {
         domicile: DomicileId,
         /// If one phase is possible: the key whose version would name the transaction.
         first_key: Option<Key>,
+        sent_at: Timestamp,
     },
     Votes(Box<Staging>),
 }
@@ -71,10 +73,15 @@ impl Coordinator {
         self.settle_staging().await?;
 
         let decision = self.state.lock().decision.clone();
-        if let Some(Decision::Record { domicile, first_key }) = decision {
+        if let Some(Decision::Record { domicile, first_key, sent_at }) = decision {
             match self.forbid(domicile, first_key).await {
                 Ok(Some(record)) => {
                     self.finish_commit(&record, domicile).await;
+                }
+                Ok(None) if !self.services.clock.is_within(sent_at, MISSING_PROVES_NS) => {
+                    self.state.lock().phase = Phase::Ended;
+                    let text = "the commit was cut off on its way, so long ago that its record may have been collected";
+                    return Err(KvError::Ambiguous(Message::new(text)).into());
                 }
                 Ok(None) => {
                     let mut state = self.state.lock();

@@ -23,6 +23,7 @@ use kv::{
     key,
     reply::DoneReply,
     request::EndTxn,
+    transaction::MISSING_PROVES_NS,
 };
 
 struct Parts {
@@ -33,7 +34,32 @@ struct Parts {
 }
 
 impl Distributor {
-    pub(super) async fn send_commit(
+    /// Sends a batch that commits. After a lost answer, "not committed" counts only while the ranges must still know of a commit.
+    pub(super) async fn send_decision(
+        &self,
+        call: &Call,
+        header: &Header,
+        requests: &[Request],
+    ) -> Result<BatchReply, KvError> {
+        let first_sent = self.clock.now().to_timestamp();
+        let reply = match requests.iter().find_map(split::one_phase_end) {
+            Some(end) => self.send_commit(call, header, requests, end).await,
+            None => {
+                let mut gathered = Gathered::default();
+                let sent = self.send_pieces(call, header, pieces_of(requests), &mut gathered).await;
+                sent.and_then(|()| gathered.finish(requests))
+            }
+        };
+
+        let has_committed = reply.as_ref().is_ok_and(|reply| split::committed(reply).is_some());
+        if call.in_doubt() && !has_committed && !self.clock.is_within(first_sent, MISSING_PROVES_NS) {
+            let text = "the answer to a commit was lost, so long ago that its record may have been collected";
+            return Err(KvError::Ambiguous(Message::new(text)));
+        }
+        reply
+    }
+
+    async fn send_commit(
         &self,
         call: &Call,
         header: &Header,

@@ -339,8 +339,8 @@ impl Distributor {
             self.send_limited(&call, &header, &requests, &mut gathered).await?;
             return gathered.finish(&requests);
         }
-        if let Some(end) = requests.iter().find_map(split::one_phase_end) {
-            return self.send_commit(&call, &header, &requests, end).await;
+        if requests.iter().any(split::is_commit) {
+            return self.send_decision(&call, &header, &requests).await;
         }
         self.send_pieces(&call, &header, pieces_of(&requests), &mut gathered).await?;
         gathered.finish(&requests)

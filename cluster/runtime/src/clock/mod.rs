@@ -153,6 +153,12 @@ impl Clock {
             sleep(Duration::from_nanos((at.wall_ns - now.wall_ns).max(1)).min(FUTURE_MAX)).await;
         }
     }
+
+    /// Whether this clock can vouch that at most `ns` have passed since it read `since`.
+    pub fn is_within(&self, since: Timestamp, ns: u64) -> bool {
+        self.check().is_ok() && self.now().to_timestamp() <= since.add_ns(ns)
+    }
+
     /// Where the uncertainty of a transaction that begins at `start` ends.
     pub fn uncertainty_limit(&self, start: ClockTimestamp) -> Timestamp {
         start.to_timestamp().add_ns(self.max_offset_ns)

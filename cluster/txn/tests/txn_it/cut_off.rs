@@ -72,7 +72,7 @@ impl CellTransport for Trap {
     }
 }
 
-fn is_commit(request: &Request) -> bool {
+pub fn is_commit(request: &Request) -> bool {
     matches!(request, Request::EndTxn(end) if end.status == TxnStatus::Committed as i32)
         || matches!(request, Request::Stage(_))
 }

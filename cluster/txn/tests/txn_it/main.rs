@@ -18,6 +18,7 @@ mod recovery;
 mod routing;
 mod savepoints;
 mod server;
+mod silence;
 mod staged;
 mod sole_read;
 mod statements;
