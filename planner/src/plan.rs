@@ -529,7 +529,11 @@ impl PlanKind {
                     }
                     _ => false,
                 };
-                changed || returned(&i.returning) || checked(&i.view_checks)
+                let mut visible = i.on_conflict.iter().flat_map(|conflict| &conflict.visible);
+                changed
+                    || visible.any(|check| reads_slot(&check.condition))
+                    || returned(&i.returning)
+                    || checked(&i.view_checks)
             }
             PlanKind::Update(u) => {
                 u.assignments.iter().any(|(_, e)| reads_slot(e))

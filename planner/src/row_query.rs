@@ -22,7 +22,7 @@ pub struct ConflictQueries {
     pub assignments: Option<RowQuery>,
 }
 
-/// The condition of a view under CHECK OPTION. NULL fails it.
+/// The condition of a view, over a new row under CHECK OPTION or over the row that an upsert meets. NULL fails it.
 #[derive(Clone)]
 pub struct ViewCheck {
     pub view: String,
@@ -49,6 +49,7 @@ impl PlanKind {
         all.extend(checks.into_iter().flatten().filter_map(|check| check.query.as_mut()));
         if let Some(conflict) = conflict {
             all.extend(conflict.queries.filter.iter_mut().chain(&mut conflict.queries.assignments));
+            all.extend(conflict.visible.iter_mut().filter_map(|check| check.query.as_mut()));
         }
         all
     }

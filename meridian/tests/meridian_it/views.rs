@@ -56,7 +56,39 @@ async fn views_hold_beside_other_sessions() {
     a_materialized_view_takes_computed_indexes(Scene::new(&demo, "indexes").await).await;
     a_block_refreshes_a_view_that_it_has_altered(Scene::new(&demo, "altered_refresh").await).await;
     a_materialized_view_cannot_be_locked(Scene::new(&demo, "unlockable").await).await;
+    an_upsert_reaches_no_row_that_its_view_hides(Scene::new(&demo, "upserts").await).await;
     a_materialized_view_copies_no_restricted_row(&demo).await;
+}
+
+async fn an_upsert_reaches_no_row_that_its_view_hides(s: Scene) {
+    let views = "create table parted (like t including all) partition by range (id); create table part partition of parted default;
+        insert into parted select * from t; create table allowed as select 10 as v;
+        create view plain as select * from t where v = 10;
+        create view checked with (security_barrier) as select * from t where v = 10 with check option;
+        create view outer_one as select * from plain where secret::int > 0;
+        create view listed as select * from t where exists (select from allowed a where a.v = t.v);
+        create view of_parts as select * from parted where v in (select v from allowed)";
+    run(&s.one, views).await;
+
+    for view in ["plain", "checked", "outer_one", "listed", "of_parts"] {
+        let upsert = |id: i32, action: &str| {
+            format!(
+                "insert into {view} as w values ({id}, 10, '1') on conflict (id) do {action} returning secret"
+            )
+        };
+        // A failing cast would show the hidden value.
+        for action in
+            ["update set v = 10", "update set v = w.secret::int", "update set v = 10 where w.secret::int > 0"]
+        {
+            refused(&s.one, &upsert(2, action), "55000", "conflicting row is not visible through view").await;
+        }
+        assert_eq!(rows(&s.one, &upsert(2, "nothing")).await, "");
+        assert_eq!(rows(&s.one, &upsert(1, "update set v = 10")).await, "1");
+    }
+    assert_eq!(
+        rows(&s.one, "select count(*) from (table t union all table parted) r where id = 2 and v = 20").await,
+        "2"
+    );
 }
 
 async fn a_view_keeps_the_functions_of_an_extension(s: Scene) {

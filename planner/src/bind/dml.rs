@@ -453,9 +453,12 @@ impl Binder<'_> {
                 arbiters,
                 action: ConflictAction::Nothing,
                 queries: ConflictQueries::default(),
+                visible: Vec::new(),
             });
         };
 
+        let visible =
+            if into.is_view() { self.view_conditions(into, columns, |_| true)? } else { Vec::new() };
         let alias = s.alias.clone().unwrap_or_else(|| descriptor.name.clone());
         let (scope, mut ids) = self.row_scope(table, &alias, columns);
         let (excluded, excluded_ids) = self.row_scope(table, "excluded", columns);
@@ -483,6 +486,7 @@ impl Binder<'_> {
                 arbiters,
                 action: ConflictAction::Update { assignments: bound, filter },
                 queries,
+                visible,
             })
         })();
         self.scopes.pop();

@@ -58,6 +58,8 @@ pub struct OnConflict {
     pub arbiters: Vec<u32>,
     pub action: ConflictAction,
     pub queries: ConflictQueries,
+    /// The conditions of the views that the statement writes through, the innermost first. A row that fails one must not be updated.
+    pub visible: Vec<ViewCheck>,
 }
 
 #[derive(Clone)]

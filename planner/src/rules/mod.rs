@@ -356,10 +356,12 @@ fn run_kind(r: &mut Rules<'_, '_>, kind: &mut PlanKind) -> Result<Vec<Column>> {
         PlanKind::Insert(i) => {
             i.source = r.run(std::mem::replace(&mut i.source, empty()))?;
             let mut rest: Vec<&mut Scalar> = i.returning.iter_mut().flat_map(|x| &mut x.exprs).collect();
-            if let Some(OnConflict { action: ConflictAction::Update { assignments, filter }, .. }) =
-                &mut i.on_conflict
+            if let Some(OnConflict {
+                action: ConflictAction::Update { assignments, filter }, visible, ..
+            }) = &mut i.on_conflict
             {
                 rest.extend(assignments.iter_mut().map(|(_, e)| e).chain(filter));
+                rest.extend(visible.iter_mut().map(|check| &mut check.condition));
             }
             r.only_slots(rest)?;
             run_view_checks(r, &mut i.view_checks)?;

@@ -375,19 +375,31 @@ impl Binder<'_> {
         if target.layers.is_empty() {
             return Ok(None);
         }
-        let (row, ids) = self.row_scope(&target.table, "", columns);
-        let (mut checks, mut is_cascaded) = (Vec::new(), false);
-        for (seen, layer) in self.see(target, row)?.into_iter().rev().zip(&target.layers) {
-            let option = definition(&layer.view)?.options.check_option();
+        let mut is_cascaded = false;
+        let is_checked = |option: CheckOption| {
             is_cascaded |= option == CheckOption::Cascaded;
-            if let Some(mut condition) =
-                seen.condition.filter(|_| is_cascaded || option == CheckOption::Local)
-            {
+            is_cascaded || option == CheckOption::Local
+        };
+        self.view_conditions(target, columns, is_checked).map(Some)
+    }
+
+    /// The conditions of the views over a row laid out as `columns`, the innermost first. `counts` is asked from the named view down.
+    pub(in crate::bind) fn view_conditions(
+        &mut self,
+        target: &WriteTarget,
+        columns: &[ColumnDescriptor],
+        mut counts: impl FnMut(CheckOption) -> bool,
+    ) -> Result<Vec<ViewCheck>> {
+        let (row, ids) = self.row_scope(&target.table, "", columns);
+        let mut checks = Vec::new();
+        for (seen, layer) in self.see(target, row)?.into_iter().rev().zip(&target.layers) {
+            let is_wanted = counts(definition(&layer.view)?.options.check_option());
+            if let Some(mut condition) = seen.condition.filter(|_| is_wanted) {
                 let query = self.over_row(vec![&mut condition], &ids)?;
                 checks.insert(0, ViewCheck { view: layer.view.descriptor.name.clone(), condition, query });
             }
         }
-        Ok(Some(checks))
+        Ok(checks)
     }
 
     /// Needs a privilege for these columns of the table: on the named relation, and of each view's owner on the relation below.

@@ -108,6 +108,21 @@ struct Conflict {
     searched: Vec<usize>,
     action: ConflictAction,
     queries: ConflictQueries,
+    visible: Vec<ViewCheck>,
+}
+
+impl Conflict {
+    /// Refuses a conflicting row that one of the views hides.
+    async fn check_visible(&self, cx: &WriteContext, existing: &[Datum]) -> SqlResult<()> {
+        for ViewCheck { view, condition, query } in &self.visible {
+            let row = cx.with_values(query.as_ref(), existing).await?;
+            if !passes(Some(condition), &row, cx.env())? {
+                let text = format!("conflicting row is not visible through view \"{view}\"");
+                return Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text));
+            }
+        }
+        Ok(())
+    }
 }
 
 /// What an INSERT ... ON CONFLICT knows before it sees a row.
@@ -173,6 +188,7 @@ impl Write {
                 arbiters: codec.indexes.iter().enumerate().filter_map(counts).collect(),
                 action: c.action.clone(),
                 queries: c.queries.clone(),
+                visible: c.visible.clone(),
             }
         });
         Ok(Write {
@@ -397,8 +413,8 @@ impl Write {
     pub fn asks_queries(&self) -> bool {
         let (Kind::Insert { returning, .. } | Kind::Update { returning, .. } | Kind::Delete { returning }) =
             &self.kind;
-        let is_on_conflict = matches!(&self.kind, Kind::Insert { conflict: Some(Conflict { queries, .. }), .. }
-            if queries.filter.is_some() || queries.assignments.is_some());
+        let is_on_conflict = matches!(&self.kind, Kind::Insert { conflict: Some(Conflict { queries, visible, .. }), .. }
+            if queries.filter.is_some() || queries.assignments.is_some() || visible.iter().any(|check| check.query.is_some()));
         is_on_conflict
             || returning.as_ref().is_some_and(|returning| returning.query.is_some())
             || self.view_checks.iter().flatten().any(|check| check.query.is_some())
@@ -489,6 +505,7 @@ impl Write {
                 if is_judged {
                     self.judge(cx, CheckedRow::Existing, &both).await?;
                 }
+                conflict.check_visible(cx, &both[..self.positions.len()]).await?;
                 let tested = cx.with_values(conflict.queries.filter.as_ref(), &both).await?;
                 if !passes(filter.as_ref(), &tested, cx.env())? {
                     continue;
