@@ -439,6 +439,21 @@ async fn a_materialized_view_copies_no_restricted_row(demo: &Demo) {
     forbidden("create or replace view near as select id from everybody").await;
     forbidden(r#"alter table local set locality regional by table in "us-east""#).await;
 
+    // The same holds through partitions, at any depth and whenever they come.
+    let far = r#"locality regional by table in "us-east""#;
+    let tree = "create table whole (id int) partition by range (id);
+        create table half partition of whole for values from (0) to (100) partition by range (id);
+        create table home partition of half for values from (0) to (10);
+        create materialized view of_whole as select * from whole";
+    run(&eu, &format!("{tree}; create table loose (id int) {far}")).await;
+    forbidden(&format!("create table away partition of half default {far}")).await;
+    forbidden("alter table half attach partition loose default").await;
+    forbidden(&format!("alter table home set {far}")).await;
+    run(&eu, "refresh materialized view of_whole with no data").await;
+    run(&eu, "alter table half attach partition loose default").await;
+    forbidden("refresh materialized view of_whole").await;
+    forbidden("create materialized view other as select * from whole").await;
+
     // A refresh that has not committed holds the tables below its view where they are.
     let (other, pid) = session(demo, 1, "shop").await;
     let (watcher, _) = session(demo, 2, "shop").await;

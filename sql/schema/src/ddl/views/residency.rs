@@ -36,6 +36,8 @@ pub fn check_copies(edit: &mut Editor<'_>) -> SqlResult<()> {
             continue;
         };
         pending.extend(views_of(edit, id).iter().map(|view| view.id));
+        // A view of a partitioned table reads all its partitions.
+        pending.extend(table.parent_id());
         if let Some(database) = with_regions(table.database_id)
             && table.view.as_ref().is_some_and(|view| view.is_populated)
         {
@@ -67,6 +69,7 @@ fn check_view(
         let Some(table) = catalog.table(id).filter(|_| seen.insert(id)).map(|table| table.descriptor) else {
             continue;
         };
+        pending.extend(table.members().iter().map(|member| member.table_id));
         if table.is_plain_view() {
             check_statistics(database, view, &table)?;
             pending.extend(read_by(&table));
