@@ -6,6 +6,7 @@ use crate::{
     sequence::Sequences,
     state::State,
 };
+use futures::future::BoxFuture;
 use kv::{
     BatchReply, BatchRequest, Bytes, Header, Key, KvError, Reply, Request, Span, Timestamp,
     error::ErrorKind,
@@ -158,31 +159,35 @@ impl Db {
     }
 
     /// The value of a key if it is certain that nobody has written it after `since`; `None` also if that cannot be found out.
-    pub async fn get_if_unchanged(&self, key: Key, since: Timestamp) -> Option<Bytes> {
-        // The uncertainty reaches to the present, so any newer version fails the read.
-        let uncertainty_limit = self.services.clock.uncertainty_limit(self.services.clock.now());
-        let header = Header { timestamp: since, uncertainty_limit, ..self.header() };
-        let get = Request::Get(Get { key, ..Default::default() });
-        let mut reply = self.services.sender.send(BatchRequest::new(header, vec![get])).await.ok()?;
-        match reply.replies.pop()?.reply? {
-            Reply::Get(found) if reply.timestamp <= since => found.value,
-            _ => None,
-        }
+    pub fn get_if_unchanged(&self, key: Key, since: Timestamp) -> BoxFuture<'_, Option<Bytes>> {
+        Box::pin(async move {
+            // The uncertainty reaches to the present, so any newer version fails the read.
+            let uncertainty_limit = self.services.clock.uncertainty_limit(self.services.clock.now());
+            let header = Header { timestamp: since, uncertainty_limit, ..self.header() };
+            let get = Request::Get(Get { key, ..Default::default() });
+            let mut reply = self.services.sender.send(BatchRequest::new(header, vec![get])).await.ok()?;
+            match reply.replies.pop()?.reply? {
+                Reply::Get(found) if reply.timestamp <= since => found.value,
+                _ => None,
+            }
+        })
     }
 
     /// Whether it is certain that nobody has written in `span` in `(from, to]`. If nobody has written its table, the cost does not
     /// grow with the rows.
-    pub async fn is_unchanged(&self, span: Span, from: Timestamp, to: Timestamp) -> bool {
-        let reader =
-            Coordinator::new(self.services.clone(), TxnOptions { start: Some(to), ..Default::default() });
-        let mut header = reader.header_without_deadline(&reader.state.lock(), 0, WaitPolicy::Error);
-        if let Some(txn) = &mut header.txn {
-            // The range learns from it how far clocks may differ.
-            txn.uncertainty_limit = to.add_ns(self.services.clock.max_offset_ns());
-        }
+    pub fn is_unchanged(&self, span: Span, from: Timestamp, to: Timestamp) -> BoxFuture<'_, bool> {
+        Box::pin(async move {
+            let reader =
+                Coordinator::new(self.services.clone(), TxnOptions { start: Some(to), ..Default::default() });
+            let mut header = reader.header_without_deadline(&reader.state.lock(), 0, WaitPolicy::Error);
+            if let Some(txn) = &mut header.txn {
+                // The range learns from it how far clocks may differ.
+                txn.uncertainty_limit = to.add_ns(self.services.clock.max_offset_ns());
+            }
 
-        let refresh = Request::Refresh(Refresh { span, from, presence_only: false });
-        from <= to && reader.refresh_lot(&header, vec![refresh]).await.is_ok()
+            let refresh = Request::Refresh(Refresh { span, from, presence_only: false });
+            from <= to && reader.refresh_lot(&header, vec![refresh]).await.is_ok()
+        })
     }
 
     /// Writes one value, at once and by itself.
@@ -211,64 +216,72 @@ impl Db {
         }
     }
     /// One page of a span at one timestamp, the present one. Locks are not taken (`options.lock` is ignored).
-    pub async fn scan(&self, span: Span, options: ScanOptions) -> Result<ScanPage, TxnError> {
-        let now = self.services.clock.now();
-        let mut header = self.header();
-        header.timestamp = now.to_timestamp();
-        header.uncertainty_limit = self.services.clock.uncertainty_limit(now);
-        header.keys_max = options.keys_max;
-        header.bytes_max = options.bytes_max;
-        options.values.ask(&mut header);
-        let request = Request::Scan(Scan { span, reverse: options.reverse, lock: 0 });
-        let mut reply = self.send_single(header, vec![request]).await?;
-        match reply.replies.pop().and_then(|r| r.reply) {
-            Some(Reply::Scan(r)) => Ok(ScanPage { rows: r.rows, resume: r.resume, output: r.output }),
-            _ => Err(wrong_reply()),
-        }
+    pub fn scan(&self, span: Span, options: ScanOptions) -> BoxFuture<'_, Result<ScanPage, TxnError>> {
+        Box::pin(async move {
+            let now = self.services.clock.now();
+            let mut header = self.header();
+            header.timestamp = now.to_timestamp();
+            header.uncertainty_limit = self.services.clock.uncertainty_limit(now);
+            header.keys_max = options.keys_max;
+            header.bytes_max = options.bytes_max;
+            options.values.ask(&mut header);
+            let request = Request::Scan(Scan { span, reverse: options.reverse, lock: 0 });
+            let mut reply = self.send_single(header, vec![request]).await?;
+            match reply.replies.pop().and_then(|r| r.reply) {
+                Some(Reply::Scan(r)) => Ok(ScanPage { rows: r.rows, resume: r.resume, output: r.output }),
+                _ => Err(wrong_reply()),
+            }
+        })
     }
     /// Up to where replicas near by can serve reads of `spans` now, without their leaseholders.
     ///
     /// # Errors
     /// There are none near by that answer, the domicile hides its ranges from here, or the spans lie in more than
     /// `CLOSED_RANGES_MAX` of them.
-    pub async fn closed_near(&self, spans: &[Span]) -> Result<Timestamp, TxnError> {
-        let (mut closed, mut left) = (Timestamp::MAX, CLOSED_RANGES_MAX);
-        for span in spans {
-            let (mut at, end) = (span.start.clone(), span.end_key());
-            while at < end {
-                left = left.checked_sub(1).ok_or_else(|| {
-                    KvError::invalid(format!("the spans lie in more than {CLOSED_RANGES_MAX} ranges"))
-                })?;
-                let header = Header { follower_read: true, timeout_ms: CLOSED_TIMEOUT_MS, ..self.header() };
-                let ask = Request::RangeInfo(RangeInfo { key: at.clone() });
-                let reply = self.services.sender.send(BatchRequest::new(header, [ask])).await?;
-                let Some(Some(Reply::RangeInfo(info))) = reply.replies.into_iter().next().map(|r| r.reply)
-                else {
-                    return Err(wrong_reply());
-                };
-                if !info.range.contains(&at) {
-                    return Err(KvError::unavailable("where the range ends is not told here").into());
+    pub fn closed_near<'a>(&'a self, spans: &'a [Span]) -> BoxFuture<'a, Result<Timestamp, TxnError>> {
+        Box::pin(async move {
+            let (mut closed, mut left) = (Timestamp::MAX, CLOSED_RANGES_MAX);
+            for span in spans {
+                let (mut at, end) = (span.start.clone(), span.end_key());
+                while at < end {
+                    left = left.checked_sub(1).ok_or_else(|| {
+                        KvError::invalid(format!("the spans lie in more than {CLOSED_RANGES_MAX} ranges"))
+                    })?;
+                    let header =
+                        Header { follower_read: true, timeout_ms: CLOSED_TIMEOUT_MS, ..self.header() };
+                    let ask = Request::RangeInfo(RangeInfo { key: at.clone() });
+                    let reply = self.services.sender.send(BatchRequest::new(header, [ask])).await?;
+                    let Some(Some(Reply::RangeInfo(info))) =
+                        reply.replies.into_iter().next().map(|r| r.reply)
+                    else {
+                        return Err(wrong_reply());
+                    };
+                    if !info.range.contains(&at) {
+                        return Err(KvError::unavailable("where the range ends is not told here").into());
+                    }
+                    closed = closed.min(info.closed);
+                    at = info.range.span.end;
                 }
-                closed = closed.min(info.closed);
-                at = info.range.span.end;
             }
-        }
-        Ok(closed)
+            Ok(closed)
+        })
     }
     /// Adds committed versions at `at`, below whatever writers have written since: see `kv::request::Ingest`. Returns the keys
     /// at which others have written.
     ///
     /// # Errors
     /// A part may have been done; doing it again is harmless.
-    pub async fn ingest(&self, block: Ingest, at: Timestamp) -> Result<Vec<Contested>, TxnError> {
-        let header = Header { timestamp: at, is_background: true, ..self.header() };
-        let block = if self.allows_fast_writes() { block } else { block.flattened() };
-        let batch = BatchRequest::new(header, [Request::Ingest(block)]);
-        let mut reply = self.services.sender.send(batch).await?;
-        match reply.replies.pop().and_then(|r| r.reply) {
-            Some(Reply::Ingest(r)) => Ok(r.contested),
-            _ => Err(wrong_reply()),
-        }
+    pub fn ingest(&self, block: Ingest, at: Timestamp) -> BoxFuture<'_, Result<Vec<Contested>, TxnError>> {
+        Box::pin(async move {
+            let header = Header { timestamp: at, is_background: true, ..self.header() };
+            let block = if self.allows_fast_writes() { block } else { block.flattened() };
+            let batch = BatchRequest::new(header, [Request::Ingest(block)]);
+            let mut reply = self.services.sender.send(batch).await?;
+            match reply.replies.pop().and_then(|r| r.reply) {
+                Some(Reply::Ingest(r)) => Ok(r.contested),
+                _ => Err(wrong_reply()),
+            }
+        })
     }
 
     /// The regions among these of which no cell answers. Takes a round trip if all do, and some seconds otherwise.
@@ -277,9 +290,15 @@ impl Db {
     }
 
     /// Sends a batch of system requests (admin, look-up, heartbeat of something) as it is, with this process's header.
-    pub async fn send(&self, requests: Vec<Request>, timeout_ms: u64) -> Result<BatchReply, KvError> {
-        let header = Header { timeout_ms, ..self.header() };
-        self.services.sender.send(BatchRequest::new(header, requests)).await
+    pub fn send(
+        &self,
+        requests: Vec<Request>,
+        timeout_ms: u64,
+    ) -> BoxFuture<'_, Result<BatchReply, KvError>> {
+        Box::pin(async move {
+            let header = Header { timeout_ms, ..self.header() };
+            self.services.sender.send(BatchRequest::new(header, requests)).await
+        })
     }
 
     pub(crate) fn header(&self) -> Header {

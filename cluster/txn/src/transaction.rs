@@ -208,33 +208,39 @@ impl Transaction {
 
     /// Takes locks in one round trip for each range. Afterwards the read timestamp lies above all versions in their spans.
     /// Returns the stored values of the single keys in their order, first of those that count as read.
-    pub async fn lock_all(
+    pub fn lock_all(
         &self,
         locks: Vec<crate::LockRequest>,
         wait: WaitPolicy,
-    ) -> Result<Vec<GetReply>, TxnError> {
-        self.inner.lock_all(locks, wait, self.view).await
+    ) -> BoxFuture<'_, Result<Vec<GetReply>, TxnError>> {
+        Box::pin(async move { self.inner.lock_all(locks, wait, self.view).await })
     }
 
     /// Tries to lock many rows that the transaction has read, cheaply and without waiting. `true`: they are locked, and what was read
     /// is their newest value. Otherwise the caller goes on with `lock_many`.
-    pub async fn lock_unchanged(&self, keys: Vec<Key>, strength: LockStrength) -> Result<bool, TxnError> {
-        Box::pin(self.inner.lock_unchanged(keys, strength, self.view)).await
+    pub fn lock_unchanged(
+        &self,
+        keys: Vec<Key>,
+        strength: LockStrength,
+    ) -> BoxFuture<'_, Result<bool, TxnError>> {
+        Box::pin(async move { Box::pin(self.inner.lock_unchanged(keys, strength, self.view)).await })
     }
 
     /// Locks the rows of the rest of a locking scan, and then moves the reads to the present. Beside busy writers, each page would
     /// otherwise meet a newer row and refresh all pages before it.
-    pub async fn lock_ahead(
+    pub fn lock_ahead(
         &self,
         rest: Span,
         strength: LockStrength,
         page_rows: u64,
-    ) -> Result<(), TxnError> {
-        if self.snapshot_ts().is_some() {
-            return Ok(()); // a newer row costs a snapshot no refresh
-        }
-        self.inner.lock_ahead(rest, strength, page_rows).await?;
-        self.refresh("others have written among the rows that it has read").await
+    ) -> BoxFuture<'_, Result<(), TxnError>> {
+        Box::pin(async move {
+            if self.snapshot_ts().is_some() {
+                return Ok(()); // a newer row costs a snapshot no refresh
+            }
+            self.inner.lock_ahead(rest, strength, page_rows).await?;
+            self.refresh("others have written among the rows that it has read").await
+        })
     }
 
     /// Says that all cells know the strengths below `Exclusive`. Until then every locking read locks exclusively.
@@ -255,14 +261,18 @@ impl Transaction {
         Ok(got.into_iter().map(|g| g.value.is_some()).collect())
     }
     /// One page of a span of one domicile. Without limits all of it comes in one page (if the server agrees).
-    pub async fn scan(&self, span: Span, options: ScanOptions) -> Result<ScanPage, TxnError> {
-        self.inner.scan(span, options, self.view).await
+    pub fn scan(&self, span: Span, options: ScanOptions) -> BoxFuture<'_, Result<ScanPage, TxnError>> {
+        Box::pin(async move { self.inner.scan(span, options, self.view).await })
     }
 
     /// One page for each of many disjoint spans, in their order; in one round trip for each range if they are sorted and not in reverse.
     /// The limits bound all pages together; a span that was not finished or not reached has `resume`.
-    pub async fn scan_many(&self, spans: &[Span], options: ScanOptions) -> Result<Vec<ScanPage>, TxnError> {
-        self.inner.scan_many(spans, options, self.view).await
+    pub fn scan_many<'a>(
+        &'a self,
+        spans: &'a [Span],
+        options: ScanOptions,
+    ) -> BoxFuture<'a, Result<Vec<ScanPage>, TxnError>> {
+        Box::pin(async move { self.inner.scan_many(spans, options, self.view).await })
     }
 
     /// Flushes if a scan of one of the spans would. Such scans may then be dropped without harm to the transaction.
@@ -274,8 +284,8 @@ impl Transaction {
     /// exactly and are bounded in number; the borders may be stale. A domicile that hides its keys from here comes in one part.
     ///
     /// Own writes in the span are flushed, so a scan of a part may be dropped. It must not be left unpolled: see `driven`.
-    pub async fn parts(&self, span: Span) -> Result<Vec<Span>, TxnError> {
-        self.inner.parts(span, self.view).await
+    pub fn parts(&self, span: Span) -> BoxFuture<'_, Result<Vec<Span>, TxnError>> {
+        Box::pin(async move { self.inner.parts(span, self.view).await })
     }
 
     /// Writes a value whatever is there. Buffered; sent when the buffer is full, at `flush`, or with the commit.
@@ -356,10 +366,12 @@ impl Transaction {
     }
 
     /// Flushes, and returns what `Db::begin_as` needs to see the writes so far, in any process.
-    pub async fn share_writes(&self) -> Result<kv::Txn, TxnError> {
-        self.inner.flush().await?;
-        let state = self.inner.state.lock();
-        Ok(state.proto(self.id(), self.start_ts(), state.sequences.last()))
+    pub fn share_writes(&self) -> BoxFuture<'_, Result<kv::Txn, TxnError>> {
+        Box::pin(async move {
+            self.inner.flush().await?;
+            let state = self.inner.state.lock();
+            Ok(state.proto(self.id(), self.start_ts(), state.sequences.last()))
+        })
     }
 
     /// Flushes, has a cell of another region run a part of this transaction, and returns its answer. The task reads at the write
@@ -369,8 +381,8 @@ impl Transaction {
     ///
     /// # Errors
     /// `Restart` if the answer was lost. After an error, or if the future is dropped, the transaction is as after a failed flush.
-    pub async fn run_task(&self, task: RemoteTask) -> Result<Bytes, TxnError> {
-        self.inner.run_task(task).await
+    pub fn run_task(&self, task: RemoteTask) -> BoxFuture<'_, Result<Bytes, TxnError>> {
+        Box::pin(self.inner.run_task(task))
     }
 
     /// Has a cell of another region read for this transaction, which then stands as if this handle had made those reads. The future
@@ -400,16 +412,18 @@ impl Transaction {
     }
 
     /// Keeps bytes in a domicile until the transaction ends or rolls back to before this call. It counts as a write.
-    pub async fn park(&self, domicile: DomicileId, bytes: Bytes) -> Result<Ticket, TxnError> {
-        if self.is_read_only() {
-            return Err(TxnError::ReadOnly);
-        }
-        self.inner.park(domicile, bytes).await
+    pub fn park(&self, domicile: DomicileId, bytes: Bytes) -> BoxFuture<'_, Result<Ticket, TxnError>> {
+        Box::pin(async move {
+            if self.is_read_only() {
+                return Err(TxnError::ReadOnly);
+            }
+            self.inner.park(domicile, bytes).await
+        })
     }
 
     /// The bytes that any part of this transaction has parked.
-    pub async fn parked(&self, ticket: Ticket) -> Result<Bytes, TxnError> {
-        self.inner.parked(ticket).await
+    pub fn parked(&self, ticket: Ticket) -> BoxFuture<'_, Result<Bytes, TxnError>> {
+        Box::pin(self.inner.parked(ticket))
     }
 
     /// Begins a statement: its reads see what earlier statements wrote, not its own writes; its deadline starts.
@@ -442,70 +456,80 @@ impl Transaction {
     /// # Errors
     /// `Restart` if what earlier statements read has changed: only a new transaction helps. `error` itself if it is not
     /// of a kind that a new attempt of the statement can mend.
-    pub async fn restart_statement(&self, error: TxnError) -> Result<(), TxnError> {
-        let TxnError::Restart { retry_at, source } = error else { return Err(error) };
-        {
-            let state = &mut *self.inner.state.lock();
-            let start = state.statement_start;
-            state.tasks.forget_statement();
-            state.rollback_to(start);
-            state.statement_reads.clear();
-            state.statement_presences.clear();
-            if let Some(weak) = &mut state.weak {
-                weak.forget_statements(state.statement);
+    pub fn restart_statement(&self, error: TxnError) -> BoxFuture<'_, Result<(), TxnError>> {
+        Box::pin(async move {
+            let TxnError::Restart { retry_at, source } = error else { return Err(error) };
+            {
+                let state = &mut *self.inner.state.lock();
+                let start = state.statement_start;
+                state.tasks.forget_statement();
+                state.rollback_to(start);
+                state.statement_reads.clear();
+                state.statement_presences.clear();
+                if let Some(weak) = &mut state.weak {
+                    weak.forget_statements(state.statement);
+                }
+                state.usable()?;
             }
-            state.usable()?;
-        }
 
-        let mut at = retry_at.max(self.write_ts());
-        if self.inner.options.start.is_none() && self.inner.state.lock().may_forward() {
-            // That costs nothing, and at `retry_at` a distant session would read what has changed again already.
-            at.forward(self.inner.services.clock.now().to_timestamp());
-        }
-        self.inner.refresh_to(at, source).await?;
+            let mut at = retry_at.max(self.write_ts());
+            if self.inner.options.start.is_none() && self.inner.state.lock().may_forward() {
+                // That costs nothing, and at `retry_at` a distant session would read what has changed again already.
+                at.forward(self.inner.services.clock.now().to_timestamp());
+            }
+            self.inner.refresh_to(at, source).await?;
 
-        if self.is_weak() {
-            let now = self.inner.services.clock.now().to_timestamp();
-            self.inner.state.lock().renew_snapshot(now);
-        }
-        Ok(())
+            if self.is_weak() {
+                let now = self.inner.services.clock.now().to_timestamp();
+                self.inner.state.lock().renew_snapshot(now);
+            }
+            Ok(())
+        })
     }
     /// Moves all reads up to the present if what was read is unchanged; without reads that costs nothing.
     ///
     /// # Errors
     /// `Restart` if something has changed.
-    pub async fn refresh(&self, reason: &str) -> Result<(), TxnError> {
-        if self.inner.options.start.is_some() {
-            return Ok(()); // it reads the past on purpose
-        }
-        if matches!(self.view.basis, Basis::Snapshot(_)) {
-            // A statement's snapshot is its present, and that of a transaction must stay.
-            return if self.isolation == Isolation::ReadCommitted { Ok(()) } else { Err(self.retry(reason)) };
-        }
-        let at = self.inner.services.clock.now().to_timestamp();
-        let cause = TxnRetry { retry_at: at, reason: reason.to_owned(), key: Key::new() };
-        self.inner.refresh_to(at, KvError::TxnRetry(cause)).await
+    pub fn refresh<'a>(&'a self, reason: &'a str) -> BoxFuture<'a, Result<(), TxnError>> {
+        Box::pin(async move {
+            if self.inner.options.start.is_some() {
+                return Ok(()); // it reads the past on purpose
+            }
+            if matches!(self.view.basis, Basis::Snapshot(_)) {
+                // A statement's snapshot is its present, and that of a transaction must stay.
+                return if self.isolation == Isolation::ReadCommitted {
+                    Ok(())
+                } else {
+                    Err(self.retry(reason))
+                };
+            }
+            let at = self.inner.services.clock.now().to_timestamp();
+            let cause = TxnRetry { retry_at: at, reason: reason.to_owned(), key: Key::new() };
+            self.inner.refresh_to(at, KvError::TxnRetry(cause)).await
+        })
     }
 
     /// Waits until the transaction's uncertainty has passed, and reads at its end from then on: no value can move the read
     /// timestamp any more. Does nothing unless the transaction is read-only and has not read yet.
-    pub async fn outwait_uncertainty(&self) {
-        if self.is_read_only() && self.inner.outwait_snapshot().await {
-            return;
-        }
-        let limit = self.inner.state.lock().uncertainty_limit;
-        let may_move = || self.is_read_only() && self.inner.state.lock().read_spans().is_empty();
-        if !may_move() {
-            return;
-        }
-        self.inner.services.clock.reach(limit).await;
+    pub fn outwait_uncertainty(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            if self.is_read_only() && self.inner.outwait_snapshot().await {
+                return;
+            }
+            let limit = self.inner.state.lock().uncertainty_limit;
+            let may_move = || self.is_read_only() && self.inner.state.lock().read_spans().is_empty();
+            if !may_move() {
+                return;
+            }
+            self.inner.services.clock.reach(limit).await;
 
-        let _alone = self.inner.read_gate.write().await;
-        if may_move() {
-            let mut state = self.inner.state.lock();
-            state.read_ts.forward(limit);
-            state.write_ts.forward(limit);
-        }
+            let _alone = self.inner.read_gate.write().await;
+            if may_move() {
+                let mut state = self.inner.state.lock();
+                state.read_ts.forward(limit);
+                state.write_ts.forward(limit);
+            }
+        })
     }
 
     /// A point to roll back to, which frees the locks that are taken from now on.
@@ -643,8 +667,8 @@ impl Transaction {
     ///
     /// # Errors
     /// `Cancelled`: it has not, and never will. `Ambiguous`: the range that knows did not answer within seconds.
-    pub async fn settle(&self) -> Result<CommitInfo, TxnError> {
-        self.inner.settle().await
+    pub fn settle(&self) -> BoxFuture<'_, Result<CommitInfo, TxnError>> {
+        Box::pin(self.inner.settle())
     }
 
     /// Undoes everything; locks are let go in the background. Harmless after the end.

@@ -2,6 +2,7 @@
 
 use catalog::names::{self, NameKind};
 use catalog::{DatabaseDescriptor, Descriptor, DescriptorKind, TableDescriptor, reserved};
+use futures::future::BoxFuture;
 use kv::{DomicileDescriptor, DomicileId, Key, key, request::WaitPolicy};
 use prost::Message;
 use std::collections::BTreeSet;
@@ -94,20 +95,22 @@ pub(crate) async fn write_domiciles(
 ///
 /// # Errors
 /// The catalog cannot be read.
-pub async fn used_domiciles(db: &Db) -> SqlResult<BTreeSet<DomicileId>> {
-    let mut used = BTreeSet::new();
-    for row in db.scan(reserved::descriptor_span(), ScanOptions::default()).await?.rows {
-        let id = row.key.last_chunk::<4>().map_or(0, |bytes| u32::from_be_bytes(*bytes));
-        used.extend(match Descriptor::decode_checked(id, &row.value)?.kind {
-            Some(DescriptorKind::Database(database)) if !database.dropped => {
-                database.homes().into_iter().map(|home| database.domicile(home, 0).id()).collect()
-            }
-            Some(DescriptorKind::Table(table)) if !table.dropped => table.domiciles(),
-            Some(DescriptorKind::Sequence(sequence)) if !sequence.dropped => {
-                vec![DomicileId(sequence.domicile_id)]
-            }
-            _ => Vec::new(),
-        });
-    }
-    Ok(used)
+pub fn used_domiciles(db: &Db) -> BoxFuture<'_, SqlResult<BTreeSet<DomicileId>>> {
+    Box::pin(async move {
+        let mut used = BTreeSet::new();
+        for row in db.scan(reserved::descriptor_span(), ScanOptions::default()).await?.rows {
+            let id = row.key.last_chunk::<4>().map_or(0, |bytes| u32::from_be_bytes(*bytes));
+            used.extend(match Descriptor::decode_checked(id, &row.value)?.kind {
+                Some(DescriptorKind::Database(database)) if !database.dropped => {
+                    database.homes().into_iter().map(|home| database.domicile(home, 0).id()).collect()
+                }
+                Some(DescriptorKind::Table(table)) if !table.dropped => table.domiciles(),
+                Some(DescriptorKind::Sequence(sequence)) if !sequence.dropped => {
+                    vec![DomicileId(sequence.domicile_id)]
+                }
+                _ => Vec::new(),
+            });
+        }
+        Ok(used)
+    })
 }

@@ -8,6 +8,7 @@ use crate::publish::{DeferredLocks, Manner};
 use crate::rows::locks::{self, Lock};
 use catalog::job::Job;
 use catalog::{Descriptor, DescriptorKind, Feature, TableDescriptor, reserved};
+use futures::future::BoxFuture;
 use imbl::{OrdMap, OrdSet};
 use kv::request::WaitPolicy;
 use prost::Message;
@@ -129,16 +130,21 @@ impl SchemaTransaction {
     ///
     /// # Errors
     /// As writes of the transaction.
-    pub async fn prepare_commit(&mut self, txn: &Transaction) -> SqlResult<Vec<DescriptorChange>> {
-        txn.forget_reads(self.exclusive_spans());
-        self.commit_attached(txn).await?;
-        for job in self.jobs() {
-            txn.put(reserved::job_key(job.id), job.encode_to_vec()).await?;
-        }
-        for lock in self.held.iter().cloned().collect::<Vec<_>>() {
-            locks::mark(txn, &lock).await?;
-        }
-        Ok(self.changes())
+    pub fn prepare_commit<'a>(
+        &'a mut self,
+        txn: &'a Transaction,
+    ) -> BoxFuture<'a, SqlResult<Vec<DescriptorChange>>> {
+        Box::pin(async move {
+            txn.forget_reads(self.exclusive_spans());
+            self.commit_attached(txn).await?;
+            for job in self.jobs() {
+                txn.put(reserved::job_key(job.id), job.encode_to_vec()).await?;
+            }
+            for lock in self.held.iter().cloned().collect::<Vec<_>>() {
+                locks::mark(txn, &lock).await?;
+            }
+            Ok(self.changes())
+        })
     }
 
     /// The tables that the transaction has made or holds. Proving them unchanged would be needless, and could outlast the fence.
@@ -183,9 +189,11 @@ impl SchemaTransaction {
     }
 
     /// Forgets all changes, and waits until their scaffolds are gone.
-    pub async fn roll_back(&mut self) {
-        let attached = std::mem::take(self).attached.rolled_back_to(&Attachments::default());
-        attached.take_back_abandoned().await;
+    pub fn roll_back(&mut self) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            let attached = std::mem::take(self).attached.rolled_back_to(&Attachments::default());
+            attached.take_back_abandoned().await;
+        })
     }
 
     /// Waits until the scaffolds of failed and undone statements are gone.

@@ -7,6 +7,7 @@ use crate::rows::locks::{Lock, TABLE_LOCKS};
 use crate::transaction::SchemaTransaction;
 use catalog::reserved::{self, JobIndex};
 use catalog::{DatabaseDescriptor, Descriptor, DescriptorKind, names};
+use futures::future::BoxFuture;
 use kv::{DomicileId, Key, Span, key};
 use tables::error::SqlResult;
 use tables::snapshot::CatalogSnapshot;
@@ -43,11 +44,13 @@ impl SchemaTransaction {
     ///
     /// # Errors
     /// As reads of the transaction.
-    pub async fn read_locked_names(&self, txn: &Transaction) -> SqlResult<()> {
-        let keys: Vec<Key> =
-            self.held.iter().filter(|lock| matches!(lock, Lock::Name(_))).map(Lock::key).collect();
-        txn.get_many(&keys).await?;
-        Ok(())
+    pub fn read_locked_names<'a>(&'a self, txn: &'a Transaction) -> BoxFuture<'a, SqlResult<()>> {
+        Box::pin(async move {
+            let keys: Vec<Key> =
+                self.held.iter().filter(|lock| matches!(lock, Lock::Name(_))).map(Lock::key).collect();
+            txn.get_many(&keys).await?;
+            Ok(())
+        })
     }
 
     /// `None`: its commit leaves the catalog as it is.
@@ -62,9 +65,11 @@ impl SchemaTransaction {
     ///
     /// # Errors
     /// A range does not answer.
-    pub async fn cut_ahead(&self, db: &Db) -> SqlResult<()> {
-        let keys = NewCuts::of(&self.changes(), &self.cuts, |_| false).into_keys();
-        cuts::split(db, &keys).await
+    pub fn cut_ahead<'a>(&'a self, db: &'a Db) -> BoxFuture<'a, SqlResult<()>> {
+        Box::pin(async move {
+            let keys = NewCuts::of(&self.changes(), &self.cuts, |_| false).into_keys();
+            cuts::split(db, &keys).await
+        })
     }
 }
 

@@ -20,8 +20,11 @@ const STEM_BYTES_MAX: usize = 52;
 ///
 /// # Errors
 /// The system domicile cannot be read, or a newer release wrote the version.
-pub async fn cluster_version(db: &Db) -> SqlResult<ClusterVersion> {
-    db.run(Default::default(), |txn| async move { came_of(rows::stored_cluster_version(&txn).await) }).await?
+pub fn cluster_version(db: &Db) -> BoxFuture<'_, SqlResult<ClusterVersion>> {
+    Box::pin(async move {
+        db.run(Default::default(), |txn| async move { came_of(rows::stored_cluster_version(&txn).await) })
+            .await?
+    })
 }
 
 /// Raises the version to that of this binary, and waits until every router uses it. The caller makes sure that no older binary can

@@ -3,6 +3,7 @@
 //! A row for each name would leave a tombstone for each, which every listing would have to pass.
 
 use crate::{Db, Transaction, TxnError, TxnOptions};
+use futures::future::BoxFuture;
 use kv::{
     Bytes, DomicileId, Key, KvError, Reply, Request, Span, Timestamp, Txn, TxnId, TxnStatus, encoding,
     error::Message as Text,
@@ -118,8 +119,10 @@ impl Db {
     ///
     /// # Errors
     /// The system domicile cannot be read.
-    pub async fn prepared_txn(&self, name: &str) -> Result<Option<PreparedTxn>, TxnError> {
-        Ok(entries(self.get(bucket_of(name)).await?)?.into_iter().find(|entry| entry.name == name))
+    pub fn prepared_txn<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<Option<PreparedTxn>, TxnError>> {
+        Box::pin(async move {
+            Ok(entries(self.get(bucket_of(name)).await?)?.into_iter().find(|entry| entry.name == name))
+        })
     }
 
     /// Asks the record. If the transaction has ended, this clock has reached its commit, and its entry is gone.

@@ -2,6 +2,7 @@
 
 use super::{Basis, Isolation, KeptSnapshot, Recheck, SnapshotView, WeakState};
 use crate::{Transaction, TxnError};
+use futures::future::BoxFuture;
 use kv::{Key, Timestamp};
 use std::sync::Arc;
 
@@ -154,8 +155,10 @@ impl Transaction {
     ///
     /// # Errors
     /// `Restart` if a schema change of the transaction has read something that has changed since.
-    pub async fn look_at_present(&self) -> Result<(), TxnError> {
-        if self.is_weak() { Box::pin(self.inner.look_at_present()).await } else { Ok(()) }
+    pub fn look_at_present(&self) -> BoxFuture<'_, Result<(), TxnError>> {
+        Box::pin(
+            async move { if self.is_weak() { Box::pin(self.inner.look_at_present()).await } else { Ok(()) } },
+        )
     }
 
     /// Locks the entries that unique keys have or lack in all regions. Of each key the entry in the lowest domicile comes first, so
@@ -168,11 +171,13 @@ impl Transaction {
     ///
     /// # Errors
     /// `SnapshotTooOld`.
-    pub async fn require_seen(&self, keys: &[Key]) -> Result<(), TxnError> {
-        if self.isolation == Isolation::RepeatableRead {
-            Box::pin(self.inner.require_seen(keys)).await
-        } else {
-            Ok(())
-        }
+    pub fn require_seen<'a>(&'a self, keys: &'a [Key]) -> BoxFuture<'a, Result<(), TxnError>> {
+        Box::pin(async move {
+            if self.isolation == Isolation::RepeatableRead {
+                Box::pin(self.inner.require_seen(keys)).await
+            } else {
+                Ok(())
+            }
+        })
     }
 }

@@ -8,6 +8,7 @@ use super::log::{self, Changed};
 use super::newest::{CatalogCache, Meanwhile, ROUNDS_MAX, apply_all};
 use crate::rows;
 use catalog::reserved;
+use futures::future::BoxFuture;
 use kv::Timestamp;
 use runtime::watch::{self, Kind};
 use std::sync::{Arc, Weak};
@@ -101,20 +102,22 @@ impl CatalogCache {
     ///
     /// # Errors
     /// The system domicile cannot be read, or its rows of that time are gone.
-    pub async fn complete(
-        &self,
-        snapshot: &Arc<CatalogSnapshot>,
-        parts: &[Lack],
-    ) -> SqlResult<Arc<CatalogSnapshot>> {
-        if covers_all(snapshot, parts) {
-            return Ok(snapshot.clone());
-        }
+    pub fn complete<'a>(
+        &'a self,
+        snapshot: &'a Arc<CatalogSnapshot>,
+        parts: &'a [Lack],
+    ) -> BoxFuture<'a, SqlResult<Arc<CatalogSnapshot>>> {
+        Box::pin(async move {
+            if covers_all(snapshot, parts) {
+                return Ok(snapshot.clone());
+            }
 
-        let (loaded, reader) = Box::pin(self.read_parts(snapshot, parts)).await?;
-        let mut completed = (**snapshot).clone();
-        loaded.add_to(&mut completed);
-        self.policies().provide(&completed, Reader::Transaction(&reader)).await?;
-        Ok(Arc::new(completed))
+            let (loaded, reader) = Box::pin(self.read_parts(snapshot, parts)).await?;
+            let mut completed = (**snapshot).clone();
+            loaded.add_to(&mut completed);
+            self.policies().provide(&completed, Reader::Transaction(&reader)).await?;
+            Ok(Arc::new(completed))
+        })
     }
 
     /// The newest snapshot, with everything in a database.

@@ -1,5 +1,6 @@
 //! Asks ranges to split, and reads where they begin.
 
+use futures::future::BoxFuture;
 use futures::{StreamExt, TryStreamExt, stream};
 use kv::request::{AdminSplit, RangeInfo};
 use kv::{Key, RangeDescriptor, Reply, Request, Span, key};
@@ -20,28 +21,30 @@ const LOOK_EVERY: Duration = Duration::from_millis(50);
 ///
 /// # Errors
 /// A range does not answer. Some of the cuts may have been made.
-pub async fn split(db: &Db, keys: &BTreeSet<Key>) -> SqlResult<()> {
-    if keys.is_empty() {
-        return Ok(());
-    }
-
-    // Each round halves the pieces of the one before, so its requests go to different ranges.
-    for round in (0..usize::BITS - keys.len().leading_zeros()).rev() {
-        let due = (1usize..).zip(keys).filter(|(number, _)| number.trailing_zeros() == round);
-        let sends: Vec<_> = due.map(|(_, key)| split_at(db, key.clone())).collect();
-        stream::iter(sends).buffer_unordered(SPLITS_AT_ONCE).try_collect::<()>().await?;
-    }
-
-    // SHOW RANGES should show them next. They are cut, whatever comes of this wait.
-    let published = async {
-        for key in keys {
-            while let Ok(false) = is_published(db, key).await {
-                tokio::time::sleep(LOOK_EVERY).await;
-            }
+pub fn split<'a>(db: &'a Db, keys: &'a BTreeSet<Key>) -> BoxFuture<'a, SqlResult<()>> {
+    Box::pin(async move {
+        if keys.is_empty() {
+            return Ok(());
         }
-    };
-    let _ = tokio::time::timeout(PUBLISHED_WAIT_MAX, published).await;
-    Ok(())
+
+        // Each round halves the pieces of the one before, so its requests go to different ranges.
+        for round in (0..usize::BITS - keys.len().leading_zeros()).rev() {
+            let due = (1usize..).zip(keys).filter(|(number, _)| number.trailing_zeros() == round);
+            let sends: Vec<_> = due.map(|(_, key)| split_at(db, key.clone())).collect();
+            stream::iter(sends).buffer_unordered(SPLITS_AT_ONCE).try_collect::<()>().await?;
+        }
+
+        // SHOW RANGES should show them next. They are cut, whatever comes of this wait.
+        let published = async {
+            for key in keys {
+                while let Ok(false) = is_published(db, key).await {
+                    tokio::time::sleep(LOOK_EVERY).await;
+                }
+            }
+        };
+        let _ = tokio::time::timeout(PUBLISHED_WAIT_MAX, published).await;
+        Ok(())
+    })
 }
 
 /// Whether the addressing rows have both ranges that meet at a key. It compares ids, which outlines have too.

@@ -5,6 +5,7 @@ use super::subject::Subject;
 use super::task::{Check, Inspector, Work};
 use catalog::{IndexDescriptor, row::IndexCodec};
 use datum::{Datum, EvalContext};
+use futures::future::BoxFuture;
 use futures::future::try_join_all;
 use kv::{Key, key::INDEX_PREFIX_LEN, request::ColumnIds};
 use planner::CatalogView;
@@ -23,22 +24,27 @@ const NOT_COMPARED: &str = "regions not compared: the keys may not leave them";
 ///
 /// # Errors
 /// A table cannot be read. Damage is no error.
-pub async fn check_tables(
-    inspector: &Inspector<'_>,
-    table_ids: &[u32],
-    eval: &EvalContext,
-) -> SqlResult<Vec<Vec<Datum>>> {
-    let check = Check { at: inspector.db.clock().now().to_timestamp(), settings: settings::capture(eval) };
-    let all = async {
-        let mut rows = Vec::new();
-        for id in table_ids {
-            let subject = Subject::read(inspector.db, *id, check.at).await?;
-            let findings = check_table(inspector, &subject, &check).await?;
-            rows.extend(findings.into_iter().map(|finding| finding.into_row(&subject.table.descriptor.name)));
-        }
-        Ok(rows)
-    };
-    txn::history::keep(inspector.db, check.at, Box::pin(all)).await
+pub fn check_tables<'a>(
+    inspector: &'a Inspector<'_>,
+    table_ids: &'a [u32],
+    eval: &'a EvalContext,
+) -> BoxFuture<'a, SqlResult<Vec<Vec<Datum>>>> {
+    Box::pin(async move {
+        let check =
+            Check { at: inspector.db.clock().now().to_timestamp(), settings: settings::capture(eval) };
+        let all = async {
+            let mut rows = Vec::new();
+            for id in table_ids {
+                let subject = Subject::read(inspector.db, *id, check.at).await?;
+                let findings = check_table(inspector, &subject, &check).await?;
+                rows.extend(
+                    findings.into_iter().map(|finding| finding.into_row(&subject.table.descriptor.name)),
+                );
+            }
+            Ok(rows)
+        };
+        txn::history::keep(inspector.db, check.at, Box::pin(all)).await
+    })
 }
 
 async fn check_table(inspector: &Inspector<'_>, subject: &Subject, check: &Check) -> SqlResult<Vec<Finding>> {

@@ -10,6 +10,7 @@ use crate::options::{CatalogOptions, DomicileMaker};
 use crate::publish::Publisher;
 use catalog::job::Job;
 use datum::Datum;
+use futures::future::BoxFuture;
 use std::sync::Arc;
 use std::time::Duration;
 use tables::SessionCatalog;
@@ -91,8 +92,13 @@ impl Jobs {
     ///
     /// # Errors
     /// 42704, 42501; 55000: the job's state does not allow it.
-    pub async fn request(&self, session: &SessionCatalog, id: i64, wish: Wish) -> SqlResult<()> {
-        commands::request(&self.0, session, id, wish).await
+    pub fn request<'a>(
+        &'a self,
+        session: &'a SessionCatalog,
+        id: i64,
+        wish: Wish,
+    ) -> BoxFuture<'a, SqlResult<()>> {
+        Box::pin(async move { commands::request(&self.0, session, id, wish).await })
     }
 
     /// Tells the brake how long a client's statement has taken.

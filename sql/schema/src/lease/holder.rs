@@ -8,6 +8,7 @@ use crate::cache::CatalogCache;
 use async_trait::async_trait;
 use catalog::Feature;
 use catalog::locks::{LockKind, LockTag, Modes};
+use futures::future::BoxFuture;
 use kv::{Bytes, Timestamp};
 use parking_lot::Mutex;
 use prost::Message;
@@ -255,18 +256,20 @@ impl Lease {
     ///
     /// # Errors
     /// The system domicile cannot be written. The lease then ends by itself.
-    pub async fn release(&self) -> SqlResult<()> {
-        let writing = self.writing.lock().await;
-        {
-            let mut state = self.state.lock();
-            if state.registry.has_transactions() || !state.lockers.is_empty() || state.term.is_none() {
-                return Ok(());
+    pub fn release(&self) -> BoxFuture<'_, SqlResult<()>> {
+        Box::pin(async move {
+            let writing = self.writing.lock().await;
+            {
+                let mut state = self.state.lock();
+                if state.registry.has_transactions() || !state.lockers.is_empty() || state.term.is_none() {
+                    return Ok(());
+                }
+                state.replace_term(None);
+                state.members.clear();
             }
-            state.replace_term(None);
-            state.members.clear();
-        }
-        roster::remove(&self.db, self.me, Timestamp::MAX).await?;
-        self.withdraw_unused(&writing).await
+            roster::remove(&self.db, self.me, Timestamp::MAX).await?;
+            self.withdraw_unused(&writing).await
+        })
     }
 
     async fn withdraw_unused(&self, _writing: &MutexGuard<'_, ()>) -> SqlResult<()> {

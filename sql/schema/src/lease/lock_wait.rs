@@ -11,6 +11,7 @@ use super::uses::Uses;
 use catalog::locks::LockTag;
 use datum::datetime::civil::UNIX_EPOCH_MICROS;
 use datum::functions::advisory::Patience;
+use futures::future::BoxFuture;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use tables::activity::locks::{ShownLock, ShownWait};
@@ -47,51 +48,59 @@ impl Locker {
     ///
     /// # Errors
     /// 40P01; 57P01 if the lease has run out; the system domicile cannot be reached.
-    pub async fn acquire(self: &Arc<Self>, want: Want) -> SqlResult<bool> {
-        let mut asking = Asking { locker: self, want, is_row_right: false };
-        let mut queue = self.request(want, Vec::new()).await?;
+    pub fn acquire(self: &Arc<Self>, want: Want) -> BoxFuture<'_, SqlResult<bool>> {
+        Box::pin(async move {
+            let mut asking = Asking { locker: self, want, is_row_right: false };
+            let mut queue = self.request(want, Vec::new()).await?;
 
-        if !self.has(&queue, want) && want.patience == Patience::Wait {
-            self.unless_deadlocked(want, self.wait_in(queue, want)).await?;
-        } else {
-            if !self.has(&queue, want) {
-                let claim = Claim { owner: self.owner, held: 0, wanted: want.mode.bit(), used: want.used };
-                let gone = self.gone_among(&queue, claim).await?;
-                if !gone.is_empty() {
-                    queue = self.request(want, gone).await?;
+            if !self.has(&queue, want) && want.patience == Patience::Wait {
+                self.unless_deadlocked(want, self.wait_in(queue, want)).await?;
+            } else {
+                if !self.has(&queue, want) {
+                    let claim =
+                        Claim { owner: self.owner, held: 0, wanted: want.mode.bit(), used: want.used };
+                    let gone = self.gone_among(&queue, claim).await?;
+                    if !gone.is_empty() {
+                        queue = self.request(want, gone).await?;
+                    }
+                }
+                if !self.has(&queue, want) {
+                    asking.is_row_right = true;
+                    return Ok(false);
                 }
             }
-            if !self.has(&queue, want) {
-                asking.is_row_right = true;
-                return Ok(false);
+
+            // The last holder may have been a prepared transaction that has changed the table.
+            if want.tag.table_id().is_some() {
+                Box::pin(self.lease.cache.refresh()).await?;
             }
-        }
 
-        // The last holder may have been a prepared transaction that has changed the table.
-        if want.tag.table_id().is_some() {
-            Box::pin(self.lease.cache.refresh()).await?;
-        }
-
-        *self.state.lock().granted.entry(want.tag).or_default() |= want.mode.bit();
-        asking.is_row_right = true;
-        Ok(true)
+            *self.state.lock().granted.entry(want.tag).or_default() |= want.mode.bit();
+            asking.is_row_right = true;
+            Ok(true)
+        })
     }
 
     /// The locks of the wanted one's kind and database that others hold against its mode.
     ///
     /// # Errors
     /// The system domicile cannot be reached.
-    pub async fn taken_like(&self, want: Want) -> SqlResult<Vec<LockTag>> {
-        let claim = Claim { owner: self.owner, held: 0, wanted: want.mode.bit(), used: 0 };
-        let is_alike = |queue: &Queue| queue.tag.database_id == want.tag.database_id;
-        let queues = lock_rows::find(&self.lease.db, want.tag.kind(), is_alike).await?;
+    pub fn taken_like(&self, want: Want) -> BoxFuture<'_, SqlResult<Vec<LockTag>>> {
+        Box::pin(async move {
+            let claim = Claim { owner: self.owner, held: 0, wanted: want.mode.bit(), used: 0 };
+            let is_alike = |queue: &Queue| queue.tag.database_id == want.tag.database_id;
+            let queues = lock_rows::find(&self.lease.db, want.tag.kind(), is_alike).await?;
 
-        let members: BTreeSet<Member> =
-            queues.iter().flat_map(|queue| queue.holders_before(claim)).map(|owner| owner.member).collect();
-        let gone = self.gone(members).await?;
-        let is_taken =
-            |queue: &&Queue| queue.holders_before(claim).any(|owner| !gone.contains(&owner.member));
-        Ok(queues.iter().filter(is_taken).map(|queue| queue.tag).collect())
+            let members: BTreeSet<Member> = queues
+                .iter()
+                .flat_map(|queue| queue.holders_before(claim))
+                .map(|owner| owner.member)
+                .collect();
+            let gone = self.gone(members).await?;
+            let is_taken =
+                |queue: &&Queue| queue.holders_before(claim).any(|owner| !gone.contains(&owner.member));
+            Ok(queues.iter().filter(is_taken).map(|queue| queue.tag).collect())
+        })
     }
 
     fn has(&self, queue: &Queue, want: Want) -> bool {
@@ -167,28 +176,34 @@ impl Locker {
     ///
     /// # Errors
     /// As `acquire`.
-    pub async fn exclude_users(self: &Arc<Self>, want: Want, own: &Uses) -> SqlResult<bool> {
-        let Some(table_id) = want.tag.table_id() else { return Ok(true) };
-        let mut uses = vec![Use::read(table_id), Use::write(table_id), Use::lock_rows(table_id)];
-        uses.retain(|used| used.mode().is_some_and(|mode| mode.conflicts() & want.mode.bit() != 0));
-        if uses.is_empty() {
-            return Ok(true);
-        }
-
-        let _asking = Asking { locker: self, want, is_row_right: true };
-        let mark = Some(Mark { table_id, modes: want.mode.bit() });
-        let (question, started) = (Question { uses, mark, ..Default::default() }, Instant::now());
-        let draining = async {
-            loop {
-                let users = Box::pin(ask::all(&self.lease, &question, own.number())).await?.users;
-                if users.is_empty() || want.patience == Patience::GiveUp {
-                    return Ok(users.is_empty());
-                }
-                drop(self.show(want, users.iter().map(|user| user.pid).collect()));
-                sleep((started.elapsed() / 4).clamp(USERS_PAUSE_MIN, USERS_PAUSE_MAX)).await;
+    pub fn exclude_users<'a>(
+        self: &'a Arc<Self>,
+        want: Want,
+        own: &'a Uses,
+    ) -> BoxFuture<'a, SqlResult<bool>> {
+        Box::pin(async move {
+            let Some(table_id) = want.tag.table_id() else { return Ok(true) };
+            let mut uses = vec![Use::read(table_id), Use::write(table_id), Use::lock_rows(table_id)];
+            uses.retain(|used| used.mode().is_some_and(|mode| mode.conflicts() & want.mode.bit() != 0));
+            if uses.is_empty() {
+                return Ok(true);
             }
-        };
-        self.unless_deadlocked(want, draining).await
+
+            let _asking = Asking { locker: self, want, is_row_right: true };
+            let mark = Some(Mark { table_id, modes: want.mode.bit() });
+            let (question, started) = (Question { uses, mark, ..Default::default() }, Instant::now());
+            let draining = async {
+                loop {
+                    let users = Box::pin(ask::all(&self.lease, &question, own.number())).await?.users;
+                    if users.is_empty() || want.patience == Patience::GiveUp {
+                        return Ok(users.is_empty());
+                    }
+                    drop(self.show(want, users.iter().map(|user| user.pid).collect()));
+                    sleep((started.elapsed() / 4).clamp(USERS_PAUSE_MIN, USERS_PAUSE_MAX)).await;
+                }
+            };
+            self.unless_deadlocked(want, draining).await
+        })
     }
 
     async fn unless_deadlocked<T>(

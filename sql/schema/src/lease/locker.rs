@@ -12,6 +12,7 @@ use super::queue::{Claim, Owner, Queue};
 use super::roster::Member;
 use catalog::locks::{LockMode, LockTag, Modes};
 use datum::functions::advisory::Patience;
+use futures::future::BoxFuture;
 use kv::Timestamp;
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
@@ -65,22 +66,24 @@ pub(super) struct State {
 impl Locker {
     /// # Errors
     /// The system domicile cannot be reached.
-    pub async fn open(lease: &Arc<Lease>, pid: i32) -> SqlResult<Arc<Locker>> {
-        loop {
-            let served = Arc::new(Notify::new());
-            if let Some((term, number)) = lease.current().and_then(|_| lease.add_locker(&served)) {
-                return Ok(Arc::new(Locker {
-                    lease: lease.clone(),
-                    term,
-                    owner: Owner { member: lease.me, number, pid },
-                    served,
-                    state: Mutex::default(),
-                    writing: Arc::default(),
-                    is_lost: AtomicBool::new(false),
-                }));
+    pub fn open(lease: &Arc<Lease>, pid: i32) -> BoxFuture<'_, SqlResult<Arc<Locker>>> {
+        Box::pin(async move {
+            loop {
+                let served = Arc::new(Notify::new());
+                if let Some((term, number)) = lease.current().and_then(|_| lease.add_locker(&served)) {
+                    return Ok(Arc::new(Locker {
+                        lease: lease.clone(),
+                        term,
+                        owner: Owner { member: lease.me, number, pid },
+                        served,
+                        state: Mutex::default(),
+                        writing: Arc::default(),
+                        is_lost: AtomicBool::new(false),
+                    }));
+                }
+                lease.refresh().await?;
             }
-            lease.refresh().await?;
-        }
+        })
     }
 
     /// Others may take the locks after this time, unless the lease is prolonged. The session must commit below it.

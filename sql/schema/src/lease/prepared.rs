@@ -10,6 +10,7 @@ use super::message::{Question, Use, User};
 use super::prepared_owner::number_of;
 use super::roster;
 use catalog::locks::LockTag;
+use futures::future::BoxFuture;
 use prost::Message;
 use tables::error::{SqlError, SqlResult};
 use txn::{PreparedTxn, Progress};
@@ -72,21 +73,25 @@ impl Lease {
     ///
     /// # Errors
     /// The system domicile cannot be reached.
-    pub async fn expect_prepared(&self) -> SqlResult<()> {
-        if !self.state.lock().has_prepared {
-            roster::note_prepared(&self.db).await?;
-            self.state.lock().has_prepared = true;
-        }
-        Ok(())
+    pub fn expect_prepared(&self) -> BoxFuture<'_, SqlResult<()>> {
+        Box::pin(async move {
+            if !self.state.lock().has_prepared {
+                roster::note_prepared(&self.db).await?;
+                self.state.lock().has_prepared = true;
+            }
+            Ok(())
+        })
     }
 
     /// Whether a PREPARE TRANSACTION has begun in this cluster before the call.
     ///
     /// # Errors
     /// The system domicile cannot be read.
-    pub async fn has_prepared(&self) -> SqlResult<bool> {
-        let is_known = self.state.lock().has_prepared;
-        Ok(is_known || roster::read(&self.db).await?.contains(&roster::PREPARED))
+    pub fn has_prepared(&self) -> BoxFuture<'_, SqlResult<bool>> {
+        Box::pin(async move {
+            let is_known = self.state.lock().has_prepared;
+            Ok(is_known || roster::read(&self.db).await?.contains(&roster::PREPARED))
+        })
     }
 
     /// Whether this router is in use, and knows that there may be prepared transactions.

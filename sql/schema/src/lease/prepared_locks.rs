@@ -8,6 +8,7 @@ use super::locker::{Locker, RELEASED_TOGETHER_MAX, lost, wake};
 use super::prepared_owner::owner_of;
 use super::queue::{Claim, Queue};
 use catalog::locks::{LockTag, Modes};
+use futures::future::BoxFuture;
 use kv::TxnId;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,24 +19,30 @@ impl Locker {
     ///
     /// # Errors
     /// 57P01 if the session has lost one; the system domicile cannot be reached. Roll the transaction back then.
-    pub async fn share_with(&self, id: TxnId, locks: &BTreeMap<LockTag, Modes>) -> SqlResult<()> {
-        let owner = owner_of(id);
-        let share = |queue: &mut Queue| {
-            let held = locks.get(&queue.tag).copied().unwrap_or(0);
-            if queue.claim(self.owner).is_some_and(|own| own.held & held == held) {
-                queue.put(Claim { owner, held, wanted: 0, used: 0 });
-            }
-        };
+    pub fn share_with<'a>(
+        &'a self,
+        id: TxnId,
+        locks: &'a BTreeMap<LockTag, Modes>,
+    ) -> BoxFuture<'a, SqlResult<()>> {
+        Box::pin(async move {
+            let owner = owner_of(id);
+            let share = |queue: &mut Queue| {
+                let held = locks.get(&queue.tag).copied().unwrap_or(0);
+                if queue.claim(self.owner).is_some_and(|own| own.held & held == held) {
+                    queue.put(Claim { owner, held, wanted: 0, used: 0 });
+                }
+            };
 
-        let _writing = self.writing.lock().await;
-        let tags: Vec<LockTag> = locks.keys().copied().collect();
-        for lot in tags.chunks(RELEASED_TOGETHER_MAX) {
-            let changed = self.change(lot, &[], Write::IfChanged, &share).await?;
-            if changed.queues.iter().any(|queue| queue.claim(owner).is_none()) {
-                return Err(lost());
+            let _writing = self.writing.lock().await;
+            let tags: Vec<LockTag> = locks.keys().copied().collect();
+            for lot in tags.chunks(RELEASED_TOGETHER_MAX) {
+                let changed = self.change(lot, &[], Write::IfChanged, &share).await?;
+                if changed.queues.iter().any(|queue| queue.claim(owner).is_none()) {
+                    return Err(lost());
+                }
             }
-        }
-        Ok(())
+            Ok(())
+        })
     }
 }
 

@@ -2,6 +2,7 @@
 
 use super::holder::Lease;
 use super::message::User;
+use futures::future::BoxFuture;
 use futures::task::AtomicWaker;
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
@@ -153,15 +154,17 @@ impl Waiter {
 
 impl Lease {
     /// Logs whose locks keep the session `pid` waiting, if any do, and gives a notice of it. Its statement has run for `so_far`.
-    pub async fn report_blockers(&self, pid: i32, so_far: Duration) -> Option<SqlError> {
-        let survey = self.routers.get()?.survey().await;
-        let (waiter, needed) =
-            (Waiter { pid, ..Default::default() }, "a lock that the statement needs".to_owned());
-        let whom = Wait::amid_work(self, &waiter, needed).describe(&survey)?;
+    pub fn report_blockers(&self, pid: i32, so_far: Duration) -> BoxFuture<'_, Option<SqlError>> {
+        Box::pin(async move {
+            let survey = self.routers.get()?.survey().await;
+            let (waiter, needed) =
+                (Waiter { pid, ..Default::default() }, "a lock that the statement needs".to_owned());
+            let whom = Wait::amid_work(self, &waiter, needed).describe(&survey)?;
 
-        let seconds = so_far.as_secs();
-        tracing::warn!(pid, seconds, waits_for = whom, "a schema change waits");
-        Some(SqlError::notice(format!("the statement has run for {seconds} s, and waits for {whom}")))
+            let seconds = so_far.as_secs();
+            tracing::warn!(pid, seconds, waits_for = whom, "a schema change waits");
+            Some(SqlError::notice(format!("the statement has run for {seconds} s, and waits for {whom}")))
+        })
     }
 }
 

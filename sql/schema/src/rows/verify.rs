@@ -4,6 +4,7 @@ use super::mentions;
 use super::read::{read_all, scan_all, stored_cluster_version};
 use super::references::{living, needed_by};
 use catalog::{DescriptorKind, Feature, TableDescriptor, names};
+use futures::future::BoxFuture;
 use kv::{Key, reply::Row};
 use std::collections::{BTreeMap, BTreeSet};
 use tables::error::SqlResult;
@@ -16,35 +17,41 @@ type Objects<'a> = BTreeMap<u32, &'a DescriptorKind>;
 ///
 /// # Errors
 /// The system domicile cannot be read.
-pub async fn check_catalog(db: &Db) -> SqlResult<Vec<String>> {
-    let txn = db.begin(TxnOptions { start: Some(db.clock().now().to_timestamp()), ..Default::default() });
-    let descriptors = read_all(&txn).await?;
-    let objects: Objects<'_> = descriptors.iter().filter_map(|d| Some((d.id, living(Some(d))?))).collect();
+pub fn check_catalog(db: &Db) -> BoxFuture<'_, SqlResult<Vec<String>>> {
+    Box::pin(async move {
+        let txn = db.begin(TxnOptions { start: Some(db.clock().now().to_timestamp()), ..Default::default() });
+        let descriptors = read_all(&txn).await?;
+        let objects: Objects<'_> =
+            descriptors.iter().filter_map(|d| Some((d.id, living(Some(d))?))).collect();
 
-    let mut faults = Vec::new();
-    let version = stored_cluster_version(&txn).await?;
-    if version.allows(Feature::IndependentChanges) {
-        faults = name_faults(&objects, scan_all(&txn, names::all_span()).await?);
-    }
-    if version.allows(Feature::MentionRows) {
-        let rows: BTreeSet<Key> =
-            scan_all(&txn, Mention::all_span()).await?.into_iter().map(|row| row.key).collect();
-        let unlisted =
-            descriptors.iter().filter(|descriptor| !mentions::required_keys_of(descriptor).is_subset(&rows));
-        faults.extend(unlisted.map(|descriptor| format!("a mention of object {} has no row", descriptor.id)));
-    }
+        let mut faults = Vec::new();
+        let version = stored_cluster_version(&txn).await?;
+        if version.allows(Feature::IndependentChanges) {
+            faults = name_faults(&objects, scan_all(&txn, names::all_span()).await?);
+        }
+        if version.allows(Feature::MentionRows) {
+            let rows: BTreeSet<Key> =
+                scan_all(&txn, Mention::all_span()).await?.into_iter().map(|row| row.key).collect();
+            let unlisted = descriptors
+                .iter()
+                .filter(|descriptor| !mentions::required_keys_of(descriptor).is_subset(&rows));
+            faults.extend(
+                unlisted.map(|descriptor| format!("a mention of object {} has no row", descriptor.id)),
+            );
+        }
 
-    for (&id, object) in &objects {
-        let missing = needed_by(object).into_iter().filter(|needed| !objects.contains_key(needed));
-        faults.extend(missing.map(|needed| format!("object {id} needs object {needed}, which is gone")));
-        if let DescriptorKind::Table(table) = object {
-            faults.extend(table_faults(&objects, id, table));
+        for (&id, object) in &objects {
+            let missing = needed_by(object).into_iter().filter(|needed| !objects.contains_key(needed));
+            faults.extend(missing.map(|needed| format!("object {id} needs object {needed}, which is gone")));
+            if let DescriptorKind::Table(table) = object {
+                faults.extend(table_faults(&objects, id, table));
+            }
+            if is_own_member(&objects, id) {
+                faults.push(format!("role {id} is a member of itself"));
+            }
         }
-        if is_own_member(&objects, id) {
-            faults.push(format!("role {id} is a member of itself"));
-        }
-    }
-    Ok(faults)
+        Ok(faults)
+    })
 }
 
 fn name_faults(objects: &Objects<'_>, rows: Vec<Row>) -> Vec<String> {

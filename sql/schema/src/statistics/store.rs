@@ -2,6 +2,7 @@
 
 use catalog::statistics::{PartValues, TableCounts};
 use catalog::{DatabaseDescriptor, Descriptor, DescriptorKind, TableDescriptor, reserved};
+use futures::future::BoxFuture;
 use futures::future::{join_all, try_join_all};
 use kv::{Bytes, DomicileId, Key};
 use prost::Message;
@@ -107,37 +108,39 @@ impl Present {
     }
 
     /// Reads the values that may come to `region`, and says whether all their domiciles have answered.
-    pub async fn with_values(&self, db: &Db, region: &str) -> (Analyses, bool) {
-        let mut wanted: BTreeMap<DomicileId, Vec<(u32, Key)>> = BTreeMap::new();
-        for (id, table, counts) in self.counted() {
-            let filled = counts.parts.iter().filter(|part| part.rows > 0);
-            let domiciles: Vec<_> = filled.map(|part| DomicileId(part.domicile_id)).collect();
-            let may_come = |d: &DomicileId| {
-                table.primary.domiciles().contains(d) && may_travel(&self.database, table, *d, region)
-            };
-            if domiciles.iter().all(may_come) {
-                for domicile in domiciles {
-                    let key = reserved::values_key(domicile, id, counts.primary_id);
-                    wanted.entry(domicile).or_default().push((id, key));
+    pub fn with_values<'a>(&'a self, db: &'a Db, region: &'a str) -> BoxFuture<'a, (Analyses, bool)> {
+        Box::pin(async move {
+            let mut wanted: BTreeMap<DomicileId, Vec<(u32, Key)>> = BTreeMap::new();
+            for (id, table, counts) in self.counted() {
+                let filled = counts.parts.iter().filter(|part| part.rows > 0);
+                let domiciles: Vec<_> = filled.map(|part| DomicileId(part.domicile_id)).collect();
+                let may_come = |d: &DomicileId| {
+                    table.primary.domiciles().contains(d) && may_travel(&self.database, table, *d, region)
+                };
+                if domiciles.iter().all(may_come) {
+                    for domicile in domiciles {
+                        let key = reserved::values_key(domicile, id, counts.primary_id);
+                        wanted.entry(domicile).or_default().push((id, key));
+                    }
                 }
             }
-        }
 
-        let reads = wanted.values().map(|tables| {
-            let keys: Vec<Key> = tables.iter().map(|(_, key)| key.clone()).collect();
-            async move { begin_reading(db).get_many(&keys).await }
-        });
-        let answers = join_all(reads.collect::<Vec<_>>()).await;
-        let is_complete = answers.iter().all(Result::is_ok);
+            let reads = wanted.values().map(|tables| {
+                let keys: Vec<Key> = tables.iter().map(|(_, key)| key.clone()).collect();
+                async move { begin_reading(db).get_many(&keys).await }
+            });
+            let answers = join_all(reads.collect::<Vec<_>>()).await;
+            let is_complete = answers.iter().all(Result::is_ok);
 
-        let mut values: BTreeMap<u32, ValuesByPart> = BTreeMap::new();
-        for ((domicile, tables), answer) in wanted.iter().zip(answers) {
-            for ((id, _), stored) in tables.iter().zip(answer.unwrap_or_default()) {
-                let found = stored.and_then(PartValues::from_stored);
-                values.entry(*id).or_default().extend(found.map(|found| (*domicile, found)));
+            let mut values: BTreeMap<u32, ValuesByPart> = BTreeMap::new();
+            for ((domicile, tables), answer) in wanted.iter().zip(answers) {
+                for ((id, _), stored) in tables.iter().zip(answer.unwrap_or_default()) {
+                    let found = stored.and_then(PartValues::from_stored);
+                    values.entry(*id).or_default().extend(found.map(|found| (*domicile, found)));
+                }
             }
-        }
-        (self.with(values, region), is_complete)
+            (self.with(values, region), is_complete)
+        })
     }
 
     fn with(&self, mut values: BTreeMap<u32, ValuesByPart>, region: &str) -> Analyses {

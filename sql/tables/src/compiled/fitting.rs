@@ -6,6 +6,7 @@ use super::table::TableCodec;
 use crate::error::{SqlError, SqlResult};
 use catalog::job::FitRows;
 use datum::{Datum, EvalContext};
+use futures::future::BoxFuture;
 use kv::reply::Row;
 use planner::{TableRef, plan::Check};
 use txn::{Transaction, TxnError};
@@ -66,34 +67,37 @@ impl Fitting {
     ///
     /// # Errors
     /// As `check`; 23505, 23P01.
-    pub async fn write(&self, txn: &Transaction, rows: &[Row]) -> SqlResult<()> {
-        let named = |error| self.name_duplicate(error);
-        let mut searched = vec![Vec::new(); self.codec.indexes.len()];
-        for stored in rows {
-            let row = self.check(stored)?;
-            for &tag in &self.indexes {
-                let index = &self.codec.indexes[tag];
-                for (key, value) in index.entries(&row)? {
-                    if !index.unique {
-                        searched[tag].extend(index.is_searched.then(|| key.clone()));
-                        txn.put(key, value).await.map_err(named)?;
-                        continue;
+    pub fn write<'a>(&'a self, txn: &'a Transaction, rows: &'a [Row]) -> BoxFuture<'a, SqlResult<()>> {
+        Box::pin(async move {
+            let named = |error| self.name_duplicate(error);
+            let mut searched = vec![Vec::new(); self.codec.indexes.len()];
+            for stored in rows {
+                let row = self.check(stored)?;
+                for &tag in &self.indexes {
+                    let index = &self.codec.indexes[tag];
+                    for (key, value) in index.entries(&row)? {
+                        if !index.unique {
+                            searched[tag].extend(index.is_searched.then(|| key.clone()));
+                            txn.put(key, value).await.map_err(named)?;
+                            continue;
+                        }
+                        for other in self.codec.elsewhere(tag, &key) {
+                            txn.require_absent(other, tag as u64).await.map_err(named)?;
+                        }
+                        txn.insert(key, value, tag as u64).await.map_err(named)?;
                     }
-                    for other in self.codec.elsewhere(tag, &key) {
-                        txn.require_absent(other, tag as u64).await.map_err(named)?;
-                    }
-                    txn.insert(key, value, tag as u64).await.map_err(named)?;
                 }
             }
-        }
-        txn.end_statement().await.map_err(named)?;
+            txn.end_statement().await.map_err(named)?;
 
-        for (index, keys) in self.codec.indexes.iter().zip(searched) {
-            if index.is_searched {
-                Box::pin(Checker::new(&self.codec.table, index, txn)?.check_stored(&keys, &self.ctx)).await?;
+            for (index, keys) in self.codec.indexes.iter().zip(searched) {
+                if index.is_searched {
+                    Box::pin(Checker::new(&self.codec.table, index, txn)?.check_stored(&keys, &self.ctx))
+                        .await?;
+                }
             }
-        }
-        Ok(())
+            Ok(())
+        })
     }
 
     fn name_duplicate(&self, error: TxnError) -> SqlError {

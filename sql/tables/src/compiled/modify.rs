@@ -266,17 +266,19 @@ impl Write {
     ///
     /// # Errors
     /// For the client, or for a retry.
-    pub async fn run(
-        &self,
-        cx: &WriteContext,
+    pub fn run<'a>(
+        &'a self,
+        cx: &'a WriteContext,
         batch: RowBatch,
-        progress: &mut Progress,
-        returned: &mut RowBatch,
-    ) -> SqlResult<()> {
-        match &self.routes {
-            Some(routes) => Box::pin(routes.run(self, cx, batch, progress, returned)).await,
-            None => self.write_batch(cx, batch, progress, returned).await,
-        }
+        progress: &'a mut Progress,
+        returned: &'a mut RowBatch,
+    ) -> BoxFuture<'a, SqlResult<()>> {
+        Box::pin(async move {
+            match &self.routes {
+                Some(routes) => Box::pin(routes.run(self, cx, batch, progress, returned)).await,
+                None => self.write_batch(cx, batch, progress, returned).await,
+            }
+        })
     }
 
     async fn write_batch(

@@ -10,6 +10,7 @@ use crate::error::{SqlError, SqlResult, SqlState};
 use crate::sequence::CACHE_DEFAULT;
 use crate::snapshot::CatalogSnapshot;
 use catalog::SequenceDescriptor;
+use futures::future::BoxFuture;
 use kv::request::WaitPolicy;
 use kv::{Bytes, KvError};
 use parking_lot::Mutex;
@@ -152,34 +153,40 @@ impl Counter<'_> {
     ///
     /// # Errors
     /// 22023: it has passed the new limit. Or the sequence's domicile does not answer.
-    pub async fn hand_over(&self, new: &mut SequenceDescriptor, restart: Option<i64>) -> SqlResult<()> {
-        self.return_unused().await?;
-        new.generation = rand::random();
+    pub fn hand_over<'a>(
+        &'a self,
+        new: &'a mut SequenceDescriptor,
+        restart: Option<i64>,
+    ) -> BoxFuture<'a, SqlResult<()>> {
+        Box::pin(async move {
+            self.return_unused().await?;
+            new.generation = rand::random();
 
-        let mut own = self.private(|own| own.clone());
-        let row = self.row().await?;
-        if let Some(next) = restart {
-            own = Some(Restarted { stand: Stand::before(new, next), derived_from: None });
-            new.restarted_at = Some(next);
-        } else if let (next, false) = position(self.sequence, row.as_deref()) {
-            // The counter stands one increment before its first value, so it moves with the increment.
-            let next = if (new.min..=new.max).contains(&next) { next } else { new.start };
-            let stand = Stand::before(new, next);
-            if row.as_ref().is_some_and(|row| *row != stand.row()) {
-                own = Some(Restarted { stand, derived_from: own.map_or(row, |own| own.derived_from) });
+            let mut own = self.private(|own| own.clone());
+            let row = self.row().await?;
+            if let Some(next) = restart {
+                own = Some(Restarted { stand: Stand::before(new, next), derived_from: None });
+                new.restarted_at = Some(next);
+            } else if let (next, false) = position(self.sequence, row.as_deref()) {
+                // The counter stands one increment before its first value, so it moves with the increment.
+                let next = if (new.min..=new.max).contains(&next) { next } else { new.start };
+                let stand = Stand::before(new, next);
+                if row.as_ref().is_some_and(|row| *row != stand.row()) {
+                    own = Some(Restarted { stand, derived_from: own.map_or(row, |own| own.derived_from) });
+                }
+                new.restarted_at = Some(next);
+            } else {
+                let (last, _) = position(self.sequence, row.as_deref());
+                check_limit(new, last)?;
+                // Counting the other way must not move the shared counter before the commit: after a rollback, values would come twice.
+                if own.is_none() && new.increment.signum() != self.sequence.increment.signum() {
+                    own = Some(Restarted { stand: Stand::After(last), derived_from: row });
+                }
             }
-            new.restarted_at = Some(next);
-        } else {
-            let (last, _) = position(self.sequence, row.as_deref());
-            check_limit(new, last)?;
-            // Counting the other way must not move the shared counter before the commit: after a rollback, values would come twice.
-            if own.is_none() && new.increment.signum() != self.sequence.increment.signum() {
-                own = Some(Restarted { stand: Stand::After(last), derived_from: row });
-            }
-        }
 
-        self.sequences.lock().restarted.extend(own.map(|own| ((self.id, new.generation), own)));
-        Ok(())
+            self.sequences.lock().restarted.extend(own.map(|own| ((self.id, new.generation), own)));
+            Ok(())
+        })
     }
 }
 

@@ -84,9 +84,11 @@ impl<'a> Checker<'a> {
     ///
     /// # Errors
     /// As `check_now`.
-    pub async fn check_stored(&self, keys: &[Key], ctx: &EvalContext) -> SqlResult<()> {
-        let found = self.first_conflict(keys, Others::Checked, Proof::Spans).await?;
-        found.map_or(Ok(()), |(own, rival)| Err(self.rule.unfit(&own, &rival, ctx)))
+    pub fn check_stored(&'a self, keys: &'a [Key], ctx: &'a EvalContext) -> BoxFuture<'a, SqlResult<()>> {
+        Box::pin(async move {
+            let found = self.first_conflict(keys, Others::Checked, Proof::Spans).await?;
+            found.map_or(Ok(()), |(own, rival)| Err(self.rule.unfit(&own, &rival, ctx)))
+        })
     }
 
     /// Whether an entry would have a rival if it were written. The statement must `settle` the index when it ends, whatever it writes.

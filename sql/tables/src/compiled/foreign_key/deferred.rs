@@ -12,6 +12,7 @@ use crate::error::{SqlError, SqlResult, SqlState};
 use catalog::ForeignKey;
 use catalog::foreign_key::Timing;
 use datum::{EvalContext, SqlType, TypeId};
+use futures::future::BoxFuture;
 use planner::parse::ddl::ConstraintMode;
 use std::collections::BTreeMap;
 use txn::{Hold, Transaction};
@@ -115,21 +116,23 @@ impl Deferred {
     ///
     /// # Errors
     /// 54000: too many keys wait; as `EntryList::settle`.
-    pub async fn take_entries(
-        &mut self,
+    pub fn take_entries<'a>(
+        &'a mut self,
         lists: Vec<EntryList>,
-        txn: &Transaction,
-        ctx: &EvalContext,
+        txn: &'a Transaction,
+        ctx: &'a EvalContext,
         commit: Commit,
-    ) -> SqlResult<()> {
-        let latest = self.latest_mark();
-        for list in lists {
-            match self.modes.is_due(&list) {
-                true => list.settle(txn, ctx, commit).await?,
-                false => self.entries.add(list, latest)?,
+    ) -> BoxFuture<'a, SqlResult<()>> {
+        Box::pin(async move {
+            let latest = self.latest_mark();
+            for list in lists {
+                match self.modes.is_due(&list) {
+                    true => list.settle(txn, ctx, commit).await?,
+                    false => self.entries.add(list, latest)?,
+                }
             }
-        }
-        Ok(())
+            Ok(())
+        })
     }
 
     /// Settles the entries that are not deferred any more, those of one index together.
@@ -162,42 +165,44 @@ impl Deferred {
     ///
     /// # Errors
     /// 23503, 23505; 40001 if another transaction has changed a key's type; as reads of the transaction.
-    pub async fn check_due(&mut self, scope: &Scope, hold: Hold) -> SqlResult<()> {
-        self.settle_due(scope).await?;
+    pub fn check_due<'a>(&'a mut self, scope: &'a Scope, hold: Hold) -> BoxFuture<'a, SqlResult<()>> {
+        Box::pin(async move {
+            self.settle_due(scope).await?;
 
-        let (mut due, mut lists) = (Vec::new(), Vec::new());
-        for (at, queue) in self.queues.iter().enumerate().filter(|(_, queue)| queue.is_pending()) {
-            let Suspects { link, side, keys } = &queue.suspects;
-            // The transaction may have changed or dropped the constraint since.
-            match scope.links.get(link.child.codec.table.id, link.key.oid)? {
-                Some(link) if self.is_deferred(&link.key) => continue,
-                Some(current) => {
-                    let link = scope.links.through(&current, link.parent_id())?;
-                    let now = Suspects { link, side: *side, keys: keys.since(queue.checked) };
-                    if !are_alike(&now, &queue.suspects) {
-                        return Err(retyped(&now.link.key));
+            let (mut due, mut lists) = (Vec::new(), Vec::new());
+            for (at, queue) in self.queues.iter().enumerate().filter(|(_, queue)| queue.is_pending()) {
+                let Suspects { link, side, keys } = &queue.suspects;
+                // The transaction may have changed or dropped the constraint since.
+                match scope.links.get(link.child.codec.table.id, link.key.oid)? {
+                    Some(link) if self.is_deferred(&link.key) => continue,
+                    Some(current) => {
+                        let link = scope.links.through(&current, link.parent_id())?;
+                        let now = Suspects { link, side: *side, keys: keys.since(queue.checked) };
+                        if !are_alike(&now, &queue.suspects) {
+                            return Err(retyped(&now.link.key));
+                        }
+                        lists.push(now);
                     }
-                    lists.push(now);
+                    None => {}
                 }
-                None => {}
+                due.push(at);
             }
-            due.push(at);
-        }
 
-        scope.txn.see_own_writes();
-        scope.txn.look_at_present().await?;
-        verify(scope, &lists, Written::MayHaveGone, hold).await?;
+            scope.txn.see_own_writes();
+            scope.txn.look_at_present().await?;
+            verify(scope, &lists, Written::MayHaveGone, hold).await?;
 
-        // Only now, for a statement that fails is undone and may run again.
-        let latest = self.latest_mark();
-        self.entries.note_settled(|list| self.modes.is_due(list), latest);
-        for at in due {
-            let kept =
-                self.savepoints.last().and_then(|mark| mark.positions.get(at)).map_or(0, |(_, end)| *end);
-            self.queues[at].suspects.keys.truncate(kept);
-            self.queues[at].checked = kept;
-        }
-        Ok(())
+            // Only now, for a statement that fails is undone and may run again.
+            let latest = self.latest_mark();
+            self.entries.note_settled(|list| self.modes.is_due(list), latest);
+            for at in due {
+                let kept =
+                    self.savepoints.last().and_then(|mark| mark.positions.get(at)).map_or(0, |(_, end)| *end);
+                self.queues[at].suspects.keys.truncate(kept);
+                self.queues[at].checked = kept;
+            }
+            Ok(())
+        })
     }
 
     pub fn push_savepoint(&mut self) {
