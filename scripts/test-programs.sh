@@ -91,4 +91,5 @@ start
 is "what was acknowledged is there after kill -9" "acknowledged" "$(sql "$url" 'select v from kept where id = 9')"
 is "balances equal the history after kill -9" "t" "$(sql "$url" "$sums")"
 stop_with INT
+program "the tutorial prints what its page shows" /usr/bin/python3 scripts/programs/tutorial.py bin/meridian
 echo "programs: $passed passed, 0 failed"
