@@ -1,20 +1,18 @@
 #!/usr/bin/env bash
-# image-root.sh BINARY DIR: the root file system of the image: the program, the libraries that it needs, a user without rights,
+# image-root.sh BINARY DIR: the root file system of the image: the program with its licence and libraries, a user without rights,
 # and nothing else: no shell, no package manager.
 set -euo pipefail
+[ $# -eq 2 ] || { echo "usage: $0 BINARY DIR" >&2; exit 2; }
 binary=$1 dir=$2
+umask 022
 rm -rf "$dir"
 mkdir -p "$dir"/{etc/ssl/certs,tmp,data,certs}
 chmod 1777 "$dir/tmp"
 
-# GNU strip succeeds on a binary that BOLT has laid out, but the result crashes.
-strip=strip
-if readelf -S "$binary" | grep '\.bolt\.' >/dev/null; then
-  "$(dirname "$0")/packages.sh" llvm-strip-19=llvm-19
-  strip=llvm-strip-19
-fi
-$strip -o "$dir/meridian" "$binary"
+strip -o "$dir/meridian" "$binary"
+chmod 755 "$dir/meridian"
 "$dir/meridian" --version >/dev/null
+install -m 644 "$(dirname "$0")/../LICENSE" "$dir/"
 
 # As the loader finds them; the kernel's own has no file.
 ldd "$binary" | grep -o '/[^ ]*' | sort -u | while read -r library; do
