@@ -86,7 +86,7 @@ for applet in sh sleep mkdir rm nc cat grep; do ln -sf busybox "root/bin/$applet
 printf '#!/bin/sh\nwhile true; do sleep 3600; done\n' >root/bin/pause
 chmod +x root/bin/pause
 bash "$here/../scripts/image.sh" images/pause.tar docker.io/local/pause:1 root /bin/pause
-IMAGE_USER=0:0 bash "$here/../scripts/image.sh" images/busybox.tar docker.io/local/busybox:1 root /bin/sh
+bash "$here/../scripts/image.sh" images/busybox.tar docker.io/local/busybox:1 root /bin/sh --user 0:0
 kubectl apply -f - >/dev/null <<T
 apiVersion: storage.k8s.io/v1
 kind: StorageClass
