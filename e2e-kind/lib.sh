@@ -1,4 +1,5 @@
 # For scenarios, to be sourced: a namespace of their own, an operator, databases, a client pod, and logs when something fails.
+# shellcheck shell=bash
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 . scripts/checks.sh
@@ -38,6 +39,7 @@ kubectl create namespace "$ns" >/dev/null
 kubectl config set-context --current --namespace="$ns" >/dev/null
 
 # operator [VALUES]: installs or upgrades the chart.
+# shellcheck disable=SC2120 # Scenarios pass the values.
 operator() {
   helm upgrade --install meridian helm/meridian --namespace $system --create-namespace --wait --timeout 2m \
     --set image.repository="${E2E_IMAGE%:*}" --set-string image.tag="${E2E_IMAGE##*:}" "$@" >/dev/null
@@ -46,6 +48,7 @@ has_operator() { kubectl -n $system get deployment -l app.kubernetes.io/name=mer
 has_operator || [ "${NO_OPERATOR:-}" = 1 ] || operator
 
 # database NAME SPEC: applies one; SPEC is YAML in one line or more. small: three cells on any nodes.
+# shellcheck disable=SC2034 # Scenarios read it.
 small='{regions: [{name: local, cells: 3, nodeSelector: {kubernetes.io/os: linux}}]}'
 database() { printf 'apiVersion: meridiandb.dev/v1alpha1\nkind: Database\nmetadata: {name: %s}\nspec: %s\n' "$1" "$2" | kubectl apply -f - >/dev/null; }
 ready() { kubectl wait --for=condition=Ready "database/$1" --timeout="${2:-180}s" >/dev/null || fail "database $1 becomes ready"; }
@@ -59,6 +62,7 @@ is_settled() {
 settled() { until_true "database $1 settles" "$2" is_settled "$1"; }
 secret() { kubectl get secret "$1" -o "jsonpath={.data.$2}" | base64 -d; }
 # client [REGION]: a pod with psql, on any node or one of that region. in_pod URL SQL: through it.
+# shellcheck disable=SC2120 # The region is optional.
 client() {
   local place="{\"spec\": {\"nodeSelector\": {${1:+\"topology.kubernetes.io/region\": \"$1\"}}}}"
   kubectl run client --image="$client_image" --restart=Never --overrides="$place" --command -- /bin/sleep 100000 >/dev/null

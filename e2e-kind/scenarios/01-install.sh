@@ -1,4 +1,5 @@
 # An empty cluster: the chart, a database by one manifest, and psql from where applications are.
+# shellcheck shell=bash source=e2e-kind/lib.sh
 NO_OPERATOR=1 . "$(dirname "$0")/../lib.sh"
 
 helm lint helm/meridian --quiet >/dev/null || fail "the chart is well-formed"
@@ -56,7 +57,8 @@ settled shop 60
 ok "the operator leaves NOLOGIN alone"
 
 kubectl get databases | sed 's/^/     /'
-[[ $(kubectl explain database.spec.regions) = *"Where rows may live"* ]] && ok "kubectl explain" || fail "kubectl explain"
+[[ $(kubectl explain database.spec.regions) = *"Where rows may live"* ]] || fail "kubectl explain"
+ok "kubectl explain"
 
 # The other scenarios have namespaces of their own.
 operator

@@ -1,4 +1,5 @@
 # Cells, a node and the operator are killed while applications write: what was acknowledged stays, and they wait a stated time at most.
+# shellcheck shell=bash source=e2e-kind/lib.sh
 . "$(dirname "$0")/../lib.sh"
 
 if [ "${E2E_SMALL:-}" = 1 ] || [ "$(kubectl get nodes --no-headers | wc -l)" -lt 9 ]; then

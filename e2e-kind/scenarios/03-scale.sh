@@ -1,4 +1,5 @@
 # Three cells become five and three again, with data, while somebody writes and the operator is killed; what cannot be done says why.
+# shellcheck shell=bash source=e2e-kind/lib.sh
 . "$(dirname "$0")/../lib.sh"
 
 database shop "$small"
@@ -39,7 +40,8 @@ is "every row has its copies again" 5000 "$(in_pod "$url" "select count(*) from 
 
 # What cannot be: five copies need five cells, which the schema knows; a region without nodes is known to the cluster alone.
 refused=$(kubectl patch database shop --type=merge -p '{"spec": {"replicas": 5}}' 2>&1) && fail "more replicas than cells are refused"
-grep -q "add cells" <<<"$refused" && ok "more replicas than cells are refused" || fail "refused in other words: $refused"
+grep -q "add cells" <<<"$refused" || fail "refused in other words: $refused"
+ok "more replicas than cells are refused"
 kubectl patch database shop --type=json -p '[{"op": "add", "path": "/spec/regions/-", "value": {"name": "nowhere", "cells": 1}}]' >/dev/null
 told() { status shop '.conditions[?(@.type=="Degraded")].message' | grep -q "shop-nowhere-0"; }
 until_true "a cell without a node is named" 60 told

@@ -1,4 +1,5 @@
 # A change of resources and of the image reaches one cell after the other, and clients that retry notice nothing.
+# shellcheck shell=bash source=e2e-kind/lib.sh
 . "$(dirname "$0")/../lib.sh"
 
 database shop "$small"

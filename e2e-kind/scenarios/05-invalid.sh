@@ -1,4 +1,5 @@
 # What is wrong is refused at apply, with a message that names the remedy; what only the cluster can know is a condition.
+# shellcheck shell=bash source=e2e-kind/lib.sh
 . "$(dirname "$0")/../lib.sh"
 
 # manifest [KIND/]NAME SPEC

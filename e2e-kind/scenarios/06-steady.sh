@@ -1,4 +1,5 @@
 # While nothing happens nothing is written; what somebody edits or deletes comes back.
+# shellcheck shell=bash source=e2e-kind/lib.sh
 . "$(dirname "$0")/../lib.sh"
 
 database shop "$small"

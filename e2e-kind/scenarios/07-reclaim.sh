@@ -1,4 +1,5 @@
 # A deleted Database keeps its data unless it says otherwise.
+# shellcheck shell=bash source=e2e-kind/lib.sh
 . "$(dirname "$0")/../lib.sh"
 
 database shop "$small"

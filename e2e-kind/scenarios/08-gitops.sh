@@ -1,4 +1,5 @@
 # A GitOps engine syncs operator and Database from a repository, and does not fight the operator over any field.
+# shellcheck shell=bash source=e2e-kind/lib.sh
 . "$(dirname "$0")/../lib.sh"
 
 own_cluster || { echo "     skipped: the engine is built for a cluster of our own"; exit 0; }

@@ -1,4 +1,5 @@
 # Cells talk only to who shows a certificate; certificates change under load; two databases do not touch each other.
+# shellcheck shell=bash source=e2e-kind/lib.sh
 . "$(dirname "$0")/../lib.sh"
 
 database shop "$small"
@@ -35,7 +36,8 @@ spec:
   volumes: [{name: certs, secret: {secretName: foreign}}]
 T
 until_true "the foreign client ends" 60 sh -c "kubectl get pod foreign -o jsonpath='{.status.phase}' | grep -q Failed"
-grep -qi "answers\|certificate" <<<"$(kubectl logs foreign)" && ok "a client with another CA's certificate is refused" || fail "refused in other words: $(kubectl logs foreign)"
+grep -qi "answers\|certificate" <<<"$(kubectl logs foreign)" || fail "refused in other words: $(kubectl logs foreign)"
+ok "a client with another CA's certificate is refused"
 refused=$(kubectl exec client -- sh -c "echo GET / | nc -w 3 shop-cells.$ns.svc 26300 | grep -c HTTP" || true)
 is "a client without a certificate gets no answer" 0 "$refused"
 

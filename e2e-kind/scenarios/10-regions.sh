@@ -1,5 +1,6 @@
 # Where rows live, by manifest: three regions of three cells; rows are where they say, by SHOW RANGES and on the volumes; what somebody
 # changes in SQL is put back, and what the manifest changes is followed; a region is lost, and both survival goals hold.
+# shellcheck shell=bash source=e2e-kind/lib.sh
 . "$(dirname "$0")/../lib.sh"
 
 cells='cells: 3, resources: {requests: {cpu: 20m, memory: 128Mi}}'
@@ -96,10 +97,10 @@ if own_cluster; then
   eu=$(router_of eu-west "$url")
   kubectl create secret generic bank-eu --from-literal=uri="$(router_of eu-west "$(secret shop-bank uri)")" >/dev/null
   victims=$(kubectl get nodes -l topology.kubernetes.io/region=us-east -o jsonpath='{.items[*].metadata.name}')
-  kubectl cordon $victims >/dev/null
+  xargs kubectl cordon <<<"$victims" >/dev/null
   for node in $victims; do kubectl -n $system delete pod --field-selector "spec.nodeName=$node" >/dev/null; done
   kubectl -n $system wait --for=condition=Available deployment --all --timeout=60s >/dev/null
-  kubectl uncordon $victims >/dev/null
+  xargs kubectl uncordon <<<"$victims" >/dev/null
   LEDGER_NODE=$(kubectl get pod client -o jsonpath='{.spec.nodeName}') ledger region-lost 90 bank-eu
   bank=$(secret shop-bank uri)
   home() { in_pod "$bank" "select leaseholder_region from meridian_catalog.table_ranges where database = 'bank' and table_name = 'ledger'"; }

@@ -1,5 +1,6 @@
 # Policies by manifest: a PolicyModule from a ConfigMap says where the rows of a table live. A bad one changes nothing and says why; a right
 # replacement moves rows; what somebody changes in SQL is put back.
+# shellcheck shell=bash source=e2e-kind/lib.sh
 . "$(dirname "$0")/../lib.sh"
 
 # On any nodes: what matters here is which cells have a row, not where they are.

@@ -1,4 +1,5 @@
 # The operator and a database of release 0.1 are taken over under load, and get certificates with cluster and region.
+# shellcheck shell=bash source=e2e-kind/lib.sh
 NO_OPERATOR=1 . "$(dirname "$0")/../lib.sh"
 
 own_cluster || { echo "     skipped: it loads an image into the nodes of its own cluster"; exit 0; }
