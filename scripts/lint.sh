@@ -12,14 +12,15 @@ if ! cmp -s scripts/lint/requirements.txt "$tools/requirements.txt"; then
   cp scripts/lint/requirements.txt "$tools/"
 fi
 
-programs() { # PATTERN
-  find .ci e2e-kind meridian scripts sql wasm-policies -name "$1" -type f -not -path '*/node_modules/*' -not -path '*/target/*' |
-    grep -vxFf scripts/lint/exempt.txt
+# programs NAME FIRST_LINE: the files with such a name, or without a dot in their name and with such a first line.
+programs() {
+  find .ci e2e-kind meridian scripts sql wasm-policies -name node_modules -prune -o -name target -prune -o -type f \
+    \( -name "$1" -o ! -name '*.*' -exec grep -qE -m 1 "^#!.*$2" {} \; \) -print | grep -vxFf scripts/lint/exempt.txt
 }
-mapfile -t shell < <(programs '*.sh')
-mapfile -t python < <(programs '*.py')
+mapfile -t shell < <(programs '*.sh' 'sh$')
+mapfile -t python < <(programs '*.py' 'python3$')
 
-shellcheck --external-sources .ci/run "${shell[@]}"
+shellcheck --external-sources "${shell[@]}"
 "$tools/bin/ruff" check --quiet --no-cache --line-length 130 "${python[@]}"
 "$tools/bin/ruff" format --check --quiet --no-cache --line-length 130 "${python[@]}"
 "$tools/bin/mypy" --strict --no-error-summary --cache-dir "$tools/mypy" "${python[@]}"
