@@ -231,10 +231,10 @@ pub struct Routers {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 4, max = 100_000))]
     pub max_connections: Option<i32>,
-    /// Refuses clients that do not use TLS. Needs an image of 0.3 or later.
+    /// Refuses clients that do not use TLS.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub require_tls: Option<bool>,
-    /// A superuser must show the certificate of the Secret `NAME-operator-tls` besides the password. Needs an image of 0.3 or later.
+    /// A superuser must show the certificate of the Secret `NAME-operator-tls` besides the password.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub require_superuser_certificate: Option<bool>,
     /// Logs each log-in. Refused ones are always logged.

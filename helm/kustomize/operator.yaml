@@ -412,11 +412,11 @@ spec:
                   requireSuperuserCertificate:
                     description: >-
                       A superuser must show the certificate of the Secret `NAME-operator-tls` besides
-                      the password. Needs an image of 0.3 or later.
+                      the password.
                     nullable: true
                     type: boolean
                   requireTls:
-                    description: Refuses clients that do not use TLS. Needs an image of 0.3 or later.
+                    description: Refuses clients that do not use TLS.
                     nullable: true
                     type: boolean
                   resources:

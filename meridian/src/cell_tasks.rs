@@ -58,6 +58,7 @@ pub enum Task {
     },
     /// Gives a role a new password, for whoever has lost it and still has an admin's certificate
     Password {
+        /// The role, such as root
         role: String,
         /// File whose first line is the new password
         #[arg(long)]
