@@ -344,6 +344,11 @@ mod tests {
 
     #[test]
     fn deep_nesting_is_refused_not_a_crash() {
+        // Without optimisation `DEPTH_MAX` levels outgrow the 2 MiB of a test's thread. The program's threads have 128 MiB.
+        std::thread::Builder::new().stack_size(16 << 20).spawn(parse_deep_texts).unwrap().join().unwrap();
+    }
+
+    fn parse_deep_texts() {
         let deep = format!("select {}1{}", "(".repeat(100_000), ")".repeat(100_000));
         assert!(matches!(parse(&deep).unwrap_err().kind(), crate::PlanErrorKind::StatementTooComplex(_)));
         let chain = format!("select 1{}", " + 1".repeat(100_000));
