@@ -8,8 +8,6 @@ unexport RUSTFLAGS
 
 TARGET_DIR := $(or $(CARGO_TARGET_DIR),target)
 CARGO := scripts/cargo.sh
-# Many seeds repay the time that optimising takes; one does not.
-LONG_RUN := $(if $(SEED),,--config .cargo/long-run.toml)
 
 .PHONY: help demo bin/meridian check test test-sql test-all sim sim-schema test-release test-dist test-root test-starvation test-queries \
 	test-upgrade test-apps test-drivers test-regress accept e2e generate release dist bench bench-queries bench-schema bench-policies \
@@ -39,10 +37,10 @@ test-all: test test-root ## `make test`, and the tests that need root, starve pr
 	@E2E_NODES=3 E2E_SMALL=1 E2E_PREBUILT=1 $(MAKE) e2e ARGS="1 6 7"
 
 sim: ## seeds of the simulator: SEEDS=N (100), FIRST=N, or SEED=N alone
-	@SEEDS=$(or $(SEEDS),100) $(CARGO) test $(LONG_RUN) --workspace --test sim_it seeds -- --nocapture
+	@SEEDS=$(or $(SEEDS),100) $(CARGO) test --workspace --test sim_it seeds -- --nocapture
 
 sim-schema: ## seeds of schema changes in the simulator: SEEDS=N (100), FIRST=N, or SEED=N alone
-	@SEEDS=$(or $(SEEDS),100) $(CARGO) test $(LONG_RUN) --workspace --test schema_it are_whole_under_faults -- --nocapture
+	@SEEDS=$(or $(SEEDS),100) $(CARGO) test --workspace --test schema_it are_whole_under_faults -- --nocapture
 
 test-release: release ## the tests that start the program, with the optimised binary
 	@scripts/test.sh $(TARGET_DIR)/release/meridian
