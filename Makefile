@@ -34,7 +34,7 @@ test-sql: ## the files of meridian/tests/sql against a demo; SLT=joins,views for
 
 test-all: test test-root ## `make test`, and the tests that need root, starve processes, or run on Kubernetes
 	@$(MAKE) test-starvation ARGS=--short
-	@E2E_NODES=3 E2E_SMALL=1 E2E_PREBUILT=1 $(MAKE) e2e ARGS="1 6 7"
+	@env -u KUBECONFIG E2E_NODES=3 E2E_SMALL=1 E2E_PREBUILT=1 $(MAKE) e2e ARGS="1 6 7"
 
 sim: ## seeds of the simulator: SEEDS=N (100), FIRST=N, or SEED=N alone
 	@SEEDS=$(or $(SEEDS),100) $(CARGO) test --workspace --test sim_it seeds -- --nocapture
