@@ -55,6 +55,9 @@ pub enum DatumError {
     /// 57014
     #[error("{0}")]
     QueryCanceled(String),
+    /// 53200
+    #[error("{message}")]
+    OutOfMemory { message: String, hint: &'static str },
     /// 22012
     #[error("division by zero")]
     DivisionByZero,
@@ -220,6 +223,10 @@ impl DatumError {
     /// `integer out of range` and its kin.
     pub fn out_of_range(type_name: &str) -> Self {
         DatumError::NumericValueOutOfRange(format!("{type_name} out of range"))
+    }
+    /// Whether the statement's budget has ended the work. That says nothing of the values, so it is neither kept nor passed over.
+    pub fn is_of_budget(&self) -> bool {
+        matches!(self, DatumError::QueryCanceled(_) | DatumError::OutOfMemory { .. })
     }
     /// The DETAIL line that PostgreSQL sends with this error, if any.
     pub fn detail(&self) -> Option<String> {

@@ -8,6 +8,7 @@ pub mod aggregates;
 pub mod array;
 pub mod binary_format;
 pub mod bits;
+pub mod budget;
 pub mod cast;
 pub mod catalog_types;
 pub mod collation;

@@ -407,6 +407,7 @@ impl From<DatumError> for SqlError {
             DatumError::NumericValueOutOfRange(_) => SqlState::NUMERIC_VALUE_OUT_OF_RANGE,
             DatumError::DivisionByZero => SqlState::DIVISION_BY_ZERO,
             DatumError::QueryCanceled(_) => SqlState::QUERY_CANCELED,
+            DatumError::OutOfMemory { .. } => SqlState::OUT_OF_MEMORY,
             DatumError::StringDataRightTruncation(_) | DatumError::BitStringTooLong(_) => {
                 SqlState::STRING_DATA_RIGHT_TRUNCATION
             }
@@ -487,6 +488,7 @@ impl From<DatumError> for SqlError {
                 .with_hint("A query gets no more values once it has sent rows. Ask for fewer rows.")
                 .with_retry(Retry::Sequence(id)),
             DatumError::DomainCheck { constraint, .. } => error.with_constraint(constraint),
+            DatumError::OutOfMemory { hint, .. } => error.with_hint(hint),
             DatumError::Sleep(micros) => error.with_retry(Retry::Sleep(micros)),
             DatumError::LockWanted(lock, patience) => error.with_retry(Retry::Lock(lock, patience)),
             DatumError::UnknownEnumPlace(_) => error.with_hint(RETRY_HINT).with_retry(Retry::NewCatalog),
