@@ -15,7 +15,6 @@ pub struct Faults {
     repeat_without_timestamp: AtomicBool,
     skip_without_asking: AtomicBool,
     propose_every_intent: AtomicBool,
-    few_notifications: AtomicBool,
     trust_locks: AtomicBool,
     ask_without_refusing: AtomicBool,
     vote_alone: AtomicBool,
@@ -148,15 +147,6 @@ impl Faults {
 
     pub(crate) fn propose_every_intent(&self) -> bool {
         self.propose_every_intent.load(Ordering::Relaxed)
-    }
-
-    /// Groups that start from now on have room for the notifications of a sync of 100 s only.
-    pub fn set_few_notifications(&self, on: bool) {
-        self.few_notifications.store(on, Ordering::Relaxed);
-    }
-
-    pub fn few_notifications(&self) -> bool {
-        self.few_notifications.load(Ordering::Relaxed)
     }
 
     pub(crate) fn delete_below_presence(&self) -> bool {

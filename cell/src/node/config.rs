@@ -78,7 +78,6 @@ pub struct CellConfig {
     pub sender: LateSender,
     /// Randomness of the groups (election timeouts).
     pub seed: u64,
-    pub raft: Arc<crate::raft::Config>,
     pub blocking: Blocking,
     pub split_sizes: SplitSizes,
     /// How often the state is made durable and the log truncated.
@@ -135,7 +134,6 @@ impl CellConfig {
             peers,
             evaluator,
             seed: store_id.0,
-            raft: crate::raft::config(),
             blocking: Blocking::Threads,
             split_sizes: SplitSizes::default(),
             persist_every: Duration::from_secs(10),

@@ -144,7 +144,7 @@ impl Cell {
             config.state =
                 Arc::new(config.blocking.run(move || crate::paged::PagedStore::open(state)).await?);
 
-            let mut shared = Shared::new(
+            let shared = Shared::new(
                 config.store_id,
                 config.state.clone(),
                 config.log.clone(),
@@ -153,7 +153,6 @@ impl Cell {
                 config.seed,
                 config.blocking,
             )?;
-            shared.raft_config = config.raft.clone();
             let inner = Arc::new(Inner {
                 shared: Arc::new(shared),
                 slots: RwLock::default(),

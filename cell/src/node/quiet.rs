@@ -4,7 +4,10 @@
 //! The maintenance sends their heartbeats instead, and ends the quiet in time for an election.
 
 use super::{Cell, Inner, Slot};
-use crate::replica::{Activity, Replica};
+use crate::{
+    raft::{Timers, send_heartbeat, set_timers},
+    replica::{Activity, Replica},
+};
 use kv::DomicileId;
 use runtime::beat;
 use std::{
@@ -54,8 +57,8 @@ impl Quiet {
         let is_quiet = cell.is_quiet();
         if std::mem::replace(&mut self.has_stopped_ticks, is_quiet) || is_quiet {
             for raft in awake.iter().filter_map(|slot| slot.replica.raft()) {
-                raft.runtime_config().tick(!is_quiet);
-                crate::raft::send_heartbeat(&raft);
+                set_timers(&raft, if is_quiet { Timers::Stopped } else { Timers::Running });
+                send_heartbeat(&raft);
             }
         }
     }

@@ -7,7 +7,7 @@
 //! follower gets entries as seldom, unless a commit waits for them. The first of each goes at once: a quiet range never waits.
 
 use super::{
-    LogId, Types,
+    Appended, LogId, Types,
     codec::{self, entry_bytes},
     pace::{Pace, ROUND_TRIP_MAX, RoundTrip, Urgent},
     unreachable,
@@ -20,10 +20,7 @@ use futures::{
     stream::Fuse,
 };
 use kv::StoreId;
-use openraft::{
-    error::RPCError,
-    raft::{AppendEntriesRequest, StreamAppendResult},
-};
+use openraft::{error::RPCError, raft::AppendEntriesRequest};
 use parking_lot::Mutex;
 use std::{
     collections::VecDeque,
@@ -46,9 +43,9 @@ const STANDS_IN: Duration = Duration::from_millis(100);
 
 type Request = AppendEntriesRequest<Types>;
 type Reply = BoxFuture<'static, Result<Bytes, TransportError>>;
-pub(super) type Answer = Result<StreamAppendResult<Types>, RPCError<Types>>;
+pub(super) type Answer = Result<Appended, RPCError<Types>>;
 
-fn last_of(request: &Request) -> Option<LogId> {
+pub(super) fn last_of(request: &Request) -> Option<LogId> {
     request.entries.last().map(|entry| entry.log_id).or(request.prev_log_id)
 }
 
@@ -220,13 +217,7 @@ impl<S: Stream<Item = Request> + Unpin, F: FnMut(&Request) -> Reply> Appends<S, 
             self.round_trip.lock().note(if reply.is_ok() { now - sent } else { ROUND_TRIP_MAX });
         }
 
-        Some(reply.and_then(|reply| {
-            let reply = codec::decode_append_reply(reply).map_err(unreachable)?;
-            if prev.is_none() && reply.is_conflict() {
-                return Err(unreachable("a follower conflicts with the empty log"));
-            }
-            Ok(reply.into_stream_result(prev, last))
-        }))
+        Some(reply.and_then(|reply| codec::decode_append_reply(reply, prev, last).map_err(unreachable)))
     }
 
     fn wake_at(&mut self, cx: &mut Context<'_>, due: Instant, now: Instant) {

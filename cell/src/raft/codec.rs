@@ -7,13 +7,13 @@
 //! ```
 //! The same bytes of an entry lie in the log and travel on the wire.
 
-use super::{Data, Entry, LogId, Member, Membership, StoredMembership, Types, Vote, log_id};
+use super::{Appended, Data, Entry, LogId, Member, Membership, StoredMembership, Types, Vote, log_id};
 use bytes::{BufMut, Bytes, BytesMut};
 use kv::command::{Change, Command};
 use openraft::{
     EntryPayload,
     raft::{
-        AppendEntriesRequest, AppendEntriesResponse, TransferLeaderError, TransferLeaderRequest,
+        AppendEntriesRequest, AppendError, ConflictHint, TransferLeaderError, TransferLeaderRequest,
         TransferLeaderResponse, VoteRequest, VoteResponse,
     },
 };
@@ -343,6 +343,14 @@ impl SnapshotPart {
 struct AppendReplyProto {
     #[prost(oneof = "AppendResult", tags = "1,2,3,4")]
     result: Option<AppendResult>,
+    /// With a conflict: some entries of the follower's log, from which the leader finds the last one that they share.
+    #[prost(message, optional, tag = "5")]
+    hint: Option<HintProto>,
+}
+#[derive(Clone, PartialEq, prost::Message)]
+struct HintProto {
+    #[prost(message, repeated, tag = "1")]
+    log_ids: Vec<LogIdProto>,
 }
 #[derive(Clone, PartialEq, prost::Oneof)]
 enum AppendResult {
@@ -366,8 +374,12 @@ struct AskVoteProto {
     vote: VoteProto,
     #[prost(message, optional, tag = "2")]
     last: Option<LogIdProto>,
+    /// Whether a leader has asked for this election. Release 0.8 sends and reads only this.
     #[prost(bool, tag = "3")]
     transfer: bool,
+    /// The vote of that leader.
+    #[prost(message, optional, tag = "4")]
+    transfer_from: Option<VoteProto>,
 }
 #[derive(Clone, PartialEq, prost::Message)]
 struct VoteReplyProto {
@@ -439,39 +451,61 @@ pub fn decode_append(bytes: Bytes) -> Result<AppendEntriesRequest<Types>, CodecE
         entries: p.entries.iter().map(decode_entry).collect::<Result<_, _>>()?,
     })
 }
-pub fn encode_append_reply(r: &AppendEntriesResponse<Types>) -> Bytes {
-    let result = match r {
-        AppendEntriesResponse::Success => AppendResult::Success(true),
-        AppendEntriesResponse::PartialSuccess(l) => AppendResult::Partial(PartialProto { log_id: proto(l) }),
-        AppendEntriesResponse::Conflict => AppendResult::Conflict(true),
-        AppendEntriesResponse::HigherVote(v) => AppendResult::Higher(v.into()),
+
+/// The answer to an append that ends at `last`.
+pub fn encode_append_reply(reply: &Appended, last: Option<LogId>) -> Bytes {
+    let (result, hint) = match reply {
+        Ok(accepted) if *accepted == last => (AppendResult::Success(true), None),
+        Ok(accepted) => (AppendResult::Partial(PartialProto { log_id: proto(accepted) }), None),
+        Err(AppendError::Conflict { log_id: _, hint }) => (AppendResult::Conflict(true), hint.as_ref()),
+        Err(AppendError::HigherVote(vote)) => (AppendResult::Higher(vote.into()), None),
     };
-    AppendReplyProto { result: Some(result) }.encode_to_vec().into()
+    let hint = hint.map(|hint| HintProto { log_ids: hint.log_ids.iter().map(LogIdProto::from).collect() });
+    AppendReplyProto { result: Some(result), hint }.encode_to_vec().into()
 }
+
+/// The answer to an append of the entries after `prev` up to `last`.
+///
 /// # Errors
 /// `CodecError`: treat the peer as unreachable.
-pub fn decode_append_reply(bytes: Bytes) -> Result<AppendEntriesResponse<Types>, CodecError> {
-    let p: AppendReplyProto = decode_shared("append reply", bytes)?;
-    Ok(match p.result.ok_or(CodecError::Short("append reply"))? {
-        AppendResult::Success(_) => AppendEntriesResponse::Success,
-        AppendResult::Partial(l) => AppendEntriesResponse::PartialSuccess(id(&l.log_id)),
-        AppendResult::Conflict(_) => AppendEntriesResponse::Conflict,
-        AppendResult::Higher(v) => AppendEntriesResponse::HigherVote((&v).into()),
+pub fn decode_append_reply(
+    bytes: Bytes,
+    prev: Option<LogId>,
+    last: Option<LogId>,
+) -> Result<Appended, CodecError> {
+    const WHAT: &str = "append reply";
+
+    let p: AppendReplyProto = decode_shared(WHAT, bytes)?;
+    Ok(match p.result.ok_or(CodecError::Short(WHAT))? {
+        AppendResult::Success(_) => Ok(last),
+        AppendResult::Partial(accepted) => Ok(id(&accepted.log_id)),
+        AppendResult::Higher(vote) => Err(AppendError::HigherVote((&vote).into())),
+        AppendResult::Conflict(_) => {
+            let impossible =
+                || CodecError::Message { what: WHAT, why: "a conflict with the empty log".into() };
+            let hint = p.hint.map(|hint| ConflictHint::new(hint.log_ids.iter().map(LogId::from).collect()));
+            Err(AppendError::Conflict { log_id: prev.ok_or_else(impossible)?, hint })
+        }
     })
 }
+
 pub fn encode_vote_request(r: &VoteRequest<Types>) -> Bytes {
-    AskVoteProto { vote: (&r.vote).into(), last: proto(&r.last_log_id), transfer: r.leadership_transfer }
-        .encode_to_vec()
-        .into()
+    let transfer_from = r.leadership_transfer_from.as_ref().map(VoteProto::from);
+    let (vote, last) = ((&r.vote).into(), proto(&r.last_log_id));
+    AskVoteProto { vote, last, transfer: transfer_from.is_some(), transfer_from }.encode_to_vec().into()
 }
+
+/// A request for the vote of a replica whose vote is `own` now. A candidate of release 0.8 does not say which leader has asked it to
+/// stand, so that is taken to be the voter's. No read depends on openraft's leader lease, which this overrides.
+///
 /// # Errors
 /// `CodecError`: refuse the message.
-pub fn decode_vote_request(bytes: Bytes) -> Result<VoteRequest<Types>, CodecError> {
+pub fn decode_vote_request(bytes: Bytes, own: Option<Vote>) -> Result<VoteRequest<Types>, CodecError> {
     let p: AskVoteProto = decode_shared("vote message", bytes)?;
-    let mut r = VoteRequest::new((&p.vote).into(), id(&p.last));
-    r.leadership_transfer = p.transfer;
-    Ok(r)
+    let leadership_transfer_from = p.transfer_from.as_ref().map(Vote::from).or(own.filter(|_| p.transfer));
+    Ok(VoteRequest { vote: (&p.vote).into(), last_log_id: id(&p.last), leadership_transfer_from })
 }
+
 pub fn encode_vote_reply(r: &VoteResponse<Types>) -> Bytes {
     VoteReplyProto { vote: (&r.vote).into(), last: proto(&r.last_log_id), granted: r.vote_granted }
         .encode_to_vec()
@@ -526,7 +560,7 @@ mod tests {
     use super::*;
     use kv::command::LeaseChange;
 
-    fn entry(payload: EntryPayload<Data, u64, Member>) -> Entry {
+    fn entry(payload: EntryPayload<Data, Membership>) -> Entry {
         Entry { log_id: log_id(3, 11, 42), payload }
     }
     fn members() -> Membership {
@@ -604,17 +638,39 @@ mod tests {
         };
         let back = decode_append(encode_append(&r)).unwrap();
         assert_eq!((back.vote, back.prev_log_id, back.entries), (r.vote, r.prev_log_id, r.entries));
+
+        let (prev, last) = (log_id(1, 2, 2), Some(log_id(1, 2, 9)));
+        let conflict = |hint: Option<Vec<LogId>>| {
+            Err(AppendError::Conflict { log_id: prev, hint: hint.map(ConflictHint::new) })
+        };
         for r in [
-            AppendEntriesResponse::<Types>::Success,
-            AppendEntriesResponse::PartialSuccess(Some(log_id(1, 2, 3))),
-            AppendEntriesResponse::PartialSuccess(None),
-            AppendEntriesResponse::Conflict,
-            AppendEntriesResponse::HigherVote(Vote::new(9, 9)),
+            Ok(last),
+            Ok(Some(log_id(1, 2, 3))),
+            Ok(None),
+            conflict(None),
+            conflict(Some(vec![])),
+            conflict(Some(vec![log_id(1, 1, 1)])),
+            Err(AppendError::HigherVote(Vote::new(9, 9))),
         ] {
-            assert_eq!(decode_append_reply(encode_append_reply(&r)).unwrap(), r);
+            assert_eq!(decode_append_reply(encode_append_reply(&r, last), Some(prev), last).unwrap(), r);
         }
+        assert!(decode_append_reply(encode_append_reply(&conflict(None), last), None, last).is_err());
+
         let mut v = VoteRequest::<Types>::new(Vote::new(2, 2), Some(log_id(1, 1, 1)));
-        v.leadership_transfer = true;
-        assert_eq!(decode_vote_request(encode_vote_request(&v)).unwrap(), v);
+        for from in [None, Some(Vote::new_committed(1, 1))] {
+            v.leadership_transfer_from = from;
+            assert_eq!(decode_vote_request(encode_vote_request(&v), Some(Vote::new(1, 3))).unwrap(), v);
+        }
+    }
+
+    #[test]
+    fn leadership_is_handed_to_and_from_a_cell_of_the_last_release() {
+        // Term 2, replica 2, no log, and the flag of a transfer.
+        const OLD: &[u8] = &[0x0a, 4, 0x08, 2, 0x10, 2, 0x18, 1];
+        let leader = Some(Vote::new_committed(1, 1));
+
+        let request = decode_vote_request(Bytes::from_static(OLD), leader).unwrap();
+        assert_eq!((request.vote, request.leadership_transfer_from), (Vote::new(2, 2), leader));
+        assert!(encode_vote_request(&request).starts_with(OLD));
     }
 }

@@ -166,6 +166,17 @@ impl GroupLog {
     pub fn vote(&self) -> Option<Vote> {
         *self.shared.vote.lock()
     }
+
+    /// Makes a group that is about to start owe nothing to the leader that it last followed.
+    ///
+    /// openraft would refuse to vote for two seconds, to protect reads under that leader's lease. Our reads use leases of their own,
+    /// and a range that wakes needs a leader at once. The replica still remembers whom it voted for, and the stored vote stays.
+    pub(super) fn forget_leader(&self) {
+        if let Some(vote) = self.shared.vote.lock().as_mut() {
+            vote.committed = false;
+        }
+    }
+
     pub fn purged(&self) -> Option<LogId> {
         *self.shared.purged.lock()
     }

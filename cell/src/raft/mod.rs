@@ -32,15 +32,15 @@ pub(crate) use openraft::{
 use bytes::Bytes;
 use futures::FutureExt;
 use openraft::{
-    AnyError, SnapshotPolicy, alias,
-    error::{RPCError, Unreachable},
+    AnyError, Config, ConfigError, SnapshotPolicy, alias,
+    error::{RPCError, RaftError, Unreachable},
     impls::leader_id_adv,
     vote::RaftLeaderId,
 };
 use std::{
     collections::{BTreeMap, BTreeSet},
     fmt,
-    sync::Arc,
+    sync::{Arc, LazyLock},
 };
 
 /// The runtime of all groups: tokio, with randomness from a seed in a task-local.
@@ -53,16 +53,16 @@ pub async fn scope<F: Future>(seed: u64, future: F) -> F::Output {
 
 /// Starts a group. It must run within [`scope`].
 pub(crate) async fn start(
-    config: Arc<Config>,
     network: network::Network,
     log: log::GroupLog,
     machine: machine::Machine,
-) -> Result<(Raft, Proposer), Fatal> {
+) -> Result<(Raft, Proposer), RaftError<Types, ConfigError>> {
+    log.forget_leader();
     runtime::in_one_task(
         network.pace.first_slot(),
         Box::pin(async {
             let pace = network.pace.clone();
-            let raft = Raft::new(network.from_replica.0, config, network, log, machine).await?;
+            let raft = Raft::new(network.from_replica.0, CONFIG.clone(), network, log, machine).await?;
             Ok((raft.clone(), proposer::start(raft, pace)))
         }),
     )
@@ -74,6 +74,22 @@ pub(crate) fn send_heartbeat(raft: &Raft) {
     if raft.is_leader() {
         drop(tokio::task::unconstrained(raft.trigger().heartbeat()).now_or_never());
     }
+}
+
+/// Starts or stops a group's own heartbeats and elections.
+pub(crate) fn set_timers(raft: &Raft, timers: Timers) {
+    let (config, run) = (raft.runtime_config(), timers == Timers::Running);
+    // Setting them wakes the group, also if nothing changes.
+    if config.is_tick_enabled() != run {
+        config.tick(run);
+        config.elect(run);
+    }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Timers {
+    Running,
+    Stopped,
 }
 
 fn unreachable(why: impl std::fmt::Display) -> RPCError<Types> {
@@ -129,7 +145,8 @@ pub type Vote = alias::VoteOf<Types>;
 pub type Entry = alias::EntryOf<Types>;
 pub type Membership = openraft::Membership<u64, Member>;
 pub type StoredMembership = alias::StoredMembershipOf<Types>;
-pub type Config = openraft::Config;
+/// The last entry that a follower has accepted from an append, or why it has not.
+pub type Appended = openraft::raft::AppendResult<Types>;
 pub type Fatal = openraft::error::Fatal<Types>;
 pub type Metrics = openraft::RaftMetrics<Types>;
 
@@ -184,12 +201,9 @@ pub const ELECTION_MIN_MS: u64 = 1_200;
 pub const ELECTION_MAX_MS: u64 = 2_000;
 /// Entries in one append message.
 const PAYLOAD_ENTRIES_MAX: u64 = 128;
-/// A group's task writes to its own channel of notifications, and hangs for ever if that is full. A timer adds four a second
-/// while the task waits for the disk, so this outlasts a sync of four hours. Unused places take no memory.
-const NOTIFICATIONS_MAX: u64 = 65_536;
 
 /// The configuration of every group.
-pub fn config() -> Arc<Config> {
+static CONFIG: LazyLock<Arc<Config>> = LazyLock::new(|| {
     let config = Config {
         cluster_name: "meridian".to_owned(),
         heartbeat_interval: HEARTBEAT_MS - HEARTBEAT_SLACK_MS,
@@ -200,12 +214,11 @@ pub fn config() -> Arc<Config> {
         snapshot_policy: SnapshotPolicy::Never,
         max_in_snapshot_log_to_keep: u64::MAX,
         api_channel_size: Some(1024),
-        notification_channel_size: Some(NOTIFICATIONS_MAX),
         state_machine_channel_size: Some(256),
         enable_pre_vote: Some(true),
         enable_leader_restore: Some(false),
-        backoff: "20ms 50ms 100ms 200ms ...200ms".to_owned(),
+        backoff: Some("20ms 50ms 100ms 200ms ...200ms".to_owned()),
         ..Config::default()
     };
     Arc::new(config.validate().expect("constants that fit together"))
-}
+});

@@ -4,8 +4,8 @@
 //! once before it returns, so that the order of the connection is the order of the group.
 
 use super::{
-    Member, Raft, Types, Vote,
-    appends::{Answer, Appends},
+    Appended, Member, Raft, Types, Vote, WatchReceiver,
+    appends::{Answer, Appends, last_of},
     codec,
     codec::kind,
     pace::Pace,
@@ -22,8 +22,8 @@ use openraft::{
     error::{RPCError, ReplicationClosed, StreamingError, Unreachable},
     network::RPCOption,
     raft::{
-        AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest,
-        TransferLeaderResponse, VoteRequest, VoteResponse,
+        AppendEntriesRequest, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse, VoteRequest,
+        VoteResponse,
     },
 };
 use proto::TrafficClass;
@@ -146,9 +146,9 @@ impl RaftNetworkV2<Types> for Peer {
         &mut self,
         r: AppendEntriesRequest<Types>,
         option: RPCOption,
-    ) -> Result<AppendEntriesResponse<Types>, RPCError<Types>> {
+    ) -> Result<Appended, RPCError<Types>> {
         let answer = within(option.hard_ttl(), self.append(&r)).await?;
-        codec::decode_append_reply(answer).map_err(unreachable)
+        codec::decode_append_reply(answer, r.prev_log_id, last_of(&r)).map_err(unreachable)
     }
     fn stream_append<'s, S>(
         &'s mut self,
@@ -244,14 +244,16 @@ pub fn receive(raft: Raft, kind: u8, payload: Bytes) -> BoxFuture<'static, Resul
             kind::APPEND => {
                 let r = codec::decode_append(payload).map_err(refused)?;
                 check_append(&r)?;
-                raft.append_entries(r).await.map(|a| codec::encode_append_reply(&a)).map_err(refused)
+                let last = last_of(&r);
+                raft.append_entries(r).await.map(|a| codec::encode_append_reply(&a, last)).map_err(refused)
             }
             kind::VOTE => {
-                let r = codec::decode_vote_request(payload).map_err(refused)?;
+                let own = raft.metrics().borrow_watched().vote;
+                let r = codec::decode_vote_request(payload, Some(own)).map_err(refused)?;
                 raft.vote(r).await.map(|a| codec::encode_vote_reply(&a)).map_err(refused)
             }
             kind::PRE_VOTE => {
-                let r = codec::decode_vote_request(payload).map_err(refused)?;
+                let r = codec::decode_vote_request(payload, None).map_err(refused)?;
                 raft.pre_vote(r).await.map(|a| codec::encode_vote_reply(&a)).map_err(refused)
             }
             kind::TRANSFER => {

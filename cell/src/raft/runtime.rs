@@ -94,6 +94,17 @@ async fn drive() {
     .await;
 }
 
+/// The cell's first tick at or after `due`. What is due already, or outside a group, is not put off.
+fn next_tick(due: Instant) -> Instant {
+    match FIRST_TICK.try_with(|first| *first) {
+        Ok(first) if due > Instant::now() => {
+            let after_ns = (due - first).as_nanos().next_multiple_of(TICK.as_nanos());
+            first + Duration::from_nanos(after_ns as u64)
+        }
+        _ => due,
+    }
+}
+
 /// Why a task has no result.
 #[derive(Debug, thiserror::Error)]
 pub enum JoinError {
@@ -139,27 +150,20 @@ impl AsyncRuntime for GroupRuntime {
         TokioRuntime::sleep(duration)
     }
 
-    /// openraft calls it for its next tick, and for a pause of a microsecond between two syncs.
     fn sleep_until(deadline: Self::Instant) -> Self::Sleep {
-        let mut sleep = TokioRuntime::sleep_until(deadline);
-        if sleep.deadline() > Instant::now() + Duration::from_micros(1)
-            && let Ok(first) = FIRST_TICK.try_with(|first| *first)
-        {
-            let after_ns = (sleep.deadline() - first).as_nanos().next_multiple_of(TICK.as_nanos());
-            sleep = tokio::time::sleep_until(first + Duration::from_nanos(after_ns as u64));
-        }
-        sleep
+        TokioRuntime::sleep_until(deadline)
     }
 
     fn timeout<R, F: Future<Output = R> + OptionalSend>(after: Duration, future: F) -> Self::Timeout<R, F> {
         TokioRuntime::timeout(after, future)
     }
 
+    /// openraft calls it to wait for its next heartbeat or election.
     fn timeout_at<R, F: Future<Output = R> + OptionalSend>(
         at: Self::Instant,
         future: F,
     ) -> Self::Timeout<R, F> {
-        TokioRuntime::timeout_at(at, future)
+        tokio::time::timeout_at(next_tick(TokioRuntime::sleep_until(at).deadline()), future)
     }
 
     fn is_panic(error: &JoinError) -> bool {

@@ -160,7 +160,7 @@ impl Replica {
     }
 
     /// Checks that `range` is still what is wanted, and that this leader has committed an entry of its own. Before that, a former
-    /// leader may hold other voters in its log and win with them: openraft 0.10.0-alpha.37 does not wait by itself.
+    /// leader may hold other voters in its log and win with them.
     fn may_change_group(&self, raft: &Raft, range: &RangeDescriptor) -> Result<(), KvError> {
         if !has_applied_own_entry(&raft.metrics().borrow_watched()) {
             return Err(KvError::unavailable("the leader has committed nothing yet"));
@@ -172,7 +172,7 @@ impl Replica {
     }
 
     /// Whether a third voter could win an election at once, should `heir` die during a handover. The old leader of a handover
-    /// never stands again. A group without a third voter has nothing to wait for.
+    /// stands again only after a timeout. A group without a third voter has nothing to wait for.
     pub(super) fn has_stand_in(&self, metrics: &Metrics, heir: StoreId) -> bool {
         let range = self.descriptor();
         let is_third =

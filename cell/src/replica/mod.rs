@@ -79,7 +79,6 @@ pub struct Shared {
     pub log: Arc<dyn LogStore>,
     pub clock: Arc<runtime::Clock>,
     pub transport: Arc<dyn PeerTransport>,
-    pub raft_config: Arc<raft::Config>,
     pub network_counters: Arc<NetworkCounters>,
     pub counters: Counters,
     /// Leases that start up to the greatest clock offset after it may be from before this process: they are not used.
@@ -197,7 +196,6 @@ impl Shared {
             log,
             clock,
             transport,
-            raft_config: raft::config(),
             network_counters: Arc::default(),
             counters: Counters::default(),
             process_start,
@@ -404,8 +402,7 @@ impl Replica {
             let source: Weak<dyn SnapshotSource> = Arc::downgrade(&(self.clone() as Arc<dyn SnapshotSource>));
             drop(self.network.snapshots.set(source));
 
-            let new =
-                raft::start(self.shared.raft_config.clone(), self.network.clone(), self.log.clone(), machine);
+            let new = raft::start(self.network.clone(), self.log.clone(), machine);
             let (raft, proposer) =
                 raft::scope(self.shared.next_seed(), new).await.map_err(io::Error::other)?;
             *self.proposer.write() = Some(proposer);

@@ -66,16 +66,10 @@ impl Replica {
 
         self.hear_leader();
         self.note_need();
-        let woke = Instant::now();
-        *self.sleep.woke.lock() = Some(woke);
+        *self.sleep.woke.lock() = Some(Instant::now());
         self.end_sleep();
         if let Err(error) = self.start_group().await {
             return self.set_fault(format!("range {} does not wake: {error}", self.range_id));
-        }
-
-        // openraft honours the former leader until the clock has moved, and virtual time moves only while tasks wait.
-        if woke.elapsed().is_zero() {
-            tokio::time::sleep(Duration::from_millis(1)).await;
         }
 
         self.shared.counters.wakes.fetch_add(1, Ordering::Relaxed);
@@ -93,7 +87,7 @@ impl Replica {
         self.sleep.woke.lock().is_some_and(|at| at.elapsed() < ELECT_EVERY)
     }
 
-    /// The replica id of the group's leader. The stored vote of a woken replica names one that has stopped leading.
+    /// The replica id of the group's leader. A late message can name one to a woken replica that has stopped leading.
     pub(super) fn leader(&self) -> Option<u64> {
         let ended = self.sleep.rest.lock().as_ref().map(|rest| *rest.at.committed_leader_id());
         let Metrics { current_leader, vote, .. } = *self.raft()?.metrics().borrow_watched();
@@ -147,7 +141,7 @@ impl Replica {
                 Ok(append) if append.vote.leader_id == *last.committed_leader_id() => None,
                 _ => Some(Role::Follower),
             },
-            kind::PRE_VOTE | kind::VOTE => match codec::decode_vote_request(payload) {
+            kind::PRE_VOTE | kind::VOTE => match codec::decode_vote_request(payload, None) {
                 // That candidate cannot win, and needs a leader to catch up.
                 Ok(candidate) if candidate.last_log_id < Some(last) => Some(Role::Candidate),
                 _ => Some(Role::Follower),

@@ -173,7 +173,6 @@ impl CellPolicies for Settings {
             evaluator: executors(config.clock.clone(), config.sender.clone(), self.faults.clone()),
             seed: self.seed,
             persist_every: PERSIST_EVERY,
-            raft: crate::planted::raft_config(&self.faults),
             purge_entries_min: PURGE_ENTRIES_MIN,
             collect_after: self.collect_after,
             collect_every: COLLECT_EVERY,

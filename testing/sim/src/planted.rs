@@ -1,8 +1,6 @@
 //! Faults that a run puts in on purpose, one at a time, to show that the simulator finds them.
 
 use crate::cluster::Cluster;
-use cell::{faults::Faults, raft};
-use std::sync::Arc;
 
 /// What is done wrongly. `cell::faults` describes those that lie in a cell.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -18,7 +16,6 @@ pub enum Planted {
     WriteBlocksBlindly,
     RepeatWithoutTimestamp,
     SkipWithoutAsking,
-    FewNotifications,
     VoteAlone,
     TallyFirstPart,
     AskWithoutRefusing,
@@ -48,7 +45,6 @@ impl Planted {
             Planted::WriteBlocksBlindly => faults.set_write_blocks_blindly(true),
             Planted::RepeatWithoutTimestamp => faults.set_repeat_without_timestamp(true),
             Planted::SkipWithoutAsking => faults.set_skip_without_asking(true),
-            Planted::FewNotifications => faults.set_few_notifications(true),
             Planted::VoteAlone => faults.set_vote_alone(true),
             Planted::TallyFirstPart => faults.set_tally_first_part(true),
             Planted::AskWithoutRefusing => faults.set_ask_without_refusing(true),
@@ -75,13 +71,4 @@ impl Planted {
             _ => {}
         }
     }
-}
-
-/// The product's settings of Raft groups, unless a fault is planted in them.
-pub fn raft_config(faults: &Faults) -> Arc<raft::Config> {
-    let mut config = raft::config();
-    if faults.few_notifications() {
-        Arc::make_mut(&mut config).notification_channel_size = Some(400);
-    }
-    config
 }

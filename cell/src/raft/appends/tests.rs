@@ -5,7 +5,6 @@ use crate::raft::{
     Entry, EntryPayload, Member, Membership, Vote, log_id,
     pace::{LAG, SLOT},
 };
-use openraft::raft::AppendEntriesResponse;
 use rand::{RngExt, SeedableRng, rngs::SmallRng};
 use std::collections::BTreeMap;
 use tokio::{sync::mpsc, time::sleep};
@@ -90,7 +89,7 @@ fn follow(shared: Arc<Mutex<Seen>>, request: &Request, answers_after: Duration) 
         sleep(answers_after).await;
         let mut seen = shared.lock();
         seen.answered = seen.answered.max(last);
-        Ok(codec::encode_append_reply(&AppendEntriesResponse::Success))
+        Ok(codec::encode_append_reply(&Ok(None), None))
     })
 }
 

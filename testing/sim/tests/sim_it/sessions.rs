@@ -129,11 +129,6 @@ fn finds_a_cursor_that_sees_later_writes() {
 }
 
 #[test]
-fn finds_groups_that_hang_after_a_long_sync() {
-    assert_found(Planted::FewNotifications, Mix::Queue, Strain::HungDisks, &["no recovery"]);
-}
-
-#[test]
 fn finds_the_faults_of_staged_commits() {
     for planted in
         [Planted::VoteAlone, Planted::TallyFirstPart, Planted::AskWithoutRefusing, Planted::TrustLocks]
