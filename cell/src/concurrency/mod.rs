@@ -7,6 +7,7 @@ pub mod lock_runs;
 pub mod stored_locks;
 pub mod lock_table;
 pub mod pusher;
+pub mod reserves;
 pub mod timestamp_cache;
 pub mod tracker;
 pub mod waits;
@@ -16,6 +17,7 @@ use latches::Latches;
 use lock_table::LockTable;
 use parking_lot::Mutex;
 pub use pusher::{Push, Pusher, SenderPusher};
+use reserves::Reserves;
 use std::{sync::Arc, time::Duration};
 use timestamp_cache::TimestampCache;
 use tokio::time::Instant;
@@ -32,6 +34,7 @@ pub struct Concurrency {
     latches: Arc<Latches>,
     locks: Arc<LockTable>,
     waits: Waits,
+    reserves: Reserves,
     timestamps: Mutex<TimestampCache>,
     /// Up to when keys were found to have a value. Only deletions are moved above these reads.
     presences: Mutex<TimestampCache>,
@@ -47,6 +50,7 @@ impl Concurrency {
             latches: Arc::new(Latches::default()),
             locks: Arc::new(LockTable::default()),
             waits: Waits::default(),
+            reserves: Reserves::default(),
             timestamps: Mutex::new(TimestampCache::new(Timestamp::ZERO)),
             presences: Mutex::new(TimestampCache::new(Timestamp::ZERO)),
             tracker: Arc::new(Tracker::default()),
@@ -92,6 +96,7 @@ impl Concurrency {
         right.tracker.restore(closed);
         right.timestamps.lock().reset(split.read_summary);
         self.locks.split_off(&split.right.span.start, &right.locks);
+        self.reserves.split_off(&split.right.span.start, &right.reserves);
         *right.locks_from.lock() = self.locks_from();
         right
     }
@@ -119,6 +124,9 @@ impl Concurrency {
     }
     pub(crate) fn waits(&self) -> &Waits {
         &self.waits
+    }
+    pub(crate) fn reserves(&self) -> &Reserves {
+        &self.reserves
     }
     pub(crate) fn timestamps(&self) -> &Mutex<TimestampCache> {
         &self.timestamps

@@ -20,6 +20,7 @@ mod stored_locks;
 pub mod record;
 mod resolve;
 mod write;
+mod draw;
 mod write_block;
 mod conclude;
 mod stage;
@@ -28,6 +29,7 @@ use crate::{
     concurrency::{
         lock_runs::SortedKeys,
         lock_table::{Asker, LockTable, Want},
+        reserves::{Reserve, Reserves},
         waits::Waits,
     },
     faults::Faults,
@@ -73,6 +75,7 @@ pub struct Input<'a> {
     pub locks: &'a LockTable,
     pub asker: Asker,
     pub waits: &'a Waits,
+    pub reserves: &'a Reserves,
     pub faults: &'a Faults,
     pub info: &'a dyn Fn() -> RangeInfoReply,
 }
@@ -124,6 +127,8 @@ pub struct Evaluation {
     pub adds_data: bool,
     /// Reads below it are refused once the effect is applied.
     pub collect_below: Option<Timestamp>,
+    /// What the leaseholder knows of a counter once the effect is applied.
+    pub reserve: Option<(Key, Reserve)>,
 }
 
 /// Why a batch has no outcome.
@@ -311,6 +316,7 @@ impl<'a> Evaluator<'a> {
             Request::LockRows(r) => self.lock_rows(r),
             Request::WriteBlock(r) => self.write_block(index, r),
             Request::Increment(r) => self.increment(index, r),
+            Request::Draw(r) => self.draw(index, r),
             Request::EndTxn(r) if r.one_phase && r.status == TxnStatus::Committed as i32 => {
                 self.end_one_phase(r)
             }

@@ -170,6 +170,7 @@ impl Executor {
             locks: self.concurrency.locks(),
             asker: passage.asker,
             waits: self.concurrency.waits(),
+            reserves: self.concurrency.reserves(),
             faults: &self.faults,
             info: &|| self.replica.range_info(),
         })

@@ -36,6 +36,7 @@ impl Executor {
             locks,
             adds_data,
             collect_below,
+            reserve,
             ..
         } = evaluation;
         match self.replica.admit_write() {
@@ -63,6 +64,9 @@ impl Executor {
             let fate = replica.propose(&under, proposal).await;
             if fate.is_ok() {
                 apply_locks(concurrency.locks(), &locks, txn.as_ref());
+                if let Some((key, reserve)) = reserve {
+                    concurrency.reserves().set(&key, reserve);
+                }
                 if let Err(why) = invariants::above_closed(&*replica, &under, rows_at) {
                     replica.assertion_failed(why);
                 }

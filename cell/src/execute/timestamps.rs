@@ -54,6 +54,7 @@ impl Executor {
                     Request::Delete(r) => &r.key,
                     Request::ConditionalPut(r) => &r.key,
                     Request::Increment(r) => &r.key,
+                    Request::Draw(r) => &r.key,
                     _ => continue,
                 };
                 if self.faults.write_below_own_read()
@@ -130,6 +131,7 @@ impl Executor {
                     | Request::Delete(_)
                     | Request::ConditionalPut(_)
                     | Request::Increment(_)
+                    | Request::Draw(_)
                     | Request::WriteBlock(_)
             )
         })

@@ -3,6 +3,7 @@
 use crate::concurrency::latches::Access;
 use kv::{
     BatchRequest, KEY_BYTES_MAX, KvError, RangeDescriptor, Request, Span, VALUE_BYTES_MAX, WIRE_VERSION,
+    draw::{Draw, DrawKind},
     error::RangeMismatch,
     ingest::INGEST_BYTES_MAX,
     mvcc::LockStrength,
@@ -51,8 +52,24 @@ pub fn validate(batch: &BatchRequest) -> Result<(), KvError> {
         if let Request::Ingest(block) = request {
             validate_block(batch, block)?;
         }
+        if let Request::Draw(draw) = request {
+            validate_draw(batch, draw)?;
+        }
     }
     Ok(())
+}
+
+fn validate_draw(batch: &BatchRequest, draw: &Draw) -> Result<(), KvError> {
+    if batch.requests.len() != 1 || batch.header.txn.is_some() || !batch.header.timestamp.is_zero() {
+        return Err(KvError::invalid("a draw goes alone, without a transaction and without a timestamp"));
+    }
+    match DrawKind::try_from(draw.kind) {
+        Ok(DrawKind::Take | DrawKind::GiveBack) if draw.series.increment == 0 => {
+            Err(KvError::invalid("a draw with the increment 0"))
+        }
+        Ok(_) => Ok(()),
+        Err(_) => Err(KvError::invalid(format!("draw of kind {}", draw.kind))),
+    }
 }
 
 fn validate_block(batch: &BatchRequest, block: &Ingest) -> Result<(), KvError> {
@@ -113,6 +130,7 @@ fn validate_request(request: &Request) -> Result<(), KvError> {
         Request::Delete(r) => (&r.key, None),
         Request::ConditionalPut(r) => (&r.key, None),
         Request::Increment(r) => (&r.key, None),
+        Request::Draw(r) => (&r.key, None),
         Request::Scan(r) => (&r.span.start, Some(&r.span.end)),
         Request::Refresh(r) => (&r.span.start, Some(&r.span.end)),
         Request::ResolveIntent(r) => (&r.span.start, Some(&r.span.end)),

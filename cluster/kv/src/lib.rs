@@ -18,6 +18,7 @@ pub mod key;
 pub mod lease;
 pub mod mvcc;
 pub mod outline;
+pub mod draw;
 pub mod reply;
 pub mod program;
 pub mod request;

@@ -2,6 +2,7 @@
 
 use crate::{
     Bytes, CellDescriptor, ClockTimestamp, Key, Lease, RangeDescriptor, Span, Timestamp, Txn,
+    draw::Drawn,
     staged::Vote,
     task::TaskReply,
     transaction::{SequenceRange, TxnStatus},
@@ -32,7 +33,7 @@ pub struct BatchReply {
 /// One reply, as prost wants a oneof to be wrapped.
 #[derive(Clone, PartialEq, Eq, Hash, prost::Message)]
 pub struct ReplyUnion {
-    #[prost(oneof = "Reply", tags = "1,2,3,4,5,6,7,8,9,45,240")]
+    #[prost(oneof = "Reply", tags = "1,2,3,4,5,6,7,8,9,45,240,270")]
     pub reply: Option<Reply>,
 }
 
@@ -62,6 +63,8 @@ pub enum Reply {
     Task(TaskReply),
     #[prost(message, tag = "240")]
     Vote(Vote),
+    #[prost(message, tag = "270")]
+    Drawn(Drawn),
 }
 
 #[derive(Clone, PartialEq, Eq, Hash, prost::Message)]

@@ -3,6 +3,7 @@
 use crate::{
     Bytes, ClockTimestamp, Key, Span, Timestamp, Txn,
     descriptor::ReplicaChange,
+    draw::Draw,
     mvcc::LockStrength,
     program::Program,
     staged::{Conclude, Stage, Step},
@@ -147,7 +148,7 @@ pub struct BatchRequest {
 pub struct RequestUnion {
     #[prost(
         oneof = "Request",
-        tags = "1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,40,45,240,241,250,251"
+        tags = "1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,40,45,240,241,250,251,270"
     )]
     pub request: Option<Request>,
 }
@@ -207,6 +208,8 @@ pub enum Request {
     Stage(Stage),
     #[prost(message, tag = "241")]
     Conclude(Conclude),
+    #[prost(message, tag = "270")]
+    Draw(Draw),
 }
 
 /// Reads one key; with `lock`, locks it first (also if it is absent).
@@ -556,6 +559,7 @@ impl Request {
             Request::Delete(r) => Span::point(r.key.clone()),
             Request::ConditionalPut(r) => Span::point(r.key.clone()),
             Request::Increment(r) => Span::point(r.key.clone()),
+            Request::Draw(r) => Span::point(r.key.clone()),
             Request::Refresh(r) => r.span.clone(),
             Request::EndTxn(r) => Span::point(r.record_key.clone()),
             Request::Stage(r) => Span::point(r.key.clone()),
@@ -609,6 +613,7 @@ impl Request {
             | Request::LockRows(_)
             | Request::ConditionalPut(_)
             | Request::Increment(_)
+            | Request::Draw(_)
             | Request::EndTxn(_)
             | Request::Stage(_)
             | Request::HeartbeatTxn(_)

@@ -34,6 +34,8 @@ pub(crate) struct Services {
     pub large_buffers: Arc<tokio::sync::Semaphore>,
     /// See `Db::allow_fast_writes`.
     pub fast_writes: std::sync::atomic::AtomicBool,
+    /// See `Db::allow_draws`.
+    pub draws: std::sync::atomic::AtomicBool,
 }
 
 /// How often one request may move the read timestamp before the transaction must restart.

@@ -65,6 +65,7 @@ impl Db {
                 large_buffers: Arc::new(tokio::sync::Semaphore::new(crate::flush::LARGE_BUFFERS_MAX)),
                 lock_holders: Arc::default(),
                 fast_writes: Default::default(),
+                draws: Default::default(),
             }),
         }
     }
@@ -308,7 +309,7 @@ impl Db {
             ..Default::default()
         }
     }
-    async fn single(&self, request: Request) -> Result<Reply, TxnError> {
+    pub(crate) async fn single(&self, request: Request) -> Result<Reply, TxnError> {
         let mut reply = self.send_single(self.header(), vec![request]).await?;
         reply.replies.pop().and_then(|r| r.reply).ok_or_else(wrong_reply)
     }
@@ -323,7 +324,7 @@ impl Db {
             match self.services.sender.send(BatchRequest::new(header.clone(), requests.clone())).await {
                 Ok(reply) => {
                     // As with the commit of a transaction. A counter is read at its newest value, whenever that is.
-                    if !requests.iter().all(|r| matches!(r, Request::Increment(_))) {
+                    if !requests.iter().all(|r| matches!(r, Request::Increment(_) | Request::Draw(_))) {
                         self.services.clock.reach(reply.timestamp).await;
                     }
                     return Ok(reply);
@@ -346,6 +347,6 @@ impl Db {
     }
 }
 
-fn wrong_reply() -> TxnError {
+pub(crate) fn wrong_reply() -> TxnError {
     KvError::bug("the reply does not fit the request").into()
 }

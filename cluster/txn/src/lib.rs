@@ -33,6 +33,7 @@ mod commit;
 mod coordinator;
 mod db;
 mod deferred;
+mod draw;
 pub mod error;
 mod flush;
 mod footprint;
@@ -63,6 +64,7 @@ mod write;
 
 pub use commit::CommitInfo;
 pub use db::{Db, DbOptions};
+pub use draw::{Counter, Taken};
 pub use error::{TxnError, TxnErrorKind};
 pub use flush::BlockLimits;
 pub use lock::LockRequest;

@@ -39,6 +39,7 @@ pub fn plain_bounds(request: &Request) -> Option<(&[u8], &[u8])> {
         Request::Put(r) => Some((&r.key, &[])),
         Request::Delete(r) => Some((&r.key, &[])),
         Request::ConditionalPut(r) => Some((&r.key, &[])),
+        Request::Draw(r) => Some((&r.key, &[])),
         Request::Scan(r) => Some((&r.span.start, &r.span.end)),
         Request::Refresh(r) => Some((&r.span.start, &r.span.end)),
         Request::ResolveIntent(r) => Some((&r.span.start, &r.span.end)),

@@ -522,6 +522,7 @@ impl Eval<'_> {
             }
             Request::Ingest(_)
             | Request::Collect(_)
+            | Request::Draw(_)
             | Request::Stage(_)
             | Request::Conclude(_)
             | Request::WriteBlock(_)

@@ -1,0 +1,103 @@
+//! Draw: hands out the values of a counter, from memory where its stored value lies ahead.
+//!
+//! A counter that is drawn from now and then stores each value, so that a new leaseholder leaves no gap. One that is written in
+//! quick succession stores ahead, twice as far with each write.
+
+use super::{Evaluator, Stop};
+use crate::{concurrency::reserves::Reserve, mvcc::write::KeyState};
+use kv::{
+    Bytes, Reply,
+    draw::{Draw, DrawKind},
+    mvcc::LockStrength::NoKeyUpdate,
+    reply::{DoneReply, GetReply},
+};
+
+/// A write that comes within this time after the one before is quick.
+const QUICK_NS: u64 = 1_000_000_000;
+/// Quick writes in a row that store nothing ahead.
+const EXACT_WRITES_MAX: u32 = 16;
+
+impl Evaluator<'_> {
+    pub(super) fn draw(&mut self, index: usize, r: &Draw) -> Result<Reply, Stop> {
+        let state = self.load(index, &r.key, NoKeyUpdate)?;
+        let stored = state.value_before(&self.read_at(true), 0).map_err(|e| self.stop(e, NoKeyUpdate))?;
+        let reserve = state.newest().and_then(|(at, _)| self.input.reserves.get(&r.key, *at));
+        let exact = reserve.map(|reserve| encoded(reserve.last)).or(stored);
+
+        match r.kind() {
+            DrawKind::Take => return self.take_values(r, state, reserve, exact),
+            DrawKind::GiveBack => {
+                self.give_values_back(r, state, reserve)?;
+                return Ok(Reply::Done(DoneReply::default()));
+            }
+            DrawKind::Look => {}
+            DrawKind::Settle => {
+                if let Some(reserve) = reserve.filter(|reserve| reserve.last != reserve.bound) {
+                    self.store_counter(r, state, Reserve { bound: reserve.last, ..reserve })?;
+                }
+            }
+        }
+        Ok(Reply::Get(GetReply { value: exact, skipped: false }))
+    }
+
+    fn take_values(
+        &mut self,
+        r: &Draw,
+        state: KeyState,
+        reserve: Option<Reserve>,
+        exact: Option<Bytes>,
+    ) -> Result<Reply, Stop> {
+        let drawn = r.series.take(r.series.next_after(exact.as_deref()), r.count);
+        let Some(further) = drawn.count.checked_sub(1) else { return Ok(Reply::Drawn(drawn)) };
+        let (last, taker) = (r.series.advance(drawn.first, further), Some(r.id));
+
+        if let Some(reserve) = reserve.filter(|reserve| lies_within(r, reserve.last, last, reserve.bound)) {
+            self.input.reserves.set(&r.key, Reserve { last, taker, ..reserve });
+            return Ok(Reply::Drawn(drawn));
+        }
+
+        let quick = reserve.filter(|reserve| self.input.now < reserve.version.add_ns(QUICK_NS));
+        let quick_writes = quick.map_or(0, |reserve| reserve.quick_writes.saturating_add(1));
+        let bound = r.series.advance(last, ahead(r, quick_writes));
+        let version = self.input.write_ts;
+        self.store_counter(r, state, Reserve { version, bound, last, taker, quick_writes })?;
+        Ok(Reply::Drawn(drawn))
+    }
+
+    fn give_values_back(&mut self, r: &Draw, state: KeyState, reserve: Option<Reserve>) -> Result<(), Stop> {
+        let unmoved = reserve.filter(|reserve| reserve.taker == Some(r.id) && reserve.last == r.last);
+        let last = i128::from(r.last) - i128::from(r.count) * i128::from(r.series.increment);
+        let (Some(reserve), Ok(last)) = (unmoved, i64::try_from(last)) else { return Ok(()) };
+
+        let returned = Reserve { last, taker: None, ..reserve };
+        let bound = r.series.advance(last, ahead(r, reserve.quick_writes));
+        if lies_within(r, last, reserve.bound, bound) {
+            self.input.reserves.set(&r.key, returned);
+            return Ok(());
+        }
+        self.store_counter(r, state, Reserve { bound, ..returned })
+    }
+
+    /// Writes the reserve's bound. The reserve counts once that is applied.
+    fn store_counter(&mut self, r: &Draw, state: KeyState, reserve: Reserve) -> Result<(), Stop> {
+        self.store(&r.key, state, Some(encoded(reserve.bound)), 0)?;
+        self.out.reserve = Some((r.key.clone(), Reserve { version: self.input.write_ts, ..reserve }));
+        Ok(())
+    }
+}
+
+/// Whether `value` comes after `after` in the series, and not after `bound`.
+fn lies_within(r: &Draw, after: i64, value: i64, bound: i64) -> bool {
+    if r.series.increment > 0 { after < value && value <= bound } else { after > value && value >= bound }
+}
+
+/// How many values a write stores ahead.
+fn ahead(r: &Draw, quick_writes: u32) -> u32 {
+    quick_writes
+        .checked_sub(EXACT_WRITES_MAX)
+        .map_or(0, |doublings| 2u32.saturating_pow(doublings).min(r.ahead_max))
+}
+
+fn encoded(value: i64) -> Bytes {
+    Bytes::copy_from_slice(&value.to_be_bytes())
+}
