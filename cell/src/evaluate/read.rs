@@ -91,7 +91,7 @@ impl<'a> Evaluator<'a> {
         };
 
         self.out.reads.push(kv::Span::point(r.key.clone()));
-        if strength != LockStrength::None {
+        if strength != LockStrength::None && !(self.input.header.locks_only_absent && value.is_some()) {
             self.out.locks.push(LockChange::Locked(r.key.clone(), strength));
         }
         if let Some(value) = &value {

@@ -110,6 +110,10 @@ pub struct Header {
     /// version. The sender counts up with each rollback to a savepoint. Since release 0.6.
     #[prost(uint32, tag = "460")]
     pub lock_generation: u32,
+    /// A locking `Get` waits for the locks of others as ever, but takes its own only if the key has no value. Cells before 0.9
+    /// lock either way.
+    #[prost(bool, tag = "470")]
+    pub locks_only_absent: bool,
 }
 
 /// Columns of a table.

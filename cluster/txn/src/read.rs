@@ -98,6 +98,8 @@ pub(crate) struct BatchLimits {
     pub values: Values,
     /// So many requests at its end only lock, and do not count as reads.
     pub untracked: usize,
+    /// See `Header::locks_only_absent`.
+    pub locks_only_absent: bool,
 }
 
 impl Coordinator {
@@ -253,7 +255,7 @@ impl Coordinator {
         let ScanOptions { reverse, lock, wait, skips_newer, keys_max, bytes_max, values } = options;
         let lock = self.state.lock().strength(lock);
         let requests = spans.into_iter().map(|span| Request::Scan(Scan { span, reverse, lock: lock as i32 }));
-        let limits = BatchLimits { skips_newer, keys_max, bytes_max, values, untracked: 0 };
+        let limits = BatchLimits { skips_newer, keys_max, bytes_max, values, ..BatchLimits::default() };
 
         let reply = self.read(requests.collect(), limits, lock != LockStrength::None, wait, view).await?;
         let pages = reply.replies.into_iter().map(|r| match r.reply {
@@ -268,7 +270,7 @@ impl Coordinator {
     /// Sends reads until they are answered at the read timestamp, and notes what they have read and locked.
     pub async fn read(
         self: &Arc<Self>,
-        requests: Vec<Request>,
+        mut requests: Vec<Request>,
         limits: BatchLimits,
         locking: bool,
         wait: WaitPolicy,
@@ -289,7 +291,6 @@ impl Coordinator {
             return Box::pin(self.read_snapshot(reads, snapshot)).await;
         }
 
-        let keys = || requests.iter().map(|r| r.span().start).collect::<Vec<Key>>();
         for _ in 0..REFRESHES_MAX {
             let error = {
                 // Checks go out side by side, and move the read timestamp without a refresh anyway.
@@ -305,19 +306,22 @@ impl Coordinator {
                 };
                 if locking {
                     self.start_heartbeat();
-                    self.confirm_alive(keys).await?;
+                    self.confirm_alive(|| start_keys(&requests)).await?;
                 }
                 let generation = header.lock_generation;
                 match self.send(header, requests.clone()).await {
                     Ok(reply) => {
+                        if limits.locks_only_absent {
+                            drop_locks_of_present(&mut requests, &reply);
+                        }
                         if locking {
                             let mut granted = locked_keys(&requests, &reply);
                             granted.retain(|(_, lock)| *lock != LockStrength::None);
                             self.state.lock().note_granted(granted, generation);
                         }
-                        self.track(&requests[..requests.len() - limits.untracked], &reply, wait, view);
+                        self.track(&requests, &limits, &reply, wait, view);
                         if self.state.lock().footprint.has_intents() {
-                            self.confirm_alive(keys).await?;
+                            self.confirm_alive(|| start_keys(&requests)).await?;
                         }
                         return Ok(reply);
                     }
@@ -352,6 +356,7 @@ impl Coordinator {
         }
 
         header.lock_generation = state.store_locks_of(requests, view.basis);
+        header.locks_only_absent = limits.locks_only_absent;
         header.skips_newer = limits.skips_newer;
         header.keys_max = limits.keys_max;
         header.bytes_max = limits.bytes_max;
@@ -360,11 +365,23 @@ impl Coordinator {
     }
 
     /// Keeps what was read, for a refresh.
-    fn track(&self, requests: &[Request], reply: &BatchReply, wait: WaitPolicy, view: View) {
+    fn track(
+        &self,
+        requests: &[Request],
+        limits: &BatchLimits,
+        reply: &BatchReply,
+        wait: WaitPolicy,
+        view: View,
+    ) {
         if self.options.start.is_some() {
             return;
         }
         let state = &mut *self.state.lock();
+        let requests = &requests[..requests.len() - limits.untracked];
+        if view.basis != Basis::Serial && limits.locks_only_absent {
+            // The commit proves nothing of the keys that are there.
+            return state.note_locks(requests, reply, state.read_ts);
+        }
         if view.basis != Basis::Serial {
             return state.track_check(requests, reply, view.basis);
         }
@@ -386,6 +403,21 @@ impl Coordinator {
                 }
                 _ => reads.insert(span),
             }
+        }
+    }
+}
+
+fn start_keys(requests: &[Request]) -> Vec<Key> {
+    requests.iter().map(|request| request.span().start).collect()
+}
+
+/// Makes the requests say which locks were granted under `Header::locks_only_absent`.
+fn drop_locks_of_present(requests: &mut [Request], reply: &BatchReply) {
+    for (request, reply) in requests.iter_mut().zip(&reply.replies) {
+        if let (Request::Get(get), Some(Reply::Get(GetReply { value: Some(_), .. }))) =
+            (request, &reply.reply)
+        {
+            get.lock = LockStrength::None as i32;
         }
     }
 }

@@ -4,6 +4,7 @@ use crate::{
     CommitInfo, TxnError,
     buffer::{BufferedWrite, WriteBuffer},
     footprint::Footprint,
+    given_up::GivenUp,
     sequence::{Savepoint, Sequences},
     settle::Decision,
     task::Tasks,
@@ -84,6 +85,7 @@ pub(crate) struct State {
     pub absences: Vec<Requirement>,
     /// Keys that must have a value then.
     pub required: Vec<Requirement>,
+    pub given_up: GivenUp,
     /// What earlier statements have read, and what the current one has.
     pub reads: SpanSet,
     pub statement_reads: SpanSet,
@@ -131,6 +133,7 @@ impl State {
             buffer: WriteBuffer::default(),
             absences: Vec::new(),
             required: Vec::new(),
+            given_up: GivenUp::default(),
             reads: SpanSet::new(READ_SPANS_BYTES_MAX),
             statement_reads: SpanSet::new(READ_SPANS_BYTES_MAX),
             presences: SpanSet::new(READ_SPANS_BYTES_MAX),
@@ -241,6 +244,7 @@ impl State {
         self.buffer.truncate_after(savepoint.sequence);
         self.absences.retain(|a| a.sequence <= savepoint.sequence);
         self.required.retain(|r| r.sequence <= savepoint.sequence);
+        self.given_up.truncate_after(savepoint.sequence);
         self.sequences.rollback_to(savepoint);
         if matches!(self.phase, Phase::FlushIncomplete) {
             self.phase = Phase::Active;

@@ -260,6 +260,17 @@ impl Transaction {
         let got = self.inner.get_many(keys, strength, WaitPolicy::Block, self.view, Values::None).await?;
         Ok(got.into_iter().map(|g| g.value.is_some()).collect())
     }
+
+    /// Waits for those who have locked the keys, reads what is wanted of their values, and locks the keys that have none. Below
+    /// SERIALIZABLE the others may change at any time.
+    pub fn lock_absent<'a>(
+        &'a self,
+        keys: &'a [Key],
+        values: Values,
+    ) -> BoxFuture<'a, Result<Vec<Option<Bytes>>, TxnError>> {
+        Box::pin(self.inner.lock_absent(keys, values, self.view))
+    }
+
     /// One page of a span of one domicile. Without limits all of it comes in one page (if the server agrees).
     pub fn scan(&self, span: Span, options: ScanOptions) -> BoxFuture<'_, Result<ScanPage, TxnError>> {
         Box::pin(async move { self.inner.scan(span, options, self.view).await })

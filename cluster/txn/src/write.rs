@@ -2,11 +2,11 @@
 
 use crate::{
     TxnError,
-    buffer::{BufferedWrite, Check, WriteBuffer, WriteKind},
+    buffer::{BufferedWrite, Check, WriteKind},
     coordinator::{Coordinator, REFRESHES_MAX},
     flush::Due,
     read::Values,
-    state::Requirement,
+    state::{Requirement, State},
     weak::Basis,
 };
 use kv::{
@@ -28,6 +28,8 @@ const ABSENCES_MAX: usize = 4_000;
 pub enum EntryWrite<'a> {
     Put(&'a [u8]),
     Delete,
+    /// Deletes a key that others may want. They wait for this transaction once the statement has ended.
+    GiveUp,
     /// As `Transaction::insert`, with its tag.
     Insert(&'a [u8], u64),
     /// As `Transaction::insert_new`, with its tag.
@@ -37,7 +39,7 @@ pub enum EntryWrite<'a> {
 impl Coordinator {
     pub async fn write(self: &Arc<Self>, key: Key, kind: WriteKind, tag: u64) -> Result<(), TxnError> {
         let write = |sequence| BufferedWrite { key: key.clone(), kind, sequence, tag };
-        let due = self.buffer(&key, |buffer, sequence| buffer.push(write(sequence)))?;
+        let due = self.buffer(&key, |state, sequence| state.buffer.push(write(sequence)))?;
         self.attend_to(due).await
     }
 
@@ -45,12 +47,17 @@ impl Coordinator {
         let insert = |value| Action::Conditional { value, expected: None };
         let (action, check, tag) = match write {
             EntryWrite::Put(value) => (Action::Put(value), None, 0),
-            EntryWrite::Delete => (Action::Delete, None, 0),
+            EntryWrite::Delete | EntryWrite::GiveUp => (Action::Delete, None, 0),
             EntryWrite::Insert(value, tag) => (insert(value), Some(Check::AtStatementEnd), tag),
             EntryWrite::InsertNew(value, tag) => (insert(value), Some(Check::WhenSent), tag),
         };
 
-        self.buffer(key, |buffer, sequence| {
+        self.buffer(key, |state, sequence| {
+            if matches!(write, EntryWrite::GiveUp) {
+                state.given_up.note(key, sequence);
+            }
+
+            let buffer = &mut state.buffer;
             let write = BlockWrite { key, sequence, action };
             if buffer.is_packed() {
                 return buffer.packed.append(write, check, tag);
@@ -65,7 +72,7 @@ impl Coordinator {
         })
     }
 
-    fn buffer(&self, key: &[u8], push: impl FnOnce(&mut WriteBuffer, u32)) -> Result<Due, TxnError> {
+    fn buffer(&self, key: &[u8], push: impl FnOnce(&mut State, u32)) -> Result<Due, TxnError> {
         if self.is_read_only() {
             return Err(TxnError::ReadOnly);
         }
@@ -73,7 +80,7 @@ impl Coordinator {
         let state = &mut *self.state.lock();
         state.usable()?;
         let sequence = state.sequences.next();
-        push(&mut state.buffer, sequence);
+        push(state, sequence);
         if let Some(weak) = &mut state.weak {
             weak.note_write(key, sequence);
         }
@@ -134,26 +141,40 @@ impl Coordinator {
         let found =
             self.get_at_ranges(&keys, LockStrength::None, WaitPolicy::Block, view, Values::None).await?;
         let taken = open.drain(..).zip(found).find(|(_, reply)| reply.value.is_some());
-        match taken {
-            Some((Requirement { key, tag, .. }, _)) => Err(TxnError::ConditionFailed { tag, key }),
-            None => Ok(()),
+        let Some((Requirement { key, tag, .. }, _)) = taken else { return Ok(()) };
+
+        // An open transaction may have given the key up. If it commits, this read finds the one above outdated, and asks for a restart.
+        if view.basis == Basis::Serial {
+            let taken = std::slice::from_ref(&key);
+            Box::pin(self.get_at_ranges(taken, LockStrength::Share, WaitPolicy::Block, view, Values::None))
+                .await?;
         }
+        Err(TxnError::ConditionFailed { tag, key })
     }
+
     /// Ends a statement of a transaction that goes on. Its client must hear now whether the conditions of its writes hold: they
     /// are looked at under locks, which keep them so.
     pub async fn end_statement(self: &Arc<Self>) -> Result<(), TxnError> {
         self.check_absences().await?;
-        self.check_conditions().await?;
+        let (must_flush, given_up) = {
+            let state = &mut *self.state.lock();
+            let are_many =
+                state.given_up.are_many() || state.buffer.conditions().nth(CONDITIONS_MAX).is_some();
+            (are_many || self.must_flush_packed(state), state.take_given_up())
+        };
+
+        if must_flush {
+            self.flush().await?;
+        } else {
+            let (locked, checked) = futures::join!(self.lock_given_up(given_up), self.check_conditions());
+            checked.and(locked)?;
+        }
         self.check_required().await
     }
 
     async fn check_conditions(self: &Arc<Self>) -> Result<(), TxnError> {
-        if self.must_flush_packed(&self.state.lock()) {
-            return self.flush().await;
-        }
-
         // After a flush beside this, the reads below would find the very writes that they check.
-        let alone = self.flush_gate.lock().await;
+        let _alone = self.flush_gate.lock().await;
         let (open, sequence) = {
             let state = self.state.lock();
             state.usable()?;
@@ -161,10 +182,6 @@ impl Coordinator {
         };
         if open.is_empty() {
             return Ok(());
-        }
-        if open.len() > CONDITIONS_MAX {
-            drop(alone);
-            return self.flush().await;
         }
         // What earlier writes of this transaction have left is known here.
         let mut found: BTreeMap<u32, Option<Bytes>> = {

@@ -79,15 +79,8 @@ impl Coordinator {
     }
 
     /// See `Transaction::lock_everywhere`.
-    pub(crate) async fn lock_everywhere(self: &Arc<Self>, mut keys: Vec<Key>) -> Result<(), TxnError> {
-        keys.sort_unstable();
-        keys.dedup();
-
-        // The place of an entry is its domicile, and all that follows is the same in each.
-        let name = |key: &Key| key.slice(key::domicile_of(key).map_or(0, |_| size_of::<u32>())..);
-        let mut named = std::collections::BTreeSet::new();
-        let (first, others): (Vec<Key>, Vec<Key>) = keys.into_iter().partition(|key| named.insert(name(key)));
-
+    pub(crate) async fn lock_everywhere(self: &Arc<Self>, keys: Vec<Key>) -> Result<(), TxnError> {
+        let (first, others) = lowest_first(keys);
         let view = {
             let state = self.state.lock();
             state.check_view(state.sequences.last())
@@ -96,6 +89,21 @@ impl Coordinator {
             self.get_at_ranges(lot, LockStrength::NoKeyUpdate, WaitPolicy::Block, view, Values::None).await?;
         }
         Ok(())
+    }
+
+    /// See `Transaction::lock_absent_everywhere`.
+    pub(super) async fn lock_absent_everywhere(
+        self: &Arc<Self>,
+        keys: Vec<Key>,
+        view: View,
+    ) -> Result<Vec<Key>, TxnError> {
+        let (first, others) = lowest_first(keys);
+        let mut there = Vec::new();
+        for keys in [first, others] {
+            let found = self.lock_absent(&keys, Values::None, view).await?;
+            there.extend(keys.into_iter().zip(found).filter_map(|(key, value)| value.map(|_| key)));
+        }
+        Ok(there)
     }
 
     /// See `Transaction::require_seen`.
@@ -120,4 +128,15 @@ impl Coordinator {
             source: KvError::TxnRetry(TxnRetry { retry_at: at, reason, key: Key::new() }),
         })
     }
+}
+
+/// The entry of each unique key in the lowest domicile, and its other entries.
+fn lowest_first(mut keys: Vec<Key>) -> (Vec<Key>, Vec<Key>) {
+    keys.sort_unstable();
+    keys.dedup();
+
+    // The place of an entry is its domicile, and all that follows is the same in each.
+    let name = |key: &Key| key.slice(key::domicile_of(key).map_or(0, |_| size_of::<u32>())..);
+    let mut named = std::collections::BTreeSet::new();
+    keys.into_iter().partition(|key| named.insert(name(key)))
 }

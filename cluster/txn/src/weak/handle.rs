@@ -167,6 +167,11 @@ impl Transaction {
         if self.is_weak() { Box::pin(self.inner.lock_everywhere(keys)).await } else { Ok(()) }
     }
 
+    /// As `lock_everywhere`, but as `lock_absent` does it. Returns the entries that exist.
+    pub fn lock_absent_everywhere(&self, keys: Vec<Key>) -> BoxFuture<'_, Result<Vec<Key>, TxnError>> {
+        Box::pin(self.inner.lock_absent_everywhere(keys, self.view))
+    }
+
     /// Under REPEATABLE READ, demands that rows which a check has locked are as the snapshot has them.
     ///
     /// # Errors

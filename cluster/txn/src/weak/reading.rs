@@ -277,7 +277,7 @@ impl State {
     }
 
     /// Has the commit prove the keys that a batch has locked and read at `at`.
-    pub(super) fn note_locks(&mut self, requests: &[Request], reply: &BatchReply, at: Timestamp) {
+    pub(crate) fn note_locks(&mut self, requests: &[Request], reply: &BatchReply, at: Timestamp) {
         let Some(weak) = &mut self.weak else { return };
         let mut locked = locked_keys(requests, reply);
         for (request, reply) in requests.iter().zip(&reply.replies) {
