@@ -77,7 +77,7 @@ pub fn of_icu(name: &str) -> Result<String, DatumError> {
         let is_word =
             (3..=8).contains(&value.len()) && value.bytes().all(|byte| byte.is_ascii_alphanumeric());
         match (*key, value) {
-            ("kr", _) => return Err(unsupported(key, name)),
+            ("kr", _) | ("co", "search" | "searchjl") => return Err(unsupported(key, name)),
             _ if !is_word || !values.is_empty() && !values.contains(&value) => {
                 let text = format!("could not open collator for locale \"{name}\": U_ILLEGAL_ARGUMENT_ERROR");
                 return Err(DatumError::InvalidParameterValue(text));
@@ -88,8 +88,12 @@ pub fn of_icu(name: &str) -> Result<String, DatumError> {
         }
     }
 
+    // This keyword is another spelling of the variant.
+    let is_posix =
+        keywords_of(newer).any(|keyword| keyword == ("va", "posix")) && !language.ends_with("-posix");
+    let language = if is_posix { format!("{language}-posix") } else { language.to_owned() };
     let language =
-        LanguageIdentifier::try_from_str(language).map_or_else(|_| "und".to_owned(), |id| id.to_string());
+        LanguageIdentifier::try_from_str(&language).map_or_else(|_| "und".to_owned(), |id| id.to_string());
     let language = match keywords.remove("kb") {
         Some("true") if !keywords.contains_key("co") && sorts_as_root(&language) => BACKWARDS.to_owned(),
         Some("true") => return Err(unsupported("kb", name)),

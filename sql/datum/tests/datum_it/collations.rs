@@ -64,11 +64,15 @@ fn locales_have_one_form() {
         ("", "und"),
         ("nonsense", "und"),
         ("en_US.utf8", "en-US"),
+        ("en-US-u-va-posix", "en-US-posix"),
         ("de@collation=phonebook", "de-u-co-phonebk"),
         ("@colStrength=secondary;colNumeric=yes", "und-u-kn-true-ks-level2"),
         ("zh-hant-u-ks-level1-ca-buddhist-kn", "zh-Hant-u-kn-true-ks-level1"),
     ] {
         assert_eq!(locale::of_icu(name).as_deref(), Ok(form));
+    }
+    for name in ["und-u-co-search", "de@collation=search", "ko-u-co-searchjl"] {
+        assert!(matches!(locale::of_icu(name), Err(datum::DatumError::FeatureNotSupported(_))), "{name}");
     }
     assert_eq!(
         ["C.UTF-8", "sv_SE.utf8", "sv_SE.ISO-8859-1", "xx_YY"].map(locale::of_libc),
