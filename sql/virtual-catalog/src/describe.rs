@@ -1,7 +1,8 @@
 //! `pg_describe_object`: the words for an object that `pg_depend` names by its catalog and its OID.
 
 use super::relations::{self, default_oid};
-use super::{definition, key_oids, names, row_security, user_types};
+use super::{definition, extensions, gist, key_oids, names, row_security, usage_grants, user_types};
+use datum::operator_class::{CLASSES, FAMILIES, INVERTED_CLASSES};
 use datum::{DatumError, TypeId};
 use tables::SessionCatalog;
 
@@ -30,6 +31,10 @@ pub fn object(
         "pg_authid" => catalog.snapshot.role_by_id(oid).map(|role| format!("role {}", role.name)),
         "pg_database" => catalog.snapshot.database_by_id(oid).map(|own| format!("database {}", own.name)),
         "pg_collation" => catalog.collation_by_oid(oid).map(|own| format!("collation {}", own.name)),
+        "pg_extension" => extensions::name(catalog, oid).map(|name| format!("extension {name}")),
+        "pg_language" => usage_grants::language_name(oid).map(|name| format!("language {name}")),
+        "pg_opclass" => gist::describe_class(catalog, oid).or_else(|| operator_class(oid)),
+        "pg_opfamily" => gist::describe_family(catalog, oid).or_else(|| operator_family(oid)),
         "pg_constraint" => constraint(catalog, oid),
         "pg_attrdef" => default(catalog, oid),
         "pg_rewrite" => relations::tables_and_views(catalog)
@@ -45,6 +50,20 @@ pub fn object(
             return Err(DatumError::FeatureNotSupported(text));
         }
     })
+}
+
+fn operator_class(oid: u32) -> Option<String> {
+    let btree = CLASSES.iter().map(|class| (class, "btree"));
+    let mut all = btree.chain(INVERTED_CLASSES.iter().map(|class| (class, "gin")));
+    let (class, method) = all.find(|(class, _)| class.oid == oid)?;
+    Some(format!("operator class {} for access method {method}", class.name))
+}
+
+fn operator_family(oid: u32) -> Option<String> {
+    let btree = FAMILIES.iter().map(|&(family, name)| (family, name, "btree"));
+    let mut all = btree.chain(INVERTED_CLASSES.iter().map(|class| (class.family, class.name, "gin")));
+    let (_, name, method) = all.find(|(family, ..)| *family == oid)?;
+    Some(format!("operator family {name} for access method {method}"))
 }
 
 fn relation(catalog: &SessionCatalog, oid: u32) -> Option<String> {

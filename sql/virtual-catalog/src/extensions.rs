@@ -9,6 +9,7 @@ use tables::SessionCatalog;
 
 const PG_TYPE: u32 = 1247;
 const PG_PROC: u32 = 1255;
+const PG_LANGUAGE: u32 = 2612;
 const PG_NAMESPACE: u32 = 2615;
 const PG_EXTENSION: u32 = 3079;
 
@@ -65,6 +66,10 @@ pub fn pg_depend(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
         for ty in extensions::citext::TYPES.iter().filter(|_| extension.name == extensions::citext::NAME) {
             row!(rows, { classid: PG_TYPE, objid: ty.id, refclassid: PG_EXTENSION, refobjid: e.oid, deptype: b'e' });
         }
+        if e.oid == extensions::PLPGSQL_OID {
+            let language = super::usage_grants::LANGUAGE_PLPGSQL;
+            row!(rows, { classid: PG_LANGUAGE, objid: language, refclassid: PG_EXTENSION, refobjid: e.oid, deptype: b'e' });
+        }
         if e.schema_id != PG_CATALOG_OID {
             row!(rows, { classid: PG_EXTENSION, objid: e.oid, refclassid: PG_NAMESPACE, refobjid: e.schema_id, deptype: b'n' });
         }
@@ -75,6 +80,10 @@ pub fn pg_description(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for (_, e) in all(catalog).filter(|(_, e)| !e.comment.is_empty()) {
         row!(rows, { objoid: e.oid, classoid: PG_EXTENSION, description: e.comment });
     }
+}
+
+pub fn name(catalog: &SessionCatalog, oid: u32) -> Option<&'static str> {
+    all(catalog).find(|(_, e)| e.oid == oid).map(|(extension, _)| extension.name)
 }
 
 pub fn comment(catalog: &SessionCatalog, oid: u32) -> Option<String> {

@@ -45,6 +45,18 @@ pub fn pg_opfamily(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     }
 }
 
+/// What `pg_describe_object` says of a class.
+pub fn describe_class(catalog: &SessionCatalog, oid: u32) -> Option<String> {
+    let (method, class, _) = classes(catalog).into_iter().find(|(_, class, _)| class.oid == oid)?;
+    Some(format!("operator class {} for access method {}", class.name, method.name()))
+}
+
+/// What `pg_describe_object` says of a family.
+pub fn describe_family(catalog: &SessionCatalog, oid: u32) -> Option<String> {
+    let (method, class, _) = classes(catalog).into_iter().find(|(_, class, _)| class.family == oid)?;
+    Some(format!("operator family {} for access method {}", class.tree_family(), method.name()))
+}
+
 /// Makes the classes and families of btree_gist members of that extension, so that pg_dump leaves them to it.
 pub fn pg_depend(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     let database = catalog.snapshot.database_by_id(catalog.database_id);

@@ -9,7 +9,13 @@ use datum::{Datum, DatumError, TypeId};
 use tables::SessionCatalog;
 
 const LANGUAGE_SQL: u32 = 14;
-const LANGUAGES: [(u32, &str); 3] = [(LANGUAGE_INTERNAL, "internal"), (13, "c"), (LANGUAGE_SQL, "sql")];
+pub const LANGUAGE_PLPGSQL: u32 = 13_005;
+const LANGUAGES: [(u32, &str); 4] =
+    [(LANGUAGE_INTERNAL, "internal"), (13, "c"), (LANGUAGE_SQL, "sql"), (LANGUAGE_PLPGSQL, "plpgsql")];
+
+pub fn language_name(oid: u32) -> Option<&'static str> {
+    LANGUAGES.iter().find(|(known, _)| *known == oid).map(|(_, name)| *name)
+}
 
 fn access_list(catalog: &SessionCatalog, object: Object<'_>) -> Datum {
     let mut entries = Acl::of(object).into_listed(object.privileges);
@@ -28,9 +34,12 @@ pub fn pg_language(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     let database =
         catalog.snapshot.database_by_id(catalog.database_id).filter(|d| d.language_grants.is_some());
     for (oid, name) in LANGUAGES {
-        let is_trusted = oid == LANGUAGE_SQL;
-        let list = database.filter(|_| is_trusted).map(|d| access_list(catalog, Object::language(d)));
-        row!(rows, { oid: oid, lanname: name, lanowner: ROOT_ROLE_ID, lanpltrusted: is_trusted, lanacl: list });
+        let (is_sql, is_procedural) = (oid == LANGUAGE_SQL, oid == LANGUAGE_PLPGSQL);
+        let list = database.filter(|_| is_sql).map(|d| access_list(catalog, Object::language(d)));
+        row!(rows, {
+            oid: oid, lanname: name, lanowner: ROOT_ROLE_ID, lanispl: is_procedural, lanpltrusted: is_sql || is_procedural,
+            lanacl: list,
+        });
     }
 }
 
@@ -69,6 +78,6 @@ pub fn find_language<'a>(
     };
     Ok(match oid {
         LANGUAGE_SQL => catalog.snapshot.database_by_id(catalog.database_id).map(|d| Object::language(d)),
-        _ => LANGUAGES.iter().any(|(known, _)| *known == oid).then(built_in),
+        _ => language_name(oid).map(|_| built_in()),
     })
 }

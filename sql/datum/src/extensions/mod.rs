@@ -54,6 +54,9 @@ const fn extension(
     Extension { name, version, comment, home, functions: &[], table_functions: &[], aliases: &[] }
 }
 
+/// Every database of PostgreSQL has this extension, and dumps and tools ask for it. No routine can be written in its language.
+pub const PLPGSQL_OID: u32 = 13_004;
+
 pub static EXTENSIONS: &[Extension] = &[
     extension("btree_gist", "1.7", Home::AnySchema, "the types of btree as keys of GiST indexes"),
     Extension {
@@ -73,6 +76,7 @@ pub static EXTENSIONS: &[Extension] = &[
         aliases: &["gen_random_uuid"],
         ..extension("pgcrypto", "1.3", Home::AnySchema, "hashes, password hashes and ciphers")
     },
+    extension("plpgsql", "1.0", Home::BuiltIn(PLPGSQL_OID), "PL/pgSQL procedural language"),
     Extension {
         functions: uuid_ossp::FUNCTIONS,
         ..extension("uuid-ossp", "1.1", Home::AnySchema, "UUIDs of versions 1, 3, 4 and 5")

@@ -151,6 +151,8 @@ pub async fn drop_all(
 ) -> SqlResult<()> {
     for name in names {
         match find(edit, name) {
+            // pg_dump --clean of PostgreSQL 10 and before drops it, and creates it again.
+            _ if name == "plpgsql" => edit.notice(format!("the built-in extension \"{name}\" stays")),
             Ok(_) => drop_one(edit, name, dependents).await?,
             Err(error) if if_exists && error.is_undefined() => {
                 edit.notice(format!("{}, skipping", error.0.message))

@@ -54,6 +54,8 @@ pub fn domain_named(edit: &Editor<'_>, name: &ObjectName) -> SqlResult<u32> {
 pub fn check_language(name: &str) -> SqlResult<()> {
     match name {
         "sql" => Ok(()),
+        "plpgsql" => Err(SqlError::unsupported("privileges on language \"plpgsql\" are not supported")
+            .with_hint("No routine can be written in it.")),
         "c" | "internal" => {
             Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, format!("language \"{name}\" is not trusted")))
         }
