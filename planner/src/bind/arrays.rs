@@ -7,7 +7,9 @@ use super::{Binder, error};
 use crate::error::{PlanError, PlanErrorKind, Result};
 use crate::parse::ast::{Expr, ExprKind};
 use crate::scalar::Scalar;
-use datum::functions::array_syntax::{ACCUMULATE, ELEMENT, SET_ELEMENT, SET_SLICE, SLICE, STACK};
+use datum::functions::array_syntax::{
+    ACCUMULATE, COORDINATE, ELEMENT, SET_COORDINATE, SET_ELEMENT, SET_SLICE, SLICE, STACK,
+};
 use datum::{CastContext, Datum, Function, SqlType, TypeId};
 
 fn call(function: &'static Function, args: Vec<Scalar>, ty: SqlType) -> Scalar {
@@ -62,6 +64,7 @@ fn proper_array(ty: SqlType) -> SqlType {
 /// The type of what is assigned to a column, or to a part of it.
 pub(super) fn part_type(column: SqlType, part: Option<&Expr>) -> SqlType {
     match part {
+        Some(_) if column.id == TypeId::POINT => TypeId::FLOAT8.plain(),
         Some(part) if !has_slice(&brackets(part).1) => element_type(column, part.at).unwrap_or(column),
         _ => column,
     }
@@ -143,6 +146,10 @@ impl Binder<'_> {
                 let args = vec![array, *self.subscript_index(index)?];
                 return Ok(call(&datum::functions::session::NAME_BYTE, args, TypeId::CHAR.plain()));
             }
+            (TypeId::POINT, _) => {
+                let args = [vec![array], self.point_subscripts(&brackets)?].concat();
+                return Ok(call(&COORDINATE, args, TypeId::FLOAT8.plain()));
+            }
             _ => {}
         }
 
@@ -181,7 +188,17 @@ impl Binder<'_> {
         Ok(numbers)
     }
 
-    /// As `with_part`, of an array. NULL counts as an empty one.
+    fn point_subscripts(&mut self, brackets: &[&Expr]) -> Result<Vec<Scalar>> {
+        if has_slice(brackets) {
+            return Err(PlanErrorKind::FeatureNotSupported(
+                "slices of fixed-length arrays not implemented".into(),
+            )
+            .into());
+        }
+        self.subscripts(brackets)
+    }
+
+    /// As `with_part`, of an array or a point. NULL counts as an empty array.
     pub(super) fn array_assignment(
         &mut self,
         array: Scalar,
@@ -190,6 +207,12 @@ impl Binder<'_> {
         column: &str,
     ) -> Result<Scalar> {
         let (ty, (_, brackets)) = (array.ty(), brackets(part));
+        if ty.id == TypeId::POINT {
+            let mut args = vec![array, self.part_value(new, TypeId::FLOAT8.plain(), column)?];
+            args.extend(self.point_subscripts(&brackets)?);
+            return Ok(call(&SET_COORDINATE, args, ty.base()));
+        }
+
         let element = element_type(ty, part.at)?;
         let (function, wanted) =
             if has_slice(&brackets) { (&SET_SLICE, ty) } else { (&SET_ELEMENT, element) };
@@ -218,10 +241,10 @@ pub(crate) fn print(scalar: &Scalar, part: Print<'_>, container: Print<'_>) -> O
     let each = if is(&SLICE) || is(&SET_SLICE) { 2 } else { 1 };
     match &args[..] {
         [arrays] if is(&STACK) || is(&ACCUMULATE) => part(arrays),
-        [array, numbers @ ..] if is(&ELEMENT) || is(&SLICE) => {
+        [array, numbers @ ..] if is(&ELEMENT) || is(&SLICE) || is(&COORDINATE) => {
             Some(format!("{}{}", container(array)?, in_brackets(numbers, each)?))
         }
-        [array, new, numbers @ ..] if is(&SET_ELEMENT) || is(&SET_SLICE) => {
+        [array, new, numbers @ ..] if is(&SET_ELEMENT) || is(&SET_SLICE) || is(&SET_COORDINATE) => {
             Some(format!("{}{} := {}", container(array)?, in_brackets(numbers, each)?, part(new)?))
         }
         _ => None,

@@ -410,6 +410,13 @@ fn depends_on_interval_style(ty: SqlType, text: &str) -> bool {
             .is_some_and(|(a, b)| !super::same::identical(&a, &b))
 }
 
+/// Whether `xmloption` decides if a literal is valid.
+fn depends_on_xml_option(ty: SqlType, text: &str) -> bool {
+    ty.id.innermost() == TypeId::XML
+        && !datum::XmlForm::Document.admits(text)
+        && datum::text_format::input(ty, text, &EvalContext::default()).is_ok()
+}
+
 impl Binder<'_> {
     /// As `coerce`, to a type without its domain. `at`: where to point in errors.
     ///
@@ -482,7 +489,9 @@ impl Binder<'_> {
                         s
                     }
                 };
-                if !self.is_stored && depends_on_interval_style(to, &text) {
+                if !self.is_stored
+                    && (depends_on_interval_style(to, &text) || depends_on_xml_option(to, &text))
+                {
                     return Ok(Scalar::CastViaText {
                         arg: Box::new(Scalar::Const { value: Datum::Text(text), ty }),
                         ty: to,

@@ -265,6 +265,16 @@ impl Parser<'_> {
             };
             return Ok(Session::Set { name: "timezone".into(), value, local });
         }
+        if self.eat_all(&["xml", "option"]) {
+            if !self.is_any(&["document", "content"]) {
+                return self.unexpected();
+            }
+            return Ok(Session::Set {
+                name: "xmloption".into(),
+                value: SetValue::Values(vec![self.label()?]),
+                local,
+            });
+        }
         for (word, setting) in
             [("names", "client_encoding"), ("schema", "search_path"), ("catalog", "catalog")]
         {

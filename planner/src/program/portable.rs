@@ -92,8 +92,10 @@ pub(crate) fn needs_no_session(scalar: &Scalar) -> bool {
         | Scalar::Placeholder { .. } => false,
     };
     let mut types = scalar.children().into_iter().chain([scalar]).map(|part| part.ty().id);
-    // Cells of release 0.6 do not know nested arrays.
-    is_known && !types.any(|ty| may_print_names(ty) || ty.is_nested_array())
+    // Cells of release 0.6 do not know nested arrays, nor those of 0.8 the later types. Reading `xml` takes the session's `xmloption` too.
+    is_known
+        && !types
+            .any(|ty| may_print_names(ty) || ty.is_nested_array() || ty.since() > datum::Release::Earlier)
 }
 
 fn is_self_contained(function: &Function) -> bool {

@@ -40,6 +40,9 @@ pub enum DatumError {
     /// About JSON or a path into it; the error names its condition.
     #[error("{0}")]
     Json(Box<crate::json::error::JsonError>),
+    /// 2200M of a document, 2200N of content.
+    #[error("invalid XML {}", .form.name())]
+    InvalidXml { form: crate::XmlForm, why: String },
     /// 22P03
     #[error("incorrect binary data format for type {type_name}: {why}")]
     InvalidBinaryRepresentation { type_name: String, why: String },
@@ -243,6 +246,7 @@ impl DatumError {
             DatumError::CidrWithHostBits(_) => Some("Value has bits set to right of mask.".into()),
             DatumError::MalformedRangeText { detail, .. } => Some((*detail).to_owned()),
             DatumError::Json(error) => error.detail.clone(),
+            DatumError::InvalidXml { why, .. } => Some(why.clone()),
             DatumError::MalformedRecord { why, .. } => Some((*why).into()),
             _ => None,
         }

@@ -59,6 +59,7 @@ pub use jsonb::Jsonb;
 pub use jsonpath::JsonPath;
 pub use network::Inet;
 pub use numeric::Numeric;
+pub use packed::xml::XmlForm;
 pub use range_types::RangeValue;
 pub use record::Record;
 pub use release::Release;

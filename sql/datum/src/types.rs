@@ -28,7 +28,7 @@ pub struct TypeInfo {
     pub sql_name: &'static str,
     /// Bytes of a fixed-length type; -1: variable, -2: C string.
     pub len: i16,
-    /// `typcategory`: B N S D T I A U X P.
+    /// `typcategory`: B N S D T I G A U X P.
     pub category: char,
     pub preferred: bool,
     /// The type of arrays of it; 0: none.
@@ -104,6 +104,10 @@ types! {
     JSON 114 "json" "json" -1 'U' false 199 0;
     JSONB 3802 "jsonb" "jsonb" -1 'U' false 3807 0;
     JSONPATH 4072 "jsonpath" "jsonpath" -1 'U' false 4073 0;
+    XML 142 "xml" "xml" -1 'U' false 143 0 since V0_9;
+    XML_ARRAY 143 "_xml" "xml[]" -1 'A' false 0 142 since V0_9;
+    POINT 600 "point" "point" 16 'G' false 1017 0 since V0_9;
+    POINT_ARRAY 1017 "_point" "point[]" -1 'A' false 0 600 since V0_9;
     INT4RANGE 3904 "int4range" "int4range" -1 'R' false 3905 0;
     NUMRANGE 3906 "numrange" "numrange" -1 'R' false 3907 0;
     TSRANGE 3908 "tsrange" "tsrange" -1 'R' false 3909 0;
@@ -276,7 +280,12 @@ impl TypeId {
     pub fn has_order(self) -> bool {
         !matches!(
             self.innermost(),
-            TypeId::JSON | TypeId::JSONPATH | TypeId::PG_SNAPSHOT | TypeId::TXID_SNAPSHOT
+            TypeId::JSON
+                | TypeId::JSONPATH
+                | TypeId::PG_SNAPSHOT
+                | TypeId::TXID_SNAPSHOT
+                | TypeId::XML
+                | TypeId::POINT
         )
     }
     /// Whether it is time, timetz, bit, varbit, money or pg_lsn, or an array of these or of vectors. Release 0.5 has none of them.

@@ -33,7 +33,7 @@ pub enum Datum {
     /// Cents.
     Money(i64),
     PgLsn(u64),
-    /// A value in its binary wire format: tid, xid8 and the snapshots.
+    /// A value in its binary wire format: tid, xid8, the snapshots, point and xml.
     Packed(TypeId, Arc<[u8]>),
     Interval(Interval),
     Uuid([u8; 16]),

@@ -63,6 +63,8 @@ states! {
     INVALID_ROW_COUNT_IN_LIMIT "2201W";
     INVALID_ROW_COUNT_IN_OFFSET "2201X";
     SEQUENCE_LIMIT_EXCEEDED "2200H";
+    INVALID_XML_DOCUMENT "2200M";
+    INVALID_XML_CONTENT "2200N";
     ARRAY_SUBSCRIPT_ERROR "2202E";
     INVALID_TABLESAMPLE_REPEAT "2202G";
     INVALID_TABLESAMPLE_ARGUMENT "2202H";
@@ -88,6 +90,7 @@ states! {
     NO_ACTIVE_SQL_TRANSACTION "25P01";
     IN_FAILED_SQL_TRANSACTION "25P02";
     IDLE_IN_TRANSACTION_SESSION_TIMEOUT "25P03";
+    TRANSACTION_TIMEOUT "25P04";
     INVALID_SQL_STATEMENT_NAME "26000";
     INVALID_AUTHORIZATION_SPECIFICATION "28000";
     INVALID_PASSWORD "28P01";
@@ -399,6 +402,8 @@ impl From<DatumError> for SqlError {
                 SqlState::INVALID_TEXT_REPRESENTATION
             }
             DatumError::Json(error) => json_state(error.condition),
+            DatumError::InvalidXml { form: datum::XmlForm::Document, .. } => SqlState::INVALID_XML_DOCUMENT,
+            DatumError::InvalidXml { .. } => SqlState::INVALID_XML_CONTENT,
             DatumError::MalformedRecord { .. } => SqlState::INVALID_TEXT_REPRESENTATION,
             DatumError::DomainNotNull(_) => SqlState::NOT_NULL_VIOLATION,
             DatumError::DomainCheck { .. } => SqlState::CHECK_VIOLATION,

@@ -61,6 +61,7 @@ static BY_TEXT: &[ByText] = by_text! {
     TID XID8 PG_SNAPSHOT TXID_SNAPSHOT TID_ARRAY XID8_ARRAY PG_SNAPSHOT_ARRAY TXID_SNAPSHOT_ARRAY
     INET CIDR MACADDR MACADDR8 INET_ARRAY CIDR_ARRAY MACADDR_ARRAY MACADDR8_ARRAY
     JSON JSONB JSONPATH JSON_ARRAY JSONB_ARRAY JSONPATH_ARRAY
+    XML POINT XML_ARRAY POINT_ARRAY
 };
 const STRINGS: [TypeId; 4] = [TypeId::TEXT, TypeId::VARCHAR, TypeId::BPCHAR, TypeId::NAME];
 
@@ -96,6 +97,7 @@ fn all() -> HashMap<(TypeId, TypeId), Cast> {
                     | TypeId::FLOAT4
                     | TypeId::FLOAT8
                     | TypeId::BYTEA
+                    | TypeId::XML
                     | TypeId::RECORD
             );
         let volatility = if stable { Volatility::Stable } else { Volatility::Immutable };

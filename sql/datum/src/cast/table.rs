@@ -9,6 +9,7 @@ use crate::functions::money::{MONEY_TO_NUMERIC, to_money};
 use crate::functions::range_values::TO_MULTIRANGE;
 use crate::functions::time::{TIME_TO_INTERVAL, to_time, to_timetz};
 use crate::packed::xid8::XID8_TO_XID;
+use crate::packed::xml::{TEXT_TO_XML, XML_TO_TEXT};
 use crate::{Cast, TypeId as T};
 
 macro_rules! casts {
@@ -31,6 +32,7 @@ pub(super) static CASTS: &[Cast] = casts! {
     BPCHAR NAME Implicit Immutable bpchar_to_name;
     BPCHAR TEXT Implicit Immutable trim_bpchar;
     BPCHAR VARCHAR Implicit Immutable trim_bpchar;
+    BPCHAR XML Explicit Stable TEXT_TO_XML;
     CHAR BPCHAR Assignment Immutable char_to_text;
     CHAR INT4 Explicit Immutable to_int4;
     CHAR TEXT Implicit Immutable char_to_text;
@@ -178,6 +180,7 @@ pub(super) static CASTS: &[Cast] = casts! {
     TEXT REGCLASS Implicit Stable text_to_regclass;
     TEXT CITEXT Assignment Immutable same;
     TEXT VARCHAR Implicit Immutable same;
+    TEXT XML Explicit Stable TEXT_TO_XML;
     TIME INTERVAL Implicit Immutable TIME_TO_INTERVAL;
     TIME TIMETZ Implicit Stable to_timetz;
     TIMESTAMP DATE Assignment Immutable to_date;
@@ -197,5 +200,9 @@ pub(super) static CASTS: &[Cast] = casts! {
     VARCHAR NAME Implicit Immutable to_name;
     VARCHAR REGCLASS Implicit Stable text_to_regclass;
     VARCHAR TEXT Implicit Immutable same;
+    VARCHAR XML Explicit Stable TEXT_TO_XML;
     XID8 XID Explicit Immutable XID8_TO_XID;
+    XML BPCHAR Assignment Immutable XML_TO_TEXT;
+    XML TEXT Assignment Immutable XML_TO_TEXT;
+    XML VARCHAR Assignment Immutable XML_TO_TEXT;
 };

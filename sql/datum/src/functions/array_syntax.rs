@@ -8,6 +8,8 @@ use crate::array::{Bounds, Stack};
 use crate::function::Function;
 use crate::{Array, Datum, DatumError, EvalContext, TypeId as T};
 
+pub use crate::packed::point::{COORDINATE, SET_COORDINATE};
+
 /// `array[i][j]...`
 pub static ELEMENT: Function =
     variadic(f(0, "array_element", &[T::ANYARRAY, T::ANY], T::ANYELEMENT, element));
@@ -33,7 +35,7 @@ pub static ACCUMULATE: Function =
 
 /// The one of this name, unless it assigns.
 pub fn by_name(name: &str) -> Option<&'static Function> {
-    [&ELEMENT, &SLICE, &STACK, &ACCUMULATE].into_iter().find(|function| function.name == name)
+    [&ELEMENT, &SLICE, &STACK, &ACCUMULATE, &COORDINATE].into_iter().find(|function| function.name == name)
 }
 
 fn subscripts(args: &[Datum], from: usize) -> Result<Vec<i32>, DatumError> {

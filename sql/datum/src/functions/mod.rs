@@ -120,6 +120,7 @@ static CHAPTERS: &[&[Function]] = &[
     money::FUNCTIONS,
     lsn::FUNCTIONS,
     crate::packed::snapshot::FUNCTIONS,
+    crate::packed::point::FUNCTIONS,
     network::FUNCTIONS,
     uuid::FUNCTIONS,
     enums::FUNCTIONS,

@@ -1,9 +1,9 @@
 //! The send functions of the types: a value's binary wire format as bytea.
 
-use super::f;
+use super::{f, fs};
 use crate::binary_format::output_into;
 use crate::function::Function;
-use crate::{Datum, DatumError, EvalContext, TypeId as T};
+use crate::{Datum, DatumError, EvalContext, Release, TypeId as T};
 
 fn send(_: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
     let mut out = Vec::new();
@@ -40,6 +40,8 @@ pub static FUNCTIONS: &[Function] = &[
     f(2459, "varbit_send", &[T::VARBIT], T::BYTEA, send),
     f(2493, "cash_send", &[T::MONEY], T::BYTEA, send),
     f(3239, "pg_lsn_send", &[T::PG_LSN], T::BYTEA, send),
+    f(2429, "point_send", &[T::POINT], T::BYTEA, send).since(Release::V0_9),
+    fs(2899, "xml_send", &[T::XML], T::BYTEA, send).since(Release::V0_9),
     f(2439, "tidsend", &[T::TID], T::BYTEA, send),
     f(5083, "xid8send", &[T::XID8], T::BYTEA, send),
     f(2471, "time_send", &[T::TIME], T::BYTEA, send),

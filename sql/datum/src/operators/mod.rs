@@ -84,6 +84,7 @@ static CHAPTERS: &[&[Operator]] = &[
     crate::functions::bits::OPERATORS,
     crate::functions::money::OPERATORS,
     crate::functions::lsn::OPERATORS,
+    crate::packed::point::OPERATORS,
     crate::functions::array::OPERATORS,
     crate::functions::enums::OPERATORS,
     crate::functions::json_access::OPERATORS,

@@ -1,14 +1,17 @@
 //! Types whose values are held in their binary wire format, because little is computed with them.
 //!
-//! Equal values have equal bytes, and bytes compare as their values do. So keys, rows and executors need to know none of these types.
+//! Equal values have equal bytes, and bytes compare as their values do, if these have an order. So keys, rows and executors need to know none of these types.
 
+pub(crate) mod point;
 pub(crate) mod snapshot;
 pub(crate) mod tid;
 pub(crate) mod xid8;
+pub(crate) mod xml;
 
-use crate::{Datum, DatumError, TypeId as T};
+use crate::{Datum, DatumError, EvalContext, TypeId as T};
+use point::Point;
 
-/// How the values of one type are read and printed.
+/// How the values of one type are read and printed. `point` and `xml` have none, because their texts depend on settings.
 struct Codec {
     /// From text to the bytes that are held. `None`: it is malformed.
     parse: fn(&str) -> Option<Vec<u8>>,
@@ -32,7 +35,7 @@ fn codec(ty: T) -> Option<&'static Codec> {
 impl T {
     /// Whether its values are `Datum::Packed`.
     pub fn is_packed(self) -> bool {
-        codec(self).is_some()
+        matches!(self, T::POINT | T::XML) || codec(self).is_some()
     }
 
     /// Whether it is such a type or an array of one. Release 0.6 has none of them.
@@ -45,21 +48,35 @@ fn codec_of_packed(ty: T) -> Result<&'static Codec, DatumError> {
     codec(ty).ok_or_else(|| DatumError::Internal(format!("type {ty} is not packed")))
 }
 
-pub(crate) fn parse(ty: T, text: &str) -> Result<Datum, DatumError> {
-    let codec = codec_of_packed(ty)?;
+pub(crate) fn parse(ty: T, text: &str, ctx: &EvalContext) -> Result<Datum, DatumError> {
+    let codec = match ty {
+        T::POINT => return point::parse(text),
+        T::XML => return xml::parse(text, ctx),
+        _ => codec_of_packed(ty)?,
+    };
     let bytes = (codec.parse)(text).ok_or_else(|| DatumError::invalid_text(codec.name, text))?;
     Ok(Datum::Packed(ty, bytes.into()))
 }
 
+/// Storage reads its values so too, and therefore `xml` is not parsed here.
 pub(crate) fn receive(ty: T, body: &[u8]) -> Result<Datum, DatumError> {
     let malformed = || DatumError::InvalidBinaryRepresentation {
         type_name: ty.to_string(),
         why: format!("these {} bytes are no such value", body.len()),
     };
-    Ok(Datum::Packed(ty, (codec_of_packed(ty)?.receive)(body).ok_or_else(malformed)?.into()))
+    let bytes = match ty {
+        T::POINT => Point::unpack(body).map(|_| body.into()),
+        T::XML => Some(body.into()),
+        _ => (codec_of_packed(ty)?.receive)(body).map(Into::into),
+    };
+    Ok(Datum::Packed(ty, bytes.ok_or_else(malformed)?))
 }
 
-/// The text of a value. Its bytes have passed `parse` or `receive`, also on their way from storage.
-pub(crate) fn text(ty: T, bytes: &[u8]) -> String {
-    codec(ty).and_then(|codec| (codec.text)(bytes)).unwrap_or_default()
+/// Appends the text of a value. Its bytes have passed `parse` or `receive`, also on their way from storage.
+pub(crate) fn write(out: &mut String, ty: T, bytes: &[u8], ctx: &EvalContext) {
+    match ty {
+        T::POINT => Point::unpack(bytes).into_iter().for_each(|point| point.write_into(out, ctx)),
+        T::XML => xml::write(out, bytes),
+        _ => out.extend(codec(ty).and_then(|codec| (codec.text)(bytes))),
+    }
 }

@@ -67,7 +67,7 @@ pub fn input(ty: SqlType, text: &str, ctx: &EvalContext) -> Result<Datum, DatumE
         TypeId::JSONPATH => Datum::JsonPath(crate::JsonPath::parse(text)?),
         TypeId::INT2VECTOR | TypeId::OIDVECTOR => array::parse_vector(ty.id, text)?,
         _ if ty.id.is_reg() => Datum::Oid(scalar::parse_reg(ty.id, text, ctx)?),
-        _ if ty.id.is_packed() => crate::packed::parse(ty.id, text)?,
+        _ if ty.id.is_packed() => crate::packed::parse(ty.id, text, ctx)?,
         _ if ty.id.is_enum() => ctx.enums.get(ty.id)?.value(text)?,
         _ if ty.id.is_composite() => composite::parse(ty.id, text, ctx)?,
         TypeId::RECORD => {
@@ -120,7 +120,7 @@ pub fn output_into(out: &mut String, datum: &Datum, ty: TypeId, ctx: &EvalContex
         Datum::Bit(bits) | Datum::Varbit(bits) => bits.write_into(out),
         Datum::Money(cents) => money::write(out, *cents),
         Datum::PgLsn(v) => out.push_str(&crate::functions::lsn::text(*v)),
-        Datum::Packed(own, bytes) => out.push_str(&crate::packed::text(*own, bytes)),
+        Datum::Packed(own, bytes) => crate::packed::write(out, *own, bytes, ctx),
         Datum::Interval(v) => datetime::write_interval(out, v, ctx.interval_style),
         Datum::Uuid(u) => scalar::write_uuid(out, u),
         Datum::Inet(inet) => out.push_str(&inet.to_string()),

@@ -165,6 +165,10 @@ pub fn check_type(table: &TableDescriptor, key: &IndexColumn, method: Method) ->
     }
     operator_class::check_stored(key.operator_class, ty)?;
 
+    if ty == TypeId::POINT && matches!(method, Method::Gist | Method::SpGist) {
+        return Err(SqlError::unsupported("an index on values of type point is not supported"));
+    }
+
     let has_order = ty.has_order() && ty.category() != 'X';
     let has_class = match method {
         Method::Btree | Method::Hash => true,
