@@ -310,9 +310,7 @@ pub fn of_change(ddl: &Ddl) -> Vec<Requirement<'_>> {
         Ddl::SetAutovacuum { .. } => vec![Superuser("execute ALTER SYSTEM command")],
         // It skips the tables of others with a warning.
         Ddl::Analyze(_) => vec![],
-
-        // It is refused for everybody.
-        Ddl::Cluster => vec![],
+        Ddl::Cluster(cluster) => cluster.iter().map(|cluster| Own(Relation(&cluster.table))).collect(),
     }
 }
 

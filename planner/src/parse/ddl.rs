@@ -362,7 +362,8 @@ pub enum Ddl {
         cascade: bool,
     },
     Reindex(super::reindex::Reindex),
-    Cluster,
+    /// `None`: of all tables.
+    Cluster(Option<super::storage::Cluster>),
     /// DISCARD TEMP, and the end of a session: its temporary tables go.
     DropTemporary,
 }
@@ -501,6 +502,16 @@ pub struct CopyStatement {
     /// WHERE of COPY FROM.
     pub filter: Option<Expr>,
     pub at: usize,
+}
+
+impl CopyStatement {
+    /// What stands in the parentheses of `COPY (...) TO`.
+    pub fn query(&self) -> Option<&super::ast::Query> {
+        match &self.source {
+            CopySource::Query(query) => Some(query),
+            CopySource::Table { .. } => None,
+        }
+    }
 }
 
 #[derive(Clone, Debug)]

@@ -67,7 +67,7 @@ impl Parser<'_> {
         Ok(Ddl::Reindex(Reindex { object, concurrently, verbose }))
     }
 
-    fn reindex_flag(&mut self, option: &str) -> Result<bool> {
+    pub(super) fn reindex_flag(&mut self, option: &str) -> Result<bool> {
         if self.is_punct(',') || self.is_punct(')') {
             return Ok(true);
         }

@@ -43,10 +43,7 @@ impl Parser<'_> {
             "vacuum" => self.vacuum_statement()?,
             "analyze" | "analyse" => self.analyze_statement()?,
             "reindex" => self.reindex()?,
-            "cluster" => {
-                self.skip_to_end();
-                Ddl::Cluster
-            }
+            "cluster" => Ddl::Cluster(self.cluster()?),
             _ => {
                 self.pos -= 1;
                 return Ok(None);

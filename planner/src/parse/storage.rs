@@ -1,4 +1,4 @@
-//! Storage parameters, and the actions of ALTER TABLE and ALTER INDEX about PostgreSQL's storage (`catalog::storage`).
+//! Storage parameters, CLUSTER, and the actions of ALTER TABLE and ALTER INDEX about PostgreSQL's storage (`catalog::storage`).
 
 use super::ddl::{Ddl, ObjectName};
 use super::lexer::Tok;
@@ -48,7 +48,39 @@ pub enum IndexColumnName {
     Name(String),
 }
 
+/// CLUSTER of one table.
+#[derive(Clone, Debug)]
+pub struct Cluster {
+    pub table: ObjectName,
+    /// `None`: the one that is marked.
+    pub index: Option<String>,
+}
+
 impl Parser<'_> {
+    /// What follows CLUSTER: `[VERBOSE] [table [USING index]]`, or the older `index ON table`.
+    pub(super) fn cluster(&mut self) -> Result<Option<Cluster>> {
+        if self.is_punct('(') {
+            self.paren_list(|p| {
+                p.expect("verbose")?;
+                p.reindex_flag("verbose")
+            })?;
+        } else {
+            self.eat("verbose");
+        }
+        if matches!(self.peek(), Tok::End | Tok::Punct(';')) {
+            return Ok(None);
+        }
+
+        if self.is_at(1, "on") {
+            let index = Some(self.name()?);
+            self.expect("on")?;
+            return Ok(Some(Cluster { table: self.object_name()?, index }));
+        }
+        let table = self.object_name()?;
+        let index = if self.eat("using") { Some(self.name()?) } else { None };
+        Ok(Some(Cluster { table, index }))
+    }
+
     /// `[WITH (name = value, ...)]`
     pub(super) fn storage_parameters(&mut self) -> Result<Parameters> {
         if !self.is("with") || *self.peek_at(1) != Tok::Punct('(') {

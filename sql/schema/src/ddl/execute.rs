@@ -122,6 +122,7 @@ fn edits<'a>(
 
         Ddl::CreateIndex(create) => tagged("CREATE INDEX", partitions::create_index(edit, create)),
         Ddl::Reindex(statement) => tagged("REINDEX", reindex::execute(edit, statement)),
+        Ddl::Cluster(statement) => tagged("CLUSTER", super::cluster::execute(edit, statement.as_ref())),
         Ddl::AlterIndex { name, if_exists, actions } =>
             tagged("ALTER INDEX", storage::alter_index(edit, name, *if_exists, actions)),
         // As in PostgreSQL, ALTER INDEX and ALTER TABLE both rename any kind of relation.
@@ -192,7 +193,7 @@ fn edits<'a>(
         Ddl::Comment { on, text } => tagged("COMMENT", comment::comment(edit, on, text.as_deref())),
 
         // These are the session's.
-        Ddl::CreateTableAs(_) | Ddl::CreateSchemaWith { .. } | Ddl::Analyze(_) | Ddl::SetAutovacuum { .. } | Ddl::Cluster =>
+        Ddl::CreateTableAs(_) | Ddl::CreateSchemaWith { .. } | Ddl::Analyze(_) | Ddl::SetAutovacuum { .. } =>
             return Err(SqlError::internal("this statement does not change the catalog")),
     })
 }

@@ -25,6 +25,7 @@ mod alter_column;
 mod alter_constraint;
 mod alter;
 mod alter_statement;
+mod cluster;
 mod column_type;
 mod lasting_draft;
 pub mod draft;

@@ -60,10 +60,6 @@ pub async fn run(
                 *restart_identity && !owned_sequences(&session.catalog.snapshot, &tables).is_empty();
             Ok((!restarts).then_some("TRUNCATE TABLE"))
         }
-
-        Ddl::Cluster => {
-            Err(SqlError::unsupported("CLUSTER is not supported: rows lie in the order of the primary key"))
-        }
         _ => Ok(None),
     }
 }
