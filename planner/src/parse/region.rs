@@ -42,7 +42,8 @@ impl Parser<'_> {
         } else if self.is_any(&["add", "drop", "set", "alter"])
             && ["super", "secondary"].iter().any(|word| self.is_at(1, word))
         {
-            return Err(PlanError::not_supported("SUPER REGION and SECONDARY REGION").at(at));
+            let what = if self.is_at(1, "super") { "SUPER REGION" } else { "SECONDARY REGION" };
+            return Err(PlanError::not_supported(what).at(at));
         } else {
             return Ok(None);
         };
