@@ -15,9 +15,6 @@ impl Binder<'_> {
         let mut options = s.options.clone();
         if !s.from {
             let source = match &s.source {
-                CopySource::Query(q) if super::steps::has_writes(q) => {
-                    return Err(PlanError::not_supported("COPY of a query with a data-modifying WITH"));
-                }
                 CopySource::Query(q) => self.query(q)?,
                 CopySource::Table { name, columns } => {
                     let item = |kind, at| ast::SelectItem { expr: Expr::new(at, kind), alias: None };

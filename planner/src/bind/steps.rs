@@ -32,6 +32,7 @@ impl Declared {
             StatementKind::Update(update) => update.with.as_ref(),
             StatementKind::Delete(delete) => delete.with.as_ref(),
             StatementKind::Merge(merge) => merge.with.as_ref(),
+            StatementKind::Copy(copy) => copy.query().and_then(outermost_with),
             _ => None,
         };
         Declared { top_at: with.map(|with| with.at), ..Declared::default() }
@@ -43,11 +44,6 @@ fn outermost_with(query: &Query) -> Option<&With> {
         (None, SetExpr::Query(inner)) => outermost_with(inner),
         (with, _) => with.as_ref(),
     }
-}
-
-pub(super) fn has_writes(query: &Query) -> bool {
-    outermost_with(query)
-        .is_some_and(|with| with.ctes.iter().any(|cte| matches!(cte.query.body, SetExpr::Write(_))))
 }
 
 /// Holds the place of rows that a step will yield.

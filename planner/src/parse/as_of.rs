@@ -60,7 +60,8 @@ impl Parser<'_> {
             let what = "AS OF SYSTEM TIME stands in a part of the statement only";
             return Err(PlanError::new(PlanErrorKind::SyntaxError(what.into())).at(first.at).with_hint(HINT));
         };
-        if !matches!(kind, StatementKind::Query(_)) {
+        let copies_query = matches!(kind, StatementKind::Copy(copy) if copy.query().is_some());
+        if !matches!(kind, StatementKind::Query(_)) && !copies_query {
             let what = "AS OF SYSTEM TIME in a statement that is not a query";
             return Err(PlanError::not_supported(what).at(first.at));
         }

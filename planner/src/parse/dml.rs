@@ -2,7 +2,7 @@
 
 use super::ast::*;
 use super::cursor::CurrentOf;
-use super::ddl::{CopySource, CopyStatement};
+use super::ddl::{CopySource, CopyStatement, ObjectName};
 use super::lexer::Tok;
 use super::parser::Parser;
 use crate::error::{PlanError, PlanErrorKind, Result};
@@ -149,7 +149,7 @@ impl Parser<'_> {
         self.expect("copy")?;
         let mut binary = self.eat("binary");
         let source = if self.eat_punct('(') {
-            let query = Box::new(self.query()?);
+            let query = Box::new(self.copied_query()?);
             self.expect_punct(')')?;
             CopySource::Query(query)
         } else {
@@ -191,7 +191,9 @@ impl Parser<'_> {
             at,
         };
         let mut given = Given::default();
-        // very old syntax: [USING] DELIMITERS 'x'
+        if self.eat_all(&["using", "delimiters"]) || self.eat("delimiters") {
+            given.delimiter = Some(self.string()?);
+        }
         self.eat("with");
         if self.eat_punct('(') {
             loop {
@@ -253,6 +255,51 @@ impl Parser<'_> {
         }
         Ok(out)
     }
+
+    /// The query of `COPY (...) TO`, which is the statement's own. A write becomes `WITH written AS (write) SELECT * FROM written`.
+    fn copied_query(&mut self) -> Result<Query> {
+        let at = self.at();
+        let with = self.with_clause()?;
+        if self.is("merge") {
+            return Err(PlanErrorKind::FeatureNotSupported("MERGE not supported in COPY".into()).into());
+        }
+        if !self.is_any(&["insert", "update", "delete"]) {
+            return self.query_after_with(with, at);
+        }
+
+        let query = self.query_or_write()?;
+        let returning = match &query.body {
+            SetExpr::Write(Write::Insert(insert)) => &insert.returning[..],
+            SetExpr::Write(Write::Update(update)) => &update.returning[..],
+            SetExpr::Write(Write::Delete(delete)) => &delete.returning[..],
+            _ => &[],
+        };
+        if returning.is_empty() {
+            return Err(
+                PlanErrorKind::FeatureNotSupported("COPY query must have a RETURNING clause".into()).into()
+            );
+        }
+
+        // No identifier is empty, so this name hides no table.
+        let name = ObjectName { database: None, schema: None, name: String::new(), at, only: false };
+        let mut with = with.unwrap_or(With { recursive: false, ctes: Vec::new(), at });
+        let written = CommonTable {
+            name: String::new(),
+            columns: Vec::new(),
+            materialized: None,
+            query,
+            search: None,
+            cycle: None,
+            at,
+        };
+        with.ctes.push(written);
+
+        let items = vec![SelectItem { expr: Expr::new(at, ExprKind::Star(Vec::new())), alias: None }];
+        let select =
+            Select { items, from: vec![TableExpr::Table { name, alias: None, at }], ..Select::empty(at) };
+        Ok(Query { with: Some(with), ..Query::of(SetExpr::Select(Box::new(select)), at) })
+    }
+
     fn copy_encoding(&mut self) -> Result<Encoding> {
         let at = self.at();
         let name = if self.is_name() { self.name()? } else { self.string()? };

@@ -6,6 +6,9 @@ use planner::plan::{CopyFormat, CopyOptions};
 use tables::error::NotUtf8;
 use tables::error::{SqlError, SqlResult, SqlState};
 
+/// Bytes at the start of the data that are kept for hints.
+const START_BYTES_MAX: usize = 16 << 10;
+
 /// One row as it came: bytes of its fields, `None` for NULL.
 #[derive(Debug, Default)]
 pub struct Record {
@@ -54,6 +57,8 @@ pub struct Decoder {
     /// Of the record that was read last, from 1; of text and csv counted in lines of the data.
     pub line: u64,
     lines_within: u64,
+    start: Vec<u8>,
+    last_line: BytesMut,
 }
 
 fn bad(message: impl Into<String>) -> SqlError {
@@ -75,9 +80,28 @@ impl Decoder {
             ended: false,
             line: 0,
             lines_within: 0,
+            start: Vec::new(),
+            last_line: BytesMut::new(),
         }
     }
+    pub fn options(&self) -> &CopyOptions {
+        &self.options
+    }
+    pub fn names(&self) -> &[String] {
+        &self.names
+    }
+    /// The first bytes of the data.
+    pub fn start(&self) -> &[u8] {
+        &self.start
+    }
+    /// The line that `next` has read or refused last, until more data is fed.
+    pub fn last_line(&self) -> &[u8] {
+        &self.last_line
+    }
     pub fn feed(&mut self, data: &[u8]) {
+        // The line shares the buffer's memory, which could not be used again otherwise.
+        self.last_line = BytesMut::new();
+        self.start.extend_from_slice(&data[..data.len().min(START_BYTES_MAX - self.start.len())]);
         if !self.ended {
             self.buffer.extend_from_slice(data);
         }
@@ -97,22 +121,28 @@ impl Decoder {
                 _ => self.take_line(last)?,
             };
             let Some(line) = found else { return Ok(false) };
+            self.last_line = line;
+            let line = &self.last_line[..];
             if self.header_pending {
                 self.header_pending = false;
+                // psql drops what follows a zero byte, so a whole file in UTF-16 may arrive as one heading.
+                if matches!(line, [0xff, 0xfe, ..] | [0xfe, 0xff, ..]) {
+                    return Err(NotUtf8.into());
+                }
                 if self.options.header_match {
-                    self.check_header(&line, record)?;
+                    self.check_header(line, record)?;
                 }
                 continue;
             }
             // The end of the data within a script, in csv too.
-            if line == b"\\."[..] {
+            if line == b"\\." {
                 self.ended = true;
                 return Ok(false);
             }
             if self.options.format == CopyFormat::Csv {
-                self.split_csv(&line, record)?;
+                self.split_csv(line, record)?;
             } else {
-                self.split_text(&line, record)?;
+                self.split_text(line, record)?;
             }
             if record.bytes.contains(&0) || std::str::from_utf8(&record.bytes).is_err() {
                 return Err(NotUtf8.into());
@@ -124,7 +154,7 @@ impl Decoder {
         }
     }
 
-    fn check_header(&mut self, line: &BytesMut, record: &mut Record) -> SqlResult<()> {
+    fn check_header(&self, line: &[u8], record: &mut Record) -> SqlResult<()> {
         if self.options.format == CopyFormat::Csv {
             self.split_csv(line, record)?;
         } else {
@@ -197,8 +227,11 @@ impl Decoder {
                 return Ok(None);
             }
             if self.in_quotes {
+                let first = self.line + 1;
                 self.line += 1 + self.lines_within;
-                return Err(bad("unterminated CSV quoted field"));
+                return Err(bad("unterminated CSV quoted field").with_hint(format!(
+                    "A quote in the row from line {first} on is not closed. Double each quote within a value, or name its escape character by ESCAPE."
+                )));
             }
             return Ok(Some(self.finish_line(self.buffer.len(), 0)));
         };

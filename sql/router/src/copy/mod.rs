@@ -3,6 +3,9 @@
 mod decode;
 mod encode;
 pub mod recode;
+mod sample;
+pub mod hints;
+pub mod notices;
 
 pub use decode::{Decoder, Record};
 pub use encode::Encoder;

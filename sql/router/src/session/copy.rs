@@ -2,13 +2,15 @@
 
 use super::Session;
 use super::run::{Bound, Mode};
+use super::source::Source;
+use crate::copy::hints::{BadValue, Refusal};
 use crate::copy::recode::{Recoder, encoding_of};
-use crate::copy::{Decoder, Encoder, Record};
+use crate::copy::{Decoder, Encoder, Record, notices};
 use crate::wire::convert::last_value;
 use crate::wire::{Frontend, OUTPUT_BYTES_FLUSH, Wire, backend};
 use bytes::{Bytes, BytesMut};
 use datum::{Datum, DatumError, EvalContext, SqlType, TypeId};
-use planner::plan::{CopyFormat, CopyFrom, PlanKind};
+use planner::plan::{CopyFormat, CopyFrom, CopyTo, PlanKind};
 use std::sync::Arc;
 use tables::SessionCatalog;
 use tables::compiled::eval::{Env, eval, passes};
@@ -75,7 +77,11 @@ impl Session {
             let routed = routed
                 .as_deref()
                 .map(|write| (write, self.write_context(ctx.clone(), Arc::default(), Arc::default(), None)));
+            let mut remarks = Vec::new();
             let job = CopyJob {
+                remarks: &mut remarks,
+                has_ambiguous_date: false,
+                bad_column: None,
                 routed,
                 scope: scope.as_ref(),
                 changes: &mut changes,
@@ -101,7 +107,10 @@ impl Session {
                 Err(e) => Err(e),
             };
             match ended {
-                Ok(rows) => break rows,
+                Ok(rows) => {
+                    remarks.into_iter().for_each(|remark| self.notice(remark));
+                    break rows;
+                }
                 Err(e)
                     if attempt < ATTEMPTS_MAX && matches!(e.retry(), Retry::Restart(_)) && input.rewind() =>
                 {
@@ -135,7 +144,25 @@ impl Session {
         let PlanKind::CopyTo(plan) = &compiled.plan.kind else {
             return Err(SqlError::internal("not a COPY TO"));
         };
-        let mut source = self.open(compiled, &plan.source, reader, bound, catalog, ctx, token).await?;
+        let source = self.open(compiled, &plan.source, reader, bound, catalog, ctx, token).await?;
+        let tag = self.copy_out(wire, plan, source, ctx).await?;
+        if mode.autocommit {
+            self.commit().await?;
+        }
+        Ok(tag)
+    }
+
+    /// Sends rows as the data of COPY, and gives its tag.
+    ///
+    /// # Errors
+    /// For the client.
+    pub(super) async fn copy_out(
+        &mut self,
+        wire: &mut Wire,
+        plan: &CopyTo,
+        mut source: Source,
+        ctx: &EvalContext,
+    ) -> SqlResult<String> {
         let types: Vec<TypeId> = plan.source.columns.iter().map(|c| c.ty.id).collect();
         let names: Vec<&str> = plan.source.columns.iter().map(|c| c.name.as_ref()).collect();
         let binary = plan.options.format == CopyFormat::Binary;
@@ -183,11 +210,24 @@ impl Session {
         }
         backend::copy_done(&mut wire.out);
         self.services.metrics.copied_rows.inc_by(rows);
-        if mode.autocommit {
-            self.commit().await?;
-        }
         Ok(format!("COPY {rows}"))
     }
+}
+
+/// Fails as sending the rows would for their encoding. A COPY that writes asks before it commits.
+pub(super) fn check_encoding(
+    plan: &CopyTo,
+    rows: &[Vec<Datum>],
+    ctx: &EvalContext,
+) -> Result<(), DatumError> {
+    let Some(encoding) = encoding_of(&plan.options, ctx.client_encoding) else { return Ok(()) };
+    let columns = &plan.source.columns;
+    if plan.options.header {
+        columns.iter().try_for_each(|column| encoding.encode_bytes(column.name.as_bytes()).map(drop))?;
+    }
+
+    let mut encoder = Encoder::new(plan.options.clone(), columns.iter().map(|column| column.ty.id).collect());
+    rows.iter().try_for_each(|row| encoder.row_in(encoding, &mut BytesMut::new(), ctx, row))
 }
 
 /// Writes a CopyData, or nothing.
@@ -303,6 +343,11 @@ struct CopyJob<'a> {
     values: Vec<Datum>,
     /// The plan's columns are the descriptor's, in the same order.
     is_in_place: bool,
+    /// Notices for the client, if this attempt succeeds.
+    remarks: &'a mut Vec<SqlError>,
+    has_ambiguous_date: bool,
+    /// The position in the data of the value that has been refused.
+    bad_column: Option<usize>,
 }
 
 impl CopyJob<'_> {
@@ -327,19 +372,33 @@ impl CopyJob<'_> {
                 decoder.feed(data);
             }
             loop {
-                match decoder.next(&mut record, piece.is_none() && converted.is_ok()) {
-                    Ok(true) => self.row(&record, decoder.line).await.map_err(|e| line(e, decoder.line))?,
+                let taken = match decoder.next(&mut record, piece.is_none() && converted.is_ok()) {
+                    Ok(true) => self.row(&record, decoder.line).await,
                     Ok(false) => break,
-                    Err(e) => return Err(line(e, decoder.line)),
+                    Err(e) => Err(e),
+                };
+                if let Err(error) = taken {
+                    return Err(line(self.explain(error, &decoder, &record), decoder.line));
                 }
             }
             converted.map_err(|e| line(e.into(), decoder.line + 1))?;
             if piece.is_none() {
                 self.write_pending().await?;
+                self.remarks.extend(notices::of_first_line(&decoder));
                 return Ok(self.rows);
             }
         }
     }
+
+    /// Gives the error of the last line a hint at its likely cause.
+    fn explain(&self, error: SqlError, decoder: &Decoder, record: &Record) -> SqlError {
+        let types: Vec<SqlType> = self.columns.iter().map(|(_, ty)| *ty).collect();
+        let value = self.bad_column.and_then(|column| {
+            Some(BadValue { column, text: std::str::from_utf8(record.field(column)?).ok()? })
+        });
+        Refusal { decoder, types: &types, ctx: self.ctx, value }.explain(error)
+    }
+
     async fn row(&mut self, record: &Record, line: u64) -> SqlResult<()> {
         self.input.clear();
         for (at, (name, ty)) in self.columns.iter().enumerate() {
@@ -357,13 +416,20 @@ impl CopyJob<'_> {
                     }
                 }
                 Some(bytes) => match std::str::from_utf8(bytes) {
-                    Ok(text) => datum::text_format::input(*ty, text, self.ctx),
+                    Ok(text) => {
+                        if !self.has_ambiguous_date && notices::is_ambiguous_date(ty.id, text) {
+                            self.has_ambiguous_date = true;
+                            self.remarks.push(notices::of_date(text, line, self.ctx));
+                        }
+                        datum::text_format::input(*ty, text, self.ctx)
+                    }
                     // Escapes can make what was valid before them invalid; the decoder has looked at the whole record.
                     Err(_) => Err(DatumError::CharacterNotInRepertoire(
                         "invalid byte sequence for encoding \"UTF8\"".to_owned(),
                     )),
                 },
             };
+            self.bad_column = value.is_err().then_some(at);
             let value = value.map_err(|e| self.name_field(e.into(), record, at, line, name))?;
             self.input.push(value);
         }

@@ -93,7 +93,7 @@ impl Session {
             txn.allow_weak_locks();
         }
         self.store_locks_in_block(&txn, catalog);
-        if !plan.read_only && matches!(plan.kind, PlanKind::Query(_)) {
+        if !plan.read_only && matches!(plan.kind, PlanKind::Query(_) | PlanKind::CopyTo(_)) {
             txn.await_release_at_end(); // it may lock rows that nothing will write
         }
         self.begin_statement();

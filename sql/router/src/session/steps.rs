@@ -100,6 +100,12 @@ impl Session {
         let (scope, changes, eval) =
             (attempt.scope.take(), std::mem::take(&mut attempt.changes), attempt.query.eval.clone());
         drop(attempt);
+        if let PlanKind::CopyTo(copy) = &plan.kind {
+            super::copy::check_encoding(copy, &outcome.rows, &eval)?;
+            self.end_write(scope, changes, mode).await?;
+            let sent = self.copy_out(wire, copy, Source::Rows(Some(outcome.rows)), &eval).await;
+            return sent.map(Finished::tag).map_err(|error| error.with_retry(Retry::Never));
+        }
         crate::wire::row::check_encoding(&eval, &compiled.fields, &bound.formats, &outcome.rows)?;
         self.end_write(scope, changes, mode).await?;
 
@@ -152,8 +158,12 @@ impl Session {
         kind: &CompiledKind,
         own_slots: std::ops::Range<usize>,
     ) -> SqlResult<Outcome> {
-        let (Some(rel), CompiledKind::Query(reader) | CompiledKind::Write { source: reader, .. }) =
-            (planned.source(), kind)
+        let (
+            Some(rel),
+            CompiledKind::Query(reader)
+            | CompiledKind::CopyTo(reader)
+            | CompiledKind::Write { source: reader, .. },
+        ) = (planned.source(), kind)
         else {
             return Err(SqlError::internal("a step that neither reads nor writes"));
         };
