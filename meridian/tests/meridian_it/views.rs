@@ -318,7 +318,7 @@ async fn a_refresh_runs_as_the_owner(s: Scene) {
     refused(&s.one, "refresh materialized view copied", "42501", "permission denied for table t").await;
     refused(&s.one, "refresh materialized view back", "42501", "security-restricted").await;
     run(&s.one, "begin; refresh materialized view who").await;
-    let after = "select name, current_user = session_user, current_setting('a.b', true) is null from who";
+    let after = "select name, current_user = session_user, current_setting('a.b') = '' from who";
     assert_eq!(
         rows(&s.one, &format!("select concat_ws(' ', a, b, c) from ({after}) q (a, b, c)")).await,
         "keeper t t"

@@ -73,6 +73,7 @@ impl Session {
                     if self.handle.is_terminated()
                         && error.code() != SqlState::STATEMENT_COMPLETION_UNKNOWN => {}
                 Err(error) => {
+                    let error = self.or_transaction_timeout(error);
                     // Any error fails the block, one of the text or the protocol too.
                     if !self.txn.failed {
                         self.fail().await;
@@ -130,7 +131,7 @@ impl Session {
         tokio::select! {
             biased;
             _ = signals.any(&ends) => Err(Some(terminated())),
-            () = until(deadline) => Err(Some(idle_too_long(state))),
+            () = until(deadline) => Err(Some(self.or_transaction_timeout(idle_too_long(state)))),
             message = wire.next() => message.map_err(broken),
         }
     }
@@ -149,7 +150,8 @@ impl Session {
         } else {
             derived.idle_in_transaction_timeout
         };
-        timeout.map(|timeout| Instant::now() + timeout)
+        let of_transaction = self.time_transaction(derived.transaction_timeout, None);
+        timeout.map(|timeout| Instant::now() + timeout).into_iter().chain(of_transaction).min()
     }
 
     fn report(&mut self, wire: &mut Wire, error: &SqlError) {

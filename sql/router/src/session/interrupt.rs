@@ -140,6 +140,8 @@ impl Session {
         let settings = self.shared.settings.lock();
         let derived = settings.derived();
         let deadline = started.zip(derived.statement_timeout).map(|(started, limit)| started + limit);
+        let deadline =
+            deadline.into_iter().chain(self.time_transaction(derived.transaction_timeout, started)).min();
         *self.shared.deadline.lock() = deadline;
         Interrupts {
             handle: self.handle.clone(),

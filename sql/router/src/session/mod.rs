@@ -101,6 +101,7 @@ pub mod stored_settings;
 mod temporary;
 mod tracking;
 mod transaction;
+mod transaction_timeout;
 mod two_phase;
 mod uses;
 mod vacuum;
@@ -210,6 +211,7 @@ impl Session {
             pid: handle.pid,
             handle: Arc::downgrade(&handle),
             deadline: Default::default(),
+            transaction_deadline: Default::default(),
             services: Arc::downgrade(&services),
             started_micros: now,
             activity: parking_lot::Mutex::new(activity::Activity::new(now)),

@@ -101,6 +101,7 @@ parameters! {
     "default_transaction_deferrable" = "off", Kind::Bool, false, "Sets the default deferrable status of new transactions.";
     "default_transaction_isolation" = "serializable", Kind::Isolation, false, "Sets the transaction isolation level of each new transaction.";
     "default_transaction_read_only" = "off", Kind::Bool, true, "Sets the default read-only status of new transactions.";
+    "default_with_oids" = "off", Kind::Only, false, "Tables have no OIDs. Dumps of PostgreSQL 11 and before say so.";
     "effective_cache_size" = "4GB", BLOCKS, false, "Accepted; of no effect.";
     "enable_async_append" = "on", Kind::Bool, false, "Accepted; of no effect.";
     "enable_bitmapscan" = "on", Kind::Bool, false, "Accepted; of no effect.";
@@ -204,17 +205,23 @@ parameters! {
     "transaction_deferrable" = "off", Kind::Bool, false, "Whether to defer a read-only serializable transaction until it can be executed with no possible serialization failures.";
     "transaction_isolation" = "serializable", Kind::Isolation, false, "Sets the current transaction's isolation level.";
     "transaction_read_only" = "off", Kind::Bool, false, "Sets the current transaction's read-only status.";
+    "transaction_timeout" = "0", MS, false, "Sets the maximum allowed duration of any transaction; then the session ends.";
     "transform_null_equals" = "off", Kind::Only, false, "Treats \"expr=NULL\" as \"expr IS NULL\".";
     "vacuum_cost_delay" = "0", MS, false, "Accepted; of no effect.";
     "wal_level" = "replica", Kind::Fixed, false, "Sets the level of information written to the WAL.";
     "work_mem" = "4MB", KIB, false, "Accepted; of no effect.";
     "xmlbinary" = "base64", Kind::Text, false, "Accepted; of no effect.";
-    "xmloption" = "content", Kind::Text, false, "Accepted; of no effect.";
+    "xmloption" = "content", Kind::Enum(&["content", "document"]), false, "Sets whether xml values must be documents, or may be content fragments.";
 }
 
 /// Finds a parameter by its name in any case.
 pub fn find(name: &str) -> Option<&'static Parameter> {
     PARAMETERS.iter().find(|p| p.name.eq_ignore_ascii_case(name))
+}
+
+/// Whether a lower-case name is that of a characteristic of the current transaction, which has its default in `default_NAME`.
+pub fn is_of_transaction(name: &str) -> bool {
+    matches!(name, "transaction_deferrable" | "transaction_isolation" | "transaction_read_only")
 }
 
 fn invalid(p: &Parameter, value: &str) -> SqlError {

@@ -23,6 +23,7 @@ type Layer = Arc<BTreeMap<String, String>>;
 pub struct Derived {
     /// `None`: no limit.
     pub statement_timeout: Option<Duration>,
+    pub transaction_timeout: Option<Duration>,
     pub lock_timeout: Option<Duration>,
     pub idle_in_transaction_timeout: Option<Duration>,
     pub idle_session_timeout: Option<Duration>,
@@ -107,9 +108,8 @@ impl Settings {
     /// As `set`.
     pub fn set_startup(&mut self, name: &str, value: &str) -> SqlResult<()> {
         let value = match parameter::find(name) {
-            Some(p) if matches!(p.kind, Kind::Path) => {
-                p.check(&parameter::split_idents(value), self.value_of(p))?
-            }
+            // It is a list already, and keeps its spelling.
+            Some(p) if matches!(p.kind, Kind::Path) => value.to_owned(),
             Some(p) => p.check(&[value.to_owned()], self.value_of(p))?,
             None if name.contains('.') => value.to_owned(),
             None => return Err(unknown(name)),
@@ -189,8 +189,11 @@ impl Settings {
                 }
                 Some(self.reset.get(&key).cloned().unwrap_or_else(|| p.default.to_owned()))
             }
-            // A name with a dot is a placeholder of the application's own.
-            (None, v) if name.contains('.') => v.map(|v| v.join(", ")),
+            // A name with a dot is a placeholder of the application's own. Once named, it exists until the session ends.
+            (None, values) if name.contains('.') => {
+                let initial = Arc::make_mut(&mut self.reset).entry(key.clone()).or_default();
+                Some(values.map_or_else(|| initial.clone(), |values| values.join(", ")))
+            }
             (None, _) => return Err(unknown(name)),
         };
         self.set_checked(&key, value, local);
@@ -222,7 +225,7 @@ impl Settings {
         let keep = |l: &Layer| -> Layer {
             Arc::new(
                 l.iter()
-                    .filter(|(k, _)| k.starts_with("transaction_") || kept.contains(&k.as_str()))
+                    .filter(|(k, _)| parameter::is_of_transaction(k) || kept.contains(&k.as_str()))
                     .map(|(k, v)| (k.clone(), v.clone()))
                     .collect(),
             )
@@ -324,6 +327,7 @@ impl Settings {
         let style = get("datestyle");
         self.derived = Derived {
             statement_timeout: timeout("statement_timeout"),
+            transaction_timeout: timeout("transaction_timeout"),
             lock_timeout: timeout("lock_timeout"),
             idle_in_transaction_timeout: timeout("idle_in_transaction_session_timeout"),
             idle_session_timeout: timeout("idle_session_timeout"),
@@ -440,6 +444,8 @@ mod tests {
         let mut s = Settings::new();
         s.set("my.flag", Some(&v("1")), false).unwrap();
         assert_eq!(s.get("my.flag").unwrap(), "1");
+        s.end_transaction(false);
+        assert_eq!(s.get("my.flag").unwrap(), "");
         assert_eq!(s.set("nothing", Some(&v("1")), false).unwrap_err().code(), SqlState::UNDEFINED_OBJECT);
     }
 }

@@ -34,6 +34,8 @@ pub struct SessionShared {
     pub(super) handle: Weak<crate::server::SessionHandle>,
     /// When `statement_timeout` ends the statement that runs.
     pub(super) deadline: Mutex<Option<tokio::time::Instant>>,
+    /// When `transaction_timeout` ends the session.
+    pub(super) transaction_deadline: Mutex<Option<tokio::time::Instant>>,
     pub services: Weak<Services>,
     /// When the session began.
     pub started_micros: i64,
@@ -240,13 +242,13 @@ impl SessionInfo for SessionShared {
         let catalog = self.catalog();
         catalog.snapshot.may_set(catalog.user_id, name)?;
 
-        let values = value.map(|value| {
-            if name.eq_ignore_ascii_case("search_path") {
-                super::parameter::split_idents(value)
-            } else {
-                vec![value.to_owned()]
-            }
-        });
+        // The text is a list already, and keeps its spelling.
+        if let Some(path) = value.filter(|_| name.eq_ignore_ascii_case("search_path")) {
+            self.settings.lock().set_checked("search_path", Some(path.to_owned()), local);
+            return Ok(path.to_owned());
+        }
+
+        let values = value.map(|value| vec![value.to_owned()]);
         let changed = match name.eq_ignore_ascii_case(super::read_only::SETTING) {
             true => self.ask_read_only(values.as_deref()),
             false => self.set(name, values.as_deref(), local),

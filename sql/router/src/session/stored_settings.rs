@@ -73,7 +73,7 @@ impl Session {
 fn checked_name(name: &str) -> SqlResult<String> {
     match parameter::find(name) {
         Some(known) if matches!(known.kind, parameter::Kind::Fixed) => known.check(&[], ""),
-        Some(known) if known.name.starts_with("transaction_") => {
+        Some(known) if parameter::is_of_transaction(known.name) => {
             let error =
                 SqlError::unsupported(format!("a stored value of \"{}\" is not supported", known.name));
             Err(error.with_hint(format!("Set default_{} instead.", known.name)))
