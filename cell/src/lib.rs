@@ -2,6 +2,7 @@
 
 mod panics;
 mod compress;
+mod prefixes;
 pub mod seam;
 mod merge;
 mod blocking;

@@ -91,8 +91,20 @@ pub(crate) fn seek_version(
     key: &[u8],
     at: Timestamp,
 ) -> Result<Option<StoredVersion>, StoreError> {
-    let found = reader.first(Keyspace::Versions, &mvcc::version_key(key, at), &mvcc::after_versions(key))?;
-    found.map(|(stored_key, version)| Ok((mvcc::split_version_key(&stored_key)?.1, version))).transpose()
+    let (start, end) = (mvcc::version_key(key, at), mvcc::after_versions(key));
+    let of_key = |(stored_key, version): Pair| -> Result<Option<StoredVersion>, StoreError> {
+        let (found, at) = mvcc::split_version_key(&stored_key)?;
+        Ok((found == key).then_some((at, version)))
+    };
+
+    let Some(first) = reader.first(Keyspace::Versions, &start, &end)? else { return Ok(None) };
+    if let Some(version) = of_key(first)? {
+        return Ok(Some(version));
+    }
+
+    // Versions of longer keys lie in the way (`prefixes`).
+    let mut rows = reader.range(Keyspace::Versions, &start, &end, false);
+    rows.find_map(|row| row.and_then(of_key).transpose()).transpose()
 }
 
 /// While it lives, the `ingest` of an equal block is quick. It must not outlive its store.

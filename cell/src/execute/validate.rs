@@ -1,6 +1,6 @@
 //! Whether a batch is well formed, whether it belongs to this range, and what it latches.
 
-use crate::concurrency::latches::Access;
+use crate::{concurrency::latches::Access, prefixes};
 use kv::{
     BatchRequest, KEY_BYTES_MAX, KvError, RangeDescriptor, Request, Span, VALUE_BYTES_MAX, WIRE_VERSION,
     draw::{Draw, DrawKind},
@@ -81,10 +81,10 @@ fn validate_block(batch: &BatchRequest, block: &Ingest) -> Result<(), KvError> {
         let bytes = block.bytes();
         return Err(KvError::invalid(format!("block of {bytes} bytes exceeds {INGEST_BYTES_MAX}")));
     }
-    let checked = block
-        .block_at(header.timestamp)
-        .and_then(|versions| versions.check(&block.span, runtime::background::step));
-    checked.map(drop).map_err(|e| KvError::invalid(e.to_string()))
+    let invalid = |error: kv::DecodeError| KvError::invalid(error.to_string());
+    let versions = block.block_at(header.timestamp).map_err(invalid)?;
+    versions.check(&block.span, runtime::background::step).map_err(invalid)?;
+    prefixes::refuse(versions.iter().map(|(key, _)| key))
 }
 
 /// No request of the batch sees what a block writes, so none may need to.
@@ -94,6 +94,7 @@ fn validate_write_blocks(batch: &BatchRequest) -> Result<(), KvError> {
         match request {
             Request::WriteBlock(block) => {
                 block.check().map_err(|e| KvError::invalid(e.to_string()))?;
+                prefixes::refuse(block.iter().map(|write| write.key))?;
                 spans.push(&block.span);
             }
             Request::Refresh(_) | Request::Presence(_) | Request::EndTxn(_) => {}

@@ -1,7 +1,7 @@
 //! Versions in the order of a scan, of which some are read ahead: it is known up to which key the scan will soon come.
 
 use super::MvccError;
-use crate::seam::Pairs;
+use crate::{prefixes, seam::Pairs};
 use kv::{Bytes, Key, Timestamp, mvcc};
 use std::collections::VecDeque;
 
@@ -25,11 +25,13 @@ pub(super) struct Ahead<'a> {
     wanted: usize,
     /// Rows after which the scan will probably end; 0: not known.
     expected: usize,
+    /// The key of the last row that was read, for when `read` has run empty.
+    last_key: Key,
 }
 
 impl<'a> Ahead<'a> {
     pub fn new(rows: Pairs<'a>) -> Ahead<'a> {
-        Ahead { rows: Some(rows), read: VecDeque::new(), wanted: FIRST, expected: 0 }
+        Ahead { rows: Some(rows), read: VecDeque::new(), wanted: FIRST, expected: 0, last_key: Key::new() }
     }
     /// Reads no further ahead than `rows`, until the scan asks for more.
     pub fn expect(&mut self, rows: usize) {
@@ -77,8 +79,18 @@ impl<'a> Ahead<'a> {
             let (mut key, version) = row?;
             let (_, at) = mvcc::split_version_key(&key)?;
             key.truncate(key.len() - Timestamp::ENCODED_LEN);
+
+            // In a table file that 0.8 or earlier wrote, such a deletion may part the versions of the key before it.
+            let before = self.read.back().map_or(&self.last_key, |last| &last.key);
+            if prefixes::is_distinct_key(&key, before) && mvcc::is_tombstone(&version)? {
+                continue;
+            }
             bytes += version.len();
             self.read.push_back(Stored { key, at, version });
+        }
+
+        if let Some(last) = self.read.back() {
+            self.last_key = last.key.clone();
         }
         Ok(())
     }

@@ -48,7 +48,10 @@ pub fn one_phase_commit(
     let newest = mvcc::version_key(key, Timestamp::MAX);
     for row in reader.range(Keyspace::Versions, &newest, &after_versions(key), false) {
         let (found, value) = row?;
-        let (_, ts) = mvcc::split_version_key(&found)?;
+        let (found, ts) = mvcc::split_version_key(&found)?;
+        if found != key {
+            continue;
+        }
         if ts < txn.start_ts {
             break;
         }

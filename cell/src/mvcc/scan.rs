@@ -9,6 +9,7 @@ use super::{
     ahead::{Ahead, Stored},
     read,
 };
+use crate::prefixes;
 use crate::seam::{Pairs, StateReader};
 use bytes::Bytes;
 use kv::{
@@ -214,8 +215,21 @@ impl<'a, 'b> Scan<'a, 'b> {
         }
 
         let Some((key, lock)) = self.next_key()? else { return Ok(None) };
+        if lock.is_some() && !self.reverse {
+            self.pass_distinct_keys(&key)?;
+        }
         let version = self.version(&key, limit)?;
         Ok(Some((key, lock, version)))
+    }
+    /// Moves past the deletions that lie between the lock of `key` and its versions (`prefixes`).
+    fn pass_distinct_keys(&mut self, key: &Key) -> Result<(), MvccError> {
+        while let Some(next) = self.versions.peek()?
+            && prefixes::is_distinct_key(&next.key, key)
+            && mvcc::is_tombstone(&next.version)?
+        {
+            self.versions.next();
+        }
+        Ok(())
     }
     /// The next key of either keyspace, and its lock if it has one.
     fn next_key(&mut self) -> Result<Option<(Key, Option<LockRecord>)>, MvccError> {
@@ -461,6 +475,38 @@ mod tests {
             let looked = std::mem::take(&mut *reader.1.lock());
             assert!(!looked.is_empty() && looked.iter().all(|span| near.contains_span(span)), "{looked:?}");
         }
+    }
+
+    /// Gives versions in a fixed order, as a table file does that 0.8 has written.
+    struct Unsorted(Vec<crate::seam::Pair>);
+
+    impl StateReader for Unsorted {
+        fn get(&self, _: Keyspace, _: &[u8]) -> Result<Option<Bytes>, StoreError> {
+            Ok(None)
+        }
+        fn range<'a>(&'a self, keyspace: Keyspace, _: &[u8], _: &[u8], _: bool) -> Pairs<'a> {
+            Box::new(self.0.iter().filter(move |_| keyspace == Keyspace::Versions).cloned().map(Ok))
+        }
+    }
+
+    #[test]
+    fn a_unique_key_comes_once_though_a_distinct_key_parts_its_versions() {
+        use crate::prefixes::tests::{distinct, unique};
+        let version = |key: Key, at, value: Option<&[u8]>| -> crate::seam::Pair {
+            (mvcc::version_key(&key, Timestamp::new(at, 0)).into(), mvcc::encode_version(value).into())
+        };
+        let reader = Unsorted(vec![
+            version(unique(1), 5, Some(b"new")),
+            version(distinct(1, 1), 5, None),
+            version(unique(1), 3, Some(b"old")),
+        ]);
+
+        let read_ts = Timestamp::new(9, 0);
+        let at = ReadAt { read_ts, uncertainty_limit: read_ts, txn: None, newest: false };
+        let locks = ScanLocks { skip: &|_| false, skips_newer: false, held: None, ended: &|_| None };
+        let span = Span::new(unique(0), unique(2));
+        let page = scan(&reader, &span, false, &at, &mut Limits::new(0, 0), &locks).unwrap();
+        assert_eq!(page.rows, [Row { key: unique(1), value: Bytes::from_static(b"new") }]);
     }
 
     proptest! {

@@ -97,7 +97,14 @@ impl<'a> Walk<'a> {
             None => None,
             Some((found, value)) => {
                 let (at, ts) = mvcc::split_version_key(found)?;
-                if at == key { Some((ts, mvcc::decode_version(value)?)) } else { None }
+                if at == key {
+                    Some((ts, mvcc::decode_version(value)?))
+                } else if at.starts_with(key) {
+                    // The key's own versions may lie behind those of the longer one (`prefixes`).
+                    read::version_at(self.reader, key, Timestamp::MAX)?
+                } else {
+                    None
+                }
             }
         };
         Ok(Found { lock, newest })
@@ -165,6 +172,20 @@ pub(super) mod tests {
         for n in (0..1_000).filter(|n| n % 300 < 200 && n % 7 > 0) {
             assert_eq!(walk.lock(&key(n)).unwrap(), (n % 3 > 0).then(|| key(n)));
         }
+    }
+
+    #[test]
+    fn a_unique_key_is_found_behind_its_distinct_keys() {
+        use crate::prefixes::tests::{distinct, settled, unique};
+        let store = MemoryStore::default();
+        store.write(&[&settled(1, b"row", 5).to_batch()]).unwrap();
+        let row = Some((Timestamp::new(5, 0), Some(Bytes::from_static(b"row"))));
+
+        assert_eq!(read::version_at(&store, &unique(1), Timestamp::MAX).unwrap(), row);
+        let mut walk = Walk::new(&store, &Span::new(unique(0), unique(9)));
+        assert_eq!(walk.find(&unique(1)).unwrap().newest, row);
+        assert_eq!(walk.find(&distinct(1, 0)).unwrap().newest, None);
+        assert_eq!(walk.find(&unique(2)).unwrap().newest, None);
     }
 
     proptest! {

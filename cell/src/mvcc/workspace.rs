@@ -2,7 +2,7 @@
 
 use crate::{
     faults::Faults,
-    merge,
+    merge, prefixes,
     seam::{self, Pair, Pairs, StateReader, StoreError, StoredVersion},
 };
 use bytes::Bytes;
@@ -58,9 +58,16 @@ impl<'a> Workspace<'a> {
 
     /// Adds a checked block, which later requests of the batch do not read. Only for requests that came with 0.5.
     pub fn put_block(&mut self, block: Block) {
-        if !block.entries.is_empty() {
-            self.bytes_delta += block.stored_bytes(runtime::background::step) as i64;
+        if block.entries.is_empty() {
+            return;
+        }
+
+        self.bytes_delta += block.stored_bytes(runtime::background::step) as i64;
+        if prefixes::ascends_as_stored(&block) {
             self.blocks.push(block);
+        } else {
+            // As a table, its versions would be out of order.
+            self.batch.append(&block.to_batch());
         }
     }
 

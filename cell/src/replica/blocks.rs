@@ -7,6 +7,7 @@
 use super::Replica;
 use crate::{
     execute::Proposal,
+    prefixes,
     seam::{StateStore, StoreError},
 };
 use futures::future::{Either, join_all, select};
@@ -79,7 +80,9 @@ impl Replica {
 /// Makes a table of the block, or returns its writes.
 fn store(state: &dyn StateStore, block: &Block, span: &Span) -> Result<Option<WriteBatch>, StoreError> {
     block.check(span, background::step).map_err(corrupt)?;
-    if block.entries.len() >= state.table_bytes_min() && block.at > newest_replaced(state)? {
+    // A cell of 0.8 proposes blocks whose versions do not ascend.
+    let fits_table = block.entries.len() >= state.table_bytes_min() && prefixes::ascends_as_stored(block);
+    if fits_table && block.at > newest_replaced(state)? {
         return state.ingest(block).map(|()| None);
     }
     Ok(Some(block.to_batch()))
@@ -121,6 +124,15 @@ mod tests {
         store::{FjallStore, StoreOptions},
     };
     use kv::{RangeDescriptor, ReplicaDescriptor, ReplicaId, block::BlockBuilder};
+
+    #[test]
+    fn a_logged_block_with_a_prefix_is_applied_but_becomes_no_table() {
+        let dir = tempfile::tempdir().unwrap();
+        let state = FjallStore::open(dir.path(), &StoreOptions::small()).unwrap();
+        let block = prefixes::tests::settled(1, &vec![1; state.table_bytes_min()], 5);
+        let span = key::domicile_span(kv::DomicileId(16));
+        assert_eq!(store(&state, &block, &span).unwrap().map(|batch| batch.len()), Some(2));
+    }
 
     #[test]
     fn a_block_comes_back_after_an_older_snapshot_has_deleted_it() {

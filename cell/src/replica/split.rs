@@ -10,6 +10,7 @@
 use super::Replica;
 use crate::{
     execute::Proposal,
+    prefixes,
     seam::{StateReader, StoreError},
 };
 use kv::{
@@ -71,7 +72,8 @@ fn measure_versions(
         let (key, at) =
             mvcc::split_version_key(&stored_key).map_err(|e| StoreError::Corrupt(e.to_string()))?;
         if bytes >= stop_at && previous != key && !previous.is_empty() {
-            return Ok((bytes, Some(kv::Key::copy_from_slice(key))));
+            let border = if mvcc::is_tombstone(&version)? { unique_key(reader, key)? } else { key };
+            return Ok((bytes, Some(kv::Key::copy_from_slice(border))));
         }
 
         key.clone_into(&mut previous);
@@ -80,6 +82,21 @@ fn measure_versions(
         }
     }
     Ok((bytes, None))
+}
+
+/// The key whose distinct key `key` is, or else `key`. A border between the two would part the former from its versions (`prefixes`).
+fn unique_key<'k>(reader: &dyn StateReader, key: &'k [u8]) -> Result<&'k [u8], StoreError> {
+    let shorter = (0..key.len()).map(|len| &key[..len]);
+    for unique in shorter.filter(|unique| prefixes::is_distinct_key(key, unique)) {
+        // The seek begins behind all distinct keys, which may be many.
+        let (start, end) = (key::prefix_end(&key[..=unique.len()]), mvcc::after_versions(unique));
+        if let Some((found, _)) = reader.first(Keyspace::Versions, &start, &end)?
+            && mvcc::split_version_key(&found)?.0 == unique
+        {
+            return Ok(unique);
+        }
+    }
+    Ok(key)
 }
 
 /// Bytes of the intents and other locks in `span`. They count in the size of a range, and intents turn into versions.
@@ -283,6 +300,19 @@ mod tests {
         assert!(one_row > 0);
         assert_eq!(bytes_after_write(b"c", begun.add_ns(1)), one_row);
         assert_eq!(bytes_after_write(b"d", begun), 2 * one_row);
+    }
+
+    #[test]
+    fn no_border_parts_a_unique_key_from_its_versions() {
+        use crate::prefixes::tests::{settled, unique};
+        let store = MemoryStore::default();
+        (1..=9).for_each(|n| store.write(&[&settled(n, b"row", 5).to_batch()]).unwrap());
+
+        let (span, snapshot) = (Span::new(unique(0), unique(10)), store.snapshot());
+        for stop_at in 0..400 {
+            let border = measure(&*snapshot, &span, stop_at).unwrap().1.unwrap();
+            assert!((1..=9).any(|n| border == unique(n)), "{border:?}");
+        }
     }
 
     #[test]
