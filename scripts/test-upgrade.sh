@@ -161,6 +161,9 @@ on router "create role reader; create role keeper; create table parents (id int 
   create table accounts (id int primary key, balance int); create table transfers (id bigserial primary key);
   create table tenants (id int primary key)"
 on router "insert into parents values (1, 'one', 1); insert into accounts select generate_series(0, 19), 100"
+# Release 0.8 lets the second statement put a duplicate into the key.
+[ "$from" = 0.1 ] || on router "create table queue (id int primary key deferrable, n int); insert into queue values (1, 0)"
+[ "$from" = 0.1 ] || on router "insert into queue select n, n from generate_series(1, 400) n"
 "$new" workload ledger --url "$(url cell2)" --clients 2 --seconds 3600 >"$work/ledger.log" 2>&1 &
 ledger=$!
 transfer "$(url router)" &
@@ -221,6 +224,13 @@ for table in sound twins; do on router "resume job $(job id $table)"; done
 until_true "a job of $from is finished" 60 job_is sound succeeded
 until_true "a job of $from is taken back" 60 job_is twins failed
 is "its indexes agree with their tables" "sound_v_idx|0" "$(on router "check table sound, twins" | cut -d'|' -f2,5 | grep _idx)"
+
+if [ "$from" != 0.1 ]; then
+  is_rebuilt() { on router "select description from meridian_catalog.jobs where state = 'succeeded'" | grep '"queue_pkey" has duplicates' >/dev/null; }
+  until_true "a deferrable key of $from is rebuilt, and its duplicates are named" 60 is_rebuilt
+  is "its index finds both rows" "2" "$(on router "select count(*) from queue where id = 1")"
+  refused "it takes no third one" "duplicate key" on router "insert into queue values (1, 2)"
+fi
 
 for statement in "${gated[@]}"; do
   on cell1 "$statement" && ok "allowed after the finish: $statement" || fail "$statement"

@@ -1,5 +1,6 @@
 //! This binary opens the data that earlier releases stored (`tests/releases`). The test needs psql, tar and zstd.
 
+use super::backends::until;
 use super::demo::Demo;
 use super::sql::rows;
 use std::path::Path;
@@ -43,10 +44,17 @@ async fn data_of_format_7_is_read_whole_and_upgraded() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn data_of_format_8_is_read_whole_and_upgraded() {
-    is_read_whole_and_upgraded(Path::new("tests/releases/format-8")).await;
+    let dir = is_read_whole_and_upgraded(Path::new("tests/releases/format-8")).await;
+
+    // Its deferrable keys have been rebuilt, so no finding has a detail.
+    let demo = Demo::open(&dir.path().join("data"), &[], Stdio::inherit());
+    let client = connect(&demo.url.replace("/app", "/store")).await.expect("a connection");
+    let findings = rows(&client, "check table seats, crowd").await;
+    assert!(findings.contains("crowd|crowd_pkey|unique index|20000|0|"), "{findings}");
+    assert!(findings.lines().all(|line| line.ends_with("|0|")), "{findings}");
 }
 
-async fn is_read_whole_and_upgraded(release: &Path) {
+async fn is_read_whole_and_upgraded(release: &Path) -> tempfile::TempDir {
     let expected = std::fs::read_to_string(release.join("read.expected")).expect("the expected answers");
     let dir = tempfile::tempdir().expect("a temporary directory");
     let unpacked =
@@ -60,7 +68,11 @@ async fn is_read_whole_and_upgraded(release: &Path) {
         let client = connect(&demo.url).await.expect("a connection");
         let version = rows(&client, "select version from meridian_catalog.cluster").await;
         assert_eq!(version, catalog::ClusterVersion::CURRENT.to_string());
+
+        let rebuilds = "select count(*) from meridian_catalog.jobs where description like 'rebuild %'";
+        until(&client, &format!("{rebuilds} and state <> 'succeeded'"), "0").await;
     }
+    dir
 }
 
 /// What psql prints for `read.sql`, with errors in their places.

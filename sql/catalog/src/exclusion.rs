@@ -4,6 +4,7 @@
 //! rows that conflict with theirs. Its keys begin with the columns that `=` compares, so that such rows lie together.
 
 use crate::descriptor::{IndexColumn, IndexDescriptor};
+use crate::index::KeyForm;
 
 /// The operator of one key of an exclusion constraint. The order is that of the columns in the stored key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, prost::Enumeration)]
@@ -31,9 +32,10 @@ impl Comparison {
 }
 
 impl IndexDescriptor {
-    /// Whether it is the index of an exclusion constraint with another operator than `=`.
+    /// Whether it is the index of an exclusion constraint with another operator than `=`, or a unique one that holds duplicates.
     pub fn is_searched(&self) -> bool {
-        self.columns.iter().any(|key| key.comparison() != Comparison::Equal)
+        self.key_form() == KeyForm::Searched
+            || self.columns.iter().any(|key| key.comparison() != Comparison::Equal)
     }
 
     /// Whether it forbids two rows for what their keys are.

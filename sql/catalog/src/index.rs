@@ -54,6 +54,19 @@ impl Method {
     }
 }
 
+/// What follows the columns in the keys of a unique index (`row`). It never changes under one index id.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, prost::Enumeration)]
+#[repr(i32)]
+pub enum KeyForm {
+    /// Nothing. In a deferrable index, as releases 0.6 to 0.8 made it, the key is then a prefix of those that wait for their check.
+    Plain = 0,
+    /// A mark that says whether the row's primary key follows. It is the form of deferrable indexes.
+    Marked = 1,
+    /// Always the row's primary key, so the index can hold the duplicates that a plain deferrable one has let in. Writers search it
+    /// as they search that of an exclusion constraint.
+    Searched = 2,
+}
+
 /// An immutable expression over a row: a key of an index, or its predicate.
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct IndexExpression {
@@ -120,6 +133,11 @@ impl IndexDescriptor {
 
     pub fn is_deferrable(&self) -> bool {
         self.timing() != Timing::NotDeferrable
+    }
+
+    /// Whether it is a deferrable index in the form of releases 0.6 to 0.8, which the store may misread.
+    pub fn has_prefix_keys(&self) -> bool {
+        self.unique && self.is_deferrable() && self.key_form() == KeyForm::Plain
     }
 
     /// Whether no two rows have the same key even within a transaction.
@@ -199,6 +217,11 @@ mod tests {
                 !admits(ClusterVersion::V0_5, &index) && admits(ClusterVersion::V0_6, &index),
                 "{index:?}"
             );
+        }
+
+        for form in [KeyForm::Marked, KeyForm::Searched] {
+            let index = IndexDescriptor { key_form: form as i32, ..plain.clone() };
+            assert!(!admits(ClusterVersion::V0_8, &index) && admits(ClusterVersion::V0_9, &index));
         }
     }
 }

@@ -67,7 +67,7 @@ pub struct Job {
     #[prost(message, required, tag = "11")]
     pub claim_expiration: Timestamp,
     /// The kind of work, and its parameters.
-    #[prost(oneof = "JobDetails", tags = "12,13,14,16,17,18,21,24,50,140,150")]
+    #[prost(oneof = "JobDetails", tags = "12,13,14,16,17,18,21,24,50,140,150,335")]
     pub details: Option<JobDetails>,
     /// SQLSTATE of the failure for the client that waits; empty: none.
     #[prost(string, tag = "15")]
@@ -183,6 +183,15 @@ pub enum JobDetails {
     /// Fills indexes, checks constraints or holds writers for an open transaction.
     #[prost(message, tag = "140")]
     FitRows(FitRows),
+    /// Replaces the deferrable indexes of a table that releases 0.6 to 0.8 have stored.
+    #[prost(message, tag = "335")]
+    RebuildKeys(RebuildKeys),
+}
+
+#[derive(Clone, PartialEq, prost::Message)]
+pub struct RebuildKeys {
+    #[prost(uint32, tag = "1")]
+    pub table_id: u32,
 }
 
 /// What one statement needs of the stored rows of a table. One job does the indexes, or the checks and NOT NULL, or one foreign key.

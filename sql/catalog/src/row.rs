@@ -5,6 +5,9 @@
 //!              value = row of all other columns, and of key columns whose key form loses how they print
 //! unique       key   = ... / index columns [/ primary key columns, if an index column is NULL]
 //!              value = row of primary key columns, stored columns, lossy index columns
+//! deferrable   key   = ... / index columns / SETTLED
+//!                    | ... / index columns / DISTINCT / primary key columns     beside NULL, and until the entry is checked
+//!              value = as unique
 //! not unique   key   = ... / index columns / primary key columns that are not among them
 //!              value = row of stored columns and lossy columns
 //!
@@ -26,11 +29,14 @@ pub mod bucket;
 mod column;
 mod fields;
 mod layout;
+#[cfg(test)]
+mod prefix_tests;
 
 pub use column::FixedKeyPlace;
 pub use fields::Fields;
 pub use layout::Layout;
 
+use crate::index::KeyForm;
 use crate::{CatalogError, ColumnDescriptor, IndexDescriptor, TableDescriptor};
 use bucket::Bucketing;
 use datum::{Datum, EnumType, TypeId, key, value_format};
@@ -80,6 +86,11 @@ impl KeyColumn {
 /// Below every other tag of a key column: NULL where it sorts the other way round than by default.
 const NULL_FIRST: u8 = 0x00;
 
+/// The marks behind the columns of a deferrable index. The store needs them: without one, the unique key would be a prefix of the
+/// distinct ones (`kv::key`).
+const SETTLED: u8 = 0x03;
+const DISTINCT: u8 = 0x04;
+
 /// The entries of an index that lie in one domicile.
 #[derive(Clone, Debug)]
 pub struct Part {
@@ -102,6 +113,7 @@ pub struct IndexCodec {
     region: Option<usize>,
     unique: bool,
     nulls_not_distinct: bool,
+    key_form: KeyForm,
     /// Positions of the columns that the keys and the predicate are computed from.
     inputs: Vec<usize>,
     /// As `IndexDescriptor::key_columns`.
@@ -244,6 +256,7 @@ impl IndexCodec {
             region,
             unique: index.unique,
             nulls_not_distinct: index.nulls_not_distinct,
+            key_form: index.key_form(),
             // A `Layout` lacks them.
             inputs: index.input_column_ids().filter_map(|id| position(id).ok()).collect(),
             key_columns,
@@ -396,10 +409,9 @@ impl IndexCodec {
             has_null |= row[column.position].is_null();
             column.encode(out, &row[column.position]);
         }
-        if !self.is_primary && (!self.unique || has_null && !self.nulls_not_distinct) {
-            for column in &self.suffix {
-                column.encode(out, &row[column.position]);
-            }
+        let may_repeat = !self.is_primary && (!self.unique || has_null && !self.nulls_not_distinct);
+        if may_repeat && self.key_form == KeyForm::Plain {
+            self.encode_suffix(row, out);
         }
         if let Some(bucketing) = &self.bucketing {
             bucketing.insert(out, start)?;
@@ -411,17 +423,46 @@ impl IndexCodec {
                 limit: INDEX_KEY_BYTES_MAX,
             });
         }
+
+        // The limit leaves this out, so a row that fits in one form fits in the others.
+        match self.key_form {
+            KeyForm::Plain => {}
+            KeyForm::Marked if !may_repeat => out.push(SETTLED),
+            KeyForm::Marked | KeyForm::Searched => {
+                out.push(DISTINCT);
+                self.encode_suffix(row, out);
+            }
+        }
         Ok(())
+    }
+
+    fn encode_suffix(&self, row: &[Datum], out: &mut Vec<u8>) {
+        self.suffix.iter().for_each(|column| column.encode(out, &row[column.position]));
+    }
+
+    /// Bytes between the key's columns and the suffix.
+    fn mark_len(&self) -> usize {
+        usize::from(self.key_form != KeyForm::Plain)
     }
 
     /// The key of a row's entry in a unique index, made distinct from that of any other row. `None`: it is that already.
     pub fn distinct_key(&self, key: &[u8], row: &[Datum]) -> Option<Key> {
-        if self.suffix.is_empty() || self.has_null(key) {
+        if self.suffix.is_empty() || self.key_form == KeyForm::Searched || self.has_null(key) {
             return None;
         }
-        let mut out = key.to_vec();
-        self.suffix.iter().for_each(|column| column.encode(&mut out, &row[column.position]));
+
+        let mut out = key[..key.len() - self.mark_len()].to_vec();
+        out.extend((self.key_form == KeyForm::Marked).then_some(DISTINCT));
+        self.encode_suffix(row, &mut out);
         Some(out.into())
+    }
+
+    /// The key of `len` bytes from which `distinct_key` has made `distinct`.
+    pub fn settled_key(&self, distinct: &Key, len: usize) -> Key {
+        match self.key_form {
+            KeyForm::Plain => distinct.slice(..len),
+            KeyForm::Marked | KeyForm::Searched => [&distinct[..len - 1], &[SETTLED][..]].concat().into(),
+        }
     }
 
     /// The value of a row's entry.
@@ -518,6 +559,7 @@ impl IndexCodec {
                 Err(self.malformed("bytes after the last key column"))
             };
         }
+        rest = rest.get(self.mark_len()..).ok_or_else(|| self.malformed("the key lacks its mark"))?;
         for column in &self.suffix {
             if rest.is_empty() {
                 break; // a unique entry without NULL: the value has them

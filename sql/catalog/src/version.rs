@@ -128,6 +128,9 @@ pub enum Feature {
 }
 
 impl Feature {
+    /// The forms of deferrable indexes in which no key is a prefix of another.
+    pub const MARKED_KEYS: Feature = Feature::Of0_9("this form of a deferrable key");
+
     /// The version that introduced the feature, and its name in "cannot use ...".
     fn definition(self) -> (ClusterVersion, &'static str) {
         match self {
@@ -330,6 +333,9 @@ fn table_features(table: &TableDescriptor) -> Vec<Feature> {
     if crate::index::has_gated_index(table) {
         used.push(Feature::ComputedIndexes);
     }
+    if table.occupied_indexes().any(|index| index.key_form() != crate::index::KeyForm::Plain) {
+        used.push(Feature::MARKED_KEYS);
+    }
     let is_arranged = |index: &IndexDescriptor| {
         let has_descending_key = index.constraint && index.columns.iter().any(|key| key.descending);
         index.buckets.is_some() || index.together.is_some() || has_descending_key
@@ -377,6 +383,7 @@ pub fn job_feature(details: &JobDetails) -> Option<Feature> {
         | JobDetails::ReplaceModule(_) => None,
         JobDetails::FitRows(_) | JobDetails::ConvertRows(_) => Some(Feature::IndependentChanges),
         JobDetails::RewriteTables(_) => Some(Feature::AlterColumnType),
+        JobDetails::RebuildKeys(_) => Some(Feature::MARKED_KEYS),
     }
 }
 

@@ -2,8 +2,10 @@
 //!
 //! The transaction that raises the version also writes the name rows, under the lock that all schema changes take until then.
 //! So a crash leaves either the old version or all rows. The rows of mentions are written before that transaction.
+//! It also files the jobs that rebuild the deferrable indexes of earlier releases.
 
 use crate::change::DescriptorChange;
+use crate::jobs::kinds::rebuild_keys;
 use crate::rows;
 use crate::unattended;
 use catalog::names::{self, Name};
@@ -40,14 +42,14 @@ pub fn raise_cluster_version(db: &Db) -> BoxFuture<'_, SqlResult<()>> {
 
         let publisher = crate::publish::Publisher::alone(db.clone());
         while cluster_version(db).await? < ClusterVersion::CURRENT {
-            unattended::change(&publisher, Default::default(), next_step).await?;
+            unattended::change(&publisher, Default::default(), |txn| next_step(db, txn)).await?;
         }
         Ok(())
     })
 }
 
 /// Makes names unique if they are not. Otherwise writes their rows, unless they have some, and raises the version.
-async fn next_step(txn: Transaction) -> SqlResult<Vec<DescriptorChange>> {
+async fn next_step(db: &Db, txn: Transaction) -> SqlResult<Vec<DescriptorChange>> {
     let stored = rows::stored_cluster_version(&txn).await?;
     if stored >= ClusterVersion::CURRENT {
         return Ok(Vec::new());
@@ -64,6 +66,10 @@ async fn next_step(txn: Transaction) -> SqlResult<Vec<DescriptorChange>> {
         for (name, id) in &holders {
             txn.put(name.key(), names::encode_id(*id)).await?;
         }
+    }
+
+    if !stored.allows(Feature::MARKED_KEYS) {
+        rebuild_keys::file_all(db, &txn).await?;
     }
 
     let before = rows::read(&txn, &[reserved::CLUSTER_ID]).await?.pop().flatten();

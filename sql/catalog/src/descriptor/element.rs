@@ -163,6 +163,8 @@ pub struct IndexDescriptor {
     /// It is the index of a deferrable primary key. The rows lie under hidden row ids, since two may have its key for a while.
     #[prost(bool, tag = "334")]
     pub stands_for_primary: bool,
+    #[prost(enumeration = "crate::index::KeyForm", tag = "335")]
+    pub key_form: i32,
     /// It is the index of an EXCLUDE constraint (`exclusion`).
     #[prost(bool, tag = "360")]
     pub is_exclusion: bool,

@@ -69,7 +69,10 @@ impl IndexCodec {
     pub fn fixed_key_place(&self, position: usize) -> Option<FixedKeyPlace> {
         let mut tags = Vec::new();
         let mut at = self.columns_at();
-        for column in self.key_columns.iter().chain(&self.suffix) {
+        for (number, column) in self.key_columns.iter().chain(&self.suffix).enumerate() {
+            if number == self.key_columns.len() {
+                at += self.mark_len();
+            }
             let width = match column.ty {
                 _ if column.descending => return None,
                 TypeId::INT2 => 2,
@@ -97,7 +100,10 @@ impl IndexCodec {
             let (part, mut rest) =
                 self.split(key).ok_or_else(|| self.malformed("the key is of another index"))?;
             // A unique entry without NULL ends before the suffix.
-            for column in columns().take_while(|_| is_in_key) {
+            for (number, column) in columns().enumerate().take_while(|_| is_in_key) {
+                if number == self.key_columns.len() {
+                    rest = rest.get(self.mark_len()..).unwrap_or_default();
+                }
                 if rest.is_empty() {
                     break;
                 }

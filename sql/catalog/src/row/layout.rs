@@ -27,6 +27,7 @@ impl Layout {
         let bare = |index: &IndexDescriptor| IndexDescriptor {
             id: index.id,
             unique: index.unique,
+            key_form: index.key_form,
             method: index.method,
             columns: index.columns.clone(),
             shard_column_id: index.shard_column_id,

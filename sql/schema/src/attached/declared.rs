@@ -11,7 +11,7 @@ use catalog::scaffold::Scaffold;
 use catalog::{Descriptor, DescriptorKind, ForeignKey, TableDescriptor};
 use futures::FutureExt;
 use kv::reply::Row;
-use planner::parse::ddl::{AlterTable, Ddl};
+use planner::parse::ddl::{AlterTable, Ddl, TableConstraint};
 use std::collections::BTreeSet;
 use tables::error::SqlResult;
 
@@ -44,6 +44,8 @@ impl Effects {
             Ddl::CreateIndex(create) if create.concurrently => Effects::Concurrent,
             Ddl::CreateIndex(_) => Effects::One,
             Ddl::AlterTable { actions, .. } => match actions[..] {
+                // It may replace the index, which must keep rows apart until the new one is filled.
+                [AddConstraint(TableConstraint::UsingIndex { .. })] => Effects::Several,
                 [AddConstraint(_) | SetNotNull { .. } | ValidateConstraint { .. }] => Effects::One,
                 _ => Effects::Several,
             },

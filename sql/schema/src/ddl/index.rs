@@ -7,7 +7,7 @@ use crate::attached::{self, Need};
 use crate::editor::{Editor, rewrite_must_rest, undefined_table};
 use catalog::exclusion::Comparison;
 use catalog::foreign_key::Timing;
-use catalog::index::Method;
+use catalog::index::{KeyForm, Method};
 use catalog::rights::Dependents;
 use catalog::{IndexColumn, IndexDescriptor, TableDescriptor, descriptor::ElementState};
 use futures::future::try_join_all;
@@ -136,6 +136,7 @@ pub async fn refer_to_new_primary(
             nulls_not_distinct: old.nulls_not_distinct,
             method: old.method,
             timing: old.timing,
+            key_form: old.key_form,
             stands_for_primary: old.stands_for_primary,
             is_exclusion: old.is_exclusion,
             parameters: old.parameters,
@@ -144,6 +145,21 @@ pub async fn refer_to_new_primary(
         });
     }
     Ok(())
+}
+
+/// Says when an index without entries is checked, and gives it the form of keys that goes with that.
+pub fn set_timing(edit: &Editor<'_>, index: &mut IndexDescriptor, timing: Timing) {
+    index.set_timing(timing);
+    let is_marked = index.unique
+        && index.is_deferrable()
+        && edit.snapshot().cluster_version.allows(catalog::Feature::MARKED_KEYS);
+    index.set_key_form(if is_marked { KeyForm::Marked } else { KeyForm::Plain });
+}
+
+/// Gives an index without entries the form of keys that a new one would have.
+pub fn renew_key_form(edit: &Editor<'_>, index: &mut IndexDescriptor) {
+    let timing = index.timing();
+    set_timing(edit, index, timing);
 }
 
 pub fn taken(name: &str) -> SqlError {
@@ -181,8 +197,8 @@ pub async fn add_deferrable_primary_key(
     key_layout::refuse(layout, index_keys::separate_key(timing))?;
     let mut index = primary_key(edit, table, name, columns, include).await?;
     index_keys::collate(edit, table, &mut index)?;
+    set_timing(edit, &mut index, timing);
     table.indexes.push(IndexDescriptor {
-        timing: timing as i32,
         stands_for_primary: true,
         parameters: checked(edit, Holder::Index(Method::Btree), &layout.parameters)?,
         // The distribution stays with the hidden primary index, which holds the rows.
@@ -257,9 +273,9 @@ pub async fn exclusion(
         predicate: predicate.map(Box::new),
         method: written.method as i32,
         parameters: checked(edit, Holder::Index(written.method), &written.layout.parameters)?,
-        timing: timing as i32,
         ..new_index(edit, table, name, unique, key, stored).await?
     };
+    set_timing(edit, &mut index, timing);
     index_keys::collate(edit, table, &mut index)?;
     Ok(index)
 }

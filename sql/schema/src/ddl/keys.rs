@@ -1,7 +1,7 @@
 //! Primary keys that come and go, constraints that take over an index, and the names that a table's constraints share.
 
 use super::alter::position;
-use super::{index, index_keys, key_layout, locality, table::hidden_primary};
+use super::{index, index_keys, key_layout, locality, reindex, table::hidden_primary};
 use crate::attached;
 use crate::editor::Editor;
 use catalog::descriptor::ElementState;
@@ -163,10 +163,21 @@ pub async fn unique_using(
         ));
     }
 
+    let mut is_refilled = false;
     for index in table.indexes.iter_mut().filter(|index| index.id == index_id) {
-        (index.name, index.constraint, index.timing) = (name.to_owned(), true, timing as i32);
+        let key_form = index.key_form;
+        (index.name, index.constraint) = (name.to_owned(), true);
+        index::set_timing(edit, index, timing);
+        is_refilled = index.key_form != key_form;
     }
-    edit.put_table(id, table).await
+    if !is_refilled || table.is_draft() {
+        return edit.put_table(id, table).await;
+    }
+
+    // The keys of a deferrable index have another form, so it is built anew.
+    edit.let_jobs_end(id)?;
+    index::must_rest(&table)?;
+    reindex::refill(edit, id, table, index_id).await
 }
 
 /// An index that a constraint can take over.

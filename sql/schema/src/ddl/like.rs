@@ -253,6 +253,7 @@ impl Copied<'_> {
             ..old.clone()
         };
         table.next_index_id += 1;
+        index::renew_key_form(edit, &mut index);
         let keys = index.columns.iter_mut().filter(|key| key.expression.is_none());
         for id in keys.map(|key| &mut key.column_id).chain(&mut index.stored_column_ids) {
             *id = self.new_id(*id)?;

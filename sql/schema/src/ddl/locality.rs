@@ -159,7 +159,7 @@ pub fn settle_uniqueness(
         return Ok(());
     }
     let region = columns.iter().find(|c| c.id == locality.column_id).map_or(REGION_COLUMN, |c| &c.name);
-    if index.is_searched() && !index.is_leaving() {
+    if index.is_searched() && !index.unique && !index.is_leaving() {
         let text = format!(
             "exclusion constraint \"{}\" of REGIONAL BY ROW table \"{table}\" would need a look into other regions, which PLACEMENT RESTRICTED forbids",
             index.name

@@ -33,9 +33,15 @@ pub async fn execute(edit: &mut Editor<'_>, statement: &Reindex) -> SqlResult<()
         let table = edit.table_to_edit(id)?;
         if indexes.contains(&table.primary.id) {
             draft::begin(edit, id).await?;
+            let mut draft = edit.table_to_edit(id)?;
+            draft.indexes.iter_mut().for_each(|index| index::renew_key_form(edit, index));
+            edit.put_table(id, draft).await?;
             draft::end_statement(edit, id).await?;
         } else {
-            refill(edit, id, &indexes).await?;
+            for index_id in &indexes {
+                let table = edit.table_to_edit(id)?;
+                refill(edit, id, table, *index_id).await?;
+            }
         }
 
         let rebuilt = indexes.iter().filter_map(|id| table.index(*id)).filter(|_| statement.verbose);
@@ -68,18 +74,24 @@ fn stored_indexes(edit: &mut Editor<'_>, mut pending: Vec<Chosen>) -> BTreeMap<u
     stored
 }
 
-async fn refill(edit: &mut Editor<'_>, table_id: u32, indexes: &[u32]) -> SqlResult<()> {
-    for old_id in indexes {
-        let mut table = edit.table_to_edit(table_id)?;
-        if !table.primary.partitions.is_empty() {
-            super::locality::regions_must_rest(&*edit.database()?)?;
-        }
-        let new_id = table.next_index_id;
-        table.next_index_id += 1;
-        table.indexes.iter_mut().filter(|index| index.id == *old_id).for_each(|index| index.id = new_id);
-        attached::declare(edit, table_id, table, Need::Index(new_id)).await?;
+/// Gives a secondary index of `table` a new id and the newest form of keys, and declares that it must be filled.
+pub async fn refill(
+    edit: &mut Editor<'_>,
+    table_id: u32,
+    mut table: TableDescriptor,
+    old_id: u32,
+) -> SqlResult<()> {
+    if !table.primary.partitions.is_empty() {
+        super::locality::regions_must_rest(&*edit.database()?)?;
     }
-    Ok(())
+
+    let new_id = table.next_index_id;
+    table.next_index_id += 1;
+    for index in table.indexes.iter_mut().filter(|index| index.id == old_id) {
+        index.id = new_id;
+        index::renew_key_form(edit, index);
+    }
+    attached::declare(edit, table_id, table, Need::Index(new_id)).await
 }
 
 fn all_of(id: u32, table: &TableDescriptor) -> Chosen {

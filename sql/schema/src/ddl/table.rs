@@ -117,7 +117,8 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()
         match constraint {
             TableConstraint::Unique { name, columns, layout, include, nulls_not_distinct, timing } => {
                 let mut index = index::unique(edit, &mut table, name.as_deref(), columns, include).await?;
-                (index.nulls_not_distinct, index.timing) = (*nulls_not_distinct, *timing as i32);
+                index.nulls_not_distinct = *nulls_not_distinct;
+                index::set_timing(edit, &mut index, *timing);
                 key_layout::apply(edit, &mut index, layout)?;
                 table.indexes.push(index);
             }

@@ -73,13 +73,14 @@ async fn check_table(inspector: &Inspector<'_>, subject: &Subject, check: &Check
         subject.catalog.database_by_id(table.database_id).is_none_or(|database| database.restricted);
 
     for (index, finding) in indexes.into_iter().zip(&mut findings) {
+        finding.has_prefix_keys = index.has_prefix_keys() && !table.is_partitioned();
         if !index.keeps_rows_apart() || index.over_row_ids || !index.is_unique_over_regions() {
             continue;
         }
         if index.is_searched() {
             let entry = IndexEntry::new(&subject.table, index)?;
             match Box::pin(count_conflicts(&client, &subject.table, &entry, None)).await {
-                Ok(conflicts) => finding.violating = conflicts,
+                Ok(conflicts) => finding.set_conflicts(index, conflicts),
                 Err(error) if error.code() == SqlState::INSUFFICIENT_PRIVILEGE => {
                     finding.gap = Some(NOT_COMPARED.to_owned())
                 }

@@ -1,5 +1,6 @@
 //! What CHECK TABLE has found for one index or constraint. It holds no value of a row.
 
+use catalog::IndexDescriptor;
 use datum::Datum;
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -27,11 +28,21 @@ pub struct Finding {
     /// Why the check is incomplete.
     #[prost(string, optional, tag = "9")]
     pub gap: Option<String>,
+    /// The index has the form of keys that the store may misread (`IndexDescriptor::has_prefix_keys`).
+    #[prost(bool, tag = "10")]
+    pub has_prefix_keys: bool,
 }
+
+const OLD_FORM: &str = "in the form of release 0.8: finish the upgrade, or REINDEX if no job rebuilds it";
 
 impl Finding {
     pub fn new(name: &str, kind: &str) -> Finding {
         Finding { name: name.to_owned(), kind: kind.to_owned(), ..Default::default() }
+    }
+
+    /// Notes how many entries of a searched index conflict with an earlier one.
+    pub fn set_conflicts(&mut self, index: &IndexDescriptor, conflicts: u64) {
+        *(if index.unique { &mut self.duplicate } else { &mut self.violating }) = conflicts;
     }
 
     /// Adds the finding of another domicile.
@@ -61,7 +72,8 @@ impl Finding {
 
         let found =
             counts.iter().filter(|(count, _)| *count > 0).map(|(count, what)| format!("{count} {what}"));
-        let detail = Datum::text(found.chain(self.gap).collect::<Vec<_>>().join(", "));
+        let advice = self.has_prefix_keys.then(|| OLD_FORM.to_owned());
+        let detail = Datum::text(found.chain(self.gap).chain(advice).collect::<Vec<_>>().join(", "));
         let checked = Datum::Int8(self.checked as i64);
         vec![Datum::text(table), Datum::text(self.name), Datum::text(self.kind), checked, problems, detail]
     }

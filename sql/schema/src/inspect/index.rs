@@ -31,13 +31,14 @@ impl Digest {
 
 pub struct IndexCheck<'s> {
     subject: &'s Subject,
+    descriptor: &'s IndexDescriptor,
     index: IndexEntry,
     expected: Digest,
     finding: Finding,
 }
 
 impl<'s> IndexCheck<'s> {
-    pub fn new(subject: &'s Subject, index: &IndexDescriptor) -> SqlResult<IndexCheck<'s>> {
+    pub fn new(subject: &'s Subject, index: &'s IndexDescriptor) -> SqlResult<IndexCheck<'s>> {
         let kind = match index.unique {
             true => "unique index",
             false if index.is_searched() => "exclusion",
@@ -46,6 +47,7 @@ impl<'s> IndexCheck<'s> {
         let finding = Finding::new(&index.name, kind);
         Ok(IndexCheck {
             subject,
+            descriptor: index,
             index: IndexEntry::new(&subject.table, index)?,
             expected: Digest::default(),
             finding,
@@ -67,25 +69,41 @@ impl<'s> IndexCheck<'s> {
     /// Call it when all rows are noted.
     pub async fn finish(mut self, domicile: DomicileId) -> SqlResult<Finding> {
         let subject = self.subject;
+        let stored = self.scan(domicile).await?;
+        if stored != self.expected {
+            let mut pages = subject.pages(&subject.primary, domicile);
+            while let Some(page) = pages.read().await? {
+                self.look_up(&subject.rows(&page)).await?;
+            }
+
+            let claimed = self.finding.checked - self.finding.missing - self.finding.duplicate;
+            self.finding.dangling += stored.entries.saturating_sub(claimed);
+            // A look-up has found them, but a query that scans the index does not.
+            self.finding.missing += claimed.saturating_sub(stored.entries);
+        }
+
         if self.index.is_searched {
             let conflicts = count_conflicts(&subject.reader, &subject.table, &self.index, Some(domicile));
-            self.finding.violating = Box::pin(conflicts).await?;
+            self.finding.set_conflicts(self.descriptor, Box::pin(conflicts).await?);
         }
+        Ok(self.finding)
+    }
 
-        let (mut stored, mut pages) = (Digest::default(), subject.pages(&self.index.codec, domicile));
+    /// Sums up the stored entries. One that comes again or out of order is dangling.
+    async fn scan(&mut self, domicile: DomicileId) -> SqlResult<Digest> {
+        let (mut stored, mut last) = (Digest::default(), Key::new());
+        let mut pages = self.subject.pages(&self.index.codec, domicile);
         while let Some(page) = pages.read().await? {
-            page.iter().for_each(|entry| stored.add(&entry.key, &entry.value));
+            for entry in page {
+                if entry.key <= last {
+                    self.finding.dangling += 1;
+                    continue;
+                }
+                stored.add(&entry.key, &entry.value);
+                last = entry.key;
+            }
         }
-        if stored == self.expected {
-            return Ok(self.finding);
-        }
-
-        let mut pages = subject.pages(&subject.primary, domicile);
-        while let Some(page) = pages.read().await? {
-            self.look_up(&subject.rows(&page)).await?;
-        }
-        let claimed = self.finding.checked - self.finding.missing - self.finding.duplicate;
-        Ok(Finding { dangling: stored.entries.saturating_sub(claimed), ..self.finding })
+        Ok(stored)
     }
 
     /// A row whose key fails, or is too long for the index, has no entry.

@@ -6,13 +6,13 @@ use datum::Datum;
 use kv::{Bytes, Key};
 
 /// The codecs of a table's indexes, the primary one first.
-async fn codecs(world: &World, name: &str) -> Vec<IndexCodec> {
+pub async fn codecs(world: &World, name: &str) -> Vec<IndexCodec> {
     let (id, table) = world.tables().await.into_iter().find(|(_, table)| table.name == name).unwrap();
     table.all_indexes().map(|index| IndexCodec::new(id, &table, index).unwrap()).collect()
 }
 
 /// Writes values and deletes keys; gives the writes that undo it.
-async fn plant(world: &World, writes: Vec<(Key, Option<Bytes>)>) -> Vec<(Key, Option<Bytes>)> {
+pub async fn plant(world: &World, writes: Vec<(Key, Option<Bytes>)>) -> Vec<(Key, Option<Bytes>)> {
     let (txn, mut undo) = (world.db.begin(Default::default()), Vec::new());
     for (key, value) in writes {
         undo.push((key.clone(), txn.get(key.clone()).await.unwrap()));

@@ -19,6 +19,7 @@ mod story;
 
 mod seeds;
 mod check_table;
+mod deferrable;
 mod two_changes;
 mod leases;
 mod in_transaction;

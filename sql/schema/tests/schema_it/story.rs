@@ -22,8 +22,14 @@ const PATIENCE: Duration = Duration::from_secs(90);
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 const CHANGERS: u32 = 2;
 
-/// Which sections of `changes.txt` a seed uses. `upgrade` begins at the cluster version 0.3.
-const THEMES: [&str; 5] = ["restricted", "plain", "regions", "plain", "upgrade"];
+/// Which sections of `changes.txt` a seed uses. Some begin at an earlier version of the cluster.
+const THEMES: [(&str, ClusterVersion); 5] = [
+    ("restricted", ClusterVersion::CURRENT),
+    ("plain", ClusterVersion::CURRENT),
+    ("regions", ClusterVersion::CURRENT),
+    ("plain", ClusterVersion::V0_8),
+    ("upgrade", ClusterVersion::V0_3),
+];
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Victims {
@@ -36,6 +42,7 @@ pub enum Victims {
 pub struct Plot {
     pub seed: u64,
     pub theme: &'static str,
+    pub begins_at: ClusterVersion,
     pub victims: Victims,
     pub script: Script,
     pub planted: Option<crate::seams::Tamper>,
@@ -49,14 +56,14 @@ pub struct Report {
 impl Plot {
     /// Twenty seeds in a row pair each theme with each kind of victim.
     pub fn of(seed: u64) -> Plot {
-        let theme = THEMES[seed as usize % THEMES.len()];
+        let (theme, begins_at) = THEMES[seed as usize % THEMES.len()];
         let victims = [Victims::All, Victims::Routers, Victims::Nobody, Victims::Cells][seed as usize % 4];
         let mut script = Script::of(theme);
         if theme == "upgrade" {
             // Until the upgrade is finished, jobs run after the commit, so a block is not atomic.
             script.block.clear();
         }
-        Plot { seed, theme, victims, script, planted: None }
+        Plot { seed, theme, begins_at, victims, script, planted: None }
     }
 
     pub fn run(self) -> Result<Report, Failure> {
@@ -81,7 +88,7 @@ impl Plot {
             .map(|(n, role)| role.play(world, n % ROUTERS, fork()).boxed_local())
             .collect();
         actors.push(self.do_harm(world, &committing, fork()).boxed_local());
-        if self.theme == "upgrade" {
+        if self.begins_at < ClusterVersion::CURRENT {
             actors.push(finish_upgrade(world, fork()).boxed_local());
         }
 
@@ -99,8 +106,8 @@ impl Plot {
     }
 
     async fn set_up(&self, world: &World) {
-        if self.theme == "upgrade" {
-            let old = ClusterVersion::V0_3.descriptor().encode_to_vec();
+        if self.begins_at < ClusterVersion::CURRENT {
+            let old = self.begins_at.descriptor().encode_to_vec();
             world.db.put(reserved::descriptor_key(reserved::CLUSTER_ID), old).await.unwrap();
         }
         *world.tuning.lock() =

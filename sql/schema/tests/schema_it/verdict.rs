@@ -22,7 +22,7 @@ macro_rules! job_kinds {
 
 job_kinds! {
     BuildIndex DropIndex AdvanceColumn Validate ValidateForeignKey RewriteTables
-    ChangeRegion PlaceRows ReplaceModule FitRows ConvertRows
+    ChangeRegion PlaceRows ReplaceModule FitRows ConvertRows RebuildKeys
 }
 
 async fn jobs(world: &World, span: kv::Span) -> Vec<Job> {
@@ -76,6 +76,7 @@ fn scaffolding(table: &TableDescriptor) -> impl Iterator<Item = &'static str> {
         (table.new_primary.is_some(), "a second primary index"),
         (table.residency_change.is_some(), "a change of residency"),
         (table.indexes.iter().any(|index| !index.is_public()), "an index that is not public"),
+        (table.indexes.iter().any(|index| index.has_prefix_keys()), "a deferrable key of 0.8"),
         (table.columns.iter().any(|column| !column.is_public()), "a column that is not public"),
         (table.checks.iter().any(|check| check.not_valid), "a check that is not valid"),
         (table.foreign_keys.iter().any(|key| key.not_valid), "a foreign key that is not valid"),

@@ -21,8 +21,9 @@ use std::sync::Arc;
 pub struct IndexEntry {
     pub id: u32,
     pub name: String,
+    /// It holds at most one entry for each key, and conditional writes keep it so.
     pub unique: bool,
-    is_exclusion: bool,
+    pub(super) is_exclusion: bool,
     /// Writers must search it for rows that conflict with theirs (`exclusion`). While another index replaces it, only one of them is.
     pub is_searched: bool,
     /// Its constraint is DEFERRABLE.
@@ -50,10 +51,11 @@ impl IndexEntry {
     pub fn new(table: &TableRef, index: &IndexDescriptor) -> SqlResult<IndexEntry> {
         let d = &table.descriptor;
         let holds_rows = index.id == d.primary.id || d.new_primary.as_ref().is_some_and(|p| p.id == index.id);
+        let unique = index.unique && !index.is_searched();
         Ok(IndexEntry {
             id: index.id,
             name: index.name.clone(),
-            unique: index.unique,
+            unique,
             is_exclusion: index.is_exclusion,
             is_searched: index.is_searched() && index.is_named() && index.replaces == 0,
             may_defer: index.is_deferrable(),
@@ -63,13 +65,13 @@ impl IndexEntry {
             is_replaced: index.element_state() == ElementState::WriteOnly
                 && !index.is_named()
                 && (holds_rows || index.primary_id != 0),
-            over_regions: (index.unique || holds_rows) && index.is_unique_over_regions(),
+            over_regions: (unique || holds_rows) && index.is_unique_over_regions(),
             is_filling: index.element_state() == ElementState::WriteOnly
-                && (index.unique || holds_rows)
+                && (unique || holds_rows)
                 && index.is_named()
                 && !d.is_kept_apart(index),
             is_total: index.is_total(),
-            is_deferrable: index.unique && index.is_deferrable(),
+            is_deferrable: unique && index.is_deferrable(),
             computation: Computation::of(table, index),
         })
     }
@@ -128,6 +130,22 @@ impl IndexEntry {
             }
         });
         Some((names.join(", "), shown.collect::<Vec<_>>().join(", ")))
+    }
+
+    /// 23505 or 23P01: another row has the key of a written one.
+    pub(super) fn taken(&self, table: &TableRef, key: &Key, ctx: &EvalContext) -> SqlError {
+        let (code, what) = match self.is_exclusion {
+            true => (SqlState::EXCLUSION_VIOLATION, "conflicting key value violates exclusion"),
+            false => (SqlState::UNIQUE_VIOLATION, "duplicate key value violates unique"),
+        };
+        let error =
+            SqlError::new(code, format!("{what} constraint \"{}\"", self.name)).with_constraint(&self.name);
+        let Some((names, values)) = self.describe_key(table, key, ctx) else { return error };
+
+        of_row(error, key).with_detail(match self.is_exclusion {
+            true => format!("Key ({names})=({values}) conflicts with existing key ({names})=({values})."),
+            false => format!("Key ({names})=({values}) already exists."),
+        })
     }
 
     /// 23505 or 23P01: it cannot be built, since two stored rows have the same key.
@@ -274,25 +292,7 @@ impl TableCodec {
         let Some(index) = usize::try_from(tag).ok().and_then(|t| self.indexes.get(t)) else {
             return SqlError::internal(format!("a conditional write with unknown tag {tag} failed"));
         };
-        let (code, what) = match index.is_exclusion {
-            true => (SqlState::EXCLUSION_VIOLATION, "conflicting key value violates exclusion"),
-            false => (SqlState::UNIQUE_VIOLATION, "duplicate key value violates unique"),
-        };
-        let error = SqlError::new(code, format!("{what} constraint \"{}\"", index.name))
-            .with_constraint(index.name.clone());
-        let error = self.name_table(error);
-        match index.describe_key(&self.table, key, ctx) {
-            Some((names, values)) => {
-                let detail = match index.is_exclusion {
-                    true => {
-                        format!("Key ({names})=({values}) conflicts with existing key ({names})=({values}).")
-                    }
-                    false => format!("Key ({names})=({values}) already exists."),
-                };
-                of_row(error, key).with_detail(detail)
-            }
-            None => error,
-        }
+        self.name_table(index.taken(&self.table, key, ctx))
     }
     /// Checks a new row: `seen` is laid out as the checks want it, `row` as the descriptor.
     ///

@@ -1,7 +1,7 @@
 //! Entries of deferrable unique constraints that wait for their check.
 //!
-//! A statement puts such an entry at a *distinct key*: the unique key, followed by the row's primary key. Any number of rows can
-//! share the unique key that way, and readers find them all by its span. The check *settles* the entry: it moves it to the unique
+//! A statement puts such an entry at a *distinct key*: the index's columns, followed by the row's primary key. Any number of rows can
+//! share the columns that way, and readers find them all by their span. The check *settles* the entry: it moves it to the unique
 //! key, by the same conditional write as in any unique index.
 //!
 //! Invariant: a transaction settles all its entries before it commits. So jobs and other transactions see an ordinary unique index.
@@ -70,8 +70,7 @@ impl Unsettled {
         key: &[u8],
         row: &[Datum],
     ) -> SqlResult<Option<Key>> {
-        // An index that is being built or dropped is kept right row by row.
-        let descriptor = table.descriptor.index(index.id).filter(|index| index.is_public());
+        let descriptor = Some(written_index(table, index)?).filter(|index| may_wait(table, index));
         let Some((descriptor, distinct)) = descriptor.zip(index.codec.distinct_key(key, row)) else {
             return Ok(None);
         };
@@ -110,7 +109,7 @@ impl Unsettled {
     fn list_of(&mut self, table: &TableRef, index: &IndexDescriptor) -> &mut EntryList {
         let at = self.lists.iter().position(|list| list.is_of(table, index.id)).unwrap_or_else(|| {
             let (table, mut index) = (table.clone(), index.clone());
-            if !table.descriptor.index(index.id).is_some_and(IndexDescriptor::is_public) {
+            if !may_wait(&table, &index) {
                 index.set_timing(Timing::NotDeferrable);
             }
             self.lists.push(EntryList { table, index, keys: Vec::new(), bytes: 0, would_yield: false });
@@ -118,6 +117,11 @@ impl Unsettled {
         });
         &mut self.lists[at]
     }
+}
+
+/// Whether the index is public, or is built to replace a public one of the same constraint. Any other is kept right row by row.
+fn may_wait(table: &TableRef, index: &IndexDescriptor) -> bool {
+    table.descriptor.indexes.iter().any(|public| public.oid == index.oid && public.is_public())
 }
 
 fn written_index<'t>(table: &'t TableRef, index: &IndexEntry) -> SqlResult<&'t IndexDescriptor> {
@@ -273,7 +277,7 @@ impl EntryList {
             let keys: Vec<Key> = lot.iter().map(|(key, _)| key.clone()).collect();
             for ((distinct, length), value) in lot.iter().zip(txn.get_many(&keys).await?) {
                 let Some(value) = value else { continue };
-                let key = distinct.slice(..*length);
+                let key = codec.indexes[tag].codec.settled_key(distinct, *length);
                 txn.delete(distinct.clone()).await?;
                 for other in codec.elsewhere(tag, &key) {
                     txn.require_absent(other, tag as u64).await?;

@@ -316,6 +316,13 @@ impl TableCodec {
         old: &[Datum],
     ) -> SqlResult<()> {
         let (index, copy) = (&self.indexes[tag], Bytes::copy_from_slice);
+        if index.is_deferrable
+            && index.state != ElementState::Public
+            && Box::pin(unsettled::find(txn, index, key, old)).await?.is_some()
+        {
+            // It waits for its check, and nothing in it changes.
+            return Ok(());
+        }
         if index.is_filling {
             let expected = match Box::pin(self.look(txn, index, key, old)).await? {
                 Present::Nothing => None,

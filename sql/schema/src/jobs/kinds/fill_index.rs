@@ -148,14 +148,14 @@ impl Target {
     fn new(build: &BuildIndex, table: &TableRef, index: &IndexDescriptor) -> SqlResult<Target> {
         let (entry, table) = (IndexEntry::new(table, index)?, &table.descriptor);
         let is_primary = table.new_primary.as_ref().is_some_and(|p| p.id == index.id);
-        let unique = index.unique && !table.is_kept_apart(index);
+        let unique = entry.unique && !table.is_kept_apart(index);
         // SET LOCALITY keeps the primary key, and with it what is known of it.
         let is_known = is_primary && build.old_locality.is_some();
         let key = entry.codec.declared_columns().iter().map(|k| k.position);
         Ok(Target {
             not_null: if is_primary { key.collect() } else { Vec::new() },
             unique,
-            is_uncontested: !index.unique && !is_primary,
+            is_uncontested: !entry.unique && !is_primary,
             over_regions: unique && !is_known && index.is_unique_over_regions(),
             index: entry,
         })

@@ -16,6 +16,7 @@ mod replace_module;
 mod region;
 mod rewrite_tables;
 mod convert_rows;
+pub(crate) mod rebuild_keys;
 
 use super::kind::JobKind;
 use catalog::job::{Job, JobDetails};
@@ -27,6 +28,7 @@ pub fn kind_of(details: &JobDetails) -> &dyn JobKind {
         JobDetails::AdvanceColumn(kind) => kind,
         JobDetails::Validate(kind) => kind,
         JobDetails::FitRows(kind) => kind,
+        JobDetails::RebuildKeys(kind) => kind,
         JobDetails::DropIndex(kind) => kind,
         JobDetails::RewriteTables(kind) => kind,
         JobDetails::ConvertRows(kind) => kind,

@@ -1,4 +1,5 @@
-//! Exclusion constraints with other operators than `=` (`catalog::exclusion`).
+//! Exclusion constraints with other operators than `=` (`catalog::exclusion`), and unique indexes that hold duplicates
+//! (`KeyForm::Searched`).
 //!
 //! ```text
 //! rule     which two entries conflict, and where those lie that may conflict with one

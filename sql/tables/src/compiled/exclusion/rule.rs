@@ -7,6 +7,7 @@
 //! entry can reach into a new one. Unchecked entries may hide that one, but where any two entries overlap, two neighbours do, and
 //! one of these is unchecked. So checking all unchecked entries against their neighbours finds a conflict if there is one.
 
+use crate::compiled::stored::of_table;
 use crate::compiled::table::{IndexEntry, of_row};
 use crate::error::{SqlError, SqlResult, SqlState};
 use catalog::exclusion::Comparison;
@@ -25,6 +26,7 @@ pub struct Rule<'a> {
     group_len: usize,
     /// A rival may lie in another region.
     is_over_regions: bool,
+    nulls_not_distinct: bool,
 }
 
 struct Column {
@@ -77,14 +79,16 @@ impl<'a> Rule<'a> {
             columns.push(Column { comparison: key.comparison(), ty: stored.ty, declared });
         }
         let group_len = columns.iter().take_while(|column| column.comparison == Comparison::Equal).count();
-        Ok(Rule { table, index, columns, group_len, is_over_regions: descriptor.is_unique_over_regions() })
+        let (is_over_regions, nulls_not_distinct) =
+            (descriptor.is_unique_over_regions(), descriptor.nulls_not_distinct);
+        Ok(Rule { table, index, columns, group_len, is_over_regions, nulls_not_distinct })
     }
 
     /// `None`: it conflicts with nothing, or the key is no entry's.
     pub(super) fn entry(&self, key: &Key) -> Option<Entry> {
         let declared = self.index.codec.declared_values(key)?;
         let value = |column: &Column| match &declared[column.declared] {
-            Datum::Null => None,
+            Datum::Null if !self.nulls_not_distinct => None,
             Datum::Range(range) if range.is_empty() && column.comparison != Comparison::Equal => None,
             value => Some(value.clone()),
         };
@@ -170,7 +174,7 @@ impl<'a> Rule<'a> {
             let after_here =
                 if own == Own::Written && here == entry.key { next(&here) } else { here.clone() };
 
-            let leading = self.columns[self.group_len].comparison;
+            let leading = self.columns.get(self.group_len).map_or(Comparison::Equal, |c| c.comparison);
             let (before, after) =
                 match self.leading_range(entry).and_then(|range| Some((range, range.upper()?))) {
                     Some((range, upper)) => {
@@ -199,21 +203,27 @@ impl<'a> Rule<'a> {
         places
     }
 
-    /// 23P01 for a written row.
+    /// 23P01 or 23505 for a written row.
     pub(super) fn violation(&self, own: &Key, rival: &Key, ctx: &EvalContext) -> SqlError {
+        if !self.index.is_exclusion {
+            return of_table(&self.table.descriptor, self.index.taken(self.table, own, ctx));
+        }
         let text = format!("conflicting key value violates exclusion constraint \"{}\"", self.index.name);
         self.error(text, [own, rival], "existing key", ctx)
     }
 
-    /// 23P01 for two stored rows.
+    /// 23P01 or 23505 for two stored rows.
     pub(super) fn unfit(&self, first: &Key, second: &Key, ctx: &EvalContext) -> SqlError {
+        if !self.index.is_exclusion {
+            return of_table(&self.table.descriptor, self.index.duplicated(self.table, Some(second), ctx));
+        }
         let text = format!("could not create exclusion constraint \"{}\"", self.index.name);
         self.error(text, [first, second], "key", ctx)
     }
 
     fn error(&self, text: String, keys: [&Key; 2], second: &str, ctx: &EvalContext) -> SqlError {
         let error = SqlError::new(SqlState::EXCLUSION_VIOLATION, text).with_constraint(&self.index.name);
-        let error = crate::compiled::stored::of_table(&self.table.descriptor, error);
+        let error = of_table(&self.table.descriptor, error);
         let [Some((names, a)), Some((_, b))] = keys.map(|key| self.index.describe_key(self.table, key, ctx))
         else {
             return error;
