@@ -178,6 +178,9 @@ impl Parser<'_> {
     fn alter_table_action(&mut self, table: &str) -> Result<AlterTable> {
         let at = self.at();
         if self.eat("add") {
+            if let Some(action) = self.added_not_null()? {
+                return Ok(action);
+            }
             if let Some(constraint) = self.table_constraint()? {
                 return Ok(AlterTable::AddConstraint(constraint));
             }

@@ -32,7 +32,7 @@ impl Parser<'_> {
             let grant_option = self.eat_all(&["with", "grant", "option"]);
             let granted_by = self.granted_by()?;
             return Ok(Ddl::Grant {
-                privileges: privilege_bits(list)?,
+                privileges: privilege_bits(self.ignore_maintain(list))?,
                 on,
                 grantees,
                 grant_option,
@@ -41,9 +41,43 @@ impl Parser<'_> {
         }
         self.expect("to")?;
         let members = self.grantees()?;
-        let admin_option = self.eat_all(&["with", "admin", "option"]);
+        let admin_option = self.eat("with") && self.comma_list(Self::membership_option)?.contains(&true);
         Ok(Ddl::GrantRole { roles: role_names(list)?, members, admin_option, granted_by: self.granted_by()? })
     }
+
+    /// Takes an option of a membership, and says whether it is ADMIN. Dumps of PostgreSQL 16 and later spell out what holds anyway.
+    fn membership_option(&mut self) -> Result<bool> {
+        let (at, is_admin) = (self.at(), self.is("admin"));
+        if !self.is_any(&["admin", "inherit", "set"]) {
+            return self.unexpected();
+        }
+        let option = self.label()?.to_uppercase();
+
+        if self.eat("option") || self.eat("true") {
+            return Ok(is_admin);
+        }
+        self.expect("false")?;
+        if is_admin {
+            return Ok(false);
+        }
+        Err(PlanError::not_supported(format!("a membership WITH {option} FALSE"))
+            .at(at)
+            .with_hint("A member can always SET ROLE. It inherits the privileges of all its roles, unless it is NOINHERIT."))
+    }
+
+    /// Leaves out MAINTAIN of PostgreSQL 17, which dumps list among the other privileges of a table.
+    fn ignore_maintain(
+        &mut self,
+        mut list: Vec<(String, Vec<String>, usize)>,
+    ) -> Vec<(String, Vec<String>, usize)> {
+        if list.iter().any(|(word, ..)| word == "maintain") {
+            list.retain(|(word, ..)| word != "maintain");
+            self.warnings
+                .push("privilege MAINTAIN is ignored: only a table's owner may maintain it".to_owned());
+        }
+        list
+    }
+
     pub(super) fn revoke(&mut self) -> Result<Ddl> {
         let grant_option_for = self.eat_all(&["grant", "option", "for"]);
         let admin_option_for = !grant_option_for && self.eat_all(&["admin", "option", "for"]);
@@ -55,7 +89,7 @@ impl Parser<'_> {
             let granted_by = self.granted_by()?;
             let cascade = self.cascade();
             return Ok(Ddl::Revoke {
-                privileges: privilege_bits(list)?,
+                privileges: privilege_bits(self.ignore_maintain(list))?,
                 on,
                 grantees,
                 grant_option_for,
@@ -89,7 +123,8 @@ impl Parser<'_> {
             self.expect("revoke")?;
         }
         let mut grant_option = !is_grant && self.eat_all(&["grant", "option", "for"]);
-        let privileges = privilege_bits(self.privileges()?)?;
+        let list = self.privileges()?;
+        let privileges = privilege_bits(self.ignore_maintain(list))?;
         self.expect("on")?;
         let kind = match self.word() {
             Some("tables") => DefaultsFor::Tables,

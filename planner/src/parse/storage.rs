@@ -23,7 +23,7 @@ pub enum StorageAction {
     /// With the name of the index, for that kind.
     ReplicaIdentity(ReplicaIdentity, Option<String>),
     Column(String, ColumnOption),
-    /// SET LOGGED, SET UNLOGGED and SET WITHOUT OIDS.
+    /// SET LOGGED, SET UNLOGGED, SET WITHOUT OIDS and SET ACCESS METHOD heap.
     NoEffect,
 }
 
@@ -113,8 +113,12 @@ impl Parser<'_> {
 
     /// An action about a table's storage, if one follows.
     pub(super) fn table_storage_action(&mut self) -> Result<Option<StorageAction>> {
-        const WITHOUT_EFFECT: [&[&str]; 3] =
-            [&["set", "logged"], &["set", "unlogged"], &["set", "without", "oids"]];
+        const WITHOUT_EFFECT: [&[&str]; 4] = [
+            &["set", "logged"],
+            &["set", "unlogged"],
+            &["set", "without", "oids"],
+            &["set", "access", "method", "heap"],
+        ];
         if self.are(&["set", "with"]) {
             return Err(self.unexpected_at(self.pos + 1));
         }

@@ -256,6 +256,30 @@ impl Parser<'_> {
             columns,
         })
     }
+
+    /// `[CONSTRAINT name] NOT NULL column [NO INHERIT] [NOT VALID]` of PostgreSQL 18 behind ADD, if it follows.
+    ///
+    /// Only a CHECK can be NOT VALID here, so it becomes one then.
+    pub(super) fn added_not_null(&mut self) -> Result<Option<AlterTable>> {
+        let ahead = if self.is("constraint") { 2 } else { 0 };
+        if !self.is_at(ahead, "not") || !self.is_at(ahead + 1, "null") {
+            return Ok(None);
+        }
+        let name = if self.eat("constraint") { Some(self.name()?) } else { None };
+        self.expect_all(&["not", "null"])?;
+        let start = self.start();
+        let column = self.name()?;
+        let sql = rename_columns(&format!("{} IS NOT NULL", self.text_since(start)), |_| None)?;
+
+        let not_inherited = self.eat_all(&["no", "inherit"]);
+        if !self.eat_all(&["not", "valid"]) {
+            return Ok(Some(AlterTable::SetNotNull { column }));
+        }
+        let (expr, columns) = (Box::new(super::parse_expr(&sql)?), vec![column]);
+        let check = TableConstraint::Check { name, sql, expr, not_valid: true, not_inherited, columns };
+        Ok(Some(AlterTable::AddConstraint(check)))
+    }
+
     pub(super) fn column_def(&mut self, table: &str) -> Result<(ColumnDef, Vec<TableConstraint>)> {
         self.column_typed_by(table, Self::type_name)
     }
@@ -312,6 +336,8 @@ impl Parser<'_> {
             let constraint_name = if self.eat("constraint") { Some(self.name()?) } else { None };
             let at = self.at();
             if self.eat_all(&["not", "null"]) {
+                // No table inherits from another, so this holds anyway.
+                self.eat_all(&["no", "inherit"]);
                 column.not_null = true;
             } else if self.eat_all(&["not", "visible"]) {
                 column.hidden = true;
@@ -417,7 +443,9 @@ impl Parser<'_> {
         let expr = Box::new(self.expr()?);
         let sql = rename_columns(&self.text_since(start), |_| None)?;
         self.expect_punct(')')?;
-        self.expect("stored")?;
+        self.expect("stored").map_err(|error| {
+            error.with_hint("Add STORED. The virtual generated columns of PostgreSQL 18 are not supported.")
+        })?;
         if column.generated.replace(Generation { sql, expr }).is_some() {
             return Err(PlanError::new(PlanErrorKind::SyntaxError(format!(
                 "multiple generation clauses specified for column \"{}\" of table \"{table}\"",

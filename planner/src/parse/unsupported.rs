@@ -24,6 +24,8 @@ const FEATURES: &[(&str, &str, &str)] = &[
     ("create materialized view", "using _ as", "USING of CREATE MATERIALIZED VIEW"),
     ("drop user", "mapping for", "DROP USER MAPPING"),
     ("drop user", "mapping if exists", "DROP USER MAPPING"),
+    ("", "not enforced", "NOT ENFORCED"),
+    ("", "without overlaps", "WITHOUT OVERLAPS"),
     ("", "unique nulls not distinct", "NULLS NOT DISTINCT"),
     ("", "using index tablespace", "USING INDEX TABLESPACE"),
     ("", "xmltable (", "XMLTABLE"),
