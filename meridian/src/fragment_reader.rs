@@ -71,11 +71,13 @@ impl TaskReader for FragmentReader {
             let (id, destination) = (txn.id(), fragment.delivery.destination.clone());
             let context = self.queries.context_of_fragment(&fragment, txn);
             let _cancel_when_dropped = context.cancel.clone().drop_guard();
-            let run =
-                AbortOnDropHandle::new(threads.spawn(async move { Outbox::fill(&fragment, context).await }));
+            let span = runtime::trace::span("fragment");
+            let fill = span.as_parent().around(async move { Outbox::fill(&fragment, context).await });
+            let run = AbortOnDropHandle::new(threads.spawn(fill));
             let (outbox, mut answer, rows) =
                 run.await.map_err(|_| NoFindings::Failed)?.map_err(no_findings)?;
 
+            drop(span.with("meridian.fragment.rows", rows));
             if !outbox.is_empty() {
                 answer.outbox = self.keep(id, outbox, destination).ok_or(NoFindings::Failed)?;
             }

@@ -128,7 +128,7 @@ impl QueryRunner for Queries {
         };
         let cancel = context.cancel.clone();
         let (sender, mut sent) = mpsc::channel(BATCHES_AHEAD);
-        let work = threads()?.spawn(async move {
+        let work = runtime::trace::carry(async move {
             // A failed send: the session wants no more.
             let mut rows = match Engine::run(&plan, &rel, context).await {
                 Ok(rows) => rows,
@@ -142,7 +142,7 @@ impl QueryRunner for Queries {
                 };
             }
         });
-        let work = (AbortOnDropHandle::new(work), cancel.clone().drop_guard());
+        let work = (AbortOnDropHandle::new(threads()?.spawn(work)), cancel.clone().drop_guard());
         receive(&mut sent, &cancel).await?;
         let rows = stream::try_unfold((sent, cancel, work), |(mut sent, cancel, work)| async move {
             let rows = receive(&mut sent, &cancel).await?;

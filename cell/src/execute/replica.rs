@@ -46,6 +46,15 @@ pub enum ProposeError {
     Unknown(String),
 }
 
+impl runtime::trace::ErrorType for ProposeError {
+    fn error_type(&self) -> &'static str {
+        match self {
+            ProposeError::NotApplied(_) => "not_applied",
+            ProposeError::Unknown(_) => "ambiguous",
+        }
+    }
+}
+
 impl From<ProposeError> for KvError {
     fn from(e: ProposeError) -> KvError {
         match e {

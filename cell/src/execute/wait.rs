@@ -116,6 +116,7 @@ impl super::Executor {
         let mut last_holder = TxnId::default();
 
         let (range, waiter) = (self.replica.descriptor().id(), passage.asker.txn);
+        let _span = runtime::trace::span("lock wait");
         let watched = watch::begin(Kind::Lock, Subject::Lock { range, waiter, holder: None });
         watched.describe_by(place.describer(BLOCKERS_MAX));
         loop {

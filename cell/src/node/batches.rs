@@ -17,7 +17,8 @@ const RANGE_ID_RESERVE: u64 = 4;
 
 impl KvHandler for Cell {
     fn handle(&self, batch: BatchRequest) -> BoxFuture<'static, Result<BatchReply, KvError>> {
-        Box::pin(self.inner.clone().handle(batch))
+        let span = runtime::trace::serve(self.inner.config.store_id, &batch);
+        Box::pin(span.run(self.inner.clone().handle(batch)))
     }
 }
 

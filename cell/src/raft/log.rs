@@ -8,6 +8,7 @@
 use super::{
     Entry, LogId, Types, Vote,
     codec::{self, entry_bytes},
+    traced::TracedCommands,
 };
 use crate::{
     blocking::Blocking,
@@ -134,6 +135,7 @@ pub struct GroupLog {
     state: Arc<dyn StateStore>,
     blocking: Blocking,
     shared: Arc<Shared>,
+    pub(crate) traced: TracedCommands,
 }
 
 impl GroupLog {
@@ -161,7 +163,14 @@ impl GroupLog {
             appended_bytes: AtomicU64::new(0),
             heavy_through: AtomicU64::new(0),
         };
-        Ok(GroupLog { group, store, state, blocking, shared: Arc::new(shared) })
+        Ok(GroupLog {
+            group,
+            store,
+            state,
+            blocking,
+            shared: Arc::new(shared),
+            traced: TracedCommands::default(),
+        })
     }
     pub fn vote(&self) -> Option<Vote> {
         *self.shared.vote.lock()
@@ -447,6 +456,7 @@ impl RaftLogStorage<Types> for GroupLog {
             Some(first) => self.close_gap(first.index()).await?.into_iter().collect(),
             None => Vec::new(),
         };
+        let syncs = self.traced.begin_syncs(&entries);
         let mut changed = Vec::with_capacity(entries.len());
         {
             let mut recent = self.shared.recent.lock();
@@ -462,8 +472,10 @@ impl RaftLogStorage<Types> for GroupLog {
             callback.io_completed(self.write(changes).await);
             return Ok(());
         }
-        let done =
-            Box::new(move |result: Result<(), StoreError>| callback.io_completed(result.map_err(io_error)));
+        let done = Box::new(move |result: Result<(), StoreError>| {
+            drop(syncs);
+            callback.io_completed(result.map_err(io_error));
+        });
         self.store.submit(self.group, changes, done);
         Ok(())
     }

@@ -13,6 +13,7 @@
 
 mod runtime;
 pub mod codec;
+mod traced;
 pub mod log;
 pub mod machine;
 mod rounds;

@@ -103,6 +103,7 @@ impl Replica {
     pub(super) async fn get_lease(&self, at: Timestamp) -> Result<Arc<Lease>, KvError> {
         self.used.store(true, Ordering::Relaxed);
         let _wait = runtime::watch::begin(runtime::watch::Kind::Lease, self.range_id);
+        let _span = runtime::trace::span("lease wait");
         let until = Instant::now() + ACQUIRE_WAIT;
         let mut elected: Option<Instant> = None;
         let mut leaderless: Option<Instant> = None;

@@ -73,9 +73,11 @@ impl Replica {
         }
 
         let bytes = command.encode_to_vec().into();
+        let traced = self.log.traced.list(&bytes);
         let (responder, done) = ProgressResponder::<Types, ClientWriteResult<Types>>::complete_only();
         proposer.send((Data(bytes), responder)).await.map_err(|_| Refused::Stopped)?;
         Ok(async move {
+            let _traced = traced;
             match done.await {
                 Ok(Ok(_)) => Taken::Applied,
                 Ok(Err(ClientWriteError::ForwardToLeader(_))) => Taken::NotLeader,
@@ -139,7 +141,7 @@ impl Replica {
         self.shared.counters.proposals.fetch_add(1, Ordering::Relaxed);
         let until = Instant::now() + LEADERSHIP_WAIT;
         loop {
-            match self.propose_once(lease, &mut command).await? {
+            match runtime::trace::span("proposal").run(self.propose_once(lease, &mut command)).await? {
                 Some(applied) => return Ok(applied),
                 None if Instant::now() >= until => {
                     return Err(ProposeError::NotApplied(self.not_leaseholder()));

@@ -32,6 +32,7 @@ pub mod staged;
 pub mod stored_lock;
 pub mod task;
 pub mod timestamp;
+pub mod trace;
 pub mod transaction;
 pub mod travel;
 
@@ -48,6 +49,7 @@ pub use reply::{BatchReply, Reply};
 pub use request::{BatchRequest, Header, Request};
 pub use span::Span;
 pub use timestamp::{ClockTimestamp, Timestamp};
+pub use trace::TraceParent;
 pub use transaction::{Txn, TxnRecord, TxnStatus};
 
 /// Version of the request and reply format that this build speaks.

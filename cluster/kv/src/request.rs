@@ -114,6 +114,9 @@ pub struct Header {
     /// lock either way.
     #[prost(bool, tag = "470")]
     pub locks_only_absent: bool,
+    /// The sender's span, if its trace is recorded. Cells before 0.9 skip it.
+    #[prost(message, optional, boxed, tag = "527")]
+    pub trace: Option<Box<crate::TraceParent>>,
 }
 
 /// Columns of a table.

@@ -6,7 +6,6 @@
 use futures::FutureExt;
 use std::pin::Pin;
 use tokio::task::JoinSet;
-use tracing::Instrument;
 
 tokio::task_local! {
     static IS_ATTENDED: bool;
@@ -32,7 +31,7 @@ pub async fn driven<T: Send + 'static>(mut work: impl Future<Output = T> + Send 
     }
 
     let mut task = JoinSet::new();
-    task.spawn(work.in_current_span());
+    task.spawn(crate::trace::carry(work));
     match task.join_next().await {
         Some(Ok(done)) => done,
         Some(Err(error)) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),

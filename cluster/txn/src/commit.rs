@@ -41,7 +41,7 @@ pub struct CommitInfo {
 impl Coordinator {
     /// Ends the transaction, whatever the outcome: after an error it is rolled back (or, if `Ambiguous`, left to its record).
     pub fn commit(self: &Arc<Self>) -> BoxFuture<'_, Result<CommitInfo, TxnError>> {
-        Box::pin(async move {
+        Box::pin(runtime::trace::span("commit").run(async move {
             match self.try_commit().await {
                 Ok(info) => {
                     // A commit in the future is acknowledged when its time has come; what it wrote has been on its way meanwhile.
@@ -56,7 +56,7 @@ impl Coordinator {
                     Err(error)
                 }
             }
-        })
+        }))
     }
     pub async fn rollback(&self) {
         if let Some(ended) = self.abandon() {

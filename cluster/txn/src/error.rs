@@ -167,6 +167,19 @@ impl From<KvError> for TxnError {
     }
 }
 
+impl runtime::trace::ErrorType for TxnError {
+    fn error_type(&self) -> &'static str {
+        match self.kind() {
+            TxnErrorKind::Restart => "restart",
+            TxnErrorKind::Reject => "rejected",
+            TxnErrorKind::Unavailable => "unavailable",
+            TxnErrorKind::Ambiguous => "ambiguous",
+            TxnErrorKind::Corrupt => "corrupt",
+            TxnErrorKind::Bug => "bug",
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -137,7 +137,7 @@ impl Coordinator {
         };
 
         let coordinator = self.clone();
-        runtime::watch::spawn("flush", async move {
+        let flush = runtime::trace::carry(async move {
             let _alone = coordinator.flush_gate.lock().await;
             tokio::select! {
                 biased;
@@ -146,6 +146,7 @@ impl Coordinator {
                 sent = coordinator.send_up_to(last) => drop(done.send(sent)),
             }
         });
+        runtime::watch::spawn("flush", flush);
         // No other thread takes a task from the one that has just spawned it.
         tokio::task::yield_now().await;
         Ok(())

@@ -24,6 +24,7 @@ pub mod collation;
 pub mod extension;
 pub mod like;
 pub mod schema_elements;
+pub mod margins;
 pub mod merge;
 pub mod normal_form;
 mod parser;

@@ -146,6 +146,9 @@ pub struct Errand {
     pub rows_done: u64,
     #[prost(uint64, optional, tag = "131")]
     pub rows_left: Option<u64>,
+    /// The job's span, if its trace is recorded. Routers before release 0.9 skip it.
+    #[prost(message, optional, boxed, tag = "527")]
+    pub trace: Option<Box<kv::TraceParent>>,
 }
 
 #[derive(Clone, PartialEq, prost::Oneof)]

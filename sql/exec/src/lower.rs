@@ -213,9 +213,9 @@ async fn common_table(scope: &Scope, cte: usize) -> Result<Materialised, ExecErr
 
     let top =
         Scope { run: scope.run.clone(), outer: Vec::new(), working: Vec::new(), key_filters: Vec::new() };
-    let task = AbortOnDropHandle::new(tokio::spawn(async move {
+    let task = AbortOnDropHandle::new(tokio::spawn(runtime::trace::carry(async move {
         let rel = &top.run.plan.ctes.get(cte).ok_or_else(missing)?.rel;
         top.run.ctes[cte].get_or_try_init(|| Box::pin(top.collect(rel))).await.cloned()
-    }));
+    })));
     task.await.map_err(|e| ExecError::Internal(format!("common table expression {cte}: {e}")))?
 }

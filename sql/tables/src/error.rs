@@ -697,3 +697,9 @@ E::Cancelled => SqlError::new(SqlState::QUERY_CANCELED, text),
         }
     }
 }
+
+impl runtime::trace::ErrorType for SqlError {
+    fn error_type(&self) -> &'static str {
+        self.code().0
+    }
+}

@@ -16,7 +16,7 @@ pub const EDGES: &[(&str, &[&str])] = &[
     ("datum", &[]),
     ("catalog", &["kv", "datum"]),
     ("planner", &["kv", "datum", "catalog"]),
-    ("exec", &["datum", "catalog", "planner"]),
+    ("exec", &["datum", "catalog", "planner", "runtime"]),
     ("tables", &["kv", "datum", "catalog", "planner", "runtime", "proto", "kv-client", "txn", "policies"]),
     (
         "schema",
@@ -41,7 +41,7 @@ pub const EDGES: &[(&str, &[&str])] = &[
         ],
     ),
     ("crds", &[]),
-    ("operator", &["crds", "proto"]),
+    ("operator", &["crds", "runtime", "proto"]),
     (
         "meridian",
         &[
@@ -148,7 +148,7 @@ pub const OWNERS: &[(&str, &[&str])] = &[
     ("pgwire::", &["sql/router/src/wire"]),
     ("wasmtime::", &["wasm-policies/host"]),
     ("kube::", &["crds", "operator", "e2e-kind"]),
-    ("opentelemetry", &["meridian/src"]),
+    ("opentelemetry", &["meridian/src", "meridian/tests"]),
     ("axum::", &["meridian/src"]),
     ("adya::", &["testing/workload/src/lists.rs"]),
     ("turmoil::", &["testing/sim/src"]),

@@ -319,7 +319,7 @@ impl Distributor {
         let in_txn = batch.header.txn.is_some();
         let prompt = split::is_prompt(pieces);
         let measured = call.cost.as_ref().map(|cost| (cost, Box::new(batch.clone())));
-        let sent = self.transport.send(store, batch);
+        let sent = runtime::trace::send(store, &mut batch).run(self.transport.send(store, batch));
         let result = match call.attempt_timeout(prompt) {
             None => sent.await,
             Some(limit) => tokio::time::timeout(limit, sent).await.unwrap_or_else(|_| {

@@ -4,6 +4,7 @@ use crate::Cost;
 use kv::{Header, KvError, RangeDescriptor, RangeId, error::Message};
 use parking_lot::Mutex;
 use runtime::Entropy;
+use runtime::trace::{self, ErrorType};
 use runtime::watch::{self, Kind, Subject, Wait};
 use std::collections::BTreeSet;
 use std::sync::{
@@ -113,6 +114,7 @@ impl Call {
         if self.remaining() <= wait {
             return Err(self.exhausted(last));
         }
+        let _span = trace::span("backoff").with("meridian.retry.cause", last.error_type());
         tokio::time::sleep(wait).await;
         Ok(())
     }

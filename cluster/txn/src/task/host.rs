@@ -130,7 +130,8 @@ impl TaskHost {
                 return Err(KvError::Overloaded(Message::new(format!("the cell runs {RUNNING_MAX} tasks"))));
             }
             let (runner, txn) = (self.runner.clone(), Transaction::new(leaf.clone()));
-            running.insert(key, task.spawn(async move { runner.run(&txn, work).await }));
+            running
+                .insert(key, task.spawn(runtime::trace::carry(async move { runner.run(&txn, work).await })));
         }
         let Some(Ok(answer)) = task.join_next().await else {
             return Err(KvError::Ambiguous(Message::new("the task was stopped")));

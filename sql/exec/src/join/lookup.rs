@@ -121,8 +121,11 @@ impl Batched {
 
         // Each lot runs to its end, since one may be flushing the transaction's writes. If that fails, the first error is the cause.
         let lots = left.chunks(left.len().div_ceil(lots));
-        let start =
-            |(at, lot)| AbortOnDropHandle::new(tokio::spawn(ask(lot).map_ok(move |answer| (at, answer))));
+        let start = |(at, lot)| {
+            AbortOnDropHandle::new(tokio::spawn(runtime::trace::carry(
+                ask(lot).map_ok(move |answer| (at, answer)),
+            )))
+        };
         let tasks: FuturesUnordered<_> = lots.clone().enumerate().map(start).collect();
         let mut answers = Vec::new();
         for ended in tasks.collect::<Vec<_>>().await {

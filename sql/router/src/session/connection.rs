@@ -13,7 +13,7 @@ use super::Session;
 use super::prepared::Prepared;
 use super::run::{Bound, Mode, pause_before, timed_out, until};
 use super::transaction::Block;
-use super::{identity, planning};
+use super::{identity, planning, traceparent, traces};
 use crate::signals::Demand;
 use crate::wire::backend::{self, TxnState};
 use crate::wire::{Frontend, OUTPUT_BYTES_FLUSH, Wire, WireError};
@@ -60,7 +60,8 @@ impl Session {
             if skipping && !matches!(message, Frontend::Sync | Frontend::Terminate) {
                 continue;
             }
-            let result = self.handle(&mut wire, message, &mut skipping).await;
+            let span = self.trace_message(&message);
+            let result = span.around(self.handle(&mut wire, message, &mut skipping)).await;
             match result {
                 Ok(Next::Go) => {}
                 Ok(Next::Close) => break,
@@ -90,6 +91,7 @@ impl Session {
                     }
                 }
             }
+            self.traces.end_message(&wire);
         }
         self.rollback().await;
         self.shared.locks.lock().counts.unlock_all();
@@ -97,6 +99,19 @@ impl Session {
         self.counters.session_micros.add(self.now_micros().abs_diff(self.shared.started_micros));
         wire.shutdown().await;
         self.end_temporary().await;
+    }
+
+    fn trace_message(&mut self, message: &Frontend) -> runtime::trace::Parent {
+        self.traces.begin_message(message, || match message {
+            Frontend::Bind(bind) => self
+                .prepared
+                .get(&bind.statement)
+                .map(|named| (named.prepared.statement.clone(), named.caller)),
+            Frontend::Execute { portal, .. } => {
+                self.portals.get(portal).map(|portal| (portal.prepared.statement.clone(), portal.caller))
+            }
+            _ => None,
+        })
     }
 
     /// The next message. Sends the output first if the client has nothing more to say for now.
@@ -157,6 +172,7 @@ impl Session {
     fn report(&mut self, wire: &mut Wire, error: &SqlError) {
         self.services.metrics.errors.with_label_values(&[error.code().0]).inc();
         self.counters.count_error(error);
+        self.traces.note_error(error);
         self.take_notices(wire);
         let catalog = self.shared.catalog();
         let mut named = error.clone();
@@ -268,18 +284,20 @@ impl Session {
         // The unnamed statement and portal go away with each simple query.
         self.prepared.remove("");
         self.portals.remove("");
-        let prepared = match self.plans.get(text, &[]) {
+        let key = traceparent::plan_key(text);
+        let prepared = match self.plans.get(&key, &[]) {
             Some(p) => vec![p],
             None => {
                 let statements = planning::parse(text)?;
                 let prepared: Vec<_> =
                     statements.into_iter().map(|s| Prepared::new(Arc::new(s), Vec::new())).collect();
                 if let [one] = &prepared[..] {
-                    self.plans.put(text, &[], one.clone());
+                    self.plans.put(&key, &[], one.clone());
                 }
                 prepared
             }
         };
+        self.traces.note_statements(prepared.iter().map(|prepared| &prepared.statement));
         if prepared.is_empty() {
             backend::empty_query(&mut wire.out);
             return Ok(());
@@ -309,6 +327,7 @@ impl Session {
             }
             self.shared.locks.lock().counts.return_to(locks);
             self.forget_notices();
+            let _span = traces::retry(&error, attempt + 1);
             self.recover(error, true).await?;
             self.services.metrics.retries.inc();
             attempt += 1;

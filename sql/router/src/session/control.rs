@@ -495,7 +495,7 @@ impl Session {
 
         let list = || self.shared.statements.add(StatementRow { created_micros: self.now_micros(), ..row });
         let listed = (!name.is_empty()).then(list);
-        self.prepared.insert(name, Named::new(prepared, listed));
+        self.prepared.insert(name, Named::new(prepared, listed, self.traces.caller()));
         Ok(())
     }
 

@@ -88,6 +88,7 @@ impl Session {
             place: Place::new(scroll),
             hold,
             savepoints: Some(self.savepoints_len()),
+            caller: None,
             _listed: Some(self.shared.cursors.add(row)),
         };
         self.portals.insert(name, portal);

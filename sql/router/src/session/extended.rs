@@ -37,7 +37,8 @@ impl Session {
                 format!("prepared statement \"{name}\" already exists"),
             ));
         }
-        let prepared = match self.plans.get(query, type_oids) {
+        let key = super::traceparent::plan_key(query);
+        let prepared = match self.plans.get(&key, type_oids) {
             Some(p) => p,
             None => {
                 let mut statements = planning::parse(query)?;
@@ -59,11 +60,12 @@ impl Session {
                 let declared =
                     type_oids.iter().map(|oid| declared_type(*oid)).collect::<SqlResult<Vec<_>>>()?;
                 let prepared = Prepared::new(Arc::new(statement), declared);
-                self.plans.put(query, type_oids, prepared.clone());
+                self.plans.put(&key, type_oids, prepared.clone());
                 prepared
             }
         };
 
+        self.traces.note_statements([&prepared.statement]);
         let parameters = self.check_at_parse(&prepared).await?;
         let statement = prepared.statement.text.clone();
         self.keep_prepared(StatementRow { name, statement, parameters, ..Default::default() }, prepared)?;
@@ -183,6 +185,7 @@ impl Session {
             view: None,
             hold: false,
             savepoints,
+            caller: self.traces.caller(),
             _listed: None,
         }
     }

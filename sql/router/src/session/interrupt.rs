@@ -164,12 +164,12 @@ impl Session {
     ) -> SqlResult<()> {
         let names: Vec<String> = schema.jobs().iter().map(|job| job.id.to_string()).collect();
         let store = self.services.catalog.clone();
-        let mut change = Box::pin(async move {
+        let mut change = Box::pin(runtime::trace::carry(async move {
             if let Some(committed) = committed {
                 committed.announce(&waiter.without_timeout()).await?;
             }
             store.committed(&schema, &waiter).await
-        });
+        }));
 
         // Most changes wait for nothing. Without a task, the client hears of them before the other routers do.
         if let Some(done) = change.as_mut().now_or_never() {

@@ -140,7 +140,8 @@ impl Session {
         }
 
         let locker = self.locker().await?;
-        let is_granted = self.patiently(patience, locker.acquire(self.want(lock, patience))).await?;
+        let asking = runtime::trace::span("session lock").run(locker.acquire(self.want(lock, patience)));
+        let is_granted = self.patiently(patience, asking).await?;
         if is_granted {
             self.shared.locks.lock().counts.add(lock);
         }

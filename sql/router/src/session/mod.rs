@@ -37,6 +37,9 @@
 //! long_read    the snapshot of pg_dump
 //! deferring    schema changes that lock at their commit
 //! temporary    temporary tables
+//! traces       which messages make up the span of a statement
+//! statement_span  what that span says
+//! traceparent  the span that an application names in a comment
 //! tracking     what pg_stat_statements counts
 //! transaction  begin, commit, savepoints, when another attempt is allowed
 //! uses         the objects that a transaction uses
@@ -94,11 +97,14 @@ mod shortcut;
 mod slots;
 mod source;
 mod statement_log;
+mod statement_span;
 mod state;
 mod statistics;
 mod steps;
 pub mod stored_settings;
 mod temporary;
+mod traceparent;
+mod traces;
 mod tracking;
 mod transaction;
 mod transaction_timeout;
@@ -147,6 +153,7 @@ pub struct Session {
     prepared: BTreeMap<String, Named>,
     portals: BTreeMap<String, Portal>,
     plans: PlanCache,
+    traces: traces::Traces,
     /// When the first message of a statement came that is not executed yet. Kept only under a `statement_timeout`.
     first_message: Option<tokio::time::Instant>,
     counters: Arc<tables::activity::statistics::DatabaseCounters>,
@@ -205,6 +212,7 @@ impl Session {
             survey: Arc::new(Arc::default),
             analysis: Arc::new(|_| None),
         });
+        let traces = traces::Traces::new(database.clone(), handle.pid as u64);
         let clock = services.db.clock().clone();
         let now = SessionShared::micros(clock.now().wall_ns);
         let shared = Arc::new(SessionShared {
@@ -252,6 +260,7 @@ impl Session {
             prepared: BTreeMap::new(),
             portals: BTreeMap::new(),
             plans: PlanCache::default(),
+            traces,
             first_message: None,
             counters,
             links: None,

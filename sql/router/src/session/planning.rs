@@ -14,6 +14,7 @@ use tables::error::{SqlError, SqlResult, SqlState};
 /// # Errors
 /// For the client; nothing of the text is run then.
 pub fn parse(text: &str) -> Result<Vec<Statement>> {
+    let _span = runtime::trace::span("parse");
     planner::parse(text)
 }
 

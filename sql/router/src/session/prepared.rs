@@ -13,6 +13,7 @@ use parking_lot::Mutex;
 use planner::parse::Statement;
 use planner::parse::ast::StatementKind;
 use planner::plan::{Column, Plan, PlanKind};
+use runtime::trace::Caller;
 use std::cell::OnceCell;
 use std::collections::HashMap;
 use std::sync::{Arc, Weak};
@@ -102,6 +103,7 @@ impl Prepared {
     }
 
     fn bind(&self, catalog: &SessionCatalog) -> SqlResult<Planned> {
+        let _span = runtime::trace::span("plan");
         let recorder = Recorder::new(catalog);
         let plan = match self.is_cursor {
             true => super::planning::plan_cursor(&self.statement, &self.declared, &recorder)?,
@@ -129,11 +131,17 @@ pub struct Named {
     shape: Option<Vec<(String, SqlType)>>,
     /// The unnamed statement is not listed.
     listed: Option<Listed<StatementRow>>,
+    /// The application's span that its text names.
+    pub caller: Option<Caller>,
 }
 
 impl Named {
-    pub fn new(prepared: Arc<Prepared>, listed: Option<Listed<StatementRow>>) -> Named {
-        Named { prepared, shape: None, listed }
+    pub fn new(
+        prepared: Arc<Prepared>,
+        listed: Option<Listed<StatementRow>>,
+        caller: Option<Caller>,
+    ) -> Named {
+        Named { prepared, shape: None, listed, caller }
     }
 
     pub fn count_execution(&self) {
@@ -203,6 +211,8 @@ pub struct Portal {
     pub hold: bool,
     /// How many of the transaction's savepoints are older than the portal; `None` once it has outlived its transaction.
     pub savepoints: Option<usize>,
+    /// The application's span that its statement names.
+    pub caller: Option<Caller>,
     /// The unnamed portal is not listed.
     pub _listed: Option<Listed<CursorRow>>,
 }

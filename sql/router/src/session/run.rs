@@ -112,6 +112,7 @@ impl Session {
         self.txn.opening = None;
         (self.loading.is_repeatable, self.loading.is_confirmed) = (false, false);
         self.audit(&bound.prepared.statement, result.as_ref().err());
+        self.traces.note_execution(matches!(result, Ok(None)).then_some(self.tagged_rows));
         self.shared.sequences.lock().end_statement();
         self.shared.sleeps.lock().end_statement();
         self.settle_locks().await;
@@ -236,6 +237,7 @@ impl Session {
                 _ if self.attempt >= self.attempts_max() => return Err(error),
                 _ => self.attempt += 1,
             }
+            let _span = super::traces::retry(&error, self.attempt);
             self.recover(error, true).await?;
             self.services.metrics.retries.inc();
             pause_before(&self.services.db, self.attempt).await;

@@ -6,7 +6,6 @@ use tables::compiled::pipeline::Cursor;
 use tables::error::{SqlError, SqlResult};
 use tables::query::{RowBatch, RowStream};
 use tokio::task::JoinSet;
-use tracing::Instrument;
 
 /// Pulled batch by batch.
 pub enum Source {
@@ -26,7 +25,7 @@ impl Source {
         work: impl Future<Output = SqlResult<()>>,
     ) -> SqlResult<Option<RowBatch>> {
         let (mut source, mut reading) = (std::mem::replace(self, Source::Rows(None)), JoinSet::new());
-        reading.spawn(async move { (source.next().await, source) }.in_current_span());
+        reading.spawn(runtime::trace::carry(async move { (source.next().await, source) }));
         // A thread keeps the task that it has spawned last to itself. This one frees the reader for another thread.
         tokio::spawn(async {});
 

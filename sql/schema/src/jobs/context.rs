@@ -39,7 +39,7 @@ impl Context {
         &self,
         work: impl Future<Output = T> + Send + 'static,
     ) -> JoinHandle<Option<T>> {
-        tokio::spawn(self.stopped.clone().run_until_cancelled_owned(Box::pin(work)))
+        tokio::spawn(self.stopped.clone().run_until_cancelled_owned(Box::pin(runtime::trace::carry(work))))
     }
 
     /// Whether no router of a release before 0.4 can be at work any more.

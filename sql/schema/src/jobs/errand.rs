@@ -114,7 +114,9 @@ pub async fn run(
             cx.db.clock().reach(part.at).await;
             kind_of(&job)?.work_in(cx, &part).await
         };
-        worked = claim.hold(|errand| !errand.recalled, report, work).await;
+        let span =
+            runtime::trace::follow("job task", errand.trace.as_deref()).with("meridian.job.id", job.id);
+        worked = claim.hold(|errand| !errand.recalled, report, span.run(work)).await;
     }
 
     let retry_at = cx.now().add_ns(RETRY_AFTER_NS);

@@ -56,8 +56,9 @@ pub async fn everywhere(
             None => here.push(work_here(worker, kind, Part::new(&job, domicile, read_at, meter), row)),
             Some(region) => {
                 let key = reserved::errand_key(region, job.id, domicile);
+                let trace = runtime::trace::Parent::current().to_message();
                 let errand =
-                    Errand { job_id: job.id, domicile_id: domicile.0, read_at, ..Default::default() };
+                    Errand { job_id: job.id, domicile_id: domicile.0, read_at, trace, ..Default::default() };
                 elsewhere.push(Elsewhere { region: region.clone(), key, errand, meter });
             }
         }

@@ -179,7 +179,8 @@ impl Pages<'_> {
         let page = page.map_err(failure::of_page)?;
 
         let rows = page.rows.len() as u64;
-        let task = tokio::spawn(self.work.clone().page(self.db.clone(), self.at, page.rows));
+        let task =
+            tokio::spawn(runtime::trace::carry(self.work.clone().page(self.db.clone(), self.at, page.rows)));
         Ok(InWork { task: AbortOnDropHandle::new(task), rows, rest: page.resume })
     }
 }

@@ -97,11 +97,12 @@ pub async fn run_in(
     let released = Brake::default();
     let brake = if holds_writers(cx, part, source.table_id()).await? { &released } else { &cx.brake };
 
+    let span = runtime::trace::span("job pass").with("meridian.table.id", u64::from(source.table_id()));
     let begun = Instant::now();
     let worked = tokio::select! {
         biased;
         never = estimate_rows(&cx.db, &part.meter, unread.clone()) => match never {},
-        worked = Box::pin(run_pages(cx, brake, part, unread, work)) => worked,
+        worked = span.run(Box::pin(run_pages(cx, brake, part, unread, work))) => worked,
     };
     if worked.as_ref().is_err_and(failure::is_transient) {
         return worked;

@@ -131,14 +131,16 @@ impl Run {
                     return Ok(Some(Err(failure)));
                 }
                 JobState::Pending => None,
-                JobState::Running => match self.in_state(Box::pin(self.go_forward())).await {
-                    Some(Ok(())) => return Ok(Some(Ok(()))),
-                    stopped => stopped,
-                },
+                JobState::Running => {
+                    match self.in_state(Box::pin(self.span("job").run(self.go_forward()))).await {
+                        Some(Ok(())) => return Ok(Some(Ok(()))),
+                        stopped => stopped,
+                    }
+                }
                 JobState::PauseRequested => self.in_state(Box::pin(pause(worker))).await,
                 JobState::Paused => self.in_state(std::future::pending()).await,
                 JobState::CancelRequested | JobState::Reverting => {
-                    self.in_state(Box::pin(take_back(worker))).await
+                    self.in_state(Box::pin(self.span("job rollback").run(take_back(worker)))).await
                 }
             };
             if let Some(Err(error)) = attempt {
@@ -156,6 +158,10 @@ impl Run {
             let Some(job) = self.worker.claim.update(resume).await? else { return Ok(None) };
             self.worker.job = job;
         }
+    }
+
+    fn span(&self, name: &'static str) -> runtime::trace::Span {
+        runtime::trace::span_or_root(name).with("meridian.job.id", self.worker.job.id)
     }
 
     /// Runs `work` as long as this router has the job and nobody asks for another state.

@@ -179,7 +179,7 @@ impl Runs {
             }
 
             let write = self.build.clone().write(db.clone(), target, block, at);
-            writing.push_back(AbortOnDropHandle::new(tokio::spawn(write)));
+            writing.push_back(AbortOnDropHandle::new(tokio::spawn(runtime::trace::carry(write))));
             let writing_max = if brake.is_on() || pages.is_empty() { 1 } else { BLOCKS_IN_FLIGHT_MAX };
             while writing.len() >= writing_max
                 && let Some(oldest) = writing.pop_front()

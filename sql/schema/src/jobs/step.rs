@@ -72,7 +72,7 @@ pub async fn run<'a, T, F: Future<Output = SqlResult<T>>>(
     loop {
         let txn = cx.db.begin(options.clone());
         let attempted = async { attempt(Step::begin(cx, job, txn.clone(), ids).await?).await };
-        let error = match Box::pin(attempted).await {
+        let error = match runtime::trace::span("job step").run(Box::pin(attempted)).await {
             Ok(done) => return Ok(done),
             Err(error) => error,
         };

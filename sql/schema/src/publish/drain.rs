@@ -16,6 +16,7 @@ pub async fn pause(since: Instant) {
 /// Until every router has the question's version, and no user of an older one.
 pub async fn older_users(lease: &Lease, mut question: Question, wait: &Wait<'_>) -> SqlResult<()> {
     let _watched = watch::begin(Kind::OldCatalog, Subject::Version(question.version));
+    let _span = runtime::trace::span("schema wait");
     let started = Instant::now();
     let mut round = ask::all(lease, &question, wait.waiter.own).await?;
     question.update = None;
@@ -34,6 +35,7 @@ pub async fn older_users(lease: &Lease, mut question: Question, wait: &Wait<'_>)
 /// Until those who use the objects now have ended; others may come meanwhile. Gives the time that the last round took.
 pub async fn present_users(lease: &Lease, uses: &[Use], wait: &Wait<'_>) -> SqlResult<Duration> {
     let _watched = watch::begin(Kind::OldCatalog, "the users of what it changes");
+    let _span = runtime::trace::span("schema wait");
     let question =
         Question { uses: uses.to_vec(), is_for_job: !wait.waiter.has_client(), ..Default::default() };
     let started = Instant::now();

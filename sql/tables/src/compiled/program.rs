@@ -234,14 +234,15 @@ fn after_flush(txn: Transaction, spans: Vec<Span>, open: impl FnOnce() -> Pieces
 /// Gives a stream a task, which stays up to two pieces ahead of the reader.
 fn ahead(mut pieces: Pieces) -> Pieces {
     let (sender, receiver) = mpsc::channel(1);
-    let task = AbortOnDropHandle::new(tokio::spawn(async move {
+    let read = runtime::trace::carry(async move {
         while let Some(piece) = pieces.next().await {
             let has_failed = piece.is_err();
             if sender.send(piece).await.is_err() || has_failed {
                 break;
             }
         }
-    }));
+    });
+    let task = AbortOnDropHandle::new(tokio::spawn(read));
 
     let received = stream::try_unfold((receiver, task), |(mut receiver, task)| async move {
         match receiver.recv().await {
