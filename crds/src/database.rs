@@ -109,6 +109,10 @@ pub struct DatabaseSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tls: Option<Tls>,
 
+    /// Cells and routers send traces of statements to a collector of OpenTelemetry. A change restarts them, one after the other.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub traces: Option<Traces>,
+
     /// What becomes of volumes, CA and passwords when this resource is deleted. Retain: they stay, and a Database of the same name
     /// takes them up again. Delete: nothing is left.
     #[serde(default)]
@@ -310,6 +314,19 @@ pub struct Tls {
     /// processes. Without it, the operator makes a CA and keeps it in the Secret `NAME-ca`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub secret_name: Option<String>,
+}
+
+/// Where traces go.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
+#[serde(rename_all = "camelCase")]
+pub struct Traces {
+    /// The collector's OTLP port for gRPC, such as `http://collector.monitoring:4317`.
+    #[schemars(length(max = 500), regex(pattern = "^https?://[^ ]+$"))]
+    pub endpoint: String,
+    /// The share of statements that are traced, from 0 to 1; without it, 0.01. A `traceparent` decides for its own statement.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0, max = 1))]
+    pub sample: Option<f64>,
 }
 
 /// What becomes of data when the resource is deleted.

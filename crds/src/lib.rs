@@ -11,7 +11,7 @@ mod yaml;
 
 pub use database::{
     Amounts, Database, DatabaseSpec, PullSecret, ReclaimPolicy, Region, Routers, Script, ServiceType,
-    Storage, Tls, User,
+    Storage, Tls, Traces, User,
 };
 pub use logical::{Locality, LogicalDatabase, Placement, Residency, Survive, Table};
 pub use module::{

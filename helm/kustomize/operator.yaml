@@ -489,6 +489,29 @@ spec:
                     nullable: true
                     type: string
                 type: object
+              traces:
+                description: >-
+                  Cells and routers send traces of statements to a collector of OpenTelemetry. A
+                  change restarts them, one after the other.
+                nullable: true
+                properties:
+                  endpoint:
+                    description: The collector's OTLP port for gRPC, such as `http://collector.monitoring:4317`.
+                    maxLength: 500
+                    pattern: ^https?://[^ ]+$
+                    type: string
+                  sample:
+                    description: >-
+                      The share of statements that are traced, from 0 to 1; without it, 0.01. A
+                      `traceparent` decides for its own statement.
+                    format: double
+                    maximum: 1.0
+                    minimum: 0.0
+                    nullable: true
+                    type: number
+                required:
+                - endpoint
+                type: object
               users:
                 description: >-
                   Roles with a login, beside the owners of databases. What they may do is for

@@ -24,6 +24,13 @@ crds:
 podMonitor:
   enabled: false
 
+# Traces of the operator's reconciliations. Those of a database are turned on by its `spec.traces`.
+traces:
+  # A collector's OTLP port for gRPC, such as http://collector.monitoring:4317. Empty: none are sent.
+  endpoint: ""
+  # The share of reconciliations that are traced, from 0 to 1.
+  sample: 1
+
 nodeSelector: {}
 tolerations: []
 affinity: {}

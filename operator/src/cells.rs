@@ -37,6 +37,7 @@ pub struct Waiting {
 
 /// Asks all cells who they are, and one of them how the cluster is.
 pub async fn ask(dialer: &Dialer, addresses: Vec<String>) -> Cluster {
+    let _span = runtime::trace::span("ask cells");
     let asked = addresses.into_iter().map(|address| async move {
         let status = async { AdminClient::connect(dialer, &address, ASK).await?.status().await }.await;
         (address, status)

@@ -159,7 +159,8 @@ fn controller(reach: &Reach) -> Controller<Database> {
 
 async fn watched(database: Arc<Database>, context: Arc<Context>) -> Result<Action, OperatorError> {
     let started = Instant::now();
-    let outcome = reconcile(&database, &context).await;
+    let span = crate::traces::reconciliation("reconcile Database", &*database);
+    let outcome = span.run(reconcile(&database, &context)).await;
     context.metrics.seconds.observe(started.elapsed().as_secs_f64());
     let result = if outcome.is_ok() { "ok" } else { "error" };
     context.metrics.reconciles.with_label_values(&[result]).inc();

@@ -27,6 +27,7 @@
 #![recursion_limit = "256"] // manifests are deep
 
 mod error;
+mod traces;
 mod names;
 mod zones;
 pub mod build;

@@ -90,7 +90,7 @@ pub async fn run(reach: Reach, reporter: Reporter, stop: CancellationToken) {
     controller
         .watches(maps, watcher::Config::default(), users)
         .graceful_shutdown_on(async move { ending.cancelled().await })
-        .run(reconcile, retry, Arc::new(Modules { client, recorder, stop, refused: Mutex::default() }))
+        .run(traced, retry, Arc::new(Modules { client, recorder, stop, refused: Mutex::default() }))
         .for_each(|_| std::future::ready(()))
         .await;
 }
@@ -99,6 +99,11 @@ fn retry(module: Arc<PolicyModule>, error: &OperatorError, _: Arc<Modules>) -> A
     let (name, namespace) = (module.name_any(), module.namespace());
     tracing::warn!(name, namespace, %error, "the policy module is left as it is for now");
     Action::requeue(CALM)
+}
+
+async fn traced(module: Arc<PolicyModule>, context: Arc<Modules>) -> Result<Action, OperatorError> {
+    let span = crate::traces::reconciliation("reconcile PolicyModule", &*module);
+    span.run(reconcile(module, context)).await
 }
 
 async fn reconcile(module: Arc<PolicyModule>, context: Arc<Modules>) -> Result<Action, OperatorError> {

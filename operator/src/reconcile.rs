@@ -32,6 +32,7 @@ use kube::{
 };
 use parking_lot::Mutex;
 use proto::{Dialer, TcpDial, admin::AdminError, wire};
+use runtime::trace::span;
 use serde_json::json;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -106,7 +107,7 @@ pub async fn reconcile(database: &Database, context: &Context) -> Result<Action,
     finalize::hold(client, database).await?;
     let names = Names::of(database);
     let mut problems = Vec::new();
-    let observed = observe(client, &names).await?;
+    let observed = span("observe").run(observe(client, &names)).await?;
     let keys = match secrets::keys(client, &names, &database.spec, &observed.mounted).await {
         Err(OperatorError::Missing { reason, message }) => {
             return wait_for_person(database, context, Problem { reason, message }).await;
@@ -148,7 +149,8 @@ pub async fn reconcile(database: &Database, context: &Context) -> Result<Action,
     };
     let mut wrote = false;
     for object in objects(&input) {
-        match apply(client, &object).await {
+        let kind = || object["kind"].as_str().unwrap_or_default().to_owned();
+        match span("apply").with_text("meridian.resource.kind", kind).run(apply(client, &object)).await {
             Ok(changed) => wrote |= changed,
             Err(OperatorError::Missing { reason, message }) => problems.push(Problem { reason, message }),
             // The others are applied all the same, and the status says what is wrong with this one.
@@ -162,7 +164,8 @@ pub async fn reconcile(database: &Database, context: &Context) -> Result<Action,
     grow_claims(database, client, &names, &observed, &mut problems).await?;
     // A template that was just written makes pods outdated only when Kubernetes has seen it.
     if !wrote {
-        match act(&decision.step, client, &names, &dialer, &addresses, &keys, &mut problems).await {
+        let step = act(&decision.step, client, &names, &dialer, &addresses, &keys, &mut problems);
+        match span("act").run(step).await {
             // A second budget or an admission policy may refuse a step for good. The rest goes on, and the status says why.
             Err(OperatorError::Kube(kube::Error::Api(status))) => {
                 let message = format!("Kubernetes refuses the next step: {}", status.message);
@@ -173,10 +176,9 @@ pub async fn reconcile(database: &Database, context: &Context) -> Result<Action,
     }
     let can_ask = matches!(cluster, Cluster::Running(_)) && observed.routers_ready() > 0;
     let cells = (&dialer, addresses.as_slice());
-    let sql = context
-        .converging
-        .look(client, database, &names, can_ask.then_some(cells), &keys, &mut problems)
-        .await?;
+    let look =
+        context.converging.look(client, database, &names, can_ask.then_some(cells), &keys, &mut problems);
+    let sql = span("converge").run(look).await?;
     explain_pods(&observed, &mut problems);
     let seen = Seen {
         database,
@@ -190,7 +192,7 @@ pub async fn reconcile(database: &Database, context: &Context) -> Result<Action,
         image: cell_image,
     };
     let new = status(&seen, Time(Timestamp::now()));
-    report(database, context, &new).await?;
+    span("report").run(report(database, context, &new)).await?;
     let is_busy =
         wrote || decision.step != Step::Nothing || decision.operation.is_some() || seen.sql.is_busy();
     Ok(Action::requeue(if is_busy { SOON } else { LATER }))

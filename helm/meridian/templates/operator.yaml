@@ -33,6 +33,10 @@ spec:
             - { name: MERIDIAN_IMAGE, value: {{ include "meridian.image" . | quote }} }
             - { name: POD_NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
             - { name: POD_NAMESPACE, valueFrom: { fieldRef: { fieldPath: metadata.namespace } } }
+            {{- with (.Values.traces).endpoint }}
+            - { name: OTEL_EXPORTER_OTLP_ENDPOINT, value: {{ quote . }} }
+            - { name: OTEL_TRACES_SAMPLER_ARG, value: {{ quote $.Values.traces.sample }} }
+            {{- end }}
           ports: [{ name: http, containerPort: 8080 }]
           livenessProbe: { httpGet: { path: /healthz, port: http }, periodSeconds: 10 }
           readinessProbe: { httpGet: { path: /readyz, port: http }, periodSeconds: 3 }

@@ -1,6 +1,6 @@
 //! Cells: one StatefulSet for each zone, a name for each pod, and one budget over all of them.
 
-use super::{Input, container_security, nodes_of, owned, pod_security, probe};
+use super::{Input, container_security, nodes_of, owned, pod_security, probe, with_traces};
 use crate::names::{LABEL_REGION, LABEL_ZONE, Names};
 use crate::ports;
 use crate::zones::Zone;
@@ -60,6 +60,10 @@ pub fn stateful_set(input: &Input<'_>, names: &Names, zone: &Zone<'_>) -> Value 
         claim["storageClassName"] = class.clone().into();
     }
     let address = names.cell_address("$(POD_NAME)");
+    let variables = vec![
+        json!({ "name": "POD_NAME", "valueFrom": { "fieldRef": { "fieldPath": "metadata.name" } } }),
+        json!({ "name": "MEMORY_BYTES", "valueFrom": { "resourceFieldRef": { "resource": "requests.memory" } } }),
+    ];
     json!({
         "apiVersion": "apps/v1",
         "kind": "StatefulSet",
@@ -103,13 +107,7 @@ pub fn stateful_set(input: &Input<'_>, names: &Names, zone: &Zone<'_>) -> Value 
                             format!("--listen-http=0.0.0.0:{}", ports::HTTP),
                             "--memory=$(MEMORY_BYTES)",
                         ],
-                        "env": [
-                            { "name": "POD_NAME", "valueFrom": { "fieldRef": { "fieldPath": "metadata.name" } } },
-                            {
-                                "name": "MEMORY_BYTES",
-                                "valueFrom": { "resourceFieldRef": { "resource": "requests.memory" } },
-                            },
-                        ],
+                        "env": with_traces(variables, input, region),
                         "ports": [
                             { "name": "cell", "containerPort": ports::CELL },
                             { "name": "http", "containerPort": ports::HTTP },

@@ -109,6 +109,26 @@ fn container_security() -> Value {
 }
 
 /// `GET path` on the port for probes.
+/// A container's `own` variables, and those that turn its traces on.
+fn with_traces(mut own: Vec<Value>, input: &Input<'_>, region: &Region) -> Vec<Value> {
+    let Some(traces) = &input.database.spec.traces else { return own };
+    let cluster = input.database.metadata.name.as_deref().unwrap_or_default();
+    let resource =
+        format!("service.namespace={cluster},cloud.region={},k8s.pod.name=$(POD_NAME)", region.name);
+
+    if own.iter().all(|variable| variable["name"] != "POD_NAME") {
+        own.push(
+            json!({ "name": "POD_NAME", "valueFrom": { "fieldRef": { "fieldPath": "metadata.name" } } }),
+        );
+    }
+    own.push(json!({ "name": "OTEL_EXPORTER_OTLP_ENDPOINT", "value": traces.endpoint }));
+    own.push(json!({ "name": "OTEL_RESOURCE_ATTRIBUTES", "value": resource }));
+    own.extend(
+        traces.sample.map(|share| json!({ "name": "OTEL_TRACES_SAMPLER_ARG", "value": share.to_string() })),
+    );
+    own
+}
+
 fn probe(path: &str, period_seconds: i32, failures: i32) -> Value {
     json!({
         "httpGet": { "path": path, "port": "http" },

@@ -51,3 +51,30 @@ fn every_object_of_a_database_is_as_it_was() {
     }
     assert!(seen >= 2, "no scripts in {}", dir.display());
 }
+
+#[test]
+fn cells_and_routers_are_told_where_traces_go() {
+    let mut database: crds::Database = serde_saphyr::from_str(include_str!("../scripts/small.yaml")).unwrap();
+    database.spec.traces =
+        Some(crds::Traces { endpoint: "http://collector:4317".to_owned(), sample: Some(0.5) });
+    let input = Input {
+        database: &database,
+        cell_image: "meridian:1",
+        router_image: "meridian:1",
+        replicas: &BTreeMap::new(),
+        may_evict: true,
+        certificates: &Certificates { ca: "ca".to_owned(), pairs: BTreeMap::new() },
+        operator_namespace: "meridian-system",
+        has_pod_monitors: false,
+    };
+
+    let objects = objects(&input);
+    for kind in ["StatefulSet", "Deployment"] {
+        let object = objects.iter().find(|object| object["kind"] == kind).unwrap();
+        let variables = object["spec"]["template"]["spec"]["containers"][0]["env"].as_array().unwrap();
+        let at = |name: &str| variables.iter().position(|variable| variable["name"] == name).unwrap();
+        assert_eq!(variables[at("OTEL_EXPORTER_OTLP_ENDPOINT")]["value"], "http://collector:4317");
+        assert_eq!(variables[at("OTEL_TRACES_SAMPLER_ARG")]["value"], "0.5");
+        assert!(at("POD_NAME") < at("OTEL_RESOURCE_ATTRIBUTES"), "Kubernetes expands only earlier variables");
+    }
+}
