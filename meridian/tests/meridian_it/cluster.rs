@@ -169,17 +169,17 @@ fn is_stopped(pid: u32) -> bool {
     states.flatten().all(|state| state.contains(") T "))
 }
 
-fn address(port: u16) -> String {
+pub fn address(port: u16) -> String {
     format!("127.0.0.1:{port}")
 }
 
-fn free_ports() -> Vec<u16> {
+pub fn free_ports() -> Vec<u16> {
     let first = rand::RngExt::random_range(&mut rand::rng(), PORTS);
     let free = (first..).filter(|port| TcpListener::bind(("127.0.0.1", *port)).is_ok());
     free.take(3 * REGIONS.len() * ZONES.len()).collect()
 }
 
-fn succeeds(args: &[&str]) -> bool {
+pub fn succeeds(args: &[&str]) -> bool {
     let mut command = crate::binary::command();
     let status = command.args(args).stdout(Stdio::null()).stderr(Stdio::null()).status();
     status.expect("the program starts").success()
