@@ -133,7 +133,7 @@ impl ClusterInfo for ClusterTables {
         Ok(page.rows.iter().filter_map(counted).collect())
     }
     async fn counter(&self, key: kv::Key) -> Result<Option<kv::Bytes>, QueryError> {
-        Ok(self.db.get(key).await?)
+        Ok(self.db.counter(key).await?)
     }
     async fn traffic(&self) -> Vec<TrafficRow> {
         self.traffic.sum().await

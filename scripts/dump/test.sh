@@ -14,8 +14,8 @@ start_postgres
 echo "plain format"
 round_trip dump_sample
 
-echo "PostgreSQL gets the same schema from the dump as from the sample, but for the default CACHE"
-schema_of() { pg_dump --schema-only "$(postgres "$1")" | statements | sed 's/CACHE 32/CACHE 1/'; }
+echo "PostgreSQL gets the same schema from the dump as from the sample"
+schema_of() { pg_dump --schema-only "$(postgres "$1")" | statements; }
 sql "$(postgres postgres)" -c "create database direct owner dump_owner"
 sql "$(postgres direct)" -c "alter schema public owner to dump_owner; set role dump_owner" -f "$here/sample.sql" >/dev/null
 schema_of direct | diff -u - <(schema_of "$copy") || fail "the dump lacks something of the sample"

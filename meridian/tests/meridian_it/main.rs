@@ -52,6 +52,7 @@ mod pauses;
 mod printed_views;
 mod schema_changes;
 mod schema_waits;
+mod sequences;
 mod session_defaults;
 mod shortcuts;
 mod sql;

@@ -51,7 +51,7 @@ alter table counted alter n drop default, alter n drop not null;
 insert into counted default values returning n is null;
 
 -- After DISCARD a session sees what was set meanwhile, even if the counter is back where the session left it.
-create sequence pooled;
+create sequence pooled cache 32;
 select nextval('pooled');
 discard sequences;
 select setval('pooled', 32);

@@ -1,7 +1,10 @@
 //! Sequences: a counter in the sequence's domicile, and blocks of its values that a session holds.
 //!
 //! The counter is moved without a transaction (PostgreSQL's sequences do not roll back either). It holds the value that
-//! was given out last; a sequence that was never used needs no row, the first use makes it.
+//! was given out last; a sequence that was never used needs no row, the first use makes it. Its leaseholder does that by
+//! `kv::draw`. Until an upgrade from 0.8 is finished, the router does it by increments.
+//!
+//! A function cannot wait for the counter. It fails with `SequenceEmpty`, and its statement runs again after `fetch`.
 //!
 //! ```text
 //! counter c                 (absent: start - increment)
@@ -12,7 +15,9 @@
 
 mod row;
 pub mod alter;
+mod ordered;
 
+pub use ordered::give_back_unused;
 pub use row::position;
 
 use crate::error::{SqlError, SqlResult, SqlState};
@@ -20,16 +25,31 @@ use crate::rights::{Allowed, SequenceId};
 use catalog::version::ClusterVersion;
 use catalog::{Feature, SequenceDescriptor, reserved};
 use datum::DatumError;
+use kv::draw::Series;
 use kv::{Key, Timestamp};
+use ordered::Newest;
 use row::Stand;
 use std::collections::{HashMap, HashSet, VecDeque};
-use txn::{Db, TxnError};
+use txn::{Db, Taken, TxnError};
 
-/// Values that a session takes at once where CACHE is not given: between nextval calls of one session no message is sent.
-pub const CACHE_DEFAULT: i64 = 32;
+/// The cache of a sequence without that clause: a session holds no value between its statements.
+pub const CACHE_DEFAULT: i64 = 1;
+/// What it was before 0.9.
+const CACHE_OF_0_8: i64 = 32;
 
 /// Most values that one request takes.
 const BLOCK_VALUES_MAX: i64 = 1 << 20;
+/// The same for a statement that gets more without starting over.
+const STREAM_BLOCK_VALUES_MAX: i64 = 1 << 14;
+/// The second block of a statement whose rows cannot be counted beforehand, and its greatest size if earlier ones have taken more.
+const SECOND_BLOCK_VALUES: i64 = 8;
+const SECOND_BLOCK_VALUES_MAX: i64 = 1_024;
+/// Each further block is so many times as large as the one before.
+const BLOCK_GROWTH: i64 = 4;
+/// Values that a leaseholder stores ahead, and skips if it is lost.
+const AHEAD_VALUES_MAX: u64 = 4_096;
+/// Nor are they more than this share of all values of the sequence.
+const AHEAD_SHARE_DIVISOR: u64 = 1_024;
 /// How often a session reads and replaces a counter that others change meanwhile.
 const SWAPS_MAX: usize = 64;
 
@@ -79,6 +99,14 @@ pub struct Sequences {
     taken: Vec<(u32, Block)>,
     /// Size of the next block, for statements that need many values.
     wanted: HashMap<u32, i64>,
+    /// The rows that the running statement is known to have; 0: not known.
+    rows: i64,
+    /// The running statement does not start over for more values.
+    is_stream: bool,
+    /// How many values the last statement took that had several rows and did not know how many.
+    usual: HashMap<u32, i64>,
+    /// The sequences without a cache from which the running statement has blocks.
+    ordered: HashMap<u32, Newest>,
     /// Sequences whose counter is known to have its row.
     used: HashSet<u32>,
     /// A `setval` that a function asked for: (sequence, value, is_called).
@@ -152,6 +180,8 @@ impl Sequences {
     ) -> Result<i64, DatumError> {
         let id = sequence.id;
         if !self.set.contains(&(id, value, called)) {
+            // The values that the statement has taken so far come back, so that it computes the same arguments again.
+            self.blocks.remove(&id);
             self.to_set = Some((id, value, called));
             return Err(DatumError::SequenceEmpty(id));
         }
@@ -177,9 +207,43 @@ impl Sequences {
             self.blocks.entry(id).or_default().push_front(block);
         }
     }
+
+    /// Says how many rows the running statement has, each of which probably takes one value.
+    pub fn expect_rows(&mut self, rows: usize) {
+        self.rows = i64::try_from(rows).unwrap_or(i64::MAX);
+    }
+
+    /// For a statement that tries only its current row again: the values so far stay taken.
+    pub fn begin_row(&mut self) {
+        self.taken.clear();
+        self.is_stream = true;
+    }
+
+    /// The size of the next block.
+    fn next_count(&mut self, id: u32, sequence: &SequenceDescriptor) -> i64 {
+        let wanted = self.wanted.get(&id).copied();
+        let most = if self.is_stream { STREAM_BLOCK_VALUES_MAX } else { BLOCK_VALUES_MAX };
+        let count = wanted.unwrap_or(self.rows).min(most).max(sequence.cache).clamp(1, BLOCK_VALUES_MAX);
+
+        let second =
+            self.usual.get(&id).map_or(SECOND_BLOCK_VALUES, |usual| SECOND_BLOCK_VALUES_MAX.min(usual - 1));
+        self.wanted.insert(id, if wanted.is_none() && count == 1 { second } else { count * BLOCK_GROWTH });
+        count
+    }
+
+    /// Drops what is left of sequences without a cache.
     pub fn end_statement(&mut self) {
+        for (id, _) in self.ordered.drain() {
+            self.blocks.remove(&id);
+            let used: i64 = self.taken.iter().filter(|(of, _)| *of == id).map(|(_, block)| block.left).sum();
+            if used > self.rows.max(1) {
+                self.usual.insert(id, used);
+            }
+        }
+
         self.taken.clear();
         self.wanted.clear();
+        (self.rows, self.is_stream) = (0, false);
         self.set.clear();
         self.to_set = None;
     }
@@ -251,37 +315,68 @@ pub async fn fetch(
         };
         counter.set(stand).await?;
         let mut s = sequences.lock();
-        s.blocks.remove(&id);
         s.set.insert((id, value, called));
+        s.wanted.remove(&id);
         s.discarded.remove(&id);
         return Ok(());
     }
     if !counter.is_private() && resume(db, sequences, id, sequence).await {
         return Ok(());
     }
-    let count = {
-        let mut s = sequences.lock();
-        let wanted = s.wanted.entry(id).or_insert(0);
-        let count = (*wanted).max(sequence.cache.max(1)).min(BLOCK_VALUES_MAX);
-        *wanted = count.saturating_mul(4);
-        count
-    };
-    if !counter.is_private() && !sequences.lock().used.contains(&id) {
-        if db.get(key(id, sequence)).await?.is_none() {
-            let first = Stand::before(sequence, sequence.restarted_at.unwrap_or(sequence.start));
-            match db.cput(key(id, sequence), first.row(), None).await {
-                // Another session was first; or this was, and the answer was lost.
-                Ok(()) | Err(TxnError::ConditionFailed { .. } | TxnError::Ambiguous { .. }) => {}
-                Err(e) => return Err(e.into()),
-            }
-        }
-        sequences.lock().used.insert(id);
-    }
 
-    let block = take_block(&counter, count).await?;
+    let count = sequences.lock().next_count(id, sequence);
+    let fetched = if db.allows_draws() && !counter.is_private() {
+        draw_block(&counter, count).await.map(|(block, taken)| (block, Some(taken)))
+    } else {
+        Box::pin(take_block(&counter, count)).await.map(|block| (block, None))
+    };
+
     let mut sequences = sequences.lock();
+    // The statement fails, and uses up the values that it had.
+    let (block, taken) = fetched.inspect_err(|_| drop(sequences.blocks.remove(&id)))?;
+    if sequence.cache <= CACHE_DEFAULT {
+        sequences.ordered.insert(id, Newest { last: block.last(), taken });
+    }
     sequences.blocks.entry(id).or_default().push_back(block);
     sequences.fetched_at.insert(id, db.clock().now().to_timestamp());
+    Ok(())
+}
+
+/// Has the leaseholder take up to `count` values.
+async fn draw_block(counter: &alter::Counter<'_>, count: i64) -> SqlResult<(Block, Taken)> {
+    let sequence = counter.sequence;
+    let &SequenceDescriptor { increment, min, max, cycle: cycles, .. } = sequence;
+    let series =
+        Series { first: sequence.restarted_at.unwrap_or(sequence.start), increment, min, max, cycles };
+
+    // A session that caches values compares the stored counter with them (`resume`), so nothing is stored ahead of those.
+    let share = max.abs_diff(min) / increment.unsigned_abs() / AHEAD_SHARE_DIVISOR;
+    let ahead_max = if sequence.cache > CACHE_DEFAULT { 0 } else { share.min(AHEAD_VALUES_MAX) as u32 };
+
+    let drawn_from = txn::Counter { key: key(counter.id, sequence), series, ahead_max };
+    let taken = counter.db.draw(drawn_from, u32::try_from(count).unwrap_or(u32::MAX)).await?;
+    match taken.values.count {
+        0 => Err(limit_reached(sequence)),
+        left => Ok((Block { next: taken.values.first, left: left.into(), increment }, taken)),
+    }
+}
+
+/// Makes the row of a shared counter that has none, because an increment would begin at 0.
+async fn create_row(counter: &alter::Counter<'_>) -> SqlResult<()> {
+    let &alter::Counter { db, sequences, id, sequence } = counter;
+    if counter.is_private() || sequences.lock().used.contains(&id) {
+        return Ok(());
+    }
+
+    if db.get(key(id, sequence)).await?.is_none() {
+        let first = Stand::before(sequence, sequence.restarted_at.unwrap_or(sequence.start));
+        match db.cput(key(id, sequence), first.row(), None).await {
+            // Another session was first; or this was, and the answer was lost.
+            Ok(()) | Err(TxnError::ConditionFailed { .. } | TxnError::Ambiguous { .. }) => {}
+            Err(e) => return Err(e.into()),
+        }
+    }
+    sequences.lock().used.insert(id);
     Ok(())
 }
 
@@ -296,6 +391,7 @@ fn no_answer() -> SqlError {
 
 /// Takes up to `count` values by one increment of the counter.
 async fn take_block(counter: &alter::Counter<'_>, count: i64) -> SqlResult<Block> {
+    create_row(counter).await?;
     let sequence = counter.sequence;
     let Some(step) = count.checked_mul(sequence.increment).filter(|step| *step != i64::MIN) else {
         return Box::pin(swap_block(counter, count)).await;
@@ -320,12 +416,12 @@ async fn take_block(counter: &alter::Counter<'_>, count: i64) -> SqlResult<Block
             let _ = counter.add(-step).await;
             return Err(limit_reached(sequence));
         }
-        counter.set(Stand::before(sequence, cycle_start(sequence))).await?;
+        return Box::pin(swap_block(counter, count)).await;
     }
     Err(no_answer())
 }
 
-/// As `take_block`, where the counter cannot be incremented: it has a mark, or would leave 64 bits.
+/// As `take_block`, where the counter cannot be incremented: it has a mark, begins again, or would leave 64 bits.
 async fn swap_block(counter: &alter::Counter<'_>, count: i64) -> SqlResult<Block> {
     let sequence = counter.sequence;
     for _ in 0..SWAPS_MAX {
@@ -367,6 +463,27 @@ mod tests {
         s.end_statement();
         s.give_back();
         assert_eq!(s.nextval(seven()), Ok(6));
+    }
+
+    #[test]
+    fn a_statement_asks_for_as_many_values_as_the_one_before_has_used() {
+        let (mut s, sequence) = (Sequences::default(), SequenceDescriptor { cache: 1, ..Default::default() });
+        assert_eq!([(); 3].map(|()| s.next_count(7, &sequence)), [1, 8, 32]);
+        s.ordered.insert(7, Newest { last: 41, taken: None });
+        s.blocks.entry(7).or_default().push_back(Block { next: 1, left: 41, increment: 1 });
+        (1..=20).for_each(|value| assert_eq!(s.nextval(seven()), Ok(value)));
+        assert!(s.has_unused());
+
+        s.end_statement();
+        assert_eq!(
+            s.nextval(seven()),
+            Err(DatumError::SequenceEmpty(7)),
+            "nothing is left for a later statement"
+        );
+        assert_eq!([(); 2].map(|()| s.next_count(7, &sequence)), [1, 19]);
+        s.end_statement();
+        s.expect_rows(3);
+        assert_eq!(s.next_count(7, &sequence), 3);
     }
 
     #[test]

@@ -435,10 +435,14 @@ impl CopyJob<'_> {
         }
 
         let mut row = std::mem::take(&mut self.values);
+        self.session.shared.sequences.lock().begin_row();
         loop {
             match self.evaluate(&mut row) {
                 Ok(()) => break,
-                Err(DatumError::SequenceEmpty(id)) => Box::pin(self.session.fetch_block(id)).await?,
+                Err(DatumError::SequenceEmpty(id)) => {
+                    self.session.shared.sequences.lock().give_back();
+                    Box::pin(self.session.fetch_block(id)).await?;
+                }
                 Err(e) => return Err(e.into()),
             }
         }

@@ -214,16 +214,21 @@ impl Session {
         present: &SessionCatalog,
         portal: &mut Portal,
     ) -> SqlResult<Box<Suspended>> {
-        self.shared.sequences.lock().end_statement();
-        loop {
+        self.end_draws().await;
+        let opened = loop {
             let error = match self.open_cursor(present, portal).await {
-                Ok(rest) => return Ok(rest),
+                Ok(rest) => break Ok(rest),
                 Err(error) => error,
             };
-            let Retry::Sequence(id) = error.retry() else { return Err(error) };
+            let Retry::Sequence(id) = error.retry() else { break Err(error) };
             self.shared.sequences.lock().give_back();
-            self.fetch_block(id).await?;
-        }
+            if let Err(error) = self.fetch_block(id).await {
+                break Err(error);
+            }
+        };
+
+        self.end_draws().await;
+        opened
     }
 
     /// Reads the first batch of a query, or all its rows if that batch draws from a sequence or takes advisory locks: a statement

@@ -8,7 +8,7 @@ use super::{Session, slots};
 use crate::wire::{Wire, WireError, backend};
 use datum::Datum;
 use futures::future::BoxFuture;
-use planner::parse::ast::StatementKind;
+use planner::parse::ast::{SetExpr, StatementKind};
 use planner::parse::ddl::ObjectName;
 use planner::plan::{Plan, PlanKind};
 use planner::{CatalogView, Relation};
@@ -75,6 +75,15 @@ impl From<WireError> for SqlError {
     }
 }
 
+/// The rows of INSERT ... VALUES; 0 for any other statement.
+fn listed_rows(statement: &StatementKind) -> usize {
+    let StatementKind::Insert(insert) = statement else { return 0 };
+    match insert.source.as_ref().map(|query| &query.body) {
+        Some(SetExpr::Values(rows)) => rows.len(),
+        _ => 0,
+    }
+}
+
 /// A statement with its parameters.
 #[derive(Clone)]
 pub(super) struct Bound {
@@ -113,7 +122,7 @@ impl Session {
         (self.loading.is_repeatable, self.loading.is_confirmed) = (false, false);
         self.audit(&bound.prepared.statement, result.as_ref().err());
         self.traces.note_execution(matches!(result, Ok(None)).then_some(self.tagged_rows));
-        self.shared.sequences.lock().end_statement();
+        self.end_draws().await;
         self.shared.sleeps.lock().end_statement();
         self.settle_locks().await;
         self.await_signals(wire).await;
@@ -220,6 +229,7 @@ impl Session {
             match error.retry() {
                 Retry::Sequence(id) => {
                     self.take_back_statement()?;
+                    self.shared.sequences.lock().expect_rows(listed_rows(&bound.prepared.statement.kind));
                     self.fetch_block(id).await?;
                     continue;
                 }
@@ -303,6 +313,15 @@ impl Session {
             .ok_or_else(|| SqlError::new(SqlState::UNDEFINED_TABLE, "the sequence does not exist"))?;
         let (shared, version) = (self.shared.clone(), self.shared.catalog().snapshot.cluster_version);
         tables::sequence::fetch(&self.services.db, &shared.sequences, id, &sequence, version).await
+    }
+
+    /// Ends a statement's use of sequences.
+    pub(super) async fn end_draws(&self) {
+        if self.shared.sequences.lock().has_unused() {
+            let (db, catalog) = (&self.services.db, self.shared.catalog().snapshot.clone());
+            Box::pin(tables::sequence::give_back_unused(db, &self.shared.sequences, &catalog)).await;
+        }
+        self.shared.sequences.lock().end_statement();
     }
 
     /// The statement that EXECUTE names, as part of an attempt at EXECUTE; gives its tag unless it is written.

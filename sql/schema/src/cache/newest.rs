@@ -253,6 +253,9 @@ impl CatalogCache {
         if next.cluster_version.allows(catalog::Feature::FastWrites) {
             self.db.allow_fast_writes();
         }
+        if next.cluster_version.allows(catalog::Feature::Of0_9("counters in the memory of cells")) {
+            self.db.allow_draws();
+        }
 
         let version = next.version;
         let _dropped_outside_the_lock = self.current.lock().replace(Arc::new(next));

@@ -5,9 +5,8 @@
 //! for which `nextval` would wait, and a rollback to a savepoint finds the counter that belongs to the restored descriptor.
 
 use super::row::Stand;
-use super::{Sequences, key, position};
+use super::{CACHE_OF_0_8, Sequences, key, position};
 use crate::error::{SqlError, SqlResult, SqlState};
-use crate::sequence::CACHE_DEFAULT;
 use crate::snapshot::CatalogSnapshot;
 use catalog::SequenceDescriptor;
 use futures::future::BoxFuture;
@@ -47,11 +46,11 @@ impl Sequences {
         self.restarted.clear();
     }
 
-    /// `last_value` and `is_called` as this session sees them, given the row of the shared counter. Values that it holds without
-    /// having asked for a CACHE do not count as used.
+    /// `last_value` and `is_called` as this session sees them, given the row of the shared counter. Values that it holds of
+    /// the cache that earlier releases gave unasked do not count as used.
     pub fn position(&self, id: u32, sequence: &SequenceDescriptor, shared: Option<Bytes>) -> (i64, bool) {
         let row = self.restarted.get(&(id, sequence.generation)).map(|own| own.stand.row()).or(shared);
-        match self.unused(id, sequence, row.as_ref()).filter(|_| sequence.cache == CACHE_DEFAULT) {
+        match self.unused(id, sequence, row.as_ref()).filter(|_| sequence.cache == CACHE_OF_0_8) {
             Some(next) => position(sequence, Some(&Stand::before(sequence, next).row())),
             None => position(sequence, row.as_deref()),
         }
@@ -83,10 +82,11 @@ impl Counter<'_> {
         self.private(|_| ()).is_some()
     }
 
+    /// The row of the counter, which any later draw changes.
     pub(super) async fn row(&self) -> Result<Option<Bytes>, TxnError> {
         match self.private(|own| own.stand.row()) {
             Some(row) => Ok(Some(row)),
-            None => self.db.get(key(self.id, self.sequence)).await,
+            None => self.db.settle_counter(key(self.id, self.sequence)).await,
         }
     }
 
@@ -122,7 +122,7 @@ impl Counter<'_> {
 
     /// Gives up the session's blocks, and moves the counter back to the last value that may have been used: a block can reach beyond
     /// the limit of the sequence, and this session knows what it has left of its own.
-    async fn return_unused(&self) -> Result<(), TxnError> {
+    pub(super) async fn return_unused(&self) -> Result<(), TxnError> {
         let Some(row) = self.row().await? else { return Ok(()) };
         let (unused, fetched_at) = {
             let mut sequences = self.sequences.lock();
