@@ -12,8 +12,10 @@ const CASES: &str = include_str!("../isolation.txt");
 const TABLES: &str = "create table t (id int primary key, v int); create table p (id int primary key, v int);
     create table c (id int primary key, p int references p on delete cascade); create index on c (p);
     create table slots (id int primary key, at int4range, exclude using gist (at with &&));
-    create table loose (id int primary key, p int references p)";
-const ROWS: &str = "delete from t; delete from slots; delete from loose; delete from p;
+    create table loose (id int primary key, p int references p);
+    create table login (id int primary key, mail text unique, n int, p int references p on delete cascade);
+    create table badge (id int primary key, code text unique deferrable, name text); create unique index on badge (lower(name))";
+const ROWS: &str = "delete from t; delete from slots; delete from loose; delete from login; delete from badge; delete from p;
     insert into t values (1, 10), (2, 20); insert into p values (1, 0), (2, 0)";
 const SHOW: &str = "show transaction_isolation";
 
@@ -241,6 +243,9 @@ async fn keys_stay_unique_and_parents_stay_over_regions() {
         ("insert into m values (3, 'bob', 0)", upsert, "1"),
         ("insert into m values (5, 'cy', 0, 1)", "delete from plans where id = 1", "23503"),
         ("delete from plans where id = 2", "insert into m values (6, 'di', 0, 2)", "23503"),
+        ("delete from m where id = 3", upsert, "0"),
+        ("insert into m values (7, 'ed', 0)", "insert into m values (8, 'ed', 0) on conflict do nothing", ""),
+        ("delete from m where id = 7", "insert into m values (8, 'ed', 0) returning id", "8"),
         (
             "update m set meridian_region = 'us-east', n = 7 where email = 'ann'",
             "update m set n = n + 1 where email = 'ann' returning n",
@@ -256,4 +261,14 @@ async fn keys_stay_unique_and_parents_stay_over_regions() {
         assert_eq!(tokio::join!(answer(&us, second), commit).0, wanted, "{second}");
         run(&us, "commit").await;
     }
+
+    // A serializable writer locks nothing in other regions unless it finds its key there.
+    run(&eu, "begin; update m set email = 'cyd' where id = 5").await;
+    run(&us, "begin isolation level serializable; select 1").await;
+    let commit = async {
+        until(&watcher, &blockers, "1").await;
+        run(&eu, "commit").await;
+    };
+    assert_eq!(tokio::join!(answer(&us, "insert into m values (9, 'cy', 0) returning id"), commit).0, "9");
+    run(&us, "commit").await;
 }

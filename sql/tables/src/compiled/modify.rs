@@ -20,14 +20,14 @@ use crate::query::RowBatch;
 use catalog::descriptor::ElementState;
 use datum::{Datum, EvalContext};
 use futures::future::BoxFuture;
-use kv::Key;
+use kv::{Key, mvcc::LockStrength, request::WaitPolicy};
 use planner::plan::{Check, ConflictAction, Delete, Generated, Insert, Returning, Update};
 use planner::row_check::CheckedRow;
 use planner::row_query::{ConflictQueries, RowQuery, ViewCheck};
 use std::borrow::Cow;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
-use txn::Transaction;
+use txn::{Transaction, Values};
 
 /// What a write runs with.
 #[derive(Clone)]
@@ -137,6 +137,33 @@ struct ArbiterKeys {
     /// Those of the row's own region first: one for each arbiter whose predicate it meets.
     all: Vec<(usize, Key)>,
     own: usize,
+}
+
+/// Which keys of its arbiters an INSERT ... ON CONFLICT locks. It waits for those who have locked any of them.
+#[derive(Clone, Copy)]
+enum Locks {
+    All,
+    Absent,
+}
+
+impl Locks {
+    /// Takes the locks, and returns what is there.
+    async fn read(
+        self,
+        txn: &Transaction,
+        keys: Vec<Key>,
+        values: Values,
+    ) -> SqlResult<HashMap<Key, kv::Bytes>> {
+        let found = match self {
+            Locks::Absent => txn.lock_absent(&keys, values).await?,
+            Locks::All => {
+                let locked =
+                    txn.lock_many(&keys, values, LockStrength::NoKeyUpdate, WaitPolicy::Block).await?;
+                locked.into_iter().map(|reply| reply.value).collect()
+            }
+        };
+        Ok(keys.into_iter().zip(found).filter_map(|(key, value)| Some((key, value?))).collect())
+    }
 }
 
 /// What accumulates over the batches of one statement.
@@ -626,11 +653,13 @@ impl Write {
         keys: &[ArbiterKeys],
         conflict: &Conflict,
     ) -> SqlResult<HashMap<Key, kv::Bytes>> {
-        if cx.txn.is_weak() {
-            let spread = keys.iter().filter(|row| row.all.len() > row.own).flat_map(|row| &row.all);
-            cx.txn.lock_everywhere(spread.map(|(_, key)| key.clone()).collect()).await?;
-        }
-        let there = locate_arbiters(&cx.txn, keys).await?;
+        let reads = matches!(conflict.action, ConflictAction::Update { .. });
+        // An update takes the row before its entries, as a deleter does. DO NOTHING needs its conflict to last only if it is serializable.
+        let is_by_row = || conflict.arbiters.iter().any(|at| self.codec.indexes[*at].holds_rows);
+        let keeps_present = if reads { is_by_row() } else { !cx.txn.is_weak() };
+        let locks = if keeps_present { Locks::All } else { Locks::Absent };
+
+        let there = locate_arbiters(&cx.txn, keys, locks).await?;
         let mut wanted = Vec::with_capacity(keys.len() * conflict.arbiters.len());
         for ArbiterKeys { all: row, own } in keys {
             for (arbiter, key) in &row[..*own] {
@@ -644,30 +673,23 @@ impl Write {
         }
         wanted.sort_unstable();
         wanted.dedup();
-        let reads = matches!(conflict.action, ConflictAction::Update { .. });
         if reads && self.travel.is_none() {
-            let locked = read_to_update(&cx.txn, &wanted).await?;
-            return Ok(wanted
-                .into_iter()
-                .zip(locked)
-                .filter_map(|(key, reply)| Some((key, reply.value?)))
-                .collect());
+            return locks.read(&cx.txn, wanted, Values::All).await;
         }
-        let locked = cx.txn.are_there(&wanted, true).await?;
-        let taken = wanted.into_iter().zip(locked).filter_map(|(key, there)| there.then_some(key));
+        let found = locks.read(&cx.txn, wanted, Values::None).await?;
         if !reads {
-            return Ok(taken.map(|key| (key, kv::Bytes::new())).collect());
+            return Ok(found);
         }
+
         // A policy is asked about rows that are there, wherever they are; for new ones nothing travels.
-        let taken: Vec<Key> = taken.collect();
+        let mut taken: Vec<Key> = found.into_keys().collect();
+        taken.sort_unstable();
         if let Some(travel) = &self.travel {
             let is_read = |prefix: &[u8]| taken.iter().any(|key| key.starts_with(prefix));
             let parts = conflict.arbiters.iter().flat_map(|at| self.codec.indexes[*at].codec.parts());
             travel.check(parts.filter(|part| is_read(&part.prefix)), cx.txn.gateway_region(), &cx.eval)?;
         }
-        let values = txn::Values::Columns(self.codec.column_ids());
-        let read = cx.txn.read_many(&taken, values, None).await?;
-        Ok(taken.into_iter().zip(read).filter_map(|(key, reply)| Some((key, reply.value?))).collect())
+        locks.read(&cx.txn, taken, Values::Columns(self.codec.column_ids())).await
     }
 
     /// The whole row behind an arbiter's entry, locked.
@@ -689,16 +711,32 @@ impl Write {
         index.codec.decode(key, value, &wanted, &mut full)?;
         let primary_key = self.codec.primary().encode_key(&full)?;
         let reply = read_to_update(&cx.txn, std::slice::from_ref(&primary_key)).await?.pop();
+        let row = reply.and_then(|reply| reply.value);
+        if let Some(row) = &row {
+            self.codec.primary().decode(&primary_key, row, &all, &mut full)?;
+        }
+
+        // The entry was read without a lock. A serializable transaction has proved meanwhile that it is unchanged.
+        if cx.txn.is_weak() && (row.is_none() || index.key(&full)?.as_ref() != Some(key)) {
+            return Err(cx.txn.retry("the conflicting row has given up its key").into());
+        }
         cx.txn.require_seen(std::slice::from_ref(&primary_key)).await?;
-        let Some(row) = reply.and_then(|reply| reply.value) else { return Ok(None) };
-        self.codec.primary().decode(&primary_key, &row, &all, &mut full)?;
-        Ok(Some(full))
+        Ok(row.map(|_| full))
     }
 }
 
 /// The keys that exist, of the rows whose arbiters span regions. An arbiter is unique over all of them, so the other regions are
-/// asked only about what the row's own region does not have.
-async fn locate_arbiters(txn: &txn::Transaction, keys: &[ArbiterKeys]) -> SqlResult<HashSet<Key>> {
+/// asked only about what the row's own region does not have. Below SERIALIZABLE all are asked, and locked.
+async fn locate_arbiters(txn: &Transaction, keys: &[ArbiterKeys], locks: Locks) -> SqlResult<HashSet<Key>> {
+    if txn.is_weak() {
+        let spread = keys.iter().filter(|row| row.all.len() > row.own).flat_map(|row| &row.all);
+        let everywhere = spread.map(|(_, key)| key.clone()).collect();
+        match locks {
+            Locks::All => txn.lock_everywhere(everywhere).await?,
+            Locks::Absent => return Ok(txn.lock_absent_everywhere(everywhere).await?.into_iter().collect()),
+        }
+    }
+
     let spread: Vec<_> =
         keys.iter().filter(|row| row.all.len() > row.own).map(|row| row.all.split_at(row.own)).collect();
     let near = spread.iter().flat_map(|(near, _)| *near).map(|(_, key)| key.clone()).collect();

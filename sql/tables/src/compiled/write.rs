@@ -185,8 +185,10 @@ impl TableCodec {
         if index.is_filling && matches!(Box::pin(self.look(txn, index, key, row)).await?, Present::Other) {
             return Ok(());
         }
+        // The key of the row itself has been locked with the row.
+        let is_wanted = index.is_searched || index.unique && !index.holds_rows && !index.codec.has_null(key);
         // Also where nothing is: the fill may put the row's entry below.
-        Ok(txn.write_entry(key, EntryWrite::Delete).await?)
+        Ok(txn.write_entry(key, if is_wanted { EntryWrite::GiveUp } else { EntryWrite::Delete }).await?)
     }
 
     /// What lies at the key of `row` in an index that is being filled.
