@@ -66,6 +66,12 @@ impl Binder<'_> {
             });
         }
 
+        // Whatever gives a unique key up comes before what may take it.
+        actions.sort_by_key(|action| match action {
+            PlanKind::Delete(_) => 0,
+            PlanKind::Update(_) => 1,
+            _ => 2,
+        });
         let last = match actions.pop() {
             Some(last) => last,
             // No pair has this number, but the join still runs.

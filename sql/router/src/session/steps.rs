@@ -17,6 +17,7 @@ use std::sync::Arc;
 use tables::compiled::changed_rows::ChangedRows;
 use tables::compiled::foreign_key::{Changes, Scope};
 use tables::compiled::modify::{Progress, Write};
+use tables::compiled::write::MovedEntries;
 use tables::compiled::{Compiled, CompiledKind};
 use tables::error::{Retry, SqlError, SqlResult};
 use tables::query::{QueryContext, QueryError, RowBatch};
@@ -34,6 +35,8 @@ struct Attempt<'a> {
     /// For the foreign keys, once a step has written a table that has some.
     scope: Option<Scope>,
     changes: Changes,
+    /// What the updates of MERGE have moved. One of them may take a key that a later one gives up.
+    moved: MovedEntries,
     held_bytes: usize,
 }
 
@@ -94,6 +97,7 @@ impl Session {
             changed: ChangedRows::of(plan),
             scope: None,
             changes: Changes::default(),
+            moved: MovedEntries::default(),
             held_bytes: 0,
         };
         let outcome = self.all_steps(&mut attempt).await.map_err(|error| self.name_conflict(error))?;
@@ -145,6 +149,7 @@ impl Session {
         attempt.changed.refuses_repeats = plan.steps.first_action.is_some();
         let own = self.step(attempt, &plan.kind, kind, plan.steps.own_slots.clone()).await?;
         attempt.changed.refuses_repeats = false;
+        self.write_moved(attempt).await?;
         for (step, kind) in plan.steps.after.iter().zip(after) {
             self.step(attempt, &step.kind, kind, step.slots.clone()).await?;
         }
@@ -181,7 +186,14 @@ impl Session {
         let mut source = reading.open(rel, reader, &slots).await?;
 
         if let CompiledKind::Write { write, .. } = kind {
+            let is_merged_update = attempt.changed.refuses_repeats && matches!(planned, PlanKind::Update(_));
+            if !is_merged_update {
+                self.write_moved(attempt).await?;
+            }
             let outcome = self.write_step(attempt, write, source, slots).await?;
+            if !is_merged_update {
+                self.write_moved(attempt).await?;
+            }
             self.counters.count_write(planned, outcome.written);
             self.count_changes(write.codec.table.id, outcome.written);
             return Ok(outcome);
@@ -192,6 +204,14 @@ impl Session {
             outcome.rows.extend(batch);
         }
         Ok(outcome)
+    }
+
+    /// Completes the writes so far. ON CONFLICT of a later step must meet their rows.
+    async fn write_moved(&mut self, attempt: &mut Attempt<'_>) -> SqlResult<()> {
+        let txn = self.transaction().for_checks();
+        attempt.moved.write(&txn).await?;
+        txn.see_own_writes();
+        Ok(())
     }
 
     async fn write_step(
@@ -209,6 +229,7 @@ impl Session {
         let (scope, changes) = self.begin_write(&attempt.query.catalog, &write.codec.table, &cx.eval)?;
         let mut progress = Progress::new(changes);
         progress.changed = Some(std::mem::take(&mut attempt.changed));
+        progress.moved = std::mem::take(&mut attempt.moved);
         if let Source::Cursor(cursor) = &mut source {
             cursor.expect_all_rows();
         }
@@ -222,10 +243,8 @@ impl Session {
                 progress.changes.sift(scope).await?;
             }
         }
-        progress.moved.write(&cx.txn).await?;
-        // ON CONFLICT of a later step must meet these rows.
-        cx.txn.see_own_writes();
 
+        attempt.moved = progress.moved;
         attempt.changed = progress.changed.unwrap_or_default();
         attempt.changes.absorb(progress.changes);
         attempt.scope = attempt.scope.take().or(scope);
