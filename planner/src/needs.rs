@@ -373,6 +373,7 @@ fn of_action<'a>(table: Target<'a>, action: &'a AlterTable) -> Vec<Requirement<'
         | AlterTable::RenameConstraint { .. }
         | AlterTable::SetLocality(_)
         | AlterTable::RowSecurity(_)
+        | AlterTable::Triggers(_)
         | AlterTable::Distribute(_)
         | AlterTable::SetResidency { .. }
         | AlterTable::DropResidency(_)

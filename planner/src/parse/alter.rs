@@ -192,6 +192,9 @@ impl Parser<'_> {
         if let Some(action) = self.row_security_action() {
             return Ok(action);
         }
+        if let Some(switch) = self.trigger_switch()? {
+            return Ok(AlterTable::Triggers(switch));
+        }
         if let Some(action) = self.residency_action()? {
             return Ok(action);
         }

@@ -290,6 +290,9 @@ fn table_features(table: &TableDescriptor) -> Vec<Feature> {
     if table.has_references() {
         used.push(Feature::ForeignKeys);
     }
+    if !table.disabled_foreign_keys.is_empty() {
+        used.push(Feature::Of0_9("DISABLE TRIGGER ALL"));
+    }
     if table.columns.iter().any(|column| NETWORK_TYPES.contains(&column.type_oid)) {
         used.push(Feature::NetworkTypes);
     }

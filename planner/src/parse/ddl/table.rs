@@ -232,6 +232,7 @@ pub enum AlterTable {
     },
     SetLocality(LocalityClause),
     RowSecurity(crate::parse::row_security::RowSecuritySwitch),
+    Triggers(crate::parse::triggers::TriggerSwitch),
     /// What a function of Citus does.
     Distribute(Distribution),
     /// SET RESIDENCY; `monitor`: the policy is looked at and not followed.

@@ -109,6 +109,9 @@ pub struct TableDescriptor {
     /// The tables whose foreign keys refer to it. One whose constraint a job has taken back stays listed.
     #[prost(uint32, repeated, tag = "25")]
     pub referenced_by: Vec<u32>,
+    /// The OIDs of the foreign keys that its writers do not keep, as a child or as a parent (DISABLE TRIGGER ALL). Ascending.
+    #[prost(uint32, repeated, tag = "915")]
+    pub disabled_foreign_keys: Vec<u32>,
     /// Set in a partitioned table.
     #[prost(message, optional, boxed, tag = "450")]
     pub partitioning: Option<Box<crate::partitioning::Partitioning>>,

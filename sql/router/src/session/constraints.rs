@@ -29,14 +29,17 @@ impl Session {
     ) -> SqlResult<(Option<Scope>, Changes)> {
         if table.descriptor.is_partitioned() {
             let scope = self.scope(catalog, ctx.clone());
-            let changes = Changes::of_partitions(&scope.links);
+            let mut changes = Changes::of_partitions(&scope.links);
+            if self.shared.settings.lock().is_replica() {
+                changes.ignore_foreign_keys();
+            }
             return Ok((Some(scope), changes));
         }
-        if !table.descriptor.has_references() {
+        if !table.descriptor.has_references() || self.shared.settings.lock().is_replica() {
             return Ok((None, Changes::default()));
         }
         let scope = self.scope(catalog, ctx.clone());
-        let changes = Changes::of(&scope.links, table)?;
+        let changes = Changes::of_enabled(&scope.links, table)?;
         Ok((Some(scope), changes))
     }
 

@@ -188,7 +188,7 @@ parameters! {
     "server_version" = "15.8", Kind::Fixed, true, "Shows the server version.";
     "server_version_num" = "150008", Kind::Fixed, false, "Shows the server version as an integer.";
     "session_authorization" = "", Kind::Fixed, true, "Sets the session user name.";
-    "session_replication_role" = "origin", Kind::Only, false, "Sets the session's behavior for triggers and rewrite rules.";
+    "session_replication_role" = "origin", Kind::Enum(&["origin", "replica", "local"]), false, "With replica, the session's writes do not keep foreign keys.";
     "shared_buffers" = "128MB", Kind::Fixed, false, "Sets the number of shared memory buffers used by the server.";
     "ssl" = "on", Kind::Fixed, false, "Enables SSL connections.";
     "standard_conforming_strings" = "on", Kind::Only, true, "Causes '...' strings to treat backslashes literally.";

@@ -162,6 +162,10 @@ impl Settings {
     pub fn row_security(&self) -> bool {
         self.lookup("row_security").is_none_or(|value| value != "off")
     }
+    /// Whether the session's writes ignore foreign keys.
+    pub fn is_replica(&self) -> bool {
+        self.lookup("session_replication_role").is_some_and(|value| value == "replica")
+    }
     pub fn restricts_views(&self) -> bool {
         let kinds = self.get("restrict_nonsystem_relation_kind").unwrap_or_default();
         parameter::split_idents(&kinds).iter().any(|kind| kind == "view")

@@ -136,10 +136,15 @@ fn cut(text: &str) -> &str {
 fn is_audited(ddl: &Ddl) -> bool {
     match ddl {
         Ddl::AlterTable { actions, .. } => actions.iter().any(|action| {
-            use AlterTable::{DropColumn, DropConstraint, DropResidency, Owner, RowSecurity};
+            use AlterTable::{DropColumn, DropConstraint, DropResidency, Owner, RowSecurity, Triggers};
             matches!(
                 action,
-                Owner { .. } | DropColumn { .. } | DropConstraint { .. } | DropResidency(_) | RowSecurity(_)
+                Owner { .. }
+                    | DropColumn { .. }
+                    | DropConstraint { .. }
+                    | DropResidency(_)
+                    | RowSecurity(_)
+                    | Triggers(_)
             )
         }),
         Ddl::CreateRole { .. }

@@ -4,7 +4,7 @@ use super::defaults::{self, Dropped};
 use super::views::{self, Going};
 use super::{
     add_column, alter_column, alter_constraint, distribution, foreign_key, in_steps, index, keys, locality,
-    moving, owner, policy_column, references, row_security, storage, table as create_table,
+    moving, owner, policy_column, references, row_security, storage, table as create_table, triggers,
 };
 use crate::editor::{Editor, rewrite_must_rest};
 use catalog::rights::Dependents;
@@ -108,6 +108,7 @@ async fn apply(edit: &mut Editor<'_>, id: u32, mut table: TableDescriptor, actio
             row_security::switch(&mut table, *switch);
             edit.put_table(id, table).await
         }
+        A::Triggers(switch) => triggers::switch(edit, id, table, switch).await,
         A::Storage(action) => {
             storage::alter_table(edit, &mut table, action)?;
             edit.put_table(id, table).await

@@ -23,6 +23,7 @@ mod in_steps;
 mod add_column;
 mod alter_column;
 mod alter_constraint;
+mod triggers;
 mod alter;
 mod alter_statement;
 mod cluster;

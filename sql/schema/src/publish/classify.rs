@@ -143,7 +143,7 @@ fn table_conflict(old: &TableDescriptor, new: &TableDescriptor) -> Conflict {
         table.remove_scaffolds(|_| true);
         table.indexes.retain(|index| old.indexes.iter().any(|was| was.id == index.id && was.is_public()));
         (table.checks, table.job_ids, table.next_index_id, table.next_column_id) = Default::default();
-        (table.foreign_keys, table.referenced_by) = Default::default();
+        (table.foreign_keys, table.referenced_by, table.disabled_foreign_keys) = Default::default();
         table.partition_of.iter_mut().for_each(|of| of.referenced_above.clear());
         // Only writers check the constraints of a domain.
         table.enums.retain(|used| !datum::TypeId(used.type_id).is_domain());

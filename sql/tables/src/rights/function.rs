@@ -7,7 +7,8 @@ use catalog::rights::{Need, Object};
 use datum::{Datum, DatumError};
 
 /// PostgreSQL reserves more parameters, which have no effect here.
-pub const SUPERUSER_PARAMETERS: [&str; 2] = ["log_min_duration_statement", "log_statement"];
+pub const SUPERUSER_PARAMETERS: [&str; 3] =
+    ["log_min_duration_statement", "log_statement", "session_replication_role"];
 
 impl CatalogSnapshot {
     /// Whether a role may set a parameter: by SET, by `set_config` or when it connects.

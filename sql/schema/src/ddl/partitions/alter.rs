@@ -161,6 +161,7 @@ fn of_partition(
             _,
             ColumnOption::Statistics(_) | ColumnOption::Strategy(_),
         ))
+        | AlterTable::Triggers(_)
         | AlterTable::AlterColumnType { .. }
         | AlterTable::SetDefault { .. }
         | AlterTable::DropDefault { .. }

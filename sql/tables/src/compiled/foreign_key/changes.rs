@@ -96,6 +96,7 @@ pub struct Changes {
 
 struct Partitions {
     links: Arc<Links>,
+    keeps_foreign_keys: bool,
     current_id: u32,
     /// The lists of the others that have foreign keys.
     parked: BTreeMap<u32, Changes>,
@@ -148,10 +149,28 @@ impl Changes {
         Ok(changes)
     }
 
+    /// As `of`, without the foreign keys that are disabled for the table.
+    ///
+    /// # Errors
+    /// A descriptor is malformed.
+    pub fn of_enabled(links: &Links, table: &TableRef) -> SqlResult<Changes> {
+        let is_enabled = |link: &Link| !table.descriptor.disabled_foreign_keys.contains(&link.key.oid);
+        let mut changes = Changes::of(links, table)?;
+        changes.written.retain(|(suspects, _)| is_enabled(&suspects.link));
+        changes.removed.retain(|removals| is_enabled(&removals.link));
+        Ok(changes)
+    }
+
+    /// Makes a pass over partitions keep no foreign key.
+    pub fn ignore_foreign_keys(&mut self) {
+        self.partitions.iter_mut().for_each(|all| all.keeps_foreign_keys = false);
+    }
+
     /// For a pass over several partitions. `turn_to` says whose rows come next.
     pub fn of_partitions(links: &Arc<Links>) -> Changes {
         let partitions = Partitions {
             links: links.clone(),
+            keeps_foreign_keys: true,
             current_id: 0,
             parked: BTreeMap::new(),
             moved: BTreeMap::new(),
@@ -167,7 +186,9 @@ impl Changes {
         };
         let mut lists = match all.parked.remove(&partition.id) {
             Some(lists) => lists,
-            None if partition.descriptor.has_references() => Changes::of(&all.links, partition)?,
+            None if all.keeps_foreign_keys && partition.descriptor.has_references() => {
+                Changes::of_enabled(&all.links, partition)?
+            }
             None => Changes::default(),
         };
         std::mem::swap(&mut self.written, &mut lists.written);

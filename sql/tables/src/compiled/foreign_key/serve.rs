@@ -134,7 +134,7 @@ impl Serving<'_> {
     async fn act(&self, event: Event) -> SqlResult<Vec<Vec<u8>>> {
         let Serving { scope, link, order, domicile } = *self;
         let keys = self.keys(event.width(link)).await?;
-        let changes = Changes::of(&scope.links, &link.child.codec.table)?;
+        let changes = Changes::of_enabled(&scope.links, &link.child.codec.table)?;
         let mut effects = Effects { changes, arrivals: None };
         children::act_in(scope, link, domicile, event, &keys.sent, &mut effects).await?;
         regions::act(scope, link, event, &keys.parked, &mut effects).await?;
