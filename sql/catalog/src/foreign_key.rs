@@ -1,7 +1,7 @@
 //! Foreign keys as descriptors hold them.
 //!
-//! The *child* table owns the constraint. The *parent* table only lists the tables that refer to it. A constraint names columns
-//! and no index, because jobs replace indexes.
+//! The *child* table owns the constraint. The *parent* table only lists the tables that refer to it. A constraint is enforced by its
+//! columns, because jobs replace indexes. It names an index only to keep that from being dropped.
 //!
 //! Each partition of a child has a copy of the constraint. The partitions of a parent only note that it is referenced.
 
@@ -70,6 +70,9 @@ pub struct ForeignKey {
     /// One for each partition of the parent, at all levels. Empty in the copies that the child's partitions have.
     #[prost(message, repeated, tag = "120")]
     pub derived: Vec<DerivedKey>,
+    /// The parent's index to which it belongs. Releases before 0.9 leave it out: see `TableDescriptor::index_of_key`.
+    #[prost(uint32, tag = "12")]
+    pub parent_index_oid: u32,
 }
 
 /// The constraint that PostgreSQL derives from a foreign key for one partition of its parent. Catalogs and errors name it.

@@ -22,7 +22,7 @@ struct Reference<'c> {
 
 impl Reference<'_> {
     fn index(&self) -> Option<&IndexDescriptor> {
-        self.parent.key_indexes(&self.key.parent_column_ids).next()
+        self.parent.index_of_key(&self.key)
     }
 }
 

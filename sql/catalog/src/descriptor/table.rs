@@ -228,6 +228,12 @@ impl TableDescriptor {
             || !self.referenced_above().is_empty()
     }
 
+    /// The index to which a foreign key of another table belongs. If the key names none of them, it is the first that serves.
+    pub fn index_of_key(&self, key: &crate::ForeignKey) -> Option<&IndexDescriptor> {
+        let named = self.key_indexes(&key.parent_column_ids).find(|index| index.oid == key.parent_index_oid);
+        named.or_else(|| self.key_indexes(&key.parent_column_ids).next())
+    }
+
     /// The indexes that make these columns a key to refer to, those that are still being built included. The columns may come
     /// in any order, and may name the region of a REGIONAL BY ROW table beside those of the index.
     pub fn key_indexes(&self, column_ids: &[u32]) -> impl Iterator<Item = &IndexDescriptor> {

@@ -88,7 +88,18 @@ async fn define(edit: &Editor<'_>, table: &TableDescriptor, def: &ForeignKeyDef)
         return Err(invalid("number of referencing and referenced columns for foreign key disagree"));
     }
 
+    // As in PostgreSQL, it belongs to the primary key if it names no columns, and otherwise to the oldest index that serves.
+    let parent_index_oid = {
+        let reaches_all_rows = |index: &&catalog::IndexDescriptor| {
+            !parent.is_partitioned() || referenced::reaches_all_rows(edit, parent_id, &parent, index)
+        };
+        let mut serving =
+            parent.key_indexes(&parent_column_ids).filter(reaches_all_rows).map(|index| index.oid);
+        if def.parent_columns.is_empty() { serving.next() } else { serving.min() }.unwrap_or(0)
+    };
+
     let key = ForeignKey {
+        parent_index_oid,
         oid: edit.new_id().await?,
         name,
         column_ids,

@@ -91,9 +91,7 @@ pub async fn release_column(
     // An index goes with a column that it only includes, too.
     let needs_it = |key: &ForeignKey| {
         key.parent_column_ids.contains(&column_id)
-            || table
-                .key_indexes(&key.parent_column_ids)
-                .all(|index| index.stored_column_ids.contains(&column_id))
+            || table.index_of_key(key).is_none_or(|index| index.stored_column_ids.contains(&column_id))
     };
     let name = table.column(column_id).map_or("", |column| &column.name);
     let object = format!("column {name} of table {}", shown(edit, table_id));
@@ -101,7 +99,7 @@ pub async fn release_column(
     release(edit, Some(object), found, dependents).await
 }
 
-/// Prepares the drop of an index, or of the constraint that made it. Another finished index over the same columns takes over.
+/// Prepares the drop of an index, or of the constraint that made it.
 ///
 /// # Errors
 /// 2BP01.
@@ -113,13 +111,14 @@ pub async fn release_index(
 ) -> SqlResult<()> {
     let table = edit.table_to_edit(table_id)?;
     let Some(index) = table.index(index_id) else { return Ok(()) };
+    let is_finished =
+        |other: &IndexDescriptor| other.is_public() && edit.snapshot().is_on_all_partitions(&table, other);
+    // A foreign key whose own index is not finished rests on the last one that is.
     let needs_it = |key: &ForeignKey| {
         let (this, others): (Vec<_>, Vec<_>) =
             table.key_indexes(&key.parent_column_ids).partition(|i| i.id == index_id);
-        let takes_over = |other: &IndexDescriptor| {
-            other.is_public() && edit.snapshot().is_on_all_partitions(&table, other)
-        };
-        !this.is_empty() && !others.into_iter().any(takes_over)
+        table.index_of_key(key).is_some_and(|own| own.id == index_id)
+            || !this.is_empty() && !others.into_iter().any(is_finished)
     };
 
     let on = format!("index {}", shown(edit, index.oid));

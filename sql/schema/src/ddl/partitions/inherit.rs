@@ -199,7 +199,8 @@ async fn add_foreign_key(
         own.inherited_from(other.oid).is_none_or(|oid| parent.foreign_key(oid).is_none())
     };
     let is_alike = |other: &&ForeignKey| {
-        other.without_derived() == ForeignKey { oid: other.oid, name: other.name.clone(), ..key.clone() }
+        let (name, parent_index_oid) = (other.name.clone(), other.parent_index_oid);
+        other.without_derived() == ForeignKey { oid: other.oid, name, parent_index_oid, ..key.clone() }
     };
     if let Some(found) = own.foreign_keys.iter().filter(is_free).find(is_alike) {
         return Ok(found.oid);
