@@ -53,6 +53,9 @@ pub struct Rewrite {
     /// Columns whose values may compare differently afterwards: foreign keys over them must be checked again.
     #[prost(uint32, repeated, tag = "8")]
     pub changed_column_ids: Vec<u32>,
+    /// The old key may come once in each region, so it cannot serve as the id of a row that loses it. Release 0.8 takes it anyway.
+    #[prost(bool, tag = "9")]
+    pub hashes_row_ids: bool,
 }
 
 /// Assignments that all read the row as it was before the first of them.

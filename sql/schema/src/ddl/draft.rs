@@ -48,6 +48,9 @@ pub async fn begin(edit: &mut Editor<'_>, id: u32) -> SqlResult<()> {
         other: old.shape(),
         steps: Vec::new(),
         changed_column_ids: Vec::new(),
+        hashes_row_ids: old.primary.unique_by_region
+            && !old.primary.over_row_ids
+            && edit.snapshot().cluster_version.allows(Feature::Of0_9("row ids that differ between regions")),
         after_jobs: old.job_ids,
         settings: settings::capture(&edit.session.eval),
     }));

@@ -130,6 +130,7 @@ pub struct Conversion {
     pub new: Shape,
     steps: Vec<Step>,
     job_id: u64,
+    hashes_row_ids: bool,
 }
 
 impl Conversion {
@@ -147,7 +148,7 @@ impl Conversion {
         let ctx = settings::restore(&rewrite.settings, enums(descriptor));
         let (old, mut new) = (Shape::new(table, old, ctx.clone())?, Shape::new(table, new, ctx)?);
         new.skip_proven_checks(old.codec.descriptor(), rewrite);
-        Ok(Conversion { old, new, steps, job_id: rewrite.job_id })
+        Ok(Conversion { old, new, steps, job_id: rewrite.job_id, hashes_row_ids: rewrite.hashes_row_ids })
     }
 
     /// The indexes of the new shape that begin empty. If the rows stay as they are, both shapes share the others.
@@ -225,7 +226,8 @@ impl Conversion {
     /// If two hashes collide, the job fails as for any duplicate, and the next job hashes differently.
     fn row_id(&self, old: &[Datum]) -> SqlResult<i64> {
         let primary = self.old.codec.primary();
-        if let [only] = &primary.key_columns[..]
+        if !self.hashes_row_ids
+            && let [only] = &primary.key_columns[..]
             && let value @ (Datum::Int2(_) | Datum::Int4(_) | Datum::Int8(_)) = &old[only.position]
             && let Some(id) = value.as_i64().filter(|id| *id < MADE_ROW_ID_MIN)
         {
