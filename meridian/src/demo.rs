@@ -169,7 +169,7 @@ async fn start(
     remember(&path, &remembered)?;
     make_database(&cluster, &remembered.password).await?;
     // All cells and routers are in this process, so none of an older release is left.
-    schema::raise_cluster_version(&cluster.home()).await.context("the upgrade was not finished")?;
+    crate::upgrade::open_catalog(&cluster.home()).await.context("the upgrade was not finished")?;
 
     let tls = sql::self_signed_tls()?;
     let relays = LocalRelays::new(cluster.local_cells()(), cluster.peers.traffic().clone());

@@ -4,12 +4,14 @@
 //! check   every cell runs this release, and no cell has a stream from an older router
 //! decide  the cluster's row gets the new version: from here on there is no way back
 //! fence   every cell marks its store, ends the streams of older binaries and refuses new ones
-//! open    the catalog gets the new version, which allows the new features
+//! open    stored literals are settled, and the catalog gets the new version, which allows the new features
 //! ```
 //! The check only spares users an outage. Safety comes from the fence, which also stops a router that the check could not see. Each
 //! step may be repeated, so another call completes one that was interrupted.
 
+use crate::cluster_info::ClusterTables;
 use crate::remote;
+use crate::traffic::Counted;
 use anyhow::Context;
 use catalog::ClusterVersion;
 use control::registry::{self, ClusterRow};
@@ -18,8 +20,10 @@ use futures::future::{join_all, try_join_all};
 use kv::{CellDescriptor, StoreId};
 use proto::{AdminClient, Dialer, wire};
 use schema::{cluster_version, raise_cluster_version};
+use std::sync::Arc;
 use std::time::Duration;
 use txn::Db;
+use virtual_catalog::Virtuals;
 
 /// After a cell has started, idle routers take up to this long to open a stream to it again.
 const ROUTERS_RECONNECT: Duration = Duration::from_secs(7);
@@ -64,9 +68,24 @@ pub async fn finish(db: &Db, dialer: &Dialer) -> anyhow::Result<Result<(), Strin
     let view = View::read(db, None, NEVER).await?;
     try_join_all(members(&view).map(|cell| fence(dialer, cell))).await?;
 
-    raise_cluster_version(db).await?;
+    open_catalog(db).await?;
     tracing::info!(%version, "the upgrade is finished");
     Ok(Ok(()))
+}
+
+/// Brings the catalog to the version of this binary. The caller makes sure that no older binary can reach the cluster any more.
+///
+/// # Errors
+/// The system domicile cannot be written; it is safe to call again.
+pub async fn open_catalog(db: &Db) -> anyhow::Result<()> {
+    let cluster = ClusterTables {
+        db: db.clone(),
+        local: None,
+        traffic: Counted::Here(Default::default()),
+        groups: Default::default(),
+    };
+    schema::settle_earlier_literals(db, Arc::new(Virtuals::new(Arc::new(cluster)))).await?;
+    Ok(raise_cluster_version(db).await?)
 }
 
 async fn let_routers_reconnect(db: &Db) -> anyhow::Result<()> {

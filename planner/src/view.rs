@@ -157,6 +157,14 @@ pub trait CatalogView {
     fn qualify_sequence(&self, _name: &str) -> Result<Option<String>, datum::DatumError> {
         Ok(None)
     }
+    /// What stored text holds for a name in a literal of a reg* type: the object's OID, or while an earlier release may have to
+    /// show the text, its qualified name. `None`: the name means nothing in this session.
+    ///
+    /// # Errors
+    /// As `qualify_sequence`.
+    fn kept_name(&self, _ty: TypeId, _name: &str) -> Result<Option<String>, datum::DatumError> {
+        Ok(None)
+    }
     /// The schema of an extension, if the database has it.
     fn extension_schema(&self, _extension: &str) -> Option<String> {
         None

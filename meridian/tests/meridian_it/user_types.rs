@@ -46,6 +46,13 @@ async fn types_hold_beside_other_sessions() {
     rows_are_checked_in_their_region(&demo, &one).await;
 
     indexes_keep_agreeing_with_composite_values(&one).await;
+    a_literal_with_a_date_keeps_its_label(&one).await;
+}
+
+async fn a_literal_with_a_date_keeps_its_label(client: &Client) {
+    run(client, "create type phase as enum ('early'); create type dated as (p phase, d date)").await;
+    run(client, "create table phases (x dated default '(early,01/02/2024)')").await;
+    refused(client, "alter type phase rename value 'early' to 'first'", "0A000", "early").await;
 }
 
 async fn indexes_keep_agreeing_with_composite_values(client: &Client) {

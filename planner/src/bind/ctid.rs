@@ -112,6 +112,17 @@ impl Binder<'_> {
         Ok(Some(Scalar::Call { function: &OF_KEY, args, spread: false, ty: TypeId::TID.plain() }))
     }
 
+    /// The visible columns of a table that a stored query reads by its `ctid`. The table may have got that key after the query.
+    pub(super) fn read_by_ctid(&self, sql: &str, table: &TableDescriptor) -> Vec<u32> {
+        if table.is_plain_view()
+            || table.column_by_name(CTID).is_some()
+            || !crate::parse::stored::reads_ctid(sql)
+        {
+            return Vec::new();
+        }
+        key_column_ids(table).into_iter().filter(|id| table.column(*id).is_some_and(|c| !c.hidden)).collect()
+    }
+
     /// The table behind a name in scope, if its rows there are stored ones.
     fn keyed_table(&self, table: &ScopeTable) -> Option<TableRef> {
         self.stored_table(table).filter(|_| !self.is_stored && &*table.alias != "excluded")

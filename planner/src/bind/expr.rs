@@ -22,7 +22,7 @@ impl Binder<'_> {
                 error(PlanErrorKind::SyntaxError("syntax error at or near \"*\"".into()), at)
             }
             ExprKind::Number(text) => number(text, at),
-            ExprKind::String(text) => Ok(Scalar::constant(Datum::text(text), TypeId::UNKNOWN)),
+            ExprKind::String(text) => Ok(self.string_literal(text, at)),
             ExprKind::BitString(text) => {
                 let bits = datum::Bits::parse(text).map_err(|e| PlanError::from(e).at(at))?;
                 Ok(Scalar::constant(Datum::Bit(bits), TypeId::BIT))

@@ -102,6 +102,12 @@ impl Binder<'_> {
         (Scope::of_table(scope), ids)
     }
 
+    /// As `definition_scope`, of columns as they are stored.
+    pub(super) fn scope_of_columns(&mut self, table: &str, columns: &[ColumnDescriptor]) -> Scope {
+        let named: Vec<NamedColumn> = columns.iter().map(NamedColumn::from).collect();
+        self.definition_scope(table, &named).0
+    }
+
     /// Says what is wrong with the expression of a new column. `columns`: all of the table's, the new one too.
     pub(super) fn check_generation(
         &mut self,
@@ -123,7 +129,15 @@ impl Binder<'_> {
         if self.is_region(def.ty) {
             bound = self.coerce(bound, def.ty, CastContext::Explicit, expr.location())?;
         }
-        if !is_immutable(&self.fit_column(bound, def)?) {
+
+        // Its literals become constants before it is stored.
+        let mut value = self.fit_column(bound, def)?;
+        value.transform(&mut |part| {
+            if super::literals::is_open(part) {
+                *part = Scalar::null(part.ty());
+            }
+        });
+        if !is_immutable(&value) {
             let what = "generation expression is not immutable".to_string();
             return error(PlanErrorKind::InvalidObjectDefinition(what), 0);
         }

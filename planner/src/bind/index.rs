@@ -6,6 +6,7 @@
 use super::Binder;
 use super::deparse::{Style, deparse};
 use super::generated::NamedColumn;
+use super::literals::{Site, is_open, settled};
 use super::scope::column_named;
 use crate::error::{PlanError, PlanErrorKind, Result};
 use crate::parse::ast::{Expr, ExprKind};
@@ -114,7 +115,7 @@ pub fn define(
         let text = format!("cannot use subquery in {}", place.name());
         return Err(PlanError::new(PlanErrorKind::FeatureNotSupported(text)).at(written.expr.location()));
     }
-    let mut bound = bind_over(view, table, name, &written.expr, place)?;
+    let bound = bind_over(view, table, name, &written.expr, place)?;
 
     let mut column_ids = Vec::new();
     for name in column_names(&written.expr) {
@@ -125,17 +126,9 @@ pub fn define(
         return Err(PlanError::not_supported("an index on a whole row"));
     }
 
-    let mut sql = written.sql.clone();
-    if bound.any(&mut |part| is_open_literal(part)) {
-        settle_literals(&mut bound, ctx)?;
-        sql = deparse(&bound, &names(table), Style::Plain).ok_or_else(|| {
-            PlanError::not_supported(format!(
-                "a date or time that depends on the session in this {}",
-                place.name()
-            ))
-            .with_hint("Write it in ISO format, with its offset from UTC.")
-        })?;
-    }
+    let columns: Vec<ColumnDescriptor> = table.columns.iter().filter(|c| !c.is_leaving()).cloned().collect();
+    let sql =
+        settled(view, ctx, &written.sql, Site::Row { table: &table.name, columns: &columns, ty: None })?;
 
     let name = match super::query::column_name(&written.expr) {
         (name, 1..) if !matches!(written.expr.kind, ExprKind::Bool(_)) => name,
@@ -241,7 +234,7 @@ pub(super) fn bind_stored(
     place: Place,
 ) -> Result<Scalar> {
     let mut bound = bind_over(view, table, |c| IndexExpression::alias(c.id), &parse_expr(sql)?, place)?;
-    settle_literals(&mut bound, &EvalContext::default())?;
+    read_open_dates(&mut bound)?;
     Ok(bound)
 }
 
@@ -278,19 +271,13 @@ pub(super) fn bind_with<'v>(
     Ok((binder, bound, ids))
 }
 
-/// Whether it is a literal of a date or time whose value depends on the session.
-fn is_open_literal(expr: &Scalar) -> bool {
-    let Scalar::CastViaText { arg, ty } = expr else { return false };
-    arg.as_const().is_some()
-        && arg.ty().id == TypeId::UNKNOWN
-        && ty.id.element().unwrap_or(ty.id).category() == 'D'
-}
-
-fn settle_literals(expr: &mut Scalar, ctx: &EvalContext) -> Result<()> {
+/// Where earlier releases gave a column another type, a date or time in its indexes could become open. It is read under fixed settings.
+fn read_open_dates(expr: &mut Scalar) -> Result<()> {
     let mut result = Ok(());
     expr.transform(&mut |part| {
-        if is_open_literal(part) {
-            match crate::eval::eval(part, &[], &[], &[], ctx) {
+        let ty = part.ty().id;
+        if is_open(part) && ty.element().unwrap_or(ty).category() == 'D' {
+            match crate::eval::eval(part, &[], &[], &[], &EvalContext::default()) {
                 Ok(value) => *part = Scalar::constant(value, part.ty()),
                 Err(error) => result = Err(PlanError::from(error)),
             }

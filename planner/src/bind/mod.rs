@@ -31,6 +31,9 @@ mod merge;
 mod parts;
 pub mod partitions;
 pub mod kept;
+pub mod literals;
+mod new_literals;
+pub mod kept_rows;
 mod query;
 mod range_types;
 mod records;
@@ -108,6 +111,8 @@ pub struct Binder<'a> {
     pub(crate) declared: steps::Declared,
     /// The expression at hand belongs to a table's definition, so its literals mean the same in every session.
     is_stored: bool,
+    /// Kept while a text is bound only to learn the types of its literals.
+    literal_notes: Option<literals::Notes>,
 }
 
 /// A common table expression while it is bound.
@@ -150,6 +155,7 @@ impl<'a> Binder<'a> {
             collations: collate::Collations::new(view),
             declared: steps::Declared::default(),
             is_stored: false,
+            literal_notes: None,
         }
     }
     pub(crate) fn fresh(&mut self) -> usize {

@@ -1,11 +1,11 @@
 //! Type conversion by PostgreSQL's rules (manual chapter 10): which operator, function and common type, and the casts that
 //! they need. The algorithms are those of `parse_coerce.c`, `parse_func.c` and `parse_oper.c`.
 
+use super::literals::depends_on_interval_style;
 use crate::bind::Binder;
 use crate::error::{PlanError, PlanErrorKind, Result};
 use crate::parse::ast::OperatorName;
 use crate::scalar::Scalar;
-use datum::context::IntervalStyle;
 use datum::{CastContext, Datum, DatumError, EvalContext, Operator, SqlType, TypeId};
 
 const UNKNOWN: TypeId = TypeId::UNKNOWN;
@@ -398,18 +398,6 @@ fn input_is_immutable(ty: TypeId, text: &str) -> bool {
     }
 }
 
-/// Whether `IntervalStyle` changes what a literal means: in the SQL standard a leading minus applies to all fields.
-fn depends_on_interval_style(ty: SqlType, text: &str) -> bool {
-    let read = |interval_style| {
-        datum::text_format::input(ty, text, &EvalContext { interval_style, ..EvalContext::default() }).ok()
-    };
-    ty.id.innermost() == TypeId::INTERVAL
-        && text.contains('-')
-        && read(IntervalStyle::Postgres)
-            .zip(read(IntervalStyle::SqlStandard))
-            .is_some_and(|(a, b)| !super::same::identical(&a, &b))
-}
-
 /// Whether `xmloption` decides if a literal is valid.
 fn depends_on_xml_option(ty: SqlType, text: &str) -> bool {
     ty.id.innermost() == TypeId::XML
@@ -478,8 +466,9 @@ impl Binder<'_> {
         }
         match expr {
             Scalar::Const { value: Datum::Null, .. } => Ok(Scalar::null(to)),
-            Scalar::Const { value: Datum::Text(text), ty } => {
+            Scalar::Const { value: Datum::Text(text), .. } => {
                 let text = self.literal_of_today(to.id, text)?;
+                self.note_literal(&text, to, explicit);
                 // A written cast cuts strings silently, the input function does not.
                 let input_ty = if explicit { to.id.plain() } else { to };
                 let typmod = |s: Scalar| {
@@ -490,15 +479,17 @@ impl Binder<'_> {
                     }
                 };
                 if !self.is_stored
-                    && (depends_on_interval_style(to, &text) || depends_on_xml_option(to, &text))
+                    && (depends_on_interval_style(to, &text)
+                        || !self.views.binds_definition() && depends_on_xml_option(to, &text))
                 {
-                    return Ok(Scalar::CastViaText {
-                        arg: Box::new(Scalar::Const { value: Datum::Text(text), ty }),
-                        ty: to,
-                    });
+                    return Ok(self.open_literal(text, to));
                 }
                 let meant = self.views.literal(to.id, &text);
-                if meant.is_some() || to.id == TypeId::INTERVAL || input_is_immutable(to.id, &text) {
+                if meant.is_some()
+                    || to.id == TypeId::INTERVAL
+                    || input_is_immutable(to.id, &text)
+                    || self.is_settled_literal(to.id, &text)
+                {
                     let ty = if to.id == TypeId::INTERVAL { to } else { input_ty };
                     let ctx = EvalContext { enums: self.view.enums(), ..EvalContext::default() };
                     let text = meant.unwrap_or(&text);
@@ -522,9 +513,7 @@ impl Binder<'_> {
                 {
                     return Ok(value);
                 }
-                self.views.note_literal(to.id, &text);
-                let arg = Box::new(Scalar::Const { value: Datum::Text(text), ty });
-                Ok(typmod(Scalar::CastViaText { arg, ty: input_ty }))
+                Ok(typmod(self.open_literal(text, input_ty)))
             }
             Scalar::Param { index, .. } => {
                 let declared = self.parameters.get_mut(index);

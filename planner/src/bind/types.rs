@@ -6,6 +6,7 @@ use super::{Binder, error};
 use crate::error::{PlanError, PlanErrorKind, Result};
 use crate::parse::ast::{Expr, ExprKind, TypeName};
 use crate::parse::ddl::{AlterTable, ColumnDef, CreateIndex, Ddl, IndexKey, TableConstraint};
+use crate::parse::statistics_object::StatisticsStatement;
 use crate::parse::types;
 use crate::parse::view::ViewStatement;
 use crate::scalar::Scalar;
@@ -77,6 +78,12 @@ impl Binder<'_> {
                 actions.iter_mut().try_for_each(|action| self.resolve_action(action))
             }
             Ddl::CreateIndex(index) => self.mark_index(index),
+            Ddl::Statistics(StatisticsStatement::Create(create)) => {
+                create.keys.iter_mut().try_for_each(|key| match key {
+                    IndexKey::Expression(written) => self.mark_types(&mut written.sql),
+                    IndexKey::Column(_) => Ok(()),
+                })
+            }
             _ => Ok(()),
         }
     }

@@ -38,6 +38,7 @@ pub mod reindex;
 mod role;
 pub mod row_security;
 mod nodes;
+pub mod literals;
 mod vocabulary;
 mod release_0_5;
 mod release_0_6;

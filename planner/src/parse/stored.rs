@@ -25,6 +25,11 @@ pub(crate) fn has_item(query: &Query, test: &dyn Fn(&SelectItem) -> bool) -> boo
     Node::Query(query).any(|node| matches!(node, Node::Query(query) if in_body(&query.body, test)))
 }
 
+/// Whether a stored query names `ctid`.
+pub(crate) fn reads_ctid(sql: &str) -> bool {
+    super::view::parse_query(sql).is_ok_and(|query| Node::Query(&query).any(names_ctid))
+}
+
 /// The byte behind each token of a text.
 pub(crate) fn token_ends(sql: &str) -> Vec<usize> {
     tokenize(sql).unwrap_or_default().iter().map(|token| token.end).collect()

@@ -252,6 +252,14 @@ pub fn is_immutable(s: &Scalar) -> bool {
     };
     !s.any(&mut |s| match s {
         Scalar::Call { function, .. } => function.volatility != Volatility::Immutable,
+        // Text and another value are joined by that value's cast to text.
+        Scalar::Operator { operator, args, ty } if operator.name == "||" && ty.id == TypeId::TEXT => {
+            let is_fixed = |from: TypeId| match datum::cast::find_cast(from, TypeId::TEXT) {
+                None => from.category() == 'S' || matches!(from, TypeId::JSON | TypeId::JSONB),
+                cast => by_cast(from, TypeId::TEXT, cast),
+            };
+            operator.volatility != Volatility::Immutable && !args.iter().all(|arg| is_fixed(arg.ty().id))
+        }
         Scalar::Operator { operator, .. }
         | Scalar::InList { operator, .. }
         | Scalar::Quantified { operator, .. }

@@ -66,7 +66,7 @@ pub struct RowShape {
     pub numbers: Vec<u32>,
 }
 
-/// A date or time in the query whose meaning depends on settings or on the clock.
+/// A date or time in the query whose meaning depends on settings or on the clock. Since 0.9 the query holds the value instead.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct Literal {
     #[prost(uint32, tag = "1")]

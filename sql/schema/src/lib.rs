@@ -41,6 +41,7 @@ mod unattended;
 mod seed;
 mod abandoned;
 mod upgrade;
+mod earlier_literals;
 mod store;
 
 pub use abandoned::{TemporarySchemas, sweep_temporary};
@@ -49,6 +50,7 @@ pub use cell_tasks::CellTasks;
 pub use change::DescriptorChange;
 pub use ddl::{check_by_row, column_position};
 pub use domiciles::used_domiciles;
+pub use earlier_literals::settle_earlier_literals;
 pub use editor::look_ahead;
 pub use explain::is_explainable;
 pub use inspect::{Inspector, check_tables};

@@ -1,18 +1,23 @@
-//! The sequences that stored defaults name, and those that checks and statistics objects name.
+//! The relations that stored defaults name, and those that checks and statistics objects name.
 //!
 //! A default is stored as text, but it means one sequence whoever inserts: neither the search path nor the USAGE of a schema has a
 //! say. So the text names the sequence with its schema, except that SERIAL leaves `public` out. Release 0.1 stored names as they
 //! were written; those are looked up along the search path, and then in the whole database if only one has the name.
+//!
+//! Other relations, and the sequences of other expressions, stand there by their OIDs (`planner::bind::literals`).
 
 use crate::SessionCatalog;
 use crate::names;
-use catalog::ColumnDescriptor;
+use catalog::{ColumnDescriptor, Feature};
 use planner::parse::stored::rename_relations;
+
+/// Release 0.8 would show and dump them as numbers.
+pub const OIDS_IN_TEXT: Feature = Feature::Of0_9("OIDs in stored expressions");
 
 /// The sequence that `text` means in the default of `column`.
 pub fn sequence(catalog: &SessionCatalog, column: &ColumnDescriptor, text: &str) -> Option<u32> {
     let snapshot = &catalog.snapshot;
-    let (schema, name) = names::split_relation(text)?;
+    let (schema, name) = names::split_relation(text).filter(|_| text.parse::<u32>().is_err())?;
 
     let owned = snapshot
         .sequence(column.owned_sequence)
@@ -35,9 +40,20 @@ pub fn sequence(catalog: &SessionCatalog, column: &ColumnDescriptor, text: &str)
     }
 }
 
-/// All sequences that the default of a column names.
-pub fn sequences(catalog: &SessionCatalog, column: &ColumnDescriptor) -> Vec<u32> {
+/// The tables, views and sequences that a text names by their OIDs.
+fn by_oid(catalog: &SessionCatalog, sql: &str) -> Vec<u32> {
+    let is_relation = |id: &u32| catalog.snapshot.entry(*id).is_some_and(|entry| entry.is_relation());
     let mut ids = Vec::new();
+    rename_relations(sql, |text| {
+        ids.extend(text.parse::<u32>().ok().filter(is_relation));
+        None
+    });
+    ids
+}
+
+/// All relations that the default of a column names.
+pub fn relations(catalog: &SessionCatalog, column: &ColumnDescriptor) -> Vec<u32> {
+    let mut ids = by_oid(catalog, column.default_sql.as_deref().unwrap_or_default());
     renamed(catalog, column, |id| {
         ids.push(id);
         None
@@ -54,9 +70,9 @@ pub fn renamed(
     Some(rename_relations(column.default_sql.as_ref()?, |text| name(sequence(catalog, column, text)?)))
 }
 
-/// As `sequences`, for another expression of a table or a domain that lies in the schema `home`.
-pub fn sequences_in(catalog: &SessionCatalog, home: u32, sql: &str) -> Vec<u32> {
-    let mut ids = Vec::new();
+/// As `relations`, for another expression of a table or a domain that lies in the schema `home`.
+pub fn relations_in(catalog: &SessionCatalog, home: u32, sql: &str) -> Vec<u32> {
+    let mut ids = by_oid(catalog, sql);
     renamed_in(catalog, home, sql, |id| {
         ids.push(id);
         None
@@ -73,7 +89,7 @@ pub fn renamed_in(
 ) -> String {
     let snapshot = &catalog.snapshot;
     rename_relations(sql, |text| {
-        let (schema, name) = names::split_relation(text)?;
+        let (schema, name) = names::split_relation(text).filter(|_| text.parse::<u32>().is_err())?;
         let schema_id = match schema {
             Some(schema) => snapshot.schema(catalog.database_id, &schema)?.0,
             None => home,

@@ -43,12 +43,13 @@ impl SessionCatalog {
         Cow::Owned(text.replace(citext::MARK, &name))
     }
 
-    /// A stored expression in which this session finds the functions of extensions.
+    /// A stored expression in which this session finds the functions of extensions, and the objects that literals name.
     pub fn qualify_functions(&self, sql: &str) -> String {
+        let sql = self.name_objects(sql);
         if self.extensions().is_empty() {
-            return sql.to_owned();
+            return sql;
         }
-        rename_functions(sql, |schema, name| {
+        rename_functions(&sql, |schema, name| {
             Some(crate::names::qualified(
                 &self.qualifier_of_function(name).filter(|_| schema.is_none())?,
                 name,

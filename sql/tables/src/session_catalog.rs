@@ -182,6 +182,10 @@ impl SessionCatalog {
         let text = types::name_marked(text, |ty| self.virtuals.reg_out(self, TypeId::REGTYPE.0, ty.0));
         self.name_citext(datum::collation::name_marked(text, |oid| self.shown_collation(oid)))
     }
+    /// Puts names in the place of the OIDs that stored text holds in literals of reg* types.
+    pub fn name_objects(&self, sql: &str) -> String {
+        planner::parse::literals::with_object_names(sql, |ty, oid| self.virtuals.reg_out(self, ty.0, oid))
+    }
     fn enum_in(&self, schema: &str, name: &str) -> Option<TypeId> {
         let (schema_id, _) = self.snapshot.schema(self.database_id, self.real_schema(schema))?;
         let id = |name: &str| self.snapshot.enum_named(schema_id, name).map(TypeId);
@@ -297,6 +301,15 @@ impl CatalogView for SessionCatalog {
     }
     fn qualify_sequence(&self, name: &str) -> Result<Option<String>, DatumError> {
         Ok(self.virtuals.reg_in(self, TypeId::REGCLASS.0, name)?.and_then(|id| defaults::qualified(self, id)))
+    }
+    fn kept_name(&self, ty: TypeId, name: &str) -> Result<Option<String>, DatumError> {
+        let Some(oid) = self.virtuals.reg_in(self, ty.0, name)? else { return Ok(None) };
+        if self.snapshot.cluster_version.allows(defaults::OIDS_IN_TEXT) {
+            return Ok(Some(oid.to_string()));
+        }
+        let without_path =
+            SessionCatalog { search_path: Arc::default(), temporary_schema: None, ..self.clone() };
+        Ok(Some(self.virtuals.reg_out(&without_path, ty.0, oid).unwrap_or_else(|| oid.to_string())))
     }
     fn extension_schema(&self, extension: &str) -> Option<String> {
         self.schema_of_extension(self.extension(extension)?)

@@ -100,7 +100,7 @@ pub fn index_column(
     at: usize,
     style: Style,
 ) -> String {
-    let keys = index.columns.iter().map(|key| shown_key(catalog, table, key, style));
+    let keys = index.columns.iter().map(|key| catalog.name_objects(&shown_key(catalog, table, key, style)));
     let mut all = keys.chain(index.stored_column_ids.iter().map(|id| column_name(table, *id)));
     catalog.name_types(&at.checked_sub(1).and_then(|at| all.nth(at)).unwrap_or_default()).into_owned()
 }

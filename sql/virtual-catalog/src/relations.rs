@@ -410,8 +410,8 @@ pub fn pg_depend(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
         }
         shown_indexes(t).for_each(|index| index_dependencies(rows, catalog, (id, &**t), index));
         for check in t.declared_checks() {
-            for sequence in tables::defaults::sequences_in(catalog, t.schema_id, &check.check_sql) {
-                row!(rows, { classid: PG_CONSTRAINT, objid: check.oid, refclassid: PG_CLASS, refobjid: sequence, deptype: b'n' });
+            for relation in tables::defaults::relations_in(catalog, t.schema_id, &check.check_sql) {
+                row!(rows, { classid: PG_CONSTRAINT, objid: check.oid, refclassid: PG_CLASS, refobjid: relation, deptype: b'n' });
             }
         }
         for c in t.visible_columns().filter(|c| has_default(c) || c.generated_sql.is_some()) {
@@ -420,9 +420,9 @@ pub fn pg_depend(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
                 classid: PG_ATTRDEF, objid: default_oid(id, c.id), refclassid: PG_CLASS, refobjid: id,
                 refobjsubid: i32::from(attnum(c.id)), deptype: if generated.is_some() { b'i' } else { b'a' },
             });
-            for sequence in tables::defaults::sequences(catalog, c) {
+            for relation in tables::defaults::relations(catalog, c) {
                 row!(rows, {
-                    classid: PG_ATTRDEF, objid: default_oid(id, c.id), refclassid: PG_CLASS, refobjid: sequence, deptype: b'n',
+                    classid: PG_ATTRDEF, objid: default_oid(id, c.id), refclassid: PG_CLASS, refobjid: relation, deptype: b'n',
                 });
             }
             for read in generated.map_or_else(Vec::new, |sql| check_columns(t, sql)) {

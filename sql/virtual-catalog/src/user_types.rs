@@ -181,14 +181,17 @@ pub fn pg_depend(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
                 .into_iter()
                 .chain(of_default.map(|ty| (PG_TYPE, ty.0)))
                 .for_each(|on| depend(user, on, kind));
-            for sequence in tables::defaults::sequences(catalog, column) {
-                depend(user, (PG_CLASS, sequence), b'n');
+            for relation in tables::defaults::relations(catalog, column) {
+                depend(user, (PG_CLASS, relation), b'n');
             }
         }
         for check in &definition.checks {
             depend((PG_CONSTRAINT, check.oid, 0), (PG_TYPE, id), b'a');
             datum::types::marked(&check.check_sql)
                 .for_each(|on| depend((PG_CONSTRAINT, check.oid, 0), (PG_TYPE, on.0), b'n'));
+            for relation in tables::defaults::relations_in(catalog, ty.schema_id, &check.check_sql) {
+                depend((PG_CONSTRAINT, check.oid, 0), (PG_CLASS, relation), b'n');
+            }
         }
     }
 

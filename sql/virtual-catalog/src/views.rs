@@ -87,7 +87,7 @@ fn definition(
 /// Puts names in the place of the OIDs and marks in a printed query.
 pub fn with_names(catalog: &SessionCatalog, sql: &str) -> String {
     let sql = rename_relations(sql, |oid| names::relation_name(catalog, oid.parse().ok()?));
-    catalog.name_types(&sql).into_owned()
+    catalog.name_types(&catalog.name_objects(&sql)).into_owned()
 }
 
 /// As a column shows it. One view that does not bind must not hide the others.

@@ -231,3 +231,47 @@ fn old_table(id: u32, key_name: &str) -> Descriptor {
     table.primary.over_row_ids = key_name.is_empty();
     Descriptor::new(id, DescriptorKind::Table(table))
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn literals_of_release_0_8_are_settled_under_the_defaults_of_their_database() {
+    let dir = tempfile::tempdir().unwrap();
+    let cluster = cluster_at(dir.path(), ClusterVersion::V0_8).await;
+    let (db, (address, _upkeep)) = (cluster.home(), serve(&cluster, "eu-west", 1).await);
+    let url = format!("postgresql://root:secret@{address}/app?sslmode=require");
+    let client = workload::postgres::connect(&url).await.unwrap();
+    for sql in [
+        "alter database app set timezone = 'Asia/Tokyo'",
+        "alter database app set datestyle = 'ISO, DMY'",
+        "create table target ()",
+        "create table visits (at timestamptz check (true), day date, made timestamptz, names regclass default 'target')",
+    ] {
+        client.batch_execute(sql).await.expect(sql);
+    }
+
+    // A router of 0.8 could not show an OID by name.
+    let (id, mut table) = find_table(&db, "visits").await;
+    assert_eq!(table.columns[3].default_sql.as_deref(), Some("'public.target'::regclass"));
+
+    table.checks[0].check_sql = "at >= '2025-01-01'".to_owned();
+    table.columns[1].default_sql = Some("'01/02/2024'".to_owned());
+    table.columns[2].default_sql = Some("'now'".to_owned());
+    let key = reserved::descriptor_key(id);
+    db.run(Default::default(), |txn| {
+        let (key, table) = (key.clone(), table.clone());
+        async move {
+            let stored = Descriptor::decode(txn.get(key.clone()).await?.unwrap()).unwrap();
+            txn.put(key, Descriptor { kind: Some(DescriptorKind::Table(table)), ..stored }.encode_to_vec())
+                .await
+        }
+    })
+    .await
+    .unwrap();
+
+    crate::upgrade::open_catalog(&db).await.unwrap();
+    let (_, table) = find_table(&db, "visits").await;
+    let defaults: Vec<_> = table.columns.iter().filter_map(|column| column.default_sql.as_deref()).collect();
+    let target = format!("'{}'::regclass", find_table(&db, "target").await.0);
+    assert_eq!(defaults, ["'2024-02-01'::date", "'now'::text::timestamp with time zone", target.as_str()]);
+    assert_eq!(table.checks[0].check_sql, "at >= '2024-12-31 15:00:00+00'::timestamp with time zone");
+    cluster.shutdown().await;
+}

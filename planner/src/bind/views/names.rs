@@ -28,7 +28,6 @@ pub(super) struct Notes {
     columns: HashMap<usize, (usize, usize)>,
     types: RefCell<Vec<NamedType>>,
     collations: RefCell<Vec<NamedType>>,
-    literals: Vec<(TypeId, String)>,
     row_shapes: Vec<RowShape>,
     extensions: RefCell<BTreeSet<String>>,
 }
@@ -38,8 +37,6 @@ pub struct Described {
     pub columns: Vec<Column>,
     pub sources: Vec<Source>,
     pub types: Vec<NamedType>,
-    /// The dates and times that the session must give their meaning.
-    pub literals: Vec<(TypeId, String)>,
     pub row_shapes: Vec<RowShape>,
     pub extensions: Vec<String>,
     pub collations: Vec<NamedType>,
@@ -80,14 +77,13 @@ fn describe(
     binder.views = Views { is_describing: true, notes: Some(Notes::default()), ..Views::default() };
     let columns = bind(&mut binder)?;
     let column_collations = binder.stored_collations(&columns, "view column")?;
-    let Notes { sources, types, literals, row_shapes, extensions, collations, .. } =
+    let Notes { sources, types, row_shapes, extensions, collations, .. } =
         binder.views.notes.unwrap_or_default();
     let extensions = extensions.into_inner().into_iter().collect();
     Ok(Described {
         columns,
         sources,
         types: types.into_inner(),
-        literals,
         row_shapes,
         extensions,
         collations: collations.into_inner(),
@@ -100,7 +96,7 @@ fn describe(
 /// # Errors
 /// With their positions in the stored text.
 pub fn check_query(query: &ViewDefinition, catalog: &dyn CatalogView) -> Result<()> {
-    Binder::describing(&as_view(0, query, None), catalog).query(&parse_query(&query.sql)?).map(drop)
+    Binder::new(catalog, Vec::new()).stored_query(query, &query.sql)
 }
 
 /// Whether the stored query of a view still gives its columns, after a type has changed.
@@ -181,22 +177,12 @@ impl Views {
         }
     }
 
-    /// What a literal meant when the view at hand was defined.
+    /// What a literal meant when an earlier release defined the view at hand.
     pub fn literal(&self, ty: TypeId, written: &str) -> Option<&str> {
         let mut literals = self.definition()?.literals.iter();
         literals
             .find(|literal| literal.type_oid == ty.0 && literal.written == written)
             .map(|literal| &*literal.meant)
-    }
-
-    pub fn note_literal(&mut self, ty: TypeId, written: &str) {
-        let Some(notes) = self.notes.as_mut().filter(|_| ty.element().unwrap_or(ty).category() == 'D') else {
-            return;
-        };
-        let literal = (ty, written.to_owned());
-        if !notes.literals.contains(&literal) {
-            notes.literals.push(literal);
-        }
     }
 
     fn source(&self, name: &ObjectName) -> Result<&Source> {
@@ -211,6 +197,12 @@ impl<'a> Binder<'a> {
         let frames = vec![Frame { view: view.clone(), alias: "".into() }];
         let views = Views { frames, is_describing: true, ..Views::default() };
         Binder { views, ..Binder::new(catalog, Vec::new()) }
+    }
+
+    /// Binds a text as the stored query of a view or of a row-security policy, for its names and types.
+    pub(in crate::bind) fn stored_query(&mut self, query: &ViewDefinition, sql: &str) -> Result<()> {
+        self.views = Binder::describing(&as_view(0, query, None), self.view).views;
+        self.query(&parse_query(sql)?).map(drop)
     }
 
     /// A literal of the view at hand, for the attributes that its type has today. A new view notes those that it knows.

@@ -436,7 +436,8 @@ impl Binder<'_> {
             let view = layer.view.descriptor.view.as_deref();
             let ids = below.descriptor.columns.iter().map(|column| column.id);
             let read = ids.filter(|id| view.is_some_and(|view| view.reads_column(below.id, *id)));
-            self.need_columns(role, below, privilege::SELECT, read);
+            let key = view.map(|view| self.read_by_ctid(&view.sql, &below.descriptor)).unwrap_or_default();
+            self.need_columns(role, below, privilege::SELECT, read.chain(key));
         }
     }
 }

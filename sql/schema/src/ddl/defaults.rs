@@ -1,57 +1,12 @@
-//! Keeps defaults, checks and statistics objects from naming a sequence that does not exist.
+//! Keeps defaults, checks and statistics objects from naming a relation that does not exist.
 
 use crate::editor::Editor;
 use catalog::ColumnDescriptor;
 use catalog::rights::Dependents;
-use datum::TypeId;
-use planner::parse::ddl::{AlterTable, Ddl};
-use planner::parse::stored::{names_column, rename_relations};
-use planner::parse::type_statements::TypeStatement;
-use planner::parse::view::ViewStatement;
+use planner::parse::stored::names_column;
 use std::sync::Arc;
 use tables::defaults;
 use tables::error::{SqlError, SqlResult, SqlState};
-
-/// Checks the relations that a statement's new defaults name. It runs last, since the statement may make them itself.
-///
-/// # Errors
-/// 42P01.
-pub fn check_names(edit: &Editor<'_>, ddl: &Ddl) -> SqlResult<()> {
-    let written: Vec<&String> = match ddl {
-        _ if !edit.outcome.catalog_changed => return Ok(()),
-        Ddl::CreateTable(table) => table.columns.iter().flat_map(|column| &column.default_sql).collect(),
-        Ddl::AlterTable { actions, .. } => actions.iter().filter_map(new_default).collect(),
-        Ddl::Type(TypeStatement::CreateDomain { value, .. }) => value.default_sql.iter().collect(),
-        Ddl::Type(TypeStatement::AlterDomain { action, .. }) => new_default(action).into_iter().collect(),
-        Ddl::View(ViewStatement::Alter { as_table, .. }) => return check_names(edit, as_table),
-        _ => return Ok(()),
-    };
-
-    let mut names = Vec::new();
-    for sql in written {
-        rename_relations(sql, |name| {
-            names.push(name.to_owned());
-            None
-        });
-    }
-    for name in names.iter().filter(|name| name.parse::<u32>().is_err()) {
-        if edit.catalog.virtuals.reg_in(&edit.catalog, TypeId::REGCLASS.0, name)?.is_none() {
-            return Err(SqlError::new(
-                SqlState::UNDEFINED_TABLE,
-                format!("relation \"{name}\" does not exist"),
-            ));
-        }
-    }
-    Ok(())
-}
-
-fn new_default(action: &AlterTable) -> Option<&String> {
-    match action {
-        AlterTable::AddColumn { column, .. } => column.default_sql.as_ref(),
-        AlterTable::SetDefault { sql, .. } => Some(sql),
-        _ => None,
-    }
-}
 
 /// What a statement drops, together with the sequences that it owns.
 #[derive(Clone, Copy)]
@@ -75,15 +30,15 @@ impl Dropped<'_> {
     }
 }
 
-/// Drops, under CASCADE, the remaining defaults, checks and statistics objects that name a sequence which is about to go.
+/// Drops, under CASCADE, the remaining defaults, checks and statistics objects that name a relation which is about to go.
 ///
 /// # Errors
 /// 2BP01 without CASCADE.
 pub async fn release(edit: &mut Editor<'_>, dropped: Dropped<'_>, dependents: Dependents) -> SqlResult<()> {
     let catalog = edit.catalog.clone();
-    let going = |id: u32| {
-        let (_, s) = catalog.snapshot.sequence(id)?;
-        (dropped.includes(id, 0) || dropped.includes(s.owned_by_table, s.owned_by_column)).then_some(s)
+    let going = |id: u32| match catalog.snapshot.sequence(id) {
+        Some((_, s)) => dropped.includes(id, 0) || dropped.includes(s.owned_by_table, s.owned_by_column),
+        None => dropped.includes(id, 0),
     };
 
     let relations = match &dropped {
@@ -99,29 +54,22 @@ pub async fn release(edit: &mut Editor<'_>, dropped: Dropped<'_>, dependents: De
         })
     };
     let owned = relations.iter().filter(loses_sequence).flat_map(|id| catalog.snapshot.sequences_of(*id));
-    let sequences: Vec<u32> = owned.chain(relations.iter().copied()).collect();
+    let named: Vec<u32> = owned.chain(relations.iter().copied()).filter(|id| going(*id)).collect();
 
-    for (id, old) in catalog.snapshot.tables_naming_sequences(&sequences) {
+    for (id, old) in catalog.snapshot.tables_naming(&named) {
         let mut table = old.clone();
         for (at, column) in old.columns.iter().enumerate() {
             if dropped.includes(id, column.id) || column.identity != 0 {
                 continue;
             }
-            let Some(sequence) = defaults::sequences(&catalog, column).into_iter().find_map(going) else {
+            let Some(relation) = defaults::relations(&catalog, column).into_iter().find(|id| going(*id))
+            else {
                 continue;
             };
 
             let user = format!("default value for column {} of table {}", column.name, old.name);
-            if dependents == Dependents::Restrict {
-                let text = format!(
-                    "cannot drop {} because other objects depend on it",
-                    describe(edit, dropped, sequence.owned_by_table)?
-                );
-                return Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, text)
-                    .with_detail(format!("{user} depends on sequence {}", sequence.name))
-                    .with_hint("Use DROP ... CASCADE to drop the dependent objects too."));
-            }
-            edit.notice(format!("drop cascades to {user}"));
+            let what = describe(edit, dropped, relation)?;
+            cascade(edit, &user, relation, &what, dependents)?;
             Arc::make_mut(&mut table).columns[at].default_sql = None;
         }
         if !Arc::ptr_eq(&table, old) {
@@ -129,37 +77,38 @@ pub async fn release(edit: &mut Editor<'_>, dropped: Dropped<'_>, dependents: De
         }
     }
 
-    for id in sequences {
-        let Some(sequence) = going(id) else { continue };
-        let what = match sequence.owned_by_table {
-            0 => format!("sequence {}", sequence.name),
-            table => describe(edit, dropped, table)?,
-        };
+    for id in
+        named.into_iter().filter(|id| catalog.snapshot.entry(*id).is_some_and(|entry| entry.is_relation()))
+    {
+        let what = describe(edit, dropped, id)?;
         release_expressions(edit, id, dropped, &what, dependents).await?;
-        super::types::release_sequence(edit, id, relations, &what, dependents).await?;
+        // To find the domains is to load the whole database, which the drop of a table must not cost.
+        if catalog.snapshot.sequence(id).is_some() {
+            super::types::release_sequence(edit, id, relations, &what, dependents).await?;
+        }
     }
     Ok(())
 }
 
-/// Drops, under CASCADE, the checks and statistics objects that name a sequence, unless they go with `dropped` anyway. Messages
+/// Drops, under CASCADE, the checks and statistics objects that name a relation, unless they go with `dropped` anyway. Messages
 /// call that `what`.
 ///
 /// # Errors
 /// 2BP01 without CASCADE.
 pub async fn release_expressions(
     edit: &mut Editor<'_>,
-    sequence: u32,
+    relation: u32,
     dropped: Dropped<'_>,
     what: &str,
     dependents: Dependents,
 ) -> SqlResult<()> {
     let catalog = edit.catalog.clone();
-    for (id, old) in catalog.snapshot.tables_naming_sequences(&[sequence]) {
+    for (id, old) in catalog.snapshot.tables_naming(&[relation]) {
         if dropped.includes(id, 0) {
             continue;
         }
         let leaving = old.columns.iter().find(|column| dropped.includes(id, column.id));
-        let names_it = |sql: &str| defaults::sequences_in(&catalog, old.schema_id, sql).contains(&sequence);
+        let names_it = |sql: &str| defaults::relations_in(&catalog, old.schema_id, sql).contains(&relation);
         let mut table = old.clone();
 
         for check in old.declared_checks().filter(|check| names_it(&check.check_sql)) {
@@ -169,7 +118,7 @@ pub async fn release_expressions(
                 continue;
             }
             let user = format!("constraint {} on table {}", check.name, old.name);
-            cascade(edit, &user, sequence, what, dependents)?;
+            cascade(edit, &user, relation, what, dependents)?;
             Arc::make_mut(&mut table).checks.retain(|other| other.oid != check.oid);
         }
 
@@ -177,7 +126,7 @@ pub async fn release_expressions(
             let mut computed = object.keys.iter().filter_map(|key| key.expression.as_ref());
             let goes = leaving.is_some_and(|column| object.column_ids().any(|read| read == column.id));
             if !goes && computed.any(|expression| names_it(&expression.sql)) {
-                cascade(edit, &format!("statistics object {}", object.name), sequence, what, dependents)?;
+                cascade(edit, &format!("statistics object {}", object.name), relation, what, dependents)?;
                 Arc::make_mut(&mut table).defined_statistics.retain(|other| other.oid != object.oid);
             }
         }
@@ -189,37 +138,44 @@ pub async fn release_expressions(
     Ok(())
 }
 
-/// Tells the client that `user` goes with a sequence, which goes with `what`.
+/// Tells the client that `user` goes with a relation, which goes with `what`.
 ///
 /// # Errors
 /// 2BP01 without CASCADE.
 pub fn cascade(
     edit: &mut Editor<'_>,
     user: &str,
-    sequence: u32,
+    relation: u32,
     what: &str,
     dependents: Dependents,
 ) -> SqlResult<()> {
     if dependents == Dependents::Restrict {
-        let name = edit.snapshot().sequence(sequence).map_or("", |(_, own)| &own.name);
         let text = format!("cannot drop {what} because other objects depend on it");
         return Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, text)
-            .with_detail(format!("{user} depends on sequence {name}"))
+            .with_detail(format!("{user} depends on {}", called(edit, relation)))
             .with_hint("Use DROP ... CASCADE to drop the dependent objects too."));
     }
     edit.notice(format!("drop cascades to {user}"));
     Ok(())
 }
 
-fn describe(edit: &Editor<'_>, dropped: Dropped<'_>, table_id: u32) -> SqlResult<String> {
-    let table = edit.table_to_edit(table_id)?;
+/// `sequence s`, `table t`.
+fn called(edit: &Editor<'_>, id: u32) -> String {
+    match edit.snapshot().table(id) {
+        Some(table) => format!("{} {}", table.descriptor.kind_name(), table.descriptor.name),
+        None => format!("sequence {}", edit.snapshot().sequence(id).map_or("", |(_, own)| &own.name)),
+    }
+}
+
+/// What the statement drops, of which a relation is a part.
+fn describe(edit: &Editor<'_>, dropped: Dropped<'_>, relation: u32) -> SqlResult<String> {
+    let owner = edit.snapshot().sequence(relation).map_or(0, |(_, sequence)| sequence.owned_by_table);
     Ok(match dropped {
-        Dropped::Relations(_) => format!("table {}", table.name),
-        Dropped::Column { column, .. } => {
+        Dropped::Relations(ids) if ids.contains(&owner) => called(edit, owner),
+        Dropped::Relations(_) | Dropped::Identity(_) => called(edit, relation),
+        Dropped::Column { table, column } => {
+            let table = edit.table_to_edit(table)?;
             format!("column {} of table {}", table.column(column).map_or("", |c| &c.name), table.name)
-        }
-        Dropped::Identity(id) => {
-            format!("sequence {}", edit.snapshot().sequence(id).map_or("", |(_, s)| &s.name))
         }
     })
 }

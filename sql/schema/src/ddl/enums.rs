@@ -198,7 +198,9 @@ async fn rename_value(edit: &mut Editor<'_>, id: u32, from: &str, to: &str) -> S
     relabel_queries(edit, &renamed).await?;
     for (table_id, mut table) in users(edit, id) {
         no_policy_knows(&table, id, from)?;
-        texts::expressions_of(edit, &mut table, &mut |sql, place| renamed.apply(edit, sql, &place))?;
+        texts::expressions_of(edit.snapshot(), &mut table, &mut |sql, place| {
+            renamed.apply(edit, sql, &place)
+        })?;
         edit.put_table(table_id, table).await?;
     }
     Ok(())

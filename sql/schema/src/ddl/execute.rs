@@ -1,7 +1,7 @@
 //! Runs one schema change in four phases: prepare, edit the descriptors, check the result, and do what it needs of stored rows.
 
 use super::{
-    alter_statement, cascades, collation, comment, database, default_privileges, defaults, enums, extension,
+    alter_statement, cascades, collation, comment, database, default_privileges, enums, extension,
     foreign_key_regions, grant, index, isolation, membership, owned, owner, partitions, policy, region,
     reindex, role, row_security, schema, sequence, settings, statistics_object, storage, table, truncate,
     types, views,
@@ -11,6 +11,7 @@ use crate::editor::Editor;
 use crate::options::DomicileMaker;
 use catalog::rights::Dependents;
 use futures::{TryFutureExt, future::BoxFuture};
+use planner::bind::literals::{Origin, Settler};
 use planner::parse::ddl::{AlterTable, CreateDatabase, Ddl, TEMPORARY_SCHEMA};
 use tables::error::{SqlError, SqlResult};
 use tables::policy::{PolicyModules, Reader};
@@ -30,10 +31,18 @@ pub async fn execute(
 ) -> SqlResult<()> {
     prepare(edit, modules, ddl).await?;
 
-    let tag = edits(edit, domiciles, modules, ddl)?.await?;
-    Box::pin(types::follow(edit)).await?;
+    let before = edit.catalog.clone();
+    let (settled, missing) = {
+        let mut settler = Settler::new(&before, &edit.session.eval, Origin::Statement);
+        (settler.statement(ddl)?, settler.missing)
+    };
+    let ddl = &*settled;
 
-    check(edit, ddl)?;
+    let tag = edits(edit, domiciles, modules, ddl)?.await?;
+    Box::pin(types::literals::settle_names(edit, &missing)).await?;
+    Box::pin(types::follow(edit, &before)).await?;
+
+    check(edit)?;
     attached::run_declared(edit, Effects::of(ddl)).await?;
 
     cascades::gather_notices(edit);
@@ -66,8 +75,7 @@ async fn prepare(edit: &mut Editor<'_>, modules: &PolicyModules, ddl: &Ddl) -> S
 }
 
 /// The rules that span objects, and that any statement may break.
-fn check(edit: &mut Editor<'_>, ddl: &Ddl) -> SqlResult<()> {
-    defaults::check_names(edit, ddl)?;
+fn check(edit: &mut Editor<'_>) -> SqlResult<()> {
     foreign_key_regions::check_confinement(edit)?;
     views::check_copies(edit)
 }

@@ -47,6 +47,7 @@ pub use region::come_home;
 mod sequence;
 pub mod enums;
 mod types;
+pub use types::literals::{settle_earlier_domain, settle_earlier_table};
 mod views;
 
 mod membership;

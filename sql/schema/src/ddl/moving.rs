@@ -63,7 +63,7 @@ pub async fn follow_sequences(edit: &mut Editor<'_>, before: &SessionCatalog) ->
         moved.extend(before.snapshot.in_schema(*schema).map(|entry| entry.id));
     }
 
-    for (id, earlier) in before.snapshot.tables_naming_sequences(&moved) {
+    for (id, earlier) in before.snapshot.tables_naming(&moved) {
         let Some(old) = &after.snapshot.table(id).map(|table| table.descriptor) else { continue };
         let mut table = (**old).clone();
         for column in &mut table.columns {

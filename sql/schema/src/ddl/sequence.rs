@@ -291,7 +291,7 @@ pub async fn detach(edit: &mut Editor<'_>, id: u32, name: &str, dependents: Depe
     release_expressions(edit, id, Dropped::Relations(&[]), &what, dependents).await?;
 
     let catalog = edit.catalog.clone();
-    let in_default = |c: &ColumnDescriptor| defaults::sequences(&catalog, c).contains(&id);
+    let in_default = |c: &ColumnDescriptor| defaults::relations(&catalog, c).contains(&id);
     let is_tied = |c: &ColumnDescriptor| c.owned_sequence == id || in_default(c);
     let refusal = |why: &str| {
         SqlError::new(
@@ -300,7 +300,7 @@ pub async fn detach(edit: &mut Editor<'_>, id: u32, name: &str, dependents: Depe
         )
     };
 
-    for (table_id, old) in catalog.snapshot.tables_naming_sequences(&[id]) {
+    for (table_id, old) in catalog.snapshot.tables_naming(&[id]) {
         if !old.columns.iter().any(is_tied) {
             continue;
         }

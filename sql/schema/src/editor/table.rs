@@ -29,7 +29,7 @@ impl Editor<'_> {
             reconcile(self, id, &mut table)?;
             table.enums = self.used_enums(&table)?;
             table.collations = self.used_collations(&table)?;
-            self.rely_on_sequences(id, &table);
+            self.rely_on_relations(id, &table);
         }
         self.put(id, DescriptorKind::Table(table)).await
     }
@@ -44,7 +44,9 @@ impl Editor<'_> {
     fn used_enums(&self, table: &TableDescriptor) -> SqlResult<Vec<UsedEnum>> {
         let defaults = table.columns.iter().flat_map(|c| [&c.default_sql, &c.generated_sql]).flatten();
         let defaults = defaults.map(String::as_str);
-        let texts = defaults.chain(table.checks.iter().map(|c| c.check_sql.as_str()));
+        let texts = defaults
+            .chain(table.checks.iter().map(|c| c.check_sql.as_str()))
+            .chain(table.checks_and_statistics_sql());
         let texts =
             texts.chain(table.indexes.iter().flat_map(|index| index.expressions()).map(|e| e.sql.as_str()));
         let partition_keys = table.partition_keys().iter().filter_map(|key| key.expression.as_ref());
@@ -124,8 +126,8 @@ impl Editor<'_> {
         oids.into_iter().map(used).collect()
     }
 
-    /// Keeps the sequences that new expressions name, and their schemas, from being dropped or renamed.
-    fn rely_on_sequences(&mut self, id: u32, table: &TableDescriptor) {
+    /// Keeps the relations that new expressions name, and their schemas, from being dropped or renamed.
+    fn rely_on_relations(&mut self, id: u32, table: &TableDescriptor) {
         let old = self.snapshot().table(id).map(|old| old.descriptor);
         for column in &table.columns {
             if old
@@ -144,20 +146,20 @@ impl Editor<'_> {
         }
     }
 
-    /// As `rely_on_sequences`, for one default.
+    /// As `rely_on_relations`, for one default.
     pub fn rely_on_default(&mut self, column: &ColumnDescriptor) {
-        self.rely_on_named(defaults::sequences(&self.catalog, column));
+        self.rely_on_named(defaults::relations(&self.catalog, column));
     }
 
-    /// As `rely_on_sequences`, for another expression of a table or a domain that lies in the schema `home`.
+    /// As `rely_on_relations`, for another expression of a table or a domain that lies in the schema `home`.
     pub fn rely_on_expression(&mut self, home: u32, sql: &str) {
-        self.rely_on_named(defaults::sequences_in(&self.catalog, home, sql));
+        self.rely_on_named(defaults::relations_in(&self.catalog, home, sql));
     }
 
-    fn rely_on_named(&mut self, sequences: Vec<u32>) {
-        for sequence in sequences {
-            let schema = self.snapshot().entry(sequence).and_then(Entry::schema_id);
-            schema.into_iter().chain([sequence]).for_each(|id| self.require(Lock::Rely(Fact::Object(id))));
+    fn rely_on_named(&mut self, relations: Vec<u32>) {
+        for relation in relations {
+            let schema = self.snapshot().entry(relation).and_then(Entry::schema_id);
+            schema.into_iter().chain([relation]).for_each(|id| self.require(Lock::Rely(Fact::Object(id))));
         }
     }
 }

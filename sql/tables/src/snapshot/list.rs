@@ -130,9 +130,17 @@ impl CatalogSnapshot {
         self.mentioning(sequence.database_id, Subject::InQuery(id))
     }
 
-    /// The tables that own one of these sequences, or whose expressions may mean one.
-    pub fn tables_naming_sequences(&self, ids: &[u32]) -> Vec<(u32, &Arc<TableDescriptor>)> {
+    /// The tables that own one of these relations, or whose expressions may mean one.
+    pub fn tables_naming(&self, ids: &[u32]) -> Vec<(u32, &Arc<TableDescriptor>)> {
         let mut tables = BTreeSet::new();
+        // No expression holds an OID before that, and older clusters would load the whole database to learn so.
+        let by_oid = ids.iter().filter(|_| self.cluster_version >= catalog::ClusterVersion::V0_9);
+        for entry in by_oid.filter_map(|id| self.entry(*id)).filter(|entry| entry.is_relation()) {
+            let subject = Subject::InExpression { schema: String::new(), name: entry.id.to_string() };
+            tables.extend(
+                entry.database_id().map(|database| self.mentioning(database, subject)).unwrap_or_default(),
+            );
+        }
         for (_, sequence) in ids.iter().filter_map(|id| self.sequence(*id)) {
             tables.extend(self.entry(sequence.owned_by_table).map(|table| table.id));
             for schema in self.schema_name(sequence.schema_id).into_iter().chain([String::new()]) {

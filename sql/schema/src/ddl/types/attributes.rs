@@ -12,10 +12,12 @@ use catalog::{EnumDescriptor, TableDescriptor};
 use datum::functions::string_any::quote_ident;
 use datum::{TypeId, TypeKind};
 use planner::bind::kept::{NO_ATTRIBUTE, with_renamed_field};
+use planner::bind::kept_rows::NewAttributes;
 use planner::parse::stored::after_dots;
-use planner::{PlanErrorKind, TableRef};
+use planner::{CatalogView, PlanErrorKind, TableRef};
 use std::collections::BTreeSet;
 use std::ops::Range;
+use tables::SessionCatalog;
 use tables::error::{SqlError, SqlResult, SqlState};
 
 pub struct Attribute<'a> {
@@ -23,7 +25,7 @@ pub struct Attribute<'a> {
     pub name: &'a str,
 }
 
-/// What follows a renamed attribute, with its new text.
+/// What follows a change of attributes, with its new text.
 pub struct Followers {
     domains: Vec<(u32, EnumDescriptor)>,
     relations: Vec<(u32, TableDescriptor)>,
@@ -49,17 +51,6 @@ impl<'a> Attribute<'a> {
         after_dots(sql, self.name).into_iter().rev().filter(selects).collect()
     }
 
-    /// The tables and views whose texts may meet values of the type.
-    fn relations(&self, edit: &Editor<'_>) -> Vec<TableRef> {
-        let mut ids = BTreeSet::new();
-        for (id, user) in edit.snapshot().tables_using_enum(self.ty.0) {
-            ids.insert(id);
-            ids.extend(views::views_of(edit, id).iter().map(|view| view.id));
-            ids.extend(user.used_by_row_policies.iter().copied());
-        }
-        ids.into_iter().filter_map(|id| edit.snapshot().table(id)).collect()
-    }
-
     /// The texts for the time after it has got the name `to`.
     pub fn followers(&self, edit: &Editor<'_>, to: &str) -> SqlResult<Followers> {
         let mut rename = |sql: &mut String, place: Place<'_>| -> SqlResult<()> {
@@ -72,18 +63,7 @@ impl<'a> Attribute<'a> {
             Ok(())
         };
 
-        let mut followers = Followers { domains: Vec::new(), relations: Vec::new() };
-        for (id, old) in edit.snapshot().enum_descriptors(edit.session.database_id) {
-            let mut ty = (**old).clone();
-            texts::of_domain(&mut ty, &mut rename)?;
-            followers.domains.extend((ty != **old).then_some((id, ty)));
-        }
-        for relation in self.relations(edit) {
-            let mut table = (*relation.descriptor).clone();
-            texts::of_table(edit, &mut table, &mut rename)?;
-            followers.relations.extend((table != *relation.descriptor).then_some((relation.id, table)));
-        }
-        Ok(followers)
+        Followers::changed_by(edit, self.ty, &mut rename)
     }
 
     /// The parts of objects that read it, each with its name in messages.
@@ -102,9 +82,9 @@ impl<'a> Attribute<'a> {
             })?;
         }
 
-        for relation in self.relations(edit) {
+        for relation in users_of(edit, self.ty) {
             let table = &*relation.descriptor;
-            texts::of_table(edit, &mut table.clone(), &mut |sql, place| {
+            texts::of_table(edit.snapshot(), &mut table.clone(), &mut |sql, place| {
                 if !self.words(edit, sql, &place).is_empty() {
                     let what = described(table, &place.part);
                     found.push((relation.id, place.part, what));
@@ -150,6 +130,17 @@ impl<'a> Attribute<'a> {
     }
 }
 
+/// The tables and views whose texts may meet values of a type.
+fn users_of(edit: &Editor<'_>, ty: TypeId) -> Vec<TableRef> {
+    let mut ids = BTreeSet::new();
+    for (id, user) in edit.snapshot().tables_using_enum(ty.0) {
+        ids.insert(id);
+        ids.extend(views::views_of(edit, id).iter().map(|view| view.id));
+        ids.extend(user.used_by_row_policies.iter().copied());
+    }
+    ids.into_iter().filter_map(|id| edit.snapshot().table(id)).collect()
+}
+
 fn described(table: &TableDescriptor, part: &Part) -> String {
     let own = format!("{} {}", table.kind_name(), table.name);
     match part {
@@ -170,6 +161,39 @@ fn described(table: &TableDescriptor, part: &Part) -> String {
 }
 
 impl Followers {
+    /// The texts that spell out rows of a type, with the attributes that it has gained and lost since the catalog `before`.
+    ///
+    /// The keys of indexes and partitions stay as they are, because stored entries were computed from them.
+    pub fn of_rows(edit: &Editor<'_>, before: &SessionCatalog, ty: TypeId) -> SqlResult<Followers> {
+        let [old, new] = [before, &edit.catalog].map(|catalog| catalog.enums().composite(ty).ok());
+        let Some((old, new)) = old.zip(new).filter(|(old, new)| old.numbers != new.numbers) else {
+            return Ok(Followers { domains: Vec::new(), relations: Vec::new() });
+        };
+
+        let change = NewAttributes { ty, before, old: &old.numbers, new: &new.numbers };
+        Followers::changed_by(edit, ty, &mut |sql, place| {
+            if place.holds_query() || !matches!(place.part, Part::Index(_) | Part::Whole) {
+                *sql = change.applied_to(sql, place.site);
+            }
+            Ok(())
+        })
+    }
+
+    fn changed_by(edit: &Editor<'_>, ty: TypeId, change: texts::Visit<'_>) -> SqlResult<Followers> {
+        let mut followers = Followers { domains: Vec::new(), relations: Vec::new() };
+        for (id, old) in edit.snapshot().enum_descriptors(edit.session.database_id) {
+            let mut domain = (**old).clone();
+            texts::of_domain(&mut domain, change)?;
+            followers.domains.extend((domain != **old).then_some((id, domain)));
+        }
+        for relation in users_of(edit, ty) {
+            let mut table = (*relation.descriptor).clone();
+            texts::of_table(edit.snapshot(), &mut table, change)?;
+            followers.relations.extend((table != *relation.descriptor).then_some((relation.id, table)));
+        }
+        Ok(followers)
+    }
+
     /// Writes them. The tables come first, because a domain writes its tables anew.
     pub async fn put(self, edit: &mut Editor<'_>) -> SqlResult<()> {
         for (id, table) in self.relations {

@@ -85,6 +85,11 @@ fn of_table(id: u32, table: &TableDescriptor, ty: TypeId) -> Vec<Dependent> {
     for check in table.checks.iter().filter(|check| names(&check.check_sql, ty)) {
         add(Part::Check(check.name.clone()), format!("constraint {} on table {name}", check.name), ty);
     }
+    for object in table.statistics_objects() {
+        if object.keys.iter().filter_map(|key| key.expression.as_ref()).any(|key| names(&key.sql, ty)) {
+            add(Part::Statistics(object.oid), format!("statistics object {}", object.name), ty);
+        }
+    }
     found
 }
 

@@ -2,6 +2,7 @@
 //!
 //! Expressions are kept as text. So a change of attributes is refused while an expression would no longer bind.
 
+use super::attributes::Followers;
 use super::domain::is_null;
 use super::{nesting, shown};
 use crate::ddl::views;
@@ -14,11 +15,13 @@ use planner::bind::domains::check_type;
 use planner::bind::index::BoundIndex;
 use planner::bind::views::{check_query, view_holds};
 use planner::{CatalogView, PlanErrorKind, Scalar, TableRef};
+use tables::SessionCatalog;
 use tables::compiled::stored::bound_insert;
 use tables::error::{SqlError, SqlResult, SqlState};
 use tables::snapshot::Object;
 
-pub async fn follow(edit: &mut Editor<'_>) -> SqlResult<()> {
+/// `before`: the catalog when the statement began.
+pub async fn follow(edit: &mut Editor<'_>, before: &SessionCatalog) -> SqlResult<()> {
     for id in edit.touched.clone() {
         let (own, schema_id, named): (_, _, Vec<TypeId>) =
             match edit.snapshot().loaded(id).map(|entry| &entry.object) {
@@ -61,6 +64,7 @@ pub async fn follow(edit: &mut Editor<'_>) -> SqlResult<()> {
         // Listing the users would load the whole database, which a new type needs not.
         if lends.unwrap_or(own.is_composite()) && (!edit.schema.has_made(id) || is_used(edit, own)) {
             refresh_users(edit, own).await?;
+            Followers::of_rows(edit, before, own)?.put(edit).await?;
             check_expressions(edit, own)?;
         }
     }

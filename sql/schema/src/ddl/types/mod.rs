@@ -6,6 +6,7 @@
 //! dependents   what keeps a type from being dropped, or goes with it
 //! sequences    those that the defaults of domains name
 //! texts        the walk over all SQL that tables, views and domains keep as text
+//! literals     settles those that a statement could not settle before it ran
 //! attributes   what reads an attribute that is renamed or dropped
 //! domain       CREATE and ALTER DOMAIN
 //! typed_table  tables whose columns are the attributes of a type
@@ -20,6 +21,7 @@ mod stored_rows;
 mod dependents;
 mod sequences;
 pub mod texts;
+pub mod literals;
 mod attributes;
 mod domain;
 mod typed_table;

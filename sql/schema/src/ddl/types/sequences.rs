@@ -14,11 +14,11 @@ use tables::{SessionCatalog, defaults};
 fn naming(catalog: &SessionCatalog, is_wanted: impl Fn(u32) -> bool) -> Vec<(u32, EnumDescriptor)> {
     let names_it = |ty: &EnumDescriptor| {
         let Some(own) = &ty.definition else { return false };
-        let in_default = own.columns.iter().flat_map(|value| defaults::sequences(catalog, value));
+        let in_default = own.columns.iter().flat_map(|value| defaults::relations(catalog, value));
         let in_checks = own
             .checks
             .iter()
-            .flat_map(|check| defaults::sequences_in(catalog, ty.schema_id, &check.check_sql));
+            .flat_map(|check| defaults::relations_in(catalog, ty.schema_id, &check.check_sql));
         in_default.chain(in_checks).any(&is_wanted)
     };
     let all = catalog.snapshot.enum_descriptors(catalog.database_id);
@@ -43,7 +43,7 @@ pub async fn release_sequence(
     for (id, mut domain) in users {
         let Some(own) = &mut domain.definition else { continue };
         for value in &mut own.columns {
-            if defaults::sequences(&edit.catalog, value).contains(&sequence) {
+            if defaults::relations(&edit.catalog, value).contains(&sequence) {
                 let user = format!("default value for type {}", shown(edit, TypeId(id)));
                 cascade(edit, &user, sequence, what, dependents)?;
                 value.default_sql = None;
@@ -51,7 +51,7 @@ pub async fn release_sequence(
         }
 
         for check in std::mem::take(&mut own.checks) {
-            if defaults::sequences_in(&edit.catalog, domain.schema_id, &check.check_sql).contains(&sequence) {
+            if defaults::relations_in(&edit.catalog, domain.schema_id, &check.check_sql).contains(&sequence) {
                 cascade(edit, &format!("constraint {}", check.name), sequence, what, dependents)?;
             } else {
                 own.checks.push(check);

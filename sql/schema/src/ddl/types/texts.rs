@@ -9,8 +9,10 @@ use datum::functions::string_any::quote_ident;
 use planner::PlanError;
 use planner::bind::index::{with_aliases, with_names};
 use planner::bind::kept::check_expression;
+use planner::bind::literals::Site;
 use planner::bind::views::check_query;
 use tables::error::SqlResult;
+use tables::snapshot::CatalogSnapshot;
 
 /// A part of a table or of a type.
 #[derive(Clone, PartialEq, Eq)]
@@ -29,6 +31,7 @@ pub enum Part {
 /// Where a text is kept.
 pub struct Place<'a> {
     pub part: Part,
+    pub site: Site<'a>,
     frame: Frame<'a>,
 }
 
@@ -40,8 +43,8 @@ enum Frame<'a> {
 }
 
 impl<'a> Place<'a> {
-    fn between(part: Part, before: &'a str, after: &'a str) -> Place<'a> {
-        Place { part, frame: Frame::Expression { before, after } }
+    fn between(part: Part, site: Site<'a>, before: &'a str, after: &'a str) -> Place<'a> {
+        Place { part, site, frame: Frame::Expression { before, after } }
     }
 
     pub fn holds_query(&self) -> bool {
@@ -66,8 +69,8 @@ impl<'a> Place<'a> {
 pub type Visit<'a> = &'a mut dyn FnMut(&mut String, Place<'_>) -> SqlResult<()>;
 
 /// Lets `visit` read and change each text of a table or a view.
-pub fn of_table(edit: &Editor<'_>, table: &mut TableDescriptor, visit: Visit<'_>) -> SqlResult<()> {
-    expressions_of(edit, table, visit)?;
+pub fn of_table(catalog: &CatalogSnapshot, table: &mut TableDescriptor, visit: Visit<'_>) -> SqlResult<()> {
+    expressions_of(catalog, table, visit)?;
     queries_of(table, visit)
 }
 
@@ -75,7 +78,7 @@ pub fn of_table(edit: &Editor<'_>, table: &mut TableDescriptor, visit: Visit<'_>
 pub fn queries_of(table: &mut TableDescriptor, visit: Visit<'_>) -> SqlResult<()> {
     let mut visit_query = |query: &mut ViewDefinition, part: Part| {
         let stored = query.clone();
-        visit(&mut query.sql, Place { part, frame: Frame::Query(&stored) })
+        visit(&mut query.sql, Place { part, site: Site::Query(&stored), frame: Frame::Query(&stored) })
     };
 
     if let Some(view) = table.view.as_deref_mut() {
@@ -90,29 +93,39 @@ pub fn queries_of(table: &mut TableDescriptor, visit: Visit<'_>) -> SqlResult<()
 }
 
 /// As `of_table`, for defaults, generated columns, checks, and the keys of partitions, indexes and statistics objects.
-pub fn expressions_of(edit: &Editor<'_>, table: &mut TableDescriptor, visit: Visit<'_>) -> SqlResult<()> {
+pub fn expressions_of(
+    catalog: &CatalogSnapshot,
+    table: &mut TableDescriptor,
+    visit: Visit<'_>,
+) -> SqlResult<()> {
     let stored = table.clone();
-    let schema = edit.snapshot().schema_name(table.schema_id).unwrap_or_default();
+    let schema = catalog.schema_name(table.schema_id).unwrap_or_default();
     let from = format!(") FROM {}.{}", quote_ident(&schema), quote_ident(&table.name));
-    let over_row = |part| Place::between(part, "SELECT (", &from);
+    let columns: Vec<_> = stored.columns.iter().filter(|column| !column.is_leaving()).cloned().collect();
+    let over_row = |part, ty| {
+        Place::between(part, Site::Row { table: &stored.name, columns: &columns, ty }, "SELECT (", &from)
+    };
 
-    for column in &mut table.columns {
+    for (column, old) in table.columns.iter_mut().zip(&stored.columns) {
         let (name, cast) = (column.name.clone(), format!(" AS {})", column.sql_type()));
         if let Some(sql) = &mut column.default_sql {
-            visit(sql, Place::between(Part::Default(name.clone()), "SELECT CAST(", &cast))?;
+            visit(
+                sql,
+                Place::between(Part::Default(name.clone()), Site::Default(old), "SELECT CAST(", &cast),
+            )?;
         }
         if let Some(sql) = &mut column.generated_sql {
-            visit(sql, over_row(Part::Column(name)))?;
+            visit(sql, over_row(Part::Column(name), Some(old.sql_type())))?;
         }
     }
     for check in &mut table.checks {
-        visit(&mut check.check_sql, over_row(Part::Check(check.name.clone())))?;
+        visit(&mut check.check_sql, over_row(Part::Check(check.name.clone()), None))?;
     }
 
     for (part, expression) in keys_of(table) {
         let named = with_names(&stored, expression);
         let mut sql = named.clone();
-        visit(&mut sql, over_row(part))?;
+        visit(&mut sql, over_row(part, None))?;
         if sql != named {
             expression.sql = with_aliases(&stored, &sql)?;
         }
@@ -146,15 +159,19 @@ pub fn of_domain(ty: &mut EnumDescriptor, visit: Visit<'_>) -> SqlResult<()> {
     let Some(definition) = &mut ty.definition else { return Ok(()) };
     let Some(value) = definition.columns.first_mut() else { return Ok(()) };
     let (name, base) = (value.name.clone(), value.sql_type().base());
+    let columns = [value.clone()];
 
     if let Some(sql) = &mut value.default_sql {
         let cast = format!(" AS {base})");
-        visit(sql, Place::between(Part::Default(name), "SELECT CAST(", &cast))?;
+        visit(sql, Place::between(Part::Default(name), Site::Default(&columns[0]), "SELECT CAST(", &cast))?;
     }
     let from = format!(") FROM (SELECT NULL::{base}) AS domain (value)");
     for check in &mut definition.checks {
         let part = Part::Check(check.name.clone());
-        visit(&mut check.check_sql, Place::between(part, "SELECT (", &from))?;
+        visit(
+            &mut check.check_sql,
+            Place::between(part, Site::Row { table: "", columns: &columns, ty: None }, "SELECT (", &from),
+        )?;
     }
     Ok(())
 }

@@ -6,9 +6,10 @@ use crate::ddl::storage_parameters::Holder;
 use crate::ddl::{schema, table};
 use crate::editor::Editor;
 use catalog::rights::{Need, Object};
-use catalog::view::{Literal, Source, ViewDefinition, ViewKind};
+use catalog::view::{Source, ViewDefinition, ViewKind};
 use catalog::{ColumnDescriptor, Feature, IndexDescriptor, TableDescriptor};
-use datum::{EvalContext, TypeId, text_format};
+use datum::TypeId;
+use planner::bind::literals::{Site, settled};
 use planner::bind::views::{Described, describe_view};
 use planner::parse::ddl::{ObjectName, TEMPORARY_SCHEMA};
 use planner::parse::stored::rename_relations;
@@ -62,34 +63,18 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateView) -> SqlResult<()>
 
 /// A query as it is stored, with what its names and literals mean now.
 pub fn definition_of(edit: &Editor<'_>, sql: &str, described: Described) -> SqlResult<ViewDefinition> {
-    let Described {
-        columns: _,
-        column_collations: _,
-        mut sources,
-        types,
-        literals,
-        mut row_shapes,
-        extensions,
-        collations,
-    } = described;
-    let sql = with_oids(edit, sql, &mut sources)?;
-    let literals =
-        literals.into_iter().map(|(ty, written)| settle(edit, ty, written)).collect::<SqlResult<_>>()?;
+    let Described { columns: _, column_collations: _, sources, types, row_shapes, extensions, collations } =
+        described;
+    let mut definition =
+        ViewDefinition { sources, types, row_shapes, extensions, collations, ..ViewDefinition::default() };
+    let sql = settled(&edit.catalog, &edit.session.eval, sql, Site::Query(&definition))?;
+    definition.sql = with_oids(edit, &sql, &mut definition.sources)?;
 
     // Without them a type keeps its attributes, as routers of 0.7 need.
     if !edit.snapshot().cluster_version.allows(Feature::ExpressionsOf0_8) {
-        row_shapes.clear();
+        definition.row_shapes.clear();
     }
-    Ok(ViewDefinition {
-        sql,
-        sources,
-        types,
-        literals,
-        row_shapes,
-        extensions,
-        collations,
-        ..ViewDefinition::default()
-    })
+    Ok(definition)
 }
 
 fn columns_of(create: &CreateView, query: &[Column]) -> SqlResult<Vec<ColumnDescriptor>> {
@@ -119,11 +104,6 @@ fn columns_of(create: &CreateView, query: &[Column]) -> SqlResult<Vec<ColumnDesc
         columns.push(ColumnDescriptor::of_type(id, &name, column.ty));
     }
     Ok(columns)
-}
-
-fn settle(edit: &Editor<'_>, ty: TypeId, written: String) -> SqlResult<Literal> {
-    let value = text_format::input(ty.plain(), &written, &edit.session.eval)?;
-    Ok(Literal { type_oid: ty.0, written, meant: text_format::output(&value, ty, &EvalContext::default()) })
 }
 
 /// Puts OIDs into the `regclass` literals, and adds their relations to the sources.

@@ -114,9 +114,11 @@ impl Step {
     }
 }
 
-/// A conversion has no catalog, so it also misses the relations that exist.
-fn without_catalog(error: SqlError, table: &TableDescriptor) -> SqlError {
-    if error.code() != SqlState::UNDEFINED_TABLE {
+/// A conversion has no catalog, so it misses the relations that `value` looks up by name, and cannot use a sequence.
+fn without_catalog(error: SqlError, value: &Scalar, table: &TableDescriptor) -> SqlError {
+    let mut uses_sequence = |part: &Scalar| matches!(part, Scalar::Call { function, .. } if matches!(function.name, "nextval" | "currval" | "setval"));
+    let lacks_session = error.code() == SqlState::FEATURE_NOT_SUPPORTED && value.any(&mut uses_sequence);
+    if error.code() != SqlState::UNDEFINED_TABLE && !lacks_session {
         return error;
     }
     let name = &table.name;
@@ -196,7 +198,7 @@ impl Conversion {
             let inputs: Vec<Datum> = step.inputs.iter().map(|id| by_id[*id].clone()).collect();
             for (id, value) in &step.assignments {
                 by_id[*id] = planner::eval(value, &inputs, &[], &[], &step.ctx)
-                    .map_err(|error| without_catalog(error.into(), new_table))?;
+                    .map_err(|error| without_catalog(error.into(), value, new_table))?;
                 if !step.allows_dimensions
                     && matches!(&by_id[*id], Datum::Array(array) if array.is_multidimensional())
                 {

@@ -1,0 +1,356 @@
+//! Settles the literals of SQL that descriptors keep as text, so that the text means the same in every session.
+//!
+//! A literal is *open* if a session has a say in its value: by its time zone, its styles, its clock or its search path. Only the
+//! binder knows the type of a literal, so the text is bound once with notes. Each open literal is then read, and written anew:
+//!
+//! ```text
+//! at >= '2025-01-01'      at >= '2024-12-31 15:00:00+00'::timestamp with time zone
+//! date '01/02/2024'       date '2024-02-01'
+//! 't'                     '16410'::regclass           the catalog shows the name of today
+//! nextval('s')            nextval('public.s'::regclass)    in a default, see `tables::defaults`
+//! ```
+//! Every release reads these forms alike, under any settings.
+
+use super::Binder;
+use crate::error::{PlanError, Result};
+use crate::parse::literals::{StringLiteral, quoted, replaced, string_literals, with_elements};
+use crate::parse::parse_expr;
+use crate::scalar::Scalar;
+use crate::view::CatalogView;
+use catalog::ColumnDescriptor;
+use catalog::view::ViewDefinition;
+use datum::context::{DateOrder, IntervalStyle};
+use datum::text_format::{input, output};
+use datum::{CastContext, Datum, DatumError, EvalContext, SqlType, TypeId};
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
+
+/// Moves both the day and the time of day.
+const CLOCK_SHIFT_MICROS: i64 = 50 * 3_600_000_000;
+
+/// Where a text stands, which gives its literals their types.
+#[derive(Clone, Copy)]
+pub enum Site<'a> {
+    Default(&'a ColumnDescriptor),
+    /// An expression over a row, and the type to which its value is assigned.
+    Row {
+        table: &'a str,
+        columns: &'a [ColumnDescriptor],
+        ty: Option<SqlType>,
+    },
+    /// What the names in the query of a view or of a row-security policy mean.
+    Query(&'a ViewDefinition),
+}
+
+/// A type that the binder has given a literal. One literal can get several, as the left side of BETWEEN does.
+#[derive(Clone, Copy)]
+pub(super) struct Typed {
+    pub ty: SqlType,
+    /// The text names the type.
+    is_explicit: bool,
+    is_open: bool,
+}
+
+#[derive(Default)]
+pub(super) struct Notes {
+    /// The position of each literal by the address of its text. The copy keeps that address from being used again.
+    positions: HashMap<usize, (usize, Arc<str>)>,
+    types: BTreeMap<usize, Vec<Typed>>,
+}
+
+impl Notes {
+    fn types_of(&mut self, text: &Arc<str>) -> Option<&mut Vec<Typed>> {
+        let (at, _) = self.positions.get(&text.as_ptr().addr())?;
+        Some(self.types.entry(*at).or_default())
+    }
+}
+
+impl Binder<'_> {
+    /// A string literal, which has no type yet.
+    pub(super) fn string_literal(&mut self, text: &str, at: usize) -> Scalar {
+        let text: Arc<str> = text.into();
+        if let Some(notes) = &mut self.literal_notes {
+            notes.positions.insert(text.as_ptr().addr(), (at, text.clone()));
+        }
+        Scalar::constant(Datum::Text(text), TypeId::UNKNOWN)
+    }
+
+    pub(super) fn note_literal(&mut self, text: &Arc<str>, ty: SqlType, is_explicit: bool) {
+        if let Some(types) = self.literal_notes.as_mut().and_then(|notes| notes.types_of(text)) {
+            types.push(Typed { ty, is_explicit, is_open: false });
+        }
+    }
+
+    /// A literal that is read when the statement runs.
+    pub(super) fn open_literal(&mut self, text: Arc<str>, ty: SqlType) -> Scalar {
+        let types = self.literal_notes.as_mut().and_then(|notes| notes.types_of(&text));
+        if let Some(typed) = types.and_then(|types| types.last_mut()) {
+            typed.is_open = true;
+        }
+        Scalar::CastViaText { arg: Box::new(Scalar::constant(Datum::Text(text), TypeId::UNKNOWN)), ty }
+    }
+
+    /// Whether a literal of a definition is written as `Settler` writes its value, or is wrong under all settings.
+    pub(super) fn is_settled_literal(&self, ty: TypeId, text: &str) -> bool {
+        if !self.is_stored && !self.views.binds_definition() {
+            return false;
+        }
+        let ctx = EvalContext { enums: self.view.enums(), ..EvalContext::default() };
+        match input(ty.plain(), text, &ctx) {
+            Ok(value) => output(&value, ty, &ctx) == text,
+            // A change of a type learns of the texts that it would break from the binder's refusal.
+            Err(error) => {
+                matches!(error, DatumError::InvalidEnumLabel { .. } | DatumError::MalformedRecord { .. })
+            }
+        }
+    }
+
+    fn bind_at(&mut self, sql: &str, site: Site<'_>) -> Result<()> {
+        let (table, columns, ty) = match site {
+            Site::Query(query) => return self.stored_query(query, sql),
+            Site::Default(column) => ("", &[][..], Some(column.sql_type())),
+            Site::Row { table, columns, ty } => (table, columns, ty),
+        };
+
+        let expr = parse_expr(sql)?;
+        let mut scope = self.scope_of_columns(table, columns);
+        self.admit_system_columns(&mut scope, &expr)?;
+        self.scopes.push(scope);
+        self.is_stored = true;
+
+        let bound = self.plain_expr(&expr, "stored expressions")?;
+        ty.map_or(Ok(()), |ty| self.coerce(bound, ty, CastContext::Assignment, 0).map(drop))
+    }
+}
+
+/// The types of the literals of a text, by their positions. Of a text that does not bind, those up to its fault.
+pub(super) fn typed_literals(
+    view: &dyn CatalogView,
+    sql: &str,
+    site: Site<'_>,
+) -> BTreeMap<usize, Vec<Typed>> {
+    let mut binder = Binder { literal_notes: Some(Notes::default()), ..Binder::new(view, Vec::new()) };
+    // Whoever stores or uses the text says what is wrong with it.
+    binder.bind_at(sql, site).ok();
+    binder.literal_notes.unwrap_or_default().types
+}
+
+/// Whether it is a literal that is read when the statement runs.
+pub(super) fn is_open(expr: &Scalar) -> bool {
+    matches!(expr, Scalar::CastViaText { arg, .. } if arg.as_const().is_some() && arg.ty().id == TypeId::UNKNOWN)
+}
+
+/// Whether `IntervalStyle` changes what a literal means: in the SQL standard a leading minus applies to all fields.
+pub(super) fn depends_on_interval_style(ty: SqlType, text: &str) -> bool {
+    let read = |interval_style| {
+        let value = input(ty, text, &EvalContext { interval_style, ..EvalContext::default() }).ok()?;
+        Some(output(&value, ty.id, &EvalContext::default()))
+    };
+    ty.id.innermost() == TypeId::INTERVAL
+        && text.contains('-')
+        && read(IntervalStyle::Postgres).zip(read(IntervalStyle::SqlStandard)).is_some_and(|(a, b)| a != b)
+}
+
+/// Which texts a `Settler` is given.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Origin {
+    /// Those that a statement brings.
+    Statement,
+    /// Those that a statement has just stored. Only names of objects are left to settle, which the statement may have made itself.
+    StatementEnd,
+    /// Those that an earlier release has stored. Nothing is refused, and what was a constant there keeps its value.
+    EarlierRelease,
+}
+
+/// See the module.
+pub struct Settler<'a> {
+    pub(super) view: &'a dyn CatalogView,
+    ctx: EvalContext,
+    origin: Origin,
+    /// Names that mean no object, with their reg* types. Their literals stay as they were written.
+    pub missing: Vec<(TypeId, String)>,
+}
+
+impl<'a> Settler<'a> {
+    /// Reads names by `view`, and all else by the settings and the time of `ctx`.
+    pub fn new(view: &'a dyn CatalogView, ctx: &EvalContext, origin: Origin) -> Settler<'a> {
+        Settler { view, ctx: EvalContext { session: None, ..ctx.clone() }, origin, missing: Vec::new() }
+    }
+
+    /// Writes the open literals of a text anew.
+    ///
+    /// # Errors
+    /// A literal is no value of its type, or names a schema that the role may not use.
+    pub fn settle(&mut self, sql: &mut String, site: Site<'_>) -> Result<()> {
+        let literals = string_literals(sql);
+        if literals.is_empty() {
+            return Ok(());
+        }
+        let types = typed_literals(self.view, sql, site);
+        // Binding has loaded the row types that the text uses.
+        self.ctx.enums = self.view.enums();
+
+        let mut edits = Vec::new();
+        for literal in literals {
+            let Some(types) = types.get(&literal.at) else { continue };
+            match self.settled(&literal, types, site) {
+                Ok(new) => edits.extend(new.map(|new| (literal.bytes, new))),
+                Err(_) if self.origin == Origin::EarlierRelease => {}
+                Err(error) => return Err(error.into()),
+            }
+        }
+        *sql = replaced(sql, edits);
+        Ok(())
+    }
+
+    /// What takes the place of a literal; `None`: it stays.
+    fn settled(
+        &mut self,
+        literal: &StringLiteral,
+        types: &[Typed],
+        site: Site<'_>,
+    ) -> Result<Option<String>, DatumError> {
+        let text = literal.text.as_str();
+        // The binder reads an interval of a table's definition in the default style, whatever the session's is.
+        let is_open = |typed: &&Typed| {
+            typed.is_open || self.origin == Origin::Statement && depends_on_interval_style(typed.ty, text)
+        };
+        let Some(typed) = types.iter().find(is_open).copied() else { return Ok(None) };
+        let ty = typed.ty.id;
+
+        if ty.innermost().is_reg() {
+            return self.settled_names(literal, ty, site);
+        }
+        if self.origin == Origin::StatementEnd {
+            return Ok(None);
+        }
+        if types.iter().any(|other| other.ty.id != ty) {
+            return self.settled_for_all(text, types);
+        }
+        let Some(value) = self.read(typed.ty, text, &self.ctx)? else { return Ok(None) };
+        if self.origin == Origin::EarlierRelease && self.follows_clock(typed.ty, text, &value) {
+            return Ok(read_at_each_use(literal, typed));
+        }
+
+        // With its type it keeps its value when a column gets another type. No column of a query can.
+        let needs_cast = !typed.is_explicit && ty.catalog_type().is_none() && !matches!(site, Site::Query(_));
+        let new = quoted(&output(&value, ty, &EvalContext::default()));
+        Ok(Some(if needs_cast { format!("{new}::{ty}") } else { new }))
+    }
+
+    /// `None`: it is a row with the name of an object in a field, which the catalog could not show by name again.
+    fn read(&self, ty: SqlType, text: &str, ctx: &EvalContext) -> Result<Option<Datum>, DatumError> {
+        use DatumError::{UndefinedFunction, UndefinedObject, UndefinedSchema, UndefinedTable};
+
+        // The modifier of an interval says what its numbers mean. Others are applied after the literal is read.
+        let ty = if ty.id.innermost() == TypeId::INTERVAL { ty } else { ty.id.plain() };
+        match input(ty, text, ctx) {
+            Ok(value) => Ok(Some(value)),
+            Err(UndefinedTable(_) | UndefinedObject(_) | UndefinedSchema(_) | UndefinedFunction(_)) => {
+                Ok(None)
+            }
+            // Only sessions with another order of fields could use it.
+            Err(error) if self.origin == Origin::EarlierRelease => {
+                [DateOrder::Dmy, DateOrder::Mdy, DateOrder::Ymd]
+                    .into_iter()
+                    .find_map(|date_order| input(ty, text, &EvalContext { date_order, ..ctx.clone() }).ok())
+                    .map(Some)
+                    .ok_or(error)
+            }
+            Err(error) => Err(error),
+        }
+    }
+
+    fn follows_clock(&self, ty: SqlType, text: &str, value: &Datum) -> bool {
+        let micros = self.ctx.transaction_micros + CLOCK_SHIFT_MICROS;
+        let later = EvalContext { transaction_micros: micros, statement_micros: micros, ..self.ctx.clone() };
+        let shown = |value: &Datum| output(value, ty.id, &self.ctx);
+        matches!(self.read(ty, text, &later), Ok(Some(moved)) if shown(&moved) != shown(value))
+    }
+
+    /// One text for several types of dates and times: the fullest of their values in the session's zone. The others ignore its rest.
+    fn settled_for_all(&self, text: &str, types: &[Typed]) -> Result<Option<String>, DatumError> {
+        if types.iter().any(|typed| typed.ty.id.category() != 'D') {
+            return Ok(None);
+        }
+        let iso = EvalContext { time_zone: self.ctx.time_zone.clone(), ..EvalContext::default() };
+        let mut texts = Vec::new();
+        for typed in types {
+            let Some(value) = self.read(typed.ty, text, &self.ctx)? else { return Ok(None) };
+            if self.origin == Origin::EarlierRelease && self.follows_clock(typed.ty, text, &value) {
+                return Ok(None);
+            }
+            texts.push(output(&value, typed.ty.id, &iso));
+        }
+        Ok(texts.iter().max_by_key(|text| text.len()).map(|text| quoted(text)))
+    }
+
+    /// A literal of a reg* type, or of an array of one. The catalog finds it again by the cast behind it.
+    fn settled_names(
+        &mut self,
+        literal: &StringLiteral,
+        ty: TypeId,
+        site: Site<'_>,
+    ) -> Result<Option<String>, DatumError> {
+        let with_cast = |text: &str| match literal.reg_type == Some(ty) {
+            true => quoted(text),
+            false => format!("{}::{ty}", quoted(text)),
+        };
+
+        if let (Site::Default(column), TypeId::REGCLASS) = (site, ty) {
+            if self.origin != Origin::Statement
+                && self.view.sequence_of_default(column, &literal.text).is_some()
+            {
+                return Ok(None);
+            }
+            if let Some(sequence) = self.view.qualify_sequence(&literal.text)? {
+                return Ok(Some(with_cast(&sequence)));
+            }
+        }
+
+        let (view, known, mut refusal) = (self.view, self.missing.len(), None);
+        let text = with_elements(ty, &literal.text, |ty, name| {
+            let kept = view.kept_name(ty, name).map_err(|error| refusal = Some(error)).ok()?;
+            self.missing.extend(kept.is_none().then(|| (ty, name.to_owned())));
+            kept
+        });
+        match refusal {
+            Some(error) => Err(error),
+            None => Ok((self.missing.len() == known).then(|| with_cast(&text))),
+        }
+    }
+}
+
+/// Earlier releases read `'now'` and `'today'` at each use, and programs rely on that. A cast from text says so in a dump too.
+fn read_at_each_use(literal: &StringLiteral, typed: Typed) -> Option<String> {
+    let (text, ty) = (quoted(&literal.text), typed.ty.id);
+    match (literal.has_cast, typed.is_explicit) {
+        (true, _) => Some(format!("{text}::text")),
+        (false, false) if ty.catalog_type().is_none() => Some(format!("{text}::text::{ty}")),
+        _ => None,
+    }
+}
+
+/// Requires that each name means an object of its reg* type.
+///
+/// # Errors
+/// Those of the type's input, such as 42P01.
+pub fn require_objects(view: &dyn CatalogView, names: &[(TypeId, String)]) -> Result<()> {
+    for (ty, name) in names {
+        if view.kept_name(*ty, name)?.is_none() {
+            // Without a session the input finds no name, and words the error.
+            input(ty.plain(), name, &EvalContext::default()).map_err(PlanError::from)?;
+        }
+    }
+    Ok(())
+}
+
+/// A text of a statement that makes no object which the text could name, with its literals settled.
+///
+/// # Errors
+/// As `Settler::settle` and `require_objects`.
+pub fn settled(view: &dyn CatalogView, ctx: &EvalContext, sql: &str, site: Site<'_>) -> Result<String> {
+    let (mut settler, mut sql) = (Settler::new(view, ctx, Origin::Statement), sql.to_owned());
+    settler.settle(&mut sql, site)?;
+    require_objects(view, &settler.missing).map(|()| sql)
+}
