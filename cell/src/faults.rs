@@ -21,6 +21,7 @@ pub struct Faults {
     tally_first_part: AtomicBool,
     forget_stored_locks: AtomicBool,
     hold_no_reads: AtomicBool,
+    keep_outdated_reserves: AtomicBool,
 }
 
 impl Faults {
@@ -147,6 +148,15 @@ impl Faults {
 
     pub(crate) fn propose_every_intent(&self) -> bool {
         self.propose_every_intent.load(Ordering::Relaxed)
+    }
+
+    /// A leaseholder hands out the values that it has stored ahead, although another has written the counter since.
+    pub fn set_keep_outdated_reserves(&self, on: bool) {
+        self.keep_outdated_reserves.store(on, Ordering::Relaxed);
+    }
+
+    pub(crate) fn keep_outdated_reserves(&self) -> bool {
+        self.keep_outdated_reserves.load(Ordering::Relaxed)
     }
 
     pub(crate) fn delete_below_presence(&self) -> bool {

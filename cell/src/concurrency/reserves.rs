@@ -30,9 +30,9 @@ pub struct Reserve {
 pub struct Reserves(Mutex<BTreeMap<Key, Reserve>>);
 
 impl Reserves {
-    /// The reserve of a key whose newest version lies at `newest`.
-    pub fn get(&self, key: &[u8], newest: Timestamp) -> Option<Reserve> {
-        self.0.lock().get(key).copied().filter(|reserve| reserve.version == newest)
+    /// The caller must compare its version with the newest one.
+    pub fn get(&self, key: &[u8]) -> Option<Reserve> {
+        self.0.lock().get(key).copied()
     }
 
     /// The reserve's version must have been applied.

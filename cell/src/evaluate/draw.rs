@@ -21,7 +21,10 @@ impl Evaluator<'_> {
     pub(super) fn draw(&mut self, index: usize, r: &Draw) -> Result<Reply, Stop> {
         let state = self.load(index, &r.key, NoKeyUpdate)?;
         let stored = state.value_before(&self.read_at(true), 0).map_err(|e| self.stop(e, NoKeyUpdate))?;
-        let reserve = state.newest().and_then(|(at, _)| self.input.reserves.get(&r.key, *at));
+        let is_newest = |reserve: &Reserve| state.newest().is_some_and(|(at, _)| *at == reserve.version);
+        let reserve = self.input.reserves.get(&r.key);
+        let reserve =
+            reserve.filter(|reserve| is_newest(reserve) || self.input.faults.keep_outdated_reserves());
         let exact = reserve.map(|reserve| encoded(reserve.last)).or(stored);
 
         match r.kind() {

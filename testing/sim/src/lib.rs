@@ -7,7 +7,7 @@
 //! streams    network of turmoil, with the product's streams           clock      virtual time with skews that jump
 //! member     a cell's process, with the product's control plane       boot       founds the cluster, makes the domiciles
 //! regions    another story: cells join and leave, domiciles change, a region dies
-//! load       what clients do and how it is judged: `client`, `ledger`, `past`, `family`, `orphans`, `mutex`, `sessions`
+//! load       what clients do and how it is judged: `client`, `ledger`, `past`, `family`, `orphans`, `mutex`, `counters`, `sessions`
 //! strain     wrong clocks, tasks that run late, disks that hang       recovery   how soon all answers afterwards
 //! lossy      answers that are lost on live connections                planted    faults that the simulator must find
 //! programs   a program for scans, and how clients read by it
@@ -39,6 +39,7 @@ pub mod family;
 pub mod orphans;
 pub mod two_phase;
 pub mod mutex;
+pub mod counters;
 pub mod sessions;
 pub mod load;
 pub mod idle;

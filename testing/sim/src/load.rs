@@ -3,6 +3,7 @@
 use crate::{
     client::{SimClient, cell_key},
     cluster::Cluster,
+    counters::{self, Counters},
     family::Family,
     ledger::{self, Ledger},
     mutex,
@@ -47,6 +48,8 @@ pub enum Work {
     Families,
     /// Rows that serve as mutexes under READ COMMITTED, and the ledger.
     Mutexes,
+    /// The counters of sequences, and the ledger.
+    Counters,
     /// Random statements that are cut off.
     Sessions(Mix),
 }
@@ -57,6 +60,7 @@ pub struct Load {
     work: Work,
     weakest: Isolation,
     pub orphans: Orphans,
+    counters: Counters,
     sessions: Sessions,
     bank: Bank,
     tokens: Tokens,
@@ -102,6 +106,7 @@ impl Load {
             work,
             weakest,
             orphans: Orphans::default(),
+            counters: Counters::default(),
             bank: Bank { tables: both("bank"), accounts: 6, initial: 50 },
             tokens: Tokens { tables: both("token"), count: 6 },
             lists: Lists { tables: all("list"), lists: 3 },
@@ -168,7 +173,10 @@ impl Load {
             _ if self.work == Work::Mutexes && turn < 28 => {
                 mutex::Mutex::draw(rng).step(client, rng, number.cast_unsigned(), &self.cluster.tally).await
             }
-            _ if self.work == Work::Mutexes && turn < 34 => {
+            _ if self.work == Work::Counters && turn < 28 => {
+                self.counters.step(client, rng, &self.cluster.tally).await
+            }
+            _ if matches!(self.work, Work::Mutexes | Work::Counters) && turn < 34 => {
                 self.administer(client, rng).await;
                 Ok(())
             }
@@ -252,6 +260,7 @@ impl Load {
             Work::Mixed => cell_key(table, rng.random_range(0..6) * far),
             Work::Families => Family::draw(rng).draw_key(rng),
             Work::Mutexes => mutex::Mutex::draw(rng).row(),
+            Work::Counters => counters::draw_key(rng),
             Work::Sessions(_) => Row::draw(rng).key(),
         };
         let stores = self.cluster.stores();

@@ -22,6 +22,7 @@ pub enum Planted {
     TrustLocks,
     ForgetStoredLocks,
     HoldNoReads,
+    KeepOutdatedReserves,
     /// A session drops a commit and tells its client that it was cancelled.
     CancelWithoutSettling,
     /// A cursor reads each page as the statement does that runs then.
@@ -51,6 +52,7 @@ impl Planted {
             Planted::TrustLocks => faults.set_trust_locks(true),
             Planted::ForgetStoredLocks => faults.set_forget_stored_locks(true),
             Planted::HoldNoReads => faults.set_hold_no_reads(true),
+            Planted::KeepOutdatedReserves => faults.set_keep_outdated_reserves(true),
             Planted::TrustNewVoters => faults.set_trust_new_voters(true),
             Planted::UnguardedClocks => cluster.clocks.leave_unguarded(),
             _ => {}

@@ -90,7 +90,7 @@ fn line(r: &Report, options: &Options) -> String {
                 r.coverage.counts
             )
         }
-        Work::Mixed | Work::Families | Work::Mutexes => workloads(r),
+        Work::Mixed | Work::Families | Work::Mutexes | Work::Counters => workloads(r),
     };
     format!("strain {:?}, recovered in {} ms, {done}", options.strain, r.coverage.recovery_ms_max)
 }
