@@ -11,7 +11,7 @@ use super::content::{self, Content};
 use super::keys::{PublicKey, SecretKey};
 use super::options::Options;
 use super::properties::{self, Properties, Property};
-use super::{corrupt, numbers, packets, session_key};
+use super::{corrupt, failed, numbers, packets, session_key};
 use crate::extensions::ciphers::Direction::{Decrypt, Encrypt};
 use crate::functions::args::{get, secure_bytes};
 use crate::{Datum, DatumError, EvalContext};
@@ -33,9 +33,21 @@ fn options_at(args: &[Datum], at: usize) -> Result<Options, DatumError> {
     Options::parse(args.get(at).and_then(Datum::as_str).unwrap_or_default())
 }
 
+fn has_empty_password(args: &[Datum]) -> bool {
+    args.get(1).and_then(Datum::as_str) == Some("")
+}
+
+fn empty_password() -> DatumError {
+    failed("Illegal argument to function")
+}
+
 /// `(text or bytes, password or public key [, options])`
 pub fn encrypt(ctx: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
     let options = options_at(args, 2)?;
+    if has_empty_password(args) {
+        return Err(empty_password());
+    }
+
     let mut out = Vec::new();
     let key = match get::<&Datum>(args, 1)? {
         Datum::Bytea(key) => session_key::put_by_key(&mut out, ctx, &options, &PublicKey::read(key)?)?,
@@ -128,7 +140,11 @@ fn decrypt(ctx: &EvalContext, args: &[Datum]) -> Result<(Content, Options), Datu
         ),
         _ => (options_at(args, 2)?, Secret::Password(get(args, 1)?)),
     };
-    Ok((read(ctx, get(args, 0)?, &secret, &options)?, options))
+    match read(ctx, get(args, 0)?, &secret, &options) {
+        // What release 0.8 has encrypted under the empty password still opens.
+        Err(error) if has_empty_password(args) && !error.is_of_budget() => Err(empty_password()),
+        content => Ok((content?, options)),
+    }
 }
 
 pub fn decrypt_bytes(ctx: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
