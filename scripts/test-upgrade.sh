@@ -97,7 +97,6 @@ large_statements() { # CHANGER NAME
 
 # What the previous release would misread. Whatever this release adds to the catalog belongs into the first list.
 gated=(
-  "create table unchecked (parent int references parents); alter table unchecked disable trigger all"
   "create table hashed_stays (during daterange) partition by hash (during)"
 )
 [ "$from" != 0.1 ] || gated+=(

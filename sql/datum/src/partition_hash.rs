@@ -3,6 +3,7 @@
 //!
 //! Source: Bob Jenkins, lookup3 (2006), with PostgreSQL's start values, as a little-endian machine computes it.
 
+use crate::range_types::{Cut, Piece};
 use crate::{Datum, DatumError, TypeId};
 use core::net::IpAddr;
 
@@ -26,8 +27,9 @@ pub fn is_hashable(ty: TypeId) -> bool {
         T::MACADDR,
         T::MACADDR8,
     ];
-    let plain = ty.element().unwrap_or(ty);
-    ty.element() != Some(T::BPCHAR) && numbers.iter().chain(&strings).chain(&others).any(|own| *own == plain)
+    let plain = ty.innermost();
+    (plain != T::BPCHAR || ty == plain)
+        && numbers.iter().chain(&strings).chain(&others).any(|own| *own == plain)
 }
 
 /// The hash of a row's keys, each with its type.
@@ -73,11 +75,45 @@ fn of_value(ty: TypeId, value: &Datum) -> Result<u64, DatumError> {
         Datum::Array(array) => array.values.iter().try_fold(1u64, |all, element| {
             of_value(array.element, element).map(|hash| all.wrapping_mul(31).wrapping_add(hash))
         })?,
+        Datum::Range(range) if range.is_multirange() => {
+            range.pieces().iter().try_fold(1u64, |all, piece| {
+                of_piece(range.kind().subtype, Some(piece))
+                    .map(|hash| all.wrapping_mul(31).wrapping_add(hash))
+            })?
+        }
+        Datum::Range(range) => of_piece(range.kind().subtype, range.pieces().first())?,
         other => {
             let what = format!("type {} has no hash for partitions", other.natural_type());
             return Err(DatumError::InvalidParameterValue(what));
         }
     })
+}
+
+/// Mixes the hashes of the bounds into that of PostgreSQL's flags for them. `None` is the empty range.
+fn of_piece(subtype: TypeId, piece: Option<&Piece>) -> Result<u64, DatumError> {
+    const EMPTY: i64 = 1;
+    const LOWER_INCLUSIVE: i64 = 2;
+    const UPPER_INCLUSIVE: i64 = 4;
+    const NO_LOWER: i64 = 8;
+    const NO_UPPER: i64 = 16;
+
+    let rotated = |hash: u64| {
+        u64::from(((hash >> 32) as u32).rotate_left(1)) << 32 | u64::from((hash as u32).rotate_left(1))
+    };
+    let Some(Piece { lower, upper }) = piece else { return Ok(rotated(of_integer(EMPTY))) };
+
+    let lower_flag = match lower {
+        Cut::Below(_) => LOWER_INCLUSIVE,
+        Cut::Above(_) => 0,
+        Cut::Start | Cut::End => NO_LOWER,
+    };
+    let upper_flag = match upper {
+        Cut::Above(_) => UPPER_INCLUSIVE,
+        Cut::Below(_) => 0,
+        Cut::Start | Cut::End => NO_UPPER,
+    };
+    let of_bound = |cut: &Cut| cut.value().map_or(Ok(0), |value| of_value(subtype, value));
+    Ok(rotated(of_integer(lower_flag | upper_flag) ^ of_bound(lower)?) ^ of_bound(upper)?)
 }
 
 /// Equal integers of all widths have the same hash.

@@ -134,6 +134,9 @@ fn partitioning(edit: &Editor<'_>, table: &TableDescriptor, by: &PartitionBy) ->
             return Err(SqlError::unsupported(format!("PARTITION BY HASH of type {ty} is not supported"))
                 .with_hint("Partition by LIST, or hash an expression of a built-in type."));
         }
+        if by.strategy == Strategy::Hash && ty.holds_range_values() {
+            edit.snapshot().cluster_version.require(Feature::Of0_9("PARTITION BY HASH of a range type"))?;
+        }
     }
     Ok(Partitioning { strategy: by.strategy as i32, keys, members: Vec::new(), sort_keys })
 }
