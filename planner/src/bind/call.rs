@@ -125,7 +125,7 @@ impl Binder<'_> {
         match choose_overload(&overloads, &actual, variadic) {
             Ok((i, signature)) => {
                 let function = functions[i];
-                let spread = variadic && function.variadic;
+                let mut spread = variadic && function.variadic;
                 if spread && signature.args.last().is_none_or(|t| t.element().is_none()) {
                     let what = "VARIADIC argument must be an array".to_string();
                     return error(
@@ -141,6 +141,7 @@ impl Binder<'_> {
                     .collect::<Result<Vec<_>>>()?;
                 super::reg_names::for_function(name, &mut args);
                 self.check_hashed_table(name, &args)?;
+                self.pack_hashed_keys(name, &mut args, &actual, &mut spread);
                 let ty = signature.result.plain();
                 if function.args.first() == Some(&TypeId::ANYENUM) {
                     return self.enum_call(function, args, ty);

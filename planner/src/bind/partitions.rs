@@ -14,7 +14,8 @@ use crate::view::{CatalogView, Relation};
 use catalog::TableDescriptor;
 use catalog::index::IndexExpression;
 use datum::functions::partitions::SATISFIES_HASH;
-use datum::{CastContext, Datum, DatumError, EvalContext, SqlType};
+use datum::record::RowType;
+use datum::{CastContext, Datum, DatumError, EvalContext, SqlType, TypeId};
 use std::sync::Arc;
 
 const BOUND: &str = "partition bound";
@@ -48,6 +49,33 @@ impl Binder<'_> {
             );
         }
         Ok(())
+    }
+
+    /// Gives a call of that function its keys as one row, which knows their types even where they are NULL. `written`: the types
+    /// of the arguments as written. With `spread`, the one key is an array of them, and the field is called `variadic`.
+    pub(super) fn pack_hashed_keys(
+        &self,
+        function: &str,
+        args: &mut Vec<Scalar>,
+        written: &[TypeId],
+        spread: &mut bool,
+    ) {
+        const FIRST_KEY: usize = 3;
+
+        if function != SATISFIES_HASH || self.is_stored || args.len() <= FIRST_KEY {
+            return;
+        }
+        let fields = args.split_off(FIRST_KEY);
+        let type_of = |(key, written): (&Scalar, &TypeId)| match key.as_const() {
+            Some(Datum::Null) => written.plain(),
+            _ => key.ty(),
+        };
+        let types = fields.iter().zip(&written[FIRST_KEY..]).map(type_of).collect();
+        let row_type = match std::mem::take(spread) {
+            true => RowType::anonymous(Arc::from([Arc::<str>::from("variadic")]), types),
+            false => RowType::unnamed(types),
+        };
+        args.push(Scalar::WholeRow { row_type: Arc::new(row_type), fields, witness: None });
     }
 
     pub(crate) fn uses_tree(&mut self, tree: &Tree) {

@@ -10,6 +10,7 @@ use catalog::{IndexColumn, TableDescriptor};
 use datum::functions::partitions::SATISFIES_HASH;
 use datum::operator_class::OperatorClass;
 use datum::{Datum, DatumError, EvalContext, TypeId, partition_hash};
+use planner::bind::resolve::is_binary_coercible;
 use planner::bind::{Style, index::shown, index::shown_key};
 use planner::partitions::sql::{Printer, Reader};
 use tables::SessionCatalog;
@@ -169,6 +170,20 @@ fn tree(catalog: &SessionCatalog, oid: u32) -> Vec<Datum> {
     rows
 }
 
+/// The keys of a call, with their types if the binder has packed them into a row. In a stored check it has not.
+fn given_keys(args: &[Datum]) -> Vec<(Option<TypeId>, &Datum)> {
+    let row = match args {
+        [Datum::Record(row)] if row.type_id() == TypeId::RECORD => row,
+        _ => return args.iter().map(|key| (None, key)).collect(),
+    };
+    match (row.names(), &row[..]) {
+        (Some([name]), [Datum::Array(array)]) if &**name == "variadic" => {
+            array.values.iter().map(|key| (Some(array.element), key)).collect()
+        }
+        _ => row.iter().enumerate().map(|(at, key)| (Some(row.field_type(at).id), key)).collect(),
+    }
+}
+
 fn satisfies_hash(catalog: &SessionCatalog, oid: u32, args: &[Datum]) -> Result<Datum, DatumError> {
     let invalid = DatumError::InvalidParameterValue;
     let table = catalog
@@ -183,26 +198,34 @@ fn satisfies_hash(catalog: &SessionCatalog, oid: u32, args: &[Datum]) -> Result<
         return Err(invalid(format!("\"{}\" is not a hash partitioned table", table.name)));
     }
 
-    let types = table.partition_key_types();
+    let (types, keys) = (table.partition_key_types(), given_keys(keys));
     if types.len() != keys.len() {
         let (own, given) = (types.len(), keys.len());
         return Err(invalid(format!(
             "number of partitioning columns ({own}) does not match number of partition keys provided ({given})"
         )));
     }
-    for (number, (ty, key)) in (1..).zip(types.iter().zip(keys)) {
-        let given = key.natural_type();
-        if !key.is_null() && given != *ty && (given.category(), ty.category()) != ('S', 'S') {
+    for (number, (ty, (declared, key))) in (1..).zip(types.iter().zip(&keys)) {
+        let given = declared.unwrap_or_else(|| key.natural_type());
+        let fits = match declared {
+            Some(_) => {
+                is_binary_coercible(given, *ty)
+                    || *ty == TypeId::BPCHAR && is_binary_coercible(given, TypeId::TEXT)
+            }
+            None => key.is_null() || given == *ty || (given.category(), ty.category()) == ('S', 'S'),
+        };
+        if !fits {
             return Err(invalid(format!(
                 "column {number} of the partition key has type {ty}, but supplied value is of type {given}"
             )));
         }
     }
 
-    let compared = keys.iter().enumerate().map(|(at, key)| match table.partition_order(at) {
-        Some(order) => order.for_hash().key(key),
-        None => Ok(key.clone()),
-    });
+    let compared =
+        keys.iter().map(|(_, key)| *key).enumerate().map(|(at, key)| match table.partition_order(at) {
+            Some(order) => order.for_hash().key(key),
+            None => Ok(key.clone()),
+        });
     let compared = compared.collect::<Result<Vec<_>, _>>()?;
     let hash = partition_hash::of_keys(types.into_iter().zip(&compared))?;
     Ok(Datum::Bool(hash % u64::from(modulus.unsigned_abs()) == u64::from(remainder.unsigned_abs())))
