@@ -31,6 +31,27 @@ impl Parser<'_> {
     pub fn restricted_expr(&mut self) -> Result<Expr> {
         self.nested(|p| p.expr_above(RANGE))
     }
+    /// The default of a column: as `restricted_expr`, with comparisons and IS DISTINCT FROM. Constraints may follow it.
+    pub fn default_expr(&mut self) -> Result<Expr> {
+        let left = self.restricted_comparison()?;
+        let (at, negated) = (self.at(), self.are(&["is", "not"]));
+        if !self.eat_all(&["is", "distinct", "from"]) && !self.eat_all(&["is", "not", "distinct", "from"]) {
+            return Ok(left);
+        }
+        let right = Box::new(self.restricted_comparison()?);
+        Ok(Expr::new(at, ExprKind::IsDistinct { left: Box::new(left), right, negated }))
+    }
+
+    fn restricted_comparison(&mut self) -> Result<Expr> {
+        let left = Box::new(self.restricted_expr()?);
+        let at = self.at();
+        let Some(op) = ["<", ">", "=", "<=", ">=", "<>"].into_iter().find(|op| self.eat_op(op)) else {
+            return Ok(*left);
+        };
+        let right = Box::new(self.restricted_expr()?);
+        Ok(Expr::new(at, ExprKind::Binary { op: OperatorName::plain(op), left, right }))
+    }
+
     pub fn expr_list(&mut self) -> Result<Vec<Expr>> {
         self.comma_list(Self::expr)
     }

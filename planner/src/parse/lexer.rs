@@ -140,9 +140,10 @@ impl Lexer<'_> {
                 self.pos += 1;
                 Ok(Tok::String(self.quoted_string(at, true)?))
             }
+            // `N'a'` is `bpchar 'a'`. The string is the next token.
             b'n' | b'N' if self.peek(1) == b'\'' => {
                 self.pos += 1;
-                Ok(Tok::String(self.quoted_string(at, false)?))
+                Ok(Tok::Ident { name: "bpchar".into(), quoted: false })
             }
             b'b' | b'B' | b'x' | b'X' if self.peek(1) == b'\'' => {
                 self.pos += 1;

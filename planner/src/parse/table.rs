@@ -350,7 +350,7 @@ impl Parser<'_> {
                 }
             } else if self.eat("default") {
                 let start = self.start();
-                self.restricted_expr()?;
+                self.default_expr()?;
                 if column.default_sql.is_some() || column.serial {
                     return Err(PlanError::new(PlanErrorKind::SyntaxError(format!(
                         "multiple default values specified for column \"{name}\""
