@@ -75,7 +75,7 @@ impl Binder<'_> {
     }
 
     /// The name without its schema, which must be pg_catalog or that of the function's extension.
-    pub(super) fn function_name(&self, call: &Call, at: usize) -> Result<String> {
+    pub(super) fn function_name(&mut self, call: &Call, at: usize) -> Result<String> {
         match call.name.as_slice() {
             [name] if self.names_extension(None, name, at)? => Ok(name.clone()),
             [schema, name] if self.names_extension(Some(schema), name, at)? => Ok(name.clone()),
@@ -86,8 +86,9 @@ impl Binder<'_> {
                 error(PlanErrorKind::InvalidSchemaName(schema.clone()), at)
             }
             parts => {
-                let what = format!("function {}() does not exist", parts.join("."));
-                error(PlanErrorKind::UndefinedFunction(what), at)
+                let type_of = |arg: &Argument| self.expr(&arg.expr).map(|arg| arg.ty().id);
+                let actual = call.args.iter().map(type_of).collect::<Result<Vec<_>>>()?;
+                Err(no_function(&parts.join("."), &actual, false, at))
             }
         }
     }

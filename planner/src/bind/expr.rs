@@ -426,11 +426,13 @@ impl Binder<'_> {
         let mut parts = Vec::new();
         if let Some(common) = common_type(&types).filter(|ty| fixed.len() > 1 && *ty != TypeId::RECORD) {
             let (operator, s) = self.find_operator(&name, Some(arg.ty().id), common, at)?;
-            let common = if common == TypeId::VARCHAR { s.args[1] } else { common };
             let arg = self.coerce(arg.clone(), s.args[0].plain(), CastContext::Implicit, expr.at)?;
             let mut list = Vec::with_capacity(fixed.len());
             for (item, at) in fixed.drain(..) {
-                let item = self.coerce(item, common.plain(), CastContext::Implicit, at)?;
+                // Only a parameter shows that it is a varchar on its way to text.
+                let is_hidden = common == TypeId::VARCHAR && !matches!(item, Scalar::Param { .. });
+                let ty = if is_hidden { s.args[1] } else { common };
+                let item = self.coerce(item, ty.plain(), CastContext::Implicit, at)?;
                 list.push(self.coerce(item, s.args[1].plain(), CastContext::Implicit, at)?);
             }
             parts.push(

@@ -131,7 +131,7 @@ pub fn define(
         settled(view, ctx, &written.sql, Site::Row { table: &table.name, columns: &columns, ty: None })?;
 
     let name = match super::query::column_name(&written.expr) {
-        (name, 1..) if !matches!(written.expr.kind, ExprKind::Bool(_)) => name,
+        (name, 1..) => name,
         _ => "expr".to_owned(),
     };
     let mut expression =

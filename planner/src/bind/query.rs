@@ -323,7 +323,7 @@ impl Binder<'_> {
                     if !untyped || !matches!(expr, Scalar::Const { .. } | Scalar::Param { .. }) {
                         expr = self.settle(expr, at)?;
                     }
-                    let name = item.alias.clone().unwrap_or_else(|| column_name(&item.expr).0);
+                    let name = item.alias.clone().unwrap_or_else(|| self.name_of_target(&item.expr));
                     out.push(Target { expr, name, at, group: None });
                 }
             }
@@ -333,6 +333,14 @@ impl Binder<'_> {
             return error(PlanErrorKind::ProgramLimitExceeded(what), 0);
         }
         Ok(out)
+    }
+
+    /// Up to release 0.8 TRUE and FALSE were called `bool`. The queries of views may read them by that name, and so keep it.
+    fn name_of_target(&self, e: &Expr) -> String {
+        match e.kind {
+            ExprKind::Bool(_) if self.views.binds_definition() => "bool".to_owned(),
+            _ => column_name(e).0,
+        }
     }
 
     /// FOR UPDATE and its weaker forms: locks the rows of this query's tables.
@@ -494,7 +502,6 @@ pub(super) fn column_name(e: &Expr) -> (String, u8) {
         ExprKind::Exists(_) => strong("exists"),
         ExprKind::Grouping(_) => strong("grouping"),
         ExprKind::ValueFunction { name, .. } => strong(name),
-        ExprKind::Bool(_) => ("bool".into(), 1),
         ExprKind::ScalarQuery(q) => match &q.body {
             SetExpr::Select(s) => match s.items.as_slice() {
                 [item] => item.alias.clone().map_or_else(|| column_name(&item.expr), |a| (a, 2)),

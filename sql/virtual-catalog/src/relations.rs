@@ -165,6 +165,9 @@ fn shown_expression(catalog: &SessionCatalog, column: &ColumnDescriptor) -> Opti
 pub fn pg_attribute(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     super::user_types::pg_attribute(rows, catalog);
     for d in definition::all() {
+        if d.kind == b'r' {
+            system_attributes(rows, d.table.oid, None, |_| false);
+        }
         for (i, (name, ty)) in d.table.columns.iter().enumerate() {
             let (relation, not_null) = (d.table.oid, d.not_null[i]);
             attribute(
@@ -194,7 +197,13 @@ pub fn pg_attribute(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             };
             attribute(rows, &a, c.sql_type());
         }
-        granted_tableoid(rows, catalog, id, t);
+        if !t.is_plain_view() {
+            let access_list =
+                print::column_access_list(&catalog.snapshot, t, planner::partitions::TABLEOID_ID);
+            system_attributes(rows, id, access_list, |name| {
+                t.visible_columns().any(|column| column.name == name)
+            });
+        }
         for index in shown_indexes(t) {
             for (i, id) in index_columns(index).enumerate() {
                 let key = index.columns.get(i).map(catalog::IndexColumn::declared);
@@ -219,6 +228,7 @@ pub fn pg_attribute(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
         }
     }
     for (id, _) in catalog.sequences() {
+        system_attributes(rows, id, None, |_| false);
         for (i, (name, ty)) in planner::view::VirtualTable::SEQUENCE_COLUMNS.into_iter().enumerate() {
             let a = Attribute {
                 relation: id,
@@ -232,21 +242,33 @@ pub fn pg_attribute(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     }
 }
 
-/// System columns have no rows, but a grant on `tableoid` needs one to show, and to get into a dump.
-fn granted_tableoid(rows: &mut Rows<'_>, catalog: &SessionCatalog, relation: u32, table: &TableDescriptor) {
-    const NUMBER: i16 = -6;
+/// Lists those for which `is_hidden` is false. A grant on `tableoid` shows in `access_list`.
+fn system_attributes(
+    rows: &mut Rows<'_>,
+    relation: u32,
+    access_list: Option<Datum>,
+    is_hidden: impl Fn(&str) -> bool,
+) {
+    const COLUMNS: [(&str, T); 6] = [
+        ("tableoid", T::OID),
+        ("cmax", T::CID),
+        ("xmax", T::XID),
+        ("cmin", T::CID),
+        ("xmin", T::XID),
+        ("ctid", T::TID),
+    ];
 
-    let access_list = print::column_access_list(&catalog.snapshot, table, planner::partitions::TABLEOID_ID);
-    if access_list.is_some() {
+    for (number, (name, ty)) in (-6i16..).zip(COLUMNS).filter(|(_, (name, _))| !is_hidden(name)) {
         let a = Attribute {
             relation,
-            name: "tableoid",
-            number: NUMBER,
+            name,
+            number,
             not_null: true,
-            access_list,
+            access_list: access_list.clone().filter(|_| name == "tableoid"),
+            storage: ColumnStorage { statistics_target: Some(0), ..Default::default() },
             ..Attribute::default()
         };
-        attribute(rows, &a, T::OID.plain());
+        attribute(rows, &a, ty.plain());
     }
 }
 
