@@ -112,9 +112,19 @@ impl Binder<'_> {
             return Ok((left, right));
         }
         let (left, right) = (self.align_row(left, r, at)?, self.align_row(right, l, at)?);
-        let (Some(l), Some(r)) = (self.row_type(&left), self.row_type(&right)) else {
-            return Ok((left, right));
-        };
+        self.check_similar(&left, &right)?;
+        Ok((left, right))
+    }
+
+    /// A ROW that was cast to `record` compares as one value, in which NULL equals NULL. Its literals have no partners, and are text.
+    pub(super) fn as_record(&mut self, row: Scalar, at: usize) -> Result<Scalar> {
+        let Scalar::Row(fields) = row else { return Ok(row) };
+        fields.into_iter().map(|field| self.settle(field, at)).collect::<Result<_>>().map(Scalar::Row)
+    }
+
+    /// Checks that two row values have fields of the same types, as far as these are known.
+    pub(super) fn check_similar(&self, left: &Scalar, right: &Scalar) -> Result<()> {
+        let (Some(l), Some(r)) = (self.row_type(left), self.row_type(right)) else { return Ok(()) };
 
         let differing = l.types.iter().zip(&r.types).enumerate().find(|(_, (l, r))| l.id != r.id);
         let what = match differing {
@@ -126,7 +136,7 @@ impl Binder<'_> {
                     index + 1
                 )
             }
-            None if l.types.len() == r.types.len() => return Ok((left, right)),
+            None if l.types.len() == r.types.len() => return Ok(()),
             None => "cannot compare record types with different numbers of columns".to_owned(),
         };
         error(PlanErrorKind::DatatypeMismatch(what), 0)

@@ -318,14 +318,14 @@ impl Binder<'_> {
 
     fn binary(&mut self, op: &OperatorName, left: &Expr, right: &Expr, at: usize) -> Result<Scalar> {
         let l = self.expr(left)?;
-        self.binary_with(op, (l, left.at), right, at)
+        self.binary_with(op, (l, left), right, at)
     }
 
     /// As `binary`, with a left operand that is already bound.
     fn binary_with(
         &mut self,
         op: &OperatorName,
-        (l, left_at): (Scalar, usize),
+        (l, left): (Scalar, &Expr),
         right: &Expr,
         at: usize,
     ) -> Result<Scalar> {
@@ -338,6 +338,14 @@ impl Binder<'_> {
         }
 
         let r = self.expr(right)?;
+        let is_cast_row = |value: &Scalar, written: &Expr| {
+            matches!((value, &written.kind), (Scalar::Row(_), ExprKind::Cast { .. }))
+        };
+        if (is_cast_row(&l, left) || is_cast_row(&r, right)) && l.ty().id == r.ty().id {
+            let (l, r) = (self.as_record(l, left.at)?, self.as_record(r, right.at)?);
+            self.check_similar(&l, &r)?;
+            return self.operator_between(op, Some(l), r, at, [left.at, right.at]);
+        }
         if let Some((ls, rs)) = compared_fields(&l, &r).filter(|_| !compares_images(op, &l, &r)) {
             let are_values = l.ty().id.is_composite() && r.ty().id.is_composite();
             return match self.compare_rows(op, ls, rs, at) {
@@ -346,7 +354,7 @@ impl Binder<'_> {
                 compared => compared,
             };
         }
-        self.operator_between(op, Some(l), r, at, [left_at, right.at])
+        self.operator_between(op, Some(l), r, at, [left.at, right.at])
     }
     fn distinct(&mut self, l: Scalar, r: Scalar, negated: bool, at: usize) -> Result<Scalar> {
         let (l, r) = self.align_rows(l, r, at)?;
@@ -565,7 +573,7 @@ impl Binder<'_> {
         for (condition, _) in whens {
             conditions.push(match operand.zip(value.clone()) {
                 Some((o, Scalar::Param { .. })) => self.binary(&equal, o, condition, condition.at)?,
-                Some((o, value)) => self.binary_with(&equal, (value, o.at), condition, condition.at)?,
+                Some((o, value)) => self.binary_with(&equal, (value, o), condition, condition.at)?,
                 None => {
                     let c = self.expr(condition)?;
                     self.coerce_bool(c, "CASE/WHEN", condition.location())?
