@@ -213,7 +213,11 @@ impl Binder<'_> {
                     self.select(s, &q)
                 }
                 SetExpr::Values(rows) => self.values(rows),
-                SetExpr::Query(q) => self.query(q),
+                SetExpr::Query(q) => {
+                    // In a view they stay text, as release 0.8 reads them.
+                    self.untyped = matches!(q.body, SetExpr::Select(_)) && !self.views.binds_definition();
+                    self.query(q)
+                }
                 SetExpr::SetOp { .. } | SetExpr::Write(_) => Err(PlanError::internal("set operation")),
             };
         };

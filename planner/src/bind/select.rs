@@ -12,6 +12,7 @@ use crate::plan::{
     AggregateCall, Column, ProjectItem, Rel, RelKind, SetCall, SortKey, WindowCall, WindowRel,
 };
 use crate::scalar::Scalar;
+use datum::TypeId;
 use std::collections::HashSet;
 
 /// The id of its column, the call, PARTITION BY and ORDER BY.
@@ -66,6 +67,14 @@ impl Clauses {
         self.order.iter_mut().map(|item| (&mut item.key.expr, item.at)).chain(unplaced.map(|e| (e, 0)))
     }
 
+    /// Takes out the targets that still have no type, each with its position.
+    fn take_untyped(&mut self) -> Vec<(usize, Scalar)> {
+        let untyped = self.targets.iter_mut().enumerate().filter(|(_, t)| t.expr.ty().id == TypeId::UNKNOWN);
+        untyped
+            .map(|(position, t)| (position, std::mem::replace(&mut t.expr, Scalar::null(TypeId::TEXT))))
+            .collect()
+    }
+
     /// Replaces the placeholders by the columns that `rel` now has for them.
     fn fill_placeholders(&mut self, rel: &mut Rel) {
         let mut fill = |e: &mut Scalar| {
@@ -93,9 +102,8 @@ impl Binder<'_> {
             }
         }
 
-        // Only a bare projection can still be given types.
-        let bare = s.distinct.is_none() && q.order_by.is_empty() && q.limit.is_none() && q.offset.is_none();
-        let untyped = std::mem::take(&mut self.untyped) && bare && s.group_by.is_empty();
+        // DISTINCT compares all targets, and so makes them text.
+        let untyped = std::mem::take(&mut self.untyped) && !matches!(s.distinct, Some(Distinct::All));
         let is_cursor = std::mem::take(&mut self.is_cursor_next);
         let (rel, scope) = self.table_list(&s.from)?;
         self.scopes.push(scope);
@@ -129,6 +137,9 @@ impl Binder<'_> {
         rel = add_sets(rel, std::mem::take(&mut clauses.set_calls));
         clauses.fill_placeholders(&mut rel);
 
+        let is_bare =
+            s.distinct.is_none() && q.order_by.is_empty() && q.limit.is_none() && q.offset.is_none();
+        let literals = if is_bare { Vec::new() } else { clauses.take_untyped() };
         known.extend(rel.columns.iter().cloned());
         let (mut rel, output) = self.project_targets(rel, s, &clauses, &known)?;
         if let Some(first) = q.locks.first() {
@@ -138,7 +149,21 @@ impl Binder<'_> {
 
         rel = self.distinct_and_sort(rel, s, &output)?;
         rel = self.limit(rel, q, output.order)?;
-        Ok(first_columns(rel, clauses.targets.len()))
+        Ok(self.put_untyped(first_columns(rel, clauses.targets.len()), literals))
+    }
+
+    /// Puts what `take_untyped` took into a projection on top, where `give_types` finds it.
+    fn put_untyped(&mut self, rel: Rel, literals: Vec<(usize, Scalar)>) -> Rel {
+        if literals.is_empty() {
+            return rel;
+        }
+        let mut columns = rel.columns.clone();
+        let mut exprs: Vec<Scalar> = columns.iter().map(|c| Scalar::column(c.id, c.ty)).collect();
+        for (position, literal) in literals {
+            (columns[position].id, columns[position].ty) = (self.fresh(), literal.ty());
+            exprs[position] = literal;
+        }
+        Rel::new(RelKind::Project { input: Box::new(rel), exprs }, columns)
     }
 
     /// Binds the expressions of all clauses behind WHERE, over the columns of FROM.
@@ -155,7 +180,7 @@ impl Binder<'_> {
 
         let mut order = Vec::new();
         for o in &q.order_by {
-            let (expr, target) = self.key(&o.expr, &targets, "ORDER BY")?;
+            let (expr, target) = self.key(&o.expr, &mut targets, "ORDER BY")?;
             self.check_sortable(&expr, o.expr.at)?;
             order.push(OrderItem { key: sort_key(expr, o), target, at: o.expr.at });
         }
@@ -164,7 +189,7 @@ impl Binder<'_> {
         match &s.distinct {
             Some(Distinct::On(list)) => {
                 for e in list {
-                    let (expr, target) = self.key(e, &targets, "DISTINCT ON")?;
+                    let (expr, target) = self.key(e, &mut targets, "DISTINCT ON")?;
                     check_equality(expr.ty(), e.at)?;
                     distinct_on.push((expr, target));
                 }
@@ -292,8 +317,9 @@ impl Binder<'_> {
     }
 
     /// A key of ORDER BY or DISTINCT ON, with the target that it names by position or by name.
-    fn key(&mut self, e: &Expr, targets: &[Target], clause: &str) -> Result<(Scalar, Option<usize>)> {
+    fn key(&mut self, e: &Expr, targets: &mut [Target], clause: &str) -> Result<(Scalar, Option<usize>)> {
         if let Some(i) = named_target(e, targets, clause)? {
+            targets[i].expr = self.settle(targets[i].expr.clone(), e.at)?;
             return Ok((targets[i].expr.clone(), Some(i)));
         }
         let bound = self.expr(e)?;
