@@ -5,6 +5,7 @@
 //! ```
 
 pub mod bind;
+mod budget;
 pub mod checked;
 pub mod distribute;
 pub mod cursor;

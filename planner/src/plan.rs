@@ -13,6 +13,7 @@ pub use write::{
     Returning, Update,
 };
 
+use crate::budget::step;
 use crate::parse::ddl::{Ddl, Session};
 pub use crate::pins::{Pinned, Pins};
 use crate::row_check::RowCheck;
@@ -34,7 +35,6 @@ pub struct Column {
 }
 
 /// A relational operator and the columns that it yields.
-#[derive(Clone)]
 pub struct Rel {
     pub kind: RelKind,
     pub columns: Vec<Column>,
@@ -43,6 +43,13 @@ pub struct Rel {
     pub cost: Cost,
     /// Unique in a finished plan, so that EXPLAIN ANALYZE finds what was counted for a copy of it.
     pub number: u32,
+}
+
+impl Clone for Rel {
+    fn clone(&self) -> Rel {
+        step();
+        Rel { kind: self.kind.clone(), columns: self.columns.clone(), ..*self }
+    }
 }
 
 /// What the planner expects one run of an operator to take, with its inputs.
@@ -564,6 +571,7 @@ impl Plan {
 
 impl Rel {
     pub fn new(kind: RelKind, columns: Vec<Column>) -> Rel {
+        step();
         Rel { kind, columns, rows: 0.0, cost: Cost::default(), number: 0 }
     }
     /// One row without columns.
@@ -582,6 +590,7 @@ impl Rel {
     }
 
     pub fn inputs(&self) -> Vec<&Rel> {
+        step();
         match &self.kind {
             RelKind::Values(_)
             | RelKind::Scan(_)
@@ -606,6 +615,7 @@ impl Rel {
         }
     }
     pub fn inputs_mut(&mut self) -> Vec<&mut Rel> {
+        step();
         match &mut self.kind {
             RelKind::Values(_)
             | RelKind::Scan(_)

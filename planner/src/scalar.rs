@@ -4,14 +4,14 @@
 //! statement, so that rules move expressions freely; the last pass (`rules::number_columns`) turns it into the position in
 //! the input row. Whoever executes a plan sees positions only.
 
+use crate::budget::step;
 use crate::checked::Rules;
 use crate::plan::Rel;
 use datum::record::RowType;
 use datum::{Cast, Datum, Function, Operator, SqlType, TypeId};
 use std::sync::Arc;
 
-/// One bound expression. Clone is deep; plans are built once and shared.
-#[derive(Clone)]
+/// One bound expression. Clone is deep, and counts against the statement's budget; plans are built once and shared.
 pub enum Scalar {
     Const {
         value: Datum,
@@ -200,6 +200,79 @@ pub enum Scalar {
     },
 }
 
+impl Clone for Scalar {
+    fn clone(&self) -> Scalar {
+        use Scalar as S;
+
+        step();
+        match *self {
+            S::Const { ref value, ty } => S::Const { value: value.clone(), ty },
+            S::Column { index, ty } => S::Column { index, ty },
+            S::Outer { level, index, ty } => S::Outer { level, index, ty },
+            S::Param { index, ty } => S::Param { index, ty },
+            S::Slot { index, ty } => S::Slot { index, ty },
+            S::Call { function, ref args, spread, ty } => {
+                S::Call { function, args: args.clone(), spread, ty }
+            }
+            S::Operator { operator, ref args, ty } => S::Operator { operator, args: args.clone(), ty },
+            S::Cast { cast, ref arg, ty, explicit } => S::Cast { cast, arg: arg.clone(), ty, explicit },
+            S::Relabel { ref arg, ty } => S::Relabel { arg: arg.clone(), ty },
+            S::CastViaText { ref arg, ty } => S::CastViaText { arg: arg.clone(), ty },
+            S::CastArray { cast, ref arg, ty, explicit } => {
+                S::CastArray { cast, arg: arg.clone(), ty, explicit }
+            }
+            S::Typmod { ref arg, ty, explicit } => S::Typmod { arg: arg.clone(), ty, explicit },
+            S::Checked { ref arg, ref rules, ty } => {
+                S::Checked { arg: arg.clone(), rules: rules.clone(), ty }
+            }
+            S::And(ref args) => S::And(args.clone()),
+            S::Or(ref args) => S::Or(args.clone()),
+            S::Not(ref arg) => S::Not(arg.clone()),
+            S::IsNull { ref arg, negated } => S::IsNull { arg: arg.clone(), negated },
+            S::IsBool { ref arg, value, negated } => S::IsBool { arg: arg.clone(), value, negated },
+            S::IsDistinct { equal, ref left, ref right, negated } => {
+                S::IsDistinct { equal, left: left.clone(), right: right.clone(), negated }
+            }
+            S::Case { ref whens, ref otherwise, ty } => {
+                S::Case { whens: whens.clone(), otherwise: otherwise.clone(), ty }
+            }
+            S::Let { ref value, ref body } => S::Let { value: value.clone(), body: body.clone() },
+            S::Operand { ty } => S::Operand { ty },
+            S::Coalesce { ref args, ty } => S::Coalesce { args: args.clone(), ty },
+            S::NullIf { equal, ref left, ref right, ty } => {
+                S::NullIf { equal, left: left.clone(), right: right.clone(), ty }
+            }
+            S::MinMax { greatest, less, ref args, ty } => {
+                S::MinMax { greatest, less, args: args.clone(), ty }
+            }
+            S::InList { operator, all, ref arg, ref list } => {
+                S::InList { operator, all, arg: arg.clone(), list: list.clone() }
+            }
+            S::Quantified { operator, all, ref arg, ref array } => {
+                S::Quantified { operator, all, arg: arg.clone(), array: array.clone() }
+            }
+            S::Array { element, ref items, ty } => S::Array { element, items: items.clone(), ty },
+            S::Subscript { ref array, ref index, ty } => {
+                S::Subscript { array: array.clone(), index: index.clone(), ty }
+            }
+            S::Row(ref fields) => S::Row(fields.clone()),
+            S::WholeRow { ref row_type, ref fields, ref witness } => {
+                S::WholeRow { row_type: row_type.clone(), fields: fields.clone(), witness: witness.clone() }
+            }
+            S::Field { ref arg, index, ty } => S::Field { arg: arg.clone(), index, ty },
+            S::RowCompare { comparison, ref equal, ref strict, ref left, ref right } => S::RowCompare {
+                comparison,
+                equal: equal.clone(),
+                strict: strict.clone(),
+                left: left.clone(),
+                right: right.clone(),
+            },
+            S::Subquery(ref subquery) => S::Subquery(subquery.clone()),
+            S::Placeholder { index, ty } => S::Placeholder { index, ty },
+        }
+    }
+}
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RowComparison {
     Equal,
@@ -347,6 +420,7 @@ impl Scalar {
     }
     /// Direct sub-expressions in order of evaluation (not the inside of a subquery).
     pub fn children(&self) -> Vec<&Scalar> {
+        step();
         let mut out = Vec::new();
         // `for_each_child_mut` is the one place that knows the shape; this mirrors it without a mutable borrow.
         match self {
@@ -403,6 +477,7 @@ impl Scalar {
     }
     /// Calls `f` on each direct sub-expression (not the inside of a subquery).
     pub fn for_each_child_mut(&mut self, f: &mut dyn FnMut(&mut Scalar)) {
+        step();
         match self {
             Scalar::Const { .. }
             | Scalar::Column { .. }

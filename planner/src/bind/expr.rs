@@ -3,6 +3,7 @@
 use super::resolve::{can_coerce, common_type};
 use super::whole_row::{compared_fields, compares_images};
 use super::{Binder, error};
+use crate::budget::bounded;
 use crate::error::{PlanError, PlanErrorKind, Result};
 use crate::parse::ast::{Expr, ExprKind, OperatorName, Query};
 use crate::plan::{Column, Rel};
@@ -11,6 +12,10 @@ use datum::{CastContext, Datum, SqlType, TypeId};
 
 impl Binder<'_> {
     pub fn expr(&mut self, e: &Expr) -> Result<Scalar> {
+        bounded(|| self.expr_by_kind(e))
+    }
+
+    fn expr_by_kind(&mut self, e: &Expr) -> Result<Scalar> {
         let at = e.at;
         match &e.kind {
             ExprKind::Column(parts) => self.column(parts, at),

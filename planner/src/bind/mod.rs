@@ -159,6 +159,7 @@ impl<'a> Binder<'a> {
         }
     }
     pub(crate) fn fresh(&mut self) -> usize {
+        crate::budget::step();
         self.next_id += 1;
         self.next_id
     }

@@ -6,6 +6,7 @@ use super::resolve::{can_coerce, common_type, mismatch};
 use super::same::same;
 use super::scope::Scope;
 use super::{Binder, COLUMNS_MAX, CteEntry, error};
+use crate::budget::bounded;
 use crate::error::{PlanError, PlanErrorKind, Result};
 use crate::parse::ast::*;
 use crate::plan::{Column, Rel, RelKind, RowLock, SetOpKind, SortKey};
@@ -32,14 +33,15 @@ impl Binder<'_> {
             self.with(with)?;
         }
         self.untyped = untyped;
-        let out = self.query_body(q);
+        let out = bounded(|| self.query_body(q));
         self.untyped = false;
         self.cte_names.truncate(named);
         out
     }
     pub(super) fn with(&mut self, with: &With) -> Result<()> {
+        let mut names = std::collections::HashSet::new();
         for c in &with.ctes {
-            if with.ctes.iter().filter(|o| o.name == c.name).count() > 1 {
+            if !names.insert(&c.name) {
                 let what = format!("WITH query name \"{}\" specified more than once", c.name);
                 return error(PlanErrorKind::DuplicateColumn(what), c.at);
             }

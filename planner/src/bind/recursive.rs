@@ -12,6 +12,9 @@ use crate::rules::for_each_rel_mut;
 use datum::{CastContext, SqlType, TypeId};
 use std::collections::HashSet;
 
+/// What it costs the budget to look for the names that one query reads.
+const NAME_STEPS: usize = 16;
+
 /// The queries of a WITH, each after those that it reads and with whether it reads itself.
 pub(super) fn in_order(with: &With) -> Result<Vec<(&CommonTable, bool)>> {
     if !with.recursive {
@@ -25,6 +28,7 @@ pub(super) fn in_order(with: &With) -> Result<Vec<(&CommonTable, bool)>> {
     let mut unordered: HashSet<&str> = with.ctes.iter().map(|cte| cte.name.as_str()).collect();
     let mut ordered = Vec::new();
     while !waiting.is_empty() {
+        datum::budget::spend(waiting.len() * NAME_STEPS)?;
         let is_ready = |(cte, read): &(&CommonTable, Vec<String>)| {
             read.iter().all(|name| *name == cte.name || !unordered.contains(name.as_str()))
         };

@@ -4,6 +4,7 @@ use super::Binder;
 use super::generated::NamedColumn;
 use super::steps::Declared;
 use super::whole_row::Markers;
+use crate::budget::bounded;
 use crate::error::{PlanError, PlanErrorKind, Result};
 use crate::parse::ast::{Expr, Statement, StatementKind, TypeName};
 use crate::parse::ddl::{AlterTable, ColumnDef, CreateTableAs, Ddl, PolicyCode, Session, TableConstraint};
@@ -20,7 +21,7 @@ use datum::{CastContext, SqlType, TypeId};
 /// # Errors
 /// For the client, with the position in the text.
 pub fn bind(statement: &Statement, view: &dyn CatalogView, types: &[Option<SqlType>]) -> Result<Plan> {
-    bind_by(statement, view, types, &|b| b.statement(statement, types))
+    bounded(|| bind_by(statement, view, types, &|b| b.statement(statement, types)))
 }
 
 /// As `bind`, for the query of a cursor.
@@ -28,7 +29,7 @@ pub fn bind(statement: &Statement, view: &dyn CatalogView, types: &[Option<SqlTy
 /// # Errors
 /// As `bind`.
 pub fn bind_cursor(statement: &Statement, view: &dyn CatalogView, types: &[Option<SqlType>]) -> Result<Plan> {
-    bind_by(statement, view, types, &|b| b.cursor_query(statement))
+    bounded(|| bind_by(statement, view, types, &|b| b.cursor_query(statement)))
 }
 
 fn bind_by(
@@ -54,6 +55,9 @@ fn bind_by(
         .collect::<Result<Vec<_>>>()?;
     let mut plan = rules::finish(b, kind, parameters)?;
     plan.number_operators();
+
+    // Folding passes over the errors of constants, and so over one that the budget has caused.
+    datum::budget::check(0)?;
     Ok(plan)
 }
 

@@ -304,13 +304,20 @@ pub enum Bound {
     UnboundedFollowing,
 }
 
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Debug, PartialEq)]
 pub struct Expr {
     /// Position that PostgreSQL reports for it (operators: the operator's own).
     pub at: usize,
     pub kind: ExprKind,
     /// It stands in parentheses, which end a run of subscripts: `(a[1:2])[1]` is not `a[1:2][1]`.
     pub is_enclosed: bool,
+}
+
+impl Clone for Expr {
+    fn clone(&self) -> Expr {
+        crate::budget::step();
+        Expr { kind: self.kind.clone(), ..*self }
+    }
 }
 
 /// A possibly qualified operator: `OPERATOR(pg_catalog.~)`.

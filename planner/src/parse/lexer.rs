@@ -5,6 +5,8 @@ use crate::error::{PlanError, PlanErrorKind, Result};
 
 /// Longest statement text, in bytes.
 pub const TEXT_BYTES_MAX: usize = 64 << 20;
+/// A long text may be one literal, so it gets room for more tokens only as they come.
+const TOKENS_EXPECTED_MAX: usize = 4_096;
 /// PostgreSQL's NAMEDATALEN - 1: longer identifiers are cut.
 pub const NAME_BYTES_MAX: usize = 63;
 
@@ -56,8 +58,9 @@ pub fn tokenize(text: &str) -> Result<Vec<Token>> {
         ))));
     }
     let mut l = Lexer { text, bytes: text.as_bytes(), pos: 0, chars: 0, counted: 0 };
-    let mut out = Vec::with_capacity(text.len() / 5 + 2);
+    let mut out = Vec::with_capacity((text.len() / 5 + 2).min(TOKENS_EXPECTED_MAX));
     loop {
+        crate::budget::step();
         l.skip_space()?;
         let start = l.pos;
         let at = l.char_at(start);

@@ -75,6 +75,10 @@ use crate::error::{PlanError, Result};
 /// # Errors
 /// The first error; nothing is returned then, as PostgreSQL runs nothing of a text that does not parse.
 pub fn parse(text: &str) -> Result<Vec<Statement>> {
+    crate::budget::bounded(|| parse_statements(text))
+}
+
+fn parse_statements(text: &str) -> Result<Vec<Statement>> {
     let tokens = lexer::tokenize(text)?;
     let mut p = Parser::new(text, tokens);
     let mut out = Vec::new();
@@ -83,6 +87,7 @@ pub fn parse(text: &str) -> Result<Vec<Statement>> {
         if *p.peek() == Tok::End {
             return Ok(out);
         }
+        crate::budget::step();
         p.parameters = 0;
         let start = p.start();
         let offset = p.at() - 1;

@@ -82,6 +82,7 @@ impl Parser<'_> {
         PlanError::new(PlanErrorKind::SyntaxError(what)).at(token.at)
     }
     pub fn nested<T>(&mut self, f: impl FnOnce(&mut Self) -> Result<T>) -> Result<T> {
+        crate::budget::step();
         self.depth += 1;
         if self.depth > DEPTH_MAX {
             return Err(PlanError::new(PlanErrorKind::StatementTooComplex(format!(
@@ -168,6 +169,7 @@ impl Parser<'_> {
     pub fn comma_list<T>(&mut self, mut f: impl FnMut(&mut Self) -> Result<T>) -> Result<Vec<T>> {
         let mut out = vec![f(self)?];
         while self.eat_punct(',') {
+            crate::budget::step();
             out.push(f(self)?);
         }
         Ok(out)

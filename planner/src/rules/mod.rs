@@ -39,6 +39,7 @@ pub use number_columns::number_scalar;
 pub use postpone_locks::calls_lock;
 
 use crate::bind::Binder;
+use crate::budget::too_complex;
 use crate::error::Result;
 use crate::plan::*;
 use crate::program::Chain;
@@ -57,6 +58,9 @@ const COMPILED_SCAN_NS_MAX: f64 = 4e6;
 
 /// Aggregates of one statement that are planned again with fewer groups. Each attempt may contain others.
 const REDUCTIONS_MAX: usize = 24;
+
+/// How deep the operators of a plan may lie within one another. The executors descend through them by recursion.
+const PLAN_DEPTH_MAX: usize = 4_000;
 
 /// Applies f to each expression of one operator (not of its inputs).
 pub fn node_scalars_mut(rel: &mut Rel) -> Vec<&mut Scalar> {
@@ -348,6 +352,10 @@ impl Rules<'_, '_> {
     }
 }
 
+fn depth(rel: &Rel) -> usize {
+    1 + rel.inputs().into_iter().map(depth).max().unwrap_or(0)
+}
+
 fn has_join(rel: &Rel) -> bool {
     matches!(rel.kind, RelKind::Join(_)) || rel.inputs().into_iter().any(has_join)
 }
@@ -459,6 +467,9 @@ pub(crate) fn finish(mut b: Binder<'_>, mut kind: PlanKind, parameters: Vec<SqlT
     let mut needs_backends = false;
     let (mut lookups, mut scans) = (crate::plan::Lookups::default(), 0);
     for rel in trees {
+        if depth(rel) > PLAN_DEPTH_MAX {
+            return Err(too_complex(format!("plan has more than {PLAN_DEPTH_MAX} levels of operators")));
+        }
         for_each_rel_mut(rel, &mut |x| {
             if let RelKind::CteScan { cte, .. } = &mut x.kind {
                 *cte = numbers[*cte].unwrap_or(*cte);
