@@ -7,6 +7,7 @@ use crate::budget::bounded;
 use crate::error::{PlanError, PlanErrorKind, Result};
 use crate::parse::ast::{Expr, ExprKind, OperatorName, Query};
 use crate::plan::{Column, Rel};
+use crate::rules::{calls_volatile, check_forced_copies, is_too_large_to_copy, is_volatile};
 use crate::scalar::{RowComparison, Scalar, Subquery, SubqueryKind, row_order};
 use datum::{CastContext, Datum, SqlType, TypeId};
 
@@ -106,21 +107,7 @@ impl Binder<'_> {
                 self.distinct(l, r, *negated, at)
             }
             ExprKind::Between { expr, low, high, negated, symmetric } => {
-                let compare = |b: &mut Self, op: &str, bound: &Expr| {
-                    b.binary(&OperatorName::plain(op), expr, bound, at)
-                };
-                let within = |b: &mut Self, low: &Expr, high: &Expr| -> Result<Scalar> {
-                    Ok(if *negated {
-                        Scalar::Or(vec![compare(b, "<", low)?, compare(b, ">", high)?])
-                    } else {
-                        Scalar::And(vec![compare(b, ">=", low)?, compare(b, "<=", high)?])
-                    })
-                };
-                if !*symmetric {
-                    return within(self, low, high);
-                }
-                let (a, b) = (within(self, low, high)?, within(self, high, low)?);
-                Ok(if *negated { Scalar::And(vec![a, b]) } else { Scalar::Or(vec![a, b]) })
+                self.between(expr, [&**low, &**high], *negated, *symmetric, at)
             }
             ExprKind::InList { expr, list, negated } => self.in_list(expr, list, *negated, at),
             ExprKind::Quantified { expr, op, all, array } => {
@@ -321,6 +308,58 @@ impl Binder<'_> {
         types.into_iter().enumerate().map(field).collect()
     }
 
+    /// Puts an operand in the place of a value that is too large to be copied for each use. Returns the value, for `with_operand`.
+    ///
+    /// The fields of a row are compared one by one, and a volatile value is computed for each use, as in PostgreSQL.
+    fn share(&self, value: &mut Scalar, uses: usize) -> Result<Option<Scalar>> {
+        if !is_too_large_to_copy(value, uses) {
+            return Ok(None);
+        }
+        if matches!(value, Scalar::Row(_) | Scalar::WholeRow { .. }) || calls_volatile(value) {
+            return check_forced_copies(value, uses).map(|()| None);
+        }
+        Ok(Some(self.take_operand(value)))
+    }
+
+    fn take_operand(&self, value: &mut Scalar) -> Scalar {
+        let operand = self.operand_for(value);
+        std::mem::replace(value, operand)
+    }
+
+    fn between(
+        &mut self,
+        expr: &Expr,
+        [low, high]: [&Expr; 2],
+        negated: bool,
+        symmetric: bool,
+        at: usize,
+    ) -> Result<Scalar> {
+        let mut value = self.expr(expr)?;
+        let shared = self.share(&mut value, if symmetric { 4 } else { 2 })?;
+
+        // Any other value is bound anew: the first comparison may give a parameter its type, and each subquery is one of its own.
+        let mut next = Some(value);
+        let mut compare = |binder: &mut Self, op: &str, bound: &Expr| -> Result<Scalar> {
+            let value = if shared.is_some() { next.clone() } else { next.take() };
+            let value = value.map_or_else(|| binder.expr(expr), Ok)?;
+            binder.binary_with(&OperatorName::plain(op), (value, expr), bound, at)
+        };
+        let mut within = |binder: &mut Self, low: &Expr, high: &Expr| -> Result<Scalar> {
+            Ok(if negated {
+                Scalar::Or(vec![compare(binder, "<", low)?, compare(binder, ">", high)?])
+            } else {
+                Scalar::And(vec![compare(binder, ">=", low)?, compare(binder, "<=", high)?])
+            })
+        };
+
+        let mut test = within(self, low, high)?;
+        if symmetric {
+            let both = vec![test, within(self, high, low)?];
+            test = if negated { Scalar::And(both) } else { Scalar::Or(both) };
+        }
+        Ok(with_operand(shared, test))
+    }
+
     fn binary(&mut self, op: &OperatorName, left: &Expr, right: &Expr, at: usize) -> Result<Scalar> {
         let l = self.expr(left)?;
         self.binary_with(op, (l, left), right, at)
@@ -426,7 +465,7 @@ impl Binder<'_> {
         self.collated(Scalar::RowCompare { comparison, equal, strict, left, right }, at)
     }
     fn in_list(&mut self, expr: &Expr, list: &[Expr], negated: bool, at: usize) -> Result<Scalar> {
-        let arg = self.expr(expr)?;
+        let mut arg = self.expr(expr)?;
         let name = OperatorName::plain(if negated { "<>" } else { "=" });
         let items = list.iter().map(|e| Ok((self.expr(e)?, e.at))).collect::<Result<Vec<_>>>()?;
 
@@ -436,8 +475,11 @@ impl Binder<'_> {
             items.into_iter().partition(|(item, _)| !self.is_stored && self.names_own_column(item));
         let types: Vec<TypeId> =
             std::iter::once(&arg).chain(fixed.iter().map(|(item, _)| item)).map(|e| e.ty().id).collect();
+        let common = common_type(&types).filter(|ty| fixed.len() > 1 && *ty != TypeId::RECORD);
+        let shared = self.share(&mut arg, varying.len() + if common.is_some() { 1 } else { fixed.len() })?;
+
         let mut parts = Vec::new();
-        if let Some(common) = common_type(&types).filter(|ty| fixed.len() > 1 && *ty != TypeId::RECORD) {
+        if let Some(common) = common {
             let (operator, s) = self.find_operator(&name, Some(arg.ty().id), common, at)?;
             let arg = self.coerce(arg.clone(), s.args[0].plain(), CastContext::Implicit, expr.at)?;
             let mut list = Vec::with_capacity(fixed.len());
@@ -461,11 +503,12 @@ impl Binder<'_> {
                 None => self.operator(&name, Some(arg), item, at)?,
             });
         }
-        Ok(match parts.len() {
+        let test = match parts.len() {
             1 => parts.into_iter().next().unwrap_or(Scalar::bool(false)),
             _ if negated => Scalar::And(parts),
             _ => Scalar::Or(parts),
-        })
+        };
+        Ok(with_operand(shared, test))
     }
     pub(super) fn quantified(
         &mut self,
@@ -567,11 +610,13 @@ impl Binder<'_> {
     ) -> Result<Scalar> {
         // An operand that may change between evaluations is evaluated once.
         let mut value = operand.map(|o| self.expr(o)).transpose()?;
-        let once = value.as_mut().filter(|v| crate::rules::is_volatile(v) && !matches!(v, Scalar::Row(_)));
-        let once = once.map(|v| {
-            let operand = self.operand_for(v);
-            std::mem::replace(v, operand)
-        });
+        let once = match &mut value {
+            Some(value) if is_volatile(value) && !matches!(value, Scalar::Row(_)) => {
+                Some(self.take_operand(value))
+            }
+            Some(value) => self.share(value, whens.len())?,
+            None => None,
+        };
 
         let equal = OperatorName::plain("=");
         let mut conditions = Vec::new();
@@ -601,10 +646,14 @@ impl Binder<'_> {
         let mut results = results.into_iter();
         let otherwise = Box::new(results.next().unwrap_or(Scalar::null(ty)));
         let case = Scalar::Case { whens: conditions.into_iter().zip(results).collect(), otherwise, ty };
-        Ok(match once {
-            Some(value) => Scalar::Let { value: Box::new(value), body: Box::new(case) },
-            None => case,
-        })
+        Ok(with_operand(once, case))
+    }
+}
+
+fn with_operand(value: Option<Scalar>, body: Scalar) -> Scalar {
+    match value {
+        Some(value) => Scalar::Let { value: Box::new(value), body: Box::new(body) },
+        None => body,
     }
 }
 

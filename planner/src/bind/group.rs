@@ -12,6 +12,25 @@ use crate::scalar::Scalar;
 use datum::{SqlType, TypeId};
 use std::collections::HashSet;
 
+/// As in PostgreSQL.
+const SETS_MAX: usize = 4_096;
+
+fn check_set_count(count: usize) -> Result<()> {
+    if count <= SETS_MAX {
+        return Ok(());
+    }
+    error(
+        PlanErrorKind::StatementTooComplex(format!("too many grouping sets present (maximum {SETS_MAX})")),
+        0,
+    )
+}
+
+/// Asks the budget for so many sets, each of which may hold all of the parts.
+fn reserve_sets(count: usize, parts: &[Vec<usize>]) -> Result<()> {
+    let members: usize = parts.iter().map(Vec::len).sum();
+    Ok(datum::budget::reserve(count * members * size_of::<usize>())?)
+}
+
 impl Binder<'_> {
     /// GROUP BY: expressions, and the sets if there are several.
     pub(super) fn groups(
@@ -26,17 +45,15 @@ impl Binder<'_> {
         for item in items {
             let own = self.group_sets(item, targets, &mut exprs)?;
             several |= !matches!(item, GroupItem::Expr(_) | GroupItem::List(_));
+            check_set_count(sets.len() * own.len())?;
             let mut product = Vec::new();
             for s in &sets {
                 for o in &own {
+                    datum::budget::spend((1 + s.len()) * (1 + o.len()))?;
                     let mut joined = s.clone();
                     joined.extend(o.iter().copied().filter(|i| !s.contains(i)));
                     product.push(joined);
                 }
-            }
-            if product.len() > 4096 {
-                let what = "too many grouping sets present (maximum 4096)".to_string();
-                return error(PlanErrorKind::StatementTooComplex(what), 0);
             }
             sets = product;
         }
@@ -65,7 +82,9 @@ impl Binder<'_> {
             GroupItem::List(es) => vec![list(self, es)?],
             GroupItem::Empty => vec![vec![]],
             GroupItem::Rollup(lists) => {
+                check_set_count(lists.len() + 1)?;
                 let parts = lists.iter().map(|l| list(self, l)).collect::<Result<Vec<_>>>()?;
+                reserve_sets(parts.len() + 1, &parts)?;
                 (0..=parts.len()).rev().map(|n| parts[..n].concat()).collect()
             }
             GroupItem::Cube(lists) => {
@@ -74,6 +93,7 @@ impl Binder<'_> {
                     return error(PlanErrorKind::StatementTooComplex(what), 0);
                 }
                 let parts = lists.iter().map(|l| list(self, l)).collect::<Result<Vec<_>>>()?;
+                reserve_sets(1 << parts.len(), &parts)?;
                 (0..1usize << parts.len())
                     .rev()
                     .map(|mask| {
@@ -89,6 +109,7 @@ impl Binder<'_> {
                 let mut out = Vec::new();
                 for i in items {
                     out.extend(self.group_sets(i, targets, exprs)?);
+                    check_set_count(out.len())?;
                 }
                 out
             }

@@ -14,6 +14,8 @@ use std::collections::{HashMap, HashSet};
 pub struct Hoisting {
     /// What holds for the rows that reach the part of CASE, COALESCE, AND or OR at hand.
     guards: Vec<Scalar>,
+    /// The values of the `Let`s around that part, the nearest last. None of them names an operand.
+    operands: Vec<Scalar>,
     /// The values of the subqueries hoisted so far, by `Subquery::id`, each with the guards that it has.
     values: HashMap<usize, (Scalar, Vec<Scalar>)>,
     /// Columns that the expressions may name but the input lacks: the other side of a join.
@@ -33,12 +35,16 @@ impl Hoisting {
 
     /// The guards that can be evaluated ahead of their expression with the same result.
     fn usable_guards(&self) -> Vec<Scalar> {
-        let is_usable = |guard: &&Scalar| {
-            !is_volatile(guard)
-                && !guard.any(&mut |s| matches!(s, Scalar::Operand { .. }))
-                && used_by(guard).is_disjoint(&self.absent)
-        };
+        let is_usable = |guard: &&Scalar| !is_volatile(guard) && used_by(guard).is_disjoint(&self.absent);
         self.guards.iter().take_while(is_usable).cloned().collect()
+    }
+
+    /// A copy of a part of the expression at hand that can be evaluated outside of it.
+    fn detached(&self, part: &Scalar) -> Scalar {
+        match self.operands.last().filter(|_| part.any(&mut |s| matches!(s, Scalar::Operand { .. }))) {
+            Some(value) => Scalar::Let { value: Box::new(value.clone()), body: Box::new(part.clone()) },
+            None => part.clone(),
+        }
     }
 
     /// The value of an earlier copy of the subquery, if it is computed for all rows that get here.
@@ -77,13 +83,16 @@ impl Rules<'_, '_> {
         exprs: impl IntoIterator<Item = &'e mut Scalar>,
         mut state: Hoisting,
     ) -> Result<Rel> {
-        for e in exprs.into_iter().filter(|e| e.has_subquery()) {
+        for e in exprs {
             self.hoist_from(&mut input, e, &mut state)?;
         }
         Ok(input)
     }
 
     fn hoist_from(&mut self, input: &mut Rel, e: &mut Scalar, state: &mut Hoisting) -> Result<()> {
+        if !e.has_subquery() {
+            return Ok(());
+        }
         let depth = state.guards.len();
         self.hoist_from_children(input, e, state)?;
         state.guards.truncate(depth);
@@ -106,6 +115,7 @@ impl Rules<'_, '_> {
             Scalar::Case { whens, otherwise, .. } => {
                 for (condition, result) in whens {
                     self.hoist_from(input, condition, state)?;
+                    let condition = state.detached(condition);
                     let is_true = |negated| Scalar::IsBool {
                         arg: Box::new(condition.clone()),
                         value: Some(true),
@@ -120,18 +130,25 @@ impl Rules<'_, '_> {
             }
             Scalar::Coalesce { args, .. } => args.iter_mut().try_for_each(|arg| {
                 self.hoist_from(input, arg, state)?;
-                state.guards.push(Scalar::is_absent(arg.clone(), false));
+                state.guards.push(Scalar::is_absent(state.detached(arg), false));
                 Ok(())
             }),
             Scalar::And(args) | Scalar::Or(args) => args.iter_mut().try_for_each(|arg| {
                 self.hoist_from(input, arg, state)?;
                 state.guards.push(Scalar::IsBool {
-                    arg: Box::new(arg.clone()),
+                    arg: Box::new(state.detached(arg)),
                     value: deciding,
                     negated: true,
                 });
                 Ok(())
             }),
+            Scalar::Let { value, body } => {
+                self.hoist_from(input, value, state)?;
+                state.operands.push(state.detached(value));
+                self.hoist_from(input, body, state)?;
+                state.operands.pop();
+                Ok(())
+            }
             _ => {
                 let mut result = Ok(());
                 e.for_each_child_mut(&mut |child| {

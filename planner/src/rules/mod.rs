@@ -7,6 +7,7 @@ mod lookups;
 mod choose_index;
 mod compare_indexes;
 mod computed_region;
+mod copies;
 mod estimate;
 mod expand_partitions;
 mod fold;
@@ -32,6 +33,8 @@ mod split_or;
 mod steps;
 mod unnest_subqueries;
 
+pub use conditions::stopping_at_null;
+pub(crate) use copies::{check_forced_copies, is_too_large_to_copy};
 pub use fold::fold;
 pub use implication::implies;
 pub(crate) use leakproof::barrier;

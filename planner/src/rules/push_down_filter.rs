@@ -1,5 +1,6 @@
 //! Moves conditions towards the scans; outer joins whose padded rows a condition rejects become inner ones.
 
+use super::copies::substitute;
 use super::postpone_locks::take_late;
 use super::split_or::factored;
 use super::{ids, is_volatile, leakproof, used_by};
@@ -79,24 +80,16 @@ fn push_into(mut rel: Rel, mut predicates: Vec<Scalar>) -> Rel {
             push_down(*input, predicates)
         }
         RelKind::Project { input, exprs } => {
-            let map: HashMap<usize, Scalar> =
-                rel.columns.iter().map(|c| c.id).zip(exprs.iter().cloned()).collect();
+            let map: HashMap<usize, &Scalar> = rel.columns.iter().map(|c| c.id).zip(&exprs).collect();
             let (mut down, mut stay) = (vec![], vec![]);
             for mut p in predicates {
                 let blocked =
-                    is_volatile(&p) || used_by(&p).iter().any(|c| map.get(c).is_some_and(is_volatile));
-                if blocked {
+                    is_volatile(&p) || used_by(&p).iter().any(|c| map.get(c).is_some_and(|e| is_volatile(e)));
+                if !blocked && substitute(&mut p, &map) {
+                    down.push(p);
+                } else {
                     stay.push(p);
-                    continue;
                 }
-                p.transform(&mut |s| {
-                    if let Scalar::Column { index, .. } = s
-                        && let Some(e) = map.get(index)
-                    {
-                        *s = e.clone();
-                    }
-                });
-                down.push(p);
             }
             rel.kind = RelKind::Project { input: Box::new(push_down(*input, down)), exprs };
             wrap(rel, stay)

@@ -366,6 +366,11 @@ impl Binder<'_> {
             return Ok(self.order_of(&[model], purpose, at)?.map(|order| sort_key(value.clone(), &order)));
         };
 
+        let is_by_type = declared.is_some() || self.fields_of(model).is_none();
+        if is_by_type && !self.has_keyed_attribute(model.ty().id, purpose, at)? {
+            return Ok(None);
+        }
+
         let (mut keys, mut differs) = (Vec::new(), false);
         for (index, model) in fields.iter().enumerate() {
             let field = Scalar::Field { arg: Box::new(value.clone()), index, ty: model.ty() };
@@ -375,6 +380,22 @@ impl Binder<'_> {
         }
 
         Ok(differs.then(|| unless_null(value.clone(), Scalar::Row(keys))))
+    }
+
+    /// Whether an attribute at any level of a composite type has a key. It looks at each type once, however often the others name it.
+    fn has_keyed_attribute(&self, ty: TypeId, purpose: Purpose, at: usize) -> Result<bool> {
+        let (mut pending, mut seen) = (vec![ty], std::collections::HashSet::new());
+        while let Some(outer) = pending.pop() {
+            for attribute in self.attributes_of(outer)?.unwrap_or_default() {
+                let own = attribute.ty().id;
+                if own.is_composite() {
+                    pending.extend(seen.insert(own).then_some(own));
+                } else if self.order_of(&[&attribute], purpose, at)?.is_some() {
+                    return Ok(true);
+                }
+            }
+        }
+        Ok(false)
     }
 
     /// A value of each attribute of a composite type.
