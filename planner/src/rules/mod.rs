@@ -290,7 +290,7 @@ pub(crate) struct Rules<'b, 'a> {
     pub binder: &'b mut Binder<'a>,
     pub slots: Vec<Slot>,
     /// The common table expressions that become part of their readers, by number.
-    inlined: HashMap<usize, Rel>,
+    inlined: HashMap<usize, inline_ctes::Inlined>,
     /// The first error of a constant expression.
     failure: Option<datum::DatumError>,
     /// Columns of the tree at hand that somebody asks for: an index need not hold the others.
