@@ -3,6 +3,7 @@
 use super::portable::is_portable;
 use super::{End, Program};
 use crate::plan::{AggregateRel, Rel, RelKind, Scan, SortKey};
+use crate::rules::stopping_at_null;
 use crate::scalar::Scalar;
 use catalog::row::Layout;
 use datum::EvalContext;
@@ -76,7 +77,9 @@ impl<'p> Chain<'p> {
             layout: Layout::new(scan.table.id, &scan.table.descriptor, scan.index()?, &scan.fetch),
             fetch: scan.fetch.clone(),
             key_filters: Vec::new(),
-            filter: scan.filter.clone(),
+            filter: scan.filter.as_ref().map(|filter| {
+                Some(stopping_at_null(filter)).filter(is_portable).unwrap_or_else(|| filter.clone())
+            }),
             output: scan.output.clone(),
             projections: self.projections.iter().map(|exprs| exprs.to_vec()).collect(),
             end,

@@ -1,6 +1,7 @@
 //! Conditions that tell nothing about a row but whether it passes, and so may be evaluated on rows that a view or a
 //! row-security policy hides.
 
+use super::conditions::stopping_at_null;
 use super::{for_each_rel_mut, is_volatile, used_by};
 use crate::plan::{Rel, RelKind};
 use crate::scalar::Scalar;
@@ -33,7 +34,8 @@ pub fn guard(conditions: &mut Vec<Scalar>, behind: &mut Rel) {
     scan.filter = Some(match scan.filter.take() {
         None => condition,
         Some(own) => {
-            let (whens, otherwise) = (vec![(own.clone(), condition)], Box::new(Scalar::bool(false)));
+            let (whens, otherwise) =
+                (vec![(own.clone(), stopping_at_null(&condition))], Box::new(Scalar::bool(false)));
             let guarded = Scalar::Case { whens, otherwise, ty: TypeId::BOOL.plain() };
             Scalar::And(own.conjuncts().into_iter().chain([guarded]).collect())
         }

@@ -7,6 +7,7 @@ mod lookups;
 mod choose_index;
 mod compare_indexes;
 mod computed_region;
+mod conditions;
 mod copies;
 mod estimate;
 mod expand_partitions;
@@ -34,7 +35,7 @@ mod steps;
 mod unnest_subqueries;
 
 pub use conditions::stopping_at_null;
-pub(crate) use copies::{check_forced_copies, is_too_large_to_copy};
+pub(crate) use copies::is_too_large_to_copy;
 pub use fold::fold;
 pub use implication::implies;
 pub(crate) use leakproof::barrier;

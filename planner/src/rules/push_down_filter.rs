@@ -1,5 +1,6 @@
 //! Moves conditions towards the scans; outer joins whose padded rows a condition rejects become inner ones.
 
+use super::conditions::cheap_first;
 use super::copies::substitute;
 use super::postpone_locks::take_late;
 use super::split_or::factored;
@@ -67,6 +68,7 @@ fn rejects_null(p: &Scalar, columns: &HashSet<usize>) -> bool {
 
 /// Pushes conditions (over the tree's output) into the tree.
 pub fn push_down(rel: Rel, mut predicates: Vec<Scalar>) -> Rel {
+    cheap_first(&mut predicates);
     let late = take_late(&rel, &mut predicates);
     wrap(push_into(rel, predicates), late)
 }
@@ -146,6 +148,7 @@ fn push_into(mut rel: Rel, mut predicates: Vec<Scalar>) -> Rel {
             }
             j.left = push_down(j.left, to_left);
             j.right = push_down(j.right, to_right);
+            cheap_first(&mut conditions);
             j.residual = Scalar::conjunction(conditions);
             rel.kind = RelKind::Join(j);
             wrap(rel, above)

@@ -89,7 +89,7 @@ pub fn cannot_fail(expr: &Scalar) -> bool {
     })
 }
 
-fn widens(from: TypeId, to: TypeId) -> bool {
+pub fn widens(from: TypeId, to: TypeId) -> bool {
     use TypeId as T;
     matches!(
         (from, to),

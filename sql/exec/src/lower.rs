@@ -14,7 +14,7 @@ use futures::{StreamExt, TryStreamExt, stream};
 use planner::Scalar;
 use planner::plan::*;
 use planner::program::Chain;
-use planner::rules::calls_lock;
+use planner::rules::{calls_lock, stopping_at_null};
 use std::sync::Arc;
 use tokio_util::task::AbortOnDropHandle;
 
@@ -62,7 +62,7 @@ fn lower_operator(rel: &Rel, scope: &Scope) -> Result<Node, ExecError> {
             })
         }
         RelKind::VirtualScan(scan) => {
-            let scan = Arc::new(scan.clone());
+            let scan = Arc::new(VirtualScan { filter: scan.filter.as_ref().map(stopping_at_null), ..scan.clone() });
             scope.node(format!("VirtualScan: {}.{}", scan.schema, scan.name), rel, &[], move |_| {
                 let (s, scan) = (s.clone(), scan.clone());
                 later(async move {
@@ -101,7 +101,7 @@ fn lower_operator(rel: &Rel, scope: &Scope) -> Result<Node, ExecError> {
         }
         RelKind::Filter { input, predicate } => {
             let child = lower(input, scope)?;
-            let predicate = physical(predicate, &types(input), scope);
+            let predicate = physical(&stopping_at_null(predicate), &types(input), scope);
             Ok(Arc::new(FilterExec::try_new(predicate, child).map_err(scope.fail())?))
         }
         RelKind::Project { input, exprs } => {

@@ -45,7 +45,7 @@ impl Condition {
         rest.extend(join.residual.clone());
 
         let filter = Scalar::conjunction(rest).map(|filter| {
-            let (filter, used) = over_used(&filter);
+            let (filter, used) = over_used(&planner::rules::stopping_at_null(&filter));
             let row: Vec<SqlType> = left.iter().chain(&right).copied().collect();
             let used_types: Vec<SqlType> = used.iter().map(|i| row[*i]).collect();
             let sides = used.iter().map(|i| match i.checked_sub(left.len()) {

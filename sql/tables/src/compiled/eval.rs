@@ -31,6 +31,10 @@ pub fn eval(scalar: &Scalar, row: &[Datum], env: Env<'_>) -> Result<Datum, Datum
 /// As `eval`.
 pub fn passes(condition: Option<&Scalar>, row: &[Datum], env: Env<'_>) -> Result<bool, DatumError> {
     match condition {
+        // Unlike AND itself, a filter stops at a part that is NULL.
+        Some(Scalar::And(parts)) => {
+            parts.iter().try_fold(true, |all, part| Ok(all && passes(Some(part), row, env)?))
+        }
         Some(c) => Ok(matches!(eval(c, row, env)?, Datum::Bool(true))),
         None => Ok(true),
     }
