@@ -17,6 +17,20 @@ pub struct Env<'a> {
 
 type Result<T> = std::result::Result<T, DatumError>;
 
+/// Whether evaluating its argument raises an error. Only the row evaluator knows it, and no text can name it.
+pub static FAILS: datum::Function = datum::Function {
+    oid: 0,
+    name: "fails",
+    args: &[TypeId::BOOL],
+    variadic: false,
+    optional: 0,
+    result: TypeId::BOOL,
+    strict: false,
+    volatility: datum::function::Volatility::Stable,
+    eval: |_, _| Ok(Datum::Bool(false)),
+    since: datum::Release::V0_9,
+};
+
 /// The value of a bound expression over a row; `params` and `slots` by position.
 ///
 /// # Errors
@@ -86,6 +100,10 @@ pub fn eval_in(scalar: &Scalar, row: &[Datum], env: &Env<'_>) -> Result<Datum> {
             }
             (function.eval)(env.ctx, &values)
         }
+        Scalar::Call { function, args, .. } if std::ptr::eq(*function, &FAILS) => match go(&args[0]) {
+            Err(error) if error.is_of_budget() => Err(error),
+            tried => Ok(Datum::Bool(tried.is_err())),
+        },
         Scalar::Call { function, args, .. } => call(function.eval, function.strict, args, row, env),
         Scalar::Operator { operator, args, .. } => call(operator.eval, operator.strict, args, row, env),
         Scalar::Cast { cast, arg, ty, explicit } => {

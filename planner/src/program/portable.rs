@@ -1,6 +1,6 @@
 //! Which expressions give the same in a cell as in the session, once the gateway has computed what depends on no row.
 
-use crate::eval::{Env, eval_in};
+use crate::eval::{Env, FAILS, eval_in};
 use crate::rules::is_volatile;
 use crate::scalar::Scalar;
 use datum::{Function, TypeId};
@@ -99,7 +99,9 @@ pub(crate) fn needs_no_session(scalar: &Scalar) -> bool {
 }
 
 fn is_self_contained(function: &Function) -> bool {
-    !datum::functions::asks_session(function) && !UNBOUNDED.contains(&function.name)
+    !datum::functions::asks_session(function)
+        && !UNBOUNDED.contains(&function.name)
+        && !std::ptr::eq(function, &FAILS)
 }
 
 /// Without a session these print as numbers, and nothing fails.

@@ -1,16 +1,26 @@
 //! Turns a subquery that is correlated by equalities into a left join with the subquery's rows, grouped by their keys.
+//!
+//! The join computes groups that no row asks for, whose errors must not show. So a row that would raise one is left out of its
+//! aggregates and marks its group as failed.
 
+use super::conditions::{fails_by_row, stopping_at_null};
+use super::copies::substitute;
 use super::estimate::cost;
 use super::joins::is_repeatable;
+use super::push_down_filter::wrap;
 use super::split_or::cannot_fail;
 use super::unnest_subqueries::{join, pull_up, strip_for_exists};
-use super::{Rules, fold, for_each_scalar_mut, free_columns, ids, is_volatile, tree_calls_volatile, used_by};
+use super::{
+    Rules, fold, for_each_rel_mut, for_each_scalar_mut, free_columns, ids, is_volatile, tree_calls_volatile,
+    used_by,
+};
 use crate::error::Result;
+use crate::eval::FAILS;
 use crate::plan::*;
 use crate::scalar::{Scalar, SubqueryKind};
 use crate::view::TableRef;
 use datum::{Datum, TypeId};
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 
 /// So many outer rows look their groups up one by one in a table of unknown size.
 const SUBPLAN_ROWS_MAX: f64 = 200.0;
@@ -25,14 +35,33 @@ pub struct Outer<'a> {
     pub is_guarded: bool,
 }
 
+/// A subquery as the right side of a left join.
+pub struct Grouped {
+    right: Rel,
+    conditions: Vec<Scalar>,
+    /// The subquery's value over the joined rows.
+    value: Scalar,
+    /// True for the joined rows whose group has failed, and so has no value. `None`: no group can fail.
+    pub failed: Option<Scalar>,
+}
+
+impl Grouped {
+    /// Returns the subquery's value.
+    pub fn join_to(self, input: &mut Rel) -> Scalar {
+        let left = std::mem::replace(input, Rel::one_row());
+        *input = join(left, self.right, JoinKind::Left, self.conditions, false);
+        self.value
+    }
+}
+
 impl Rules<'_, '_> {
-    /// The joined rows, and the subquery's value over them. `None`: it has to run for each row, or that is cheaper.
+    /// `None`: the subquery has to run for each row, or that is cheaper.
     pub(super) fn by_groups(
         &mut self,
         outer: Outer<'_>,
         kind: &SubqueryKind,
         rel: &Rel,
-    ) -> Result<Option<(Rel, Scalar)>> {
+    ) -> Result<Option<Grouped>> {
         // A join exposes the subquery's columns, and a copy of it may have been joined before.
         let mut rel = rel.clone();
         self.renumber(&mut rel);
@@ -68,8 +97,8 @@ impl Rules<'_, '_> {
                 return;
             }
             match self.by_groups(Outer { rel: input, conditions, is_guarded: true }, &sub.kind, &sub.rel) {
-                Ok(Some((joined, value))) => (*input, *part) = (joined, value),
-                Ok(None) => {}
+                Ok(Some(grouped)) if grouped.failed.is_none() => *part = grouped.join_to(input),
+                Ok(_) => {}
                 Err(error) => result = Err(error),
             }
         });
@@ -78,7 +107,7 @@ impl Rules<'_, '_> {
 
     /// `(SELECT f(agg(x)) FROM t WHERE t.k = outer.k)`. Without a group the aggregates have the value that they have for no
     /// rows: 0 for a count, NULL for the others.
-    fn scalar_aggregate(&mut self, outer: Outer<'_>, rel: &Rel) -> Result<Option<(Rel, Scalar)>> {
+    fn scalar_aggregate(&mut self, outer: Outer<'_>, rel: &Rel) -> Result<Option<Grouped>> {
         let RelKind::Project { input: below, exprs } = &rel.kind else { return Ok(None) };
         let RelKind::Aggregate(a) = &below.kind else { return Ok(None) };
         let registered = |c: &AggregateCall| matches!(c.function, AggregateFunction::Registered(_));
@@ -94,15 +123,15 @@ impl Rules<'_, '_> {
             return Ok(None);
         }
         let source = self.unnest(a.input.clone())?;
-        let Some((joined, _)) = self.join_groups(outer, source, &a.calls, &below.columns) else {
+        let Some(mut grouped) = self.join_groups(outer, source, &a.calls, &below.columns) else {
             return Ok(None);
         };
 
         let counts = |c: &AggregateCall| matches!(c.function, AggregateFunction::Registered(f) if matches!(f.name, "count" | "regr_count"));
         let zeros: HashSet<usize> =
             below.columns.iter().zip(&a.calls).filter(|(_, c)| counts(c)).map(|(c, _)| c.id).collect();
-        let mut value = exprs.first().cloned().unwrap_or(Scalar::bool(true));
-        value.transform(&mut |s| {
+        grouped.value = exprs.first().cloned().unwrap_or(Scalar::bool(true));
+        grouped.value.transform(&mut |s| {
             if let Scalar::Column { index, ty } = s
                 && zeros.contains(index)
             {
@@ -110,27 +139,26 @@ impl Rules<'_, '_> {
                 *s = Scalar::Coalesce { args: vec![Scalar::column(*index, ty), zero], ty };
             }
         });
-        Ok(Some((joined, value)))
+        Ok(Some(grouped))
     }
 
     /// EXISTS is true where the join has found a key. It would stop at its first row, so the join must not fail on others.
-    fn exists(&mut self, outer: Outer<'_>, source: Rel) -> Result<Option<(Rel, Scalar)>> {
+    fn exists(&mut self, outer: Outer<'_>, source: Rel) -> Result<Option<Grouped>> {
         if may_fail(&source) || !is_repeatable(&source) {
             return Ok(None);
         }
         let source = self.unnest(source)?;
-        let found = |key: Column| Scalar::is_absent(Scalar::column(key.id, key.ty), true);
-        Ok(self.join_groups(outer, source, &[], &[]).map(|(joined, key)| (joined, found(key))))
+        Ok(self.join_groups(outer, source, &[], &[]))
     }
 
-    /// Returns the join and one of the keys. `results` are the columns of the calls.
+    /// The value is whether the join has found a group. `results` are the columns of the calls.
     fn join_groups(
         &mut self,
         outer: Outer<'_>,
         source: Rel,
         calls: &[AggregateCall],
         results: &[Column],
-    ) -> Option<(Rel, Column)> {
+    ) -> Option<Grouped> {
         let (source, pulled) = pull_up(source, &ids(outer.rel));
         let mut groups: Vec<Column> = Vec::new();
         for condition in &pulled {
@@ -148,11 +176,34 @@ impl Rules<'_, '_> {
         let keys = groups.iter().map(|group| Scalar::column(group.id, group.ty)).collect();
         let grouped = AggregateRel { input: source, groups: keys, sets: None, calls: calls.to_vec() };
         let columns = groups.into_iter().chain(results.iter().cloned()).collect();
-        let right = Rel::new(RelKind::Aggregate(Box::new(grouped)), columns);
+        let mut right = Rel::new(RelKind::Aggregate(Box::new(grouped)), columns);
         if indexed.is_some_and(|table| self.prefers_subplan(outer, &right, &table)) {
             return None;
         }
-        Some((join(outer.rel.clone(), right, JoinKind::Left, pulled, false), first))
+
+        let mut failed = None;
+        if let RelKind::Aggregate(aggregate) = &mut right.kind
+            && (raises_by_row(&mut aggregate.input)
+                || calls.iter().flat_map(AggregateCall::scalars).any(fails_by_row))
+        {
+            let conditions = take_failing(aggregate)?;
+            mark_failures(aggregate, conditions)?;
+            let column = Column {
+                id: self.binder.fresh(),
+                name: "failed".into(),
+                ty: TypeId::BOOL.plain(),
+                source: None,
+            };
+            failed = Some(Scalar::IsBool {
+                arg: Box::new(Scalar::column(column.id, column.ty)),
+                value: Some(true),
+                negated: false,
+            });
+            right.columns.push(column);
+        }
+
+        let value = Scalar::is_absent(Scalar::column(first.id, first.ty), true);
+        Some(Grouped { right, conditions: pulled, value, failed })
     }
 
     /// Whether the outer rows had better look their groups up in a table one by one.
@@ -195,6 +246,81 @@ fn may_fail(rel: &Rel) -> bool {
         found |= !cannot_fail(scalar);
     });
     found
+}
+
+/// Whether a tree may raise an error that depends on which of its rows are asked for.
+fn raises_by_row(rel: &mut Rel) -> bool {
+    let mut found = false;
+    for_each_scalar_mut(rel, &mut |scalar| found |= fails_by_row(scalar));
+    // Such a subplan may yield more than one row.
+    for_each_rel_mut(rel, &mut |rel| {
+        found |= matches!(&rel.kind, RelKind::Apply(apply) if matches!(apply.kind, ApplyKind::Scalar));
+    });
+    found
+}
+
+/// Takes all that can fail out of an aggregate's input: projections go into its calls, and conditions are returned.
+/// `None`: some of it lies below other operators.
+fn take_failing(aggregate: &mut AggregateRel) -> Option<Vec<Scalar>> {
+    let mut input = std::mem::replace(&mut aggregate.input, Rel::one_row());
+    let mut conditions: Vec<Scalar> = Vec::new();
+    while raises_by_row(&mut input) {
+        input = match input.kind {
+            RelKind::Filter { input: below, predicate } => {
+                conditions.splice(..0, predicate.conjuncts());
+                *below
+            }
+            RelKind::Project { input: below, exprs } => {
+                let computed: HashMap<usize, &Scalar> =
+                    input.columns.iter().map(|c| c.id).zip(&exprs).collect();
+                let of_calls = aggregate.calls.iter_mut().flat_map(AggregateCall::scalars_mut);
+                let mut readers = of_calls.chain(&mut aggregate.groups).chain(&mut conditions);
+                readers.all(|reader| substitute(reader, &computed)).then_some(*below)?
+            }
+            _ => return None,
+        };
+    }
+
+    let (failing, safe): (Vec<_>, Vec<_>) = conditions.into_iter().partition(fails_by_row);
+    aggregate.input = wrap(input, safe);
+    (!aggregate.groups.iter().any(fails_by_row)).then_some(failing)
+}
+
+/// Lets each call take only the rows that pass the conditions and raise no error. A further call says whether a row would have.
+fn mark_failures(aggregate: &mut AggregateRel, conditions: Vec<Scalar>) -> Option<()> {
+    let ty = TypeId::BOOL.plain();
+    let case = |when: Scalar, then: Scalar, otherwise: Scalar| Scalar::Case {
+        whens: vec![(when, then)],
+        otherwise: Box::new(otherwise),
+        ty,
+    };
+
+    let mut failures = Vec::new();
+    for call in &mut aggregate.calls {
+        let passes = Scalar::conjunction(conditions.iter().cloned().chain(call.filter.take()).collect());
+        let passes = passes.map_or(Scalar::bool(true), |passes| stopping_at_null(&passes));
+        let arguments = Scalar::Row(call.scalars().cloned().collect());
+        let tried = case(
+            passes.clone(),
+            Scalar::IsNull { arg: Box::new(arguments), negated: false },
+            Scalar::bool(false),
+        );
+        let fails = Scalar::Call { function: &FAILS, args: vec![tried], spread: false, ty };
+        call.filter = Some(case(fails.clone(), Scalar::bool(false), passes));
+        failures.push(fails);
+    }
+
+    let function = AggregateFunction::Registered(datum::aggregates::by_name("bool_or").first()?);
+    let args = vec![Scalar::Or(failures)];
+    aggregate.calls.push(AggregateCall {
+        function,
+        args,
+        distinct: false,
+        filter: None,
+        order_by: Vec::new(),
+        ty,
+    });
+    Some(())
 }
 
 /// The column of `source` that a condition sets equal to a value from elsewhere.

@@ -1,7 +1,7 @@
 //! Replaces the subqueries in the expressions of one operator by slots, and by columns that its input is made to yield.
 
 use super::group_subqueries::Outer;
-use super::{Rules, is_correlated, is_volatile, used_by};
+use super::{Rules, is_correlated, is_volatile, node_scalars_mut, used_by};
 use crate::bind::same::same;
 use crate::error::{PlanError, Result};
 use crate::plan::*;
@@ -87,6 +87,37 @@ impl Rules<'_, '_> {
             self.hoist_from(&mut input, e, &mut state)?;
         }
         Ok(input)
+    }
+
+    /// As `hoist`, for all expressions of an operator. The FILTER of a call guards its arguments.
+    pub(super) fn hoist_operator(&mut self, mut input: Rel, rel: &mut Rel) -> Result<Rel> {
+        let mut calls: Vec<(&mut Option<Scalar>, Vec<&mut Scalar>)> = Vec::new();
+        match &mut rel.kind {
+            RelKind::Aggregate(aggregate) => {
+                for AggregateCall { filter, args, order_by, .. } in &mut aggregate.calls {
+                    calls.push((
+                        filter,
+                        args.iter_mut().chain(order_by.iter_mut().map(|key| &mut key.expr)).collect(),
+                    ));
+                }
+            }
+            RelKind::Window(window) => {
+                for WindowCall { filter, args, .. } in &mut window.calls {
+                    calls.push((filter, args.iter_mut().collect()));
+                }
+            }
+            _ => {}
+        }
+
+        let mut state = Hoisting::default();
+        for (filter, args) in calls {
+            let Some(filter) = filter else { continue };
+            self.hoist_from(&mut input, filter, &mut state)?;
+            state.guards.push(filter.clone());
+            args.into_iter().try_for_each(|arg| self.hoist_from(&mut input, arg, &mut state))?;
+            state.guards.pop();
+        }
+        self.hoist(input, node_scalars_mut(rel), state)
     }
 
     fn hoist_from(&mut self, input: &mut Rel, e: &mut Scalar, state: &mut Hoisting) -> Result<()> {
@@ -178,16 +209,35 @@ impl Rules<'_, '_> {
             return self.slot(kind, rel, ty);
         }
 
-        let outer = Outer { rel: input, conditions: &state.conditions, is_guarded: !state.guards.is_empty() };
-        if let Some((joined, value)) = self.by_groups(outer, &kind, &rel)? {
-            *input = joined;
-            return Ok(value);
-        }
-
-        // A copy of it may stand elsewhere in the tree.
+        // A copy of it may stand elsewhere in the tree. Its own subqueries are taken out once, for both ways to compute it.
         if matches!(kind, SubqueryKind::Scalar) {
             self.renumber(&mut rel);
+            rel = self.unnest(rel)?;
         }
+
+        let outer = Outer { rel: input, conditions: &state.conditions, is_guarded: !state.guards.is_empty() };
+        let Some(grouped) = self.by_groups(outer, &kind, &rel)? else {
+            return self.for_each_row(input, kind, rel, ty, guard);
+        };
+        let failed = grouped.failed.clone();
+        let value = grouped.join_to(input);
+        let Some(failed) = failed else { return Ok(value) };
+
+        // A row that asks for a group which has failed runs the subquery itself, and so raises the error.
+        let guard = Scalar::conjunction([failed.clone()].into_iter().chain(guard).collect());
+        let own = self.for_each_row(input, kind, rel, ty, guard)?;
+        Ok(Scalar::Case { whens: vec![(failed, own)], otherwise: Box::new(value), ty })
+    }
+
+    /// Computes a subquery for each row of the input that passes the guard.
+    fn for_each_row(
+        &mut self,
+        input: &mut Rel,
+        kind: SubqueryKind,
+        rel: Rel,
+        ty: datum::SqlType,
+        guard: Option<Scalar>,
+    ) -> Result<Scalar> {
         let subplan = self.unnest(rel)?;
         let column = Column { id: self.binder.fresh(), name: "subquery".into(), ty, source: None };
         let mut value = Scalar::column(column.id, ty);

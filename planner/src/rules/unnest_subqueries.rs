@@ -204,7 +204,7 @@ impl Rules<'_, '_> {
             _ => return Err(PlanError::internal("a subquery in an operator without a single input")),
         };
         let (before, width) = (ids(&input), input.columns.len());
-        let input = self.hoist(input, node_scalars_mut(&mut rel), Hoisting::default())?;
+        let input = self.hoist_operator(input, &mut rel)?;
         let mut all = input.columns.clone();
         *rel.inputs_mut()[0] = input;
 
@@ -302,9 +302,9 @@ impl Rules<'_, '_> {
         let outer = ids(&input);
         match kind {
             SubqueryKind::Exists if !free_columns(&rel).is_empty() => {
-                let original = rel.clone();
+                // It comes back unnested, or each level of nesting would double the work.
                 let rel = self.unnest(strip_for_exists(rel))?;
-                let (right, condition) = pull_up(rel, &outer);
+                let (right, condition) = pull_up(rel.clone(), &outer);
                 let join_kind = if negated { JoinKind::Anti } else { JoinKind::Semi };
                 if free_columns(&right).is_disjoint(&outer) {
                     return Ok((join(input, right, join_kind, condition, false), None));
@@ -312,7 +312,7 @@ impl Rules<'_, '_> {
                 let sub = Scalar::Subquery(Box::new(Subquery {
                     id,
                     kind: SubqueryKind::Exists,
-                    rel: original,
+                    rel,
                     ty,
                 }));
                 Ok((input, Some(if negated { Scalar::Not(Box::new(sub)) } else { sub })))
@@ -323,9 +323,8 @@ impl Rules<'_, '_> {
                 let equal = tests.iter().all(|t| t.name == "=");
                 let correlated = !free_columns(&rel).is_disjoint(&outer);
                 if !n || (equal && tests.len() == 1 && !correlated) {
-                    let original = rel.clone();
-                    let inner = self.unnest(rel)?;
-                    let (inner, mut condition) = pull_up(inner, &outer);
+                    let rel = self.unnest(rel)?;
+                    let (inner, mut condition) = pull_up(rel.clone(), &outer);
                     if free_columns(&inner).is_disjoint(&outer) {
                         condition.extend(row_test(&tests, left, right).conjuncts());
                         let join_kind = if n { JoinKind::Anti } else { JoinKind::Semi };
@@ -334,7 +333,7 @@ impl Rules<'_, '_> {
                     let kind = SubqueryKind::Quantified { all: false, negated: n, tests, left, right };
                     return Ok((
                         input,
-                        Some(Scalar::Subquery(Box::new(Subquery { id, kind, rel: original, ty }))),
+                        Some(Scalar::Subquery(Box::new(Subquery { id, kind, rel, ty }))),
                     ));
                 }
                 let kind = SubqueryKind::Quantified { all: false, negated: n, tests, left, right };

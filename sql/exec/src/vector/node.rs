@@ -101,6 +101,9 @@ impl Node {
             | Scalar::Let { .. }
             | Scalar::RowCompare { .. }
             | Scalar::WholeRow { .. } => Node::by_rows(&scalar, input, VECTOR_BYTES_MAX),
+            Scalar::Call { function, .. } if std::ptr::eq(function, &planner::eval::FAILS) => {
+                Node::by_rows(&scalar, input, VECTOR_BYTES_MAX)
+            }
             _ => {
                 let kernel = Kernel::of(&scalar);
                 Node::call(scalar, usize::MAX, kernel, input)
