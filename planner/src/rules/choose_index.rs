@@ -66,6 +66,15 @@ impl Rules<'_, '_> {
                 {
                     match &mut input.kind {
                         RelKind::Sort { fetch, .. } => *fetch = Some(l.clone()),
+                        // Calls with effects stand between a sort and its limit.
+                        RelKind::Project { input: below, exprs }
+                            if matches!(below.kind, RelKind::Sort { .. })
+                                && exprs.iter().any(super::effects::has_effect) =>
+                        {
+                            if let RelKind::Sort { fetch, .. } = &mut below.kind {
+                                *fetch = Some(l.clone());
+                            }
+                        }
                         _ => {
                             if let Some(s) = scan_below(input) {
                                 s.limit = Some(l.clone());

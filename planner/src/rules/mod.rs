@@ -9,6 +9,7 @@ mod compare_indexes;
 mod computed_region;
 mod conditions;
 mod copies;
+pub mod effects;
 mod estimate;
 mod expand_partitions;
 mod fold;
@@ -35,12 +36,11 @@ mod steps;
 mod unnest_subqueries;
 
 pub use conditions::stopping_at_null;
-pub(crate) use copies::is_too_large_to_copy;
+pub(crate) use copies::{check_forced_copies, is_too_large_to_copy};
 pub use fold::fold;
 pub use implication::implies;
 pub(crate) use leakproof::barrier;
 pub use number_columns::number_scalar;
-pub use postpone_locks::calls_lock;
 
 use crate::bind::Binder;
 use crate::budget::too_complex;
@@ -310,6 +310,7 @@ impl Rules<'_, '_> {
     fn run(&mut self, mut rel: Rel) -> Result<Rel> {
         self.inline_ctes(&mut rel);
         skip_unread::skip_unread(&mut rel);
+        for_each_scalar_mut(&mut rel, &mut effects::limit_exists);
         postpone_locks::postpone_locks(&mut rel);
         for_each_scalar_mut(&mut rel, &mut |s| self.fold(s));
         let columns: Vec<usize> = rel.columns.iter().map(|c| c.id).collect();
@@ -336,6 +337,7 @@ impl Rules<'_, '_> {
         self.read_ends(&mut rel);
         self.choose_indexes(&mut rel);
         hold_repeated::lift_outer_conditions(&mut rel);
+        effects::lift_from_scans(&mut rel);
         prune_columns::prune(&mut rel);
         estimate::cost::annotate(&mut rel, &self.tables);
         self.hold_repeated(&mut rel);

@@ -1,13 +1,15 @@
 //! Calls advisory lock functions for as few rows as PostgreSQL does, and in its order: after the other conditions, and after the sort.
+//! Other calls with [effects](super::effects) wait for the sort too.
 
-use super::{for_each_rel_mut, used_by};
+use super::effects::has_effect;
+use super::{calls_volatile, for_each_rel_mut, used_by};
 use crate::plan::{Column, Rel, RelKind};
 use crate::scalar::Scalar;
 use datum::functions::advisory::{Scope, scope_of};
 use std::collections::HashSet;
 
 /// Whether an expression takes or gives up an advisory lock. It must be evaluated only for rows that somebody asks for.
-pub fn calls_lock(scalar: &Scalar) -> bool {
+fn calls_lock(scalar: &Scalar) -> bool {
     scalar.any(&mut |s| matches!(s, Scalar::Call { function, .. } if scope_of(function).is_some()))
 }
 
@@ -36,14 +38,14 @@ pub(super) fn postpone_locks(rel: &mut Rel) {
     for_each_rel_mut(rel, &mut |rel| {
         let RelKind::Sort { input: projection, keys, .. } = &mut rel.kind else { return };
         let Rel { kind: RelKind::Project { input, exprs }, columns, .. } = &mut **projection else { return };
-        if !exprs.iter().any(calls_lock) {
+        if !exprs.iter().any(has_effect) {
             return;
         }
 
         let sorted_by: HashSet<usize> = keys.iter().flat_map(|key| used_by(&key.expr)).collect();
         let (mut early, mut late): (Vec<(Column, Scalar)>, Vec<Scalar>) = Default::default();
         for (column, expr) in columns.iter().cloned().zip(std::mem::take(exprs)) {
-            if calls_lock(&expr) && !sorted_by.contains(&column.id) {
+            if calls_volatile(&expr) && !sorted_by.contains(&column.id) {
                 late.push(expr);
             } else {
                 late.push(Scalar::column(column.id, column.ty));

@@ -1,6 +1,7 @@
 //! Takes subqueries out of expressions: EXISTS and IN become semi and anti joins, what is not correlated a slot evaluated
 //! once, an aggregate correlated by equality a join with a grouped subquery, and the rest an `Apply`.
 
+use super::effects::tree_has_effect;
 use super::hoist_subqueries::{Hoisting, row_test};
 use super::{Rules, free_columns, ids, node_scalars_mut, used_by};
 use crate::bind::resolve::can_coerce;
@@ -298,10 +299,12 @@ impl Rules<'_, '_> {
             },
             other => return Ok((input, Some(other))),
         };
-        let Subquery { id, kind, rel, ty } = *sub;
+        let Subquery { id, kind, mut rel, ty } = *sub;
         let outer = ids(&input);
+        // A join would run a correlated subquery over all of its rows, and only once.
+        let stays = !free_columns(&rel).is_empty() && tree_has_effect(&mut rel);
         match kind {
-            SubqueryKind::Exists if !free_columns(&rel).is_empty() => {
+            SubqueryKind::Exists if !stays && !free_columns(&rel).is_empty() => {
                 // It comes back unnested, or each level of nesting would double the work.
                 let rel = self.unnest(strip_for_exists(rel))?;
                 let (right, condition) = pull_up(rel.clone(), &outer);
@@ -309,16 +312,11 @@ impl Rules<'_, '_> {
                 if free_columns(&right).is_disjoint(&outer) {
                     return Ok((join(input, right, join_kind, condition, false), None));
                 }
-                let sub = Scalar::Subquery(Box::new(Subquery {
-                    id,
-                    kind: SubqueryKind::Exists,
-                    rel,
-                    ty,
-                }));
+                let sub = Scalar::Subquery(Box::new(Subquery { id, kind: SubqueryKind::Exists, rel, ty }));
                 Ok((input, Some(if negated { Scalar::Not(Box::new(sub)) } else { sub })))
             }
             SubqueryKind::Quantified { all: false, negated: n, tests, left, right }
-                if !left.iter().any(|l| l.any(&mut |s| matches!(s, Scalar::Subquery(_)))) =>
+                if !stays && !left.iter().any(|l| l.any(&mut |s| matches!(s, Scalar::Subquery(_)))) =>
             {
                 let equal = tests.iter().all(|t| t.name == "=");
                 let correlated = !free_columns(&rel).is_disjoint(&outer);
@@ -331,10 +329,7 @@ impl Rules<'_, '_> {
                         return Ok((join(input, inner, join_kind, condition, n), None));
                     }
                     let kind = SubqueryKind::Quantified { all: false, negated: n, tests, left, right };
-                    return Ok((
-                        input,
-                        Some(Scalar::Subquery(Box::new(Subquery { id, kind, rel, ty }))),
-                    ));
+                    return Ok((input, Some(Scalar::Subquery(Box::new(Subquery { id, kind, rel, ty })))));
                 }
                 let kind = SubqueryKind::Quantified { all: false, negated: n, tests, left, right };
                 Ok((input, Some(Scalar::Subquery(Box::new(Subquery { id, kind, rel, ty })))))

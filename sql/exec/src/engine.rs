@@ -68,7 +68,13 @@ pub(crate) fn scope(
 ) -> Scope {
     let run =
         Run { plan: plan.clone(), ctx: ctx.clone(), slots, ctes: ctes.clone(), task: task.clone(), lower };
-    Scope { run: Arc::new(run), outer: Vec::new(), working: Vec::new(), key_filters: Vec::new() }
+    Scope {
+        run: Arc::new(run),
+        outer: Vec::new(),
+        working: Vec::new(),
+        key_filters: Vec::new(),
+        is_watched: false,
+    }
 }
 
 /// Slots that `rel` reads, by way of common table expressions too; each after those that it reads itself.

@@ -14,7 +14,7 @@ use futures::{StreamExt, TryStreamExt, stream};
 use planner::Scalar;
 use planner::plan::*;
 use planner::program::Chain;
-use planner::rules::{calls_lock, stopping_at_null};
+use planner::rules::stopping_at_null;
 use std::sync::Arc;
 use tokio_util::task::AbortOnDropHandle;
 
@@ -35,6 +35,7 @@ fn lower_here(rel: &Rel, scope: &Scope) -> Result<Node, ExecError> {
 }
 
 fn lower_operator(rel: &Rel, scope: &Scope) -> Result<Node, ExecError> {
+    let (above, scope) = (scope, &singly::scope_below(rel, scope));
     let s = scope.clone();
     match &rel.kind {
         RelKind::Values(rows) => {
@@ -62,7 +63,8 @@ fn lower_operator(rel: &Rel, scope: &Scope) -> Result<Node, ExecError> {
             })
         }
         RelKind::VirtualScan(scan) => {
-            let scan = Arc::new(VirtualScan { filter: scan.filter.as_ref().map(stopping_at_null), ..scan.clone() });
+            let scan =
+                Arc::new(VirtualScan { filter: scan.filter.as_ref().map(stopping_at_null), ..scan.clone() });
             scope.node(format!("VirtualScan: {}.{}", scan.schema, scan.name), rel, &[], move |_| {
                 let (s, scan) = (s.clone(), scan.clone());
                 later(async move {
@@ -93,10 +95,12 @@ fn lower_operator(rel: &Rel, scope: &Scope) -> Result<Node, ExecError> {
                 }
             })
         }
-        RelKind::Filter { input, predicate } if calls_lock(predicate) => {
+        RelKind::Filter { input, predicate }
+            if singly::is_needed_by(predicate, above) || singly::yields_singly(input, scope) =>
+        {
             singly::filter(rel, input, predicate, scope)
         }
-        RelKind::Project { input, exprs } if exprs.iter().any(calls_lock) => {
+        RelKind::Project { input, exprs } if exprs.iter().any(|expr| singly::is_needed_by(expr, above)) => {
             singly::project(rel, input, exprs, scope)
         }
         RelKind::Filter { input, predicate } => {
@@ -211,8 +215,13 @@ async fn common_table(scope: &Scope, cte: usize) -> Result<Materialised, ExecErr
         return Ok(held.clone());
     }
 
-    let top =
-        Scope { run: scope.run.clone(), outer: Vec::new(), working: Vec::new(), key_filters: Vec::new() };
+    let top = Scope {
+        run: scope.run.clone(),
+        outer: Vec::new(),
+        working: Vec::new(),
+        key_filters: Vec::new(),
+        is_watched: false,
+    };
     let task = AbortOnDropHandle::new(tokio::spawn(runtime::trace::carry(async move {
         let rel = &top.run.plan.ctes.get(cte).ok_or_else(missing)?.rel;
         top.run.ctes[cte].get_or_try_init(|| Box::pin(top.collect(rel))).await.cloned()

@@ -7,6 +7,7 @@ use crate::scope::Scope;
 use datum::{Datum, DatumError};
 use futures::{StreamExt, TryStreamExt, stream};
 use planner::plan::{Rel, RelKind};
+use planner::rules::effects::acts;
 use planner::rules::{is_volatile, used_by};
 use planner::{Scalar, eval_in};
 
@@ -17,9 +18,10 @@ pub(crate) fn lower_output(rel: &Rel, scope: &Scope) -> Result<Node, ExecError> 
         return scope.lower(rel);
     }
 
-    let (inner, exprs) = (scope.clone(), exprs.clone());
-    let op = move |inputs| project(only(inputs), exprs.clone(), inner.clone());
-    metered(rel, scope, |scope| scope.node("Output", rel, &[input], op))
+    let (inner, exprs) = (scope.clone(), Arc::<[Scalar]>::from(exprs.as_slice()));
+    let op =
+        move |inputs| project(with_values_for(only(inputs), &exprs, &inner), exprs.clone(), inner.clone());
+    metered(rel, &crate::singly::scope_below(rel, scope), |scope| scope.node("Output", rel, &[input], op))
 }
 
 fn project(input: RowStream, exprs: Vec<Scalar>, scope: Scope) -> RowStream {
@@ -40,9 +42,29 @@ fn project(input: RowStream, exprs: Vec<Scalar>, scope: Scope) -> RowStream {
     batches.try_flatten().boxed()
 }
 
-fn compute(batch: &[Row], exprs: &[Scalar], scope: &Scope, out: &mut Vec<Row>) -> Result<(), DatumError> {
+/// The output for the next rows, and then the error that ends it, if there is one.
+fn next_piece(rest: &mut IntoIter<Row>, exprs: &[Scalar], scope: &Scope) -> Vec<Result<Vec<Row>, ExecError>> {
+    let mut out = Filling::of_bytes(BYTES_MAX);
+    let Err(error) = compute(rest, exprs, scope, &mut out) else { return vec![Ok(out.rows)] };
+    *rest = IntoIter::default();
+
+    // These ask for another attempt, which is possible only while the client has got no row.
+    if matches!(error, DatumError::SequenceEmpty(_) | DatumError::Sleep(_) | DatumError::LockWanted(..)) {
+        out.rows.clear();
+    }
+    out.finish().map(Ok).into_iter().chain([Err(error.into())]).collect()
+}
+
+fn compute(
+    rest: &mut IntoIter<Row>,
+    exprs: &[Scalar],
+    scope: &Scope,
+    out: &mut Filling,
+) -> Result<(), DatumError> {
+    // After `set_config` a stable call may have another value.
+    let is_steady = !exprs.iter().any(acts);
     let is_constant: Vec<bool> =
-        exprs.iter().map(|expr| used_by(expr).is_empty() && !is_volatile(expr)).collect();
+        exprs.iter().map(|expr| is_steady && used_by(expr).is_empty() && !is_volatile(expr)).collect();
     scope.with_env(|env| {
         for row in batch {
             let value = |(at, expr): (usize, &Scalar)| match out.first() {

@@ -43,6 +43,8 @@ pub(crate) struct Scope {
     pub working: Vec<(usize, Arc<Vec<Row>>)>,
     /// Of the hash joins on whose probe sides this lies.
     pub key_filters: Vec<Promise>,
+    /// An operator above may stop early or ask a sequence, and so would notice values that are drawn ahead.
+    pub is_watched: bool,
 }
 
 /// A filter that is there once its join has read the build side.
@@ -74,14 +76,26 @@ impl Scope {
         let mut outer = Vec::with_capacity(self.outer.len() + 1);
         outer.push(row);
         outer.extend(self.outer.iter().cloned());
-        Scope { run: self.run.clone(), outer, working: self.working.clone(), key_filters: Vec::new() }
+        Scope {
+            run: self.run.clone(),
+            outer,
+            working: self.working.clone(),
+            key_filters: Vec::new(),
+            is_watched: false,
+        }
     }
     /// The scope of a recursion's next round.
     pub fn with_working(&self, number: usize, rows: Arc<Vec<Row>>) -> Scope {
         let mut working = self.working.clone();
         working.retain(|w| w.0 != number);
         working.push((number, rows));
-        Scope { run: self.run.clone(), outer: self.outer.clone(), working, key_filters: Vec::new() }
+        Scope {
+            run: self.run.clone(),
+            outer: self.outer.clone(),
+            working,
+            key_filters: Vec::new(),
+            is_watched: false,
+        }
     }
     pub fn with_env<R>(&self, f: impl FnOnce(&Env<'_>) -> R) -> R {
         let outer: Vec<&[Datum]> = self.outer.iter().map(|r| r.as_ref()).collect();

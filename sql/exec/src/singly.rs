@@ -1,14 +1,46 @@
-//! Filters and projections that take advisory locks. They compute a row only when it is asked for, so a LIMIT above bounds the locks.
+//! Filters and projections with effects. They compute a row only when it is asked for, so a LIMIT above bounds the effects.
+//!
+//! `nextval` gives the keys of large inserts. It keeps its batches unless an operator above could tell.
 
 use crate::ExecError;
 use crate::rows::{Node, Row, RowStream, each, only};
 use crate::scope::Scope;
 use futures::{StreamExt, TryStreamExt, stream};
 use planner::Scalar;
-use planner::plan::Rel;
+use planner::plan::{Rel, RelKind};
+use planner::rules::effects::{acts, has_effect, reads_sequence};
+
+/// Whether an operator must compute this expression one row at a time.
+pub(crate) fn is_needed_by(scalar: &Scalar, scope: &Scope) -> bool {
+    if scope.is_watched { has_effect(scalar) } else { acts(scalar) }
+}
+
+/// Whether the rows of a tree come one at a time. A filter above must not gather them into batches.
+pub(crate) fn yields_singly(rel: &Rel, scope: &Scope) -> bool {
+    match &rel.kind {
+        RelKind::Filter { input, predicate } => is_needed_by(predicate, scope) || yields_singly(input, scope),
+        RelKind::Project { input, exprs } => {
+            exprs.iter().any(|expr| is_needed_by(expr, scope)) || yields_singly(input, scope)
+        }
+        RelKind::Limit { input, .. } | RelKind::ProjectSet { input, .. } => yields_singly(input, scope),
+        _ => false,
+    }
+}
+
+/// The scope of an operator's inputs.
+pub(crate) fn scope_below(rel: &Rel, scope: &Scope) -> Scope {
+    let is_watched = match &rel.kind {
+        RelKind::Limit { limit: Some(_), .. } => true,
+        RelKind::Sort { .. } | RelKind::Aggregate(_) => false,
+        RelKind::Filter { predicate, .. } => scope.is_watched || reads_sequence(predicate),
+        RelKind::Project { exprs, .. } => scope.is_watched || exprs.iter().any(reads_sequence),
+        _ => scope.is_watched,
+    };
+    Scope { is_watched, ..scope.clone() }
+}
 
 pub(crate) fn filter(rel: &Rel, input: &Rel, predicate: &Scalar, scope: &Scope) -> Result<Node, ExecError> {
-    let (inner, predicate) = (scope.clone(), predicate.clone());
+    let (inner, predicate) = (scope.clone(), planner::rules::stopping_at_null(predicate));
     scope.node("Filter", rel, &[input], move |inputs| {
         let (scope, predicate) = (inner.clone(), predicate.clone());
         singly(only(inputs), move |row| {

@@ -74,7 +74,13 @@ fn scope(params: &[Datum], memory_limit_bytes: usize, disk: DiskManagerMode) -> 
         task,
         lower: crate::lower::lower,
     };
-    Scope { run: Arc::new(run), outer: Vec::new(), working: Vec::new(), key_filters: Vec::new() }
+    Scope {
+        run: Arc::new(run),
+        outer: Vec::new(),
+        working: Vec::new(),
+        key_filters: Vec::new(),
+        is_watched: false,
+    }
 }
 
 fn roomy(params: &[Datum]) -> Scope {

@@ -1,0 +1,101 @@
+//! Calls that change something: a lock, a sequence, a setting. They are made for the rows that are fetched, and for no others.
+//!
+//! The executors work in batches, which a LIMIT or an EXISTS cuts short. So a scan under one either knows the limit, or leaves
+//! such calls to a filter above it, which takes one row at a time.
+
+use super::push_down_filter::wrap;
+use super::{for_each_rel_mut, node_scalars_mut};
+use crate::plan::{JoinStrategy, Rel, RelKind};
+use crate::scalar::{Scalar, SubqueryKind};
+use datum::functions::advisory::scope_of;
+use datum::{Datum, Function, TypeId};
+
+/// Beside the advisory locks and `nextval`.
+const ACTIONS: [&str; 10] = [
+    "set_config",
+    "setval",
+    "setseed",
+    "pg_notify",
+    "pg_sleep",
+    "pg_sleep_for",
+    "pg_sleep_until",
+    "pg_cancel_backend",
+    "pg_terminate_backend",
+    "pg_advisory_unlock_all",
+];
+
+fn calls(scalar: &Scalar, test: impl Fn(&'static Function) -> bool) -> bool {
+    scalar.any(&mut |part| matches!(part, Scalar::Call { function, .. } if test(function)))
+}
+
+/// Whether an expression has an effect other than that of `nextval`. Any other part of its statement may notice that.
+pub fn acts(scalar: &Scalar) -> bool {
+    calls(scalar, |function| scope_of(function).is_some() || ACTIONS.contains(&function.name))
+}
+
+/// Whether the value of an expression depends on how many values were drawn before.
+pub fn reads_sequence(scalar: &Scalar) -> bool {
+    calls(scalar, |function| matches!(function.name, "nextval" | "currval" | "lastval"))
+}
+
+pub fn has_effect(scalar: &Scalar) -> bool {
+    acts(scalar) || calls(scalar, |function| function.name == "nextval")
+}
+
+pub(super) fn tree_has_effect(rel: &mut Rel) -> bool {
+    let mut found = false;
+    for_each_rel_mut(rel, &mut |rel| {
+        found |= node_scalars_mut(rel).into_iter().any(|scalar| has_effect(scalar))
+    });
+    found
+}
+
+/// Gives each EXISTS with effects a LIMIT 1. As in PostgreSQL, its select list is not computed.
+pub(super) fn limit_exists(scalar: &mut Scalar) {
+    scalar.transform(&mut |part| {
+        let Scalar::Subquery(sub) = part else { return };
+        super::for_each_scalar_mut(&mut sub.rel, &mut limit_exists);
+        if !matches!(sub.kind, SubqueryKind::Exists)
+            || is_first_row(&sub.rel)
+            || !tree_has_effect(&mut sub.rel)
+        {
+            return;
+        }
+
+        let input = match std::mem::replace(&mut sub.rel, Rel::one_row()) {
+            Rel { kind: RelKind::Project { input, .. }, .. } => input,
+            other => Box::new(other),
+        };
+        let (columns, limit) = (input.columns.clone(), Some(Scalar::constant(Datum::Int8(1), TypeId::INT8)));
+        sub.rel = Rel::new(RelKind::Limit { input, limit, offset: None, ties: Vec::new() }, columns);
+    });
+}
+
+fn is_first_row(rel: &Rel) -> bool {
+    matches!(&rel.kind, RelKind::Limit { limit: Some(Scalar::Const { value: Datum::Int8(1), .. }), .. })
+}
+
+/// Moves conditions with effects out of the scans that a limit cuts short without their knowledge. Call it once indexes are chosen.
+pub(super) fn lift_from_scans(rel: &mut Rel) {
+    if let RelKind::Limit { input, limit: Some(_), .. } = &mut rel.kind {
+        lift(input);
+    }
+    rel.inputs_mut().into_iter().for_each(lift_from_scans);
+}
+
+fn lift(rel: &mut Rel) {
+    match &mut rel.kind {
+        RelKind::Scan(scan)
+            if scan.limit.is_none() && scan.lock.is_none() && scan.filter.iter().any(has_effect) =>
+        {
+            let conditions = scan.filter.take().map_or(Vec::new(), Scalar::conjuncts);
+            let (lifted, own): (Vec<_>, Vec<_>) = conditions.into_iter().partition(has_effect);
+            scan.filter = Scalar::conjunction(own);
+            *rel = Rel { rows: rel.rows, ..wrap(std::mem::replace(rel, Rel::one_row()), lifted) };
+        }
+        // These read all of their input, or decide anew.
+        RelKind::Sort { .. } | RelKind::Aggregate(_) | RelKind::Limit { limit: Some(_), .. } => {}
+        RelKind::Join(join) if join.strategy == JoinStrategy::Lookup => lift(&mut join.left),
+        _ => rel.inputs_mut().into_iter().for_each(lift),
+    }
+}
