@@ -21,6 +21,7 @@ fn errors_say_what_and_where() {
         ("select * from t, t", "table name \"t\" specified more than once", Some(18)),
         ("select a + 'x'::text from t", "operator does not exist: integer + text", Some(10)),
         ("select nofun(1)", "function nofun(integer) does not exist", Some(8)),
+        ("select public.nofun(1)", "function public.nofun(integer) does not exist", Some(8)),
         (
             "select a, b from u join t using (a) group by u.id",
             "column \"t.b\" must appear in the GROUP BY clause or be used in an aggregate function",

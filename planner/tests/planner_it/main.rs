@@ -1,5 +1,6 @@
 //! The planner's public face over a small catalog: plans as text, errors with their positions, PostgreSQL's answers.
 
+mod budget;
 mod catalog_view;
 mod costs;
 mod errors;

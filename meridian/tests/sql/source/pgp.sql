@@ -11,6 +11,8 @@ SELECT pgp_sym_decrypt(pgp_sym_encrypt('abc', 'pw'), 'other')
 SELECT pgp_sym_decrypt(set_byte(m, length(m) - 24, get_byte(m, length(m) - 24) # 1), 'pw') FROM pgp_sym_encrypt('abcdef', 'pw') m
 SELECT pgp_sym_decrypt(substr(pgp_sym_encrypt('abc', 'pw'), 1, 30), 'pw')
 SELECT pgp_sym_decrypt('', 'pw')
+SELECT pgp_sym_encrypt('a', '')
+SELECT pgp_sym_decrypt(pgp_sym_encrypt('a', 'pw'), '')
 SELECT pgp_sym_encrypt('a', 'pw', 'cipher-algo=rot13')
 SELECT pgp_sym_encrypt('a', 'pw', 's2k-count=5')
 SELECT pgp_sym_encrypt('a', 'pw', 'colour=red')

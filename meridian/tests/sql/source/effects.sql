@@ -1,0 +1,48 @@
+-- Calls with effects are made as often as in PostgreSQL, and in its order.
+CREATE TABLE chores (id int PRIMARY KEY, k int); CREATE SEQUENCE tickets
+INSERT INTO chores SELECT n, 301 - n FROM generate_series(1, 300) n
+ALTER SEQUENCE tickets RESTART
+SELECT EXISTS (SELECT FROM chores WHERE nextval('tickets') > 2)
+SELECT nextval('tickets')
+ALTER SEQUENCE tickets RESTART
+SELECT EXISTS (SELECT nextval('tickets') FROM chores)
+SELECT nextval('tickets')
+ALTER SEQUENCE tickets RESTART
+SELECT count(*) FROM chores a WHERE id <= 3 AND EXISTS (SELECT FROM chores b WHERE b.k > a.id AND nextval('tickets') > 0)
+SELECT nextval('tickets')
+ALTER SEQUENCE tickets RESTART
+WITH c AS (SELECT id, nextval('tickets') FROM chores) SELECT id FROM c WHERE id = 5
+SELECT nextval('tickets')
+ALTER SEQUENCE tickets RESTART
+WITH c AS (SELECT id, nextval('tickets') FROM chores) SELECT id FROM c WHERE id > 3 LIMIT 1
+SELECT nextval('tickets')
+ALTER SEQUENCE tickets RESTART
+WITH c AS (SELECT id FROM chores WHERE nextval('tickets') > 0) SELECT id FROM c WHERE id > 3 LIMIT 1
+SELECT nextval('tickets')
+ALTER SEQUENCE tickets RESTART
+WITH c AS (SELECT id, nextval('tickets') AS t FROM chores) SELECT (SELECT t FROM c WHERE c.id = a.k) FROM chores a WHERE id <= 3
+SELECT nextval('tickets')
+ALTER SEQUENCE tickets RESTART
+WITH c AS (SELECT nextval('tickets') AS t), d AS (SELECT t FROM c) SELECT v FROM chores a, LATERAL (SELECT t + a.id AS v FROM d) l WHERE id <= 3
+SELECT nextval('tickets')
+ALTER SEQUENCE tickets RESTART
+WITH RECURSIVE c AS (SELECT nextval('tickets') AS t), r (n) AS (SELECT 1::bigint UNION ALL SELECT n + t FROM r, c WHERE n < 4) SELECT n FROM r
+SELECT nextval('tickets')
+ALTER SEQUENCE tickets RESTART
+SELECT nextval('tickets') FROM generate_series(1, 5000) LIMIT 2
+SELECT nextval('tickets')
+ALTER SEQUENCE tickets RESTART
+SELECT nextval('tickets') FROM chores LIMIT 2 OFFSET 1
+SELECT nextval('tickets')
+ALTER SEQUENCE tickets RESTART
+SELECT id, nextval('tickets'), currval('tickets') FROM chores ORDER BY k LIMIT 3
+SELECT nextval('tickets')
+ALTER SEQUENCE tickets RESTART
+SELECT currval('tickets') FROM (SELECT nextval('tickets') FROM generate_series(1, 3)) s
+SELECT nextval('tickets')
+SELECT set_config('app.x', x::text, true), current_setting('app.x') FROM generate_series(1, 3) x
+SELECT current_setting('app.x') FROM (SELECT set_config('app.x', id::text, true) FROM chores WHERE k > 297) s
+CREATE TABLE tried (n bigint)
+BEGIN; INSERT INTO tried SELECT 0 WHERE NOT EXISTS (SELECT FROM chores WHERE pg_try_advisory_xact_lock(7707, id)); INSERT INTO tried SELECT count(*) FROM pg_locks WHERE locktype = 'advisory' AND classid = 7707; COMMIT
+SELECT n FROM tried
+DROP TABLE chores, tried; DROP SEQUENCE tickets

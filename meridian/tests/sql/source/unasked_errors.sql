@@ -1,0 +1,27 @@
+-- A query raises no error for a row that a condition, a FILTER or a correlation leaves out.
+CREATE TABLE shares (id int PRIMARY KEY, k int, amount int, doc jsonb)
+INSERT INTO shares VALUES (1, 1, 0, '{"k": "s", "v": "x"}'), (2, 2, 5, '{"k": "n", "v": "5"}'), (3, 2, 2, '{"v": "y"}'), (4, 3, NULL, NULL)
+SELECT id FROM shares WHERE 10 / amount > 1 AND amount <> 0
+SELECT id FROM shares WHERE (doc ->> 'v')::int > 1 AND doc ->> 'k' = 'n'
+SELECT id FROM shares WHERE id < 4 AND (doc ->> 'v')::int > 1 AND doc ->> 'k' = 'n'
+SELECT count(*) FROM (SELECT * FROM shares OFFSET 0) s WHERE (doc ->> 'v')::int > 1 AND doc ->> 'k' = 'n'
+SELECT count(*) FROM shares a JOIN shares b ON a.id / b.amount > 0 AND a.amount < b.amount AND a.k <> b.k
+SELECT id FROM shares WHERE 10 / amount > 1 AND id > 0
+CREATE VIEW known_shares WITH (security_barrier) AS SELECT * FROM shares WHERE lower(doc ->> 'k') = 'n'
+SELECT id FROM known_shares WHERE 10 / amount > 1
+SELECT sum((SELECT 10 / amount)) FILTER (WHERE amount <> 0) FROM shares
+SELECT sum((SELECT b.id FROM shares b WHERE b.k = a.k)) FILTER (WHERE k <> 2) FROM shares a
+SELECT id, sum((SELECT 10 / amount)) FILTER (WHERE amount <> 0) OVER (ORDER BY id) FROM shares ORDER BY id
+SELECT sum((SELECT 10 / amount)) FILTER (WHERE amount = 0) FROM shares
+CREATE TABLE askers (id int PRIMARY KEY, k int); INSERT INTO askers SELECT n, 2 + n % 3 FROM generate_series(1, 600) n
+CREATE VIEW tenths AS SELECT k, 10 / amount AS tenth FROM shares
+SELECT sum((SELECT sum(10 / amount) FROM shares s WHERE s.k = a.k)) FROM askers a
+SELECT sum((SELECT count(*) FROM shares s WHERE s.k = a.k AND 10 / amount > 2)) FROM askers a
+SELECT sum((SELECT max(tenth) FROM tenths s WHERE s.k = a.k)) FROM askers a
+SELECT count(*) FROM askers a WHERE id > (SELECT sum(10 / amount) FILTER (WHERE id > 0) + count(*) FROM shares s WHERE s.k = a.k)
+SELECT sum(CASE WHEN k > 2 THEN (SELECT sum(10 / amount) FROM shares s WHERE s.k = a.k - 1) END) FROM askers a
+SELECT sum((SELECT sum((SELECT t.id FROM shares t WHERE t.k = s.k)) FROM shares s WHERE s.k = a.k + 1)) FROM askers a
+SELECT sum((SELECT sum(10 / amount) FROM shares s WHERE s.k = a.k - 1)) FROM askers a
+UPDATE askers a SET k = (SELECT sum(10 / amount) FROM shares s WHERE s.k = a.k)
+SELECT k, count(*) FROM askers GROUP BY k
+DROP VIEW known_shares, tenths; DROP TABLE shares, askers
