@@ -46,7 +46,12 @@ lease() { bin/meridian cell "$@" --range "$range" --join "$join" --certs "$dir/c
 leads() { [ "$(sql "$url" "select leaseholder from meridian_catalog.ranges where range_id = $range")" = "s$1" ]; }
 other=$((${holder#s} % 3 + 1))
 is "a lease is not pinned to a cell without a replica" 1 "$(lease pin 9 | grep -c "cell 9 cannot lead range $range; .*: 1, 2, 3")"
-lease pin $other >/dev/null || fail "a lease is pinned"
+pins=()
+for _ in 1 2 3 4 5; do
+  lease pin $other &
+  pins+=($!)
+done >/dev/null
+for pin in "${pins[@]}"; do wait "$pin" || fail "a lease is pinned, beside other pins"; done
 until_true "a lease follows its pin" 60 leads $other
 lease unpin >/dev/null || fail "a pin is removed"
 ok "a lease follows its pin under load"

@@ -31,18 +31,22 @@ pub(crate) async fn read(db: &Db) -> ControlResult<Pins> {
 /// Pins the lease of a range, or frees it.
 ///
 /// # Errors
-/// `UnknownRange` and `CannotLead` ask for another choice. Others, such as a pin at the same moment, ask for another try.
+/// `UnknownRange` and `CannotLead` ask for another choice. Others ask for another try.
 pub(crate) async fn set(db: &Db, range: RangeId, store: Option<StoreId>) -> ControlResult<()> {
-    let stored = db.get(key()).await?;
-    let mut pins: Pins = decode(stored.as_deref().unwrap_or_default(), "the row of pinned leases")?;
-
     if let Some(store) = store {
         check(&View::read(db, None, NEVER).await?, range, store)?;
-        pins.store_by_range.insert(range.0, store.0);
-    } else {
-        pins.store_by_range.remove(&range.0);
     }
-    Ok(db.cput(key(), pins.encode_to_vec(), stored).await?)
+
+    let changed = db.run(Default::default(), |txn| async move {
+        let Ok(mut pins) = Pins::decode(txn.get(key()).await?.unwrap_or_default()) else { return Ok(false) };
+        match store {
+            Some(store) => pins.store_by_range.insert(range.0, store.0),
+            None => pins.store_by_range.remove(&range.0),
+        };
+        txn.put(key(), pins.encode_to_vec()).await?;
+        Ok(true)
+    });
+    changed.await?.then_some(()).ok_or(ControlError::Corrupt("the row of pinned leases"))
 }
 
 fn check(view: &View, range: RangeId, store: StoreId) -> ControlResult<()> {
