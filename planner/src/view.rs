@@ -222,15 +222,3 @@ pub trait CatalogView {
         None
     }
 }
-
-/// The statistics that may shape a plan of the current role. Estimates would tell of the values in rows that are hidden from it.
-pub(crate) fn visible_statistics(view: &dyn CatalogView, table: &TableRef) -> Option<Arc<TableStatistics>> {
-    let mut known = view.statistics(table.id)?;
-    if table.descriptor.secures_rows() && view.row_rights(table, None) != RowRights::All {
-        for column in Arc::make_mut(&mut known).columns.values_mut() {
-            column.common.clear();
-            column.histogram.clear();
-        }
-    }
-    Some(known)
-}

@@ -3,6 +3,7 @@
 //! Estimates choose between plans that give the same rows. No rewrite relies on them to be right.
 
 mod values;
+mod visible;
 mod profile;
 mod selectivity;
 mod operators;

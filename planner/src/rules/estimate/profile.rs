@@ -1,6 +1,7 @@
 //! What is known or assumed about the rows of a table or of an operator.
 
 use super::values::Values;
+use super::visible::visible_statistics;
 use crate::bind::index::BoundIndex;
 use crate::plan::Scan;
 use crate::scalar::Scalar;
@@ -37,8 +38,14 @@ pub struct ComputedIndex {
 }
 
 impl TableFacts {
-    pub fn of(table: &TableRef, view: &dyn CatalogView, far_ns: Option<f64>) -> TableFacts {
-        let statistics = crate::view::visible_statistics(view, table).filter(|known| known.rows >= 1.0);
+    /// `used`: ids and versions of the statement's descriptors.
+    pub fn of(
+        table: &TableRef,
+        view: &dyn CatalogView,
+        used: &[(u32, u64)],
+        far_ns: Option<f64>,
+    ) -> TableFacts {
+        let statistics = visible_statistics(view, table, used).filter(|known| known.rows >= 1.0);
         let of_partitions = || {
             let partitions = crate::partitions::below(table, view);
             let rows: f64 = partitions.iter().filter_map(|leaf| Some(view.statistics(leaf.id)?.rows)).sum();
