@@ -44,6 +44,7 @@ mod prepared_changes;
 mod programs;
 mod regions;
 mod releases;
+mod residency;
 mod row_locks;
 mod partitions;
 mod referenced_partitions;

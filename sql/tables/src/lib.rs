@@ -4,6 +4,7 @@
 //! error            errors as clients get them
 //! policy           policies in WebAssembly: loading modules, asking them
 //! snapshot         descriptors in memory
+//! residency        where a value that was read from a table may be stored
 //! sequence         counters, and the blocks of them that sessions cache
 //! statistics       what ANALYZE has found, and where its values may go
 //! activity         what sessions show of themselves
@@ -17,6 +18,7 @@ pub mod error;
 pub mod names;
 pub mod policy;
 pub mod snapshot;
+pub mod residency;
 pub mod sequence;
 pub mod statistics;
 pub mod activity;

@@ -1,6 +1,6 @@
 //! The statistics of a table as a router holds them, and which of their values it may hold.
 
-use crate::policy::{self, Purpose};
+use crate::residency;
 use catalog::statistics::{PartValues, Spread, TableCounts};
 use catalog::{DatabaseDescriptor, TableDescriptor};
 use kv::DomicileId;
@@ -10,18 +10,14 @@ use prost::Message;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// Whether values of a table's rows in `domicile` may come to `region`. No policy is asked: under one they stay at home.
+/// Whether values of a table's rows in `domicile` may come to `region`.
 pub fn may_travel(
     database: &DatabaseDescriptor,
     table: &TableDescriptor,
     domicile: DomicileId,
     region: &str,
 ) -> bool {
-    let has_policy = || {
-        table.residency_change.is_some()
-            || policy::uses(table).any(|(_, used)| used.purpose == Purpose::Region)
-    };
-    !database.hides(domicile, region) && (database.region_of(domicile) == Some(region) || !has_policy())
+    residency::rule_against(database, table, domicile, region).is_none()
 }
 
 /// The values of parts, by their domicile.

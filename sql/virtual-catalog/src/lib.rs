@@ -170,6 +170,7 @@ impl VirtualCatalog for Virtuals {
                 "databases" => regions::databases(&mut rows, catalog),
                 "regions" => regions::regions(&mut rows, catalog),
                 "tables" => regions::tables(&mut rows, catalog),
+                "misplaced_views" => regions::misplaced_views(&mut rows, catalog),
                 "table_ranges" => regions::table_ranges(&mut rows, catalog, &self.cluster.ranges().await?),
                 "policy_modules" => policies::policy_modules(&mut rows, catalog),
                 "policy_warnings" => policies::policy_warnings(&mut rows, catalog).await?,

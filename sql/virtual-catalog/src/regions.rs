@@ -9,6 +9,7 @@ use catalog::{DatabaseDescriptor, IndexDescriptor};
 use kv::key::{Redacted, index_span};
 use kv::{DomicileId, SurvivalGoal};
 use tables::SessionCatalog;
+use tables::residency::{self, Rule};
 
 fn survival_goal(d: &DatabaseDescriptor) -> &'static str {
     match d.survival_goal() {
@@ -59,6 +60,25 @@ pub fn tables(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
                 residency: residency, watched_residency: watched,
                 buckets: table.primary.buckets.map(|buckets| buckets.count.cast_signed()),
                 group_id: groups.of(table), group_columns: groups.of(table).map(|_| texts(shared)),
+            });
+        }
+    }
+}
+
+/// Materialized views that an earlier release has filled with rows which may not lie in the primary region.
+pub fn misplaced_views(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    let snapshot = &catalog.snapshot;
+    for (database_id, database) in snapshot.databases() {
+        for (_, view) in snapshot.views(database_id) {
+            let Some(leak) = residency::leak_of_view(snapshot, view) else { continue };
+            let schema = snapshot.schema_name(view.schema_id).unwrap_or_default();
+            let rule = match leak.rule {
+                Rule::Placement => "placement",
+                Rule::Policy => "policy",
+            };
+            row!(rows, {
+                database: &database.name, schema_name: &schema, view_name: &view.name,
+                source: leak.table.as_deref().unwrap_or("pg_stats"), region: &leak.region, rule: rule,
             });
         }
     }

@@ -19,7 +19,8 @@ pub fn source_of(schema: &str, name: &str) -> Source {
     match (schema, name) {
         (
             "meridian_catalog",
-            "tables" | "table_ranges" | "policy_modules" | "policy_warnings" | "watched_policies",
+            "tables" | "table_ranges" | "misplaced_views" | "policy_modules" | "policy_warnings"
+            | "watched_policies",
         ) => Source::AllDatabases,
         ("meridian_catalog", "cluster" | "databases" | "regions" | "scripts") => Source::Outline,
         ("meridian_catalog" | VirtualTable::SEQUENCES, _) => Source::Nothing,

@@ -5,12 +5,15 @@ use super::run::{Bound, Mode};
 use super::{Session, planning};
 use crate::wire::Wire;
 use datum::{SqlType, TypeId};
+use kv::DomicileId;
 use planner::parse::Statement;
 use planner::parse::ast::{Insert, StatementKind};
 use planner::parse::ddl::{ColumnDef, CreateTable, CreateTableAs, Ddl, ObjectName};
+use planner::plan::Plan;
 use schema::SchemaTransaction;
 use std::sync::Arc;
 use tables::SessionCatalog;
+use tables::compiled::confined;
 use tables::error::{SqlError, SqlResult, SqlState};
 use txn::Savepoint;
 
@@ -157,11 +160,12 @@ impl Session {
         }
         // The table went to the first schema of the path; the name alone might find another one.
         let schema = create.name.schema.clone().or_else(|| catalog.schemas(false).into_iter().next());
+        let made = ObjectName { schema, ..create.name.clone() };
         // Only the statement's own WITH may hold writes.
         let mut query = (**query).clone();
         let insert = Insert {
             with: query.with.take(),
-            table: ObjectName { schema, ..create.name.clone() },
+            table: made.clone(),
             alias: None,
             columns: Vec::new(),
             parts: Vec::new(),
@@ -180,6 +184,26 @@ impl Session {
         };
         let mode = Mode { describe: false, rows_max: 0, autocommit: false, discard: false };
         let tag = self.attempt_inner(wire, &fill, mode).await?.unwrap_or_default();
+        self.warn_of_leak(&plan, &source, &made).await?;
         Ok(format!("SELECT {}", tag.rsplit(' ').next().unwrap_or("0")))
+    }
+
+    /// Warns if the query can have carried rows out of their region into the table `made`.
+    async fn warn_of_leak(&mut self, plan: &Plan, source: &Bound, made: &ObjectName) -> SqlResult<()> {
+        let (catalog, found) = self.look_up(None, |catalog| catalog.find_relation(made)).await?;
+        let table = found?.and_then(|(_, id)| catalog.snapshot.table(id)).map(|table| table.descriptor);
+        let database = catalog.snapshot.database_by_id(catalog.database_id);
+        let home = table.zip(database).and_then(|(table, d)| d.region_of(DomicileId(table.domicile_id)));
+        let Some(region) = home else { return Ok(()) };
+
+        if let Some(leak) =
+            confined::leak_of_copy(plan, &catalog, (&self.eval_context(), &source.params), region)?
+        {
+            let text = format!("table \"{}\" may now store {leak}", made.name);
+            let hint =
+                "To keep them at home, drop it, create it with a LOCALITY, and fill it by INSERT ... SELECT.";
+            self.notice(SqlError::warning(SqlState::WARNING, text).with_hint(hint));
+        }
+        Ok(())
     }
 }

@@ -42,7 +42,7 @@ pub async fn execute(
     Box::pin(types::literals::settle_names(edit, &missing)).await?;
     Box::pin(types::follow(edit, &before)).await?;
 
-    check(edit)?;
+    check(edit, ddl)?;
     attached::run_declared(edit, Effects::of(ddl)).await?;
 
     cascades::gather_notices(edit);
@@ -75,9 +75,9 @@ async fn prepare(edit: &mut Editor<'_>, modules: &PolicyModules, ddl: &Ddl) -> S
 }
 
 /// The rules that span objects, and that any statement may break.
-fn check(edit: &mut Editor<'_>) -> SqlResult<()> {
+fn check(edit: &mut Editor<'_>, ddl: &Ddl) -> SqlResult<()> {
     foreign_key_regions::check_confinement(edit)?;
-    views::check_copies(edit)
+    views::check_copies(edit, ddl)
 }
 
 fn tagged<'a>(tag: &'static str, edits: impl Future<Output = SqlResult<()>> + Send + 'a) -> Edits<'a> {

@@ -97,6 +97,19 @@ pub fn resolve(
     }
 }
 
+/// Where a new table of this schema lives unless it says otherwise: a temporary one in its router's region, if the database has it.
+pub fn of_temporary(edit: &Editor<'_>, schema_id: u32) -> SqlResult<Option<LocalityClause>> {
+    if !edit.snapshot().is_temporary(schema_id) {
+        return Ok(None);
+    }
+
+    // In the primary region it shares the domicile of the other tables there, so that one commit covers them.
+    let (database, own) = (edit.database()?, edit.txn.gateway_region());
+    let region =
+        database.region(own).filter(|region| !region.closed && region.name != database.primary_region);
+    Ok(region.map(|region| LocalityClause::ByTable { region: Some(region.name.clone()) }))
+}
+
 fn unknown_region(database: &DatabaseDescriptor, region: &str) -> SqlError {
     let known: Vec<&str> = database.regions.iter().filter(|r| !r.closed).map(|r| &*r.name).collect();
     SqlError::new(

@@ -341,14 +341,18 @@ fn may_go(edit: &Editor<'_>, id: u32, database: &DatabaseDescriptor, region: &st
         true => t.locality.region == region,
         false => is_last,
     };
+    let name = |table: TableDescriptor| match edit.snapshot().is_temporary(table.schema_id) {
+        true => format!("{} (temporary)", table.name),
+        false => table.name,
+    };
     let there: Vec<String> =
-        tables(edit, id).into_iter().filter(|(_, t)| lives_there(t)).map(|(_, t)| t.name).collect();
+        tables(edit, id).into_iter().map(|(_, t)| t).filter(lives_there).map(name).collect();
     if there.is_empty() {
         return Ok(());
     }
     let text = format!("cannot drop region \"{region}\" because tables live there: {}", there.join(", "));
     Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, text)
-        .with_hint("ALTER TABLE ... SET LOCALITY moves them first."))
+        .with_hint("ALTER TABLE ... SET LOCALITY moves them first. A temporary table goes with its session."))
 }
 
 fn tables(edit: &Editor<'_>, database: u32) -> Vec<(u32, TableDescriptor)> {

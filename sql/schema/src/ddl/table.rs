@@ -68,7 +68,7 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()
         add_column(edit, id, &mut table, column, ElementState::Public).await?;
     }
     let by_row = create.residency.is_some().then_some(LocalityClause::ByRow { column: None });
-    let inherited = interleave::locality(edit, create)?;
+    let inherited = interleave::locality(edit, create)?.or(locality::of_temporary(edit, schema_id)?);
     if let Some(clause) = create.locality.as_ref().or(by_row.as_ref()).or(inherited.as_ref()) {
         let database = edit.database()?;
         table.locality = {

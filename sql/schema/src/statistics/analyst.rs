@@ -152,8 +152,13 @@ pub async fn serve(db: &Db, long_passes: &LongPasses, work: Bytes) -> Option<Byt
     let work = async {
         let (counts, values) = pass.run(db, long_passes, None).await?;
         if order.values() == Destiny::Store {
-            store::write_values(db, (pass.table_id, &pass.table), DomicileId(pass.domicile_id), &values)
-                .await?;
+            store::write_values(
+                db,
+                (pass.table_id, &pass.table),
+                DomicileId(pass.domicile_id),
+                (&values, pass.at),
+            )
+            .await?;
         }
         let values = (order.values() == Destiny::Answer).then_some(values);
         Ok(Answer { counts: Some(counts), values, failure: None })

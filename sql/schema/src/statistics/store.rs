@@ -4,12 +4,12 @@ use catalog::statistics::{PartValues, TableCounts};
 use catalog::{DatabaseDescriptor, Descriptor, DescriptorKind, TableDescriptor, reserved};
 use futures::future::BoxFuture;
 use futures::future::{join_all, try_join_all};
-use kv::{Bytes, DomicileId, Key};
+use kv::{Bytes, DomicileId, Key, Timestamp};
 use prost::Message;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use tables::SqlResult;
 use tables::statistics::{Analyses, Analysis, ValuesByPart, may_travel};
+use tables::{SqlResult, residency};
 use txn::{Db, Transaction, TxnOptions};
 
 /// How long one read may take.
@@ -151,15 +151,28 @@ impl Present {
     }
 }
 
-/// `table` is as it is stored now. While a job moves its rows it keeps no values: the job may have erased those of this domicile already.
+/// Whether a job may have moved rows of the table since they were read `at`, and erased the values of the regions that they have left.
+async fn may_have_moved(db: &Db, id: u32, stored: &Stored, at: Timestamp) -> SqlResult<bool> {
+    if !residency::has_policy(&stored.table) || stored.table.residency_change.is_some() {
+        return Ok(stored.table.residency_change.is_some());
+    }
+
+    // Such a job begins and ends with a change of the descriptor.
+    let reader =
+        db.begin(TxnOptions { name: "statistics".to_owned(), start: Some(at), ..Default::default() });
+    let then = table_of(id, reader.get(reserved::descriptor_key(id)).await?);
+    Ok(then.is_some_and(|(_, version)| version != stored.version))
+}
+
+/// Deletes the stored values if there are no new ones.
 fn values_write(
     id: u32,
     table: &TableDescriptor,
     domicile: DomicileId,
-    values: &PartValues,
+    values: Option<&PartValues>,
 ) -> (Key, Option<Bytes>) {
-    let are_kept = values.sampled_rows > 0 && table.residency_change.is_none();
-    (reserved::values_key(domicile, id, table.primary.id), are_kept.then(|| values.encode_to_vec().into()))
+    let kept = values.filter(|values| values.sampled_rows > 0);
+    (reserved::values_key(domicile, id, table.primary.id), kept.map(|values| values.encode_to_vec().into()))
 }
 
 /// New statistics by table id; `None` deletes those that the table has.
@@ -173,8 +186,15 @@ pub async fn write(db: &Db, database_id: u32, region: &str, updates: Updates) ->
 
     let (mut done, mut counts, mut values) = (Updates::new(), Writes::new(), BTreeMap::<_, Writes>::new());
     for (id, update) in updates {
-        let Some(Stored { table, counts: old, .. }) = present.tables.remove(&id) else { continue };
-        match (update, old) {
+        let Some(stored) = present.tables.remove(&id) else { continue };
+        let table = &stored.table;
+        match (update, stored.counts.clone()) {
+            // Another region stores its values before the counts exist, and these may never come.
+            (None, None) if present.database.restricted || residency::has_policy(table) => {
+                for domicile in table.primary.domiciles() {
+                    values.entry(domicile).or_default().push(values_write(id, table, domicile, None));
+                }
+            }
             (None, None) => {}
             (None, Some(old)) => {
                 for domicile in table.primary.domiciles() {
@@ -186,11 +206,13 @@ pub async fn write(db: &Db, database_id: u32, region: &str, updates: Updates) ->
             }
             (Some(new), old) => {
                 let old = old.unwrap_or_default();
-                if !new.counts.describe(&table) || new.counts.at < old.at {
+                if !new.counts.describe(table) || new.counts.at < old.at {
                     continue;
                 }
+                let are_outdated = may_have_moved(db, id, &stored, new.counts.at).await?;
                 for (domicile, part) in &new.values {
-                    values.entry(*domicile).or_default().push(values_write(id, &table, *domicile, part));
+                    let part = (!are_outdated).then_some(part);
+                    values.entry(*domicile).or_default().push(values_write(id, table, *domicile, part));
                 }
                 let stored = with_earlier_runs(new.counts.clone(), &old);
                 counts.push((reserved::counts_key(id), Some(stored.encode_to_vec().into())));
@@ -220,10 +242,11 @@ pub(super) async fn write_values(
     db: &Db,
     (id, table): (u32, &TableDescriptor),
     domicile: DomicileId,
-    values: &PartValues,
+    (values, read_at): (&PartValues, Timestamp),
 ) -> SqlResult<()> {
     let present = Present::read(db, table.database_id, &[id]).await?;
     let stored = present.tables.get(&id).filter(|stored| stored.table.primary.id == table.primary.id);
     let Some(stored) = stored else { return Ok(()) };
+    let values = (!may_have_moved(db, id, stored, read_at).await?).then_some(values);
     write_all(db, vec![values_write(id, &stored.table, domicile, values)]).await
 }

@@ -1,0 +1,135 @@
+//! What a statement may copy out of a region, and what its estimates may tell of hidden rows.
+
+use crate::backends::session;
+use crate::demo::Demo;
+use crate::sql::{refused, rows, run};
+use std::process::{Command, Stdio};
+use std::sync::mpsc::{Receiver, channel};
+use tokio_postgres::{Client, error::DbError};
+
+/// A session that keeps its warnings.
+struct Hearing(Client, Receiver<String>);
+
+impl Hearing {
+    async fn at(demo: &Demo, region: usize, database: &str) -> Hearing {
+        let (sender, heard) = channel();
+        let hear = move |notice: DbError| drop(sender.send(notice.message().to_owned()));
+        let url = demo.urls[region].replace("/app?", &format!("/{database}?"));
+        Hearing(workload::postgres::connect_and_hear(&url, hear).await.unwrap(), heard)
+    }
+
+    async fn warnings(&self, sql: &str) -> String {
+        run(&self.0, sql).await;
+        self.1.try_iter().collect::<Vec<_>>().join("\n")
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn copies_stay_at_home_or_warn() {
+    let demo = Demo::start();
+    let shop = r#"create database shop primary region "eu-west" regions "us-east" placement restricted"#;
+    run(&session(&demo, 0, "app").await.0, shop).await;
+    let (eu, us) = (Hearing::at(&demo, 0, "shop").await, Hearing::at(&demo, 1, "shop").await);
+    let tables = r#"create table people (id int, primary key (meridian_region, id)) locality regional by row;
+        create table plans (id int) locality global; create table whole (id int) partition by range (id);
+        create table near partition of whole for values from (0) to (10);
+        create table far partition of whole default locality regional by table in "us-east";
+        create view everything as select * from whole"#;
+    run(&eu.0, tables).await;
+
+    temporary_tables_lie_at_their_router(&demo, &us).await;
+    create_table_as_warns_of_rows_from_abroad(&eu, &us).await;
+    estimates_tell_nothing_of_hidden_rows(&eu.0).await;
+}
+
+async fn temporary_tables_lie_at_their_router(demo: &Demo, us: &Hearing) {
+    let made = "create temp table plain (v text unique); create temp table alike (like far);
+        create temp table tree (id int) partition by list (id); create temp table leaf partition of tree default;
+        create temp table copied as select * from far; select * into temp chosen from far";
+    assert_eq!(us.warnings(made).await, "");
+    let localities =
+        "select distinct locality from meridian_catalog.tables where schema_name like 'pg_temp%'";
+    assert_eq!(rows(&us.0, localities).await, r#"REGIONAL BY TABLE IN "us-east""#);
+    run(&us.0, "discard temp").await;
+
+    // The database lacks the third router's region.
+    let (elsewhere, _) = session(demo, 2, "shop").await;
+    run(&elsewhere, "create temp table plain (v text)").await;
+    let locality = "select locality from meridian_catalog.tables where table_id = 'plain'::regclass";
+    assert_eq!(rows(&elsewhere, locality).await, "REGIONAL BY TABLE IN PRIMARY REGION");
+}
+
+async fn create_table_as_warns_of_rows_from_abroad(eu: &Hearing, us: &Hearing) {
+    let far = r#"rows of table "far" in region "eu-west""#;
+    for (client, kind, query, leak) in [
+        (us, "", "select * from far", far),
+        (eu, "", "select count(*) from everything", far),
+        (eu, "temp", "select (select max(id) from far)", far),
+        (us, "", "with gone as (delete from far returning id) select * from gone", far),
+        (us, "", "select most_common_vals from pg_stats", r#"values of pg_stats in region "eu-west""#),
+        (us, "temp", "select * from people", r#"rows of table "people" in region "us-east""#),
+        (us, "temp", "select * from people where meridian_region = 'us-east'", ""),
+        (us, "", "select * from far with no data", ""),
+        (us, "", "select * from whole where id = 3 union all select * from plans", ""),
+    ] {
+        let said = client.warnings(&format!("create {kind} table made as {query}; drop table made")).await;
+        let warning = format!("table \"made\" may now store {leak}, which PLACEMENT RESTRICTED forbids");
+        assert_eq!(said, if leak.is_empty() { "" } else { &warning }, "{query}");
+    }
+    assert_eq!(us.warnings("insert into near select * from far").await, "");
+}
+
+async fn estimates_tell_nothing_of_hidden_rows(client: &Client) {
+    let tables = "create role clerk; create role keeper;
+        create table base as select g id, 1 + g % 2 tenant, case when g % 2 = 1 then 73421 else g end pay from generate_series(1, 200) g;
+        create table part (like base) partition by range (id); create table middle partition of part default partition by range (id);
+        create table bottom partition of middle default; insert into part select * from base;
+        alter table part enable row level security; create policy own on part using (tenant = 1);
+        create view barrier with (security_barrier) as select * from base where tenant = 1; create view above as select * from barrier;
+        grant select, update on part to keeper; create view kept as select * from part; alter view kept owner to keeper;
+        grant select, update on base, part, barrier, above, kept to clerk; analyze base, part";
+    run(client, tables).await;
+
+    let tells = async |statement: &str| {
+        let plan = async |pay: &str| {
+            rows(client, &format!("explain {statement} where pay = {pay}")).await.replace(pay, "")
+        };
+        plan("73421").await != plan("73420").await
+    };
+    assert!(tells("select id from part").await, "the owner's plans use the values");
+    assert!(!tells("select id from kept").await, "the view's owner is bound by the policy");
+
+    run(client, "set role clerk").await;
+    assert!(tells("select id from base").await);
+    for hiding in ["part", "barrier", "above", "kept"] {
+        assert!(!tells(&format!("select id from {hiding}")).await, "{hiding}");
+        assert!(!tells(&format!("update {hiding} set tenant = 1")).await, "{hiding}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_view_that_the_last_release_has_filled_from_abroad_is_reported() {
+    let dir = tempfile::tempdir().unwrap();
+    let archive = "tests/releases/misplaced-view/data.tar.zst";
+    assert!(Command::new("tar").args(["xf", archive, "-C"]).arg(dir.path()).status().unwrap().success());
+    let demo = Demo::open(&dir.path().join("data"), &[], Stdio::inherit());
+    let eu = Hearing::at(&demo, 0, "shop").await;
+
+    let report = "select view_name, source, region, rule from meridian_catalog.misplaced_views";
+    assert_eq!(rows(&eu.0, report).await, "accepted|far1|eu-west|placement");
+    for change in [
+        "revoke all on far from public",
+        "alter table far add column w int",
+        "comment on materialized view accepted is 'x'",
+    ] {
+        assert!(
+            eu.warnings(change).await.contains(r#"view "accepted" stores rows of table "far1""#),
+            "{change}"
+        );
+    }
+    refused(&eu.0, "refresh materialized view accepted", "42P16", "would store").await;
+    assert_eq!(rows(&eu.0, "select v from accepted").await, "marker");
+
+    run(&eu.0, "refresh materialized view accepted with no data").await;
+    assert_eq!(rows(&eu.0, report).await, "");
+}

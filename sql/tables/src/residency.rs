@@ -1,0 +1,128 @@
+//! Where a value that was read from a table may be stored.
+//!
+//! Materialized views, CREATE TABLE AS, statistics and spill files all copy values of rows, and all ask here. What a client copies by
+//! INSERT ... SELECT is its own decision. Views and partitioned tables have no rows, so they are judged by the tables below them.
+
+use crate::policy::{self, Purpose};
+use crate::snapshot::CatalogSnapshot;
+use catalog::{DatabaseDescriptor, TableDescriptor};
+use kv::DomicileId;
+use std::collections::BTreeSet;
+use std::fmt;
+
+/// What keeps values out of a region.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Rule {
+    Placement,
+    /// No policy is asked: under one, all values stay at home.
+    Policy,
+}
+
+impl fmt::Display for Rule {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Rule::Placement => "PLACEMENT RESTRICTED",
+            Rule::Policy => "its residency policy",
+        })
+    }
+}
+
+/// What forbids storing in `region` the values of a table's rows that lie in `domicile`.
+pub fn rule_against(
+    database: &DatabaseDescriptor,
+    table: &TableDescriptor,
+    domicile: DomicileId,
+    region: &str,
+) -> Option<Rule> {
+    if database.hides(domicile, region) {
+        return Some(Rule::Placement);
+    }
+    (database.region_of(domicile) != Some(region) && has_policy(table)).then_some(Rule::Policy)
+}
+
+/// Whether a policy says where the table's rows live, or a job makes that change.
+pub fn has_policy(table: &TableDescriptor) -> bool {
+    table.residency_change.is_some() || policy::uses(table).any(|(_, used)| used.purpose == Purpose::Region)
+}
+
+/// Values that a copy would take out of their region.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Leak {
+    /// `None`: they are values of `pg_stats`.
+    pub table: Option<String>,
+    pub region: String,
+    pub rule: Rule,
+}
+
+impl Leak {
+    /// `pg_stats` shows the values of its reader's region.
+    pub fn of_statistics(database: &DatabaseDescriptor, region: &str) -> Option<Leak> {
+        database.restricted.then(|| Leak { table: None, region: region.to_owned(), rule: Rule::Placement })
+    }
+
+    pub fn of_table(table: &TableDescriptor, region: &str, rule: Rule) -> Leak {
+        Leak { table: Some(table.name.clone()), region: region.to_owned(), rule }
+    }
+}
+
+impl fmt::Display for Leak {
+    /// Completes a sentence such as "it would store".
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.table {
+            Some(table) => write!(f, "rows of table \"{table}\"")?,
+            None => f.write_str("values of pg_stats")?,
+        }
+        write!(f, " in region \"{}\", which {} forbids", self.region, self.rule)
+    }
+}
+
+/// The relations that a materialized view reads, however indirectly.
+///
+/// # Errors
+/// Its rows, which lie in the primary region, are or would be a leak.
+pub fn sources_of_view(
+    catalog: &CatalogSnapshot,
+    database: &DatabaseDescriptor,
+    view: &TableDescriptor,
+) -> Result<BTreeSet<u32>, Leak> {
+    let region = &database.primary_region;
+    let read_by = |view: &TableDescriptor| {
+        let sources = || view.view.iter().flat_map(|definition| &definition.sources);
+        if sources().any(|source| source.is_system && source.name == "pg_stats")
+            && let Some(leak) = Leak::of_statistics(database, region)
+        {
+            return Err(leak);
+        }
+        let relations = sources().filter(|source| !source.is_system && !source.name.is_empty());
+        Ok(relations.map(|source| source.id).collect::<Vec<u32>>())
+    };
+
+    let (mut pending, mut seen) = (read_by(view)?, BTreeSet::new());
+    while let Some(id) = pending.pop() {
+        let Some(table) = catalog.table(id).filter(|_| seen.insert(id)).map(|table| table.descriptor) else {
+            continue;
+        };
+        pending.extend(table.members().iter().map(|member| member.table_id));
+        if table.is_plain_view() {
+            pending.extend(read_by(&table)?);
+        } else if let Some(rule) = rule_against_table(database, &table, region) {
+            return Err(Leak::of_table(&table, region, rule));
+        }
+    }
+    Ok(seen)
+}
+
+/// As `rule_against`, for all rows wherever a running job may put them.
+fn rule_against_table(database: &DatabaseDescriptor, table: &TableDescriptor, region: &str) -> Option<Rule> {
+    let mut domiciles = table.all_indexes().chain(table.other_indexes()).flat_map(|index| index.domiciles());
+    let rule = domiciles.find_map(|domicile| rule_against(database, table, domicile, region));
+    let is_coming = table.residency_change.as_ref().is_some_and(|change| change.generated_sql.is_some());
+    rule.or(is_coming.then_some(Rule::Policy))
+}
+
+/// What a materialized view holds although it may not. Releases before 0.9 did not look into partitions.
+pub fn leak_of_view(catalog: &CatalogSnapshot, view: &TableDescriptor) -> Option<Leak> {
+    let has_rows = view.view.as_ref().is_some_and(|view| view.is_populated) && !view.is_plain_view();
+    let database = catalog.database_by_id(view.database_id).filter(|d| has_rows && d.regions.len() > 1)?;
+    sources_of_view(catalog, database, view).err()
+}
