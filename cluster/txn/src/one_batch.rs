@@ -22,6 +22,7 @@ use kv::{
     key,
     reply::TxnReply,
     request::{EndTxn, WaitPolicy, WriteBlock},
+    transaction::MISSING_PROVES_NS,
 };
 use kv_client::resolve::Ended;
 use std::{collections::BTreeMap, sync::Arc};
@@ -222,11 +223,20 @@ impl Coordinator {
             reads.extend(state.deferred_refreshes().map(Request::Refresh));
         }
 
+        // A copy that a paused cell passes on must not commit once the marker that forbids it, or the version by which it is
+        // known again, may have been collected. By then the range takes no write below this bound.
+        let sent_at = self.services.clock.now().to_timestamp();
+        let remembered_until = sent_at.add_ns(MISSING_PROVES_NS);
+        let commit_below = match state.commit_below.is_zero() {
+            true => remembered_until,
+            false => state.commit_below.min(remembered_until),
+        };
+
         let locks_here = batch.domicile.and_then(|domicile| batch.other_locks.get(&domicile));
         let end = EndTxn {
             record_key: batch.record_key.clone(),
             status: TxnStatus::Committed as i32,
-            commit_below: state.commit_below,
+            commit_below,
             lock_spans: locks_here.cloned().unwrap_or_default(),
             one_phase: true,
             ..Default::default()
@@ -234,8 +244,7 @@ impl Coordinator {
 
         if let (Some(txn), Some(domicile)) = (&mut header.txn, batch.domicile) {
             txn.has_record = state.footprint.has_record(domicile);
-            let (first_key, sent_at) =
-                (Some(batch.record_key.clone()), self.services.clock.now().to_timestamp());
+            let first_key = Some(batch.record_key.clone());
             state.begin_decision(Decision::Record { domicile, first_key, sent_at });
         }
         Ok((header, reads, end))

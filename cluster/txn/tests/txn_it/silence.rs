@@ -13,6 +13,7 @@ use kv::{
     transaction::ENDED_KEPT_MS,
 };
 use kv_client::CellTransport;
+use parking_lot::Mutex;
 use std::{
     sync::{
         Arc,
@@ -32,6 +33,9 @@ struct Link {
     is_cut: AtomicBool,
     cuts_after_commit: AtomicBool,
     was_cut: Notify,
+    keeps_commit: AtomicBool,
+    /// A commit that lies in a paused cell, which has not looked at it yet.
+    kept: Mutex<Option<(StoreId, BatchRequest)>>,
 }
 
 impl Link {
@@ -41,6 +45,8 @@ impl Link {
             is_cut: false.into(),
             cuts_after_commit: false.into(),
             was_cut: Notify::new(),
+            keeps_commit: false.into(),
+            kept: Mutex::default(),
         })
     }
 }
@@ -52,6 +58,10 @@ impl CellTransport for Link {
             return Err(KvError::unavailable("cut off"));
         }
         let commits = batch.iter().any(is_commit);
+        if commits && self.keeps_commit.swap(false, Ordering::Relaxed) {
+            *self.kept.lock() = Some((store, batch));
+            return std::future::pending().await;
+        }
         let reply = self.inner.send(store, batch).await?;
         if commits && self.cuts_after_commit.swap(false, Ordering::Relaxed) {
             self.is_cut.store(true, Ordering::Relaxed);
@@ -150,4 +160,25 @@ async fn a_commit_whose_answer_was_lost_before_the_silence_is_not_called_aborted
             Err(kind) => assert_eq!(found, [None, None], "it was told {kind:?}"),
         }
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_copy_of_a_cancelled_commit_stays_forbidden_after_its_marker_is_collected() {
+    let cells = Cells::start(&[16], 0).await;
+    let (link, keys) = (Link::new(&cells), [row(16, 1)]);
+    let db = cells.db_over(link.clone());
+    begin(&db).get_many(&keys).await.unwrap();
+
+    let txn = begin(&db);
+    txn.put(keys[0].clone(), bytes(1)).await.unwrap();
+    link.keeps_commit.store(true, Ordering::Relaxed);
+    let told = txn.commit_unless(tokio::time::sleep(Duration::from_secs(1))).await;
+    assert!(matches!(told, Err(TxnError::Cancelled)), "{told:?}");
+
+    tokio::time::sleep(UNTIL_COLLECTED).await;
+    assert_eq!(stored(&cells, &keys).await, [None]);
+    let (store, copy) = link.kept.lock().take().unwrap();
+    let late = cells.transport().send(store, copy).await;
+    assert!(matches!(late, Err(KvError::CommitTooLate(_))), "{late:?}");
+    assert_eq!(stored(&cells, &keys).await, [None]);
 }
