@@ -22,6 +22,7 @@ pub struct Faults {
     forget_stored_locks: AtomicBool,
     hold_no_reads: AtomicBool,
     keep_outdated_reserves: AtomicBool,
+    trust_missing_records: AtomicBool,
 }
 
 impl Faults {
@@ -121,6 +122,15 @@ impl Faults {
 
     pub(crate) fn trust_locks(&self) -> bool {
         self.trust_locks.load(Ordering::Relaxed)
+    }
+
+    /// A range makes a record for a transaction however long that has been silent.
+    pub fn set_trust_missing_records(&self, on: bool) {
+        self.trust_missing_records.store(on, Ordering::Relaxed);
+    }
+
+    pub(crate) fn trust_missing_records(&self) -> bool {
+        self.trust_missing_records.load(Ordering::Relaxed)
     }
 
     /// A leader hands its range to new voters without checking that they answer.

@@ -115,7 +115,7 @@ impl Evaluator<'_> {
 
     /// Whether an ABORTED record that was written at `since` may have been collected. A new lease does not change that.
     fn may_be_collected(&self, since: Timestamp) -> bool {
-        self.input.now > since.add_ns(MISSING_PROVES_NS)
+        self.input.now > since.add_ns(MISSING_PROVES_NS) && !self.input.faults.trust_missing_records()
     }
 
     /// Whether a transaction that began at `start` and has no record counts as aborted.

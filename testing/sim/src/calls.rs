@@ -5,7 +5,7 @@ use crate::{
     cluster::Cluster,
     conductor::{Act, Conductor, Harm, Phase},
     network::Network,
-    story::{CLIENTS, Failure, LAYOUT, Options, Play, Report},
+    story::{CLIENTS, Failure, Options, Play, Report},
     trace::Trace,
     wires::{Host, Node, Stage, Weather, Wires, address_book},
 };
@@ -66,8 +66,8 @@ async fn play(seed: u64, options: Options) -> Result<Report, Failure> {
     let mut rng = StdRng::seed_from_u64(seed ^ 0x5EED);
     let time = Time::OneRuntime(Instant::now());
     let trace = Trace::new(time.clone());
-    let cluster = Cluster::new(rng.random(), LAYOUT, Play::is_skewed(seed), time, trace.clone());
-    let network = Network::new(rng.random(), trace);
+    let cluster = Cluster::new(rng.random(), options.layout(), Play::is_skewed(seed), time, trace.clone());
+    let network = Network::new(rng.random(), trace).with_pauses(cluster.pauses.clone());
     let play = Play::new(cluster.clone(), options);
 
     let conducting = conduct(cluster, network.clone(), play.act.clone(), rng.random());

@@ -58,6 +58,7 @@ pub struct SimClient {
     rng: StdRng,
     /// Whether processes die.
     pub mortal: bool,
+    pub has_statement_timeout: bool,
     pub scans: Scans,
     /// Each transaction draws its level from this one upwards.
     pub weakest: Isolation,
@@ -71,6 +72,7 @@ impl SimClient {
             make,
             rng: StdRng::seed_from_u64(seed),
             mortal,
+            has_statement_timeout: true,
             scans: Scans::Rows,
             weakest: Isolation::Serializable,
             planted: Planted::Nothing,
@@ -106,7 +108,7 @@ impl SimClient {
         let level = if is_lowered { Isolation::ReadCommitted } else { level };
         let options = TxnOptions {
             lock_timeout_ms: LOCK_TIMEOUT_MS,
-            statement_timeout_ms: STATEMENT_TIMEOUT_MS,
+            statement_timeout_ms: if self.has_statement_timeout { STATEMENT_TIMEOUT_MS } else { 0 },
             ..Default::default()
         };
         let rng = &mut self.rng;

@@ -4,6 +4,7 @@ use crate::{
     clock::{Clocks, SKEW_MAX_MS, Skew, Time},
     disk::{Disk, Life},
     lossy::Losses,
+    pauses::Pauses,
     steps::{Coverage, Crash},
     tally::Tally,
     trace::Trace,
@@ -69,6 +70,7 @@ pub struct Cluster {
     pub faults: Arc<Faults>,
     pub clocks: Clocks,
     pub losses: Losses,
+    pub pauses: Arc<Pauses>,
     pub tally: Tally,
     /// What a story with SQL adds to each cell.
     pub cell_policies: std::sync::OnceLock<Arc<dyn control::seam::CellPolicies>>,
@@ -110,6 +112,7 @@ impl Cluster {
             faults: Arc::default(),
             clocks: Clocks::default(),
             losses: Losses::default(),
+            pauses: Arc::default(),
             tally: Tally::default(),
             cell_policies: Default::default(),
             skewed,
@@ -345,6 +348,7 @@ impl Cluster {
     pub fn process(&self, wires: &dyn Wires, number: u64, region: &'static str) -> Process {
         let (life, skew) = (Life::default(), Skew::default());
         self.draw_skew(&skew);
+        self.pauses.note_process(number, &life);
         let clock = self.clocks.make(FIRST_CLIENT + number, self.time.clone(), skew);
         let network = wires.network(FIRST_CLIENT + number, &life, &clock, self.book.clone());
         let transport =

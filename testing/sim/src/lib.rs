@@ -22,6 +22,7 @@ pub mod steps;
 pub mod disk;
 pub mod trace;
 pub mod wires;
+pub mod pauses;
 pub mod network;
 pub mod lossy;
 pub mod cluster;

@@ -9,6 +9,7 @@
 
 use crate::{
     disk::Life,
+    pauses::{Held, Pauses},
     trace::Trace,
     wires::{ADMIN_TIMEOUT, FIRST_CLIENT, Host, Node, Weather, Wires, address_book},
 };
@@ -61,6 +62,7 @@ struct State {
 #[derive(Clone)]
 pub struct Network {
     state: Arc<Mutex<State>>,
+    pauses: Arc<Pauses>,
     trace: Trace,
 }
 
@@ -87,8 +89,14 @@ impl Network {
             parted: BTreeSet::new(),
             links: BTreeMap::new(),
         };
-        Network { state: Arc::new(Mutex::new(state)), trace }
+        Network { state: Arc::new(Mutex::new(state)), pauses: Arc::default(), trace }
     }
+
+    /// A network that holds the messages of these paused cells.
+    pub fn with_pauses(self, pauses: Arc<Pauses>) -> Network {
+        Network { pauses, ..self }
+    }
+
     pub fn set_weather(&self, weather: Weather) {
         self.state.lock().weather = weather;
     }
@@ -129,6 +137,15 @@ impl Network {
         let late = late.then(|| Duration::from_millis(rng.random_range(1..=LATE_MS_MAX)));
         if state.hosts.get(&to).is_none_or(|h| h.life.is_over()) {
             return Fate::Lost { noticed: after, sent: None };
+        }
+        match self.pauses.hold([from, to]) {
+            Some(Held::Until(end)) => {
+                // Its replicas elect and take leases again only some time after it has woken.
+                let after = end - Instant::now() + late.unwrap_or_default();
+                return Fate::Lost { noticed: slow, sent: Some(Some(after)) };
+            }
+            Some(Held::Refused) => return Fate::Lost { noticed: slow, sent: None },
+            None => {}
         }
         match lost || state.parted.contains(&(from, to)) {
             true if quick => Fate::Lost { noticed: after, sent: None },

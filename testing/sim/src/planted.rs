@@ -34,6 +34,7 @@ pub enum Planted {
     /// Every process believes its wall clock.
     UnguardedClocks,
     TrustNewVoters,
+    TrustMissingRecords,
 }
 
 impl Planted {
@@ -54,6 +55,7 @@ impl Planted {
             Planted::HoldNoReads => faults.set_hold_no_reads(true),
             Planted::KeepOutdatedReserves => faults.set_keep_outdated_reserves(true),
             Planted::TrustNewVoters => faults.set_trust_new_voters(true),
+            Planted::TrustMissingRecords => faults.set_trust_missing_records(true),
             Planted::UnguardedClocks => cluster.clocks.leave_unguarded(),
             _ => {}
         }

@@ -91,6 +91,14 @@ impl Default for Options {
 }
 
 impl Options {
+    /// After a long pause a commit is repeated as late as the product allows, so old versions stay as long as they do there.
+    pub fn layout(&self) -> Layout {
+        match self.strain {
+            Strain::LongPauses => Layout { collect_after: cell::node::collect::AFTER_MIN, ..LAYOUT },
+            _ => LAYOUT,
+        }
+    }
+
     /// The mixed workloads; of five seeds one has wrong clocks besides the breakage, and one overload.
     pub fn of_mixed(seed: u64) -> Options {
         let strain = match seed % 5 {
@@ -189,6 +197,7 @@ impl Play {
         let make = move || shown.lock().insert(cluster.process(&*wires, number, region)).clone();
         let mut client = SimClient::new(Box::new(make), seed, number < CLIENTS);
         (client.scans, client.planted) = (self.options.scans, self.options.planted);
+        client.has_statement_timeout = self.options.strain != Strain::LongPauses;
         (client, present)
     }
     /// The life of a client with work.
@@ -203,7 +212,11 @@ impl Play {
             self.until(|| self.act.phase() == Phase::Peace).await;
             self.recovery.serve_client(&process).await;
         };
-        tokio::join!(self.load.work(number, client, StdRng::seed_from_u64(seed ^ 1)), recovering);
+        let (life, work) = (
+            self.cluster.pauses.work_of(number),
+            self.load.work(number, client, StdRng::seed_from_u64(seed ^ 1)),
+        );
+        tokio::join!(life.pausable(work), recovering);
     }
     /// The administrator's life.
     ///

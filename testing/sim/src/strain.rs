@@ -1,6 +1,7 @@
-//! Faults that break nothing and then pass: a wrong clock, tasks that run late, disks that hang.
+//! Faults that break nothing and then pass: a wrong clock, tasks that run late, disks that hang, processes that stand still.
 
 use crate::{clock::Time, cluster::Cluster, disk::SYNC_US_MAX, steps::Crash, wires::FIRST_CLIENT};
+use kv::transaction::ENDED_KEPT_MS;
 use rand::{RngExt, rngs::StdRng, seq::SliceRandom};
 use std::{ops::Range, time::Duration};
 use tokio::time::{Instant, advance, sleep};
@@ -11,6 +12,8 @@ const CLOCK_ERRORS_MS: [i64; 3] = [3_000, 60_000, 3_600_000];
 const LATENESS_MS_MAX: [u64; 4] = [5, 50, 400, 6_000];
 /// How long disks hang: more than a thousand ticks of a Raft group.
 const HANG_S: Range<u64> = 110..140;
+/// The collector has passed several times after it may take what the pause began with.
+const PAUSE: Duration = Duration::from_millis(ENDED_KEPT_MS + 60_000);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Strain {
@@ -21,6 +24,8 @@ pub enum Strain {
     Overload,
     /// The logs of several cells finish no sync for minutes.
     HungDisks,
+    /// The clients and a cell stand still for longer than records, markers, votes and old versions are kept.
+    LongPauses,
 }
 
 impl Strain {
@@ -34,6 +39,7 @@ impl Strain {
                 Strain::WrongClocks => set_clock_wrong(cluster, clients, rng).await,
                 Strain::Overload => overload(cluster, rng).await,
                 Strain::HungDisks => hang_disks(cluster, rng).await,
+                Strain::LongPauses => pause_long(cluster, clients, rng).await,
             }
         }
     }
@@ -97,4 +103,23 @@ async fn hang_disks(cluster: &Cluster, rng: &mut StdRng) {
         cluster.crash(host, Crash::Process);
     }
     sleep(time).await;
+}
+
+/// Stops one client after the other, so that those who still work meet the locks of the others and abort their transactions.
+async fn pause_long(cluster: &Cluster, clients: u64, rng: &mut StdRng) {
+    let (hosts, with_client) = (cluster.hosts(), rng.random_range(0..clients));
+    for client in 0..clients {
+        cluster.trace.event(format_args!("client {client} stands still"));
+        cluster.tally.count("paused clients");
+        cluster.pauses.pause_client(client, PAUSE);
+
+        if client == with_client {
+            let host = hosts[rng.random_range(0..hosts.len())];
+            cluster.trace.event(format_args!("{host} stands still"));
+            cluster.tally.count("paused cells");
+            cluster.pauses.pause_cell(host.0, PAUSE);
+        }
+        sleep(Duration::from_millis(rng.random_range(100..9_000))).await;
+    }
+    sleep(PAUSE).await;
 }

@@ -47,6 +47,32 @@ fn a_paused_router_is_waited_out_and_its_transaction_cannot_commit() {
 }
 
 #[test]
+fn a_router_that_is_paused_until_all_about_it_is_collected_takes_nothing_for_unchanged() {
+    in_peace(ONE_REGION, async |world| {
+        let (changer, writer) = changer_and_user(world).await;
+        let (reader, keeper) = (world.connect(1, "reader").await, world.connect(1, "keeper").await);
+        changer.lines("INSERT INTO other VALUES (1)").await;
+        reader.lines("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT id FROM t WHERE id = 1").await;
+        writer.lines("BEGIN; INSERT INTO t VALUES (2), (3); SELECT id FROM t ORDER BY id LIMIT 9").await;
+        keeper.lines("CREATE TEMP TABLE mine (id int); INSERT INTO mine VALUES (1)").await;
+
+        // Longer than records, the change log, dropped tables, temporary ones and old versions are kept.
+        world.router(1).1.pause(Duration::from_secs(750));
+        changer.lines("INSERT INTO t VALUES (2)").await;
+        changer.lines("DROP TABLE other; CREATE TABLE other (v text); CREATE INDEX ON t ((id + 1))").await;
+
+        assert_eq!(writer.refusal("COMMIT").await, "40001");
+        let read = reader.run("SELECT id FROM other LIMIT 9").await;
+        assert!(read.as_ref().map_or(true, |rows| rows.len() == 1), "erased rows were taken for none");
+        assert_eq!(keeper.refusal("SELECT id FROM mine LIMIT 9").await, "42P01");
+
+        writer.lines("INSERT INTO other VALUES ('new'); INSERT INTO t VALUES (4)").await;
+        assert_eq!(changer.lines("SELECT id FROM t ORDER BY id LIMIT 9").await, ["1", "2", "4"]);
+        assert_eq!(changer.problems("t, other").await.unwrap(), [""; 0]);
+    });
+}
+
+#[test]
 fn a_router_that_has_left_is_not_waited_for() {
     in_peace(ONE_REGION, async |world| {
         let (changer, _user) = changer_and_user(world).await;

@@ -25,7 +25,9 @@ pub const ONE_REGION: &[&str] = &["eu"; 4];
 /// Router `n` stands in the region of cell `n`.
 pub const THREE_REGIONS: &[&str] = &["eu", "us", "ap", "eu", "us", "ap", "eu", "us", "ap"];
 
-const RUN_MAX: Duration = Duration::from_secs(600);
+const RUN_MAX: Duration = Duration::from_secs(900);
+/// The least time for which the product keeps old versions.
+const COLLECT_AFTER: Duration = Duration::from_secs(600);
 const RECONNECT_AFTER: Duration = Duration::from_millis(200);
 const STACK_BYTES: usize = 64 << 20;
 /// Of the clients' password, with a fixed salt: two runs of a seed must send the same bytes.
@@ -109,7 +111,7 @@ impl World {
         let mut rng = StdRng::seed_from_u64(seed);
         let time = Time::OneRuntime(Instant::now());
         let trace = Trace::new(time.clone());
-        let layout = Layout { regions, lost_after: RUN_MAX, collect_after: RUN_MAX };
+        let layout = Layout { regions, lost_after: RUN_MAX, collect_after: COLLECT_AFTER };
         // Seed 1 serves the tests without faults.
         let cluster = Cluster::new(rng.random(), layout, seed != 1, time, trace.clone());
         cluster.cell_policies.get_or_init(|| Arc::new(SqlInCells));

@@ -2,6 +2,7 @@
 
 mod counters;
 mod isolation;
+mod pauses;
 mod regions;
 mod stored_locks;
 mod sessions;
