@@ -10,7 +10,7 @@ TARGET_DIR := $(or $(CARGO_TARGET_DIR),target)
 CARGO := scripts/cargo.sh
 
 .PHONY: help demo bin/meridian check test test-sql test-all sim sim-schema test-release test-dist test-root test-starvation test-queries \
-	test-upgrade test-apps test-drivers test-regress accept e2e generate release dist bench bench-queries bench-schema bench-policies \
+	test-mix test-upgrade test-apps test-drivers test-regress accept e2e generate release dist bench bench-queries bench-schema bench-policies \
 	bench-foreign-keys fmt lint clean
 
 help: ## lists the targets
@@ -56,6 +56,9 @@ test-starvation: bin/meridian ## starves three cells of processor and disk, and 
 
 test-queries: $(if $(MERIDIAN),,bin/meridian) ## random queries beside PostgreSQL 15 while ranges split and cells die; ARGS=--help
 	@scripts/test-queries.sh $(ARGS)
+
+test-mix: $(if $(MERIDIAN),,bin/meridian) ## random schemas and writes of all features beside PostgreSQL 15, under faults; ARGS=--help
+	@scripts/test-mix.sh $(ARGS)
 
 test-upgrade: bin/meridian ## rolls three cells and a router from the last and from the first release to this one and back, under load
 	@scripts/test-upgrade.sh d11b12e

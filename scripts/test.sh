@@ -35,3 +35,5 @@ step "three regions, one of which is killed under load"
 scripts/test-regions.sh
 step "random queries beside PostgreSQL 15, while ranges split and a cell is killed"
 scripts/test-queries.sh --short
+step "all features together beside PostgreSQL 15, while leases move and cells are killed"
+scripts/test-mix.sh --short

@@ -1,0 +1,208 @@
+"""Puts the features together: the script of one seed."""
+
+from collections import Counter
+from collections.abc import Callable
+from copy import deepcopy
+from itertools import cycle, islice
+from random import Random
+
+from .changes import change
+from .datatypes import DEFINITIONS
+from .draw import Draw, Features, need
+from .model import REGION_TYPE, Table
+from .queries import query, search, searchable
+from .script import HOMES, ROLE, THIRD_REGION, Unit, listed, ours, theirs
+from .tables import create_table, database
+from .views import view_kind
+from .writes import MUST_BE_SHOWN, draw_target, rows, whole, write
+
+# The rows of a seed's largest statements, and the commands of `faults.py`. Both take turns, so that a short run has them all.
+SCALES = [40, 600, 3_000, 600, 50_000, 3_000]
+FAULTS = ["move_leases", "kill", "move_leases", "move_leases", "empty_caches", "move_leases", "move_leases"]
+LEVELS = ["read committed", "repeatable read", "serializable"]
+ZONES = ["UTC", "Asia/Tokyo", "America/New_York"]
+SETTINGS = [
+    *(f"enable_{plan} = off" for plan in ("seqscan", "seqscan", "seqscan", "indexscan", "hashjoin", "nestloop")),
+    *(f"meridian.{setting}" for setting in ("fragments = off", "exchanges = shuffle", "exchanges = broadcast")),
+]
+
+# Each gives the statements of a transaction.
+transaction: Features[[Table], list[str]] = Features()
+
+
+def atomic(lines: list[str]) -> list[str]:
+    return lines if len(lines) == 1 else ["begin", *lines, "commit"]
+
+
+def statements(draw: Draw, table: Table, count_max: int) -> list[str]:
+    """Writes, mostly of one table, and queries that meet them."""
+    lines = []
+    for _ in range(draw.random.randint(1, count_max)):
+        table = table if draw.chance(0.8) else draw.one(draw.schema.tables)
+        lines += write.draw(draw, draw_target(draw, table))
+        lines += query.draw(draw, table) if draw.chance(0.6) else []
+    return lines
+
+
+def undone(draw: Draw, table: Table, lines: Callable[[Table], list[str]]) -> list[str]:
+    """The statements, between a savepoint and the rollback to it."""
+    schema, draw.schema = draw.schema, deepcopy(draw.schema)
+    name = draw.name("s")
+    try:
+        return [f"savepoint {name}", *lines(draw.schema.table(table.name)), f"rollback to {name}"]
+    finally:
+        draw.schema = schema
+
+
+@transaction(6)
+def single_write(draw: Draw, table: Table) -> list[str]:
+    return atomic(write.draw(draw, draw_target(draw, table)))
+
+
+@transaction(4)
+def single_query(draw: Draw, table: Table) -> list[str]:
+    return atomic(query.draw(draw, table))
+
+
+@transaction(3)
+def single_change(draw: Draw, table: Table) -> list[str]:
+    return atomic(change.draw(draw, table))
+
+
+@transaction(0.5)
+def read_the_past(draw: Draw, table: Table) -> list[str]:
+    """The last commit has returned before."""
+    source = f"{table.name} t {ours('as of system time now()')} where {search(draw, table, draw.one(searchable(table)))}"
+    return [listed(table.shown, source)]
+
+
+@transaction(4)
+def block(draw: Draw, table: Table) -> list[str]:
+    deferred = ["set constraints all deferred"] * draw.chance(0.3)
+    return ["begin", *deferred, *statements(draw, table, 3), draw.one(["commit"] * 5 + ["rollback"])]
+
+
+@transaction(2)
+def savepoints(draw: Draw, table: Table) -> list[str]:
+    before = statements(draw, table, 1)
+    between = undone(draw, table, lambda copy: statements(draw, copy, 2))
+    return ["begin", *before, *between, *query.draw(draw, table), *statements(draw, table, 1), "commit"]
+
+
+@transaction(2)
+def change_among_writes(draw: Draw, table: Table) -> list[str]:
+    def changed(table: Table) -> list[str]:
+        return change.draw(draw, table) + statements(draw, table, 1)
+
+    # A table with deferred checks cannot be altered, and the servers do not defer the same ones.
+    before = ["begin", "set constraints all immediate", *statements(draw, table, 1)]
+    return [*before, *(undone(draw, table, changed) if draw.chance(0.3) else changed(table)), "commit"]
+
+
+@transaction(1)
+def cursor(draw: Draw, table: Table) -> list[str]:
+    """It does not see the writes that follow it."""
+    declare = f"declare ids cursor for select id from {table.name} t where {draw.old_rows(table).condition()} order by id"
+    return ["begin", declare, "fetch 3 from ids", *write.draw(draw, whole(table)), "fetch 500 from ids", "commit"]
+
+
+@transaction(1)
+def two_phase_commit(draw: Draw, table: Table) -> list[str]:
+    name = draw.name("p")
+    lines = write.draw(draw, draw_target(draw, table))
+    return ["begin", *lines, f"prepare transaction '{name}'", f"{draw.one(['commit', 'commit', 'rollback'])} prepared '{name}'"]
+
+
+@transaction(3)
+def as_bound_role(draw: Draw, table: Table) -> list[str]:
+    need(table.has_row_security)
+    return [
+        "begin",
+        f"set local role {ROLE}",
+        f"set local app.tenant = {draw.random.randrange(7)}",
+        *statements(draw, table, 2),
+        "commit",
+    ]
+
+
+class Generator:
+    """Draws each unit when the last has run, because the model follows only those that commit."""
+
+    def __init__(self, seed: int, rows_max: int, without: frozenset[str], run: Callable[[Unit], bool]) -> None:
+        self.draw = Draw(seed, Random(seed), min(SCALES[seed % len(SCALES)], rows_max), without)
+        self.faults = islice(cycle(FAULTS), seed * 3 % len(FAULTS), None)
+        self.run = run
+        # How often each feature was part of a unit that took effect.
+        self.used: Counter[str] = Counter()
+
+    def unit(self, lines: Callable[[], Unit]) -> None:
+        draw = self.draw
+        schema, draw.used = deepcopy(draw.schema), []
+        if self.run(lines()):
+            self.used.update(draw.used)
+        else:
+            draw.schema = schema
+
+    def session(self) -> list[str]:
+        draw = self.draw
+        draw.gateway = draw.one([*HOMES * 3, THIRD_REGION])
+        settings = [f"default_transaction_isolation = '{draw.one(LEVELS)}'", *draw.random.sample(SETTINGS, draw.one([0, 1, 2]))]
+        zone = f"set timezone = '{draw.one(ZONES)}'"
+        return [f"\\at {draw.gateway}", zone, ours("; ".join(f"set {setting}" for setting in settings))]
+
+    def any_table(self) -> Table:
+        return self.draw.one(self.draw.schema.tables)
+
+    def create(self) -> None:
+        draw = self.draw
+        self.unit(lambda: [f"\\database {database.draw(draw)}"])
+        regions = theirs(f"create type {REGION_TYPE} as enum ({', '.join(map(repr, HOMES))})")
+        grants = [f"alter default privileges grant all on {objects} to {ROLE}" for objects in ("tables", "sequences")]
+        self.run(atomic([*DEFINITIONS, regions, theirs(MUST_BE_SHOWN), *grants]))
+
+        for _ in range(draw.random.randint(2, 3)):
+            self.unit(lambda: atomic(create_table(draw)))
+        for table in draw.schema.tables:
+            self.furnish(table.name)
+
+    def furnish(self, name: str) -> None:
+        """Some indexes and constraints are there before the first rows, and some come after. Each table has a view."""
+        draw = self.draw
+        for _ in range(draw.random.randint(1, 4)):
+            self.unit(lambda: atomic(change.draw(draw, draw.schema.table(name))))
+        self.unit(lambda: self.fill(draw.schema.table(name)))
+        for _ in range(draw.random.randint(1, 2)):
+            self.unit(lambda: atomic(view_kind.draw(draw, draw.schema.table(name))))
+        for _ in range(draw.random.randint(0, 2)):
+            self.unit(lambda: atomic(change.draw(draw, draw.schema.table(name))))
+
+    def fill(self, table: Table) -> Unit:
+        draw = self.draw
+        size = draw.rows_max if table is draw.schema.tables[0] else max(30, draw.size())
+        return [*self.session(), f"insert into {table.name} {rows(draw, whole(table), draw.new_rows(table, size))}"]
+
+    def fault(self) -> None:
+        draw, command = self.draw, next(self.faults)
+        times = f" {draw.random.uniform(0, 0.5):.2f} {draw.one([0, 0, 7])}" if command == "kill" else ""
+        self.run([f"\\{command} {self.any_table().name}{times}"])
+
+    def step(self) -> None:
+        self.unit(lambda: [*self.session(), *transaction.draw(self.draw, self.any_table())])
+
+    def audit(self) -> None:
+        """All rows, by the table and by each index; then Meridian's own check, and the markers."""
+        draw = self.draw
+        for table in draw.schema.tables:
+            self.run([listed(table.shown, table.name)])
+            halves = [
+                f"select count(*), sum(id) from {table.name} t where {search(draw, table, index, half)}"
+                for index in searchable(table)
+                for half in index.searches[:2] or ("{k} < {v}", "{k} >= {v}")
+            ]
+            self.run([ours("set enable_seqscan = off"), *halves])
+            self.run([ours(f"check table {table.name}")])
+
+        for view in draw.schema.views:
+            if view.kind == "materialized":
+                self.run([listed(view.columns, view.name), ours(f"check table {view.name}")])
+        self.run(["\\markers"])

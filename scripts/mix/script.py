@@ -1,0 +1,67 @@
+r"""The language between the generator and the runner, in which a failure is kept too.
+
+A script consists of units, with an empty line between them. A unit is one transaction, or one command for the runner, and has a
+statement on each line. Comments say what is not the same for both servers:
+
+    /*meridian: text*/    only Meridian gets the text
+    /*postgres: text*/    only PostgreSQL gets it
+    /*may 0A000*/         the manual lets Meridian refuse the statement with this code
+    /*several rows*/      two rows may be wrong for different reasons, and either can be met first
+    <us-east>             the marker of this region, which is new in each database
+
+The commands are `\database CLAUSES`, `\markers`, and those of `faults.py`. A transaction may begin with `\at REGION`, and hold
+`\copy TARGET (OPTIONS) from QUERY`, whose rows PostgreSQL computes for both.
+"""
+
+import re
+from typing import Literal
+
+Unit = list[str]
+Server = Literal["meridian", "postgres"]
+
+# Each of these has three cells, so that its rows outlive one.
+HOMES = ["eu-west", "us-east"]
+# This one has a single cell. It is a region only of databases that survive the loss of a region.
+THIRD_REGION = "ap-south"
+ROLE = "clerk"
+SEVERAL_ROWS = "/*several rows*/"
+# Columns with this prefix hold values that each server draws for itself, so no answer may show them.
+OWN_PREFIX = "own_"
+
+
+def ours(text: str) -> str:
+    return text and f"/*meridian: {text}*/"
+
+
+def theirs(text: str) -> str:
+    return text and f"/*postgres: {text}*/"
+
+
+def may(code: str, line: str) -> str:
+    return f"/*may {code}*/ {line}"
+
+
+def marker(region: str) -> str:
+    return f"'<{region}>'"
+
+
+def listed(columns: list[str], source: str) -> str:
+    """A query that gives many rows as the lines of one value, which is much quicker to fetch."""
+    return f"select string_agg(row({', '.join(columns)})::text, chr(10)) from {source}"
+
+
+def refusals(line: str) -> list[str]:
+    return re.findall(r"/\*may (\w+)\*/", line)
+
+
+def text_for(server: Server, line: str) -> str:
+    """What the server gets of a line, which may be nothing."""
+    return re.sub(r"/\*.*?\*/", "", re.sub(rf"/\*{server}: (.*?)\*/", r"\1", line)).strip()
+
+
+def render(units: list[Unit]) -> str:
+    return "\n".join("".join(f"{line}\n" for line in unit) for unit in units)
+
+
+def parse(text: str) -> list[Unit]:
+    return [block.strip().splitlines() for block in text.split("\n\n") if block.strip()]
