@@ -45,6 +45,7 @@ pub async fn create_table(edit: &mut Editor<'_>, create: &CreateTable) -> SqlRes
 
         // With the key from the start its rows need no rewrite.
         complete.constraints.splice(..0, inherit::primary_key(&parent));
+        complete.layout.primary.descending.extend(inherit::descending_in_key(&parent));
         if complete.locality.is_none() && complete.residency.is_none() {
             complete.locality = locality(&parent);
         }

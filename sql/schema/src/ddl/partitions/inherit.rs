@@ -10,6 +10,7 @@ use catalog::{ConstraintDescriptor, ForeignKey, IndexColumn, IndexDescriptor, Ta
 use planner::bind::partitions::is_same_check;
 use planner::bind::{Style, index::shown, index::shown_key};
 use planner::parse::ddl::{AlterTable, TableConstraint};
+use planner::parse::layout::KeyLayout;
 use tables::error::{SqlError, SqlResult, SqlState};
 
 /// Gives the partitions of a table, at all levels, what the table has got since it was `before`.
@@ -103,13 +104,15 @@ pub fn primary_key(table: &TableDescriptor) -> Option<TableConstraint> {
     let key = table.primary_key()?;
     let columns = names(table, &key.columns.iter().map(IndexColumn::declared_column_id).collect::<Vec<_>>());
     let include = names(table, &key.stored_column_ids);
-    Some(TableConstraint::PrimaryKey {
-        name: None,
-        columns,
-        layout: Default::default(),
-        include,
-        timing: key.timing(),
-    })
+    let mut layout = KeyLayout::default();
+    layout.descending = descending_in_key(table);
+    Some(TableConstraint::PrimaryKey { name: None, columns, layout, include, timing: key.timing() })
+}
+
+/// The positions of the descending columns in a table's primary key.
+pub fn descending_in_key(table: &TableDescriptor) -> Vec<usize> {
+    let columns = table.primary_key().into_iter().flat_map(|key| key.columns.iter().enumerate());
+    columns.filter(|(_, column)| column.descending).map(|(at, _)| at).collect()
 }
 
 async fn add_index(
