@@ -27,6 +27,8 @@ async fn ctid_names_one_row_and_finds_it_by_its_key() {
     rows_of_partitions_differ(&client).await;
     a_regional_partition_agrees_with_its_parent(&client).await;
     a_column_of_that_name_keeps_its_meaning(&client).await;
+    a_view_reads_a_later_key_with_its_owners_rights(&client).await;
+    rows_with_one_key_in_two_regions_differ(&demo, &client).await;
 }
 
 async fn a_client_edits_the_row_that_it_has_read(client: &Client, definition: &str) {
@@ -81,4 +83,39 @@ async fn a_column_of_that_name_keeps_its_meaning(client: &Client) {
     run(client, "create table own (ctid tid); create table other (n int)").await;
     run(client, "insert into own values ('(5,5)'); insert into other values (1)").await;
     assert_eq!(rows(client, "select ctid, (select ctid from other) from own, other o").await, "(5,5)|(5,5)");
+}
+
+async fn a_view_reads_a_later_key_with_its_owners_rights(client: &Client) {
+    for sql in [
+        "create table badges (secret int, n int); create view placed as select ctid, n from badges",
+        "create role placer; alter view placed owner to placer; grant select (n), insert on badges to placer",
+        "alter table badges add primary key (secret); alter table badges alter secret set default 7",
+    ] {
+        run(client, sql).await;
+    }
+    let insert = "insert into placed (n) values (1) returning ctid";
+    refused(client, insert, "42501", "badges").await;
+
+    run(client, "grant select (secret) on badges to placer").await;
+    assert_eq!(rows(client, insert).await, rows(client, "select ctid from badges").await);
+}
+
+/// Under PLACEMENT RESTRICTED a key is unique only within each region.
+async fn rows_with_one_key_in_two_regions_differ(demo: &Demo, client: &Client) {
+    run(client, "create database apart primary region \"eu-west\" regions \"us-east\"").await;
+    run(client, "alter database apart placement restricted").await;
+    let (home, _) = session(demo, 0, "apart").await;
+    let (abroad, _) = session(demo, 1, "apart").await;
+    for sql in [
+        "create table whole (id bigint not null) partition by list (id)",
+        "create table rest (id bigint primary key default unique_rowid()) locality regional by row",
+        "alter table whole attach partition rest default",
+        "insert into rest (id, meridian_region) values (7, 'eu-west')",
+    ] {
+        run(&home, sql).await;
+    }
+    run(&abroad, "insert into rest (id, meridian_region) values (7, 'us-east')").await;
+
+    run(&home, "alter table rest drop constraint rest_pkey").await;
+    assert_eq!(rows(&home, "select count(*), count(distinct ctid) from rest").await, "2|2");
 }
