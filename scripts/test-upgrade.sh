@@ -97,7 +97,10 @@ large_statements() { # CHANGER NAME
 
 # What the previous release would misread. Whatever this release adds to the catalog belongs into the first list.
 gated=(
+  "create table unchecked (parent int references parents); alter table unchecked disable trigger all"
   "create table hashed_stays (during daterange) partition by hash (during)"
+  "create table letters (body xml)"
+  "create view distances as select point(id, size) <-> point(0, 0) as far from parents"
 )
 [ "$from" != 0.1 ] || gated+=(
   "grant pg_monitor to keeper"

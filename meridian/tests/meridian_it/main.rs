@@ -22,6 +22,7 @@ mod definitions;
 mod demo;
 mod drawing;
 mod drivers;
+mod dumps;
 mod exchanges;
 mod exclusions;
 mod extensions;

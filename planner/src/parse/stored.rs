@@ -251,6 +251,40 @@ mod tests {
     }
 
     #[test]
+    fn xml_and_points_wait_for_release_0_9() {
+        let waits =
+            |features: Vec<Feature>| features.iter().any(|feature| matches!(feature, Feature::Of0_9(_)));
+        let check_waits = |sql: &str| {
+            let check =
+                catalog::descriptor::ConstraintDescriptor { check_sql: sql.to_owned(), ..Default::default() };
+            let table = TableDescriptor { checks: vec![check], ..Default::default() };
+            waits(expression_features(&DescriptorKind::Table(table), None))
+        };
+        for sql in [
+            "a::xml is null",
+            "xml(a) is null",
+            "(point(a, b))[0] > 0",
+            "'{}'::point[] is null",
+            "a <-> b < 1",
+        ] {
+            assert!(check_waits(sql), "{sql}");
+        }
+        assert!(!check_waits("a + b <> a - b"));
+
+        let column_waits = |ty: datum::TypeId| {
+            let column = catalog::ColumnDescriptor { type_oid: ty.0, ..Default::default() };
+            let table = TableDescriptor { columns: vec![column], ..Default::default() };
+            waits(catalog::version::descriptor_features(&DescriptorKind::Table(table)))
+        };
+        assert!(
+            [datum::TypeId::XML, datum::TypeId::POINT, datum::TypeId::POINT_ARRAY]
+                .into_iter()
+                .all(column_waits)
+        );
+        assert!(!column_waits(datum::TypeId::JSON));
+    }
+
+    #[test]
     fn a_text_that_is_stored_already_is_not_gated() {
         let table = |texts: &[&str]| {
             let mut table = TableDescriptor::default();

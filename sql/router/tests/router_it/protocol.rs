@@ -90,6 +90,23 @@ async fn a_silent_transaction_is_ended() {
 }
 
 #[tokio::test]
+async fn a_transaction_that_lasts_too_long_ends_its_session() {
+    let cluster = Cluster::start().await;
+    let (busy, idle) = (cluster.client().await, cluster.client().await);
+    busy.batch_execute("set transaction_timeout = 50").await.unwrap();
+    let error = busy.batch_execute("select pg_sleep(60)").await.unwrap_err();
+    assert_eq!(error.code().map(|code| code.code()), Some("25P04"));
+
+    idle.batch_execute("begin; set local transaction_timeout = 50").await.unwrap();
+    let closed = async {
+        while !busy.is_closed() || !idle.is_closed() {
+            tokio::time::sleep(Duration::from_millis(5)).await;
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(5), closed).await.unwrap();
+}
+
+#[tokio::test]
 async fn stopping_ends_idle_sessions_and_waits_for_transactions() {
     let cluster = Cluster::start().await;
     let (idle, busy) = (cluster.client().await, cluster.client().await);
