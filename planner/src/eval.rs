@@ -2,7 +2,8 @@
 //! evaluation is exec's; a test runs every expression down both roads.
 
 use crate::scalar::{RowComparison, Scalar};
-use datum::{Datum, DatumError, EvalContext, SqlType, TypeId};
+use datum::value::reserve_call;
+use datum::{Datum, DatumError, EvalContext, SqlType, TypeId, budget};
 use std::cmp::Ordering;
 
 /// What an expression sees beside its row.
@@ -14,6 +15,9 @@ pub struct Env<'a> {
     pub outer: &'a [&'a [Datum]],
     pub ctx: &'a EvalContext,
 }
+
+/// What one comparison counts for in the statement's budget, beside its strings.
+const PAIR_STEPS: usize = 16;
 
 type Result<T> = std::result::Result<T, DatumError>;
 
@@ -93,36 +97,42 @@ pub fn eval_in(scalar: &Scalar, row: &[Datum], env: &Env<'_>) -> Result<Datum> {
         Scalar::Call { function, args, spread: true, .. } => {
             let mut values = args.iter().map(go).collect::<Result<Vec<_>>>()?;
             match values.pop() {
-                Some(Datum::Array(a)) => values.extend(a.values.iter().cloned()),
+                Some(Datum::Array(a)) => {
+                    budget::reserve(size_of_val(a.values.as_slice()))?;
+                    values.extend(a.values.iter().cloned());
+                }
                 // Of no array only `format` makes something.
                 _ if function.name == "format" => {}
                 _ => return Ok(Datum::Null),
             }
-            (function.eval)(env.ctx, &values)
+            apply(function.eval, scalar, &values, env)
         }
         Scalar::Call { function, args, .. } if std::ptr::eq(*function, &FAILS) => match go(&args[0]) {
             Err(error) if error.is_of_budget() => Err(error),
             tried => Ok(Datum::Bool(tried.is_err())),
         },
-        Scalar::Call { function, args, .. } => call(function.eval, function.strict, args, row, env),
-        Scalar::Operator { operator, args, .. } => call(operator.eval, operator.strict, args, row, env),
+        Scalar::Call { function, args, .. } => call(function.eval, scalar, function.strict, args, row, env),
+        Scalar::Operator { operator, args, .. } => {
+            call(operator.eval, scalar, operator.strict, args, row, env)
+        }
         Scalar::Cast { cast, arg, ty, explicit } => {
             let v = go(arg)?;
             if v.is_null() {
                 return Ok(v);
             }
             if ty.typmod < 0 {
-                (cast.eval)(env.ctx, std::slice::from_ref(&v))
+                apply(cast.eval, scalar, std::slice::from_ref(&v), env)
             } else {
-                datum::cast::apply(cast, env.ctx, &v, *ty, *explicit)
+                reserve_call(std::slice::from_ref(&v), &|| ty.id)?;
+                datum::cast::apply(cast, env.ctx, &v, *ty, *explicit)?.bounded()
             }
         }
         Scalar::Relabel { arg, .. } => go(arg),
         Scalar::CastViaText { arg, ty } => match go(arg)? {
             Datum::Null => Ok(Datum::Null),
             v => {
-                let text = datum::text_format::output(&v, arg.ty().id, env.ctx);
-                datum::text_format::input(*ty, &text, env.ctx)
+                let text = datum::text_format::try_output(&v, arg.ty().id, env.ctx)?;
+                datum::text_format::input(*ty, &text, env.ctx)?.bounded()
             }
         },
         Scalar::CastArray { cast, arg, ty, explicit } => match go(arg)? {
@@ -132,16 +142,17 @@ pub fn eval_in(scalar: &Scalar, row: &[Datum], env: &Env<'_>) -> Result<Datum> {
                     if v.is_null() {
                         return Ok(Datum::Null);
                     }
-                    datum::cast::apply(cast, env.ctx, v, SqlType::new(element, ty.typmod), *explicit)
+                    datum::cast::apply(cast, env.ctx, v, SqlType::new(element, ty.typmod), *explicit)?
+                        .bounded()
                 });
                 let values = values.collect::<Result<Vec<_>>>()?;
-                Ok(a.with_values(element, values).into())
+                Datum::from(a.with_values(element, values)).bounded()
             }
             v => Ok(v),
         },
         Scalar::Typmod { arg, ty, explicit } => match go(arg)? {
             Datum::Null => Ok(Datum::Null),
-            v => datum::cast::coerce_typmod(v, *ty, *explicit),
+            v => datum::cast::coerce_typmod(v, *ty, *explicit)?.bounded(),
         },
         Scalar::Checked { arg, rules, .. } => {
             go(arg).and_then(|value| rules.check(&value, env).map(|()| value))
@@ -264,7 +275,7 @@ pub fn eval_in(scalar: &Scalar, row: &[Datum], env: &Env<'_>) -> Result<Datum> {
             Ok(fold.finish())
         }
         Scalar::Array { element, items, .. } => {
-            Ok(Datum::array(*element, items.iter().map(go).collect::<Result<Vec<_>>>()?))
+            Datum::array(*element, items.iter().map(go).collect::<Result<Vec<_>>>()?).bounded()
         }
         Scalar::Subscript { array, index, .. } => {
             let (Datum::Array(a), Some(i)) = (go(array)?, go(index)?.as_i64()) else {
@@ -278,12 +289,12 @@ pub fn eval_in(scalar: &Scalar, row: &[Datum], env: &Env<'_>) -> Result<Datum> {
                 .unwrap_or(Datum::Null))
         }
         Scalar::Row(items) => {
-            Ok(Datum::Record(anonymous_row(items, items.iter().map(go).collect::<Result<_>>()?)))
+            Datum::Record(anonymous_row(items, items.iter().map(go).collect::<Result<_>>()?)).bounded()
         }
         Scalar::WholeRow { witness: Some(witness), .. } if go(witness)?.is_null() => Ok(Datum::Null),
         Scalar::WholeRow { row_type, fields, .. } => {
             let values = fields.iter().map(go).collect::<Result<_>>()?;
-            Ok(Datum::Record(datum::Record::typed(row_type.clone(), values)))
+            Datum::Record(datum::Record::typed(row_type.clone(), values)).bounded()
         }
         Scalar::Field { arg, index, .. } => Ok(match go(arg)? {
             Datum::Record(fields) => fields.get(*index).cloned().unwrap_or(Datum::Null),
@@ -330,8 +341,15 @@ fn anonymous_row(items: &[Scalar], values: Vec<Datum>) -> datum::Record {
     datum::Record::typed(row_type.into(), values)
 }
 
+/// Calls the function of `scalar` within the statement's budget.
+fn apply(f: datum::function::EvalFn, scalar: &Scalar, args: &[Datum], env: &Env<'_>) -> Result<Datum> {
+    reserve_call(args, &|| scalar.ty().id)?;
+    f(env.ctx, args)?.bounded()
+}
+
 fn call(
     f: datum::function::EvalFn,
+    scalar: &Scalar,
     strict: bool,
     args: &[Scalar],
     row: &[Datum],
@@ -341,25 +359,33 @@ fn call(
     match args {
         [a] => {
             let v = eval_in(a, row, env)?;
-            if strict && v.is_null() { Ok(Datum::Null) } else { f(env.ctx, &[v]) }
+            if strict && v.is_null() { Ok(Datum::Null) } else { apply(f, scalar, &[v], env) }
         }
         [a, b] => {
             let pair = [eval_in(a, row, env)?, eval_in(b, row, env)?];
             if strict && (pair[0].is_null() || pair[1].is_null()) {
                 Ok(Datum::Null)
             } else {
-                f(env.ctx, &pair)
+                apply(f, scalar, &pair, env)
             }
         }
         _ => {
             let values = args.iter().map(|a| eval_in(a, row, env)).collect::<Result<Vec<_>>>()?;
-            if strict && values.iter().any(Datum::is_null) { Ok(Datum::Null) } else { f(env.ctx, &values) }
+            if strict && values.iter().any(Datum::is_null) {
+                Ok(Datum::Null)
+            } else {
+                apply(f, scalar, &values, env)
+            }
         }
     }
 }
 
 fn strict_pair(f: datum::function::EvalFn, pair: &[Datum; 2], env: &Env<'_>) -> Result<Datum> {
-    if pair[0].is_null() || pair[1].is_null() { Ok(Datum::Null) } else { f(env.ctx, pair) }
+    if pair[0].is_null() || pair[1].is_null() {
+        return Ok(Datum::Null);
+    }
+    budget::spend(pair[0].payload_bytes() + pair[1].payload_bytes() + PAIR_STEPS)?;
+    f(env.ctx, pair)
 }
 
 /// Three-valued OR (ANY) or AND (ALL) over a list.

@@ -140,7 +140,11 @@ pub fn count_of(dimensions: &[Dimension]) -> Result<usize, DatumError> {
 /// As `count_of`, from `FILLED_VALUES_MAX` on.
 pub fn filled_count_of(dimensions: &[Dimension]) -> Result<usize, DatumError> {
     let count = count_of(dimensions)?;
-    if count > FILLED_VALUES_MAX { Err(too_large(FILLED_VALUES_MAX)) } else { Ok(count) }
+    if count > FILLED_VALUES_MAX {
+        return Err(too_large(FILLED_VALUES_MAX));
+    }
+    crate::budget::reserve(count * size_of::<Datum>())?;
+    Ok(count)
 }
 
 /// # Errors

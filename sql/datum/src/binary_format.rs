@@ -75,6 +75,20 @@ pub fn output_into(out: &mut Vec<u8>, datum: &Datum, ty: TypeId) {
     }
 }
 
+/// Before `output_into`, for a value that a statement has computed.
+///
+/// # Errors
+/// As `budget::reserve`.
+pub fn reserve_output(datum: &Datum) -> Result<(), DatumError> {
+    let extent = datum.extent();
+    let is_document = |ty: TypeId| ty == TypeId::JSONB || ty.element() == Some(TypeId::JSONB);
+    // A document goes out as text, in which a control character takes six bytes.
+    let is_printed = matches!(datum, Datum::Record(_)) || is_document(datum.natural_type());
+    let factor = if is_printed { 6 } else { 1 };
+    crate::value::Extent { payload_bytes: extent.payload_bytes.saturating_mul(factor), ..extent }
+        .reserve_encoding()
+}
+
 /// A value with its length before it, -1 for NULL.
 pub fn element_into(out: &mut Vec<u8>, datum: &Datum, ty: TypeId) {
     if datum.is_null() {
@@ -124,6 +138,7 @@ pub(crate) fn versioned_text(ty: TypeId, version: u8, body: &[u8]) -> Result<&st
 /// # Errors
 /// `InvalidBinaryRepresentation`, `CharacterNotInRepertoire`, and those of the modifier: for the client.
 pub fn input(ty: SqlType, body: &[u8], ctx: &EvalContext) -> Result<Datum, DatumError> {
+    crate::budget::reserve(body.len() + crate::budget::CALL_STEPS)?;
     let id = ty.id;
     Ok(match id {
         TypeId::BOOL => Datum::Bool(exact::<1>(id, body)?[0] != 0),

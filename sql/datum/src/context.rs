@@ -1,5 +1,7 @@
 //! What evaluation may know of the session. Pure: the caller fills it in before it evaluates.
 
+pub mod budget;
+
 use crate::{DatumError, EnumTypes};
 use std::sync::Arc;
 

@@ -1,5 +1,6 @@
 //! A row as one value.
 
+use crate::value::Extent;
 use crate::{Datum, SqlType, TypeId};
 use std::sync::Arc;
 
@@ -48,17 +49,28 @@ struct Fields {
     values: Vec<Datum>,
     names: Option<FieldNames>,
     row_type: Option<Arc<RowType>>,
+    extent: Extent,
 }
 
 impl Record {
+    fn new(values: Vec<Datum>, names: Option<FieldNames>, row_type: Option<Arc<RowType>>) -> Record {
+        let name_bytes = names.as_deref().unwrap_or_default().iter().map(|name| name.len()).sum();
+        let extent = Extent::of(&values).plus(Extent { name_bytes, ..Extent::default() });
+        Record(Arc::new(Fields { values, names, row_type, extent }))
+    }
+
+    pub fn extent(&self) -> Extent {
+        self.0.extent
+    }
+
     pub fn named(names: FieldNames, values: Vec<Datum>) -> Record {
         debug_assert_eq!(names.len(), values.len());
-        Record(Arc::new(Fields { values, names: Some(names), row_type: None }))
+        Record::new(values, Some(names), None)
     }
 
     pub fn typed(row_type: Arc<RowType>, values: Vec<Datum>) -> Record {
         debug_assert_eq!(row_type.types.len(), values.len());
-        Record(Arc::new(Fields { values, names: Some(row_type.names.clone()), row_type: Some(row_type) }))
+        Record::new(values, Some(row_type.names.clone()), Some(row_type))
     }
 
     pub fn row_type(&self) -> Option<&Arc<RowType>> {
@@ -93,7 +105,7 @@ impl Record {
 
 impl From<Vec<Datum>> for Record {
     fn from(values: Vec<Datum>) -> Record {
-        Record(Arc::new(Fields { values, names: None, row_type: None }))
+        Record::new(values, None, None)
     }
 }
 

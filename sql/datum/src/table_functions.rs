@@ -215,8 +215,8 @@ fn subscripts(args: &[Datum]) -> Result<Box<dyn Rows>, DatumError> {
     let dimension: i32 = get(args, 1)?;
     let reverse = args.len() > 2 && get(args, 2)?;
     let Some(dimension) = array.dimension(dimension) else { return values(Vec::new()) };
-    let all = (0..dimension.length as i32).map(|i| Datum::Int4(dimension.lower + i));
-    values(if reverse { all.rev().collect() } else { all.collect() })
+    let all = (0..dimension.length as i32).map(move |i| Datum::Int4(dimension.lower + i));
+    if reverse { Ok(Box::new(Iter(all.rev()))) } else { Ok(Box::new(Iter(all))) }
 }
 
 /// Rows of several columns that are already computed.
@@ -228,7 +228,9 @@ impl Rows for std::vec::IntoIter<Vec<Datum>> {
 
 /// Gives each element of an array with its number, counted from 1.
 fn expand_array(_: &EvalContext, args: &[Datum]) -> Result<Box<dyn Rows>, DatumError> {
-    let numbered = get::<&Array>(args, 0)?.values.iter().zip(1..);
+    let elements = &get::<&Array>(args, 0)?.values;
+    crate::budget::reserve(3 * size_of_val(elements.as_slice()))?;
+    let numbered = elements.iter().zip(1..);
     let rows: Vec<_> = numbered.map(|(element, n)| vec![element.clone(), Datum::Int4(n)]).collect();
     Ok(Box::new(rows.into_iter()))
 }
@@ -240,7 +242,7 @@ fn running_transactions(args: &[Datum], value: fn(u64) -> Datum) -> Result<Box<d
 fn string_to_table(args: &[Datum]) -> Result<Box<dyn Rows>, DatumError> {
     let Some(text) = get::<Option<&str>>(args, 0)? else { return values(Vec::new()) };
     let null: Option<&str> = if args.len() > 2 { get(args, 2)? } else { None };
-    let pieces = split(text, get(args, 1)?).into_iter();
+    let pieces = split(text, get(args, 1)?)?.into_iter();
     values(pieces.map(|p| if Some(p) == null { Datum::Null } else { Datum::text(p) }).collect())
 }
 fn split_to_table(args: &[Datum]) -> Result<Box<dyn Rows>, DatumError> {

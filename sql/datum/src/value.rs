@@ -1,5 +1,9 @@
 //! A value of any type.
 
+mod extent;
+
+pub use extent::{Extent, reserve_call, row_bytes};
+
 use crate::{Array, EnumValue, Inet, Interval, JsonPath, Jsonb, Numeric, Record, TypeId};
 use std::sync::Arc;
 

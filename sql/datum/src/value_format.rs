@@ -389,6 +389,18 @@ fn take_inet(input: &mut &[u8]) -> Result<Inet, DatumError> {
     Inet::from_octets(take_bytes(input)?, mask_len).ok_or_else(|| corrupt("malformed network address"))
 }
 
+/// An element that is stored in one byte takes a whole datum.
+fn read_elements(input: &mut &[u8], depth: u32) -> Result<Vec<Datum>, DatumError> {
+    let count = take_count(input)?;
+    crate::budget::reserve(count * size_of::<Datum>())?;
+
+    let mut values = Vec::with_capacity(count);
+    for _ in 0..count {
+        values.push(read(input, depth - 1)?);
+    }
+    Ok(values)
+}
+
 fn read(input: &mut &[u8], depth: u32) -> Result<Datum, DatumError> {
     Ok(match byte(input)? {
         NULL => Datum::Null,
@@ -447,13 +459,11 @@ fn read(input: &mut &[u8], depth: u32) -> Result<Datum, DatumError> {
         ARRAY => {
             let element = TypeId(take_u32(input)?);
             let lower_bound = take_i32(input)?;
-            let count = take_count(input)?;
-            let values = (0..count).map(|_| read(input, depth - 1)).collect::<Result<Vec<_>, _>>()?;
-            Array::starting_at(element, lower_bound, values).into()
+            Array::starting_at(element, lower_bound, read_elements(input, depth)?).into()
         }
         ARRAY_SHAPED => {
             let (element, dimensions) = (TypeId(take_u32(input)?), take_dimensions(input)?);
-            let values = (0..take_count(input)?).map(|_| read(input, depth - 1)).collect::<Result<_, _>>()?;
+            let values = read_elements(input, depth)?;
             Array::shaped(element, &dimensions, values).map_err(|_| corrupt("malformed dimensions"))?.into()
         }
         RECORD => {

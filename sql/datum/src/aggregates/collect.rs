@@ -31,12 +31,19 @@ impl StringAgg {
             self.first_delimiter = delimiter.len();
         }
         let joined = self.joined.get_or_insert_default();
+        let bytes = joined.len() + delimiter.len() + value.len();
+        if bytes > GROUP_BYTES_MAX {
+            return Err(too_large());
+        }
+
+        crate::budget::grow_value(bytes)?;
         joined.extend_from_slice(delimiter);
         joined.extend_from_slice(value);
-        if joined.len() > GROUP_BYTES_MAX { Err(too_large()) } else { Ok(()) }
+        Ok(())
     }
     fn give(&self, from: usize) -> Result<Datum, DatumError> {
         let Some(joined) = &self.joined else { return Ok(Datum::Null) };
+        crate::budget::reserve(joined.len())?;
         if self.bytes {
             return Ok(Datum::bytea(&joined[from..]));
         }
@@ -101,6 +108,7 @@ impl Accumulator for ArrayAgg {
         if self.values.is_empty() {
             return Ok(Datum::Null);
         }
+        crate::budget::reserve(size_of_val(self.values.as_slice()))?;
         Ok(Datum::array(self.element(), self.values.clone()))
     }
     fn size(&self) -> usize {
@@ -140,6 +148,7 @@ impl Accumulator for StackAgg {
         if self.stack.is_empty() {
             return Ok(Datum::Null);
         }
+        crate::budget::reserve(self.held)?;
         self.stack.to_array(self.element).map(Datum::from)
     }
     fn size(&self) -> usize {
@@ -195,8 +204,9 @@ impl Accumulator for OrderedSet {
             _ if self.values.is_empty() => Ok(Datum::Null),
             Datum::Null => Ok(Datum::Null),
             Datum::Array(fractions) => {
-                let picked: Result<Vec<Datum>, _> = fractions.values.iter().map(|f| self.at(f)).collect();
-                Ok(fractions.with_values(self.element, picked?).into())
+                let picked: Result<Vec<Datum>, _> =
+                    fractions.values.iter().map(|f| self.at(f)?.bounded()).collect();
+                Datum::from(fractions.with_values(self.element, picked?)).bounded()
             }
             fraction => self.at(fraction),
         }

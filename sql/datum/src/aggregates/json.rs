@@ -70,6 +70,7 @@ impl Accumulator for JsonAgg {
     }
 
     fn result(&self, _: &EvalContext) -> Result<Datum, DatumError> {
+        crate::budget::reserve_value(self.body.len())?;
         Ok(match self.kind {
             _ if self.body.is_empty() => Datum::Null,
             Kind::Object => Datum::Json(format!("{{ {} }}", self.body).into()),

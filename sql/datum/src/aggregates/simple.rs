@@ -65,12 +65,7 @@ impl Accumulator for Fold {
 
 /// Bytes behind a value's pointer, an estimate.
 pub(super) fn held(value: &Datum) -> usize {
-    match value {
-        Datum::Array(a) => a.values.iter().map(|v| size_of::<Datum>() + held(v)).sum(),
-        Datum::Record(r) => r.iter().map(|v| size_of::<Datum>() + held(v)).sum(),
-        Datum::Numeric(_) => 16,
-        other => other.payload_bytes(),
-    }
+    value.extent().memory_bytes()
 }
 
 fn unexpected<V>() -> Result<V, DatumError> {

@@ -30,6 +30,7 @@ impl Stack {
             return Err(subscript_error("cannot accumulate arrays of different dimensionality"));
         }
 
+        crate::budget::reserve(size_of_val(array.values.as_slice()))?;
         self.count += 1;
         self.values.extend_from_slice(&array.values);
         Ok(())
@@ -53,10 +54,12 @@ impl Array {
     /// # Errors
     /// For the client: the shapes differ.
     pub fn of_arrays(element: TypeId, arrays: &[Datum]) -> Result<Array, DatumError> {
+        crate::value::Extent::of(arrays).reserve()?;
         let mut stack = Stack::default();
         if arrays.iter().any(|array| matches!(array, Datum::Array(array) if !array.values.is_empty())) {
             arrays.iter().try_for_each(|array| stack.push(array)).map_err(|error| match error {
                 DatumError::ProgramLimitExceeded(_) => error,
+                _ if error.is_of_budget() => error,
                 _ => subscript_error(
                     "multidimensional arrays must have array expressions with matching dimensions",
                 ),

@@ -213,11 +213,11 @@ pub(super) fn to_macaddr8(_: &EvalContext, args: &[Datum]) -> Result {
 
 /// By the output function of `FROM`, to any string type.
 pub(super) fn output<const FROM: u32>(ctx: &EvalContext, args: &[Datum]) -> Result {
-    Ok(Datum::text(text_format::output(argument(args)?, TypeId(FROM), ctx)))
+    Ok(Datum::text(text_format::try_output(argument(args)?, TypeId(FROM), ctx)?))
 }
 /// By the output function of `FROM`, to name.
 pub(super) fn output_name<const FROM: u32>(ctx: &EvalContext, args: &[Datum]) -> Result {
-    let printed = text_format::output(argument(args)?, TypeId(FROM), ctx);
+    let printed = text_format::try_output(argument(args)?, TypeId(FROM), ctx)?;
     Ok(Datum::text(text_format::truncate_name(&printed)))
 }
 /// By the input function of `TO`, from any string type; padding of bpchar does not matter to it but to arrays of text.
@@ -233,10 +233,17 @@ pub(super) fn elements<const TO: u32>(ctx: &EvalContext, args: &[Datum]) -> Resu
     }
     let cast =
         super::find_cast(array.element, to).ok_or(DatumError::CannotCoerce { from: array.element, to })?;
-    let values = array
-        .values
-        .iter()
-        .map(|v| if v.is_null() { Ok(Datum::Null) } else { (cast.eval)(ctx, std::slice::from_ref(v)) })
-        .collect::<std::result::Result<Vec<_>, _>>()?;
+    let values =
+        array
+            .values
+            .iter()
+            .map(|v| {
+                if v.is_null() {
+                    Ok(Datum::Null)
+                } else {
+                    (cast.eval)(ctx, std::slice::from_ref(v))?.bounded()
+                }
+            })
+            .collect::<std::result::Result<Vec<_>, _>>()?;
     Ok(array.with_values(to, values).into())
 }

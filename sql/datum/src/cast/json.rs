@@ -19,7 +19,7 @@ pub(super) const JSONB_TO_BOOL: EvalFn =
     eval!(|value: Node<'_>| value.as_bool().map_or_else(|| unfit(value, TypeId::BOOL), Ok));
 
 pub(super) fn jsonb_to_json(_: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
-    Ok(Datum::Json(get::<Node<'_>>(args, 0)?.to_string().into()))
+    Ok(Datum::Json(get::<Node<'_>>(args, 0)?.printed()?.into()))
 }
 
 fn number(value: Node<'_>, to: TypeId) -> Result<Numeric, DatumError> {

@@ -171,7 +171,8 @@ pub fn coerce_typmod(datum: Datum, ty: SqlType, explicit: bool) -> Result<Datum,
             None => Datum::Array(a),
             Some(element) => {
                 let element_type = SqlType::new(element, ty.typmod);
-                let coerced = a.values.iter().map(|v| coerce_typmod(v.clone(), element_type, explicit));
+                let coerced =
+                    a.values.iter().map(|v| coerce_typmod(v.clone(), element_type, explicit)?.bounded());
                 let values = coerced.collect::<Result<Vec<_>, _>>()?;
                 a.with_values(a.element, values).into()
             }

@@ -119,6 +119,8 @@ fn key_of_text(order: &str, text: &str) -> Result<Vec<u8>, DatumError> {
         return Ok(text.into_owned().into_bytes());
     }
 
+    // A character may stand for several, each with a weight at each level.
+    crate::budget::reserve(8 * text.len())?;
     let mut key = Vec::with_capacity(3 * text.len() + 8);
     with_collator(locale, |collator| {
         let Ok(()) = collator.write_sort_key_to(&text, &mut key);

@@ -205,6 +205,7 @@ impl Encoding {
             if !self.is_well_formed(character) {
                 return Err(self.invalid(character));
             }
+            crate::budget::spend(character.len())?;
             self.decode_one(character, out).ok_or_else(|| untranslatable(character, self.name(), "UTF8"))?;
             *bytes = rest;
         }
@@ -252,7 +253,10 @@ impl Encoding {
         for character in text.chars() {
             if character.is_ascii() {
                 out.push(character as u8);
-            } else if self.encode_one(character, &mut out).is_none() {
+                continue;
+            }
+            crate::budget::spend(character.len_utf8())?;
+            if self.encode_one(character, &mut out).is_none() {
                 return Err(untranslatable(character.to_string().as_bytes(), "UTF8", self.name()));
             }
         }

@@ -4,7 +4,7 @@
 
 use crate::Release;
 use crate::function::Function;
-use crate::functions::args::{eval, pure};
+use crate::functions::args::eval;
 use crate::functions::{f, text};
 use crate::types::TypeInfo;
 use crate::{DatumError, TypeId as T};
@@ -50,7 +50,8 @@ pub static TYPES: [TypeInfo; 2] = [
 ];
 
 /// The bytes of each match of `sought`. Lower case has as many characters as its text, but not as many bytes.
-fn matches(text: &str, sought: &str) -> Vec<std::ops::Range<usize>> {
+fn matches(text: &str, sought: &str, count_max: usize) -> Result<Vec<std::ops::Range<usize>>, DatumError> {
+    crate::budget::reserve(text.len() + sought.len())?;
     let (folded, sought) = (text::lower(text), text::lower(sought));
     let mut places =
         folded.char_indices().map(|(at, _)| at).zip(text.char_indices().map(|(at, _)| at)).peekable();
@@ -58,54 +59,48 @@ fn matches(text: &str, sought: &str) -> Vec<std::ops::Range<usize>> {
         while places.next_if(|(folded, _)| *folded < at).is_some() {}
         places.peek().map_or(text.len(), |(_, own)| *own)
     };
-    folded.match_indices(&sought).map(|(at, found)| original(at)..original(at + found.len())).collect()
+    let found = folded.match_indices(&sought).take(count_max);
+    found
+        .map(|(at, found)| crate::budget::poll().map(|()| original(at)..original(at + found.len())))
+        .collect()
 }
 
-fn pieces<'t>(text: &'t str, separator: &str) -> Vec<&'t str> {
+fn pieces<'t>(text: &'t str, separator: &str) -> Result<Vec<&'t str>, DatumError> {
     let (mut pieces, mut start) = (Vec::new(), 0);
-    for found in matches(text, separator).into_iter().filter(|found| !found.is_empty()) {
+    for found in matches(text, separator, usize::MAX)?.into_iter().filter(|found| !found.is_empty()) {
         pieces.push(&text[start..found.start]);
         start = found.end;
     }
     pieces.push(&text[start..]);
-    pieces
+    Ok(pieces)
 }
 
-fn position(text: &str, sought: &str) -> i32 {
-    matches(text, sought).first().map_or(0, |found| text[..found.start].chars().count() as i32 + 1)
+fn position(text: &str, sought: &str) -> Result<i32, DatumError> {
+    Ok(matches(text, sought, 1)?.first().map_or(0, |found| text[..found.start].chars().count() as i32 + 1))
 }
 
 fn replace(text: &str, from: &str, to: &str) -> Result<String, DatumError> {
-    /// As PostgreSQL's limit for a value.
-    const RESULT_BYTES_MAX: usize = 1 << 30;
-
-    let pieces = pieces(text, from);
-    if pieces.len().saturating_mul(to.len()) > RESULT_BYTES_MAX {
-        return Err(DatumError::ProgramLimitExceeded(format!("result exceeds {RESULT_BYTES_MAX} bytes")));
-    }
+    let pieces = pieces(text, from)?;
+    let kept: usize = pieces.iter().map(|piece| piece.len()).sum();
+    crate::budget::reserve_value((pieces.len() - 1).saturating_mul(to.len()).saturating_add(kept))?;
     Ok(pieces.join(to))
 }
 
 /// As in PostgreSQL, a piece that is not there is NULL, unlike that of text.
-fn split_part(text: &str, separator: &str, number: i32) -> Option<String> {
-    pieces(text, separator)
-        .get(usize::try_from(number).ok()?.checked_sub(1)?)
-        .map(|piece| (*piece).to_owned())
+fn split_part(text: &str, separator: &str, number: i32) -> Result<Option<String>, DatumError> {
+    let pieces = pieces(text, separator)?;
+    let at = usize::try_from(number).ok().and_then(|number| number.checked_sub(1));
+    Ok(at.and_then(|at| pieces.get(at)).map(|piece| (*piece).to_owned()))
 }
 
 /// As in PostgreSQL, the characters in lower case are translated first, and then those in upper case.
-fn translate(text: &str, from: &str, to: &str) -> String {
-    let pass = |text: &str, from: String| -> String {
-        text.chars()
-            .filter_map(|c| from.chars().position(|own| own == c).map_or(Some(c), |at| to.chars().nth(at)))
-            .collect()
-    };
-    pass(&pass(text, text::lower(from)), text::upper(from))
+fn translate(text: &str, from: &str, to: &str) -> Result<String, DatumError> {
+    text::translate(&text::translate(text, &text::lower(from), to)?, &text::upper(from), to)
 }
 
 /// What calls of the functions of text with these names mean for citext.
 pub static SEARCHES: &[Function] = &[
-    f(0, "strpos", &[T::CITEXT, T::CITEXT], T::INT4, pure!(|s: &str, sought: &str| position(s, sought))),
+    f(0, "strpos", &[T::CITEXT, T::CITEXT], T::INT4, eval!(|s: &str, sought: &str| position(s, sought))),
     f(
         0,
         "replace",
@@ -118,13 +113,13 @@ pub static SEARCHES: &[Function] = &[
         "split_part",
         &[T::CITEXT, T::CITEXT, T::INT4],
         T::TEXT,
-        pure!(|s: &str, by: &str, n: i32| split_part(s, by, n)),
+        eval!(|s: &str, by: &str, n: i32| split_part(s, by, n)),
     ),
     f(
         0,
         "translate",
         &[T::CITEXT, T::CITEXT, T::TEXT],
         T::TEXT,
-        pure!(|s: &str, a: &str, b: &str| translate(s, a, b)),
+        eval!(|s: &str, a: &str, b: &str| translate(s, a, b)),
     ),
 ];

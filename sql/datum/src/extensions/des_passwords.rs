@@ -66,7 +66,7 @@ fn permute(bits: u64, width: u8, table: impl IntoIterator<Item = u8>) -> u64 {
 }
 
 /// Encrypts a block `count` times. The block has passed the initial permutation. Without salt, this is DES.
-fn encrypt(block: u64, key: u64, salt: u32, count: u32) -> u64 {
+fn encrypt(block: u64, key: u64, salt: u32, count: u32) -> Result<u64, DatumError> {
     const HALF: u64 = (1 << 28) - 1;
     let key = permute(key, 64, PC_1);
     let turn = |half: u64, by: u32| ((half << by) | (half >> (28 - by))) & HALF;
@@ -75,6 +75,7 @@ fn encrypt(block: u64, key: u64, salt: u32, count: u32) -> u64 {
 
     let (mut left, mut right) = ((block >> 32) as u32, block as u32);
     for _ in 0..count {
+        crate::budget::poll()?;
         for key in keys {
             let wide =
                 (0..8u32).fold(0u64, |wide, at| (wide << 6) | u64::from(right.rotate_left(4 * at + 5) & 63));
@@ -87,7 +88,7 @@ fn encrypt(block: u64, key: u64, salt: u32, count: u32) -> u64 {
         }
         std::mem::swap(&mut left, &mut right);
     }
-    permute((u64::from(left) << 32) | u64::from(right), 64, final_permutation())
+    Ok(permute((u64::from(left) << 32) | u64::from(right), 64, final_permutation()))
 }
 
 fn final_permutation() -> impl Iterator<Item = u8> {
@@ -131,10 +132,12 @@ pub fn hash(password: &[u8], setting: &str) -> Result<String, DatumError> {
                 return Err(no_hash());
             }
             // The key encrypts itself before it takes in eight more bytes.
-            let take_in = |key: u64, more: &[u8]| encrypt(initial_permutation(key), key, 0, 1) ^ key_of(more);
-            encrypt(0, password.chunks(8).skip(1).fold(key_of(password), take_in), salt, count)
+            let take_in = |key: u64, more: &[u8]| {
+                encrypt(initial_permutation(key), key, 0, 1).map(|key| key ^ key_of(more))
+            };
+            encrypt(0, password.chunks(8).skip(1).try_fold(key_of(password), take_in)?, salt, count)?
         }
-        salt => encrypt(0, key_of(password), number(salt), DES_ROUNDS.unsigned_abs()),
+        salt => encrypt(0, key_of(password), number(salt), DES_ROUNDS.unsigned_abs())?,
     };
     Ok(format!("{setting}{}", CRYPT_BASE64.encode(block.to_be_bytes())))
 }
@@ -151,7 +154,7 @@ mod tests {
             let key = block.rotate_left(17);
             let expected =
                 apply(Direction::Encrypt, "des-ecb/pad:none", &block.to_be_bytes(), &key.to_be_bytes(), None);
-            block = encrypt(initial_permutation(block), key, 0, 1);
+            block = encrypt(initial_permutation(block), key, 0, 1).unwrap();
             assert_eq!(expected.unwrap(), block.to_be_bytes());
         }
     }

@@ -12,7 +12,7 @@ use md5::{Digest, Md5};
 
 const COST_MIN: i32 = 4;
 const COST_DEFAULT: i32 = 6;
-/// Each step doubles the time of a hash, which cannot be cancelled. This one takes about two seconds.
+/// Each step doubles the time of a hash. This one takes about two seconds.
 const COST_MAX: i32 = 15;
 /// The greatest that the format allows.
 const COST_OF_FORMAT_MAX: i32 = 31;
@@ -114,6 +114,7 @@ fn bcrypt(key: &[u8], setting: &str) -> Result<String, DatumError> {
     let mut state = Blowfish::bc_init_state();
     state.salted_expand_key(&salt, key);
     for _ in 0..1u32 << cost {
+        crate::budget::check(0)?;
         state.bc_expand_key(key);
         state.bc_expand_key(&salt);
     }
@@ -143,6 +144,7 @@ fn md5_crypt(password: &[u8], setting: &str) -> Result<String, DatumError> {
 
     let mut hash = Md5::digest(first);
     for round in 0..MD5_ROUNDS {
+        crate::budget::spend(password.len())?;
         let (head, tail) = if round % 2 == 1 { (password, &hash[..]) } else { (&hash[..], password) };
         let salted = if round % 3 == 0 { &[] } else { salt.as_bytes() };
         let repeated = if round % 7 == 0 { &[] } else { password };

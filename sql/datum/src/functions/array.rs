@@ -10,7 +10,7 @@ use crate::array::{Dimension, check_dimension_count, filled_count_of};
 use crate::compare::equal;
 use crate::function::{Function, Operator};
 use crate::operators::{op, seeing_null};
-use crate::{Array, Datum, DatumError, EvalContext, TypeId as T};
+use crate::{Array, Datum, DatumError, EvalContext, TypeId as T, budget};
 
 fn array(element: T, lower: i32, values: Vec<Datum>) -> Result<Datum, DatumError> {
     Array::shaped(element, &[Dimension { lower, length: values.len() }], values).map(Datum::from)
@@ -92,8 +92,12 @@ fn array_remove(_: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
 }
 fn array_replace(_: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
     let Some(a) = get::<Option<&Array>>(args, 0)? else { return Ok(Datum::Null) };
-    let swap = |v: &Datum| if equal(a.element, v, &args[1]) { args[2].clone() } else { v.clone() };
-    Ok(a.with_values(a.element, a.values.iter().map(swap).collect()).into())
+    let swap = |v: &Datum| {
+        // A copy of a long number is not shared.
+        budget::spend(args[1].payload_bytes() + 1)?;
+        Ok(if equal(a.element, v, &args[1]) { args[2].clone() } else { v.clone() })
+    };
+    Ok(a.with_values(a.element, a.values.iter().map(swap).collect::<Result<_, DatumError>>()?).into())
 }
 fn trim_array(a: &Array, count: i32) -> Result<Datum, DatumError> {
     let length = a.dimension(1).map_or(0, |first| first.length);
@@ -136,7 +140,9 @@ fn array_fill(_: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
     // A negative length counts as one that is too great.
     let dimension = |(lower, length): (i32, i32)| Dimension { lower, length: length as u32 as usize };
     let dimensions: Vec<_> = lowers.into_iter().zip(lengths).map(dimension).collect();
-    let values = vec![args[0].clone(); filled_count_of(&dimensions)?];
+    let count = filled_count_of(&dimensions)?;
+    args[0].extent().repeated(count).reserve()?;
+    let values = vec![args[0].clone(); count];
     Array::shaped(type_of(&args[0]), &dimensions, values).map(Datum::from)
 }
 
@@ -146,16 +152,27 @@ fn same_elements(a: &Array, b: &Array) -> Result<(), DatumError> {
     }
     Err(DatumError::DatatypeMismatch("cannot compare arrays of different element types".into()))
 }
-fn holds(a: &Array, value: &Datum) -> bool {
-    !value.is_null() && a.values.iter().any(|v| !v.is_null() && equal(a.element, v, value))
+fn holds(a: &Array, value: &Datum) -> Result<bool, DatumError> {
+    budget::spend(a.values.len().saturating_mul(value.extent().encoded_bytes() + 1))?;
+    Ok(!value.is_null() && a.values.iter().any(|v| !v.is_null() && equal(a.element, v, value)))
 }
 fn contains(a: &Array, b: &Array) -> Result<bool, DatumError> {
     same_elements(a, b)?;
-    Ok(b.values.iter().all(|v| holds(a, v)))
+    for value in &b.values {
+        if !holds(a, value)? {
+            return Ok(false);
+        }
+    }
+    Ok(true)
 }
 fn overlaps(a: &Array, b: &Array) -> Result<bool, DatumError> {
     same_elements(a, b)?;
-    Ok(b.values.iter().any(|v| holds(a, v)))
+    for value in &b.values {
+        if holds(a, value)? {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 fn array_dims(a: &Array) -> Option<String> {
     (!a.values.is_empty()).then(|| a.dimensions().map(|dimension| dimension.to_string()).collect())

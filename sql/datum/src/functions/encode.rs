@@ -1,7 +1,7 @@
 //! `encode` and `decode`: hex, base64 and escape, with PostgreSQL's line breaks and errors.
 
-use crate::DatumError;
 use crate::encoding::Encoding;
+use crate::{DatumError, budget};
 use base64::Engine;
 use base64::alphabet::STANDARD;
 use base64::engine::general_purpose::GeneralPurpose;
@@ -23,8 +23,9 @@ fn unknown(format: &str) -> DatumError {
 
 pub(crate) fn encode(bytes: &[u8], format: &str) -> Result<String, DatumError> {
     match format.to_ascii_lowercase().as_str() {
-        "hex" => Ok(hex::encode(bytes)),
+        "hex" => budget::reserve_value(bytes.len() * 2).map(|()| hex::encode(bytes)),
         "base64" => {
+            budget::reserve_value(bytes.len().div_ceil(3) * 4)?;
             let text = BASE64.encode(bytes);
             let mut out = String::with_capacity(text.len() + text.len() / BASE64_LINE);
             for (i, c) in text.chars().enumerate() {
@@ -36,8 +37,12 @@ pub(crate) fn encode(bytes: &[u8], format: &str) -> Result<String, DatumError> {
             Ok(out)
         }
         "escape" => {
+            budget::reserve_value(
+                bytes.len() + 3 * bytes.iter().filter(|b| matches!(b, 0 | 0x80..)).count(),
+            )?;
             let mut out = String::with_capacity(bytes.len());
             for b in bytes {
+                budget::spend(1)?;
                 match b {
                     b'\\' => out.push_str("\\\\"),
                     0 | 0x80.. => out.push_str(&format!("\\{b:03o}")),

@@ -13,48 +13,59 @@ use crate::{Interval, Numeric, TypeId as T};
 const DOUBLE_DIGITS: usize = 15;
 const REAL_DIGITS: usize = 6;
 
+/// Each character of a template becomes a node of many bytes.
+const TEMPLATE_BYTES_MAX: usize = 256 << 10;
+
+fn short(template: &str) -> Result<&str, crate::DatumError> {
+    if template.len() <= TEMPLATE_BYTES_MAX {
+        return Ok(template);
+    }
+    let text = format!("format template of {} bytes exceeds {TEMPLATE_BYTES_MAX}", template.len());
+    Err(crate::DatumError::ProgramLimitExceeded(text))
+}
+
 pub static FUNCTIONS: &[Function] = &[
     fs(
         1773,
         "to_char",
         &[T::INT4, T::TEXT],
         T::TEXT,
-        eval!(|n: i32, template: &str| to_char(Number::Exact(&Numeric::new(n, 0)), template)),
+        eval!(|n: i32, template: &str| to_char(Number::Exact(&Numeric::new(n, 0)), short(template)?)),
     ),
     fs(
         1774,
         "to_char",
         &[T::INT8, T::TEXT],
         T::TEXT,
-        eval!(|n: i64, template: &str| to_char(Number::Exact(&Numeric::new(n, 0)), template)),
+        eval!(|n: i64, template: &str| to_char(Number::Exact(&Numeric::new(n, 0)), short(template)?)),
     ),
     fs(
         1772,
         "to_char",
         &[T::NUMERIC, T::TEXT],
         T::TEXT,
-        eval!(|n: &Numeric, template: &str| to_char(Number::Exact(n), template)),
+        eval!(|n: &Numeric, template: &str| to_char(Number::Exact(n), short(template)?)),
     ),
     fs(
         1775,
         "to_char",
         &[T::FLOAT4, T::TEXT],
         T::TEXT,
-        eval!(|v: f32, template: &str| to_char(Number::Float(v.into(), REAL_DIGITS), template)),
+        eval!(|v: f32, template: &str| to_char(Number::Float(v.into(), REAL_DIGITS), short(template)?)),
     ),
     fs(
         1776,
         "to_char",
         &[T::FLOAT8, T::TEXT],
         T::TEXT,
-        eval!(|v: f64, template: &str| to_char(Number::Float(v, DOUBLE_DIGITS), template)),
+        eval!(|v: f64, template: &str| to_char(Number::Float(v, DOUBLE_DIGITS), short(template)?)),
     ),
     fs(
         2049,
         "to_char",
         &[T::TIMESTAMP, T::TEXT],
         T::TEXT,
-        eval!(|t: Timestamp, template: &str| timestamp_to_char(t.0, None, template)),
+        eval!(|t: Timestamp, template: &str| timestamp_to_char(t.0, None, short(template)?)),
     ),
     fs(
         1770,
@@ -64,7 +75,7 @@ pub static FUNCTIONS: &[Function] = &[
         eval!(ctx, |t: Timestamptz, template: &str| timestamp_to_char(
             t.0,
             Some((&Zone::of_session(ctx), &ctx.time_zone)),
-            template
+            short(template)?
         )),
     ),
     fs(
@@ -72,21 +83,21 @@ pub static FUNCTIONS: &[Function] = &[
         "to_char",
         &[T::INTERVAL, T::TEXT],
         T::TEXT,
-        eval!(|i: Interval, template: &str| interval_to_char(i, template)),
+        eval!(|i: Interval, template: &str| interval_to_char(i, short(template)?)),
     ),
     fs(
         1777,
         "to_number",
         &[T::TEXT, T::TEXT],
         T::NUMERIC,
-        eval!(|text: &str, template: &str| to_number(text, template)),
+        eval!(|text: &str, template: &str| to_number(text, short(template)?)),
     ),
     fs(
         1780,
         "to_date",
         &[T::TEXT, T::TEXT],
         T::DATE,
-        eval!(|text: &str, template: &str| parse::to_date(text, template).map(Date)),
+        eval!(|text: &str, template: &str| parse::to_date(text, short(template)?).map(Date)),
     ),
     fs(
         1778,

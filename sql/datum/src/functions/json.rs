@@ -33,6 +33,7 @@ fn build_jsonb_array(ctx: &EvalContext, args: &[Datum]) -> Result<Datum, DatumEr
 /// Makes an object of the type `RESULT`.
 fn object<const RESULT: u32>(ctx: &EvalContext, members: Members<'_>) -> Result<Datum, DatumError> {
     if T(RESULT) == T::JSONB {
+        crate::budget::reserve(2 * size_of_val(members.as_slice()))?;
         return to_jsonb_object(ctx, members.into_iter()).map(Datum::Jsonb);
     }
     let mut out = String::from("{");

@@ -142,8 +142,10 @@ fn assign(ctx: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
     if subscripts.iter().any(Datum::is_null) {
         return Err(DatumError::NullValueNotAllowed("jsonb subscript in assignment must not be null".into()));
     }
-    let path: Vec<Datum> =
-        subscripts.iter().map(|step| Datum::text(super::output::output(ctx, step))).collect();
+    let path: Vec<Datum> = subscripts
+        .iter()
+        .map(|step| super::output::output(ctx, step).map(Datum::text))
+        .collect::<Result<_, _>>()?;
 
     // In a NULL, the type of the first subscript says which container to begin.
     let empty =

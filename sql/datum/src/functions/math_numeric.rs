@@ -16,7 +16,9 @@ fn factorial(n: i64) -> Result<Numeric, DatumError> {
     if n > FACTORIAL_MAX {
         return Err(DatumError::NumericValueOutOfRange("value overflows numeric format".into()));
     }
-    Ok(Numeric::new((2..=n).fold(BigInt::from(1), |product, i| product * i), 0))
+    let product =
+        (2..=n).try_fold(BigInt::from(1), |product, i| crate::budget::poll().map(|()| product * i))?;
+    Ok(Numeric::new(product, 0))
 }
 
 fn width_bucket(operand: &Numeric, low: &Numeric, high: &Numeric, count: i32) -> Result<i32, DatumError> {

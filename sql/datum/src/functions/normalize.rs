@@ -9,8 +9,10 @@ use icu_normalizer::{
 };
 use std::borrow::Cow;
 
-/// Bytes of the text at most. Its normal form may be eleven times as long.
-const INPUT_BYTES_MAX: usize = super::text::TEXT_BYTES_MAX / 11;
+/// The normal form of a text may be so many times as long.
+const GROWTH_MAX: usize = 11;
+/// Bytes of the text at most.
+const INPUT_BYTES_MAX: usize = super::text::TEXT_BYTES_MAX / GROWTH_MAX;
 
 /// The first argument in the form that the second names, or else in NFC.
 fn normal_form(args: &[Datum]) -> Result<Cow<'_, str>, DatumError> {
@@ -21,6 +23,7 @@ fn normal_form(args: &[Datum]) -> Result<Cow<'_, str>, DatumError> {
         return Err(DatumError::ProgramLimitExceeded(what));
     }
 
+    crate::budget::reserve(text.len() * GROWTH_MAX)?;
     let form = args.get(1).and_then(Datum::as_str).unwrap_or("NFC");
     Ok(match form.to_ascii_uppercase().as_str() {
         "NFC" => Composing::new_nfc().normalize(text),

@@ -1,7 +1,7 @@
 //! The text form of a value whose type only the value itself tells.
 
 use crate::network::inet_text;
-use crate::{Datum, EvalContext, TypeId as T, text_format};
+use crate::{Datum, DatumError, EvalContext, TypeId as T, text_format};
 
 /// The type that a value shows by its variant. A reg* value shows as oid, a char(n) as text.
 pub(crate) fn type_of(datum: &Datum) -> T {
@@ -46,15 +46,15 @@ pub(crate) fn type_of(datum: &Datum) -> T {
 }
 
 /// As the cast to text gives it: as `output`, but for booleans and inet.
-pub(crate) fn cast_to_text(ctx: &EvalContext, datum: &Datum) -> String {
+pub(crate) fn cast_to_text(ctx: &EvalContext, datum: &Datum) -> Result<String, DatumError> {
     match datum {
-        Datum::Bool(value) => value.to_string(),
-        Datum::Inet(inet) => inet_text::with_mask(*inet),
+        Datum::Bool(value) => Ok(value.to_string()),
+        Datum::Inet(inet) => Ok(inet_text::with_mask(*inet)),
         other => output(ctx, other),
     }
 }
 
 /// As the output function of its type prints it.
-pub(crate) fn output(ctx: &EvalContext, datum: &Datum) -> String {
-    text_format::output(datum, type_of(datum), ctx)
+pub(crate) fn output(ctx: &EvalContext, datum: &Datum) -> Result<String, DatumError> {
+    text_format::try_output(datum, type_of(datum), ctx)
 }

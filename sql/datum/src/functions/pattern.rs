@@ -42,10 +42,13 @@ fn from_start(text: &str, start: i32) -> Result<usize, DatumError> {
 }
 
 /// The groups of a match, or the whole match if the expression has none, as text[].
-pub(crate) fn groups(found: &Groups<'_>) -> Datum {
-    let group = |i: usize| found.get(i).map_or(Datum::Null, Datum::text);
-    let values = if found.count() == 1 { vec![group(0)] } else { (1..found.count()).map(group).collect() };
-    Datum::array(T::TEXT, values)
+fn groups(found: &Groups<'_>) -> Result<Datum, DatumError> {
+    // Groups that lie within each other each get a copy of their text.
+    let numbers = usize::from(found.count() > 1)..found.count();
+    let bytes = numbers.clone().filter_map(|i| found.get(i)).map(str::len).sum();
+    crate::budget::limit_value(bytes)?;
+    crate::budget::reserve(bytes)?;
+    Ok(Datum::array(T::TEXT, numbers.map(|i| found.get(i).map_or(Datum::Null, Datum::text)).collect()))
 }
 
 /// All matches of `regexp_matches` (the first only without `g`).
@@ -55,9 +58,13 @@ pub(crate) fn regexp_matches(args: &[Datum]) -> Result<Vec<Datum>, DatumError> {
     let mut rows = Vec::new();
     each_match(&regex, get(args, 0)?, 0, |captures| {
         rows.push(groups(captures));
-        if global { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+        if global && rows.last().is_some_and(Result::is_ok) {
+            ControlFlow::Continue(())
+        } else {
+            ControlFlow::Break(())
+        }
     })?;
-    Ok(rows)
+    rows.into_iter().collect()
 }
 /// The pieces of `regexp_split_to_table` and `_to_array`.
 pub(crate) fn regexp_split<'a>(name: &str, args: &'a [Datum]) -> Result<Vec<&'a str>, DatumError> {
@@ -73,7 +80,7 @@ fn regexp_match(_: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
         ));
     }
     let regex = compile(get(args, 1)?, flags)?;
-    Ok(regex.find_at(get(args, 0)?, 0)?.map_or(Datum::Null, |found| groups(&found)))
+    regex.find_at(get(args, 0)?, 0)?.map_or(Ok(Datum::Null), |found| groups(&found))
 }
 fn regexp_like(_: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
     let regex = without_global("regexp_like", args, 2)?;
@@ -183,7 +190,9 @@ fn substring_regex(text: &str, pattern: &str) -> Result<Datum, DatumError> {
     Ok(found.get(group).map_or(Datum::Null, Datum::text))
 }
 fn ilike(text: &str, pattern: &str) -> Result<bool, DatumError> {
-    like::matches(super::text::lower(text).as_bytes(), super::text::lower(pattern).as_bytes(), true)
+    crate::budget::reserve(text.len() + pattern.len())?;
+    let lower = |text: &str| super::text::in_pieces(text, super::text::lower);
+    like::matches(lower(text)?.as_bytes(), lower(pattern)?.as_bytes(), true)
 }
 
 /// The operator forms, which `operators::text` shares.
@@ -198,6 +207,8 @@ pub(crate) fn text_regex(text: &str, pattern: &str, flags: Flags) -> Result<bool
 }
 
 fn like_escape_bytes(pattern: &[u8], escape: &[u8]) -> Result<Vec<u8>, DatumError> {
+    crate::budget::reserve_value(4 * pattern.len())?;
+
     // Bytes as Latin-1 characters, so that one rewriting serves both types.
     let latin = |b: &[u8]| b.iter().map(|b| char::from(*b)).collect::<String>();
     Ok(like::escape(&latin(pattern), &latin(escape))?.chars().map(|c| c as u32 as u8).collect())

@@ -100,7 +100,7 @@ fn size_pretty(bytes: i128) -> String {
 fn size_pretty_numeric(ctx: &EvalContext, size: &Numeric) -> Result<String, DatumError> {
     let limit = Numeric::new(10 * 1024, 0);
     if !size.is_finite() || size.abs() < limit {
-        return Ok(format!("{} bytes", output(ctx, &Datum::Numeric(size.clone()))));
+        return Ok(format!("{} bytes", output(ctx, &Datum::Numeric(size.clone()))?));
     }
     let Numeric::Finite { digits, .. } = size.trunc(0) else {
         return Err(DatumError::out_of_range("bigint"));

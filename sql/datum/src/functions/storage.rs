@@ -15,6 +15,7 @@ fn size(value: &Datum) -> Result<i32, DatumError> {
         (_, width @ 1..) => return Ok(width.into()),
         (Datum::Text(_) | Datum::Bytea(_) | Datum::Json(_) | Datum::Jsonb(_), _) => value.payload_bytes(),
         _ => {
+            value.extent().reserve_encoding()?;
             let mut stored = Vec::new();
             value_format::encode(&mut stored, value);
             stored.len()

@@ -20,7 +20,7 @@ fn string_to_array(_: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError>
     let Some(input) = get::<Option<&str>>(args, 0)? else { return Ok(Datum::Null) };
     let delimiter: Option<&str> = get(args, 1)?;
     let null: Option<&str> = if args.len() > 2 { get(args, 2)? } else { None };
-    Ok(text_array(text::split(input, delimiter), null))
+    Ok(text_array(text::split(input, delimiter)?, null))
 }
 
 /// `md5` and the SHA-2 family.
@@ -38,6 +38,7 @@ fn parse_ident(name: &str, strict: bool) -> Result<Datum, DatumError> {
     let mut parts = Vec::new();
     let mut rest = name.trim_start();
     loop {
+        crate::budget::poll()?;
         if let Some(quoted) = rest.strip_prefix('"') {
             let mut part = String::new();
             let mut inner = quoted;
@@ -92,8 +93,8 @@ fn checked_index(index: i64, length: usize) -> Result<usize, DatumError> {
 pub static FUNCTIONS: &[Function] = &[
     f(1620, "ascii", &[T::TEXT], T::INT4, pure!(|s: &str| s.chars().next().map_or(0, |c| c as i32))),
     f(1621, "chr", &[T::INT4], T::TEXT, eval!(|code: i32| text::chr(code))),
-    f(871, "upper", &[T::TEXT], T::TEXT, pure!(|s: &str| text::upper(s))),
-    f(870, "lower", &[T::TEXT], T::TEXT, pure!(|s: &str| text::lower(s))),
+    f(871, "upper", &[T::TEXT], T::TEXT, eval!(|s: &str| text::in_pieces(s, text::upper))),
+    f(870, "lower", &[T::TEXT], T::TEXT, eval!(|s: &str| text::in_pieces(s, text::lower))),
     f(872, "initcap", &[T::TEXT], T::TEXT, pure!(|s: &str| text::initcap(s))),
     f(1317, "length", &[T::TEXT], T::INT4, eval!(|s: &str| count(s.chars().count()))),
     f(1318, "length", &[T::BPCHAR], T::INT4, eval!(|s: &str| count(s.trim_end_matches(' ').chars().count()))),
@@ -170,7 +171,7 @@ pub static FUNCTIONS: &[Function] = &[
         "replace",
         &[T::TEXT, T::TEXT, T::TEXT],
         T::TEXT,
-        pure!(|s: &str, from: &str, to: &str| text::replace(s, from, to)),
+        eval!(|s: &str, from: &str, to: &str| text::replace(s, from, to)),
     ),
     f(3062, "reverse", &[T::TEXT], T::TEXT, pure!(|s: &str| s.chars().rev().collect::<String>())),
     f(
@@ -242,7 +243,7 @@ pub static FUNCTIONS: &[Function] = &[
         "translate",
         &[T::TEXT, T::TEXT, T::TEXT],
         T::TEXT,
-        pure!(|s: &str, from: &str, to: &str| text::translate(s, from, to)),
+        eval!(|s: &str, from: &str, to: &str| text::translate(s, from, to)),
     ),
     f(2089, "to_hex", &[T::INT4], T::TEXT, pure!(|n: i32| format!("{n:x}"))),
     f(2090, "to_hex", &[T::INT8], T::TEXT, pure!(|n: i64| format!("{n:x}"))),
@@ -366,7 +367,7 @@ pub static FUNCTIONS: &[Function] = &[
         "position",
         &[T::BYTEA, T::BYTEA],
         T::INT4,
-        pure!(|b: &[u8], needle: &[u8]| text::position_bytes(b, needle)),
+        eval!(|b: &[u8], needle: &[u8]| text::position_bytes(b, needle)),
     ),
     f(
         6163,

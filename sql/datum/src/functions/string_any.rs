@@ -1,11 +1,10 @@
 //! String functions that print values of any type: `concat`, `format`, `quote_*`, `array_to_string`.
 
-use super::args::{get, pure};
+use super::args::{eval, get};
 use super::output::{cast_to_text, output};
-use super::text::{TEXT_BYTES_MAX, too_large};
 use super::{f, fs, n, ns, variadic};
 use crate::function::Function;
-use crate::{Array, Datum, DatumError, EvalContext, TypeId as T};
+use crate::{Array, Datum, DatumError, EvalContext, TypeId as T, budget};
 
 /// Words that an identifier must not be without quotes (`pg_get_keywords`, all but the unreserved), sorted.
 static QUOTED_KEYWORDS: &[&str] = &[
@@ -183,18 +182,28 @@ fn concat_ws(ctx: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
     let Some(separator) = get::<Option<&str>>(args, 0)? else { return Ok(Datum::Null) };
     joined(args[1..].iter().filter(|a| !a.is_null()).map(|a| output(ctx, a)), separator)
 }
-fn joined(pieces: impl Iterator<Item = String>, separator: &str) -> Result<Datum, DatumError> {
+fn joined(
+    pieces: impl Iterator<Item = Result<String, DatumError>>,
+    separator: &str,
+) -> Result<Datum, DatumError> {
     let mut out = String::new();
     for (i, piece) in pieces.enumerate() {
-        if i > 0 {
-            out.push_str(separator);
-        }
+        let (separator, piece) = (if i > 0 { separator } else { "" }, piece?);
+        budget::grow_value(out.len() + separator.len() + piece.len())?;
+        out.push_str(separator);
         out.push_str(&piece);
-        if out.len() > TEXT_BYTES_MAX {
-            return Err(too_large());
-        }
     }
     Ok(Datum::text(out))
+}
+
+/// Calls `quote_ident` or `quote_literal` for a text of any length.
+fn quoted(text: &str, quote: fn(&str) -> String) -> Result<String, DatumError> {
+    budget::reserve_value(text.len() + text.bytes().filter(|b| matches!(b, b'"' | b'\'' | b'\\')).count())?;
+    Ok(quote(text))
+}
+
+fn quote_nullable(ctx: &EvalContext, value: &Datum) -> Result<String, DatumError> {
+    if value.is_null() { Ok("NULL".to_string()) } else { quoted(&cast_to_text(ctx, value)?, quote_literal) }
 }
 
 fn array_to_string(ctx: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
@@ -204,7 +213,7 @@ fn array_to_string(ctx: &EvalContext, args: &[Datum]) -> Result<Datum, DatumErro
     };
     let null: Option<&str> = if args.len() > 2 { get(args, 2)? } else { None };
     let pieces = array.values.iter().filter_map(|v| match v {
-        Datum::Null => null.map(str::to_string),
+        Datum::Null => null.map(|null| Ok(null.to_string())),
         value => Some(output(ctx, value)),
     });
     joined(pieces, delimiter)
@@ -337,15 +346,14 @@ fn format(ctx: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
                     "null values cannot be formatted as an SQL identifier".into(),
                 ));
             }
-            ('s', value) => output(ctx, value),
-            ('I', value) => quote_ident(&output(ctx, value)),
-            (_, value) => quote_literal(&output(ctx, value)),
+            ('s', value) => output(ctx, value)?,
+            ('I', value) => quoted(&output(ctx, value)?, quote_ident)?,
+            (_, value) => quoted(&output(ctx, value)?, quote_literal)?,
         };
         let left = conversion.left || width < 0;
         let fill = (width.unsigned_abs() as usize).saturating_sub(text.chars().count());
-        if out.len().saturating_add(text.len()).saturating_add(fill) > TEXT_BYTES_MAX {
-            return Err(too_large());
-        }
+        budget::grow_value(out.len() + text.len() + fill)?;
+        budget::reserve_value(text.len() + fill)?;
         let fill = " ".repeat(fill);
         out.push_str(&if left { text + &fill } else { fill + &text });
     }
@@ -370,33 +378,11 @@ pub static FUNCTIONS: &[Function] = &[
     variadic(ns(3059, "concat_ws", &[T::TEXT, T::ANY], T::TEXT, concat_ws)),
     variadic(ns(3539, "format", &[T::TEXT, T::ANY], T::TEXT, format)),
     ns(3540, "format", &[T::TEXT], T::TEXT, format),
-    f(1282, "quote_ident", &[T::TEXT], T::TEXT, pure!(|s: &str| quote_ident(s))),
-    f(1283, "quote_literal", &[T::TEXT], T::TEXT, pure!(|s: &str| quote_literal(s))),
-    fs(
-        1285,
-        "quote_literal",
-        &[T::ANYELEMENT],
-        T::TEXT,
-        pure!(ctx, |v: &Datum| quote_literal(&cast_to_text(ctx, v))),
-    ),
-    n(
-        1289,
-        "quote_nullable",
-        &[T::TEXT],
-        T::TEXT,
-        pure!(|s: Option<&str>| s.map_or("NULL".to_string(), quote_literal)),
-    ),
-    ns(
-        1290,
-        "quote_nullable",
-        &[T::ANYELEMENT],
-        T::TEXT,
-        pure!(ctx, |v: &Datum| if v.is_null() {
-            "NULL".to_string()
-        } else {
-            quote_literal(&cast_to_text(ctx, v))
-        }),
-    ),
+    f(1282, "quote_ident", &[T::TEXT], T::TEXT, eval!(|s: &str| quoted(s, quote_ident))),
+    f(1283, "quote_literal", &[T::TEXT], T::TEXT, eval!(|s: &str| quoted(s, quote_literal))),
+    fs(1285, "quote_literal", &[T::ANYELEMENT], T::TEXT, eval!(ctx, |v: &Datum| quote_nullable(ctx, v))),
+    n(1289, "quote_nullable", &[T::TEXT], T::TEXT, eval!(ctx, |v: &Datum| quote_nullable(ctx, v))),
+    ns(1290, "quote_nullable", &[T::ANYELEMENT], T::TEXT, eval!(ctx, |v: &Datum| quote_nullable(ctx, v))),
     fs(395, "array_to_string", &[T::ANYARRAY, T::TEXT], T::TEXT, array_to_string),
     ns(384, "array_to_string", &[T::ANYARRAY, T::TEXT, T::TEXT], T::TEXT, array_to_string),
     variadic(n(438, "num_nulls", &[T::ANY], T::INT4, |_, args| Ok(Datum::Int4(nulls(args))))),

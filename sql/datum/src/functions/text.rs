@@ -1,9 +1,13 @@
 //! The algorithms behind the string functions, free of the registry.
 
-use crate::DatumError;
+use crate::{Datum, DatumError, budget};
+use std::collections::HashMap;
 
 /// Bytes that one value built by `repeat`, `lpad` and kin may have.
-pub(crate) const TEXT_BYTES_MAX: usize = 256 << 20;
+pub(crate) const TEXT_BYTES_MAX: usize = budget::VALUE_BYTES_MAX;
+/// A larger set of characters is not searched from its start for each character of a text.
+const SEARCHED_SET_BYTES_MAX: usize = 64;
+const CHARS_BETWEEN_POLLS: usize = 64;
 
 pub(crate) fn too_large() -> DatumError {
     DatumError::ProgramLimitExceeded("requested length too large".into())
@@ -24,6 +28,22 @@ pub(crate) fn upper(text: &str) -> String {
 }
 pub(crate) fn lower(text: &str) -> String {
     text.chars().map(|c| map_case(c, char::to_lowercase)).collect()
+}
+/// Applies `upper` or `lower` to a text of any length, piece by piece, and asks the statement's budget in between.
+pub(crate) fn in_pieces(mut text: &str, map: fn(&str) -> String) -> Result<String, DatumError> {
+    const PIECE_BYTES: usize = 1 << 20;
+    if text.len() <= PIECE_BYTES {
+        return Ok(map(text));
+    }
+
+    let mut out = String::with_capacity(text.len());
+    while !text.is_empty() {
+        budget::check(0)?;
+        let (piece, rest) = text.split_at(text.floor_char_boundary(PIECE_BYTES));
+        out.push_str(&map(piece));
+        text = rest;
+    }
+    Ok(out)
 }
 pub(crate) fn initcap(text: &str) -> String {
     let mut inside = false;
@@ -106,6 +126,7 @@ pub(crate) fn pad(text: &str, length: i32, fill: &str, side: Side) -> Result<Str
     if length.saturating_mul(4) > TEXT_BYTES_MAX {
         return Err(too_large());
     }
+    budget::reserve(3 * length * fill.len().clamp(1, 4))?;
     let have = text.chars().count();
     if have >= length || fill.is_empty() {
         return Ok(text[..byte_of(text, length)].to_string());
@@ -121,6 +142,7 @@ pub(crate) fn repeat(text: &str, count: i32) -> Result<String, DatumError> {
     if text.len().saturating_mul(count) > TEXT_BYTES_MAX {
         return Err(too_large());
     }
+    budget::reserve_value(text.len() * count)?;
     Ok(text.repeat(count))
 }
 
@@ -144,20 +166,37 @@ pub(crate) fn right(text: &str, count: i32) -> &str {
 }
 
 pub(crate) fn trim<'t>(text: &'t str, set: &str, start: bool, end: bool) -> &'t str {
+    let members = (set.len() > SEARCHED_SET_BYTES_MAX).then(|| places(set));
+    let is_member =
+        |c: char| members.as_ref().map_or_else(|| set.contains(c), |members| members.contains_key(&c));
+
     let mut text = text;
     if start {
-        text = text.trim_start_matches(|c| set.contains(c));
+        text = text.trim_start_matches(is_member);
     }
     if end {
-        text = text.trim_end_matches(|c| set.contains(c));
+        text = text.trim_end_matches(is_member);
     }
     text
 }
+
+/// Where each character first occurs, counted in characters.
+fn places(text: &str) -> HashMap<char, usize> {
+    let mut places = HashMap::new();
+    for (at, c) in text.chars().enumerate() {
+        places.entry(c).or_insert(at);
+    }
+    places
+}
+
 pub(crate) fn trim_bytes<'t>(mut bytes: &'t [u8], set: &[u8], start: bool, end: bool) -> &'t [u8] {
-    while start && bytes.first().is_some_and(|b| set.contains(b)) {
+    let mut is_member = [false; 256];
+    set.iter().for_each(|b| is_member[usize::from(*b)] = true);
+
+    while start && bytes.first().is_some_and(|b| is_member[usize::from(*b)]) {
         bytes = &bytes[1..];
     }
-    while end && bytes.last().is_some_and(|b| set.contains(b)) {
+    while end && bytes.last().is_some_and(|b| is_member[usize::from(*b)]) {
         bytes = &bytes[..bytes.len() - 1];
     }
     bytes
@@ -167,15 +206,32 @@ pub(crate) fn trim_bytes<'t>(mut bytes: &'t [u8], set: &[u8], start: bool, end: 
 pub(crate) fn position(text: &str, needle: &str) -> i32 {
     text.find(needle).map_or(0, |at| text[..at].chars().count() as i32 + 1)
 }
-pub(crate) fn position_bytes(text: &[u8], needle: &[u8]) -> i32 {
-    if needle.is_empty() {
-        return 1;
+pub(crate) fn position_bytes(text: &[u8], needle: &[u8]) -> Result<i32, DatumError> {
+    let Some(first) = needle.first() else { return Ok(1) };
+    for (at, window) in text.windows(needle.len()).enumerate().filter(|(_, window)| window[0] == *first) {
+        budget::spend(needle.len())?;
+        if window == needle {
+            return Ok(at as i32 + 1);
+        }
     }
-    text.windows(needle.len()).position(|w| w == needle).map_or(0, |at| at as i32 + 1)
+    Ok(0)
 }
 
-pub(crate) fn replace(text: &str, from: &str, to: &str) -> String {
-    if from.is_empty() { text.to_string() } else { text.replace(from, to) }
+pub(crate) fn replace(text: &str, from: &str, to: &str) -> Result<String, DatumError> {
+    if from.is_empty() {
+        return Ok(text.to_string());
+    }
+
+    let (mut out, mut copied) = (String::with_capacity(text.len()), 0);
+    for (at, _) in text.match_indices(from) {
+        budget::grow_value(out.len() + (at - copied) + to.len())?;
+        out.push_str(&text[copied..at]);
+        out.push_str(to);
+        copied = at + from.len();
+    }
+    budget::grow_value(out.len() + (text.len() - copied))?;
+    out.push_str(&text[copied..]);
+    Ok(out)
 }
 
 /// # Errors
@@ -195,21 +251,27 @@ pub(crate) fn split_part<'t>(text: &'t str, delimiter: &str, field: i32) -> Resu
         text.split(delimiter).nth(index)
     } else {
         // From the left, because overlapping delimiters are found from there.
-        let fields: Vec<&str> = text.split(delimiter).collect();
-        fields.len().checked_sub(index + 1).map(|at| fields[at])
+        text.split(delimiter).count().checked_sub(index + 1).and_then(|at| text.split(delimiter).nth(at))
     };
     Ok(found.unwrap_or(""))
 }
 
-pub(crate) fn translate(text: &str, from: &str, to: &str) -> String {
-    let from: Vec<char> = from.chars().collect();
+pub(crate) fn translate(text: &str, from: &str, to: &str) -> Result<String, DatumError> {
+    budget::reserve(to.len() * size_of::<char>())?;
     let to: Vec<char> = to.chars().collect();
-    text.chars()
-        .filter_map(|c| match from.iter().position(|f| *f == c) {
-            None => Some(c),
-            Some(at) => to.get(at).copied(),
-        })
-        .collect()
+    let known = (from.len() > SEARCHED_SET_BYTES_MAX).then(|| places(from));
+    let place = |c: char| {
+        known.as_ref().map_or_else(|| from.chars().position(|f| f == c), |known| known.get(&c).copied())
+    };
+
+    let mut out = String::with_capacity(text.len());
+    for (at, c) in text.chars().enumerate() {
+        if at.is_multiple_of(CHARS_BETWEEN_POLLS) {
+            budget::grow_value(out.len())?;
+        }
+        out.extend(place(c).map_or(Some(c), |at| to.get(at).copied()));
+    }
+    Ok(out)
 }
 
 /// # Errors
@@ -228,15 +290,27 @@ pub(crate) fn chr(code: i32) -> Result<String, DatumError> {
 }
 
 /// Pieces between delimiters: NULL delimiter splits characters, an empty one does not split.
-pub(crate) fn split<'t>(text: &'t str, delimiter: Option<&str>) -> Vec<&'t str> {
+pub(crate) fn split<'t>(text: &'t str, delimiter: Option<&str>) -> Result<Vec<&'t str>, DatumError> {
     if text.is_empty() {
-        return Vec::new();
+        return Ok(Vec::new());
     }
-    match delimiter {
-        None => text.char_indices().map(|(at, c)| &text[at..at + c.len_utf8()]).collect(),
+    Ok(match delimiter {
+        None => {
+            reserve_pieces(text.chars().count(), text)?;
+            text.char_indices().map(|(at, c)| &text[at..at + c.len_utf8()]).collect()
+        }
         Some("") => vec![text],
-        Some(delimiter) => text.split(delimiter).collect(),
-    }
+        Some(delimiter) => {
+            reserve_pieces(text.split(delimiter).count(), text)?;
+            text.split(delimiter).collect()
+        }
+    })
+}
+
+/// Before a text is cut into so many values. Each takes a slice, a datum and an allocation of its own, however short it is.
+pub(crate) fn reserve_pieces(count: usize, text: &str) -> Result<(), DatumError> {
+    const PIECE_BYTES: usize = size_of::<&str>() + size_of::<Datum>() + 3 * size_of::<usize>();
+    budget::reserve(count * PIECE_BYTES + text.len())
 }
 
 /// Replaces `\XXXX`, `\+XXXXXX`, `\uXXXX` and `\UXXXXXXXX`, with surrogate pairs.

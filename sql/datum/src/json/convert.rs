@@ -1,7 +1,7 @@
 //! Makes JSON of SQL values: numbers and booleans bare, arrays and rows as arrays and objects, the rest as strings.
 
 use super::error::{check_size, invalid};
-use super::text::quote;
+use super::text::{quote, quote_within};
 use crate::context::DateStyle;
 use crate::functions::output::output;
 use crate::jsonb::{Jsonb, build};
@@ -9,14 +9,14 @@ use crate::{Datum, DatumError, EvalContext, Numeric, Record};
 use std::borrow::Cow;
 
 /// The text of a value that is neither array nor row, without quotes. Times are spelled as ISO 8601 has them.
-fn scalar_text<'a>(ctx: &EvalContext, value: &'a Datum) -> Cow<'a, str> {
+fn scalar_text<'a>(ctx: &EvalContext, value: &'a Datum) -> Result<Cow<'a, str>, DatumError> {
     let iso = || output(&EvalContext { date_style: DateStyle::Iso, ..ctx.clone() }, value);
-    match value {
+    Ok(match value {
         Datum::Text(text) => Cow::Borrowed(text),
         Datum::Bool(truth) => truth.to_string().into(),
-        Datum::Date(_) => iso().into(),
+        Datum::Date(_) => iso()?.into(),
         Datum::Timestamp(_) | Datum::Timestamptz(_) => {
-            let mut text = iso().replacen(' ', "T", 1);
+            let mut text = iso()?.replacen(' ', "T", 1);
             // An offset has its minutes even if they are zero.
             let end = text.trim_end_matches(" BC").len();
             if text.rfind(['+', '-']) == end.checked_sub(3) {
@@ -24,8 +24,8 @@ fn scalar_text<'a>(ctx: &EvalContext, value: &'a Datum) -> Cow<'a, str> {
             }
             text.into()
         }
-        _ => output(ctx, value).into(),
-    }
+        _ => output(ctx, value)?.into(),
+    })
 }
 
 /// NaN and the infinities are no numbers of JSON.
@@ -44,11 +44,11 @@ pub(crate) fn key<'a>(ctx: &EvalContext, value: &'a Datum) -> Result<Cow<'a, str
     if matches!(value, Datum::Array(_) | Datum::Record(_) | Datum::Json(_) | Datum::Jsonb(_)) {
         return invalid("key value must be scalar, not array, composite, or json");
     }
-    Ok(scalar_text(ctx, value))
+    scalar_text(ctx, value)
 }
 
-fn rows(array: &crate::Array) -> Vec<Datum> {
-    array.rows().map(Datum::from).collect()
+fn rows(array: &crate::Array) -> Result<Vec<Datum>, DatumError> {
+    array.rows().map(|row| Datum::from(row).bounded()).collect()
 }
 
 fn field_name(row: &Record, index: usize) -> Cow<'_, str> {
@@ -78,8 +78,10 @@ pub(crate) fn write_json(
     match value {
         Datum::Null | Datum::Void => out.push_str("null"),
         Datum::Json(text) => out.push_str(text),
-        Datum::Jsonb(document) => document.root().write_into(out),
-        Datum::Array(array) if array.is_multidimensional() => write_array(ctx, out, &rows(array), separator)?,
+        Datum::Jsonb(document) => document.root().write_within(out, check_size)?,
+        Datum::Array(array) if array.is_multidimensional() => {
+            write_array(ctx, out, &rows(array)?, separator)?
+        }
         Datum::Array(array) => write_array(ctx, out, &array.values, separator)?,
         Datum::Record(row) => {
             out.push('{');
@@ -91,8 +93,8 @@ pub(crate) fn write_json(
             }
             out.push('}');
         }
-        _ if is_number(value) || matches!(value, Datum::Bool(_)) => out.push_str(&scalar_text(ctx, value)),
-        _ => quote(out, &scalar_text(ctx, value)),
+        _ if is_number(value) || matches!(value, Datum::Bool(_)) => out.push_str(&scalar_text(ctx, value)?),
+        _ => quote_within(out, &scalar_text(ctx, value)?, check_size)?,
     }
     check_size(out.len())
 }
@@ -119,18 +121,19 @@ pub(crate) fn write_member(
     key: &str,
     value: &Datum,
 ) -> Result<(), DatumError> {
-    quote(out, key);
+    quote_within(out, key, check_size)?;
     out.push_str(" : ");
     write_json(ctx, out, value, ",")
 }
 
 pub(crate) fn to_jsonb(ctx: &EvalContext, value: &Datum) -> Result<Jsonb, DatumError> {
+    crate::budget::reserve(value.payload_bytes() + crate::budget::CALL_STEPS)?;
     Ok(match value {
         Datum::Null | Datum::Void => build::null(),
         Datum::Bool(truth) => build::boolean(*truth),
         Datum::Json(text) => Jsonb::parse(text)?,
         Datum::Jsonb(document) => document.clone(),
-        Datum::Array(array) if array.is_multidimensional() => to_jsonb_array(ctx, &rows(array))?,
+        Datum::Array(array) if array.is_multidimensional() => to_jsonb_array(ctx, &rows(array)?)?,
         Datum::Array(array) => to_jsonb_array(ctx, &array.values)?,
         Datum::Record(row) => {
             let fields: Vec<_> = (0..row.len()).map(|index| field_value(ctx, row, index)).collect();
@@ -140,9 +143,9 @@ pub(crate) fn to_jsonb(ctx: &EvalContext, value: &Datum) -> Result<Jsonb, DatumE
         Datum::Numeric(number) if number.is_finite() => build::number(number.clone()),
         _ if is_number(value) => build::number(match value.as_i64() {
             Some(integer) => Numeric::from(integer),
-            None => scalar_text(ctx, value).parse()?,
+            None => scalar_text(ctx, value)?.parse()?,
         }),
-        _ => build::string(&scalar_text(ctx, value)),
+        _ => build::string(&scalar_text(ctx, value)?),
     })
 }
 

@@ -66,10 +66,10 @@ pub(crate) fn too_deep() -> DatumError {
     Condition::StatementTooComplex.error("stack depth limit exceeded").with_detail(detail).into()
 }
 
-/// Refuses a document that has grown beyond `BYTES_MAX`.
+/// Refuses a document that has grown beyond `BYTES_MAX`, or beyond the budget of its statement.
 pub(crate) fn check_size(bytes: usize) -> Result<(), DatumError> {
     if bytes <= BYTES_MAX {
-        return Ok(());
+        return crate::budget::grow_value(bytes);
     }
     Err(DatumError::ProgramLimitExceeded(format!("JSON document of {bytes} bytes exceeds {BYTES_MAX}")))
 }

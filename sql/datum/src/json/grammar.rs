@@ -42,6 +42,7 @@ impl<S: Sink> Parser<'_, S> {
     }
 
     fn pass(&mut self, role: Role) -> Result<(), DatumError> {
+        crate::budget::spend(crate::budget::CALL_STEPS)?;
         self.sink.take(&self.lexer, role)?;
         self.lexer.advance()
     }

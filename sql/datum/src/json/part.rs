@@ -34,7 +34,10 @@ impl<'a> Part<'a> {
     pub fn elements(self, escapes: Escapes) -> Result<Vec<Part<'a>>, DatumError> {
         Ok(match self {
             Part::Json(text) => text::children(text, escapes)?.into_iter().map(Part::Json).collect(),
-            Part::Jsonb(node) => node.elements().map(Part::Jsonb).collect(),
+            Part::Jsonb(node) => {
+                crate::budget::reserve(node.count() * (size_of::<Part<'_>>() + size_of::<Datum>()))?;
+                node.elements().map(Part::Jsonb).collect()
+            }
         })
     }
 
@@ -46,6 +49,7 @@ impl<'a> Part<'a> {
                 .map(|pair| Ok((text::unquote(pair[0])?, Part::Json(pair[1]))))
                 .collect(),
             Part::Jsonb(node) => {
+                crate::budget::reserve(node.count() * 2 * size_of::<Datum>())?;
                 Ok(node.members().map(|(key, value)| (key.into(), Part::Jsonb(value))).collect())
             }
         }
@@ -88,10 +92,10 @@ impl<'a> Part<'a> {
     }
 
     /// The value as JSON text.
-    pub fn written(self) -> Cow<'a, str> {
+    pub fn written(self) -> Result<Cow<'a, str>, DatumError> {
         match self {
-            Part::Json(text) => text.into(),
-            Part::Jsonb(node) => node.to_string().into(),
+            Part::Json(text) => Ok(text.into()),
+            Part::Jsonb(node) => node.printed().map(Cow::from),
         }
     }
 
@@ -101,7 +105,7 @@ impl<'a> Part<'a> {
             (_, Kind::Null) => None,
             (Part::Json(literal), Kind::String) => Some(text::unquote(literal)?),
             (Part::Jsonb(node), Kind::String) => node.as_str().map(Cow::from),
-            _ => Some(self.written()),
+            _ => Some(self.written()?),
         })
     }
 

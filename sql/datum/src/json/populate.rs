@@ -88,7 +88,7 @@ fn scalar(ctx: &EvalContext, ty: SqlType, value: Part<'_>) -> Result<Datum, Datu
     let text = match (ty.id, value) {
         _ if value.kind() == Kind::Null => None,
         (TypeId::JSONB, Part::Jsonb(node)) => return Ok(Datum::Jsonb(node.into())),
-        (TypeId::JSON | TypeId::JSONB, _) => Some(value.written()),
+        (TypeId::JSON | TypeId::JSONB, _) => Some(value.written()?),
         _ => value.text()?,
     };
     text.map_or(Ok(Datum::Null), |text| text_format::input(ty, &text, ctx))

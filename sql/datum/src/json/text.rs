@@ -7,6 +7,22 @@ use crate::DatumError;
 use std::borrow::Cow;
 use std::fmt::Write;
 
+/// As `quote`, for a string of any length. A control character takes up to six bytes.
+pub(crate) fn quote_within(
+    out: &mut String,
+    text: &str,
+    room: crate::text_format::Room,
+) -> Result<(), DatumError> {
+    let quoted = |byte: u8| match byte {
+        0x08 | 0x0C | b'\n' | b'\r' | b'\t' | b'"' | b'\\' => 2,
+        ..b' ' => 6,
+        _ => 1,
+    };
+    room(out.len() + text.bytes().map(quoted).sum::<usize>())?;
+    quote(out, text);
+    Ok(())
+}
+
 /// Appends a string as a JSON literal.
 pub(crate) fn quote(out: &mut String, text: &str) {
     out.push('"');
@@ -72,8 +88,12 @@ pub(super) fn children(container: &str, escapes: Escapes) -> Result<Vec<&str>, D
         if depth == 1 && ends_value {
             children.push(&container[start..lexer.end]);
         }
+        crate::budget::spend(crate::budget::CALL_STEPS)?;
         lexer.advance()?;
     }
+
+    // Each child becomes a part, and then a datum.
+    crate::budget::reserve(children.len() * 2 * size_of::<crate::Datum>())?;
     Ok(children)
 }
 

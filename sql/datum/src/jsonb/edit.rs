@@ -24,7 +24,11 @@ pub(crate) fn concat(a: Node<'_>, b: Node<'_>) -> Result<Jsonb, DatumError> {
 
 /// Without these keys of an object, or these strings of an array.
 pub(crate) fn delete_keys(document: Node<'_>, keys: &[Datum]) -> Result<Jsonb, DatumError> {
-    let is_named = |text: &str| keys.iter().any(|key| key.as_str() == Some(text));
+    crate::budget::reserve(size_of_val(keys))?;
+    let mut names: Vec<&str> = keys.iter().filter_map(Datum::as_str).collect();
+    names.sort_unstable();
+
+    let is_named = |text: &str| names.binary_search(&text).is_ok();
     match document.kind() {
         Kind::Object => build::unmeasured_object(document.members().filter(|(key, _)| !is_named(key))),
         Kind::Array => build::unmeasured_array(

@@ -66,6 +66,7 @@ impl Builder {
         let own = self.open.pop().expect("the grammar closes only what it has opened");
         let base = self.starts[own];
         self.starts.push(self.bytes.len());
+        crate::budget::reserve(self.bytes.len() - base + (self.starts.len() - own) * 2 * size_of::<&[u8]>())?;
         let body = self.bytes.split_off(base);
         let children: Vec<&[u8]> =
             self.starts[own + 1..].windows(2).map(|ends| &body[ends[0] - base..ends[1] - base]).collect();

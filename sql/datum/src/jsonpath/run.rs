@@ -130,7 +130,7 @@ impl<'a> Run<'a> {
     pub fn spend(&mut self, bytes: usize) -> Result<(), Stop> {
         self.work += 1 + bytes / BYTES_PER_WORK;
         if self.work <= WORK_MAX {
-            return Ok(());
+            return crate::budget::spend(crate::budget::CALL_STEPS + bytes).map_err(Stop::Failed);
         }
         let what = format!("jsonpath takes more than {WORK_MAX} steps over this document");
         Err(Stop::Failed(DatumError::ProgramLimitExceeded(what)))

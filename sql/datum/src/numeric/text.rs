@@ -71,7 +71,13 @@ impl std::str::FromStr for Numeric {
             BigInt::from(all.fold(0u128, |v, b| v * 10 + u128::from(b - b'0')))
         } else {
             let all = [&bytes[..whole_end], &bytes[fraction_start..fraction_end]].concat();
-            BigUint::parse_bytes(&all, 10).ok_or_else(invalid)?.into()
+            // The conversion takes the square of the length, so what cannot fit is refused before it.
+            let significant = &all[all.iter().position(|b| *b != b'0').unwrap_or(all.len() - 1)..];
+            if significant.len() as i64 > i64::from(DIGITS_BEFORE_POINT_MAX) + i64::from(SCALE_MAX) {
+                return Err(overflow());
+            }
+            crate::budget::spend(significant.len())?;
+            BigUint::parse_bytes(significant, 10).ok_or_else(invalid)?.into()
         };
         if exponent > fraction as i64 && !digits.is_zero() {
             let zeros = exponent - fraction as i64;

@@ -163,6 +163,11 @@ fn ln_near_one(m: &BigInt, scale: i32) -> BigInt {
     (sum << (roots + 1)) / pow10(extra as u32)
 }
 
+/// Counts the work of a series that is summed to so many digits. One series takes milliseconds at most.
+fn spend_series(digits: i32) -> Result<(), DatumError> {
+    crate::budget::spend((digits.unsigned_abs() as usize).pow(2))
+}
+
 /// e^x at `scale`, rounded; `n` is finite.
 fn exp_to_scale(n: &Numeric, scale: i32) -> Result<Numeric, DatumError> {
     let approximate = n.to_f64_lossy();
@@ -172,12 +177,14 @@ fn exp_to_scale(n: &Numeric, scale: i32) -> Result<Numeric, DatumError> {
     // The argument needs as many digits more as the result has before the point.
     let before_point = (approximate * LOG10_E).max(0.0) as i32 + 1;
     let work = scale + before_point + GUARD;
+    spend_series(work)?;
     let result = exp_fixed(&at_scale(n, work), work);
     finite(round_to(&result, work, scale), scale)
 }
 
 fn ln_to_scale(n: &Numeric, scale: i32) -> Result<Numeric, DatumError> {
     let work = scale.max(0) + GUARD;
+    spend_series(work)?;
     finite(round_to(&ln_fixed(n, work), work, scale.max(0)), scale.max(0))
 }
 
@@ -379,6 +386,7 @@ impl Numeric {
         };
         let mut bits = exponent.unsigned_abs();
         while bits > 0 {
+            crate::budget::spend(keep as usize)?;
             if bits & 1 == 1 {
                 result = shorten((&result.0 * &square.0, result.1 + square.1));
             }

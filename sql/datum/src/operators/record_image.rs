@@ -24,6 +24,7 @@ fn compare(args: &[Datum]) -> Result<Ordering, DatumError> {
         return Err(DatumError::Internal("a comparison of images takes two rows".into()));
     };
 
+    args.iter().try_for_each(binary_format::reserve_output)?;
     for (index, (x, y)) in a.iter().zip(b.iter()).enumerate() {
         let (left, right) = field_types(a, b, index);
         if left != right && left != T::UNKNOWN && right != T::UNKNOWN {

@@ -7,14 +7,26 @@ use crate::functions::output::cast_to_text;
 use crate::functions::pattern::{text_ilike, text_like, text_regex};
 use crate::pattern::like;
 use crate::pattern::regex::Flags;
-use crate::{Datum, TypeId as T};
+use crate::{Datum, DatumError, TypeId as T, budget};
 
 const I: Flags = Flags::IGNORE_CASE;
 const C: Flags = Flags::IGNORE_CASE.case_sensitive();
 
+fn concat(a: &str, b: &str) -> Result<String, DatumError> {
+    budget::reserve_value(a.len() + b.len())?;
+    Ok([a, b].concat())
+}
+
 pub static OPERATORS: &[Operator] = &[
-    op(654, "||", Some(T::TEXT), T::TEXT, T::TEXT, pure!(|a: &str, b: &str| [a, b].concat())),
-    op(2018, "||", Some(T::BYTEA), T::BYTEA, T::BYTEA, pure!(|a: &[u8], b: &[u8]| [a, b].concat())),
+    op(654, "||", Some(T::TEXT), T::TEXT, T::TEXT, eval!(|a: &str, b: &str| concat(a, b))),
+    op(
+        2018,
+        "||",
+        Some(T::BYTEA),
+        T::BYTEA,
+        T::BYTEA,
+        eval!(|a: &[u8], b: &[u8]| budget::reserve_value(a.len() + b.len()).map(|()| [a, b].concat())),
+    ),
     op(3877, "^@", Some(T::TEXT), T::TEXT, T::BOOL, pure!(|a: &str, b: &str| a.starts_with(b))),
     op(1209, "~~", Some(T::TEXT), T::TEXT, T::BOOL, eval!(|a: &str, p: &str| text_like(a, p))),
     op(1210, "!~~", Some(T::TEXT), T::TEXT, T::BOOL, eval!(|a: &str, p: &str| text_like(a, p).map(|m| !m))),
@@ -94,7 +106,7 @@ pub static OPERATORS: &[Operator] = &[
         Some(T::TEXT),
         T::ANYNONARRAY,
         T::TEXT,
-        pure!(ctx, |a: &str, b: &Datum| a.to_string() + &cast_to_text(ctx, b)),
+        eval!(ctx, |a: &str, b: &Datum| concat(a, &cast_to_text(ctx, b)?)),
     ),
     ops(
         2780,
@@ -102,6 +114,6 @@ pub static OPERATORS: &[Operator] = &[
         Some(T::ANYNONARRAY),
         T::TEXT,
         T::TEXT,
-        pure!(ctx, |a: &Datum, b: &str| cast_to_text(ctx, a) + b),
+        eval!(ctx, |a: &Datum, b: &str| concat(&cast_to_text(ctx, a)?, b)),
     ),
 ];

@@ -103,6 +103,7 @@ fn check(text: &str, form: XmlForm) -> Result<(), String> {
 
     let mut checker = Checker::default();
     for token in tokens {
+        crate::budget::poll().map_err(|error| error.to_string())?;
         checker.take(token.map_err(|error| error.to_string())?)?;
     }
 

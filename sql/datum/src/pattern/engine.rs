@@ -5,15 +5,23 @@ use super::divide::Divider;
 use super::parts::Part;
 use super::regex::Flags;
 use super::scan::{Ends, Positions, Scanner};
+use super::starts::Backwards;
 use super::syntax::{Atom, Direction, Preference};
 use super::translate::Translated;
-use crate::DatumError;
+use crate::{DatumError, budget};
+use regex_automata::util::syntax;
 use std::sync::{Arc, OnceLock};
 
 /// Bytes of one program of the `regex` crate.
 const PROGRAM_BYTES_MAX: usize = 8 << 20;
 /// Bytes of the lazy DFA that a match may use.
 const DFA_BYTES_MAX: usize = 4 << 20;
+/// What the `regex` crate takes while it reads an expression, for each byte and for each class of characters, and the most for all.
+const READING_BYTES_PER_BYTE: usize = 128;
+const READING_BYTES_PER_CLASS: usize = 8 << 10;
+const READING_BYTES_MAX: usize = 128 << 20;
+/// The bytes of a text times the leaves of an expression, for one call of the `regex` crate. At worst that takes about a second.
+const FINDER_STEPS_MAX: usize = 1 << 26;
 
 /// A compiled expression. Cheap to clone.
 #[derive(Clone)]
@@ -23,9 +31,57 @@ struct Expression {
     syntax: Atom,
     flags: Flags,
     /// Finds where a match begins. Absent for back references, lookarounds and what is too large for the `regex` crate.
-    finder: Option<regex::Regex>,
+    finder: Option<Finder>,
     /// Compiled at its first use, since `finder` alone tells whether there is a match.
     program: OnceLock<Result<Program, DatumError>>,
+}
+
+struct Finder {
+    regex: regex::Regex,
+    pattern: String,
+    syntax: syntax::Config,
+    leaves: usize,
+    /// Compiled for the first long text.
+    backwards: OnceLock<Option<Backwards>>,
+}
+
+impl Finder {
+    fn new(pattern: String, atom: &Atom, flags: Flags) -> Result<Option<Finder>, DatumError> {
+        let classes =
+            pattern.matches('[').count() + pattern.matches("\\p").count() + pattern.matches("\\w").count();
+        let reading_bytes = pattern.len() * READING_BYTES_PER_BYTE + classes * READING_BYTES_PER_CLASS;
+        if reading_bytes > READING_BYTES_MAX {
+            return Ok(None);
+        }
+        budget::reserve(reading_bytes)?;
+
+        let mut builder = regex::RegexBuilder::new(&pattern);
+        builder
+            .case_insensitive(flags.ignore_case)
+            .size_limit(PROGRAM_BYTES_MAX)
+            .dfa_size_limit(DFA_BYTES_MAX);
+        let (regex, syntax) =
+            (builder.build().ok(), syntax::Config::new().case_insensitive(flags.ignore_case));
+        Ok(regex.map(|regex| Finder {
+            regex,
+            pattern,
+            syntax,
+            leaves: atom.leaves(),
+            backwards: OnceLock::new(),
+        }))
+    }
+
+    /// Whether one call over this text ends soon enough to go without a look at the budget.
+    fn is_quick(&self, text: &str) -> bool {
+        text.len().saturating_mul(self.leaves) <= FINDER_STEPS_MAX
+    }
+
+    fn starts(&self, text: &str) -> Result<Option<Positions>, DatumError> {
+        match self.backwards.get_or_init(|| Backwards::new(&self.pattern, self.syntax, PROGRAM_BYTES_MAX)) {
+            Some(backwards) => backwards.starts(text, Positions::before(text.len())),
+            None => Ok(None),
+        }
+    }
 }
 
 struct Program {
@@ -57,25 +113,35 @@ impl<'t> Groups<'t> {
 }
 
 impl Engine {
-    pub(super) fn new(Translated { syntax, linear, flags }: Translated) -> Engine {
-        let finder = linear.and_then(|pattern| {
-            let mut builder = regex::RegexBuilder::new(&pattern);
-            builder
-                .case_insensitive(flags.ignore_case)
-                .size_limit(PROGRAM_BYTES_MAX)
-                .dfa_size_limit(DFA_BYTES_MAX);
-            builder.build().ok()
-        });
-        Engine(Arc::new(Expression { syntax, flags, finder, program: OnceLock::new() }))
+    pub(super) fn new(Translated { syntax, linear, flags }: Translated) -> Result<Engine, DatumError> {
+        let finder = linear.map(|pattern| Finder::new(pattern, &syntax, flags)).transpose()?.flatten();
+        Ok(Engine(Arc::new(Expression { syntax, flags, finder, program: OnceLock::new() })))
+    }
+
+    /// About what it holds once it has been used.
+    pub(super) fn size_bytes(&self) -> usize {
+        const LEAF_BYTES: usize = 512;
+        const UNICODE_LEAF_BYTES: usize = 16 << 10;
+        let names_letters =
+            |finder: &Finder| finder.pattern.contains("\\p") || finder.pattern.contains("\\w");
+        let leaf_bytes =
+            if self.0.finder.as_ref().is_some_and(names_letters) { UNICODE_LEAF_BYTES } else { LEAF_BYTES };
+        self.0.syntax.leaves().saturating_mul(leaf_bytes)
     }
 
     /// # Errors
     /// `InvalidRegularExpression`: the expression is too large, or takes too many steps for this text.
     pub fn is_match(&self, text: &str) -> Result<bool, DatumError> {
-        match &self.0.finder {
-            Some(finder) => Ok(finder.is_match(text)),
-            None => Ok(self.find_at(text, 0)?.is_some()),
+        if let Some(finder) = &self.0.finder {
+            if finder.is_quick(text) {
+                budget::spend(text.len() * finder.leaves)?;
+                return Ok(finder.regex.is_match(text));
+            }
+            if let Some(starts) = finder.starts(text)? {
+                return Ok(!starts.is_empty());
+            }
         }
+        Ok(self.find_at(text, 0)?.is_some())
     }
 
     /// The first match from byte `start` on.
@@ -101,8 +167,14 @@ impl Engine {
         let overshoots = traits.mixed && traits.preference == Some(Preference::Shortest);
         let mut scanner = Scanner::new(&program.automaton, text)?;
         let starts = match finder {
-            Some(finder) if !overshoots => Starts::Finder(finder),
-            _ => Starts::Known(scanner.matches_from(program.root.fragment, Direction::Forward)?),
+            Some(finder) if !overshoots && finder.is_quick(text) => Starts::Finder(finder),
+            _ => {
+                let long = finder.as_ref().filter(|finder| !finder.is_quick(text));
+                Starts::Known(match long.map(|finder| finder.starts(text)).transpose()?.flatten() {
+                    Some(starts) => starts,
+                    None => scanner.matches_from(program.root.fragment, Direction::Forward)?,
+                })
+            }
         };
         Ok(Search { text, program, starts, divider: Divider { scanner, flags: *flags, spans: Vec::new() } })
     }
@@ -110,7 +182,7 @@ impl Engine {
 
 /// Where matches may begin.
 enum Starts<'e> {
-    Finder(&'e regex::Regex),
+    Finder(&'e Finder),
     Known(Positions),
 }
 
@@ -129,7 +201,7 @@ impl<'t> Search<'_, 't> {
 
         // Only a back reference can refute the first start and the preferred end.
         let mut from = first;
-        while let Some(start) = self.next_start(from) {
+        while let Some(start) = self.next_start(from)? {
             if start == self.text.len() && from > first && !self.reaches_end(first)? {
                 break;
             }
@@ -164,11 +236,14 @@ impl<'t> Search<'_, 't> {
         Ok(false)
     }
 
-    fn next_start(&self, from: usize) -> Option<usize> {
-        match &self.starts {
+    fn next_start(&self, from: usize) -> Result<Option<usize>, DatumError> {
+        Ok(match &self.starts {
             _ if from > self.text.len() => None,
-            Starts::Finder(finder) => finder.find_at(self.text, from).map(|found| found.start()),
+            Starts::Finder(finder) => {
+                budget::spend((self.text.len() - from) * finder.leaves)?;
+                finder.regex.find_at(self.text, from).map(|found| found.start())
+            }
             Starts::Known(starts) => (from..=self.text.len()).find(|at| starts.contains(*at)),
-        }
+        })
     }
 }

@@ -2,12 +2,14 @@
 
 use crate::DatumError;
 
+const STEPS_BETWEEN_POLLS: usize = 4_096;
+
 /// Matches with backslash as escape. `chars`: `_` is a UTF-8 character, else a byte.
 ///
 /// # Errors
 /// `InvalidEscapeSequence` where the pattern ends with the escape character and matching gets there.
 pub fn matches(text: &[u8], pattern: &[u8], chars: bool) -> Result<bool, DatumError> {
-    let (mut t, mut p) = (0, 0);
+    let (mut t, mut p, mut steps) = (0, 0, 0);
     // Where to go on after a mismatch: behind the last `%`, with one more character given to it.
     let mut retry: Option<(usize, usize)> = None;
     while t < text.len() {
@@ -43,6 +45,11 @@ pub fn matches(text: &[u8], pattern: &[u8], chars: bool) -> Result<bool, DatumEr
             if after == pattern.len() {
                 return Ok(true);
             }
+            steps += t - from + 1;
+            if steps >= STEPS_BETWEEN_POLLS {
+                crate::budget::spend(std::mem::take(&mut steps))?;
+            }
+
             let from = from + width(text, from, chars);
             retry = Some((after, from));
             p = after;

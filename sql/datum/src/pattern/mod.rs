@@ -5,7 +5,7 @@
 //! among the groups by the same rule (manual 9.7.3.5). So ends and groups are found here:
 //!
 //! `translate` reads a pattern into `syntax`; `automaton` and `parts` compile it; `scan` runs a fragment of the automaton over a
-//! text; `divide` finds the groups; `engine` puts these together.
+//! text; `starts` stands in for the crate where a text is long; `divide` finds the groups; `engine` puts these together.
 
 mod automaton;
 mod divide;
@@ -15,5 +15,6 @@ mod parts;
 pub mod regex;
 mod scan;
 pub mod similar;
+mod starts;
 mod syntax;
 mod translate;

@@ -2,11 +2,15 @@
 
 use super::engine::{Engine, Groups};
 use super::translate::translate;
-use crate::DatumError;
+use crate::{DatumError, budget};
 use std::cell::RefCell;
 
 /// Compiled expressions that each thread keeps.
 const CACHE_ENTRIES_MAX: usize = 64;
+const CACHE_BYTES_MAX: usize = 16 << 20;
+/// Of the text of an expression, and what its tree takes for each byte.
+const PATTERN_BYTES_MAX: usize = 512 << 10;
+const TREE_BYTES_PER_BYTE: usize = 128;
 
 /// Options of a regular expression (manual, table 9.24), `g` left out.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
@@ -79,26 +83,39 @@ impl Flags {
 /// `InvalidRegularExpression`: for the client.
 pub fn compile(pattern: &str, flags: Flags) -> Result<Engine, DatumError> {
     thread_local! {
-        static CACHE: RefCell<Vec<(String, Flags, Engine)>> = const { RefCell::new(Vec::new()) };
+        static CACHE: RefCell<Vec<(String, Flags, Engine, usize)>> = const { RefCell::new(Vec::new()) };
     }
     let cached = CACHE.with_borrow_mut(|cache| {
-        let at = cache.iter().position(|(p, f, _)| *f == flags && p == pattern)?;
+        let at = cache.iter().position(|(p, f, ..)| *f == flags && p == pattern)?;
         // The most recent at the end; the least recent is the first to go.
         if at + 1 < cache.len() {
             let entry = cache.remove(at);
             cache.push(entry);
         }
-        cache.last().map(|(_, _, regex)| regex.clone())
+        cache.last().map(|(_, _, regex, _)| regex.clone())
     });
     if let Some(regex) = cached {
         return Ok(regex);
     }
-    let regex = Engine::new(translate(pattern, flags)?);
+
+    if pattern.len() > PATTERN_BYTES_MAX {
+        return Err(DatumError::ProgramLimitExceeded(format!(
+            "regular expression of {} bytes exceeds {PATTERN_BYTES_MAX}: split it into several",
+            pattern.len()
+        )));
+    }
+    budget::reserve(pattern.len() * TREE_BYTES_PER_BYTE)?;
+    let regex = Engine::new(translate(pattern, flags)?)?;
+
+    // Two stay whatever their size, for the next row.
     CACHE.with_borrow_mut(|cache| {
-        if cache.len() >= CACHE_ENTRIES_MAX {
+        let bytes = regex.size_bytes().saturating_add(pattern.len()).min(CACHE_BYTES_MAX / 2);
+        cache.push((pattern.to_string(), flags, regex.clone(), bytes));
+        while cache.len() > CACHE_ENTRIES_MAX
+            || cache.iter().map(|entry| entry.3).sum::<usize>() > CACHE_BYTES_MAX
+        {
             cache.remove(0);
         }
-        cache.push((pattern.to_string(), flags, regex.clone()));
     });
     Ok(regex)
 }
@@ -117,6 +134,7 @@ pub fn each_match<'t>(
     let mut search = regex.search(text)?;
     let mut at = start;
     while at <= text.len() {
+        budget::poll()?;
         let Some(groups) = search.find_at(at)? else { break };
         let (from, to) = groups.whole();
         at = if from == to {
@@ -152,6 +170,7 @@ pub fn split<'t>(regex: &Engine, text: &'t str) -> Result<Vec<&'t str>, DatumErr
         std::ops::ControlFlow::Continue(())
     })?;
     pieces.push(&text[from..]);
+    crate::functions::text::reserve_pieces(pieces.len(), text)?;
     Ok(pieces)
 }
 
@@ -168,7 +187,7 @@ pub fn replace(
 ) -> Result<String, DatumError> {
     let mut out = String::with_capacity(text.len());
     let mut copied = 0;
-    let mut seen = 0;
+    let (mut seen, mut failure) = (0, None);
     each_match(regex, text, start, |groups| {
         seen += 1;
         if nth.is_some_and(|n| n != seen) {
@@ -177,30 +196,36 @@ pub fn replace(
         let (from, to) = groups.whole();
         out.push_str(&text[copied..from]);
         copied = to;
-        let mut chars = replacement.chars();
-        while let Some(c) = chars.next() {
-            if c != '\\' {
-                out.push(c);
-                continue;
-            }
-            match chars.next() {
-                Some(digit @ '1'..='9') => {
-                    let group = digit as usize - '0' as usize;
-                    out.push_str(groups.get(group).unwrap_or(""));
-                }
-                Some('&') => out.push_str(&text[from..to]),
-                Some('\\') => out.push('\\'),
-                Some(other) => {
-                    out.push('\\');
-                    out.push(other);
-                }
-                None => out.push('\\'),
-            }
+        failure = substitute(&mut out, replacement, groups).err();
+        if nth.is_some() || failure.is_some() {
+            std::ops::ControlFlow::Break(())
+        } else {
+            std::ops::ControlFlow::Continue(())
         }
-        if nth.is_some() { std::ops::ControlFlow::Break(()) } else { std::ops::ControlFlow::Continue(()) }
     })?;
+    failure.map_or(Ok(()), Err)?;
+
+    budget::grow_value(out.len() + (text.len() - copied))?;
     out.push_str(&text[copied..]);
     Ok(out)
+}
+
+/// Appends the replacement for one match.
+fn substitute(out: &mut String, replacement: &str, groups: &Groups<'_>) -> Result<(), DatumError> {
+    let mut append = |piece: &str| budget::grow_value(out.len() + piece.len()).map(|()| out.push_str(piece));
+    let mut rest = replacement;
+    while let Some((plain, escaped)) = rest.split_once('\\') {
+        append(plain)?;
+        let (piece, length) = match escaped.bytes().next() {
+            Some(digit @ b'1'..=b'9') => (groups.get(usize::from(digit - b'0')).unwrap_or(""), 1),
+            Some(b'&') => (groups.get(0).unwrap_or(""), 1),
+            Some(b'\\') => ("\\", 1),
+            _ => ("\\", 0),
+        };
+        append(piece)?;
+        rest = &escaped[length..];
+    }
+    append(rest)
 }
 
 #[cfg(test)]

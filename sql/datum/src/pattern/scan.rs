@@ -6,23 +6,47 @@ use super::automaton::{Automaton, Fragment, Label, State};
 use super::syntax::{Direction, Preference};
 use crate::DatumError;
 use regex_automata::util::look::LookMatcher;
+use std::cell::Cell;
 use std::collections::VecDeque;
 use std::ops::{ControlFlow, Range};
+use std::rc::Rc;
 
 /// The steps that all matches in one text may take together: a fixed number, and more for each byte.
 const STEPS_BASE: usize = 100_000_000;
 const STEPS_PER_BYTE: usize = 500;
 /// Most ends that one run collects.
 const ENDS_MAX: usize = 4_096;
+/// What the sets of positions for one text may take together. There is one for each lookaround and each level of groups.
+const POSITIONS_BYTES_MAX: usize = 128 << 20;
+const STEPS_BETWEEN_POLLS: usize = 4_096;
 
 /// A set of positions, kept as bits by their distance from where a run began.
 pub(super) struct Positions {
     origin: usize,
     bits: Vec<u64>,
+    /// The bytes of all sets of its scanner, among which its own count once it is complete.
+    all_bytes: Option<Rc<Cell<usize>>>,
+}
+
+impl Drop for Positions {
+    fn drop(&mut self) {
+        if let Some(all_bytes) = &self.all_bytes {
+            all_bytes.set(all_bytes.get() - size_of_val(self.bits.as_slice()));
+        }
+    }
 }
 
 impl Positions {
-    fn insert(&mut self, at: usize) {
+    /// An empty set, for a run backwards from `end`.
+    pub fn before(end: usize) -> Positions {
+        Positions { origin: end, bits: Vec::new(), all_bytes: None }
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.bits.is_empty()
+    }
+
+    pub fn insert(&mut self, at: usize) {
         let distance = at.abs_diff(self.origin);
         self.bits.resize(self.bits.len().max(distance / 64 + 1), 0);
         self.bits[distance / 64] |= 1 << (distance % 64);
@@ -51,6 +75,7 @@ pub(super) struct Scanner<'a> {
     /// Where the expression of each lookaround matches.
     lookarounds: Vec<Positions>,
     steps: usize,
+    positions_bytes: Rc<Cell<usize>>,
     /// For each state, the last round in which a path reached it. Each position of each run is a new round.
     reached: Vec<usize>,
     round: usize,
@@ -67,6 +92,7 @@ impl<'a> Scanner<'a> {
             text,
             lookarounds: vec![],
             steps: 0,
+            positions_bytes: Rc::default(),
             reached,
             round: 0,
             pending: vec![],
@@ -80,6 +106,10 @@ impl<'a> Scanner<'a> {
     }
 
     pub fn spend(&mut self, steps: usize) -> Result<(), DatumError> {
+        if self.steps % STEPS_BETWEEN_POLLS + steps >= STEPS_BETWEEN_POLLS {
+            crate::budget::spend(steps.max(STEPS_BETWEEN_POLLS))?;
+        }
+
         self.steps += steps;
         let (bytes, limit) = (self.text.len(), STEPS_BASE + STEPS_PER_BYTE * self.text.len());
         if self.steps > limit {
@@ -121,11 +151,22 @@ impl<'a> Scanner<'a> {
     }
 
     fn collect(&mut self, run: Run) -> Result<Positions, DatumError> {
-        let mut positions = Positions { origin: run.from, bits: Vec::new() };
+        let mut positions = Positions { origin: run.from, bits: Vec::new(), all_bytes: None };
         self.run(run, |at| {
             positions.insert(at);
             ControlFlow::Continue(())
         })?;
+
+        positions.bits.shrink_to_fit();
+        let bytes = self.positions_bytes.get() + size_of_val(positions.bits.as_slice());
+        if bytes > POSITIONS_BYTES_MAX {
+            return Err(DatumError::ProgramLimitExceeded(format!(
+                "regular expression needs more than {POSITIONS_BYTES_MAX} bytes of memory for a text of {} bytes: use fewer groups",
+                self.text.len()
+            )));
+        }
+        self.positions_bytes.set(bytes);
+        positions.all_bytes = Some(self.positions_bytes.clone());
         Ok(positions)
     }
 

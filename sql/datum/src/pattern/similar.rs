@@ -23,6 +23,7 @@ pub fn to_posix(pattern: &str, escape: Option<&str>) -> Result<String, DatumErro
     let mut out = String::from("^(?:");
     let (mut after_escape, mut in_class, mut separators) = (false, false, 0);
     for c in pattern.chars() {
+        crate::budget::grow_value(out.len())?;
         if after_escape {
             if c == '"' && !in_class {
                 match separators {

@@ -102,6 +102,20 @@ impl Atom {
         }
     }
 
+    /// How many characters and anchors it has when counted repetitions are written out.
+    pub fn leaves(&self) -> usize {
+        let of_piece = |piece: &Piece| {
+            piece.atom.leaves().saturating_mul(piece.count.max.unwrap_or(piece.count.min).max(1))
+        };
+        match self {
+            Atom::Leaf(_) | Atom::BackReference(_) => 1,
+            Atom::Group(_, inner) | Atom::Lookaround { inner, .. } => inner.leaves().saturating_add(1),
+            Atom::Alternatives(branches) => {
+                branches.iter().flatten().map(of_piece).fold(1, usize::saturating_add)
+            }
+        }
+    }
+
     /// Appends the contents of its groups, in the order of their numbers.
     pub fn collect_groups<'a>(&'a self, groups: &mut Vec<&'a Atom>) {
         match self {

@@ -156,7 +156,12 @@ pub(crate) fn parse(kind: RangeType, ty: TypeId, text: &str, ctx: &EvalContext) 
     })
 }
 
-pub(crate) fn write(out: &mut String, value: &RangeValue, ctx: &EvalContext) {
+pub(crate) fn write(
+    out: &mut String,
+    value: &RangeValue,
+    ctx: &EvalContext,
+    room: text_format::Room,
+) -> Result<(), DatumError> {
     let (before, after) = match (value.is_multirange(), value.is_empty()) {
         (true, _) => ("{", "}"),
         (false, true) => (EMPTY, ""),
@@ -168,6 +173,7 @@ pub(crate) fn write(out: &mut String, value: &RangeValue, ctx: &EvalContext) {
         if at > 0 {
             out.push(',');
         }
+        room(out.len())?;
         out.push(if piece.includes_lower() { '[' } else { '(' });
         write_bound(out, &piece.lower, value.kind().subtype, ctx);
         out.push(',');
@@ -175,6 +181,7 @@ pub(crate) fn write(out: &mut String, value: &RangeValue, ctx: &EvalContext) {
         out.push(if piece.includes_upper() { ']' } else { ')' });
     }
     out.push_str(after);
+    Ok(())
 }
 
 fn write_bound(out: &mut String, cut: &Cut, subtype: TypeId, ctx: &EvalContext) {

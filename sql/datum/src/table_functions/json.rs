@@ -21,6 +21,7 @@ enum Output {
 
 impl Output {
     fn of(self, value: Part<'_>) -> Result<Datum, DatumError> {
+        crate::budget::poll()?;
         if self == Output::Text { value.text_datum() } else { Ok(value.into_datum()) }
     }
 
@@ -90,6 +91,7 @@ fn recordset(ctx: &EvalContext, verb: &str, base: &Datum, args: &[Datum]) -> Ope
         if object.kind() != Kind::Object {
             return invalid(format!("argument of {} must be an array of objects", name()));
         }
+        crate::budget::poll()?;
         let row = row_type.populate(ctx, base, object)?;
         rows.push(if is_one_value { vec![Datum::Record(row)] } else { row.to_vec() });
     }

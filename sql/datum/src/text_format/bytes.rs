@@ -56,6 +56,16 @@ fn parse_escape(text: &str) -> Result<Vec<u8>, DatumError> {
     }
 }
 
+/// The length of what `write` appends.
+pub(super) fn text_bytes(bytes: &[u8], escape: bool) -> usize {
+    let escaped = |byte: &u8| match byte {
+        b'\\' => 2,
+        0x20..=0x7E => 1,
+        _ => 4,
+    };
+    if escape { bytes.iter().map(escaped).sum() } else { 2 + bytes.len() * 2 }
+}
+
 pub(super) fn write(out: &mut String, bytes: &[u8], escape: bool) {
     if escape {
         for &b in bytes {

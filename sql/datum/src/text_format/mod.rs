@@ -16,7 +16,7 @@ pub use scalar::{bpchar_input, parse_bool, parse_i16, parse_i32, parse_i64, varc
 pub(crate) use scalar::{nth_char, parse_char, truncate_name};
 
 use crate::network::{inet_text, mac};
-use crate::{Datum, DatumError, EvalContext, Numeric, SqlType, TypeId, datetime};
+use crate::{Datum, DatumError, EvalContext, Numeric, SqlType, TypeId, budget, datetime};
 use std::fmt::Write;
 
 /// Bytes that a name keeps.
@@ -27,6 +27,8 @@ pub const NAME_BYTES_MAX: usize = 63;
 /// # Errors
 /// For the client, with PostgreSQL's text.
 pub fn input(ty: SqlType, text: &str, ctx: &EvalContext) -> Result<Datum, DatumError> {
+    // Also an error holds copies of the text.
+    budget::reserve(2 * text.len() + budget::CALL_STEPS)?;
     Ok(match ty.id {
         TypeId::BOOL => Datum::Bool(parse_bool(text)?),
         TypeId::BYTEA => Datum::bytea(bytes::parse(text)?),
@@ -87,7 +89,54 @@ pub fn input(ty: SqlType, text: &str, ctx: &EvalContext) -> Result<Datum, DatumE
     })
 }
 
-/// The text form of a value of type `ty`; of NULL the empty string (callers send NULL otherwise).
+/// Says whether a text may grow to so many bytes.
+pub(crate) type Room = fn(usize) -> Result<(), DatumError>;
+
+/// The text form of a value that a statement has computed; of NULL the empty string (callers send NULL otherwise).
+///
+/// # Errors
+/// As `budget::grow_value`.
+pub fn try_output(datum: &Datum, ty: TypeId, ctx: &EvalContext) -> Result<String, DatumError> {
+    let mut out = String::new();
+    try_output_into(&mut out, datum, ty, ctx)?;
+    Ok(out)
+}
+
+/// Appends what `try_output` gives.
+///
+/// # Errors
+/// As `try_output`. A part of the text may have been appended.
+pub fn try_output_into(
+    out: &mut String,
+    datum: &Datum,
+    ty: TypeId,
+    ctx: &EvalContext,
+) -> Result<(), DatumError> {
+    output_within(out, datum, ty, ctx, budget::grow_value)
+}
+
+fn output_within(
+    out: &mut String,
+    datum: &Datum,
+    ty: TypeId,
+    ctx: &EvalContext,
+    room: Room,
+) -> Result<(), DatumError> {
+    let bytes = match datum {
+        Datum::Array(a) => return array::write(out, a, ty, ctx, room),
+        Datum::Record(fields) => return array::write_record(out, fields, ctx, room),
+        Datum::Jsonb(document) => return document.root().write_within(out, room),
+        Datum::Range(value) => return crate::range_types::text::write(out, value, ctx, room),
+        Datum::Bytea(b) => bytes::text_bytes(b, ctx.bytea_escape),
+        Datum::Bit(bits) | Datum::Varbit(bits) => bits.bytes().len() * 8,
+        other => other.payload_bytes(),
+    };
+    room(out.len() + bytes)?;
+    output_into(out, datum, ty, ctx);
+    Ok(())
+}
+
+/// As `try_output`, for a small value or a message. The text of an array, a row or a document is cut off at `VALUE_BYTES_MAX`.
 pub fn output(datum: &Datum, ty: TypeId, ctx: &EvalContext) -> String {
     let mut out = String::new();
     output_into(&mut out, datum, ty, ctx);
@@ -106,9 +155,7 @@ pub fn output_into(out: &mut String, datum: &Datum, ty: TypeId, ctx: &EvalContex
         Datum::Float8(v) => write_f64(out, *v, ctx.extra_float_digits),
         Datum::Numeric(n) => n.write_into(out),
         Datum::Text(s) | Datum::Json(s) => out.push_str(s),
-        Datum::Jsonb(document) => document.root().write_into(out),
         Datum::JsonPath(path) => path.write_into(out),
-        Datum::Range(value) => crate::range_types::text::write(out, value, ctx),
         Datum::Enum(v) => out.push_str(v.label()),
         Datum::Bytea(b) => bytes::write(out, b, ctx.bytea_escape),
         Datum::Char(c) => scalar::write_char(out, *c),
@@ -132,8 +179,11 @@ pub fn output_into(out: &mut String, datum: &Datum, ty: TypeId, ctx: &EvalContex
             // Writing to a String does not fail.
             let _ = write!(out, "{v}");
         }
-        Datum::Array(a) => array::write(out, a, ty, ctx),
-        Datum::Record(fields) => array::write_record(out, fields, ctx),
+        Datum::Array(_) | Datum::Record(_) | Datum::Jsonb(_) | Datum::Range(_) => {
+            if output_within(out, datum, ty, ctx, budget::limit_value).is_err() {
+                out.push_str("...");
+            }
+        }
     }
 }
 

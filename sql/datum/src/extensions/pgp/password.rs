@@ -52,18 +52,18 @@ impl Recipe {
     /// It may take a second, so the session runs it where it holds up no other.
     pub fn key(&self, ctx: &EvalContext, cipher: Cipher, password: &str) -> Result<Key, DatumError> {
         compute(ctx, || match self.digest {
-            1 => Ok(self.stretch::<md5::Md5>(cipher, password)),
-            2 => Ok(self.stretch::<sha1::Sha1>(cipher, password)),
-            3 => Ok(self.stretch::<ripemd::Ripemd160>(cipher, password)),
-            8 => Ok(self.stretch::<sha2::Sha256>(cipher, password)),
-            9 => Ok(self.stretch::<sha2::Sha384>(cipher, password)),
-            10 => Ok(self.stretch::<sha2::Sha512>(cipher, password)),
+            1 => self.stretch::<md5::Md5>(cipher, password),
+            2 => self.stretch::<sha1::Sha1>(cipher, password),
+            3 => self.stretch::<ripemd::Ripemd160>(cipher, password),
+            8 => self.stretch::<sha2::Sha256>(cipher, password),
+            9 => self.stretch::<sha2::Sha384>(cipher, password),
+            10 => self.stretch::<sha2::Sha512>(cipher, password),
             _ => Err(corrupt()),
         })
     }
 
     /// A key that is longer than a hash takes several, each of which begins with one more zero.
-    fn stretch<D: Digest>(&self, cipher: Cipher, password: &str) -> Key {
+    fn stretch<D: Digest>(&self, cipher: Cipher, password: &str) -> Result<Key, DatumError> {
         let once = [&self.salt[..], password.as_bytes()].concat();
         let total = self.count.map_or(0, hashed_bytes).max(once.len());
         let chunk = once.repeat(CHUNK_BYTES.div_ceil(once.len().max(1)));
@@ -72,12 +72,13 @@ impl Recipe {
         while bytes.len() < cipher.key_bytes() {
             let mut hash = D::new().chain_update(&zeros);
             for done in (0..total).step_by(chunk.len().max(1)) {
+                crate::budget::spend(chunk.len())?;
                 hash = hash.chain_update(&chunk[..chunk.len().min(total - done)]);
             }
             bytes.extend_from_slice(&hash.finalize());
             zeros.push(0u8);
         }
         bytes.truncate(cipher.key_bytes());
-        Key { cipher, bytes }
+        Ok(Key { cipher, bytes })
     }
 }
