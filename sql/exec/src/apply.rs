@@ -1,10 +1,10 @@
 //! `Apply`: runs the subplan again for each outer row. The planner leaves only what it cannot decorrelate.
 
 use crate::ExecError;
-use crate::rows::{Node, Row, chunks, only};
+use crate::rows::{Node, Row, chunks, only, row_size};
 use crate::scope::Scope;
 use datum::{Datum, SqlType};
-use futures::{StreamExt, TryStreamExt};
+use futures::{StreamExt, TryStreamExt, stream};
 use planner::plan::*;
 use std::sync::Arc;
 
@@ -14,30 +14,50 @@ pub(crate) fn lower(rel: &Rel, a: &Apply, scope: &Scope) -> Result<Node, ExecErr
     scope.node("Apply", rel, &[&a.input], move |inputs| {
         let (apply, s, types) = (apply.clone(), s.clone(), types.clone());
         only(inputs)
-            .and_then(move |batch| {
+            .map_ok(move |batch| {
                 let (apply, s, types) = (apply.clone(), s.clone(), types.clone());
-                async move {
-                    let (mut out, mut charge) = (Vec::new(), s.charge("apply"));
-                    for row in batch {
-                        let from = out.len();
-                        one(&s, &apply, &types, row, &mut out).await?;
-                        // Subplans may never wait: let a cancellation through.
-                        tokio::task::consume_budget().await;
-                        charge.rows(&out[from..])?;
+                let pieces = stream::try_unfold(batch.into_iter(), move |mut rest| {
+                    let (apply, s, types) = (apply.clone(), s.clone(), types.clone());
+                    async move {
+                        let out = next_rows(&s, &apply, &types, &mut rest).await?;
+                        Ok::<_, ExecError>((!out.is_empty()).then(|| (chunks(out), rest)))
                     }
-                    Ok(chunks(out))
-                }
+                });
+                pieces.try_flatten()
             })
             .try_flatten()
             .boxed()
     })
 }
 
+/// The output for the next outer rows, until it has the bytes of a batch. It is empty only at the end.
+async fn next_rows(
+    scope: &Scope,
+    apply: &Apply,
+    types: &[SqlType],
+    rest: &mut std::vec::IntoIter<Row>,
+) -> Result<Vec<Row>, ExecError> {
+    let (mut out, mut charge, mut out_bytes) = (Vec::new(), scope.charge("apply"), 0);
+    while out_bytes < scope.batch_bytes()
+        && let Some(row) = rest.next()
+    {
+        let from = out.len();
+        one(scope, apply, types, row, &mut out).await?;
+        // Subplans may never wait: let a cancellation through.
+        tokio::task::consume_budget().await;
+
+        let bytes: usize = out[from..].iter().map(|row| row_size(row)).sum();
+        charge.grow(bytes)?;
+        out_bytes += bytes;
+    }
+    Ok(out)
+}
+
 /// An array of the first column of rows.
 pub(crate) fn array_of(rows: &[Row], ty: SqlType) -> Result<Datum, ExecError> {
     let element = ty.id.element().ok_or_else(|| ExecError::Internal(format!("{} is not an array", ty.id)))?;
     let first = |r: &Row| r.first().cloned().unwrap_or(Datum::Null);
-    Ok(Datum::array(element, rows.iter().map(first).collect()))
+    Ok(Datum::array(element, rows.iter().map(first).collect()).bounded()?)
 }
 
 async fn one(

@@ -12,13 +12,13 @@ use datafusion_physical_expr::{EquivalenceProperties, Partitioning, PhysicalExpr
 use datafusion_physical_plan::execution_plan::{Boundedness, EmissionType};
 use datafusion_physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion_physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties};
-use futures::StreamExt;
-use futures::stream::BoxStream;
+use futures::{StreamExt, TryStreamExt, stream};
 use std::fmt;
 use std::sync::{Arc, Mutex};
 use tokio_util::sync::CancellationToken;
 
-pub(crate) type Batches = BoxStream<'static, DfResult<RecordBatch>>;
+pub(crate) use crate::widths::Batches;
+
 type Op = Arc<dyn Fn(Vec<Batches>, Arc<TaskContext>) -> DfResult<Batches> + Send + Sync>;
 
 pub(crate) struct BatchExec {
@@ -56,6 +56,23 @@ impl BatchExec {
             batches.ok_or_else(|| internal_datafusion_err!("a stream was read twice"))
         })
     }
+}
+
+/// A stream that a future makes.
+pub(crate) fn later(batches: impl Future<Output = DfResult<Batches>> + Send + 'static) -> Batches {
+    stream::once(batches).try_flatten().boxed()
+}
+
+/// Asks for nothing after the last row.
+pub(crate) fn at_most(batches: Batches, limit: u64) -> Batches {
+    let limited = stream::try_unfold((batches, limit), |(mut batches, left)| async move {
+        let next = if left == 0 { None } else { batches.try_next().await? };
+        Ok(next.map(|batch| {
+            let rows = left.min(batch.num_rows() as u64);
+            (batch.slice(0, rows as usize), (batches, left - rows))
+        }))
+    });
+    limited.boxed()
 }
 
 /// A batch that may have no columns.
@@ -110,8 +127,13 @@ impl ExecutionPlan for BatchExec {
         let batches = (self.op)(inputs.collect::<DfResult<_>>()?, task)?;
 
         // The operator above may ask for batch after batch without ever giving way.
-        let batches = batches
-            .map(move |batch| if cancel.is_cancelled() { Err(ExecError::Cancelled.into()) } else { batch });
+        let batches = batches.map(move |batch| {
+            if cancel.is_cancelled() {
+                Err(ExecError::Cancelled.into())
+            } else {
+                crate::widths::admit(batch?)
+            }
+        });
         Ok(Box::pin(RecordBatchStreamAdapter::new(self.schema(), batches)))
     }
 }

@@ -137,6 +137,10 @@ impl Builder {
     /// # Errors
     /// The datum is not of the builder's type: a fault in this program.
     pub fn append(&mut self, datum: &Datum) -> Result<(), ExecError> {
+        if matches!(self, Builder::Text(_) | Builder::Binary(..)) {
+            datum.extent().reserve_encoding()?;
+        }
+
         match (self, datum) {
             (Builder::Bool(b), Datum::Bool(v)) => b.append_value(*v),
             (Builder::Bool(b), Datum::Null) => b.append_null(),

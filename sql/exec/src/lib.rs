@@ -3,7 +3,7 @@
 //! ```text
 //! Rel --lower--> ExecutionPlan --execute--> Arrow batches --> rows of datums
 //! ```
-//! Filters, projections, sorts and joins are DataFusion's, with expressions of our own (`vector`); what needs
+//! Sorts and joins are DataFusion's, with expressions of our own (`vector`); what needs
 //! PostgreSQL's semantics to the letter (aggregates, windows, set operations, `Apply`, ...) are row operators of our own
 //! inside the same plan (`rows::RowExec`). A plan is lowered for each execution, when parameters and slots are known.
 
@@ -14,12 +14,14 @@ mod sender;
 mod source;
 mod resources;
 mod spill;
+mod widths;
 mod rows;
 mod batches;
 mod scope;
 mod vector;
 mod key;
 mod scalar;
+mod project;
 mod order;
 mod meter;
 mod key_filters;

@@ -2,13 +2,10 @@
 
 use crate::order::{limited, row_count, sorted};
 use crate::rows::{BATCH_ROWS, Node, Row, chunks, each, later, only, types};
-use crate::scalar::physical;
 use crate::scan::without_outer;
 use crate::scope::{Materialised, Scope};
 use crate::set_functions::{Opened, project_set, set_rows};
-use crate::{ExecError, ScanEnv, aggregate, apply, join, key, recursive, set, singly, window};
-use datafusion_physical_plan::filter::FilterExec;
-use datafusion_physical_plan::projection::ProjectionExec;
+use crate::{ExecError, ScanEnv, aggregate, apply, join, key, project, recursive, set, singly, window};
 use datum::Datum;
 use futures::{StreamExt, TryStreamExt, stream};
 use planner::Scalar;
@@ -90,7 +87,7 @@ fn lower_operator(rel: &Rel, scope: &Scope) -> Result<Node, ExecError> {
             scope.node("TableFunction", rel, &[], move |_| {
                 let s = s.clone();
                 match calls.iter().map(|c| Opened::new(c, &s, &[])).collect::<Result<Vec<_>, _>>() {
-                    Ok(open) => set_rows(open, ordinality),
+                    Ok(open) => set_rows(open, ordinality, s.batch_bytes()),
                     Err(e) => stream::iter([Err(e)]).boxed(),
                 }
             })
@@ -104,15 +101,10 @@ fn lower_operator(rel: &Rel, scope: &Scope) -> Result<Node, ExecError> {
             singly::project(rel, input, exprs, scope)
         }
         RelKind::Filter { input, predicate } => {
-            let child = lower(input, scope)?;
-            let predicate = physical(&stopping_at_null(predicate), &types(input), scope);
-            Ok(Arc::new(FilterExec::try_new(predicate, child).map_err(scope.fail())?))
+            Ok(project::filter(lower(input, scope)?, &types(input), &stopping_at_null(predicate), scope))
         }
         RelKind::Project { input, exprs } => {
-            let (child, row) = (lower(input, scope)?, types(input));
-            let exprs: Vec<_> =
-                exprs.iter().enumerate().map(|(i, e)| (physical(e, &row, scope), format!("c{i}"))).collect();
-            Ok(Arc::new(ProjectionExec::try_new(exprs, child).map_err(scope.fail())?))
+            project::project(lower(input, scope)?, &types(input), exprs, scope)
         }
         RelKind::ProjectSet { input, exprs } => {
             let items: Arc<[ProjectItem]> = exprs.as_slice().into();
@@ -126,7 +118,7 @@ fn lower_operator(rel: &Rel, scope: &Scope) -> Result<Node, ExecError> {
         RelKind::Window(w) => window::lower(rel, w, scope),
         RelKind::Sort { input, keys, fetch } => {
             let fetch = row_count(scope, fetch.as_ref(), ExecError::NegativeLimit)?;
-            Ok(sorted(lower(input, scope)?, &types(input), keys, fetch, scope))
+            sorted(lower(input, scope)?, &types(input), keys, fetch, scope)
         }
         RelKind::Limit { input, limit, offset, ties } => {
             let left = row_count(scope, limit.as_ref(), ExecError::NegativeLimit)?;
@@ -222,9 +214,10 @@ async fn common_table(scope: &Scope, cte: usize) -> Result<Materialised, ExecErr
         key_filters: Vec::new(),
         is_watched: false,
     };
-    let task = AbortOnDropHandle::new(tokio::spawn(runtime::trace::carry(async move {
-        let rel = &top.run.plan.ctes.get(cte).ok_or_else(missing)?.rel;
-        top.run.ctes[cte].get_or_try_init(|| Box::pin(top.collect(rel))).await.cloned()
-    })));
+    let task =
+        AbortOnDropHandle::new(tokio::spawn(runtime::trace::carry(datum::budget::carried(async move {
+            let rel = &top.run.plan.ctes.get(cte).ok_or_else(missing)?.rel;
+            top.run.ctes[cte].get_or_try_init(|| Box::pin(top.collect(rel))).await.cloned()
+        }))));
     task.await.map_err(|e| ExecError::Internal(format!("common table expression {cte}: {e}")))?
 }

@@ -30,6 +30,10 @@ impl SharedMemory {
         })
     }
 
+    pub(crate) fn free_bytes(&self) -> usize {
+        self.limit_bytes.saturating_sub(self.used_bytes())
+    }
+
     pub fn used_bytes(&self) -> usize {
         self.used_bytes.load(Relaxed)
     }

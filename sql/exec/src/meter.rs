@@ -5,13 +5,13 @@
 
 use crate::ExecError;
 use crate::batches::BatchExec;
-use crate::resources::task_of;
+use crate::resources::{disk, task_of};
 use crate::rows::{Node, RowExec, only, types};
 use crate::scope::{Run, Scope};
 use arrow::record_batch::RecordBatch;
 use datafusion_common::Result as DfResult;
 use datafusion_execution::TaskContext;
-use datafusion_execution::disk_manager::{DiskManager, DiskManagerBuilder, DiskManagerMode};
+use datafusion_execution::disk_manager::{DiskManager, DiskManagerMode};
 use datafusion_execution::memory_pool::{MemoryConsumer, MemoryLimit, MemoryPool, MemoryReservation};
 use datafusion_execution::runtime_env::RuntimeEnv;
 use datafusion_execution::spill_file::{SpillFile, TempFileFactory};
@@ -120,7 +120,7 @@ fn task_for(
         if manager.tmp_files_enabled() { DiskManagerMode::Custom } else { |_| DiskManagerMode::Disabled };
     let files = Arc::new(MeteredFiles { manager, counters: counters.clone(), open: Mutex::default() });
     let runtime = RuntimeEnv {
-        disk_manager: Arc::new(DiskManagerBuilder::default().with_mode(mode(files.clone())).build()?),
+        disk_manager: Arc::new(disk(mode(files.clone())).build()?),
         memory_pool: Arc::new(MeteredPool { query: query.clone(), counters }),
         ..RuntimeEnv::clone(&query)
     };

@@ -2,14 +2,17 @@
 
 use crate::ExecError;
 use crate::meter::metered;
-use crate::rows::{Node, Row, RowStream, only};
+use crate::rows::{Filling, Node, Row, RowStream, only};
 use crate::scope::Scope;
+use crate::widths::BYTES_MAX;
 use datum::{Datum, DatumError};
 use futures::{StreamExt, TryStreamExt, stream};
 use planner::plan::{Rel, RelKind};
 use planner::rules::effects::acts;
 use planner::rules::{is_volatile, used_by};
 use planner::{Scalar, eval_in};
+use std::sync::Arc;
+use std::vec::IntoIter;
 
 /// Lowers the top of a plan.
 pub(crate) fn lower_output(rel: &Rel, scope: &Scope) -> Result<Node, ExecError> {
@@ -19,25 +22,16 @@ pub(crate) fn lower_output(rel: &Rel, scope: &Scope) -> Result<Node, ExecError> 
     }
 
     let (inner, exprs) = (scope.clone(), Arc::<[Scalar]>::from(exprs.as_slice()));
-    let op =
-        move |inputs| project(with_values_for(only(inputs), &exprs, &inner), exprs.clone(), inner.clone());
-    metered(rel, &crate::singly::scope_below(rel, scope), |scope| scope.node("Output", rel, &[input], op))
+    let op = move |inputs| project(only(inputs), exprs.clone(), inner.clone());
+    metered(rel, scope, |scope| scope.node("Output", rel, &[input], op))
 }
 
-fn project(input: RowStream, exprs: Vec<Scalar>, scope: Scope) -> RowStream {
+fn project(input: RowStream, exprs: Arc<[Scalar]>, scope: Scope) -> RowStream {
     let batches = input.map_ok(move |batch| {
-        let mut rows = Vec::with_capacity(batch.len());
-        let error = compute(&batch, &exprs, &scope, &mut rows).err();
-
-        // These ask for another attempt, which is possible only while the client has got no row.
-        if matches!(
-            error,
-            Some(DatumError::SequenceEmpty(_) | DatumError::Sleep(_) | DatumError::LockWanted(..))
-        ) {
-            rows.clear();
-        }
-        let rows = (!rows.is_empty()).then_some(Ok(rows));
-        stream::iter(rows.into_iter().chain(error.map(|error| Err(ExecError::from(error)))))
+        let (exprs, scope, mut rest) = (exprs.clone(), scope.clone(), batch.into_iter());
+        let pieces =
+            std::iter::from_fn(move || (rest.len() > 0).then(|| next_piece(&mut rest, &exprs, &scope)));
+        stream::iter(pieces.flatten())
     });
     batches.try_flatten().boxed()
 }
@@ -61,15 +55,15 @@ fn compute(
     scope: &Scope,
     out: &mut Filling,
 ) -> Result<(), DatumError> {
-    // After `set_config` a stable call may have another value.
-    let is_steady = !exprs.iter().any(acts);
     let is_constant: Vec<bool> =
         exprs.iter().map(|expr| is_steady && used_by(expr).is_empty() && !is_volatile(expr)).collect();
     scope.with_env(|env| {
-        for row in batch {
-            let value = |(at, expr): (usize, &Scalar)| match out.first() {
+        while !out.is_full()
+            && let Some(row) = rest.next()
+        {
+            let value = |(at, expr): (usize, &Scalar)| match out.rows.first() {
                 Some(first) if is_constant[at] => Ok(first[at].clone()),
-                _ => eval_in(expr, row, env),
+                _ => eval_in(expr, &row, env),
             };
             let values: Vec<Datum> = exprs.iter().enumerate().map(value).collect::<Result<_, _>>()?;
             out.push(values);

@@ -18,6 +18,8 @@ use std::{fs, io};
 
 /// How DataFusion's name for the folder of one query begins.
 const FOLDER_PREFIX: &str = "datafusion-";
+/// A sort merges so many files at once. With more, their batches could take the memory of the operators above it.
+const MERGED_FILES_MAX: usize = 8;
 
 /// Every file of a query is made here, so none is made for rows that this region may not store.
 struct Files {
@@ -60,6 +62,10 @@ pub fn clear_spill_directory(directory: &Path) -> io::Result<()> {
     Ok(())
 }
 
+pub(crate) fn disk(mode: DiskManagerMode) -> DiskManagerBuilder {
+    DiskManagerBuilder::default().with_mode(mode).with_max_spill_merge_fan_in(MERGED_FILES_MAX)
+}
+
 pub(crate) fn task(ctx: &ExecContext) -> Result<Arc<TaskContext>, ExecError> {
     let mode = ctx.spill_directory.clone().map_or(DiskManagerMode::Disabled, |directory| {
         DiskManagerMode::Custom(Arc::new(Files {
@@ -70,7 +76,7 @@ pub(crate) fn task(ctx: &ExecContext) -> Result<Arc<TaskContext>, ExecError> {
     });
     let pool = QueryPool::new(ctx.memory_limit_bytes, ctx.shared_memory.clone());
     let runtime = RuntimeEnvBuilder::new()
-        .with_disk_manager_builder(DiskManagerBuilder::default().with_mode(mode))
+        .with_disk_manager_builder(disk(mode))
         .with_memory_pool(Arc::new(pool))
         .build_arc()
         .map_err(|e| ExecError::from_datafusion(&e, ctx.memory_limit_bytes))?;
@@ -89,6 +95,11 @@ pub(crate) fn uncharged(task: &TaskContext) -> Arc<TaskContext> {
         task.session_config().clone(),
         Arc::new(RuntimeEnv { memory_pool, ..(*task.runtime_env()).clone() }),
     )
+}
+
+/// For an operator that is to make batches of so many rows.
+pub(crate) fn with_batch_rows(task: &TaskContext, rows: usize) -> Arc<TaskContext> {
+    task_of(task.session_config().clone().with_batch_size(rows), task.runtime_env())
 }
 
 pub(crate) fn task_of(config: SessionConfig, runtime: Arc<RuntimeEnv>) -> Arc<TaskContext> {

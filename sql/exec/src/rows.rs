@@ -1,7 +1,7 @@
 //! Operators of our own over rows, as a node of a DataFusion plan. Between two of them rows stay rows.
 
 use crate::ExecError;
-use crate::column;
+use crate::{column, widths};
 use arrow::datatypes::SchemaRef;
 use datafusion_common::Result as DfResult;
 use datafusion_common::tree_node::TreeNodeRecursion;
@@ -18,7 +18,7 @@ use std::fmt;
 use std::sync::Arc;
 
 pub(crate) type Row = Vec<Datum>;
-/// Rows as they come, in batches of a few thousand at most.
+/// Rows as they come, in batches of a few thousand rows and a few megabytes at most.
 pub type RowStream = BoxStream<'static, Result<Vec<Row>, ExecError>>;
 pub(crate) type Node = Arc<dyn ExecutionPlan>;
 pub(crate) type Op = Arc<dyn Fn(Vec<RowStream>) -> RowStream + Send + Sync>;
@@ -67,7 +67,8 @@ impl RowExec {
     fn rows(&self, task: &Arc<TaskContext>) -> Result<RowStream, ExecError> {
         let inputs = self.inputs.iter().zip(&self.input_types);
         let inputs = inputs.map(|(i, t)| execute(i, t, task, self.limit_bytes)).collect::<Result<_, _>>()?;
-        Ok((self.op)(inputs))
+        let bytes = widths::batch_bytes(self.limit_bytes);
+        Ok((self.op)(inputs).map_ok(move |rows| cut(rows, bytes)).try_flatten().boxed())
     }
 }
 
@@ -96,6 +97,61 @@ pub(crate) fn chunks(rows: Vec<Row>) -> RowStream {
         (!batch.is_empty()).then_some(Ok(batch))
     }))
     .boxed()
+}
+
+/// The same rows in batches of about `bytes`. Rows may share their values, which then take no room until they are encoded.
+fn cut(rows: Vec<Row>, bytes: usize) -> RowStream {
+    let total_bytes = rows.iter().map(|row| row_size(row)).fold(0, usize::saturating_add);
+    if let Err(error) = datum::budget::spend(total_bytes) {
+        return stream::iter([Err(error.into())]).boxed();
+    }
+    if total_bytes <= bytes {
+        return stream::iter([Ok(rows)]).boxed();
+    }
+
+    let mut rows = rows.into_iter();
+    let batches = std::iter::from_fn(move || {
+        let mut batch = Filling::of_bytes(bytes);
+        while !batch.is_full()
+            && let Some(row) = rows.next()
+        {
+            batch.push(row);
+        }
+        batch.finish().map(Ok)
+    });
+    stream::iter(batches).boxed()
+}
+
+/// A batch in the making.
+pub(crate) struct Filling {
+    pub rows: Vec<Row>,
+    room_bytes: usize,
+    rows_max: usize,
+}
+
+impl Filling {
+    pub fn new(bytes: usize) -> Filling {
+        Filling { rows_max: BATCH_ROWS, ..Filling::of_bytes(bytes) }
+    }
+
+    /// For the rows of one other batch, however many that has.
+    pub fn of_bytes(bytes: usize) -> Filling {
+        Filling { rows: Vec::new(), room_bytes: bytes, rows_max: usize::MAX }
+    }
+
+    pub fn is_full(&self) -> bool {
+        self.room_bytes == 0 || self.rows.len() >= self.rows_max
+    }
+
+    pub fn push(&mut self, row: Row) {
+        self.room_bytes = self.room_bytes.saturating_sub(row_size(&row));
+        self.rows.push(row);
+    }
+
+    /// `None`: it has no row.
+    pub fn finish(self) -> Option<Vec<Row>> {
+        (!self.rows.is_empty()).then_some(self.rows)
+    }
 }
 
 /// A stream that a future makes.
@@ -159,19 +215,14 @@ impl ExecutionPlan for RowExec {
     fn execute(&self, _: usize, task: Arc<TaskContext>) -> DfResult<SendableRecordBatchStream> {
         let (schema, types) = (self.schema.clone(), self.types.clone());
         let rows = self.rows(&task)?;
-        let batches = rows.map(move |b| Ok(column::to_batch(&schema, &types, &b?)?));
+        let batches = rows.map(move |b| widths::admit(column::to_batch(&schema, &types, &b?)?));
         Ok(Box::pin(RecordBatchStreamAdapter::new(self.schema.clone(), batches)))
     }
 }
 
 /// Bytes of a row, an estimate.
 pub(crate) fn row_size(row: &[Datum]) -> usize {
-    let long = |d: &Datum| match d {
-        Datum::Array(a) => a.values.len() * size_of::<Datum>(),
-        Datum::Record(r) => r.len() * size_of::<Datum>(),
-        other => other.payload_bytes(),
-    };
-    size_of::<Row>() + row.iter().map(|d| size_of::<Datum>() + long(d)).sum::<usize>()
+    datum::value::row_bytes(row)
 }
 
 pub(crate) fn types(rel: &Rel) -> Vec<SqlType> {

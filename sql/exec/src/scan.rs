@@ -1,6 +1,6 @@
 //! The gateway's half of a chain (`planner::program::Chain`): it makes the program, sends it, and completes the answers.
 
-use crate::batches::{BatchExec, Batches};
+use crate::batches::{BatchExec, at_most};
 use crate::meter::Meter;
 use crate::order::{row_count, sorted};
 use crate::program::{Body, Output, Prepared, Run};
@@ -11,7 +11,7 @@ use datafusion_common::DataFusionError;
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
 use planner::plan::{Rel, RelKind, Scan};
-use planner::program::{Chain, Demand, Order, Piece, Program, Top, with_values};
+use planner::program::{Chain, Demand, Entry, Order, Piece, Program, Top, with_values};
 use planner::rules::node_scalars_mut;
 use planner::{Scalar, wire};
 use std::sync::Arc;
@@ -27,7 +27,7 @@ pub(crate) fn lower(rel: &Rel, chain: &Chain<'_>, scope: &Scope) -> Result<Node,
 
     match chain.top {
         Top::Scan => Ok(batches(reader, rel)),
-        Top::First { keys, .. } => Ok(sorted(batches(reader, rel), &types(rel), keys, count, scope)),
+        Top::First { keys, .. } => sorted(batches(reader, rel), &types(rel), keys, count, scope),
         Top::Aggregate(a) => aggregate::lower_final(rel, a, scope, move || {
             let states = reader.outputs().try_filter_map(|output| {
                 std::future::ready(match output.body {
@@ -104,23 +104,31 @@ impl Reader {
         let pieces = ctx.source.read(&self.scan, env, Order { code, demand: self.demand });
 
         let prepared = Arc::new(Prepared::new(program)?);
-        let outputs = pieces.flat_map(move |piece| {
-            stream::iter(match piece {
-                Ok(Piece::Output(bytes)) => vec![Output::decode(&bytes)],
-                Ok(Piece::Entries(entries)) => {
-                    let mut run = Run::new(prepared.clone());
-                    let failure = run.feed(&entries).err();
-                    let is_of_use = failure.is_none() || prepared.yields_rows();
-                    is_of_use.then(|| run.finish()).into_iter().chain(failure.map(Err)).collect()
-                }
-                Err(error) => vec![Err(ExecError::Source(error.into()))],
-            })
+        let outputs = pieces.flat_map(move |piece| match piece {
+            Ok(Piece::Output(bytes)) => stream::iter([Output::decode(&bytes)]).boxed(),
+            Ok(Piece::Entries(entries)) => run_here(prepared.clone(), entries),
+            Err(error) => stream::iter([Err(ExecError::Source(error.into()))]).boxed(),
         });
         Ok(match &self.meter {
             Some(meter) => meter.count(outputs.boxed(), |output| output.passed as usize),
             None => outputs.boxed(),
         })
     }
+}
+
+/// The outputs for entries that no cell has taken through the program: several, if they are large.
+fn run_here(prepared: Arc<Prepared>, entries: Vec<Entry>) -> BoxStream<'static, Result<Output, ExecError>> {
+    let mut done = 0;
+    let runs = std::iter::from_fn(move || {
+        let rest = entries.get(done..).filter(|rest| !rest.is_empty())?;
+        let mut run = Run::new(prepared.clone());
+        let fed = run.feed_until_full(rest);
+        done += *fed.as_ref().unwrap_or(&rest.len());
+
+        let is_of_use = fed.is_ok() || prepared.yields_rows();
+        Some(is_of_use.then(|| run.finish()).into_iter().chain(fed.err().map(Err)))
+    });
+    stream::iter(runs.flatten()).boxed()
 }
 
 fn batches(reader: Arc<Reader>, rel: &Rel) -> Node {
@@ -136,18 +144,6 @@ fn batches(reader: Arc<Reader>, rel: &Rel) -> Node {
         });
         Ok(at_most(of_output.try_flatten().map_err(DataFusionError::from).boxed(), limit))
     })
-}
-
-/// Asks for nothing after the last row.
-fn at_most(batches: Batches, limit: u64) -> Batches {
-    let limited = stream::try_unfold((batches, limit), |(mut batches, left)| async move {
-        let next = if left == 0 { None } else { batches.try_next().await? };
-        Ok(next.map(|batch| {
-            let rows = left.min(batch.num_rows() as u64);
-            (batch.slice(0, rows as usize), (batches, left - rows))
-        }))
-    });
-    limited.boxed()
 }
 
 /// The scan with values in place of outer rows.

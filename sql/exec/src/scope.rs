@@ -109,6 +109,10 @@ impl Scope {
     pub fn eval(&self, scalar: &Scalar, row: &[Datum]) -> Result<Datum, ExecError> {
         Ok(self.with_env(|env| eval_in(scalar, row, env))?)
     }
+    /// A batch ends with the row that brings it to so many bytes.
+    pub fn batch_bytes(&self) -> usize {
+        crate::widths::batch_bytes(self.run.ctx.memory_limit_bytes)
+    }
     pub fn charge(&self, name: &str) -> Charge {
         Charge {
             reservation: MemoryConsumer::new(name).register(&self.run.task.runtime_env().memory_pool),

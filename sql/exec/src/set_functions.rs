@@ -1,7 +1,7 @@
 //! Set-returning functions in FROM and in a select list. Their rows are made a batch at a time, as they are read.
 
 use crate::ExecError;
-use crate::rows::{BATCH_ROWS, Row, RowStream, each};
+use crate::rows::{Filling, Row, RowStream, each};
 use crate::scope::Scope;
 use datum::{Datum, Record};
 use futures::{StreamExt, TryStreamExt, stream};
@@ -22,6 +22,7 @@ impl Opened {
         match call.function {
             SetFunction::Table(f) => {
                 if !(f.strict && args.iter().any(Datum::is_null)) {
+                    datum::value::reserve_call(&args, &|| datum::TypeId::RECORD)?;
                     open.rows = Some((f.open)(&scope.run.ctx.eval, &args)?);
                 }
             }
@@ -55,11 +56,11 @@ impl Opened {
 }
 
 /// Rows of several calls side by side; shorter ones end in NULLs.
-pub(crate) fn set_rows(mut open: Vec<Opened>, ordinality: bool) -> RowStream {
+pub(crate) fn set_rows(mut open: Vec<Opened>, ordinality: bool, batch_bytes: usize) -> RowStream {
     let mut number = 0;
     let mut batch = move || -> Result<Vec<Row>, ExecError> {
-        let mut out = Vec::new();
-        while out.len() < BATCH_ROWS {
+        let mut out = Filling::new(batch_bytes);
+        while !out.is_full() {
             let (mut row, mut any) = (Vec::new(), false);
             for o in &mut open {
                 let next = o.next()?;
@@ -75,7 +76,7 @@ pub(crate) fn set_rows(mut open: Vec<Opened>, ordinality: bool) -> RowStream {
             }
             out.push(row);
         }
-        Ok(out)
+        Ok(out.rows)
     };
     let batches = std::iter::from_fn(move || match batch() {
         Ok(b) => (!b.is_empty()).then_some(Ok(b)),
@@ -112,8 +113,9 @@ struct Expansion {
 
 impl Expansion {
     fn next_batch(&mut self) -> Result<Option<Vec<Row>>, ExecError> {
-        let mut out = Vec::new();
-        while out.len() < BATCH_ROWS {
+        let mut out = Filling::new(self.scope.batch_bytes());
+        while !out.is_full() {
+            datum::budget::poll()?;
             if let Some(row) = self.next_row()? {
                 out.push(row);
                 continue;
@@ -128,7 +130,7 @@ impl Expansion {
             }
             self.row = row;
         }
-        Ok((!out.is_empty()).then_some(out))
+        Ok(out.finish())
     }
 
     fn next_row(&mut self) -> Result<Option<Row>, ExecError> {

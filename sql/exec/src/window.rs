@@ -5,12 +5,12 @@
 //! row.
 
 use crate::ExecError;
-use crate::key::compare;
+use crate::key::{compare, sort_by};
 use crate::rows::{Node, Row, chunks, later, only};
 use crate::scope::Scope;
 use datum::function::Accumulator;
 use datum::window::WindowKind;
-use datum::{Datum, DatumError, TypeId};
+use datum::{Datum, DatumError, TypeId, budget};
 use planner::Scalar;
 use planner::plan::*;
 use std::cmp::Ordering;
@@ -42,14 +42,15 @@ fn compute(w: &WindowRel, scope: &Scope, rows: &[Row]) -> Result<Vec<Row>, ExecE
     let by_order: Order = w.order.iter().map(|k| (k.expr.ty().id, k.descending, k.nulls_first)).collect();
     let mut sorted = Vec::with_capacity(rows.len());
     for row in rows {
+        budget::poll()?;
         let partition = w.partition.iter().map(|p| scope.eval(p, row)).collect::<Result<Row, _>>()?;
         let order = w.order.iter().map(|k| scope.eval(&k.expr, row)).collect::<Result<Row, _>>()?;
         sorted.push(Sorted { row, partition, order });
     }
-    sorted.sort_by(|a, b| {
+    sort_by(&mut sorted, |a, b| {
         compare(&by_partition, &a.partition, &b.partition)
             .then_with(|| compare(&by_order, &a.order, &b.order))
-    });
+    })?;
     let mut out = Vec::with_capacity(rows.len());
     let mut at = 0;
     while at < sorted.len() {
@@ -59,6 +60,7 @@ fn compute(w: &WindowRel, scope: &Scope, rows: &[Row]) -> Result<Vec<Row>, ExecE
         let partition = Partition::new(scope, &sorted[at..end], &by_order);
         let columns = w.calls.iter().map(|c| partition.call(c)).collect::<Result<Vec<_>, _>>()?;
         for (i, s) in sorted[at..end].iter().enumerate() {
+            budget::poll()?;
             let mut row = s.row.clone();
             row.extend(columns.iter().map(|c| c[i].clone()));
             out.push(row);
@@ -228,6 +230,7 @@ impl<'a> Partition<'a> {
         state: &mut dyn Accumulator,
         row: usize,
     ) -> Result<(), ExecError> {
+        budget::poll()?;
         if let Some(filter) = &call.filter
             && !matches!(self.eval(filter, row)?, Datum::Bool(true))
         {
@@ -244,6 +247,8 @@ impl<'a> Partition<'a> {
     fn frame(&self, call: &WindowCall, row: usize) -> Result<Range<usize>, ExecError> {
         let start = self.bound(call, &call.frame.start, row, true)?;
         let end = self.bound(call, &call.frame.end, row, false)?;
+        // Most callers go through the whole frame.
+        budget::spend(end.saturating_sub(start) + 1)?;
         Ok(start..end.max(start))
     }
 

@@ -123,6 +123,7 @@ impl GroupTable {
 
         let mut leftovers = Vec::new();
         for (set, groups) in sets.iter().enumerate() {
+            datum::budget::spend(groups.len())?;
             for (call, input) in self.calls.iter_mut().zip(&inputs.calls) {
                 call.take(groups, input, self.feed, ctx)?;
             }

@@ -78,6 +78,7 @@ impl Keys {
         let mut groups = vec![vec![ABSENT; inputs.len]; self.sets.len()];
         let mut key = Vec::new();
         for row in 0..inputs.len {
+            datum::budget::spend(self.sets.len())?;
             for (set, groups) in groups.iter_mut().enumerate().filter(|(set, _)| inputs.counts_for(row, *set))
             {
                 key.clear();

@@ -65,7 +65,11 @@ fn to_batch(
     let Output { len, columns } = output?;
     let columns = columns.iter().zip(types).map(|(vector, ty)| vector.to_array(ty.id));
     let options = RecordBatchOptions::new().with_row_count(Some(len));
-    Ok(RecordBatch::try_new_with_options(schema.clone(), columns.collect::<Result<_, _>>()?, &options)?)
+    crate::widths::admit(RecordBatch::try_new_with_options(
+        schema.clone(),
+        columns.collect::<Result<_, _>>()?,
+        &options,
+    )?)
 }
 
 impl fmt::Debug for GroupExec {

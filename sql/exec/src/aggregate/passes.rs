@@ -118,10 +118,13 @@ impl Pass {
         loop {
             // The operators below may never wait: let a cancellation through.
             tokio::task::consume_budget().await;
+            datum::budget::poll()?;
 
             let may_emit = self.input.is_none() || self.definition.emission == Emission::AtOnce;
-            let groups = self.emitted..self.table.keys.len().min(self.emitted + BATCH_ROWS);
-            if may_emit && !groups.is_empty() {
+            if may_emit && self.emitted < self.table.keys.len() {
+                let group_bytes = self.table.size_bytes().div_ceil(self.table.keys.len()).max(1);
+                let count = (self.scope.batch_bytes() / group_bytes).clamp(1, BATCH_ROWS);
+                let groups = self.emitted..self.table.keys.len().min(self.emitted + count);
                 self.emitted = groups.end;
                 let columns = self.table.output(groups.clone(), &self.scope.run.ctx.eval)?;
                 return Ok(Some(Output { len: groups.len(), columns }));

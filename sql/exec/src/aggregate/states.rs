@@ -1,7 +1,7 @@
 //! The states of one call for all groups, and those that run datum's accumulators.
 
 use crate::ExecError;
-use crate::key::compare;
+use crate::key::{compare, sort_by};
 use crate::rows::{Row, row_size};
 use crate::vector::Vector;
 use datum::function::Accumulator;
@@ -59,6 +59,7 @@ impl Accumulators {
     ) -> Result<(), ExecError> {
         let mut values = Vec::with_capacity(vectors.len());
         for (row, group) in groups.iter().enumerate() {
+            datum::budget::poll()?;
             values.clear();
             values.extend(vectors.iter().map(|vector| vector.datum(row).into_owned()));
 
@@ -157,9 +158,12 @@ impl States for Sorted {
     fn results(&mut self, groups: Range<usize>, ctx: &EvalContext) -> Result<Vector<'static>, ExecError> {
         let mut results = Vec::with_capacity(groups.len());
         for mut rows in self.rows[groups].iter_mut().map(std::mem::take) {
-            rows.sort_by(|a, b| compare(&self.order, a, b));
+            sort_by(&mut rows, |a, b| compare(&self.order, a, b))?;
             let mut accumulator = self.function.accumulator();
-            rows.into_iter().try_for_each(|row| accumulator.add(ctx, &row[self.order.len()..]))?;
+            for row in rows {
+                datum::budget::poll()?;
+                accumulator.add(ctx, &row[self.order.len()..])?;
+            }
             results.push(accumulator.result(ctx)?);
         }
         Ok(Vector::from_datums(results))

@@ -10,13 +10,15 @@
 use super::condition::{Condition, Expr, evaluate};
 use super::join_type;
 use crate::ExecError;
-use crate::batches::{BatchExec, Batches, renamed};
+use crate::batches::{BatchExec, Batches, later, renamed};
 use crate::resources;
 use crate::rows::Node;
 use crate::scope::Scope;
 use crate::spill::{Partitioner, Spilled};
-use arrow::datatypes::SchemaRef;
+use crate::widths::{self, Sample, Widths};
+use arrow::datatypes::{DataType, SchemaRef};
 use arrow::record_batch::RecordBatch;
+use datafusion_common::hash_utils::{RandomState, create_hashes};
 use datafusion_common::utils::memory::{RecordBatchMemoryCounter, estimate_memory_size};
 use datafusion_common::{DataFusionError, JoinType, NullEquality, Result as DfResult};
 use datafusion_execution::TaskContext;
@@ -31,6 +33,8 @@ use std::sync::Arc;
 const DEPTH_MAX: u32 = 3;
 /// A join that has spilled may hold this much whatever the other operators hold, so that it always gets on.
 const HELD_BYTES_MIN: usize = 256 << 10;
+/// Counters into which keys are hashed, to learn how many rows one key can have.
+const KEY_COUNTERS_MAX: usize = 1 << 16;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Side {
@@ -99,10 +103,6 @@ pub(super) fn lower(
     })
 }
 
-fn later(batches: impl Future<Output = DfResult<Batches>> + Send + 'static) -> Batches {
-    stream::once(batches).try_flatten().boxed()
-}
-
 fn replay(batches: Vec<RecordBatch>) -> Batches {
     stream::iter(batches).map(Ok).boxed()
 }
@@ -111,7 +111,7 @@ impl HashJoin {
     async fn of_inputs(self: Arc<Self>, build: Side, inputs: [Batches; 2]) -> DfResult<Batches> {
         let [built, probe] = build.first(inputs);
         let Held { batches, rest } = self.hold(built, |bytes| self.admits_input(bytes)).await?;
-        let Some(rest) = rest else { return self.in_memory(&self.shape, build, batches, probe) };
+        let Some(rest) = rest else { return Ok(self.in_memory(&self.shape, build, batches, probe)) };
 
         let mut partitioner = self.partitioner(build, 0);
         self.split(build, replay(batches), &mut partitioner).await?;
@@ -140,7 +140,7 @@ impl HashJoin {
         let [built, probe] = build.first(files.clone());
         let held = self.hold(built.read()?.boxed(), |bytes| Ok(self.admits_file(bytes))).await?;
         if held.rest.is_none() {
-            return self.in_memory(&self.shape, build, held.batches, probe.read()?.boxed());
+            return Ok(self.in_memory(&self.shape, build, held.batches, probe.read()?.boxed()));
         }
         drop(held);
 
@@ -165,7 +165,7 @@ impl HashJoin {
         let schema = self.schemas[1].clone();
         let alone = Shape { kind: JoinType::RightAnti, output: (0..schema.fields().len()).collect(), schema };
         let alone = self.clone().by_pieces(alone, Side::Right, files)?;
-        let padded = self.in_memory(&self.shape, Side::Left, Vec::new(), alone)?;
+        let padded = self.in_memory(&self.shape, Side::Left, Vec::new(), alone);
         Ok(with_left.chain(padded).boxed())
     }
 
@@ -176,7 +176,7 @@ impl HashJoin {
             async move {
                 let Some(rest) = rest else { return Ok::<_, DataFusionError>(None) };
                 let held = join.hold(rest, |bytes| Ok(join.admits_file(bytes))).await?;
-                Ok(Some((join.in_memory(&shape, build, held.batches, probe.read()?.boxed())?, held.rest)))
+                Ok(Some((join.in_memory(&shape, build, held.batches, probe.read()?.boxed()), held.rest)))
             }
         });
         Ok(pieces.try_flatten().boxed())
@@ -188,6 +188,54 @@ impl HashJoin {
         build: Side,
         built: Vec<RecordBatch>,
         probe: Batches,
+    ) -> Batches {
+        let (join, shape) = (self.clone(), shape.clone());
+        later(async move {
+            let held = built.iter().fold(Widths::default(), Widths::with);
+            let keeps_probe = match shape.kind {
+                JoinType::Left | JoinType::LeftAnti => build == Side::Right,
+                kind => kind == JoinType::Full,
+            };
+            let needs_probe = held.rows > 0 || keeps_probe;
+            let probe = Sample::read(probe, move |read| needs_probe && read.rows == 0).await?;
+
+            let rows = Widths::rows_within(&[held, probe.widths], join.scope.batch_bytes());
+            let probe = widths::guarded(probe.batches, rows, join.partners_max(build, &built, held.rows)?);
+            // DataFusion copies the held rows into one batch.
+            widths::reserve(held.bytes)?;
+            join.run(&shape, build, built, probe, rows)
+        })
+    }
+
+    /// No row of the probe side has more matches. It is 1 if those rows have no strings, whose copies need no guard.
+    fn partners_max(&self, build: Side, built: &[RecordBatch], rows: usize) -> DfResult<usize> {
+        let probe_schema = build.first(self.schemas.each_ref())[1];
+        if !probe_schema
+            .fields()
+            .iter()
+            .any(|field| matches!(field.data_type(), DataType::Utf8 | DataType::Binary))
+        {
+            return Ok(1);
+        }
+
+        let mut counters = vec![0u32; rows.next_power_of_two().min(KEY_COUNTERS_MAX)];
+        let mask = counters.len() - 1;
+        for batch in built {
+            let mut hashes = vec![0; batch.num_rows()];
+            create_hashes(&evaluate(self.keys(build), batch)?, &RandomState::with_seed(0), &mut hashes)?;
+            hashes.into_iter().for_each(|hash| counters[hash as usize & mask] += 1);
+        }
+        Ok(counters.into_iter().max().unwrap_or(0).max(1) as usize)
+    }
+
+    /// Joins rows in memory with a stream, in batches of `rows`.
+    fn run(
+        self: &Arc<Self>,
+        shape: &Shape,
+        build: Side,
+        built: Vec<RecordBatch>,
+        probe: Batches,
+        rows: usize,
     ) -> DfResult<Batches> {
         let [built_schema, probe_schema] = build.first(self.schemas.clone());
         let (built, probe) =
@@ -207,8 +255,8 @@ impl HashJoin {
 
         let (mode, nulls) = (PartitionMode::CollectLeft, NullEquality::NullEqualsNothing);
         let join = HashJoinExec::try_new(built, probe, on, filter, &kind, Some(output), mode, nulls, false)?;
-        let joined =
-            renamed(join.execute(0, resources::uncharged(&self.task))?.boxed(), shape.schema.clone());
+        let task = resources::with_batch_rows(&resources::uncharged(&self.task), rows);
+        let joined = renamed(join.execute(0, task)?.boxed(), shape.schema.clone());
 
         // The charge lasts until the last row is out, and no longer than that.
         let charged = stream::unfold((joined, self.clone()), |(mut joined, join)| async move {

@@ -326,6 +326,7 @@ impl Joiner {
         out: &mut Vec<Row>,
     ) -> Result<(), ExecError> {
         let left_len = self.join.left.columns.len();
+        datum::budget::spend(found.len() * self.join.output.len())?;
         for right in found {
             if let Some(residual) = residual {
                 pending.left.extend_from_slice(right);

@@ -10,6 +10,7 @@
 
 mod condition;
 mod pairs;
+mod nested;
 mod hash;
 mod merge;
 mod interval;
@@ -17,14 +18,11 @@ mod lookup;
 mod not_in;
 
 use crate::ExecError;
-use crate::batches::{BatchExec, renamed};
 use crate::rows::{Node, types};
 use crate::scope::Scope;
 use condition::Condition;
 use datafusion_common::JoinType;
-use datafusion_physical_plan::joins::NestedLoopJoinExec;
 use planner::plan::{Join, JoinKind, JoinStrategy, Rel};
-use std::sync::Arc;
 
 pub(crate) fn lower(rel: &Rel, join: &Join, scope: &Scope) -> Result<Node, ExecError> {
     if join.strategy == JoinStrategy::Lookup {
@@ -43,13 +41,7 @@ pub(crate) fn lower(rel: &Rel, join: &Join, scope: &Scope) -> Result<Node, ExecE
         return Ok(interval::lower(join, inputs, condition, bounds, schema));
     }
     if condition.left_keys.is_empty() {
-        let [left, right] = inputs;
-        let (kind, output) = (join_type(join.kind), Some(join.output.clone()));
-        let nested = NestedLoopJoinExec::try_new(left, right, condition.filter, &kind, output);
-        let nested: Node = Arc::new(nested.map_err(scope.fail())?);
-        return Ok(BatchExec::plan("NestedLoopJoin", schema.clone(), [nested], move |[pairs], _| {
-            Ok(renamed(pairs, schema.clone()))
-        }));
+        return Ok(nested::lower(join, inputs, condition, schema, scope));
     }
 
     // The inputs of a merge are sorted by all keys, which is no order by some of them.

@@ -31,6 +31,7 @@ pub(super) fn lower(rel: &Rel, j: &Join, scope: &Scope) -> Result<Node, ExecErro
                 let mut set = std::collections::HashSet::new();
                 let mut null = false;
                 for row in held.rows.iter() {
+                    datum::budget::poll()?;
                     let v = s.eval(&key.right, row)?;
                     null |= v.is_null();
                     set.insert(crate::key::value_key(&v, *target));
@@ -49,6 +50,7 @@ pub(super) fn lower(rel: &Rel, j: &Join, scope: &Scope) -> Result<Node, ExecErro
                     } else {
                         let mut all_false = true;
                         for other in held.rows.iter() {
+                            datum::budget::poll()?;
                             let both: Row = row.iter().chain(other).cloned().collect();
                             if s.eval(&test, &both)?.as_bool() != Some(false) {
                                 all_false = false;

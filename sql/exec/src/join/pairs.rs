@@ -2,6 +2,7 @@
 
 use super::condition::Condition;
 use crate::batches::batch_of;
+use crate::widths::{reserve, widest};
 use arrow::array::{Array, UInt32Array, new_null_array};
 use arrow::compute::take;
 use arrow::datatypes::SchemaRef;
@@ -12,8 +13,9 @@ use datafusion_physical_plan::joins::utils::JoinFilter;
 use planner::plan::{Join, JoinKind};
 use std::ops::Range;
 
-/// Pairs that are tested together.
+/// Pairs that are tested together, and their bytes if all are of the widest rows.
 const PAIRS_MAX: usize = 4_096;
+const PAIRS_BYTES_MAX: usize = 16 << 20;
 /// Where one match decides, a row's first test is of so many pairs, and each later one of as many as all before.
 const DECIDING_PAIRS_FIRST: usize = 32;
 
@@ -31,11 +33,12 @@ pub(super) struct Pairs {
 pub(super) struct Right {
     pub batch: RecordBatch,
     is_matched: Vec<bool>,
+    widest: usize,
 }
 
 impl Right {
     pub fn new(batch: RecordBatch) -> Right {
-        Right { is_matched: vec![false; batch.num_rows()], batch }
+        Right { is_matched: vec![false; batch.num_rows()], widest: widest(&batch), batch }
     }
 }
 
@@ -81,7 +84,10 @@ impl Pairs {
         candidates: &mut dyn Candidates,
     ) -> DfResult<RecordBatch> {
         let first = progress.rows.start;
-        let (lefts, rights) = self.gather(progress, candidates);
+        let pair_bytes = (widest(left) + right.widest).max(1);
+        let (lefts, rights) =
+            self.gather(progress, candidates, (PAIRS_BYTES_MAX / pair_bytes).clamp(1, PAIRS_MAX));
+        reserve(rights.len() * pair_bytes)?;
         let mut matches = self.passing(left, &right.batch, lefts, rights)?.into_iter().peekable();
 
         let (mut lefts, mut rights) = (Vec::new(), Vec::new());
@@ -111,10 +117,15 @@ impl Pairs {
     }
 
     /// The next pairs to test. Afterwards `progress` begins at the row that has further candidates, or at the next one.
-    fn gather(&self, progress: &mut Progress, candidates: &mut dyn Candidates) -> (Vec<u32>, Vec<u32>) {
+    fn gather(
+        &self,
+        progress: &mut Progress,
+        candidates: &mut dyn Candidates,
+        pairs_max: usize,
+    ) -> (Vec<u32>, Vec<u32>) {
         let (mut lefts, mut rights) = (Vec::new(), Vec::new());
-        while !progress.rows.is_empty() && rights.len() < PAIRS_MAX {
-            let (row, room) = (progress.rows.start, PAIRS_MAX - rights.len());
+        while !progress.rows.is_empty() && rights.len() < pairs_max {
+            let (row, room) = (progress.rows.start, pairs_max - rights.len());
             progress.from = match (self.is_decided_by_one(), &self.filter) {
                 (false, _) => candidates.fill(row, progress.from, room, &mut rights),
                 (true, Some(_)) => {

@@ -23,7 +23,7 @@ pub(super) struct First {
 
 impl First {
     pub fn new(keys: &[SortKey], count: u64, types: &[SqlType]) -> First {
-        let keys = keys.iter().map(|key| (key.clone(), Expr::new(&key.expr, types))).collect();
+        let keys = keys.iter().map(|key| (key.clone(), Expr::bounded(&key.expr, types))).collect();
         First { keys, types: types.to_vec(), count, kept: BTreeMap::new(), seen: 0, size_bytes: 0 }
     }
 
@@ -33,7 +33,12 @@ impl First {
 
     pub fn add(&mut self, batch: &RecordBatch, env: &Env<'_>) -> Result<(), ExecError> {
         let columns = self.keys.iter().map(|(_, expr)| expr.evaluate(batch, env));
-        let columns: Vec<ArrayRef> = columns.collect::<Result<_, _>>()?;
+        let columns: Vec<ArrayRef> = match columns.collect::<Result<_, _>>() {
+            Err(ExecError::MemoryExceeded { .. }) if batch.num_rows() > 1 => {
+                return (0..batch.num_rows()).try_for_each(|row| self.add(&batch.slice(row, 1), env));
+            }
+            columns => columns?,
+        };
 
         let mut bytes = Vec::new();
         for at in 0..batch.num_rows() {

@@ -3,16 +3,17 @@
 use super::block::{Block, Decoder};
 use super::first::First;
 use super::output::{Body, Output};
+use crate::ExecError;
 use crate::aggregate::Groups;
 use crate::key_filters::for_each_hash;
+use crate::project::Projection;
 use crate::scalar::over_used;
 use crate::vector::Expr;
-use crate::{ExecError, column};
 use arrow::compute::concat_batches;
 use arrow::record_batch::RecordBatch;
 use datum::SqlType;
+use planner::Env;
 use planner::program::{End, Entry, Program};
-use planner::{Env, Scalar};
 use std::sync::Arc;
 
 /// Entries of one block. Its columns stay in the processor's cache.
@@ -22,6 +23,8 @@ const BATCH_ROWS_MIN: usize = 4_096;
 /// A run has enough once it holds so many bytes of rows, or of groups. One more page of entries may come on top.
 const ROWS_BYTES_MAX: usize = 2 << 20;
 const GROUPS_BYTES_MAX: usize = 8 << 20;
+/// A run takes no further entry once it holds so much. Projections may make a page of entries very large.
+const HELD_BYTES_MAX: usize = 24 << 20;
 
 /// A program that is ready to run.
 pub struct Prepared {
@@ -29,8 +32,7 @@ pub struct Prepared {
     decoder: Decoder,
     /// Over these of the fetched columns.
     filter: Option<(Expr, Vec<usize>)>,
-    /// Each with the types that it yields.
-    projections: Vec<(Vec<Expr>, Vec<SqlType>)>,
+    projections: Vec<Projection>,
     /// Of the rows that reach the end.
     types: Vec<SqlType>,
 }
@@ -49,9 +51,9 @@ impl Prepared {
         let mut types = types_of(&program.output);
         let mut projections = Vec::new();
         for scalars in &program.projections {
-            let exprs = scalars.iter().map(|scalar| Expr::new(scalar, &types)).collect();
-            types = scalars.iter().map(Scalar::ty).collect();
-            projections.push((exprs, types.clone()));
+            let projection = Projection::new(scalars, &types);
+            types = projection.types.clone();
+            projections.push(projection);
         }
         Ok(Prepared { program, decoder, filter, projections, types })
     }
@@ -91,14 +93,24 @@ impl Prepared {
         }
     }
 
-    fn project(&self, mut batch: RecordBatch) -> Result<RecordBatch, ExecError> {
-        for (exprs, types) in &self.projections {
-            let columns =
-                exprs.iter().map(|expr| expr.evaluate(&batch, &self.env())).collect::<Result<_, _>>()?;
-            batch = column::batch(types, columns, batch.num_rows())?;
+    /// `None`: these rows must be taken singly, because their values are large or one of them fails.
+    fn project(&self, mut batch: RecordBatch) -> Result<Option<RecordBatch>, ExecError> {
+        for projection in &self.projections {
+            batch = match projection.of_all(&batch, &self.env()) {
+                Some(projected) => projected,
+                None if batch.num_rows() == 1 => projection.of_first(&batch, usize::MAX, &self.env())?,
+                None => return Ok(None),
+            };
         }
-        Ok(batch)
+        Ok(Some(batch))
     }
+}
+
+/// What has become of some entries.
+enum Taken {
+    All,
+    /// They must be taken singly.
+    Nothing,
 }
 
 /// One output in the making.
@@ -129,18 +141,39 @@ impl Run {
     /// Takes all of the entries.
     ///
     /// # Errors
-    /// For the client. A run that yields rows then holds those before the one that failed.
+    /// As `feed_until_full`; `MemoryExceeded` if they make too much.
     pub fn feed(&mut self, entries: &[Entry]) -> Result<(), ExecError> {
-        for block in entries.chunks(BLOCK_ROWS) {
-            match self.take(block) {
+        match self.feed_until_full(entries)? == entries.len() {
+            true => Ok(()),
+            false => Err(ExecError::MemoryExceeded { limit_bytes: HELD_BYTES_MAX }),
+        }
+    }
+
+    /// Takes the first entries, and says how many. A new run takes one at least.
+    ///
+    /// # Errors
+    /// For the client. A run that yields rows then holds those before the one that failed.
+    pub(crate) fn feed_until_full(&mut self, entries: &[Entry]) -> Result<usize, ExecError> {
+        let (mut done, mut singly_until) = (0, 0);
+        while done < entries.len() && self.size_bytes() < HELD_BYTES_MAX {
+            let end = if done < singly_until { done + 1 } else { entries.len().min(done + BLOCK_ROWS) };
+            match self.take(&entries[done..end]) {
+                Ok(Taken::All) => done = end,
+                Ok(Taken::Nothing) => singly_until = end,
                 // A limit may end the query before the row that fails.
-                Err(_) if self.prepared.yields_rows() => {
-                    block.chunks(1).try_for_each(|row| self.take(row))?
-                }
-                taken => taken?,
+                Err(_) if self.prepared.yields_rows() && end > done + 1 => singly_until = end,
+                Err(error) => return Err(error),
             }
         }
-        Ok(())
+        Ok(done)
+    }
+
+    fn size_bytes(&self) -> usize {
+        match &self.sink {
+            Sink::Rows { size_bytes, .. } => *size_bytes,
+            Sink::First(first) => first.size_bytes(),
+            Sink::Groups(groups) => groups.size_bytes(),
+        }
     }
 
     /// Whether it is time to answer.
@@ -170,29 +203,33 @@ impl Run {
         usize::try_from(limit - self.passed).unwrap_or(usize::MAX)
     }
 
-    fn take(&mut self, entries: &[Entry]) -> Result<(), ExecError> {
+    fn take(&mut self, entries: &[Entry]) -> Result<Taken, ExecError> {
         if self.room() == 0 {
-            return Ok(());
+            return Ok(Taken::All);
         }
+        datum::budget::reserve(entries.iter().map(|entry| entry.key.len() + entry.value.len()).sum())?;
+
         let prepared = &self.prepared;
         let block = prepared.decoder.block(entries)?;
         let mut rows = prepared.select(&block, (0..entries.len() as u32).collect())?;
         rows.truncate(self.room());
         if rows.is_empty() {
-            return Ok(());
+            return Ok(Taken::All);
         }
 
-        let batch = prepared.project(block.batch(&prepared.program.output, &rows)?)?;
+        let Some(batch) = prepared.project(block.batch(&prepared.program.output, &rows)?)? else {
+            return Ok(Taken::Nothing);
+        };
         self.passed += rows.len() as u64;
         match &mut self.sink {
             Sink::Rows { batches, size_bytes, .. } => {
                 *size_bytes += batch.get_array_memory_size();
                 batches.push(batch);
-                Ok(())
             }
-            Sink::First(first) => first.add(&batch, &prepared.env()),
-            Sink::Groups(groups) => groups.add(&batch, &prepared.env()),
+            Sink::First(first) => first.add(&batch, &prepared.env())?,
+            Sink::Groups(groups) => groups.add(&batch, &prepared.env())?,
         }
+        Ok(Taken::All)
     }
 }
 

@@ -76,6 +76,19 @@ impl Expr {
         self.vector(batch, &all_rows(batch.num_rows()), env)?.to_array(self.ty)
     }
 
+    /// As `evaluate`, if that takes no more than `room` bytes, which it lowers. `None` also if a row fails or a call is volatile.
+    pub fn evaluate_within(&self, batch: &RecordBatch, env: &Env<'_>, room: &mut usize) -> Option<ArrayRef> {
+        let node = self.by_columns.as_ref()?;
+        if let Node::Column(index, _) = node {
+            return Some(batch.column(*index).clone());
+        }
+
+        let rows = all_rows(batch.num_rows());
+        let vector = node.evaluate(batch.columns(), &rows, env).ok()?.expand(rows.len());
+        *room = room.checked_sub(vector.string_bytes())?;
+        vector.to_array(self.ty).ok()
+    }
+
     /// The rows for which it is true, ascending.
     ///
     /// # Errors

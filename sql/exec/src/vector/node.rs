@@ -162,6 +162,7 @@ impl Call {
         for arg in &self.args {
             args.push(evaluate(arg, rows)?);
         }
+        datum::budget::spend(rows.len())?;
         match self.kernel.as_ref().and_then(|kernel| kernel.apply(&self.scalar, &args, env)) {
             Some(result) => Ok(result),
             None => self.row_by_row(&args, rows.len(), env),

@@ -167,6 +167,15 @@ impl<'a> Vector<'a> {
         if self.len() == len { self } else { self.take(&vec![0; len]) }
     }
 
+    /// What its strings and encoded values would take in a column.
+    pub fn string_bytes(&self) -> usize {
+        match &self.values {
+            Values::Text(texts) => texts.iter().map(|text| text.len()).sum(),
+            Values::Datums(datums) => datum::value::Extent::of(datums).encoded_bytes(),
+            _ => 0,
+        }
+    }
+
     /// A column of its values.
     ///
     /// # Errors
@@ -198,6 +207,7 @@ impl<'a> Vector<'a> {
                 Arc::new(builder.finish())
             }
             (Values::Text(v), Form::Text) => {
+                datum::budget::reserve(self.string_bytes())?;
                 let mut builder = StringBuilder::with_capacity(len, v.iter().map(|text| text.len()).sum());
                 for (row, text) in v.iter().enumerate() {
                     builder.append_option((!self.is_null(row)).then_some(text));
