@@ -1,21 +1,101 @@
-//! The process's allocator: mimalloc.
+//! The process's allocator: mimalloc, with a count of what is taken (`runtime::heap`).
 //!
 //! Memory that went back to the system returns as huge pages, and the kernel clears each without giving up the core. In a virtual
-//! machine that can take milliseconds. Bulk work frees and takes megabytes all the time, so memory goes back only seldom.
+//! machine that can take milliseconds. Bulk work frees and takes megabytes all the time, so memory goes back only seldom,
+//! unless the process comes near its limit.
 
 #![allow(unsafe_code)]
 
-use libmimalloc_sys::{mi_option_set_default, mi_option_t};
+use libmimalloc_sys::{mi_collect, mi_option_set_default, mi_option_t};
 use mimalloc::MiMalloc;
+use runtime::heap;
+use std::alloc::{GlobalAlloc, Layout};
 use std::ffi::c_long;
+use std::io::Read;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 #[global_allocator]
-static ALLOCATOR: MiMalloc = MiMalloc;
+static ALLOCATOR: Counted = Counted;
 
 /// `mi_option_purge_delay` of mimalloc.h, which the bindings do not name.
 const PURGE_DELAY: mi_option_t = 15;
 /// Freed memory goes back at most once in this time. mimalloc's own choice is a second.
 const PURGE_DELAY_MS: c_long = 10_000;
+
+/// The resident memory is looked at whenever one of so many parts of the limit has been taken, or freed in large blocks.
+const LOOK_PARTS: usize = 32;
+const LARGE_BLOCK_BYTES_MIN: usize = 256 << 10;
+
+struct Counted;
+
+// Safety: each call goes on to mimalloc unchanged, and the count neither allocates nor unwinds.
+unsafe impl GlobalAlloc for Counted {
+    unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
+        note(layout.size(), 0);
+        unsafe { MiMalloc.alloc(layout) }
+    }
+
+    unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
+        note(layout.size(), 0);
+        unsafe { MiMalloc.alloc_zeroed(layout) }
+    }
+
+    unsafe fn realloc(&self, block: *mut u8, layout: Layout, bytes: usize) -> *mut u8 {
+        note(bytes, layout.size());
+        unsafe { MiMalloc.realloc(block, layout, bytes) }
+    }
+
+    unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
+        heap::note(0, layout.size());
+        unsafe { MiMalloc.dealloc(block, layout) };
+        if layout.size() >= LARGE_BLOCK_BYTES_MIN {
+            purge_near_limit(layout.size(), 0);
+        }
+    }
+}
+
+#[inline(always)]
+fn note(allocated: usize, freed: usize) {
+    let grown_bytes = heap::note(allocated, freed);
+    if grown_bytes > 0 {
+        datum::budget::hurry();
+        purge_near_limit(grown_bytes, allocated);
+    }
+}
+
+/// Gives freed memory back at once, if with it the process could pass its limit. `coming_bytes` are about to be allocated.
+#[cold]
+fn purge_near_limit(changed_bytes: usize, coming_bytes: usize) {
+    static SINCE_LOOK_BYTES: AtomicUsize = AtomicUsize::new(0);
+    static LOOKING: std::sync::Mutex<()> = std::sync::Mutex::new(());
+    let limit = heap::limit_bytes();
+    if !cfg!(target_os = "linux")
+        || SINCE_LOOK_BYTES.fetch_add(changed_bytes, Relaxed).saturating_add(changed_bytes)
+            < limit / LOOK_PARTS
+    {
+        return;
+    }
+
+    // mimalloc leaves out a purge while another is under way, and its memory would then look wasted. The next change looks again.
+    let Ok(_alone) = LOOKING.try_lock() else { return };
+    SINCE_LOOK_BYTES.store(0, Relaxed);
+    if resident_bytes().is_none_or(|bytes| bytes.saturating_add(coming_bytes) <= limit / 2) {
+        return tables::budget::set_overhead(0);
+    }
+
+    // Safety: it may be called from any thread, and this one is not inside mimalloc.
+    unsafe { mi_collect(true) };
+    let allocated = heap::used_bytes().saturating_sub(coming_bytes);
+    tables::budget::set_overhead(resident_bytes().unwrap_or(0).saturating_sub(allocated));
+}
+
+/// Without mapped files, which the system can take back. It allocates nothing. `None` on systems other than Linux.
+fn resident_bytes() -> Option<usize> {
+    let mut status = [0; 2_048];
+    let len = std::fs::File::open("/proc/self/status").ok()?.read(&mut status).ok()?;
+    let line = status[..len].split(|byte| *byte == b'\n').find_map(|line| line.strip_prefix(b"RssAnon:"))?;
+    Some(std::str::from_utf8(line).ok()?.split_whitespace().next()?.parse::<usize>().ok()? << 10)
+}
 
 /// For the start of the process, before it has other threads. `MIMALLOC_PURGE_DELAY` in the environment overrules it.
 pub fn purge_seldom() {
@@ -26,6 +106,17 @@ pub fn purge_seldom() {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn what_a_thread_takes_and_frees_is_counted() {
+        let start = heap::of_thread();
+        let mut block = std::hint::black_box(vec![0u8; 1_000]);
+        block.reserve_exact(2_000);
+        assert_eq!(heap::of_thread().grown_since(start), 3_000);
+
+        drop(block);
+        assert_eq!(heap::of_thread().grown_since(start), 0);
+    }
 
     /// No other option of mimalloc is 1,000 by default, so this fails if a new release numbers them anew.
     #[test]

@@ -12,6 +12,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 use tables::SqlError;
+use tables::budget::StatementBudget;
 use tokio::sync::mpsc;
 use tokio_util::task::AbortOnDropHandle;
 use txn::{Findings, NoFindings, TaskReader, Transaction, TxnError};
@@ -71,9 +72,10 @@ impl TaskReader for FragmentReader {
             let (id, destination) = (txn.id(), fragment.delivery.destination.clone());
             let context = self.queries.context_of_fragment(&fragment, txn);
             let _cancel_when_dropped = context.cancel.clone().drop_guard();
+            let budget = StatementBudget::until_cancelled(context.memory_limit_bytes, context.cancel.clone());
             let span = runtime::trace::span("fragment");
             let fill = span.as_parent().around(async move { Outbox::fill(&fragment, context).await });
-            let run = AbortOnDropHandle::new(threads.spawn(fill));
+            let run = AbortOnDropHandle::new(threads.spawn(datum::budget::during(budget, Box::pin(fill))));
             let (outbox, mut answer, rows) =
                 run.await.map_err(|_| NoFindings::Failed)?.map_err(no_findings)?;
 

@@ -5,6 +5,7 @@
 
 pub mod beat;
 pub mod cores;
+pub mod heap;
 pub mod watch;
 pub mod trace;
 pub mod entropy;

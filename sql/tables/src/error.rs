@@ -395,6 +395,16 @@ fn json_state(condition: Condition) -> SqlState {
     }
 }
 
+/// An error may quote a value of any size, and is copied several times on its way to the client and the log.
+fn shortened(text: String) -> String {
+    const MESSAGE_BYTES_MAX: usize = 1 << 20;
+    if text.len() <= MESSAGE_BYTES_MAX {
+        text
+    } else {
+        format!("{}...", &text[..text.floor_char_boundary(MESSAGE_BYTES_MAX)])
+    }
+}
+
 impl From<DatumError> for SqlError {
     fn from(e: DatumError) -> SqlError {
         let code = match &e {
@@ -476,8 +486,8 @@ impl From<DatumError> for SqlError {
             DatumError::SequenceEmpty(_) => SqlState::PROGRAM_LIMIT_EXCEEDED,
             DatumError::Internal(_) => SqlState::INTERNAL_ERROR,
         };
-        let mut error = SqlError::new(code, e.to_string());
-        error.0.detail = e.detail();
+        let mut error = SqlError::new(code, shortened(e.to_string()));
+        error.0.detail = e.detail().map(shortened);
         match e {
             DatumError::MacaddrOutOfRange => {
                 error.with_hint("Only an address of the form xx:xx:xx:ff:fe:xx:xx:xx has a macaddr.")

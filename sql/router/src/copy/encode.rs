@@ -2,7 +2,7 @@
 
 use super::BINARY_SIGNATURE;
 use crate::wire::convert::last_value;
-use crate::wire::row::{Scratch, put_binary, put_text};
+use crate::wire::row::{Scratch, put_binary, put_bytes, put_text};
 use bytes::{BufMut, BytesMut};
 use datum::encoding::Encoding;
 use datum::{Datum, DatumError, EvalContext, TypeId};
@@ -56,7 +56,7 @@ impl Encoder {
     ) -> Result<(), DatumError> {
         if self.options.format != CopyFormat::Binary {
             let start = out.len();
-            self.row(out, ctx, row);
+            self.row(out, ctx, row)?;
             return last_value(out, start, encoding, None);
         }
 
@@ -64,15 +64,17 @@ impl Encoder {
         for (value, ty) in row.iter().zip(&self.types) {
             self.field.clear();
             if !value.is_null() {
-                put_binary(&mut self.field, &mut self.scratch, *ty, value);
+                put_binary(&mut self.field, &mut self.scratch, *ty, value)?;
                 last_value(&mut self.field, 0, encoding, Some(*ty))?;
             }
             out.put_i32(if value.is_null() { -1 } else { self.field.len() as i32 });
-            out.put_slice(&self.field);
+            put_bytes(out, &self.field)?;
         }
         Ok(())
     }
-    pub fn row(&mut self, out: &mut BytesMut, ctx: &EvalContext, row: &[Datum]) {
+    /// # Errors
+    /// A value is too large.
+    pub fn row(&mut self, out: &mut BytesMut, ctx: &EvalContext, row: &[Datum]) -> Result<(), DatumError> {
         if self.options.format == CopyFormat::Binary {
             out.put_i16(self.types.len() as i16);
             for (value, ty) in row.iter().zip(&self.types) {
@@ -81,11 +83,11 @@ impl Encoder {
                     continue;
                 }
                 self.field.clear();
-                put_binary(&mut self.field, &mut self.scratch, *ty, value);
+                put_binary(&mut self.field, &mut self.scratch, *ty, value)?;
                 out.put_i32(self.field.len() as i32);
-                out.put_slice(&self.field);
+                put_bytes(out, &self.field)?;
             }
-            return;
+            return Ok(());
         }
         for (at, value) in row.iter().enumerate().take(self.types.len()) {
             if at > 0 {
@@ -96,11 +98,14 @@ impl Encoder {
                 continue;
             }
             self.field.clear();
-            put_text(&mut self.field, &mut self.scratch, ctx, self.types[at], value);
+            put_text(&mut self.field, &mut self.scratch, ctx, self.types[at], value)?;
+            // Escapes may double the field.
+            datum::budget::reserve(2 * self.field.len())?;
             let forced = self.options.force_quote.as_ref().is_none_or(|f| f.contains(&at));
             self.put_field(out, forced, row.len());
         }
         out.put_u8(b'\n');
+        Ok(())
     }
 
     /// `forced`: quotes in csv whether it needs them or not.
@@ -154,7 +159,7 @@ mod tests {
         let mut out = BytesMut::new();
         let mut e = Encoder::new(options, vec![TypeId::TEXT, TypeId::INT4]);
         e.head(&mut out, &["a", "b"]);
-        rows.iter().for_each(|r| e.row(&mut out, &EvalContext::default(), r));
+        rows.iter().for_each(|r| e.row(&mut out, &EvalContext::default(), r).unwrap());
         e.tail(&mut out);
         String::from_utf8_lossy(&out).into_owned()
     }

@@ -61,7 +61,15 @@ impl Session {
                 continue;
             }
             let span = self.trace_message(&message);
-            let result = span.around(self.handle(&mut wire, message, &mut skipping)).await;
+            let budget = self.budget.clone();
+            let result = datum::budget::during(
+                budget,
+                pin!(span.around(self.handle(&mut wire, message, &mut skipping))),
+            )
+            .await;
+            if self.budget.allocated_bytes() > tables::budget::SMALL_BYTES_MAX {
+                self.plans.trim();
+            }
             match result {
                 Ok(Next::Go) => {}
                 Ok(Next::Close) => break,
@@ -226,6 +234,7 @@ impl Session {
 
     async fn handle(&mut self, wire: &mut Wire, message: Frontend, skipping: &mut bool) -> SqlResult<Next> {
         self.time_message(&message)?;
+        self.begin_message();
         match message {
             Frontend::Query(text) => {
                 self.simple_query(wire, &text?).await?;
@@ -258,7 +267,9 @@ impl Session {
             }
             Frontend::Terminate => return Ok(Next::Close),
             // Left over from a COPY that failed.
-            Frontend::CopyData(_) | Frontend::CopyDone | Frontend::CopyFail(_) => {}
+            Frontend::CopyData(_) | Frontend::CopyRefused(_) | Frontend::CopyDone | Frontend::CopyFail(_) => {
+            }
+            Frontend::Refused(error) => return Err(error.into()),
             Frontend::Password(_) => return Err(SqlError::protocol("unexpected password message")),
             Frontend::FunctionCall => {
                 return Err(SqlError::unsupported("function call messages are not supported"));

@@ -189,7 +189,7 @@ impl Session {
                     }
                     match encoding {
                         Some(encoding) => encoder.row_in(encoding, out, ctx, row)?,
-                        None => encoder.row(out, ctx, row),
+                        None => encoder.row(out, ctx, row)?,
                     }
                     Ok(())
                 })?;
@@ -265,6 +265,7 @@ impl Input {
                     return Ok(Some(data));
                 }
                 Frontend::CopyDone => self.ended = true,
+                Frontend::CopyRefused(error) => return Err(error.into()),
                 Frontend::CopyFail(why) => {
                     return Err(SqlError::new(
                         SqlState::QUERY_CANCELED,

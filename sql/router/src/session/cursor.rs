@@ -31,11 +31,7 @@ pub(super) fn no_cursor(name: &str) -> SqlError {
 
 /// Memory of a row, an estimate.
 pub(super) fn row_bytes(row: &[Datum]) -> usize {
-    let heap = |d: &Datum| match d {
-        Datum::Array(a) => row_bytes(&a.values),
-        other => other.payload_bytes(),
-    };
-    row.iter().map(|d| size_of::<Datum>() + heap(d)).sum()
+    datum::value::Extent::of(row).memory_bytes()
 }
 
 impl Session {

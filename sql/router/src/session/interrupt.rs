@@ -5,7 +5,7 @@
 //! during its commit   the commit is forbidden | has happened | cannot be asked    57014 | success | 40003
 //! after its commit    a schema change stops waiting: for other routers | a job    success with a warning | 40003
 //! ```
-//! So after 57014 nothing has happened.
+//! So after 57014 nothing has happened. A statement that computes without waiting learns of it from its budget.
 
 use super::Session;
 use super::run::{timed_out, until};
@@ -23,6 +23,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::Poll;
+use tables::budget::{Standing, StatementBudget};
 use tables::error::cancelled;
 use tables::error::{Retry, SqlError, SqlResult, SqlState};
 use tokio::runtime::{Handle, RuntimeFlavor};
@@ -37,19 +38,45 @@ const OWN_CATALOG_WAIT_MAX: Duration = Duration::from_secs(1);
 #[derive(Default)]
 pub(super) struct CommitShield {
     is_raised: AtomicBool,
+    /// The statement may have committed, or has ended. Its budget refuses nothing any more.
+    is_exempt: AtomicBool,
     cause: Mutex<Option<SqlError>>,
     commit: AtomicWaker,
 }
 
+/// Marks the end of a statement, however it ends.
+struct Ending<'s>(&'s CommitShield);
+
+impl Drop for Ending<'_> {
+    fn drop(&mut self) {
+        self.0.exempt();
+    }
+}
+
 impl CommitShield {
+    fn reset(&self) {
+        self.is_raised.store(false, Ordering::Relaxed);
+        self.is_exempt.store(false, Ordering::Relaxed);
+    }
+
+    pub fn exempt(&self) {
+        self.is_exempt.store(true, Ordering::Relaxed);
+    }
+
     /// From now on the statement is told of an interruption, and not dropped.
     pub fn raise(&self) {
+        self.raise_for_checks();
+        self.exempt();
+    }
+
+    /// As `raise`, for work before a commit that may still fail. The budget holds until `exempt`.
+    pub fn raise_for_checks(&self) {
         self.is_raised.store(true, Ordering::Relaxed);
     }
 
     /// The commit has certainly failed with `error`. An interruption takes its place, so that nothing is tried again.
     pub fn lower(&self, error: SqlError) -> SqlError {
-        self.is_raised.store(false, Ordering::Relaxed);
+        self.reset();
         self.cause.lock().clone().unwrap_or(error)
     }
 
@@ -76,8 +103,9 @@ impl Interrupts {
     /// Runs `work` until it ends or is interrupted, and reports its waits meanwhile.
     pub async fn guard<T>(self, mut work: Pin<&mut impl Future<Output = SqlResult<T>>>) -> SqlResult<T> {
         let Interrupts { handle, shield, deadline, hangup, mut reporter } = self;
-        shield.is_raised.store(false, Ordering::Relaxed);
+        shield.reset();
         handle.signals.begin_statement();
+        let _ending = Ending(&shield);
 
         let cause = tokio::select! {
             biased;
@@ -111,8 +139,7 @@ impl Interrupts {
 }
 
 impl SessionShared {
-    /// For slow functions: `Interrupts::guard` looks only between two batches of rows.
-    pub(super) fn compute_unless_interrupted(&self, work: &mut dyn FnMut()) -> SqlResult<()> {
+    fn check_interrupts(&self) -> SqlResult<()> {
         let is_asked = |demand| self.handle.upgrade().is_some_and(|handle| handle.signals.has(demand));
         if is_asked(Demand::Cancel) || is_asked(Demand::Terminate) {
             return Err(cancelled());
@@ -120,7 +147,23 @@ impl SessionShared {
         if self.deadline.lock().is_some_and(|deadline| deadline <= Instant::now()) {
             return Err(timed_out());
         }
+        Ok(())
+    }
 
+    /// The budget of the session's statements, one after the other.
+    pub(super) fn budget(self: Arc<Self>, shield: Arc<CommitShield>) -> Arc<StatementBudget> {
+        StatementBudget::new(0, move || {
+            if shield.is_exempt.load(Ordering::Relaxed) {
+                return Standing::Exempt;
+            }
+            self.check_interrupts()
+                .map_or_else(|error| Standing::Interrupted(error.0.message), |()| Standing::Runs)
+        })
+    }
+
+    /// For slow functions of libraries, which do not ask the budget.
+    pub(super) fn compute_unless_interrupted(&self, work: &mut dyn FnMut()) -> SqlResult<()> {
+        self.check_interrupts()?;
         match Handle::try_current().map(|runtime| runtime.runtime_flavor()) {
             Ok(RuntimeFlavor::MultiThread) => tokio::task::block_in_place(work),
             _ => work(),
@@ -130,6 +173,18 @@ impl SessionShared {
 }
 
 impl Session {
+    /// Opens the budget for a message, whose text is parsed and planned before any statement runs.
+    pub(super) fn begin_message(&self) {
+        let settings = self.shared.settings.lock();
+        let derived = settings.derived();
+        let started = || self.first_message.unwrap_or_else(Instant::now);
+        *self.shared.deadline.lock() = derived.statement_timeout.map(|limit| started() + limit);
+
+        self.budget.renew(derived.query_memory_bytes);
+        self.shield.reset();
+        self.handle.signals.begin_statement();
+    }
+
     /// `statement`: the one that begins. `started`: from when `statement_timeout` counts, if it applies.
     pub(super) fn interrupts(
         &self,
@@ -143,6 +198,7 @@ impl Session {
         let deadline =
             deadline.into_iter().chain(self.time_transaction(derived.transaction_timeout, started)).min();
         *self.shared.deadline.lock() = deadline;
+        self.budget.renew(derived.query_memory_bytes);
         Interrupts {
             handle: self.handle.clone(),
             shield: self.shield.clone(),

@@ -150,6 +150,7 @@ pub struct Session {
     database: Arc<str>,
     txn: TxnContext,
     shield: Arc<interrupt::CommitShield>,
+    budget: Arc<tables::budget::StatementBudget>,
     prepared: BTreeMap<String, Named>,
     portals: BTreeMap<String, Portal>,
     plans: PlanCache,
@@ -242,6 +243,8 @@ impl Session {
             random: parking_lot::Mutex::new(None),
         });
         handle.show(&shared);
+        let shield = Arc::<interrupt::CommitShield>::default();
+        let budget = shared.clone().budget(shield.clone());
         Session {
             services,
             handle,
@@ -256,7 +259,8 @@ impl Session {
             database_id,
             database,
             txn: TxnContext::default(),
-            shield: Arc::default(),
+            shield,
+            budget,
             prepared: BTreeMap::new(),
             portals: BTreeMap::new(),
             plans: PlanCache::default(),

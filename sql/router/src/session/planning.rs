@@ -23,7 +23,7 @@ pub fn parse(text: &str) -> Result<Vec<Statement>> {
 /// # Errors
 /// For the client.
 pub fn plan(statement: &Statement, declared: &[Option<SqlType>], catalog: &dyn CatalogView) -> Result<Plan> {
-    planner::bind(statement, catalog, &known_types(declared, catalog)?)
+    within_budget(planner::bind(statement, catalog, &known_types(declared, catalog)?)?)
 }
 
 /// As `plan`, for the query of a cursor.
@@ -35,7 +35,13 @@ pub fn plan_cursor(
     declared: &[Option<SqlType>],
     catalog: &dyn CatalogView,
 ) -> Result<Plan> {
-    planner::bind::bind_cursor(statement, catalog, &known_types(declared, catalog)?)
+    within_budget(planner::bind::bind_cursor(statement, catalog, &known_types(declared, catalog)?)?)
+}
+
+/// Rules that cannot fail stop early when the budget has ended. Such a plan must be neither run nor kept.
+fn within_budget(plan: Plan) -> Result<Plan> {
+    datum::budget::check(0)?;
+    Ok(plan)
 }
 
 fn known_types(declared: &[Option<SqlType>], catalog: &dyn CatalogView) -> Result<Vec<Option<SqlType>>> {

@@ -27,6 +27,8 @@ use tokio_util::sync::DropGuard;
 
 /// Statements that one session keeps planned by their text.
 const PLANS_MAX: usize = 512;
+/// What they may hold together. A short text may have a large constant.
+const PLANS_BYTES_MAX: usize = 16 << 20;
 /// Longest text that is kept.
 const PLAN_TEXT_BYTES_MAX: usize = 16 << 10;
 
@@ -38,6 +40,7 @@ struct Planned {
     /// For that catalog.
     shortcut: OnceCell<Option<Arc<Shortcut>>>,
     tracked: Option<Tracked>,
+    size_bytes: usize,
 }
 
 /// A parsed statement, with its plan once it was planned.
@@ -104,7 +107,7 @@ impl Prepared {
 
     fn bind(&self, catalog: &SessionCatalog) -> SqlResult<Planned> {
         let _span = runtime::trace::span("plan");
-        let recorder = Recorder::new(catalog);
+        let (recorder, before) = (Recorder::new(catalog), runtime::heap::of_thread());
         let plan = match self.is_cursor {
             true => super::planning::plan_cursor(&self.statement, &self.declared, &recorder)?,
             false => super::planning::plan(&self.statement, &self.declared, &recorder)?,
@@ -120,6 +123,7 @@ impl Prepared {
             checked: Weak::new(),
             shortcut: OnceCell::new(),
             tracked: None,
+            size_bytes: runtime::heap::of_thread().grown_since(before).try_into().unwrap_or(0),
         })
     }
 }
@@ -188,6 +192,15 @@ impl PlanCache {
             self.by_text.clear();
         }
         self.by_text.insert((Arc::from(text), oids.to_vec()), prepared);
+    }
+    /// Forgets all plans if they hold too much. For the end of a statement that may have made a large one.
+    pub fn trim(&mut self) {
+        let size = |prepared: &Arc<Prepared>| {
+            prepared.planned.lock().as_ref().map_or(0, |planned| planned.size_bytes)
+        };
+        if self.by_text.values().map(size).sum::<usize>() > PLANS_BYTES_MAX {
+            self.clear();
+        }
     }
     pub fn clear(&mut self) {
         self.by_text.clear();

@@ -198,6 +198,7 @@ impl Session {
                 Some(shortcut) => self.attempt_short(wire, bound, mode, &shortcut).await,
                 None => self.attempt_in_full(wire, bound, mode).await,
             };
+            let attempted = self.budget.upheld().map_err(SqlError::from).and(attempted);
             self.loading.is_confirmed = false;
             if self.take_back_for_lacks(wire)? {
                 continue;

@@ -25,7 +25,9 @@ impl Source {
         work: impl Future<Output = SqlResult<()>>,
     ) -> SqlResult<Option<RowBatch>> {
         let (mut source, mut reading) = (std::mem::replace(self, Source::Rows(None)), JoinSet::new());
-        reading.spawn(runtime::trace::carry(async move { (source.next().await, source) }));
+        reading.spawn(runtime::trace::carry(datum::budget::carried(
+            async move { (source.next().await, source) },
+        )));
         // A thread keeps the task that it has spawned last to itself. This one frees the reader for another thread.
         tokio::spawn(async {});
 

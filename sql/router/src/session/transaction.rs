@@ -144,12 +144,14 @@ impl Session {
     pub(super) async fn commit(&mut self) -> SqlResult<()> {
         self.loading.before_commit()?;
         let shield = self.shield.clone();
-        shield.raise();
+        shield.raise_for_checks();
         let prepared = tokio::select! {
             biased;
             prepared = self.prepare_commit() => prepared,
             cause = shield.interrupted() => Err(cause),
         };
+        let prepared = prepared.and_then(|change| Ok(self.budget.upheld().map(|()| change)?));
+        shield.exempt();
         let change = match prepared {
             Ok(change) => change,
             Err(error) => {

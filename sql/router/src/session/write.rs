@@ -64,6 +64,8 @@ impl Session {
         let written: SqlResult<()> = async {
             let mut next = source.next().await?;
             while let Some(batch) = next {
+                batch.iter().try_for_each(|row| datum::value::Extent::of(row).reserve_encoding())?;
+
                 // Checks of foreign keys change what the statement's reads see, and a stream reads ahead by itself.
                 let reads_ahead = batch.len() >= READ_AHEAD_ROWS_MIN
                     && scope.is_none()

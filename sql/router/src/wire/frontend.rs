@@ -36,6 +36,10 @@ pub enum Frontend {
     /// SASLInitialResponse, SASLResponse or a password.
     Password(Bytes),
     FunctionCall,
+    /// CopyData for which the process had no room.
+    CopyRefused(DatumError),
+    /// Such a message of the extended protocol.
+    Refused(DatumError),
 }
 
 /// Parameters for a prepared statement; their bytes stay in the frame.

@@ -48,6 +48,8 @@ pub struct Wire {
     sendings: u64,
     mark: Mark,
     keepalive: Option<Keepalive>,
+    /// A message for which the process has no room: how many of its bytes are still to be dropped, and what stands for it.
+    refused: Option<(usize, Frontend)>,
 }
 
 /// A place in the output: what comes after it can be taken back until some of it is sent.
@@ -67,6 +69,7 @@ impl Wire {
             sendings: 0,
             mark: Mark::default(),
             keepalive: None,
+            refused: None,
         }
     }
 
@@ -122,6 +125,14 @@ impl Wire {
     /// # Errors
     /// As `next`.
     pub fn buffered(&mut self) -> Result<Option<Frontend>, WireError> {
+        self.refuse_without_room();
+        if let Some((left, _)) = &mut self.refused {
+            let dropped = self.read.len().min(*left);
+            self.read.advance(dropped);
+            *left -= dropped;
+            return Ok(self.refused.take_if(|(left, _)| *left == 0).map(|(_, message)| message));
+        }
+
         if self.next_is_sync() {
             self.read.advance(SYNC.len());
             return Ok(Some(Frontend::Sync));
@@ -129,6 +140,24 @@ impl Wire {
         self.take_frame(MESSAGE_BYTES_MAX)?
             .map(|(kind, frame)| Frontend::decode_in(self.encoding, kind, frame))
             .transpose()
+    }
+
+    /// Gives up a long message that is arriving, unless the process has room for the rest of it and for one copy.
+    fn refuse_without_room(&mut self) {
+        let (None, &[kind, a, b, c, d, ..]) = (&self.refused, &self.read[..]) else { return };
+        let len = u32::from_be_bytes([a, b, c, d]) as usize;
+        if self.read.len() > len || len > MESSAGE_BYTES_MAX {
+            return;
+        }
+
+        if let Err(error) = tables::budget::check_process(2 * len - self.read.len().min(len)) {
+            let message = match kind {
+                b'Q' => Frontend::Query(Err(error)),
+                b'd' => Frontend::CopyRefused(error),
+                _ => Frontend::Refused(error),
+            };
+            self.refused = Some((1 + len - std::mem::take(&mut self.read).len(), message));
+        }
     }
 
     /// Takes the next messages out of the buffer if they ask for all rows of the unnamed portal.

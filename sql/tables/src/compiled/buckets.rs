@@ -1,7 +1,6 @@
 //! Keys and spans of an index with buckets. They are formed as if it had none, and then put into the buckets where they can lie.
 //!
-//! Unordered reads visit the buckets one after the other. The spans of look-ups in many buckets are not charged to the
-//! query's memory.
+//! Unordered reads visit the buckets one after the other.
 
 use crate::error::{SqlError, SqlResult, SqlState};
 use catalog::row::bucket::{Bucketing, bucket_at, key_in_bucket, span_in_bucket};
@@ -44,6 +43,9 @@ pub fn place(
         return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, text)
             .with_hint("Shorten its lists, or give all hashed columns."));
     }
+
+    let bytes: usize = spans.iter().map(|span| size_of::<Span>() + span.start.len() + span.end.len()).sum();
+    datum::budget::reserve(bytes * usize::from(buckets))?;
     let in_each = (0..buckets).flat_map(|bucket| spans.iter().map(move |span| span_in_bucket(span, bucket)));
     *spans = in_each.collect();
     Ok(())

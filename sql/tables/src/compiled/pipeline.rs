@@ -17,14 +17,18 @@ use super::travel::Travel;
 use crate::error::{Retry, SqlError, SqlResult, SqlState};
 use crate::query::RowBatch;
 use datum::table_functions::{Rows, TableFunction};
+use datum::value::row_bytes;
 use datum::{Datum, EvalContext};
 use kv::request::ColumnIds;
 use kv::{Bytes, Key};
 use planner::Scalar;
 use planner::plan::{IndexSpan, Rel, RelKind, RowLock, SetCall, SetFunction};
-use std::collections::{HashMap, HashSet};
+use std::collections::{HashMap, HashSet, VecDeque};
 use std::sync::Arc;
 use txn::{Transaction, Values};
+
+/// A batch ends with the row that brings it to so many bytes. The stages may make rows much wider than they are stored.
+const BATCH_BYTES: usize = 4 << 20;
 
 /// A read that is ready to run with any parameters.
 pub struct Pipeline {
@@ -253,6 +257,12 @@ pub struct Cursor {
     /// The error that follows the rows which were given out last.
     failure: Option<SqlError>,
     search: Option<Search>,
+    /// Of the batch in the making.
+    batch_bytes: usize,
+    /// Rows of the source for which the last batch had no room. They have not been through the stages.
+    waiting: VecDeque<Vec<Datum>>,
+    /// Of an index join: so many rows fill two batches, if they are as wide as the last ones.
+    joined_rows_max: u64,
 }
 
 enum State {
@@ -292,6 +302,9 @@ impl Cursor {
             is_exhaustive: false,
             failure: None,
             search: None,
+            batch_bytes: 0,
+            waiting: VecDeque::new(),
+            joined_rows_max: u64::MAX,
         }
     }
 
@@ -333,11 +346,13 @@ impl Cursor {
             }
         }
         loop {
-            if matches!(self.state, State::Done) {
+            if matches!(self.state, State::Done) && self.waiting.is_empty() {
                 return self.failure.take().map_or(Ok(None), Err);
             }
             let mut batch = RowBatch::new();
+            self.batch_bytes = 0;
             let read = match &pipeline.source {
+                _ if !self.waiting.is_empty() => self.waiting_rows(&pipeline, &mut batch),
                 Source::Values(rows) => self.values(&pipeline, rows, &mut batch),
                 Source::Function(function, args) => {
                     Box::pin(self.function_rows(&pipeline, function, args, &mut batch)).await
@@ -427,7 +442,26 @@ impl Cursor {
         Ok(())
     }
 
-    /// Takes one row through the stages.
+    /// Makes a batch of the rows that the last one has left. A failure of the source comes after them.
+    fn waiting_rows(&mut self, pipeline: &Pipeline, out: &mut RowBatch) -> SqlResult<()> {
+        let (params, slots, ctx) = (self.params.clone(), self.slots.clone(), self.ctx.clone());
+        let env = Env { ctx: &ctx, params: &params, slots: &slots };
+
+        // After an error or a limit none is left.
+        let mut waiting = std::mem::take(&mut self.waiting);
+        while self.batch_bytes < BATCH_BYTES
+            && let Some(row) = waiting.pop_front()
+        {
+            if let Flow::Stop = self.apply(pipeline, row, env, out)? {
+                (self.state, self.failure) = (State::Done, None);
+                return Ok(());
+            }
+        }
+        self.waiting = waiting;
+        Ok(())
+    }
+
+    /// Takes one row through the stages, or keeps it for the next batch.
     fn apply(
         &mut self,
         pipeline: &Pipeline,
@@ -435,6 +469,12 @@ impl Cursor {
         env: Env<'_>,
         out: &mut RowBatch,
     ) -> SqlResult<Flow> {
+        datum::budget::poll()?;
+        if self.batch_bytes >= BATCH_BYTES {
+            self.waiting.push_back(row);
+            return Ok(Flow::Go);
+        }
+
         let mut flow = Flow::Go;
         for (at, stage) in pipeline.stages.iter().enumerate() {
             match stage {
@@ -459,6 +499,7 @@ impl Cursor {
                 }
             }
         }
+        self.batch_bytes += row_bytes(&row);
         out.push(row);
         Ok(flow)
     }
@@ -468,7 +509,7 @@ impl Cursor {
         let State::Reading(Some(entries)) = &mut self.state else { return Ok(()) };
         let lock = op.lock.filter(|_| op.index == 0);
         let options = PageOptions {
-            wanted: if op.filter.is_some() { u64::MAX } else { self.scan_left },
+            wanted: if op.filter.is_some() { u64::MAX } else { self.scan_left }.min(self.joined_rows_max),
             lock_keys: lock,
             lock_spans: lock.filter(|_| op.filter.is_none()),
         };
@@ -492,6 +533,11 @@ impl Cursor {
             let direct = op.lock.filter(|_| op.filter.is_none());
             locked = direct.is_some();
             primary_rows = get(&self.txn, primary_keys, &of_rows, direct).await?;
+
+            let bytes: usize = primary_rows.iter().map(|(_, value)| value.len()).sum();
+            if let Some(rows) = (2 * BATCH_BYTES * primary_rows.len()).checked_div(bytes) {
+                self.joined_rows_max = rows.max(1) as u64;
+            }
         }
         match op.lock.filter(|_| !locked) {
             Some(lock) => {

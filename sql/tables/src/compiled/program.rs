@@ -7,7 +7,7 @@
 //! ```
 //! Complete keys, and regions that must be merged by key, are read as entries. Every column that a program reads counts as travelled.
 //!
-//! Answers that are read ahead are bounded in number, but not charged to the query's memory.
+//! Answers that are read ahead are bounded in number and in bytes. They count for the process's memory, and not for the query's.
 
 use super::entries::{Entries, Guard, PageOptions};
 use super::eval::Env;

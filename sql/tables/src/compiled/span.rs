@@ -135,6 +135,7 @@ fn one(
                 if !is_here(&value) {
                     return Ok(());
                 }
+                reserve_keys(prefixes.len(), &value)?;
                 prefixes.iter_mut().for_each(|p| column.encode(p, &value));
             }
             ColumnConstraint::In(values) => {
@@ -156,6 +157,7 @@ fn one(
             ColumnConstraint::Prefix(text) => {
                 let text = eval(text, &[], env)?;
                 if !text.is_null() {
+                    reserve_keys(2 * prefixes.len(), &text)?;
                     out.spans.extend(prefixes.into_iter().map(|prefix| starting_with(column, prefix, &text)));
                 }
                 return Ok(());
@@ -172,6 +174,7 @@ fn one(
                     return Ok(());
                 }
                 for prefix in prefixes {
+                    datum::budget::poll()?;
                     let range = range(column, &prefix, low.as_ref(), high.as_ref());
                     if range.start < range.end {
                         out.spans.push(range);
@@ -189,6 +192,11 @@ fn one(
     Ok(())
 }
 
+/// Before a value is appended to so many keys. Lists multiply, so a long value may be copied very often.
+fn reserve_keys(count: usize, value: &Datum) -> SqlResult<()> {
+    Ok(datum::budget::reserve(value.extent().repeated(count).encoded_bytes())?)
+}
+
 fn multiply<'v>(
     prefixes: Vec<Vec<u8>>,
     column: &KeyColumn,
@@ -201,6 +209,11 @@ fn multiply<'v>(
             format!("lists of the condition name {count} keys, more than {SPANS_MAX}"),
         ));
     }
+
+    let prefix_bytes = prefixes.iter().map(Vec::len).max().unwrap_or(0);
+    let value_bytes: usize = values.clone().map(|value| value.extent().encoded_bytes()).sum();
+    datum::budget::reserve(count * prefix_bytes + prefixes.len() * value_bytes)?;
+
     let mut out = Vec::with_capacity(count);
     for prefix in &prefixes {
         for value in values.clone() {

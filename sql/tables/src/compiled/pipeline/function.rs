@@ -1,11 +1,11 @@
 //! A set-returning function as the source of a pipeline: `INSERT ... SELECT ... FROM generate_series(...)`.
 
-use super::{Cursor, Env, Flow, Pipeline, State, eval};
+use super::{BATCH_BYTES, Cursor, Env, Flow, Pipeline, State, eval};
 use crate::{error::SqlResult, query::RowBatch};
 use datum::{Datum, table_functions::TableFunction};
 use planner::Scalar;
 
-/// Rows of one batch, which the stages may make wide.
+/// Rows of one batch.
 const BATCH_ROWS: usize = 256;
 
 impl Cursor {
@@ -31,11 +31,15 @@ impl Cursor {
                 if function.strict && args.iter().any(Datum::is_null) {
                     return Ok(());
                 }
+                datum::value::reserve_call(&args, &|| datum::TypeId::RECORD)?;
                 (function.open)(&ctx, &args)?.into()
             }
         };
 
         for _ in 0..BATCH_ROWS {
+            if self.batch_bytes >= BATCH_BYTES {
+                break;
+            }
             let Some(row) = rows.get_mut().next()? else { return Ok(()) };
             if let Flow::Stop = self.apply(pipeline, row, env, out)? {
                 return Ok(());
