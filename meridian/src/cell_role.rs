@@ -32,6 +32,8 @@ use tokio_util::sync::CancellationToken;
 
 /// Between two looks whether the cluster is complete.
 const ASK_AGAIN: Duration = Duration::from_millis(500);
+/// What a cell takes of `--memory` before any cache: threads, connections, and requests that are under way.
+const FIXED_BYTES: u64 = 96 << 20;
 
 /// `meridian cell`: runs one, unless a subcommand says otherwise.
 #[derive(Args)]
@@ -99,7 +101,7 @@ pub struct Options {
     #[arg(long, value_name = "MIB")]
     disk_reserve: Option<u64>,
     /// Memory that the process may take, in bytes, about half of it for caches and unsaved rows, a quarter for queries, an eighth
-    /// for index builds; 0: no such bound
+    /// for index builds; 0: the limit of its container, if it has one
     #[arg(long, value_name = "BYTES", default_value_t = 0)]
     memory: u64,
     /// How long replaced rows can still be read (AS OF, long transactions) before their space is given back, in seconds
@@ -125,7 +127,8 @@ pub struct Options {
 ///
 /// # Errors
 /// The store, an address or the certificates cannot be used, or the cell does not fit the cluster.
-pub async fn run(options: Options, stop: CancellationToken) -> anyhow::Result<()> {
+pub async fn run(mut options: Options, stop: CancellationToken) -> anyhow::Result<()> {
+    options.memory = crate::memory::settle(options.memory, crate::memory::CELL_BYTES_MIN);
     let (dialer, tls) = remote::dialer(&options.certs)?;
     tls.claims().may_stand_in(&options.region).context("--region does not fit --certs")?;
     let traffic = Traffic::default();
@@ -153,8 +156,9 @@ pub async fn run(options: Options, stop: CancellationToken) -> anyhow::Result<()
         .with_context(|| format!("cannot make --store {}", options.store.display()))?;
     tables::policy::keep_compiled_in(options.store.join(sql::POLICY_CACHE));
     let disk_bytes = cell::store::room_at(&options.store)?.total_bytes;
-    let sizes = StoreOptions::within(options.memory / 2).on_disk_of(disk_bytes);
-    let stores = store::open(&options.store, &sizes, LogOptions::on_disk_of(disk_bytes))?;
+    let sizes = StoreOptions::within(options.memory.saturating_sub(FIXED_BYTES) / 2).on_disk_of(disk_bytes);
+    let stores =
+        store::open(&options.store, &sizes, LogOptions::on_disk_of(disk_bytes).within(options.memory / 16))?;
     let node = Node::new(
         NodeOptions {
             address: address.clone(),

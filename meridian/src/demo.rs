@@ -49,6 +49,9 @@ pub struct Options {
     #[arg(long, value_name = "on|off", env = "MERIDIAN_AUTO_ANALYZE", default_value = "on", hide_possible_values = true,
         action = clap::ArgAction::Set, value_parser = clap::builder::BoolishValueParser::new())]
     auto_analyze: bool,
+    /// Memory that the process may take, in bytes, a quarter of it for queries; 0: the limit of its container, if it has one
+    #[arg(long, value_name = "BYTES", default_value_t = 0)]
+    memory: u64,
     /// Round trip between regions, in milliseconds: as if they lay that far apart
     #[arg(long, value_name = "MS", default_value_t = 0,
         value_parser = clap::value_parser!(u64).range(..=wan::ROUND_TRIP_MS_MAX))]
@@ -173,7 +176,9 @@ async fn start(
 
     let tls = sql::self_signed_tls()?;
     let relays = LocalRelays::new(cluster.local_cells()(), cluster.peers.traffic().clone());
-    let query_memory = crate::queries::shared_memory(0);
+    let query_memory = crate::queries::shared_memory(
+        crate::memory::settle(options.memory, crate::memory::CELL_BYTES_MIN) / 4,
+    );
     let mut routers = Vec::new();
     let mut background = Vec::new();
     for ((region, listener), id) in listeners.into_iter().zip(1u64..) {

@@ -1,6 +1,7 @@
 //! The binary: one file per role. This file is its table of contents.
 
 mod allocator;
+mod memory;
 mod traces;
 mod telemetry;
 mod watchdog;

@@ -19,6 +19,7 @@ use planner::{Plan, Rel};
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 use tables::SqlError;
+use tables::budget::StatementBudget;
 use tables::compiled::confined;
 use tables::compiled::eval::Env;
 use tables::compiled::pipeline::lookup::Lookup;
@@ -29,9 +30,8 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 use txn::Transaction;
 
-/// Memory of all queries of a process that has no bound of its own, and the least of one that has.
+/// Memory of all queries of a process that has no bound of its own.
 const SHARED_BYTES_DEFAULT: usize = 2 << 30;
-const SHARED_BYTES_MIN: usize = 256 << 20;
 
 /// More than there are cores, so that a few long computations do not hold up the other queries.
 const THREADS: usize = 16;
@@ -96,7 +96,7 @@ pub fn shared_memory(bytes: u64) -> Arc<SharedMemory> {
     static POOL: OnceLock<Arc<SharedMemory>> = OnceLock::new();
     let limit_bytes = match bytes {
         0 => SHARED_BYTES_DEFAULT,
-        bytes => usize::try_from(bytes).unwrap_or(usize::MAX).max(SHARED_BYTES_MIN),
+        bytes => usize::try_from(bytes).unwrap_or(usize::MAX),
     };
     POOL.get_or_init(|| SharedMemory::new(limit_bytes)).clone()
 }
@@ -128,6 +128,7 @@ impl QueryRunner for Queries {
         };
         let cancel = context.cancel.clone();
         let (sender, mut sent) = mpsc::channel(BATCHES_AHEAD);
+        let budget = StatementBudget::until_cancelled(context.memory_limit_bytes, cancel.clone());
         let work = runtime::trace::carry(async move {
             // A failed send: the session wants no more.
             let mut rows = match Engine::run(&plan, &rel, context).await {
@@ -142,7 +143,8 @@ impl QueryRunner for Queries {
                 };
             }
         });
-        let work = (AbortOnDropHandle::new(threads()?.spawn(work)), cancel.clone().drop_guard());
+        let work = threads()?.spawn(datum::budget::during(budget, Box::pin(work)));
+        let work = (AbortOnDropHandle::new(work), cancel.clone().drop_guard());
         receive(&mut sent, &cancel).await?;
         let rows = stream::try_unfold((sent, cancel, work), |(mut sent, cancel, work)| async move {
             let rows = receive(&mut sent, &cancel).await?;
@@ -218,9 +220,9 @@ impl ScanSource for Rows {
             Err(error) => stream::once(async move { Err(BoxError::from(error)) }).boxed(),
             // Operators and clients stop polling at any time, and a read that is under way holds up its transaction's refresh.
             Ok(cursor) => stream::try_unfold(cursor, |mut cursor| {
-                runtime::driven(Box::pin(async move {
+                runtime::driven(Box::pin(datum::budget::carried(async move {
                     Ok(cursor.next().await.map_err(BoxError::from)?.map(|rows| (rows, cursor)))
-                }))
+                })))
             })
             .boxed(),
         }
@@ -274,9 +276,9 @@ impl exec::Lookup for TableLookup {
         probes: Vec<Vec<Datum>>,
         bounds: LookupBounds,
     ) -> BoxFuture<'static, Result<Vec<Matches>, BoxError>> {
-        let found: BoxFuture<'static, _> = Box::pin(async move {
+        let found: BoxFuture<'static, _> = Box::pin(datum::budget::carried(async move {
             self.0.find(probes, bounds.key_rows_max, bounds.bytes_max).await.map_err(BoxError::from)
-        });
+        }));
         Box::pin(runtime::driven(found))
     }
 }

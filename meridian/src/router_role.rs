@@ -48,8 +48,8 @@ pub struct Options {
     /// Where large queries spill to, for this router alone; without it they are refused instead
     #[arg(long)]
     spill_dir: Option<PathBuf>,
-    /// Memory that the process may take, in bytes, half of it for queries; 0: no such bound
-    #[arg(long, value_name = "BYTES", default_value_t = 0)]
+    /// Memory that the process may take, in bytes, half of it for queries; 0: the limit of its container, if it has one
+    #[arg(long, value_name = "BYTES", default_value_t = 0, env = "MERIDIAN_ROUTER_MEMORY")]
     memory: u64,
     /// Keeps compiled policy modules from one start to the next; nobody else may write there. Without it each start compiles them
     #[arg(long, value_name = "DIR", env = "MERIDIAN_POLICY_CACHE")]
@@ -73,6 +73,7 @@ pub struct Options {
 /// # Errors
 /// An address or the certificates cannot be used, or this binary does not fit the cluster.
 pub async fn run(options: Options, stop: CancellationToken) -> anyhow::Result<()> {
+    let memory_bytes = crate::memory::settle(options.memory, crate::memory::ROUTER_BYTES_MIN);
     let (dialer, tls) = remote::dialer(&options.certs)?;
     tls.claims().may_stand_in(&options.region).context("--region does not fit --certs")?;
     let traffic = Traffic::default();
@@ -117,7 +118,7 @@ pub async fn run(options: Options, stop: CancellationToken) -> anyhow::Result<()
         traffic: Counted::Everywhere(peers.clone()),
         relays: peers.clone(),
         spill_directory: options.spill_dir.clone(),
-        query_memory: crate::queries::shared_memory(options.memory / 2),
+        query_memory: crate::queries::shared_memory(memory_bytes / 2),
     };
     let router_options = RouterOptions {
         // Unlike any other's, also of an earlier start: the leases of that one end by themselves.

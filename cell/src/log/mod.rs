@@ -91,6 +91,12 @@ impl LogOptions {
         LogOptions { purge_bytes, file_bytes, recycle_files: file_bytes == large.file_bytes, ..large }
     }
 
+    /// These sizes, with no more than `bytes` of entries in memory; 0: no such bound.
+    pub fn within(self, bytes: u64) -> Self {
+        let bound = usize::try_from(bytes).ok().filter(|bytes| *bytes > 0).unwrap_or(usize::MAX);
+        LogOptions { cache_bytes: self.cache_bytes.min(bound), ..self }
+    }
+
     /// For several cells in one process that together stay small.
     pub fn small() -> Self {
         LogOptions {

@@ -67,7 +67,13 @@ fn environment(routers: &Routers) -> Vec<Value> {
         ("MERIDIAN_REQUIRE_SUPERUSER_CERTIFICATE", switch(routers.require_superuser_certificate)),
         ("MERIDIAN_LOG_CONNECTIONS", switch(routers.log_connections)),
     ];
-    variables.into_iter().filter_map(|(name, value)| Some(json!({ "name": name, "value": value? }))).collect()
+    let plain =
+        variables.into_iter().filter_map(|(name, value)| Some(json!({ "name": name, "value": value? })));
+
+    // A router finds its limit by itself, except in a sandbox that hides the control group. A request is no bound.
+    let has_limit = routers.resources.limits.as_ref().is_some_and(|limits| limits.contains_key("memory"));
+    let limit = json!({ "name": "MERIDIAN_ROUTER_MEMORY", "valueFrom": { "resourceFieldRef": { "resource": "limits.memory" } } });
+    plain.chain(has_limit.then_some(limit)).collect()
 }
 
 pub fn deployment(input: &Input<'_>, names: &Names, region: &Region, replicas: i32) -> Value {

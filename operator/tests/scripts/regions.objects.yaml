@@ -765,6 +765,10 @@ spec:
         env:
         - name: MERIDIAN_POLICY_CACHE
           value: /tmp/policy-cache
+        - name: MERIDIAN_ROUTER_MEMORY
+          valueFrom:
+            resourceFieldRef:
+              resource: limits.memory
         image: meridian:1
         lifecycle:
           preStop:
@@ -791,9 +795,8 @@ spec:
           periodSeconds: 2
           timeoutSeconds: 5
         resources:
-          requests:
-            cpu: 100m
-            memory: 128Mi
+          limits:
+            memory: 1Gi
         securityContext:
           allowPrivilegeEscalation: false
           capabilities:
@@ -938,6 +941,10 @@ spec:
         env:
         - name: MERIDIAN_POLICY_CACHE
           value: /tmp/policy-cache
+        - name: MERIDIAN_ROUTER_MEMORY
+          valueFrom:
+            resourceFieldRef:
+              resource: limits.memory
         image: meridian:1
         lifecycle:
           preStop:
@@ -964,9 +971,8 @@ spec:
           periodSeconds: 2
           timeoutSeconds: 5
         resources:
-          requests:
-            cpu: 100m
-            memory: 128Mi
+          limits:
+            memory: 1Gi
         securityContext:
           allowPrivilegeEscalation: false
           capabilities:

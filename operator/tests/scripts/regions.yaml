@@ -12,4 +12,4 @@ spec:
       storage: { size: 100Gi, storageClassName: fast }
       resources: { requests: { cpu: "2", memory: 8Gi }, limits: { memory: 8Gi } }
     - { name: us-east, cells: 3 }
-  routers: { replicas: 4, serviceType: LoadBalancer }
+  routers: { replicas: 4, serviceType: LoadBalancer, resources: { limits: { memory: 1Gi } } }
