@@ -3,7 +3,7 @@
 //! They run on threads of their own: an operator may compute for long before it gives way, and everything else must go on.
 
 use async_trait::async_trait;
-use datum::Datum;
+use datum::{Datum, Function};
 use exec::{
     BoxError, Engine, ExecContext, ExecError, FragmentSender, LookupBounds, Matches, ScanEnv, ScanSource,
     SharedMemory,
@@ -259,6 +259,10 @@ impl ScanSource for Rows {
     fn lookup(&self, scan: &Scan, env: ScanEnv) -> Result<Option<Arc<dyn exec::Lookup>>, BoxError> {
         let lookup = Lookup::new(scan, env.params, env.slots, env.eval, self.txn.clone())?;
         Ok(lookup.map(|lookup| Arc::new(TableLookup(lookup)) as _))
+    }
+    async fn draw(&self, calls: &[(&'static Function, u32)], rows: usize) -> Result<(), BoxError> {
+        let Some(client) = &self.client else { return Ok(()) };
+        Ok(tables::draws::take_for_rows(&client.query.catalog, &self.txn, calls, rows).await?)
     }
     fn may_spill(&self) -> Result<(), BoxError> {
         // A fragment that may not spill has no directory.

@@ -1,6 +1,6 @@
 //! Draws values from the counters of sequences (`kv::draw`), without a transaction.
 
-use crate::{Db, TxnError, db::wrong_reply};
+use crate::{Db, Transaction, TxnError, db::wrong_reply};
 use futures::future::BoxFuture;
 use kv::{
     Bytes, Key, Reply, Request,
@@ -22,6 +22,13 @@ pub struct Counter {
 pub struct Taken {
     pub values: Drawn,
     request: Draw,
+}
+
+impl Transaction {
+    /// For requests that no rollback takes back.
+    pub fn db(&self) -> Db {
+        Db { services: self.inner.services.clone() }
+    }
 }
 
 impl Db {

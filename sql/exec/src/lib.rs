@@ -38,6 +38,7 @@ mod recursive;
 mod gather;
 mod fragment;
 mod lower;
+mod draws;
 mod output;
 mod engine;
 mod outbox;

@@ -1,6 +1,7 @@
 //! Computes the select list of a query row by row, so that the rows before an error reach the client.
 
 use crate::ExecError;
+use crate::draws::with_values_for;
 use crate::meter::metered;
 use crate::rows::{Filling, Node, Row, RowStream, only};
 use crate::scope::Scope;
@@ -22,8 +23,9 @@ pub(crate) fn lower_output(rel: &Rel, scope: &Scope) -> Result<Node, ExecError> 
     }
 
     let (inner, exprs) = (scope.clone(), Arc::<[Scalar]>::from(exprs.as_slice()));
-    let op = move |inputs| project(only(inputs), exprs.clone(), inner.clone());
-    metered(rel, scope, |scope| scope.node("Output", rel, &[input], op))
+    let op =
+        move |inputs| project(with_values_for(only(inputs), &exprs, &inner), exprs.clone(), inner.clone());
+    metered(rel, &crate::singly::scope_below(rel, scope), |scope| scope.node("Output", rel, &[input], op))
 }
 
 fn project(input: RowStream, exprs: Arc<[Scalar]>, scope: Scope) -> RowStream {
@@ -55,6 +57,8 @@ fn compute(
     scope: &Scope,
     out: &mut Filling,
 ) -> Result<(), DatumError> {
+    // After `set_config` a stable call may have another value.
+    let is_steady = !exprs.iter().any(acts);
     let is_constant: Vec<bool> =
         exprs.iter().map(|expr| is_steady && used_by(expr).is_empty() && !is_volatile(expr)).collect();
     scope.with_env(|env| {

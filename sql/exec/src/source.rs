@@ -4,7 +4,7 @@ use crate::error::BoxError;
 use crate::memory::SharedMemory;
 use crate::sender::FragmentSender;
 use async_trait::async_trait;
-use datum::{Datum, EvalContext};
+use datum::{Datum, EvalContext, Function};
 use futures::future::BoxFuture;
 use futures::stream::BoxStream;
 use planner::distribute::Claim;
@@ -53,6 +53,13 @@ pub trait ScanSource: Send + Sync {
     /// As the source says.
     fn lookup(&self, _scan: &Scan, _env: ScanEnv) -> Result<Option<Arc<dyn Lookup>>, BoxError> {
         Ok(None)
+    }
+    /// Says that each of `calls`, a `nextval` and its sequence, is about to be made for so many rows.
+    ///
+    /// # Errors
+    /// As the source says.
+    async fn draw(&self, _calls: &[(&'static Function, u32)], _rows: usize) -> Result<(), BoxError> {
+        Ok(())
     }
     /// Whether the rows of this query may be written to the local disk.
     ///

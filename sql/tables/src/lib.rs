@@ -10,6 +10,7 @@
 //! activity         what sessions show of themselves
 //! session_catalog  the catalog as one session sees it; `lookup` and `defaults` find names in it
 //! rights           proofs that a right was asked for
+//! draws            takes the values of sequences for a batch of rows
 //! query            the seam to the executor of other queries
 //! budget           what a statement may take of memory and of its thread
 //! compiled         plans -> key-value requests of a transaction
@@ -29,6 +30,7 @@ mod collations;
 mod extensions;
 pub mod defaults;
 pub mod rights;
+pub mod draws;
 pub mod query;
 pub mod budget;
 pub mod compiled;

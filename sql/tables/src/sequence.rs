@@ -325,10 +325,43 @@ pub async fn fetch(
     }
 
     let count = sequences.lock().next_count(id, sequence);
+    add_block(&counter, count).await
+}
+
+/// Takes blocks until the session holds `count` values.
+///
+/// # Errors
+/// As `fetch`.
+pub(crate) async fn fetch_at_least(
+    db: &Db,
+    sequences: &parking_lot::Mutex<Sequences>,
+    id: u32,
+    sequence: &SequenceDescriptor,
+    count: i64,
+) -> SqlResult<()> {
+    let counter = alter::Counter { db, sequences, id, sequence };
+    sequences.lock().generations.insert(id, sequence.generation);
+
+    // Each round brings a value at least.
+    loop {
+        let held: i64 =
+            sequences.lock().blocks.get(&id).map_or(0, |all| all.iter().map(|block| block.left).sum());
+        if held >= count {
+            return Ok(());
+        }
+        if counter.is_private() || !resume(db, sequences, id, sequence).await {
+            add_block(&counter, (count - held).max(sequence.cache).min(BLOCK_VALUES_MAX)).await?;
+        }
+    }
+}
+
+/// Gives the session a block of up to `count` values.
+async fn add_block(counter: &alter::Counter<'_>, count: i64) -> SqlResult<()> {
+    let &alter::Counter { db, sequences, id, sequence } = counter;
     let fetched = if db.allows_draws() && !counter.is_private() {
-        draw_block(&counter, count).await.map(|(block, taken)| (block, Some(taken)))
+        draw_block(counter, count).await.map(|(block, taken)| (block, Some(taken)))
     } else {
-        Box::pin(take_block(&counter, count)).await.map(|block| (block, None))
+        Box::pin(take_block(counter, count)).await.map(|block| (block, None))
     };
 
     let mut sequences = sequences.lock();

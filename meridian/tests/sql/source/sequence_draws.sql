@@ -27,3 +27,7 @@ SELECT nextval('down')
 SELECT last_value FROM down
 ALTER SEQUENCE down INCREMENT 3
 SELECT nextval('down')
+INSERT INTO t (v) SELECT count(*) FROM generate_series(1, 5000) i GROUP BY i % 50
+SELECT last_value, (SELECT max(later) FROM t) FROM t_later_seq
+SELECT i, nextval('wheel'), nextval('wheel') FROM generate_series(1, 4) i GROUP BY i ORDER BY i
+SELECT nextval('wheel')
