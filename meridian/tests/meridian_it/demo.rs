@@ -33,6 +33,19 @@ impl Demo {
         demo.data = Some(data);
         demo
     }
+    /// The most resident memory that it has had, with mapped files.
+    pub fn peak_bytes(&self) -> usize {
+        self.status_bytes("VmHWM:")
+    }
+    /// Resident pages of files, which the system can take back.
+    pub fn mapped_bytes(&self) -> usize {
+        self.status_bytes("RssFile:")
+    }
+    fn status_bytes(&self, field: &str) -> usize {
+        let status = std::fs::read_to_string(format!("/proc/{}/status", self.child.id())).expect("it runs");
+        let value = status.lines().find_map(|line| line.strip_prefix(field)?.split_whitespace().next());
+        value.and_then(|kibibytes| kibibytes.parse::<usize>().ok()).expect("a number") << 10
+    }
     /// Over a directory that outlives it; `log` takes standard error.
     pub fn open(data: &Path, options: &[&str], log: Stdio) -> Self {
         let child = crate::binary::command()

@@ -36,6 +36,7 @@ mod known_places;
 mod large_statements;
 mod leaks;
 mod long_read;
+mod memory;
 mod monitoring;
 mod online;
 mod plans;
