@@ -277,8 +277,13 @@ pub fn evaluate<'a>(input: &'a Input<'a>, batch: &'a BatchRequest) -> Result<Eva
     if let Some(Request::Stage(stage)) = last {
         evaluator.stage(batch, stage)?;
     } else {
+        let mut got_bytes = 0;
         for (index, request) in batch.iter().enumerate() {
             let reply = evaluator.request(index, request)?;
+            if let Reply::Get(got) = &reply {
+                got_bytes += got.value.as_ref().map_or(0, |value| value.len() as u64);
+                check_got_bytes(input.header.bytes_max, got_bytes, batch)?;
+            }
             evaluator.out.replies.push(reply.into());
         }
     }
@@ -300,6 +305,19 @@ pub fn evaluate<'a>(input: &'a Input<'a>, batch: &'a BatchRequest) -> Result<Eva
         return Err(KvError::invalid(text).into());
     }
     Ok(out)
+}
+
+/// Reads of single keys cannot be resumed. Several that exceed their sender's bound are refused, and it asks for fewer.
+fn check_got_bytes(bytes_max: u64, got_bytes: u64, batch: &BatchRequest) -> Result<(), KvError> {
+    let keys = batch.requests.len();
+    if bytes_max == 0
+        || got_bytes <= bytes_max
+        || keys == 1
+        || !batch.iter().all(|r| matches!(r, Request::Get(_)))
+    {
+        return Ok(());
+    }
+    Err(KvError::invalid(format!("the values of {keys} keys exceed {bytes_max} bytes")))
 }
 
 impl<'a> Evaluator<'a> {

@@ -19,6 +19,10 @@ use std::sync::Arc;
 
 /// Keys or spans that one batch of reads names at most.
 pub(crate) const READS_MAX: usize = 50_000;
+/// What one range answers to reads of several keys. It refuses more, and is then asked for fewer keys at a time.
+const GET_BYTES_MAX: u64 = 16 << 20;
+/// What such reads may bring together.
+const GET_PARTS_BYTES_MAX: usize = 128 << 20;
 
 /// How a span is read.
 #[derive(Clone, Debug)]
@@ -151,13 +155,43 @@ impl Coordinator {
         view: View,
         values: Values,
     ) -> Result<Vec<GetReply>, TxnError> {
-        if keys.is_empty() {
-            return Ok(Vec::new());
+        let (mut replies, mut got_bytes, mut part_keys) = (Vec::new(), 0, keys.len());
+        while replies.len() < keys.len() {
+            if got_bytes > GET_PARTS_BYTES_MAX {
+                let text = format!(
+                    "the values of {} keys exceed {GET_PARTS_BYTES_MAX} bytes: read fewer rows at once",
+                    keys.len()
+                );
+                return Err(KvError::invalid(text).into());
+            }
+
+            let part = &keys[replies.len()..keys.len().min(replies.len() + part_keys)];
+            match self.get_at_once(part, lock, wait, view, values.clone()).await {
+                Ok(got) if got.len() == keys.len() => return Ok(got),
+                Ok(got) => {
+                    got_bytes += got.iter().flat_map(|reply| &reply.value).map(Bytes::len).sum::<usize>();
+                    replies.extend(got);
+                }
+                Err(TxnError::InvalidRequest { .. }) if part.len() > 1 => part_keys = part.len().div_ceil(4),
+                Err(error) => return Err(error),
+            }
         }
+        Ok(replies)
+    }
+
+    async fn get_at_once(
+        self: &Arc<Self>,
+        keys: &[Key],
+        lock: LockStrength,
+        wait: WaitPolicy,
+        view: View,
+        values: Values,
+    ) -> Result<Vec<GetReply>, TxnError> {
         let lock = self.state.lock().strength(lock);
         let requests = keys.iter().map(|k| Request::Get(Get { key: k.clone(), lock: lock as i32 })).collect();
         let locking = lock != LockStrength::None;
-        let limits = BatchLimits { values, ..BatchLimits::default() };
+        let bytes_max = if keys.len() > 1 { GET_BYTES_MAX } else { 0 };
+        let limits = BatchLimits { values, bytes_max, ..BatchLimits::default() };
         let reply = self.read(requests, limits, locking, wait, view).await?;
         let replies: Vec<GetReply> = reply
             .replies

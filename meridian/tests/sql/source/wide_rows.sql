@@ -27,6 +27,14 @@ CREATE TABLE longer (id int PRIMARY KEY, k int, pad text)
 CREATE INDEX longer_k ON longer (k)
 INSERT INTO longer SELECT id, k, repeat(pad, 50) FROM wide WHERE id > 20 LIMIT 200
 SELECT count(*), min(id), max(id), sum(length(pad)) FROM longer
+-- A range refuses to answer for all these keys at once, and is asked for fewer.
+CREATE TABLE blobs (id int PRIMARY KEY, k int, pad text)
+CREATE INDEX blobs_k ON blobs (k)
+INSERT INTO blobs SELECT g, g % 2, repeat(md5(g::text), 32000) FROM generate_series(1, 20) g
+SELECT id, md5(pad) FROM blobs WHERE id IN (1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21)
+SET enable_seqscan = off
+SELECT id, md5(pad) FROM blobs WHERE k IN (0, 1) FOR UPDATE
+RESET enable_seqscan
 -- Long texts are searched in steps that can be interrupted, with the same answers.
 SELECT repeat('ab', 200000) || 'c' ~ '(a|b){1,200}c', repeat('ab', 200000) ~ '(a|b){1,200}c', repeat('é ', 200000) || 'x' ~ '\m[x-z]{1,200}'
 SELECT regexp_count(repeat(repeat('-', 4000) || 'abbb', 100), 'ab{1,200}'), length(regexp_replace(repeat(repeat('-', 4000) || 'abbb', 100), '(a)b{1,200}', '\1\\\&\q', 'g'))

@@ -396,15 +396,43 @@ pub async fn get(
     values: &Values,
     lock: Option<RowLock>,
 ) -> SqlResult<Vec<Entry>> {
-    if keys.is_empty() {
-        return Ok(Vec::new());
+    let (mut rest, mut keys_max) = (keys, usize::MAX);
+    let mut entries = get_first(txn, &mut rest, &mut keys_max, values, lock).await?;
+    while !rest.is_empty() {
+        datum::budget::check(0)?;
+        entries.extend(Box::pin(get_first(txn, &mut rest, &mut keys_max, values, lock)).await?);
     }
-    let read = match lock {
-        Some(lock) => txn.lock_many(&keys, values.clone(), lock.strength, lock.wait).await?,
-        None => txn.read_many(&keys, values.clone(), None).await?,
+    Ok(entries)
+}
+
+/// As `get`, for up to `keys_max` of the first keys, which it takes out. It lowers `keys_max` if their rows are too large to read at once.
+///
+/// # Errors
+/// As `get`.
+pub async fn get_first(
+    txn: &Transaction,
+    keys: &mut Vec<Key>,
+    keys_max: &mut usize,
+    values: &Values,
+    lock: Option<RowLock>,
+) -> SqlResult<Vec<Entry>> {
+    let read = loop {
+        let first = &keys[..keys.len().min(*keys_max)];
+        let read = match lock {
+            _ if first.is_empty() => return Ok(Vec::new()),
+            Some(lock) => txn.lock_many(first, values.clone(), lock.strength, lock.wait).await,
+            None => txn.read_many(first, values.clone(), None).await,
+        };
+        match read {
+            Err(txn::TxnError::InvalidRequest { .. }) if first.len() > 1 => {
+                *keys_max = first.len().div_ceil(8)
+            }
+            read => break read?,
+        }
     };
+
     let there = |(key, reply): (Key, GetReply)| Some((key, reply.value.filter(|_| !reply.skipped)?));
-    Ok(keys.into_iter().zip(read).filter_map(there).collect())
+    Ok(keys.drain(..read.len()).zip(read).filter_map(there).collect())
 }
 
 #[cfg(test)]

@@ -7,7 +7,7 @@ mod single;
 
 pub use single::SingleRow;
 
-use super::entries::{Entries, Entry, PageOptions, get};
+use super::entries::{Entries, Entry, PageOptions, get, get_first};
 use super::eval::{Env, eval, is_compilable, passes};
 use super::postings::Postings;
 use super::skip_locked::{SEARCH, Search};
@@ -261,8 +261,9 @@ pub struct Cursor {
     batch_bytes: usize,
     /// Rows of the source for which the last batch had no room. They have not been through the stages.
     waiting: VecDeque<Vec<Datum>>,
-    /// Of an index join: so many rows fill two batches, if they are as wide as the last ones.
-    joined_rows_max: u64,
+    /// Of an index join: the primary keys of the last page whose rows are still to be fetched, and how many are fetched at once.
+    unjoined: Vec<Key>,
+    joined_keys_max: usize,
 }
 
 enum State {
@@ -304,7 +305,8 @@ impl Cursor {
             search: None,
             batch_bytes: 0,
             waiting: VecDeque::new(),
-            joined_rows_max: u64::MAX,
+            unjoined: Vec::new(),
+            joined_keys_max: usize::MAX,
         }
     }
 
@@ -509,36 +511,44 @@ impl Cursor {
         let State::Reading(Some(entries)) = &mut self.state else { return Ok(()) };
         let lock = op.lock.filter(|_| op.index == 0);
         let options = PageOptions {
-            wanted: if op.filter.is_some() { u64::MAX } else { self.scan_left }.min(self.joined_rows_max),
+            wanted: if op.filter.is_some() { u64::MAX } else { self.scan_left },
             lock_keys: lock,
             lock_spans: lock.filter(|_| op.filter.is_none()),
         };
         let of_rows = entries.values_of(&op.row_columns);
-        let Some(page) = entries.next(&self.txn, options).await? else {
-            self.state = State::Done;
-            return Ok(());
-        };
-        // Whether rows were read with their lock already.
-        let mut locked = page.locked;
-        let rows = page.entries;
-        if rows.is_empty() {
-            return Ok(());
-        }
-        let (params, slots, ctx) = (self.params.clone(), self.slots.clone(), self.ctx.clone());
-        let env = Env { ctx: &ctx, params: &params, slots: &slots };
-        let mut full = vec![Datum::Null; op.codec.columns_len()];
-        let mut primary_rows = rows;
-        if op.index_join {
-            let primary_keys = op.row_keys(&primary_rows, &mut full)?;
-            let direct = op.lock.filter(|_| op.filter.is_none());
-            locked = direct.is_some();
-            primary_rows = get(&self.txn, primary_keys, &of_rows, direct).await?;
-
-            let bytes: usize = primary_rows.iter().map(|(_, value)| value.len()).sum();
-            if let Some(rows) = (2 * BATCH_BYTES * primary_rows.len()).checked_div(bytes) {
-                self.joined_rows_max = rows.max(1) as u64;
+        // `locked`: whether rows were read with their lock already.
+        let (mut primary_rows, mut locked) = (Vec::new(), false);
+        if self.unjoined.is_empty() {
+            let Some(page) = entries.next(&self.txn, options).await? else {
+                self.state = State::Done;
+                return Ok(());
+            };
+            if page.entries.is_empty() {
+                return Ok(());
+            }
+            match op.index_join {
+                true => {
+                    self.unjoined =
+                        op.row_keys(&page.entries, &mut vec![Datum::Null; op.codec.columns_len()])?
+                }
+                false => (primary_rows, locked) = (page.entries, page.locked),
             }
         }
+
+        if op.index_join {
+            let direct = op.lock.filter(|_| op.filter.is_none());
+            locked = direct.is_some();
+            primary_rows =
+                get_first(&self.txn, &mut self.unjoined, &mut self.joined_keys_max, &of_rows, direct).await?;
+
+            let bytes: usize = primary_rows.iter().map(|(_, value)| value.len()).sum();
+            if let Some(keys) = (2 * BATCH_BYTES * primary_rows.len()).checked_div(bytes) {
+                self.joined_keys_max = keys.max(1);
+            }
+        }
+
+        let (params, slots, ctx) = (self.params.clone(), self.slots.clone(), self.ctx.clone());
+        let env = Env { ctx: &ctx, params: &params, slots: &slots };
         match op.lock.filter(|_| !locked) {
             Some(lock) => {
                 let granted = self.lock_admitted(op, primary_rows, lock, &of_rows, env).await?;
