@@ -20,7 +20,10 @@ use futures::{
     stream::Fuse,
 };
 use kv::StoreId;
-use openraft::{error::RPCError, raft::AppendEntriesRequest};
+use openraft::{
+    error::RPCError,
+    raft::{AppendEntriesRequest, AppendError},
+};
 use parking_lot::Mutex;
 use std::{
     collections::VecDeque,
@@ -90,6 +93,8 @@ pub(super) struct Appends<S, F> {
     round_trip: Arc<Mutex<RoundTrip>>,
     held: Option<Held>,
     in_flight: VecDeque<InFlight>,
+    /// The last entry that the follower has accepted on this stream.
+    accepted: Option<LogId>,
     /// The commit index of the last message.
     told_commit: Option<LogId>,
     /// When the next new commit index, and the next batch of entries, may go.
@@ -111,6 +116,7 @@ impl<S: Stream<Item = Request> + Unpin, F: FnMut(&Request) -> Reply> Appends<S, 
             pace,
             held: None,
             in_flight: VecDeque::new(),
+            accepted: None,
             told_commit: None,
             commit_due: now,
             entries_due: now,
@@ -217,7 +223,22 @@ impl<S: Stream<Item = Request> + Unpin, F: FnMut(&Request) -> Reply> Appends<S, 
             self.round_trip.lock().note(if reply.is_ok() { now - sent } else { ROUND_TRIP_MAX });
         }
 
-        Some(reply.and_then(|reply| codec::decode_append_reply(reply, prev, last).map_err(unreachable)))
+        let answer =
+            reply.and_then(|reply| codec::decode_append_reply(reply, prev, last).map_err(unreachable));
+        Some(answer.and_then(|answer| self.check_order(answer)))
+    }
+
+    /// An append that waits for its follower's group to start can be overtaken by the next one, which then conflicts with an entry
+    /// that is accepted a moment later. openraft would take that for a follower that has lost its log, so the stream begins anew.
+    fn check_order(&mut self, answer: Appended) -> Answer {
+        match &answer {
+            Ok(accepted) => self.accepted = *accepted,
+            Err(AppendError::Conflict { log_id, .. }) if Some(*log_id) <= self.accepted => {
+                return Err(unreachable("an append has overtaken the one before it"));
+            }
+            Err(_) => {}
+        }
+        Ok(answer)
     }
 
     fn wake_at(&mut self, cx: &mut Context<'_>, due: Instant, now: Instant) {

@@ -204,3 +204,25 @@ async fn an_append_without_an_answer_fails() {
     sleep(SLOT * 2).await;
     assert!(leader.seen.lock().has_failed);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_conflict_with_an_accepted_entry_is_no_loss_of_the_log() {
+    let full = |prev: u64| Request {
+        vote: Vote::new_committed(1, 1),
+        prev_log_id: Some(log_id(1, 1, prev)),
+        entries: (1..=50)
+            .map(|n| Entry { log_id: log_id(1, 1, prev + n), payload: EntryPayload::Blank })
+            .collect(),
+        leader_commit: None,
+    };
+    let conflict = Err(AppendError::Conflict { log_id: log_id(1, 1, 60), hint: None });
+    let mut replies = [Ok(None), conflict].into_iter();
+    let call = move |_: &Request| -> Reply {
+        Box::pin(std::future::ready(Ok(codec::encode_append_reply(&replies.next().unwrap(), None))))
+    };
+
+    let requests = futures::stream::iter([full(10), full(60)]);
+    let mut answers = Appends::new(requests, NEEDED, Arc::new(Pace::new(Arc::default())), call);
+    assert_eq!(answers.next().await.unwrap().unwrap(), Ok(Some(log_id(1, 1, 60))));
+    assert!(matches!(answers.next().await, Some(Err(RPCError::Unreachable(_)))));
+}
