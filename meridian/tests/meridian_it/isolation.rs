@@ -262,6 +262,19 @@ async fn keys_stay_unique_and_parents_stay_over_regions() {
         run(&us, "commit").await;
     }
 
+    // Whoever has given a key up may take it again, whatever its rival has locked in other regions.
+    for again in ["", "on conflict (email) do update set n = 1"] {
+        run(&eu, "delete from m where id = 10; insert into m values (10, 'flo', 0)").await;
+        run(&eu, "begin; delete from m where id = 10").await;
+        run(&us, "begin").await;
+        let commit = async {
+            until(&watcher, &blockers, "1").await;
+            run(&eu, &format!("insert into m values (10, 'flo', 0) {again}; commit")).await;
+        };
+        assert_eq!(tokio::join!(answer(&us, "insert into m values (11, 'flo', 0)"), commit).0, "23505");
+        run(&us, "rollback").await;
+    }
+
     // A serializable writer locks nothing in other regions unless it finds its key there.
     run(&eu, "begin; update m set email = 'cyd' where id = 5").await;
     run(&us, "begin isolation level serializable; select 1").await;

@@ -20,7 +20,11 @@ use kv::{
     mvcc::LockStrength,
     request::{Refresh, WaitPolicy},
 };
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
+
+/// Entries of one check among which some may go without a lock. The proofs of more would be merged into spans, in which the
+/// write of another key fails the commit.
+const UNLOCKED_KEYS_MAX: usize = 64;
 
 impl State {
     /// The view of a check that sees own writes up to `sequence`.
@@ -53,6 +57,17 @@ impl State {
         }
     }
 
+    /// The entries of unique keys that the transaction has given up in some region, and the others. Rivals wait for the former
+    /// already, with locks in the other regions, so to ask for those would be a deadlock.
+    fn own_and_open(&self, keys: Vec<Key>) -> (Vec<Key>, Vec<Key>) {
+        if keys.is_empty() || keys.len() > UNLOCKED_KEYS_MAX {
+            return (Vec::new(), keys);
+        }
+        let deletions = self.buffer.writes().iter().filter(|write| write.kind.value().is_none());
+        let given_up: BTreeSet<Key> = deletions.map(|write| name_of(&write.key)).collect();
+        keys.into_iter().partition(|key| given_up.contains(&name_of(key)))
+    }
+
     /// Begins a statement. Its checks and writes lie at the present, unless that would take a refresh.
     pub(crate) fn begin_weak_statement(&mut self, now: Timestamp, uncertainty_limit: Timestamp) {
         let Some(weak) = &mut self.weak else { return };
@@ -80,6 +95,7 @@ impl Coordinator {
 
     /// See `Transaction::lock_everywhere`.
     pub(crate) async fn lock_everywhere(self: &Arc<Self>, keys: Vec<Key>) -> Result<(), TxnError> {
+        let (_, keys) = self.state.lock().own_and_open(keys);
         let (first, others) = lowest_first(keys);
         let view = {
             let state = self.state.lock();
@@ -97,8 +113,12 @@ impl Coordinator {
         keys: Vec<Key>,
         view: View,
     ) -> Result<Vec<Key>, TxnError> {
+        let (own, keys) = self.state.lock().own_and_open(keys);
+        let found = self.get_many(&own, LockStrength::None, WaitPolicy::Block, view, Values::None).await?;
+        let mut there: Vec<Key> =
+            own.into_iter().zip(found).filter_map(|(key, reply)| reply.value.map(|_| key)).collect();
+
         let (first, others) = lowest_first(keys);
-        let mut there = Vec::new();
         for keys in [first, others] {
             let found = self.lock_absent(&keys, Values::None, view).await?;
             there.extend(keys.into_iter().zip(found).filter_map(|(key, value)| value.map(|_| key)));
@@ -135,8 +155,11 @@ fn lowest_first(mut keys: Vec<Key>) -> (Vec<Key>, Vec<Key>) {
     keys.sort_unstable();
     keys.dedup();
 
-    // The place of an entry is its domicile, and all that follows is the same in each.
-    let name = |key: &Key| key.slice(key::domicile_of(key).map_or(0, |_| size_of::<u32>())..);
-    let mut named = std::collections::BTreeSet::new();
-    keys.into_iter().partition(|key| named.insert(name(key)))
+    let mut named = BTreeSet::new();
+    keys.into_iter().partition(|key| named.insert(name_of(key)))
+}
+
+/// What follows the domicile of an entry is the same in each region.
+fn name_of(key: &Key) -> Key {
+    key.slice(key::domicile_of(key).map_or(0, |_| size_of::<u32>())..)
 }
