@@ -56,6 +56,7 @@ fn name_of(request: &Request) -> &'static str {
         Request::Delete(_) => "Delete",
         Request::ConditionalPut(_) => "ConditionalPut",
         Request::Increment(_) => "Increment",
+        Request::Draw(_) => "Draw",
         Request::WriteBlock(_) => "WriteBlock",
         Request::LockRows(_) => "LockRows",
         Request::Ingest(_) => "Ingest",
