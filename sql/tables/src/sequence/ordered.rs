@@ -31,19 +31,24 @@ impl Sequences {
         let block = self.blocks.get(&id).and_then(|blocks| blocks.back());
         block.filter(|block| block.left > 0 && block.last() == newest.last).map_or(0, |block| block.left)
     }
+
+    /// For each sequence with unused values: how many, and the draw that they came from. The session no longer has the values of a
+    /// draw, because the query of an open portal could use them while they are on their way back.
+    fn take_unused(&mut self) -> Vec<(u32, i64, Option<Taken>)> {
+        let all =
+            self.ordered.iter().map(|(id, newest)| (*id, self.left_of(*id, newest), newest.taken.clone()));
+        let unused: Vec<_> = all.filter(|(_, left, _)| *left > 0).collect();
+
+        for (id, ..) in unused.iter().filter(|(.., taken)| taken.is_some()) {
+            self.blocks.remove(id);
+        }
+        unused
+    }
 }
 
 /// Comes before `Sequences::end_statement`. A failure leaves a gap, and is not told.
 pub async fn give_back_unused(db: &Db, sequences: &Mutex<Sequences>, catalog: &CatalogSnapshot) {
-    let unused: Vec<(u32, i64, Option<Taken>)> = {
-        let sequences = sequences.lock();
-        let all = sequences
-            .ordered
-            .iter()
-            .map(|(id, newest)| (*id, sequences.left_of(*id, newest), newest.taken.clone()));
-        all.filter(|(_, left, _)| *left > 0).collect()
-    };
-
+    let unused = sequences.lock().take_unused();
     for (id, left, taken) in unused {
         let giving = async {
             match (taken, catalog.loaded(id).and_then(|_| catalog.sequence(id))) {
