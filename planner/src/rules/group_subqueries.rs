@@ -143,7 +143,9 @@ impl Rules<'_, '_> {
     }
 
     /// EXISTS is true where the join has found a key. It would stop at its first row, so the join must not fail on others.
-    fn exists(&mut self, outer: Outer<'_>, source: Rel) -> Result<Option<Grouped>> {
+    fn exists(&mut self, outer: Outer<'_>, mut source: Rel) -> Result<Option<Grouped>> {
+        // Only a folded pattern of LIKE shows that it cannot fail.
+        for_each_scalar_mut(&mut source, &mut fold);
         if may_fail(&source) || !is_repeatable(&source) {
             return Ok(None);
         }
@@ -260,8 +262,12 @@ fn raises_by_row(rel: &mut Rel) -> bool {
 }
 
 /// Takes all that can fail out of an aggregate's input: projections go into its calls, and conditions are returned.
-/// `None`: some of it lies below other operators.
+/// `None`: some of it lies below other operators or is the key of a join, or there is no call that could take it.
 fn take_failing(aggregate: &mut AggregateRel) -> Option<Vec<Scalar>> {
+    if aggregate.calls.is_empty() {
+        return None;
+    }
+
     let mut input = std::mem::replace(&mut aggregate.input, Rel::one_row());
     let mut conditions: Vec<Scalar> = Vec::new();
     while raises_by_row(&mut input) {
@@ -282,8 +288,19 @@ fn take_failing(aggregate: &mut AggregateRel) -> Option<Vec<Scalar>> {
     }
 
     let (failing, safe): (Vec<_>, Vec<_>) = conditions.into_iter().partition(fails_by_row);
+    if failing.iter().any(|condition| is_key_of_join(condition, &input)) {
+        return None;
+    }
     aggregate.input = wrap(input, safe);
     (!aggregate.groups.iter().any(fails_by_row)).then_some(failing)
+}
+
+/// Whether a condition is an equality over both sides of a join in the tree. Without it, that join may pair all rows with all.
+fn is_key_of_join(condition: &Scalar, rel: &Rel) -> bool {
+    let names = |side: &Rel| !used_by(condition).is_disjoint(&ids(side));
+    matches!(condition, Scalar::Operator { operator, .. } if operator.name == "=")
+        && (matches!(&rel.kind, RelKind::Join(join) if names(&join.left) && names(&join.right))
+            || rel.inputs().into_iter().any(|input| is_key_of_join(condition, input)))
 }
 
 /// Lets each call take only the rows that pass the conditions and raise no error. A further call says whether a row would have.

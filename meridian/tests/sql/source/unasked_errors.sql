@@ -22,6 +22,10 @@ SELECT count(*) FROM askers a WHERE id > (SELECT sum(10 / amount) FILTER (WHERE 
 SELECT sum(CASE WHEN k > 2 THEN (SELECT sum(10 / amount) FROM shares s WHERE s.k = a.k - 1) END) FROM askers a
 SELECT sum((SELECT sum((SELECT t.id FROM shares t WHERE t.k = s.k)) FROM shares s WHERE s.k = a.k + 1)) FROM askers a
 SELECT sum((SELECT sum(10 / amount) FROM shares s WHERE s.k = a.k - 1)) FROM askers a
+ALTER TABLE shares ADD word text; UPDATE shares SET word = CASE k WHEN 2 THEN 'two' ELSE 'other' END
+SELECT sum(EXISTS (SELECT FROM shares s WHERE s.k = a.k AND s.word LIKE 't' || '%')::int) FROM askers a
+SELECT sum(EXISTS (SELECT FROM shares s WHERE s.k = a.k AND s.amount::numeric(5, 1) > 1)::int) FROM askers a
+SELECT sum((SELECT count(*) FROM shares s, shares t WHERE s.k = a.k AND s.id + 1 = t.id)) FROM askers a
 UPDATE askers a SET k = (SELECT sum(10 / amount) FROM shares s WHERE s.k = a.k)
 SELECT k, count(*) FROM askers GROUP BY k
 DROP VIEW known_shares, tenths; DROP TABLE shares, askers
