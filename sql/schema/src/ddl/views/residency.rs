@@ -50,7 +50,10 @@ pub fn check_copies(edit: &mut Editor<'_>, ddl: &Ddl) -> SqlResult<()> {
                 locks.extend(sources.into_iter().map(Lock::Change));
                 locks.push(Lock::Rely(Fact::Object(table.database_id)));
             }
-            Err(leak) if !(is_refresh && edit.touched.contains(&id)) && has_leaked_before(edit, id) => {
+            Err(leak)
+                if !(is_refresh && edit.touched.contains(&id))
+                    && has_leaked_before(edit, id, &leak.region) =>
+            {
                 let hint =
                     format!("Drop it, or run REFRESH MATERIALIZED VIEW {} WITH NO DATA.", quote_ident(name));
                 warnings.push((format!("materialized view \"{name}\" stores {leak}"), hint));
@@ -69,8 +72,9 @@ pub fn check_copies(edit: &mut Editor<'_>, ddl: &Ddl) -> SqlResult<()> {
     Ok(())
 }
 
-/// Whether the view broke the rule before this transaction began.
-fn has_leaked_before(edit: &Editor<'_>, id: u32) -> bool {
+/// Whether the view broke the rule in this region before the transaction began. A new primary region would get its rows too.
+fn has_leaked_before(edit: &Editor<'_>, id: u32, region: &str) -> bool {
     let before = &edit.run.committed;
-    before.table(id).is_some_and(|view| residency::leak_of_view(before, &view.descriptor).is_some())
+    let leak = before.table(id).and_then(|view| residency::leak_of_view(before, &view.descriptor));
+    leak.is_some_and(|leak| leak.region == region)
 }
