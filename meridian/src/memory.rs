@@ -2,6 +2,7 @@
 
 use std::fs::read_to_string;
 use std::path::Path;
+use std::sync::Arc;
 
 /// What a process of each role needs whatever it is told.
 pub const CELL_BYTES_MIN: u64 = 256 << 20;
@@ -29,7 +30,7 @@ pub fn settle(stated_bytes: u64, least_bytes: u64) -> u64 {
     if let Some(bytes) = bound.or(machine) {
         runtime::heap::set_limit(usize::try_from(bytes).unwrap_or(usize::MAX));
     }
-    datum::budget::set_fallback(tables::budget::check_process);
+    datum::budget::set_fallback(tables::budget::check_process, Arc::new(tables::budget::RowBudget));
     bound.unwrap_or(0)
 }
 

@@ -46,7 +46,7 @@ pub fn eval(
     slots: &[Datum],
     ctx: &EvalContext,
 ) -> Result<Datum> {
-    eval_in(scalar, row, &Env { params, slots, outer: &[], ctx })
+    budget::for_row(|| eval_in(scalar, row, &Env { params, slots, outer: &[], ctx }))
 }
 
 /// What stands in `IndexSpan::region` if it is computed. A row that its policy refuses is in no region. `None`: rows may lie in any.

@@ -55,6 +55,16 @@ async fn large_values_are_refused_and_the_process_stays_within_its_limit() {
     assert!(["54000", "53200"].contains(&code.as_str()), "{code}");
     assert_eq!(rows(&client, "select count(*) from kept").await, "0");
 
+    // A job computes these, and no piece of them is large.
+    run(&client, "create table source as select 'x'::text v").await;
+    let padded = "cardinality(array_fill(v, array[100000])::char(100000)[])";
+    for sql in [
+        format!("create index on source (({padded}))"),
+        format!("alter table source add check ({padded} > 0)"),
+    ] {
+        assert_eq!(failure(&client, &sql).await, "54000", "{sql}");
+    }
+
     let wide = "select repeat(md5(g::text), 32000) x from generate_series(1, 1000) g offset 0";
     assert_eq!(rows(&client, &format!("select sum(octet_length(x)) from ({wide}) q")).await, "1024000000");
 

@@ -37,6 +37,8 @@ const HANDOVER_AFTER: Duration = Duration::from_millis(50);
 /// Work on so many bytes takes that long, perhaps in one call of a library.
 const HANDOVER_BYTES_MIN: usize = 32 << 20;
 const HANDOVER_WAIT: Duration = Duration::from_millis(1);
+/// No cancellation reaches a job while it computes a value, so that must end by itself. A busy process leaves a job little time.
+const ROW_TIME_MAX: Duration = Duration::from_secs(600);
 
 const PROCESS_HINT: &str =
     "Run fewer large statements at once, work on smaller values, or start the server with a larger --memory.";
@@ -176,6 +178,38 @@ impl Budget for StatementBudget {
     }
 }
 
+/// The budget of one expression for one row, where no statement runs: in a job, such as an index build.
+///
+/// A job tries again after `OutOfMemory`, which is right while others hold the memory. A row that is itself to blame ends the job.
+pub struct RowBudget;
+
+impl Budget for RowBudget {
+    fn check(&self, bytes: usize) -> Result<(), DatumError> {
+        hand_over_if_long(bytes);
+        let Stretch { start, handover } = STRETCH.get();
+        if handover.is_some_and(|(first_check, _)| first_check.elapsed() > ROW_TIME_MAX) {
+            let text = format!("an expression takes more than {ROW_TIME_MAX:?} for one stored row");
+            return Err(DatumError::ProgramLimitExceeded(text));
+        }
+
+        let needed = bytes.saturating_add_signed(heap::of_thread().grown_since(start).max(0));
+        let limit = VALUES_BYTES_MAX.min(heap::limit_bytes() / 2);
+        if needed > limit {
+            let text = format!("an expression needs more than {limit} bytes of memory for one stored row");
+            return Err(DatumError::ProgramLimitExceeded(text));
+        }
+        if needed <= SMALL_BYTES_MAX { Ok(()) } else { claim(bytes, needed) }
+    }
+
+    fn enter(&self) {
+        STRETCH.set(Stretch { start: heap::of_thread(), handover: None });
+    }
+
+    fn leave(&self) {
+        heap::claim(0);
+    }
+}
+
 /// Whether the process has room for a large allocation by work that has no budget, such as a job or the reading of a message.
 ///
 /// # Errors
@@ -257,6 +291,14 @@ mod tests {
     #[test]
     fn a_commit_is_never_refused() {
         assert_eq!(within(StatementBudget::new(0, || Standing::Exempt), || reserve(usize::MAX)), Ok(()));
+    }
+
+    #[test]
+    fn a_row_that_can_never_fit_is_no_passing_lack_of_memory() {
+        within(Arc::new(RowBudget), || {
+            assert_eq!(reserve(VALUES_BYTES_MAX), Ok(()));
+            assert!(matches!(reserve(VALUES_BYTES_MAX + 1), Err(DatumError::ProgramLimitExceeded(_))));
+        });
     }
 
     #[test]

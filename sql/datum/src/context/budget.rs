@@ -34,6 +34,7 @@ pub trait Budget: Send + Sync {
 }
 
 static FALLBACK: OnceLock<fn(usize) -> Result<(), DatumError>> = OnceLock::new();
+static OF_ROWS: OnceLock<Arc<dyn Budget>> = OnceLock::new();
 
 thread_local! {
     static INSTALLED: RefCell<Option<Arc<dyn Budget>>> = const { RefCell::new(None) };
@@ -41,9 +42,19 @@ thread_local! {
     static STEPS: Cell<usize> = const { Cell::new(0) };
 }
 
-/// Sets what stands in for `Budget::check` on threads that work for no statement, such as those of jobs. The first call counts.
-pub fn set_fallback(check: fn(usize) -> Result<(), DatumError>) {
+/// Sets what holds on threads that work for no statement, such as those of jobs: `of_rows` within [`for_row`], and `check` elsewhere.
+/// The first call counts.
+pub fn set_fallback(check: fn(usize) -> Result<(), DatumError>, of_rows: Arc<dyn Budget>) {
     FALLBACK.get_or_init(|| check);
+    OF_ROWS.get_or_init(|| of_rows);
+}
+
+/// Evaluates an expression for one row. That has a budget of its own, unless this thread works for a statement.
+pub fn for_row<T>(work: impl FnOnce() -> T) -> T {
+    match OF_ROWS.get().filter(|_| INSTALLED.with_borrow(Option::is_none)) {
+        Some(budget) => within(budget.clone(), work),
+        None => work(),
+    }
 }
 
 /// Runs `work` on this thread under `budget`, which replaces the installed one meanwhile.
