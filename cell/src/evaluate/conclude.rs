@@ -13,13 +13,11 @@ use kv::{
     command::Keyspace,
     mvcc,
     reply::{DoneReply, TxnReply},
-    staged::{Conclude, Step, VOTES_KEPT_NS, Vote, as_record},
-    transaction::ENDED_KEPT_MS,
+    staged::{Conclude, Step, Vote, as_record},
 };
 
 /// A coordinator resolves its intents sooner. A reader resolves older ones, or followers could not serve their keys.
 const READ_THROUGH_NS: u64 = 2_000_000_000;
-const _: () = assert!(2 * VOTES_KEPT_NS <= ENDED_KEPT_MS * 1_000_000);
 
 impl Evaluator<'_> {
     pub(super) fn conclude(&mut self, r: &Conclude) -> Result<Reply, Stop> {

@@ -13,8 +13,7 @@ use prost::Message;
 
 /// A part votes only so long after it was sent.
 pub const STAGE_WITHIN_NS: u64 = 60_000_000_000;
-/// For so long after a part was sent, only its coordinator removes a vote.
-pub const VOTES_KEPT_NS: u64 = 5 * STAGE_WITHIN_NS;
+const _: () = assert!(STAGE_WITHIN_NS < crate::transaction::MISSING_PROVES_NS);
 
 impl TxnId {
     /// The id of a transaction's staged intents, and back. They have their own, because the transaction's record does not

@@ -114,8 +114,8 @@ pub const HEARTBEAT_EXPIRY_MS: u64 = 5_000;
 /// The record of an ended transaction that another than its coordinator removes must be older: no copy of a commit can
 /// come any more, and no coordinator asks what became of one.
 pub const ENDED_KEPT_MS: u64 = 600_000;
-/// For so long after a record could first have been written, a missing one proves that it never was. Later it may have been
-/// collected. The other half of `ENDED_KEPT_MS` is left for the offsets of clocks.
+/// For so long after a record, a marker or a vote could first have been written, a missing one proves that it never was.
+/// Later it may have been collected. The other half of `ENDED_KEPT_MS` is left for the offsets of clocks.
 pub const MISSING_PROVES_NS: u64 = ENDED_KEPT_MS / 2 * 1_000_000;
 /// A coordinator takes its unreplicated locks again this often, for a new leaseholder knows of none.
 pub const LOCK_AGAIN_INTERVAL_MS: u64 = 200;

@@ -18,7 +18,8 @@ use kv::{
     BatchReply, Header, Key, KvError, Reply, Request, Span, Timestamp,
     error::{ErrorKind, Message},
     request::WaitPolicy,
-    staged::{Stage, VOTES_KEPT_NS, Vote, as_record, tally},
+    staged::{Stage, Vote, as_record, tally},
+    transaction::MISSING_PROVES_NS,
 };
 use kv_client::staged::{clean::Announcement, votes::Staged};
 use std::sync::Arc;
@@ -143,7 +144,7 @@ impl Coordinator {
         let Some(Decision::Votes(staging)) = self.state.lock().decision.clone() else { return Ok(None) };
 
         let why = match staging.staged.ask(&*self.services.sender, ASK_TIMEOUT_MS).await {
-            Ok((votes, now)) if now < staging.sent_at.add_ns(VOTES_KEPT_NS) => {
+            Ok((votes, now)) if now < staging.sent_at.add_ns(MISSING_PROVES_NS) => {
                 return Ok(self.end_staging(tally(&votes), Announcement::Owed));
             }
             Ok(_) => "its votes may have been collected".to_owned(),

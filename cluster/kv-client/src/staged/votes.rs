@@ -91,7 +91,7 @@ pub async fn decide(sender: &dyn Sender, staged_id: TxnId, vote_key: Key) -> Res
 }
 
 /// Resolves the intents of decided commits, and then removes their votes. Only their coordinator may call it within
-/// `VOTES_KEPT_NS`.
+/// `MISSING_PROVES_NS`.
 ///
 /// # Errors
 /// A part is left; calling it again is harmless.
