@@ -4,13 +4,14 @@
 
 use crate::{
     cluster::{GLOBAL, HIDDEN, OPEN, Process},
+    pauses::ClientPause,
     planted::Planted,
     programs::{self, Scans},
 };
 use async_trait::async_trait;
 use kv::{Bytes, DomicileId, Key, Span, key, request::WaitPolicy};
 use rand::{RngExt, SeedableRng, rngs::StdRng};
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 use txn::{Isolation, Savepoint, ScanOptions, TxnError, TxnErrorKind, TxnOptions};
 use workload::{Client, ClientError};
 
@@ -59,6 +60,7 @@ pub struct SimClient {
     /// Whether processes die.
     pub mortal: bool,
     pub has_statement_timeout: bool,
+    pub pause: Arc<ClientPause>,
     pub scans: Scans,
     /// Each transaction draws its level from this one upwards.
     pub weakest: Isolation,
@@ -73,6 +75,7 @@ impl SimClient {
             rng: StdRng::seed_from_u64(seed),
             mortal,
             has_statement_timeout: true,
+            pause: Arc::default(),
             scans: Scans::Rows,
             weakest: Isolation::Serializable,
             planted: Planted::Nothing,
@@ -129,6 +132,7 @@ impl SimClient {
             // Under READ COMMITTED only a lock keeps what was read.
             locks: rng.random_range(0..3) == 0 || level == Isolation::ReadCommitted,
             by_statements: by_statements || level != Isolation::Serializable,
+            has_intents: false,
             death,
             savepoint: None,
             client: self,
@@ -162,6 +166,7 @@ pub(crate) struct SimTransaction<'a> {
     locks: bool,
     /// Each call is a statement, which may be tried again alone.
     by_statements: bool,
+    has_intents: bool,
     death: Option<Death>,
     savepoint: Option<Savepoint>,
     client: &'a mut SimClient,
@@ -268,6 +273,7 @@ impl workload::Transaction for SimTransaction<'_> {
         }
         let bytes = value.to_be_bytes().to_vec();
         self.txn.put(cell_key(table, key), bytes).await.map_err(|e| before_commit(&e))?;
+        self.has_intents |= self.flushes;
         self.flush().await
     }
     async fn insert(&mut self, table: &str, key: i64, value: i64) -> Result<bool, ClientError> {
@@ -300,6 +306,11 @@ impl workload::Transaction for SimTransaction<'_> {
         self.txn.rollback_to(savepoint).map_err(|e| before_commit(&e))
     }
     async fn commit(self: Box<Self>) -> Result<(), ClientError> {
+        if self.has_intents && self.client.pause.begin_if_due() {
+            // The work stands still from its next poll on.
+            tokio::task::yield_now().await;
+        }
+
         let committed = match self.death {
             None => self.txn.commit().await,
             Some(Death::BeforeCommit) => {

@@ -348,7 +348,7 @@ impl Cluster {
     pub fn process(&self, wires: &dyn Wires, number: u64, region: &'static str) -> Process {
         let (life, skew) = (Life::default(), Skew::default());
         self.draw_skew(&skew);
-        self.pauses.note_process(number, &life);
+        self.pauses.of_client(number).note_process(&life);
         let clock = self.clocks.make(FIRST_CLIENT + number, self.time.clone(), skew);
         let network = wires.network(FIRST_CLIENT + number, &life, &clock, self.book.clone());
         let transport =

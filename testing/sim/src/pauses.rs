@@ -5,7 +5,7 @@
 
 use crate::{disk::Life, wires::Node};
 use parking_lot::Mutex;
-use std::{collections::BTreeMap, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::time::Instant;
 
 /// A sender goes on writing to a paused process until its keep-alive is missed.
@@ -13,8 +13,7 @@ const UNNOTICED_FOR: Duration = Duration::from_secs(3);
 
 #[derive(Default)]
 pub struct Pauses {
-    /// Of each client: what its work runs under, and its present process.
-    clients: Mutex<BTreeMap<u64, [Life; 2]>>,
+    clients: Mutex<BTreeMap<u64, Arc<ClientPause>>>,
     /// From when until when.
     cells: Mutex<BTreeMap<Node, (Instant, Instant)>>,
 }
@@ -26,17 +25,8 @@ pub enum Held {
 }
 
 impl Pauses {
-    /// What the work of a client must run under.
-    pub fn work_of(&self, client: u64) -> Life {
-        self.clients.lock().entry(client).or_default()[0].clone()
-    }
-
-    pub fn note_process(&self, client: u64, life: &Life) {
-        self.clients.lock().entry(client).or_default()[1] = life.clone();
-    }
-
-    pub fn pause_client(&self, client: u64, time: Duration) {
-        self.clients.lock().entry(client).or_default().iter().for_each(|life| life.pause(time));
+    pub fn of_client(&self, client: u64) -> Arc<ClientPause> {
+        self.clients.lock().entry(client).or_default().clone()
     }
 
     pub fn pause_cell(&self, cell: Node, time: Duration) {
@@ -49,5 +39,33 @@ impl Pauses {
         let (cells, now) = (self.cells.lock(), Instant::now());
         let (from, until) = link.iter().filter_map(|node| cells.get(node)).find(|(_, until)| now < *until)?;
         Some(if now < *from + UNNOTICED_FOR { Held::Until(*until) } else { Held::Refused })
+    }
+}
+
+/// Stops one client.
+#[derive(Default)]
+pub struct ClientPause {
+    /// What the client's work must run under.
+    pub work: Life,
+    process: Mutex<Life>,
+    due: Mutex<Option<Duration>>,
+}
+
+impl ClientPause {
+    pub fn note_process(&self, life: &Life) {
+        *self.process.lock() = life.clone();
+    }
+
+    /// Makes a pause due. The client begins it between its last intent and its commit, unless another has begun it sooner.
+    pub fn make_due(&self, time: Duration) {
+        *self.due.lock() = Some(time);
+    }
+
+    /// Says whether a pause was due.
+    pub fn begin_if_due(&self) -> bool {
+        let Some(time) = self.due.lock().take() else { return false };
+        self.work.pause(time);
+        self.process.lock().pause(time);
+        true
     }
 }

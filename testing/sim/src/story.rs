@@ -18,6 +18,7 @@ use crate::{
     strain::Strain,
     wires::Wires,
 };
+use cell::node::collect;
 use kv::{DomicileDescriptor, DomicileId};
 use parking_lot::Mutex;
 use rand::{RngExt, SeedableRng, rngs::StdRng};
@@ -91,10 +92,12 @@ impl Default for Options {
 }
 
 impl Options {
-    /// After a long pause a commit is repeated as late as the product allows, so old versions stay as long as they do there.
-    pub fn layout(&self) -> Layout {
+    /// After a long pause a commit is repeated as late as the product allows, so old versions stay as long as they do there. In even
+    /// seeds they go during the pause. In odd ones they outlast it, so no request fails merely because it is too old to read.
+    pub fn layout(&self, seed: u64) -> Layout {
         match self.strain {
-            Strain::LongPauses => Layout { collect_after: cell::node::collect::AFTER_MIN, ..LAYOUT },
+            Strain::LongPauses if seed.is_multiple_of(2) => Layout { collect_after: collect::AFTER_MIN, ..LAYOUT },
+            Strain::LongPauses => Layout { collect_after: collect::AFTER, ..LAYOUT },
             _ => LAYOUT,
         }
     }
@@ -198,6 +201,7 @@ impl Play {
         let mut client = SimClient::new(Box::new(make), seed, number < CLIENTS);
         (client.scans, client.planted) = (self.options.scans, self.options.planted);
         client.has_statement_timeout = self.options.strain != Strain::LongPauses;
+        client.pause = self.cluster.pauses.of_client(number);
         (client, present)
     }
     /// The life of a client with work.
@@ -212,10 +216,8 @@ impl Play {
             self.until(|| self.act.phase() == Phase::Peace).await;
             self.recovery.serve_client(&process).await;
         };
-        let (life, work) = (
-            self.cluster.pauses.work_of(number),
-            self.load.work(number, client, StdRng::seed_from_u64(seed ^ 1)),
-        );
+        let life = client.pause.work.clone();
+        let work = self.load.work(number, client, StdRng::seed_from_u64(seed ^ 1));
         tokio::join!(life.pausable(work), recovering);
     }
     /// The administrator's life.

@@ -1,7 +1,7 @@
 //! Faults that break nothing and then pass: a wrong clock, tasks that run late, disks that hang, processes that stand still.
 
 use crate::{clock::Time, cluster::Cluster, disk::SYNC_US_MAX, steps::Crash, wires::FIRST_CLIENT};
-use kv::transaction::ENDED_KEPT_MS;
+use kv::transaction::{ENDED_KEPT_MS, HEARTBEAT_EXPIRY_MS};
 use rand::{RngExt, rngs::StdRng, seq::SliceRandom};
 use std::{ops::Range, time::Duration};
 use tokio::time::{Instant, advance, sleep};
@@ -14,6 +14,8 @@ const LATENESS_MS_MAX: [u64; 4] = [5, 50, 400, 6_000];
 const HANG_S: Range<u64> = 110..140;
 /// The collector has passed several times after it may take what the pause began with.
 const PAUSE: Duration = Duration::from_millis(ENDED_KEPT_MS + 60_000);
+/// Time for a client to come to a commit, and for others to take it for dead.
+const ABORTED_WITHIN: Duration = Duration::from_millis(HEARTBEAT_EXPIRY_MS + 2_000);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Strain {
@@ -111,7 +113,13 @@ async fn pause_long(cluster: &Cluster, clients: u64, rng: &mut StdRng) {
     for client in 0..clients {
         cluster.trace.event(format_args!("client {client} stands still"));
         cluster.tally.count("paused clients");
-        cluster.pauses.pause_client(client, PAUSE);
+        let pause = cluster.pauses.of_client(client);
+        pause.make_due(PAUSE);
+        // The first ones stop just before a commit, where it is most harmful. The others stop wherever they are.
+        if client < clients / 2 {
+            sleep(ABORTED_WITHIN).await;
+        }
+        pause.begin_if_due();
 
         if client == with_client {
             let host = hosts[rng.random_range(0..hosts.len())];
@@ -119,7 +127,7 @@ async fn pause_long(cluster: &Cluster, clients: u64, rng: &mut StdRng) {
             cluster.tally.count("paused cells");
             cluster.pauses.pause_cell(host.0, PAUSE);
         }
-        sleep(Duration::from_millis(rng.random_range(100..9_000))).await;
+        sleep(Duration::from_millis(rng.random_range(100..3_000))).await;
     }
     sleep(PAUSE).await;
 }

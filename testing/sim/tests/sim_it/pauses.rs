@@ -28,5 +28,6 @@ fn finds_an_aborted_transaction_that_comes_back() {
         println!("seed {seed}: {failure:?}");
         matches!(failure, Some(Failure::Wrong(_)))
     };
-    assert!(seeds::asked(FOUND_WITHIN).any(|seed| finds(&seed)));
+    // Even seeds collect the versions that such a transaction has read, which mostly stops it.
+    assert!(seeds::asked(FOUND_WITHIN).filter(|seed| !seed.is_multiple_of(2)).any(|seed| finds(&seed)));
 }
