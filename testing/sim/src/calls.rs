@@ -66,7 +66,8 @@ async fn play(seed: u64, options: Options) -> Result<Report, Failure> {
     let mut rng = StdRng::seed_from_u64(seed ^ 0x5EED);
     let time = Time::OneRuntime(Instant::now());
     let trace = Trace::new(time.clone());
-    let cluster = Cluster::new(rng.random(), options.layout(seed), Play::is_skewed(seed), time, trace.clone());
+    let cluster =
+        Cluster::new(rng.random(), options.layout(seed), Play::is_skewed(seed), time, trace.clone());
     let network = Network::new(rng.random(), trace).with_pauses(cluster.pauses.clone());
     let play = Play::new(cluster.clone(), options);
 

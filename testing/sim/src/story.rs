@@ -96,7 +96,9 @@ impl Options {
     /// seeds they go during the pause. In odd ones they outlast it, so no request fails merely because it is too old to read.
     pub fn layout(&self, seed: u64) -> Layout {
         match self.strain {
-            Strain::LongPauses if seed.is_multiple_of(2) => Layout { collect_after: collect::AFTER_MIN, ..LAYOUT },
+            Strain::LongPauses if seed.is_multiple_of(2) => {
+                Layout { collect_after: collect::AFTER_MIN, ..LAYOUT }
+            }
             Strain::LongPauses => Layout { collect_after: collect::AFTER, ..LAYOUT },
             _ => LAYOUT,
         }

@@ -143,6 +143,56 @@ fn duplicates_are_named_and_kept_until_their_owner_removes_them() {
 }
 
 #[test]
+fn duplicates_in_two_regions_are_kept_and_get_no_third() {
+    at_version(ClusterVersion::V0_8, THREE_REGIONS, async |world, client| {
+        for sql in [
+            "ALTER DATABASE app SET PRIMARY REGION eu",
+            "ALTER DATABASE app ADD REGION us",
+            "CREATE TABLE t (id int PRIMARY KEY, u int UNIQUE DEFERRABLE) LOCALITY REGIONAL BY ROW",
+            "INSERT INTO t (id, u, meridian_region) VALUES (1, 1, 'eu'), (2, 2, 'us')",
+        ] {
+            client.lines(sql).await;
+        }
+        plant_row(world, "t", &[Datum::Int4(9), Datum::Int4(1), Datum::text("us")]).await;
+
+        upgrade(world, pause).await;
+        assert_eq!(forms(world, "t").await, [KeyForm::Searched]);
+        assert_eq!(client.problems("t").await.unwrap(), ["t|t_u_key|unique index|3|1|1 duplicate"]);
+        for values in ["(4, 1, 'eu')", "(4, 1, 'us')", "(4, 2, 'eu')"] {
+            let insert = format!("INSERT INTO t (id, u, meridian_region) VALUES {values}");
+            assert_eq!(client.refusal(&insert).await, "23505");
+        }
+    });
+}
+
+#[test]
+fn restricted_tables_are_rebuilt_in_their_regions() {
+    at_version(ClusterVersion::V0_8, THREE_REGIONS, async |world, client| {
+        for sql in [
+            "ALTER DATABASE app SET PRIMARY REGION eu",
+            "ALTER DATABASE app ADD REGION us",
+            "ALTER DATABASE app PLACEMENT RESTRICTED",
+            "CREATE TABLE by_row (u int) LOCALITY REGIONAL BY ROW",
+            "ALTER TABLE by_row ADD UNIQUE (meridian_region, u) DEFERRABLE",
+            "INSERT INTO by_row (u, meridian_region) VALUES (1, 'eu'), (1, 'us')",
+            "CREATE TABLE t (id int PRIMARY KEY, u int UNIQUE NULLS NOT DISTINCT DEFERRABLE) \
+             LOCALITY REGIONAL BY TABLE IN us",
+            "INSERT INTO t VALUES (1, 1), (2, NULL)",
+        ] {
+            client.lines(sql).await;
+        }
+        plant_row(world, "t", &[Datum::Int4(9), Datum::Null]).await;
+
+        upgrade(world, pause).await;
+        assert_eq!(forms(world, "by_row").await, [KeyForm::Marked]);
+        assert_eq!(client.refusal("INSERT INTO by_row (u, meridian_region) VALUES (1, 'us')").await, "23505");
+        assert_eq!(client.problems("by_row, t").await.unwrap(), ["t|t_u_key|unique index|3|1|1 duplicate"]);
+        assert_eq!(client.lines("SELECT id FROM t WHERE u IS NULL").await, ["2", "9"]);
+        assert_eq!(client.refusal("INSERT INTO t VALUES (4, NULL)").await, "23505");
+    });
+}
+
+#[test]
 fn an_entry_that_a_border_hides_is_missing_until_the_rebuild() {
     at_version(ClusterVersion::V0_8, ONE_REGION, async |world, client| {
         client.lines("CREATE TABLE t (id int PRIMARY KEY, u int UNIQUE DEFERRABLE)").await;
