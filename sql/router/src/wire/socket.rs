@@ -193,6 +193,10 @@ impl Wire {
         }
         let mut frame = self.read.split_to(1 + len);
         frame.advance(5);
+        if len > BUFFER_BYTES_KEPT {
+            // The rest would keep the memory of the whole message.
+            self.read = BytesMut::from(&self.read[..]);
+        }
         Ok(Some((kind, frame.freeze())))
     }
     /// A message of the start-up phase, which has no type: its body after the length.
@@ -245,6 +249,8 @@ impl Wire {
     pub async fn flush(&mut self) -> Result<(), WireError> {
         if self.out.has_remaining() {
             self.sendings += 1;
+            // What has been sent no longer shows in the capacity, although its memory is still held.
+            let is_large = self.out.capacity() > BUFFER_BYTES_KEPT;
             while self.out.has_remaining() {
                 match self.stream.write(&self.out).await? {
                     0 => return Err(WireError::Closed),
@@ -253,7 +259,7 @@ impl Wire {
                     sent => self.out.advance(sent),
                 }
             }
-            if self.out.capacity() > BUFFER_BYTES_KEPT {
+            if is_large {
                 self.out = BytesMut::with_capacity(8 << 10);
             }
         }
@@ -317,6 +323,17 @@ mod tests {
         let mut wire = Wire::new(Socket::Memory(tokio::io::duplex(1).0));
         wire.read.extend_from_slice(buffered);
         (wire.take_execution(), wire.read.len())
+    }
+
+    #[test]
+    fn a_connection_does_not_keep_the_memory_of_a_long_message() {
+        let mut wire = Wire::new(Socket::Memory(tokio::io::duplex(1).0));
+        let body = vec![0; BUFFER_BYTES_KEPT];
+        let len = (body.len() as u32 + 4).to_be_bytes();
+        wire.read.extend_from_slice(&[&b"d"[..], &len[..], &body[..], SYNC].concat());
+
+        let (_, frame) = wire.take_frame(MESSAGE_BYTES_MAX).ok().flatten().unwrap();
+        assert!(frame.is_unique() && wire.next_is_sync());
     }
 
     #[test]
