@@ -108,7 +108,6 @@ fn container_security() -> Value {
     })
 }
 
-/// `GET path` on the port for probes.
 /// A container's `own` variables, and those that turn its traces on.
 fn with_traces(mut own: Vec<Value>, input: &Input<'_>, region: &Region) -> Vec<Value> {
     let Some(traces) = &input.database.spec.traces else { return own };
@@ -129,6 +128,7 @@ fn with_traces(mut own: Vec<Value>, input: &Input<'_>, region: &Region) -> Vec<V
     own
 }
 
+/// `GET path` on the port for probes.
 fn probe(path: &str, period_seconds: i32, failures: i32) -> Value {
     json!({
         "httpGet": { "path": path, "port": "http" },
