@@ -28,10 +28,11 @@ impl Drop for Process {
 }
 
 struct Cells {
+    /// They end before their folder goes.
+    _processes: Vec<Process>,
     dir: tempfile::TempDir,
     join: String,
     ports: Vec<u16>,
-    _processes: Vec<Process>,
 }
 
 impl Cells {
@@ -59,7 +60,7 @@ impl Cells {
 
         let init = ["init", "--join", &join, "--certs", &path("admin"), "--password-file", &path("password")];
         until(async || succeeds(&init).then_some(())).await;
-        Cells { dir, join, ports, _processes: processes }
+        Cells { _processes: processes, dir, join, ports }
     }
 
     /// Starts a router, and gives the address of its SQL.
