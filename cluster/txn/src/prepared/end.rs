@@ -6,9 +6,12 @@ use super::directory::PreparedTxn;
 use crate::{Db, TxnError};
 use futures::future::BoxFuture;
 use kv::{
-    BatchRequest, DomicileId, Header, Key, KvError, Reply, Request, Span, Timestamp, Txn, TxnStatus, key,
+    BatchRequest, DomicileId, Header, Key, KvError, Reply, Request, Span, Timestamp, Txn, TxnStatus,
+    error::Message,
+    key,
     reply::TxnReply,
     request::{EndTxn, PushKind},
+    transaction::MISSING_PROVES_NS,
 };
 use kv_client::{
     recover::{self, Pushee},
@@ -39,6 +42,7 @@ impl Db {
         verdict: Verdict,
     ) -> BoxFuture<'a, Result<bool, TxnError>> {
         Box::pin(async move {
+            let asked_at = self.clock().now().to_timestamp();
             let mut prepared = self.record_of(entry).await?;
             if prepared.txn_status() != TxnStatus::Prepared {
                 return Ok(false);
@@ -56,6 +60,12 @@ impl Db {
                 }
                 return Ok(false);
             };
+            // A range takes an abort also where no record is, and that of another's commit may have been collected by now.
+            if verdict == Verdict::RollBack && !self.clock().is_within(asked_at, MISSING_PROVES_NS) {
+                let text =
+                    "the rollback took so long that another may have committed the transaction meanwhile";
+                return Err(KvError::Ambiguous(Message::new(text)).into());
+            }
 
             let cleaning = tokio::spawn(self.clone().clean_up(entry.clone(), record.clone()));
             if verdict == Verdict::Commit {

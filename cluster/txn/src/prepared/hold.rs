@@ -18,6 +18,7 @@ use kv::{
     error::{Message, TxnRetry},
     key,
     request::{Refresh, WaitPolicy},
+    transaction::MISSING_PROVES_NS,
 };
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -288,9 +289,13 @@ impl Coordinator {
 
     async fn prepare(self: &Arc<Self>) -> Result<(), PrepareError> {
         let local = self.state.lock().local_domiciles();
+        let (clock, sent_at) = (&self.services.clock, self.services.clock.now().to_timestamp());
         match self.end(DomicileId::SYSTEM, TxnStatus::Prepared, &local).await {
             Ok(_) => {}
-            Err(aborted @ KvError::TxnAborted(_)) => return Err(aborted.into()),
+            // Later the record may be gone because another has committed the transaction.
+            Err(aborted @ KvError::TxnAborted(_)) if clock.is_within(sent_at, MISSING_PROVES_NS) => {
+                return Err(aborted.into());
+            }
             Err(error) => {
                 let text = format!("the transaction may be prepared or rolled back: {error}");
                 return Err(KvError::Ambiguous(Message::new(text)).into());

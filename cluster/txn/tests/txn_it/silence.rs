@@ -9,8 +9,8 @@ use crate::{
 };
 use async_trait::async_trait;
 use kv::{
-    BatchReply, BatchRequest, CellDescriptor, KvError, RangeDescriptor, StoreId, error::Message,
-    transaction::ENDED_KEPT_MS,
+    BatchReply, BatchRequest, CellDescriptor, Key, KvError, RangeDescriptor, Request, StoreId, TxnStatus,
+    error::Message, transaction::ENDED_KEPT_MS,
 };
 use kv_client::CellTransport;
 use parking_lot::Mutex;
@@ -22,16 +22,17 @@ use std::{
     time::Duration,
 };
 use tokio::sync::Notify;
-use txn::{TxnError, TxnErrorKind};
+use txn::{Db, PrepareError, Transaction, TxnError, TxnErrorKind, Verdict};
 
 /// The collector passes once a minute.
 const UNTIL_COLLECTED: Duration = Duration::from_millis(ENDED_KEPT_MS + 150_000);
 
-/// The network of a process that can be cut off, by the test or as soon as a commit has taken effect.
+/// The network of a process that can be cut off, by the test or as soon as a commit or a PREPARE has taken effect.
 struct Link {
     inner: Arc<dyn CellTransport>,
     is_cut: AtomicBool,
     cuts_after_commit: AtomicBool,
+    stops_before_abort: AtomicBool,
     was_cut: Notify,
     keeps_commit: AtomicBool,
     /// A commit that lies in a paused cell, which has not looked at it yet.
@@ -44,6 +45,7 @@ impl Link {
             inner: cells.transport(),
             is_cut: false.into(),
             cuts_after_commit: false.into(),
+            stops_before_abort: false.into(),
             was_cut: Notify::new(),
             keeps_commit: false.into(),
             kept: Mutex::default(),
@@ -57,7 +59,15 @@ impl CellTransport for Link {
         if self.is_cut.load(Ordering::Relaxed) {
             return Err(KvError::unavailable("cut off"));
         }
-        let commits = batch.iter().any(is_commit);
+        let ends_as = |status: TxnStatus| {
+            batch.iter().any(|request| matches!(request, Request::EndTxn(end) if end.status == status as i32))
+        };
+        let commits = batch.iter().any(is_commit) || ends_as(TxnStatus::Prepared);
+        let aborts = ends_as(TxnStatus::Aborted);
+        if aborts && self.stops_before_abort.swap(false, Ordering::Relaxed) {
+            self.was_cut.notify_one();
+            tokio::task::yield_now().await;
+        }
         if commits && self.keeps_commit.swap(false, Ordering::Relaxed) {
             *self.kept.lock() = Some((store, batch));
             return std::future::pending().await;
@@ -181,4 +191,59 @@ async fn a_copy_of_a_cancelled_commit_stays_forbidden_after_its_marker_is_collec
     let late = cells.transport().send(store, copy).await;
     assert!(matches!(late, Err(KvError::CommitTooLate(_))), "{late:?}");
     assert_eq!(stored(&cells, &keys).await, [None]);
+}
+
+const NAME: &str = "transfer";
+
+async fn about_to_prepare(db: &Db, key: &Key) -> Transaction {
+    let txn = begin(db);
+    txn.put(key.clone(), bytes(1)).await.unwrap();
+    txn.hold_for(NAME, |_| false).await.unwrap();
+    txn.enter(NAME, kv::Bytes::new()).await.unwrap();
+    txn
+}
+
+/// Stops `work` where its link says so. Another commits the prepared transaction, and `work` goes on when the record is gone.
+async fn outlast_a_commit<T>(cells: &Cells, link: &Link, work: impl Future<Output = T>) -> T {
+    let mut work = Box::pin(work);
+    tokio::select! {
+        biased;
+        () = link.was_cut.notified() => {}
+        _ = &mut work => panic!("it has not stopped"),
+    }
+
+    tokio::time::advance(Duration::from_millis(1)).await;
+    let other = cells.db();
+    let entry = other.prepared_txn(NAME).await.unwrap().unwrap();
+    assert!(other.end_prepared(&entry, Verdict::Commit).await.unwrap());
+    tokio::time::sleep(UNTIL_COLLECTED).await;
+
+    link.is_cut.store(false, Ordering::Relaxed);
+    work.await
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_transaction_that_another_has_committed_is_not_called_unprepared() {
+    let cells = Cells::start(&[16], 0).await;
+    let (link, keys) = (Link::new(&cells), [row(16, 1)]);
+    let txn = about_to_prepare(&cells.db_over(link.clone()), &keys[0]).await;
+
+    link.cuts_after_commit.store(true, Ordering::Relaxed);
+    let told = outlast_a_commit(&cells, &link, txn.prepare()).await;
+    assert!(matches!(told, Err(PrepareError::Txn(TxnError::Ambiguous { .. }))), "{told:?}");
+    assert_eq!(stored(&cells, &keys).await, [Some(bytes(1))]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_transaction_that_another_has_committed_is_not_called_rolled_back() {
+    let cells = Cells::start(&[16], 0).await;
+    let (link, keys) = (Link::new(&cells), [row(16, 1)]);
+    let db = cells.db_over(link.clone());
+    about_to_prepare(&db, &keys[0]).await.prepare().await.unwrap();
+    let entry = db.prepared_txn(NAME).await.unwrap().unwrap();
+
+    link.stops_before_abort.store(true, Ordering::Relaxed);
+    let told = outlast_a_commit(&cells, &link, db.end_prepared(&entry, Verdict::RollBack)).await;
+    assert!(told.is_err(), "{told:?}");
+    assert_eq!(stored(&cells, &keys).await, [Some(bytes(1))]);
 }
