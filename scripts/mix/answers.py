@@ -12,6 +12,8 @@ from .servers import Client
 CONNECTION_LOST = "08006"
 # What a single row can cause: a wrong value, a violated constraint, check option or policy, or a conflict with a hidden row.
 ROW_ERRORS = ("21", "22", "23", "44", "42501", "55000")
+# These statements check what others have written.
+DEFERRED_CHECKS = ("commit", "prepare transaction")
 ROWS_SHOWN_MAX = 3
 
 
@@ -54,7 +56,8 @@ def ask(client: Client, statement: str, copied: bytes | None = None) -> Answer:
 
 def difference(line: str, ours: Answer, theirs: Answer) -> str | None:
     if ours.code != theirs.code:
-        if SEVERAL_ROWS in line and ours.code.startswith(ROW_ERRORS) and theirs.code.startswith(ROW_ERRORS):
+        has_several = SEVERAL_ROWS in line or line.startswith(DEFERRED_CHECKS)
+        if has_several and ours.code.startswith(ROW_ERRORS) and theirs.code.startswith(ROW_ERRORS):
             return None
         return f"{ours.code or 'success'} instead of {theirs.code or 'success'}\nMeridian: {ours}\nPostgreSQL: {theirs}"
 

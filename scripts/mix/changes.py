@@ -6,7 +6,7 @@ Each function changes the model and gives the statements, which run in one trans
 from .datatypes import BIGINT, BY_LABEL, draw_column, draw_type
 from .draw import Draw, Features, need
 from .model import Column, ForeignKey, Index, Locality, Table
-from .script import OWN_PREFIX, ROLE, ours
+from .script import OWN_PREFIX, ROLE, once, ours
 from .tables import PREDICATES, create_partition, global_table, if_placement_allows, regional_by_row, regional_by_table
 from .views import view_kind
 
@@ -76,7 +76,9 @@ def gin_index(draw: Draw, table: Table) -> list[str]:
     column = draw.one(column for column in table.columns if column.type.searches)
     index = Index(draw.name("i"), [column.name], predicate=draw.maybe(draw.one(PREDICATES), 0.2), searches=column.type.searches)
     operator_class = draw.maybe(" jsonb_path_ops") if column.type.name == "jsonb" else ""
-    return create_index(table, index, f"using gin ({column.name}{operator_class})")
+    more = [other.name for other in table.columns if other.type.searches and other is not column][:1]
+    index.columns += more
+    return create_index(table, index, f"using gin ({', '.join([column.name + operator_class, *more])})")
 
 
 @change(2)
@@ -122,6 +124,16 @@ def exclusion_constraint(draw: Draw, table: Table) -> list[str]:
     )
 
 
+@change(0.5)
+def exclusion_of_unequal_values(draw: Draw, table: Table) -> list[str]:
+    """It is deferrable, because Meridian checks it when the statement ends in any case."""
+    need(not table.partitions)
+    names = table.unique_key(["id"])
+    index = Index(draw.name("x"), [*names, "parent_id"], check="deferrable")
+    elements = "".join(f"{name} with =, " for name in names)
+    return add_constraint(table, index, f"exclude using gist ({elements}parent_id with <>) deferrable")
+
+
 @change(1)
 def check_constraint(draw: Draw, table: Table) -> list[str]:
     name, condition = draw.name("k"), draw.one(["tenant >= 0", "tenant >= 0 and length(land) = 2", f"id <> {draw.number(table)}"])
@@ -133,7 +145,7 @@ def check_constraint(draw: Draw, table: Table) -> list[str]:
 @change(4)
 def foreign_key(draw: Draw, table: Table) -> list[str]:
     """Each table has one parent at most, and that is older: the outcome of several paths depends on the order of the actions."""
-    need(not table.foreign_key)
+    need(not table.foreign_key and not table.needs_parent)
     common = {"id", "tenant", "land", "region", "meridian_region"} & set(table.shown)
     parent, index = draw.one(
         (other, index)
@@ -145,24 +157,41 @@ def foreign_key(draw: Draw, table: Table) -> list[str]:
     table.foreign_key = ForeignKey(draw.name("f"), parent.name, shared)
 
     # An action that changed a child's land would move it without changing its marker.
-    on_update = draw.one(["no action", "restrict", *["cascade"] * 3 * (set(shared) <= {"tenant"})])
-    on_delete = draw.one(
-        [
-            "no action",
-            "restrict",
-            "cascade",
-            "cascade",
-            *["set null (parent_id)"] * (not {"region", "meridian_region"} & set(shared)),
-        ]
-    )
+    checks, clearing = ["no action", "restrict"], ["set null", "set default"] * (not shared)
+    on_update = draw.one([*checks, *clearing, *["cascade"] * 3 * (set(shared) <= {"tenant"})])
+    has_region = bool({"region", "meridian_region"} & set(shared))
+    on_delete = draw.one([*checks, *clearing, "cascade", "cascade", *["set null (parent_id)"] * (not has_region)])
+    match = "" if shared else draw.maybe("match full ", 0.2)
+    return add_foreign_key(draw, table, f"{match}on update {on_update} on delete {on_delete}")
+
+
+@change(1)
+def foreign_key_to_itself(draw: Draw, table: Table) -> list[str]:
+    """It has no action, whose outcome would depend on the order of the rows."""
+    need(not table.foreign_key and not table.needs_parent)
+    need(any(index.is_constraint and index.arbiter and index.columns == ["id"] for index in table.indexes))
+    table.foreign_key = ForeignKey(draw.name("f"), table.name, [])
+    return add_foreign_key(draw, table, "match simple")
+
+
+def add_foreign_key(draw: Draw, table: Table, actions: str) -> list[str]:
+    key = table.foreign_key
+    assert key
     timing = draw.one(["", "", " deferrable", " deferrable initially deferred"])
     add = (
-        f"alter table {table.name} add constraint {table.foreign_key.name} foreign key ({', '.join(['parent_id', *shared])}) "
-        f"references {parent.name} ({', '.join(['id', *shared])}) on update {on_update} on delete {on_delete}{timing}"
+        f"alter table {table.name} add constraint {key.name} foreign key ({', '.join(['parent_id', *key.shared])}) "
+        f"references {key.parent} ({', '.join(['id', *key.shared])}) {actions}{timing}"
     )
-    return [f"update {table.name} set parent_id = null where parent_id is not null"] * draw.chance(0.8) + [
-        if_placement_allows(draw, add)
-    ]
+    cleaning = [f"update {table.name} set parent_id = null where parent_id is not null"] * draw.chance(0.8)
+    if table.partitions or draw.chance(0.7):
+        return [*cleaning, if_placement_allows(draw, add)]
+    return [*cleaning, if_placement_allows(draw, f"{add} not valid"), f"alter table {table.name} validate constraint {key.name}"]
+
+
+@change(0.5)
+def drop_foreign_key(draw: Draw, table: Table) -> list[str]:
+    key, table.foreign_key = draw.one(key for key in [table.foreign_key] if key), None
+    return [f"alter table {table.name} drop constraint {key.name}"]
 
 
 @change(1)
@@ -276,15 +305,22 @@ def distribute(draw: Draw, table: Table) -> list[str]:
     keys = [index for index in table.indexes if index.check != "none"]
     need(is_plain(table) and all("id" in index.columns and index.expression == "{v}" for index in keys))
     table.required.append("id")
-    table.is_distributed = True
-    return [ours(f"select create_distributed_table('{table.name}', 'id')")]
+    table.is_distributed = table.is_of_citus = True
+    return [once(ours(f"select create_distributed_table('{table.name}', 'id')"))]
+
+
+@change(1)
+def undistribute(draw: Draw, table: Table) -> list[str]:
+    need(table.is_of_citus)
+    table.is_distributed = table.is_of_citus = False
+    return [once(ours(f"select undistribute_table('{table.name}')"))]
 
 
 @change(0.5)
 def reference_table(draw: Draw, table: Table) -> list[str]:
     need(is_plain(table) and not table.locality.region_column and not draw.schema.is_restricted)
-    table.locality, table.is_distributed = Locality(), True
-    return [ours(f"select create_reference_table('{table.name}')")]
+    table.locality, table.is_distributed, table.is_of_citus = Locality(), True, True
+    return [once(ours(f"select create_reference_table('{table.name}')"))]
 
 
 @change(0.5)
@@ -328,6 +364,9 @@ def create_view(draw: Draw, table: Table) -> list[str]:
 @change(3)
 def refresh(draw: Draw, table: Table) -> list[str]:
     view = draw.one(view for view in draw.schema.views if view.kind == "materialized")
+    if draw.chance(0.2):
+        again = f"refresh materialized view {view.name}"
+        return [f"{again} with no data", if_placement_allows(draw, again)]
     return [if_placement_allows(draw, f"refresh materialized view {'concurrently ' * view.has_unique_index}{view.name}")]
 
 

@@ -58,10 +58,8 @@ class Faults:
     def start(self, database: str, command: str, table: str, *seconds: str) -> None:
         self.wait()
         leases = self.leases(database, table)
-        if not leases:
-            return
-
-        cell = self.random.choice(leases).cell
+        # Just after another fault no range may have a leaseholder.
+        cell = self.random.choice([lease.cell for lease in leases] or list(REGIONS))
         match command:
             case "move_leases":
                 movable = [lease for lease in leases if lease.others]

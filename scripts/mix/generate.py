@@ -12,7 +12,7 @@ from .draw import Draw, Features, need
 from .model import REGION_TYPE, Table
 from .queries import query, search, searchable
 from .script import HOMES, ROLE, THIRD_REGION, Unit, listed, ours, theirs
-from .tables import create_table, database
+from .tables import create_table, database, if_placement_allows
 from .views import view_kind
 from .writes import MUST_BE_SHOWN, draw_target, rows, whole, write
 
@@ -189,6 +189,11 @@ class Generator:
     def step(self) -> None:
         self.unit(lambda: [*self.session(), *transaction.draw(self.draw, self.any_table())])
 
+    def copy_if_allowed(self, table: Table) -> None:
+        """Meridian must refuse this if it would take a row abroad, whatever the table has become."""
+        rows = f"select id, mark from {table.name} where id < 40 or id % 101 = 0"
+        self.run([if_placement_allows(self.draw, f"create materialized view {self.draw.name('m')} as {rows}")])
+
     def audit(self) -> None:
         """All rows, by the table and by each index; then Meridian's own check, and the markers."""
         draw = self.draw
@@ -201,6 +206,8 @@ class Generator:
             ]
             self.run([ours("set enable_seqscan = off"), *halves])
             self.run([ours(f"check table {table.name}")])
+            if draw.schema.is_restricted:
+                self.copy_if_allowed(table)
 
         for view in draw.schema.views:
             if view.kind == "materialized":

@@ -26,6 +26,10 @@ class Type:
     expression: str = ""
     # Conditions on the key {k} and the value {v} that a GIN index serves.
     searches: tuple[str, ...] = ()
+    # Conditions on the key {k} that a btree serves, beside comparisons.
+    prefixes: tuple[str, ...] = ()
+    # Both servers hash it alike for partitions.
+    has_hash: bool = True
     collation: str = ""
     # Its binary format holds an OID that differs between the servers.
     has_own_oid: bool = False
@@ -142,6 +146,10 @@ class Table:
     foreign_key: ForeignKey | None = None
     has_row_security: bool = False
     is_distributed: bool = False
+    # It is so by one of Citus's functions, which can be undone.
+    is_of_citus: bool = False
+    # It is interleaved with a foreign key.
+    needs_parent: bool = False
     # No row has this id or a greater one.
     next_id: int = 0
     # The ids that the last statement has named.

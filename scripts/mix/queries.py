@@ -19,7 +19,8 @@ def search(draw: Draw, table: Table, index: Index, template: str = "") -> str:
     """A condition that the index serves."""
     column, n = table.column(index.columns[0]), draw.number(table)
     first, second = (column.type.value(at % column.period if column.period else at) for at in (n, n + draw.size()))
-    condition = template or draw.one(index.searches or OF_BTREES)
+    prefixes = column.type.prefixes if index.expression == "{v}" else ()
+    condition = template or draw.one(index.searches or OF_BTREES + prefixes)
     for place, operand in ("{k}", f"t.{column.name}"), ("{v}", first), ("{w}", second):
         condition = condition.replace(place, index.expression.format(v=operand))
     return f"{condition} and t.{index.predicate}" if index.predicate else condition
@@ -102,6 +103,12 @@ def temporary_table(draw: Draw, table: Table) -> list[str]:
         f"insert into {name} select id, {mark} from {table.name} t where {draw.old_rows(table).condition()}",
         f"select count(*), max(s.mark) from {name} s join {table.name} using (id)",
     ]
+
+
+@query(0.3)
+def temporary_view(draw: Draw, table: Table) -> list[str]:
+    name, rows = draw.name("passing"), f"select id, mark from {table.name} t where {draw.old_rows(table).condition()}"
+    return [f"create temporary view {name} as {rows}", f"select count(*), sum(id), max(mark) from {name}", f"drop view {name}"]
 
 
 @query(0.5)

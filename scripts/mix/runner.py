@@ -16,7 +16,7 @@ import psycopg
 
 from .answers import CONNECTION_LOST, Answer, ask, difference, failed
 from .faults import Faults
-from .script import HOMES, OWN_PREFIX, Server, Unit, listed, refusals, text_for
+from .script import HOMES, ONCE, OWN_PREFIX, Server, Unit, listed, refusals, text_for
 from .servers import REGIONS, Client, Failure, Servers
 
 CONFLICTS = ("40001", "40P01")
@@ -39,9 +39,10 @@ CATALOG = [
     f"""select relname, attname, format_type(atttypid, atttypmod), attnotnull from pg_attribute
     join pg_class c on c.oid = attrelid {IN_PUBLIC}
     and relkind in ('r', 'p') and attnum > 0 and not attisdropped and attname <> 'meridian_region'""",
-    "select distinct conname, convalidated from pg_constraint where conname ~ '^[a-z]\\d+$'",
+    "select distinct conname, convalidated from pg_constraint where conname ~ '^[a-z]\\d+(_pkey)?$'",
     "select polname from pg_policy",
 ]
+DISTRIBUTED = "select table_name, citus_table_type from citus_tables order by 1"
 
 
 class Interrupted(Exception):
@@ -161,6 +162,8 @@ class Runner:
 
     def on_meridian(self, region: str, lines: list[str], data: list[bytes | None]) -> tuple[list[Answer], bool]:
         """The answers, and whether they are complete. Otherwise the last ones were lost, but the unit has taken effect."""
+        is_once = any(ONCE in line for line in lines)
+        before = is_once and self.retried(region, self.distributed_tables)
         for attempt in range(ATTEMPTS_MAX):
             answers: list[Answer] = []
             try:
@@ -178,7 +181,11 @@ class Runner:
             time.sleep(ATTEMPT_PAUSE_S * attempt)
             if last.code in INTERRUPTIONS:
                 self.retried(region, self.settle)
-                if self.retried(region, self.databases_differ):
+                if (
+                    self.retried(region, self.databases_differ)
+                    or is_once
+                    and self.retried(region, self.distributed_tables) != before
+                ):
                     self.counts["unknown outcomes that were commits"] += 1
                     return answers, False
         raise Failure(f"no outcome in {ATTEMPTS_MAX} attempts\nthe last: {last}")
@@ -204,6 +211,9 @@ class Runner:
             if time.monotonic() > end:
                 raise Failure(f"a job does not end\n{jobs}")
             time.sleep(ATTEMPT_PAUSE_S)
+
+    def distributed_tables(self, client: Client) -> str:
+        return str(self.ask_meridian(client, DISTRIBUTED).rows)
 
     def tables(self) -> dict[str, list[str]]:
         """All that hold rows, with the columns that can be compared."""

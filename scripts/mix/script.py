@@ -7,6 +7,7 @@ statement on each line. Comments say what is not the same for both servers:
     /*postgres: text*/    only PostgreSQL gets it
     /*may 0A000*/         the manual lets Meridian refuse the statement with this code
     /*several rows*/      two rows may be wrong for different reasons, and either can be met first
+    /*once*/              it changes only what Meridian alone has, and a repetition fails
     <us-east>             the marker of this region, which is new in each database
 
 The commands are `\database CLAUSES`, `\markers`, and those of `faults.py`. A transaction may begin with `\at REGION`, and hold
@@ -25,6 +26,7 @@ HOMES = ["eu-west", "us-east"]
 THIRD_REGION = "ap-south"
 ROLE = "clerk"
 SEVERAL_ROWS = "/*several rows*/"
+ONCE = "/*once*/"
 # Columns with this prefix hold values that each server draws for itself, so no answer may show them.
 OWN_PREFIX = "own_"
 
@@ -39,6 +41,10 @@ def theirs(text: str) -> str:
 
 def may(code: str, line: str) -> str:
     return f"/*may {code}*/ {line}"
+
+
+def once(line: str) -> str:
+    return f"{ONCE} {line}"
 
 
 def marker(region: str) -> str:

@@ -87,7 +87,10 @@ class Servers:
 
     def start_cells(self) -> None:
         """Starts those that do not run, and waits until all are ready."""
-        self.script("three-cells.sh", "start", self.cells)
+        try:
+            self.script("three-cells.sh", "start", self.cells)
+        except subprocess.CalledProcessError as error:
+            raise Failure("a cell does not come up") from error
 
     def stop(self) -> None:
         for cell in REGIONS:

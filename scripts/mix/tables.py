@@ -5,7 +5,7 @@ from dataclasses import dataclass, field, replace
 from .datatypes import BIGINT, INT, draw_column
 from .draw import Draw, Features, need
 from .model import REGION_TYPE, Column, Index, Locality, Partition, Table, Type, region_of
-from .script import HOMES, OWN_PREFIX, THIRD_REGION, may, ours
+from .script import HOMES, OWN_PREFIX, THIRD_REGION, may, ours, theirs
 
 TENANT = Type("int", "{n} % 7", is_distinct=False)
 LAND = Type("text", "(array['DE', 'US', 'FR', 'CA'])[1 + {n} % 4]", is_distinct=False)
@@ -20,6 +20,7 @@ PREDICATES = ["tenant <> 3", "tenant < 2", "land = 'US'"]
 MODULES = {
     "by_hash": "'hash'",
     "by_bucket": "'hash-buckets'",
+    "by_tenant": "'tenant'",
     "by_land": f"'by-country' with ('{HOMES[0]}' = 'DE FR', otherwise = '{HOMES[1]}')",
 }
 
@@ -30,6 +31,7 @@ class Definition:
 
     table: Table
     constraint: str = ""
+    can_have_key: bool = True
     clauses: list[str] = field(default_factory=list)
     # Statements that follow in its transaction.
     then: list[str] = field(default_factory=list)
@@ -121,7 +123,7 @@ def add_region_column(draw: Draw, table: Table, column: Column | None) -> None:
         table.required += [column.name] * draw.schema.is_restricted
 
 
-@layout(9)
+@layout(6)
 def unpartitioned(draw: Draw, definition: Definition) -> None:
     table = definition.table
     table.locality = locality.draw(draw)
@@ -142,7 +144,7 @@ def create_partition(table: Table, part: Partition) -> str:
     return f"create table {part.name} partition of {table.name} {part.bound} {ours(part.locality.clause)}"
 
 
-def partition(draw: Draw, definition: Definition, method: str, column: str, bounds: dict[str, str]) -> None:
+def partition(draw: Draw, definition: Definition, method: str, keys: list[str], bounds: dict[str, str]) -> None:
     """`bounds` has the condition of each. Partitions with the same condition cannot be told apart, and get the same locality."""
     table = definition.table
     localities = {condition: partition_locality(draw) for condition in bounds.values()}
@@ -150,15 +152,16 @@ def partition(draw: Draw, definition: Definition, method: str, column: str, boun
         table.partitions.append(Partition(draw.name(f"{table.name}_p"), bound, condition, localities[condition]))
         add_region_column(draw, table, localities[condition].region_column)
 
-    table.required.append(column)
-    definition.clauses.append(f"partition by {method} ({column})")
+    table.required += [name for name in keys if name in table.shown]
+    definition.can_have_key = set(keys) <= set(table.shown)
+    definition.clauses.append(f"partition by {method} ({', '.join(keys)})")
     definition.then += [create_partition(table, part) for part in table.partitions]
 
 
 @layout(1)
 def list_partitions(draw: Draw, definition: Definition) -> None:
     bounds = {f"for values in {lands}": f"{{land}} in {lands}" for lands in ("('DE', 'CA')", "('US')")}
-    partition(draw, definition, "list", "land", bounds | {draw.one(["default", "for values in ('FR')"]): "true"})
+    partition(draw, definition, "list", ["land"], bounds | {draw.one(["default", "for values in ('FR')"]): "true"})
 
 
 @layout(1)
@@ -169,14 +172,31 @@ def range_partitions(draw: Draw, definition: Definition) -> None:
         f"for values from ({low}) to ({high})": f"{{id}} < {high}",
     }
     partition(
-        draw, definition, "range", "id", bounds | {draw.one(["default", f"for values from ({high}) to (maxvalue)"]): "true"}
+        draw, definition, "range", ["id"], bounds | {draw.one(["default", f"for values from ({high}) to (maxvalue)"]): "true"}
     )
 
 
 @layout(0.7)
 def hash_partitions(draw: Draw, definition: Definition) -> None:
+    drawn = [[c.name] for c in definition.table.columns if c.is_drawn and c.type.is_ordered and c.type.has_hash]
     bounds = {f"for values with (modulus 3, remainder {remainder})": "true" for remainder in range(3)}
-    partition(draw, definition, "hash", draw.one(["id", "tenant"]), bounds)
+    partition(draw, definition, "hash", draw.one([["id"], ["tenant", "id"], *drawn]), bounds)
+
+
+@layout(0.5)
+def partitions_by_any_type(draw: Draw, definition: Definition) -> None:
+    column = draw.one(column for column in definition.table.columns if column.is_drawn and column.type.is_ordered)
+    value = column.type.value(draw.random.randrange(draw.rows_max))
+    if draw.chance(0.5):
+        method, keys, bound = "list", [column.name], f"for values in ({value}, null)"
+    else:
+        method, keys, bound = "range", [column.name, "id"], f"for values from (minvalue, minvalue) to ({value}, 20)"
+    partition(draw, definition, method, keys, {bound: "true", "default": "true"})
+
+
+@layout(0.3)
+def partitions_by_expression(draw: Draw, definition: Definition) -> None:
+    partition(draw, definition, "list", ["(id % 3)"], {"for values in (0)": "({id}) % 3 = 0", "default": "true"})
 
 
 @layout(0.5)
@@ -257,7 +277,7 @@ def hashed_key(draw: Draw, definition: Definition) -> None:
 def shard_by(draw: Draw, definition: Definition) -> None:
     need(not definition.table.partitions)
     set_key(definition, draw.one([["id"], ["tenant", "id"]]))
-    definition.clauses.append(ours(f"shard by {draw.one(['by_hash', 'by_bucket'])}(id)"))
+    definition.clauses.append(ours(f"shard by {draw.one(['by_hash', 'by_bucket', 'by_tenant'])}(id)"))
     definition.table.is_distributed = True
 
 
@@ -266,7 +286,7 @@ def distributed_table(draw: Draw, definition: Definition) -> None:
     table, column = definition.table, draw.one(["tenant", "id"])
     need(not table.partitions)
     table.required.append(column)
-    table.is_distributed = True
+    table.is_distributed = table.is_of_citus = True
     set_key(definition, ["id"])
     definition.then.append(ours(f"select create_distributed_table('{table.name}', '{column}', shard_count => 2)"))
 
@@ -288,7 +308,15 @@ def interleaved_table(draw: Draw, definition: Definition) -> None:
     table.column("id").type, table.locality = parent.column("id").type, replace(parent.locality, clause="")
     table.is_distributed = True
     set_key(definition, [*parent_key.columns, "land"])
-    definition.clauses.append(ours(f"interleave in {parent.name}"))
+    # Only the first table has a row for each id of the others.
+    table.needs_parent = parent is draw.schema.tables[0] and draw.chance(0.5)
+    if table.needs_parent:
+        definition.constraint += theirs(
+            f", foreign key ({', '.join(parent_key.columns)}) references {parent.name} on delete cascade"
+        )
+        definition.clauses.append(ours(f"interleave in parent {parent.name} on delete cascade"))
+    else:
+        definition.clauses.append(ours(f"interleave in {parent.name}"))
 
 
 def create_table(draw: Draw) -> list[str]:
@@ -303,7 +331,8 @@ def create_table(draw: Draw) -> list[str]:
     table = Table(draw.name("t"), columns)
     definition = Definition(table)
     layout.draw(draw, definition)
-    key.draw(draw, definition)
+    if definition.can_have_key:
+        key.draw(draw, definition)
     draw.schema.tables.append(table)
 
     elements = "".join(column.definition for column in table.columns).removeprefix(", ") + definition.constraint

@@ -48,6 +48,16 @@ def read_only_view(draw: Draw, table: Table) -> list[str]:
     return [f"create view {view.name} as {query}"]
 
 
+@view_kind(0.5)
+def recursive_view(draw: Draw, table: Table) -> list[str]:
+    """The first rows, and their parents."""
+    columns = ["id", "tenant", "land", "mark", "parent_id"]
+    draw.schema.views.append(view := View(draw.name("v"), table.name, columns, "read only"))
+    rows = f"select {', '.join(f't.{name}' for name in columns)} from {table.name} t"
+    query = f"{rows} where id between 20 and 60 union {rows} join {view.name} child on t.id = child.parent_id"
+    return [f"create recursive view {view.name} ({', '.join(columns)}) as {query}"]
+
+
 @view_kind(3)
 def materialized_view(draw: Draw, table: Table) -> list[str]:
     query, columns = view_query(draw, table)

@@ -261,7 +261,8 @@ def write_in_with(draw: Draw, target: Target) -> list[str]:
     """Deletes rows, and inserts as many others."""
     window = draw.old_rows(target.table)
     target.table.next_id = max(target.table.next_id, window.last + 1)
-    values = row(target, f"n + {draw.new_rows(target.table, window.size).first - window.first}")
+    new = draw.new_rows(target.table, window.size)
+    values = row(target, f"n + {new.first - window.first}", draw.fresh_shift(new))
     gone = f"delete from {target.name} t where {window.condition()} returning id::int n"
     again = f"insert into {target.name} ({', '.join(values)}) select {', '.join(values.values())} from gone"
     return [f"{SEVERAL_ROWS} with gone as ({gone}) {again}"]
@@ -276,6 +277,7 @@ def copy_deleted_rows(draw: Draw, target: Target) -> list[str]:
 @write(0.5)
 def insert_as_replica(draw: Draw, target: Target) -> list[str]:
     """PostgreSQL would not check deferrable keys either, so the rows have fresh ones."""
+    need(not target.table.needs_parent)
     window = draw.new_rows(target.table)
     statement = f"{SEVERAL_ROWS} insert into {target.name} {rows(draw, target, window, draw.fresh_shift(window))}"
     return ["set session_replication_role = replica", statement, "reset session_replication_role"]
