@@ -188,7 +188,7 @@ def add_foreign_key(draw: Draw, table: Table, actions: str) -> list[str]:
     return [*cleaning, if_placement_allows(draw, f"{add} not valid"), f"alter table {table.name} validate constraint {key.name}"]
 
 
-@change(0.5)
+@change(1.5)
 def drop_foreign_key(draw: Draw, table: Table) -> list[str]:
     key, table.foreign_key = draw.one(key for key in [table.foreign_key] if key), None
     return [f"alter table {table.name} drop constraint {key.name}"]
@@ -309,21 +309,21 @@ def distribute(draw: Draw, table: Table) -> list[str]:
     return [once(ours(f"select create_distributed_table('{table.name}', 'id')"))]
 
 
-@change(1)
+@change(2)
 def undistribute(draw: Draw, table: Table) -> list[str]:
     need(table.is_of_citus)
     table.is_distributed = table.is_of_citus = False
     return [once(ours(f"select undistribute_table('{table.name}')"))]
 
 
-@change(0.5)
+@change(3)
 def reference_table(draw: Draw, table: Table) -> list[str]:
     need(is_plain(table) and not table.locality.region_column and not draw.schema.is_restricted)
     table.locality, table.is_distributed, table.is_of_citus = Locality(), True, True
     return [once(ours(f"select create_reference_table('{table.name}')"))]
 
 
-@change(0.5)
+@change(1)
 def cluster(draw: Draw, table: Table) -> list[str]:
     need(table.primary_key and not table.partitions)
     return [f"cluster {table.name} using {table.name}_pkey"]

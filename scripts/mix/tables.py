@@ -291,19 +291,16 @@ def distributed_table(draw: Draw, definition: Definition) -> None:
     definition.then.append(ours(f"select create_distributed_table('{table.name}', '{column}', shard_count => 2)"))
 
 
-@key(6)
+# Few tables can be its parent.
+@layout(40)
 def interleaved_table(draw: Draw, definition: Definition) -> None:
     table = definition.table
-    need(not table.partitions and not table.locality.region_column)
-    parent = draw.one(other for other in draw.schema.tables if not other.partitions and not other.locality.region_column)
-    parent_key = parent.primary_key
-    need(
-        parent_key
-        and parent_key.check == "immediate"
-        and set(parent_key.columns) <= {"id", "tenant"}
-        and not parent.is_distributed
+    parent, parent_key = draw.one(
+        (other, index)
+        for other in draw.schema.tables
+        if not other.partitions and not other.locality.region_column and not other.is_distributed
+        if (index := other.primary_key) and index.check == "immediate" and set(index.columns) <= {"id", "tenant"}
     )
-    assert parent_key
 
     table.column("id").type, table.locality = parent.column("id").type, replace(parent.locality, clause="")
     table.is_distributed = True
@@ -331,7 +328,7 @@ def create_table(draw: Draw) -> list[str]:
     table = Table(draw.name("t"), columns)
     definition = Definition(table)
     layout.draw(draw, definition)
-    if definition.can_have_key:
+    if definition.can_have_key and not table.primary_key:
         key.draw(draw, definition)
     draw.schema.tables.append(table)
 
