@@ -40,6 +40,8 @@ async fn large_values_are_refused_and_the_process_stays_within_its_limit() {
         "select regexp_replace(repeat('x', 1000), 'x', repeat('y', 1000000), 'g')".to_owned(),
         "select array_fill(''::text, array[1000])::char(1000000)[]".to_owned(),
         "select string_to_array(repeat('x', 30000000), null)".to_owned(),
+        "select ('{' || repeat('1,', 30000000) || '1}')::int[]".to_owned(),
+        "select repeat('1 ', 20000000)::oidvector".to_owned(),
         "select to_json(repeat(chr(1), 50000000))".to_owned(),
         "select 'x' ~ repeat('(a|b)', 2000000)".to_owned(),
         "select to_char(now(), repeat('Month', 1000000))".to_owned(),

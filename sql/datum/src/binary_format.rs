@@ -291,6 +291,7 @@ fn receive_array(id: TypeId, element: SqlType, body: &[u8], ctx: &EvalContext) -
     if count > rest.len() / 4 {
         return Err(invalid(id, "insufficient data left in message"));
     }
+    crate::budget::reserve(count * size_of::<Datum>())?;
     let mut values = Vec::with_capacity(count);
     for _ in 0..count {
         let Some((head, tail)) = rest.split_first_chunk::<4>() else {

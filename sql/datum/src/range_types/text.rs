@@ -127,6 +127,7 @@ fn parse_pieces(kind: RangeType, text: &str, ctx: &EvalContext) -> Result<Vec<Pi
     reader.skip_spaces();
     let mut is_closed = reader.eat("}");
     while !is_closed {
+        crate::budget::poll()?;
         reader.skip_spaces();
         let from = reader.0;
         if from.starts_with(['[', '(']) {

@@ -10,6 +10,7 @@ const CHARS_BETWEEN_CHECKS: usize = 1 << 20;
 /// Numbers with spaces between; int2vector and oidvector count from 0.
 pub(super) fn parse_vector(ty: TypeId, text: &str) -> Result<Datum, DatumError> {
     let element = if ty == TypeId::INT2VECTOR { TypeId::INT2 } else { TypeId::OID };
+    crate::budget::reserve(2 * text.split_ascii_whitespace().count() * size_of::<Datum>())?;
     let values = text
         .split_ascii_whitespace()
         .map(|word| match element {

@@ -149,6 +149,7 @@ impl Reader<'_> {
             return self.fail(RAGGED);
         }
 
+        crate::budget::spend(crate::budget::CALL_STEPS)?;
         self.item.clear();
         let is_null = if self.chars.next_if_eq(&'"').is_some() {
             self.quoted()?;
@@ -163,6 +164,7 @@ impl Reader<'_> {
         };
         match value {
             Ok(value) => self.values.push(value),
+            Err(error) if error.is_of_budget() => return Err(error),
             Err(error) => self.first_error = Some(error),
         }
         Ok(())

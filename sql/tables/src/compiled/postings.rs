@@ -5,7 +5,7 @@
 
 use super::entries::Entry;
 use super::eval::{Env, eval};
-use super::row_entries::{inverted_class, stored_term};
+use super::row_entries::{inverted_class, stored_term, with_room_for_terms};
 use super::table::{IndexEntry, TableCodec};
 use crate::error::SqlResult;
 use datum::Datum;
@@ -55,7 +55,7 @@ fn groups_of(
         index.codec.key_columns[0].encode(&mut out, &Datum::bytea(stored_term(*key, term)));
         out
     };
-    let groups = class.search(operator, &eval(operand, &[], env)?);
+    let groups = class.search(operator, &with_room_for_terms(eval(operand, &[], env)?)?);
     Ok(Some(groups.iter().map(|group| group.iter().map(encoded).collect::<Vec<_>>()).collect()))
 }
 

@@ -148,7 +148,7 @@ impl Computation {
         let mut terms = Vec::new();
         for (at, key) in keys.iter().enumerate() {
             let class = inverted_class(&self.table.descriptor, &self.index, at)?;
-            terms.extend(class.terms(&eval(key)?).iter().map(|term| stored_term(at, term)));
+            terms.extend(class.terms(&with_room_for_terms(eval(key)?)?).iter().map(|term| stored_term(at, term)));
         }
         terms.sort_unstable();
         terms.dedup();
@@ -169,6 +169,17 @@ pub(super) fn inverted_class(
 ) -> SqlResult<datum::inverted::Class> {
     let class = index.columns.get(key).and_then(|key| key.inverted_class(table));
     class.ok_or_else(|| SqlError::internal(format!("key {key} of index \"{}\" has no terms", index.name)))
+}
+
+/// Asks the budget before an array is taken apart. Each element becomes a term, which is copied on its way into a key.
+pub(super) fn with_room_for_terms(value: Datum) -> SqlResult<Datum> {
+    const TERM_BYTES: usize = 128;
+    const COPIES: usize = 3;
+    if matches!(value, Datum::Array(_)) {
+        let extent = value.extent();
+        datum::budget::reserve(extent.values * TERM_BYTES + extent.payload_bytes * COPIES)?;
+    }
+    Ok(value)
 }
 
 /// A term as an entry's key holds it: behind the position of the index's key that it is of.
