@@ -42,6 +42,9 @@ unsafe impl GlobalAlloc for Counted {
 
     unsafe fn realloc(&self, block: *mut u8, layout: Layout, bytes: usize) -> *mut u8 {
         note(bytes, layout.size());
+        if bytes >= LARGE_BLOCK_BYTES_MIN {
+            tables::budget::note_resized(layout.size(), bytes);
+        }
         unsafe { MiMalloc.realloc(block, layout, bytes) }
     }
 
@@ -49,6 +52,7 @@ unsafe impl GlobalAlloc for Counted {
         heap::note(0, layout.size());
         unsafe { MiMalloc.dealloc(block, layout) };
         if layout.size() >= LARGE_BLOCK_BYTES_MIN {
+            tables::budget::note_resized(layout.size(), 0);
             purge_near_limit(layout.size(), 0);
         }
     }

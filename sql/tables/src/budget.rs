@@ -30,6 +30,8 @@ pub const SMALL_BYTES_MAX: usize = 1 << 20;
 /// once more, up to so many sixteenths. The rest is for stacks, for the allocator, and for what is taken between two checks.
 const USED_SIXTEENTHS_MAX: usize = 13;
 const OWN_SIXTEENTHS_MAX: usize = 2;
+/// The sixteenths that may be in use while a growing list is copied into its next block.
+const COPYING_SIXTEENTHS_MAX: usize = 15;
 /// What the allocator wastes beyond so many sixteenths counts as used.
 const OVERHEAD_SIXTEENTHS_FREE: usize = 2;
 /// A stretch that lasts so long gives the other tasks of its thread to another thread, which needs a moment to take them.
@@ -70,6 +72,23 @@ struct Stretch {
 
 thread_local! {
     static STRETCH: Cell<Stretch> = const { Cell::new(Stretch { start: Counts::ZERO, handover: None }) };
+    /// The largest block that has grown in this stretch, and is still held.
+    static GROWN_BLOCK_BYTES: Cell<usize> = const { Cell::new(0) };
+}
+
+fn begin_stretch() {
+    STRETCH.set(Stretch { start: heap::of_thread(), handover: None });
+    GROWN_BLOCK_BYTES.set(0);
+}
+
+/// Notes that a large block gets another size; 0: it is freed. The allocator calls it, so it allocates nothing.
+///
+/// A list that has grown may do so again without asking, and then lies in memory twice for a moment. Checks keep room for that.
+pub fn note_resized(old_bytes: usize, new_bytes: usize) {
+    let largest = GROWN_BLOCK_BYTES.get();
+    if new_bytes > largest || old_bytes == largest {
+        GROWN_BLOCK_BYTES.set(new_bytes);
+    }
 }
 
 /// See the module.
@@ -145,7 +164,7 @@ impl StatementBudget {
         }
 
         let held = self.held_bytes.load(Relaxed).saturating_add(grown).max(0);
-        claim(bytes, bytes.saturating_add_signed(held))
+        claim(bytes, bytes.saturating_add_signed(held), GROWN_BLOCK_BYTES.get())
     }
 }
 
@@ -166,7 +185,7 @@ impl Budget for StatementBudget {
     }
 
     fn enter(&self) {
-        STRETCH.set(Stretch { start: heap::of_thread(), handover: None });
+        begin_stretch();
     }
 
     fn leave(&self) {
@@ -198,11 +217,11 @@ impl Budget for RowBudget {
             let text = format!("an expression needs more than {limit} bytes of memory for one stored row");
             return Err(DatumError::ProgramLimitExceeded(text));
         }
-        if needed <= SMALL_BYTES_MAX { Ok(()) } else { claim(bytes, needed) }
+        if needed <= SMALL_BYTES_MAX { Ok(()) } else { claim(bytes, needed, GROWN_BLOCK_BYTES.get()) }
     }
 
     fn enter(&self) {
-        STRETCH.set(Stretch { start: heap::of_thread(), handover: None });
+        begin_stretch();
     }
 
     fn leave(&self) {
@@ -218,13 +237,13 @@ pub fn check_process(bytes: usize) -> Result<(), DatumError> {
     if bytes <= SMALL_BYTES_MAX {
         return Ok(());
     }
-    let checked = claim(bytes, bytes);
+    let checked = claim(bytes, bytes, 0);
     heap::claim(0);
     checked
 }
 
-/// Claims `bytes` of the process for a statement that will then hold `own_bytes`.
-fn claim(bytes: usize, own_bytes: usize) -> Result<(), DatumError> {
+/// Claims `bytes` of the process for a statement that will then hold `own_bytes`, and may copy a block of `copied_bytes` instead.
+fn claim(bytes: usize, own_bytes: usize, copied_bytes: usize) -> Result<(), DatumError> {
     if bytes > 0 {
         heap::claim(bytes);
     }
@@ -232,7 +251,9 @@ fn claim(bytes: usize, own_bytes: usize) -> Result<(), DatumError> {
     let limit = heap::limit_bytes();
     let used = heap::used_bytes()
         + OVERHEAD_BYTES.load(Relaxed).saturating_sub(limit / 16 * OVERHEAD_SIXTEENTHS_FREE);
-    let used_max = used_bytes_max(limit, own_bytes);
+    let beside_copy =
+        (limit / 16 * COPYING_SIXTEENTHS_MAX).saturating_sub(copied_bytes.saturating_sub(bytes));
+    let used_max = used_bytes_max(limit, own_bytes).min(beside_copy);
     if used <= used_max {
         return Ok(());
     }

@@ -148,7 +148,9 @@ impl Computation {
         let mut terms = Vec::new();
         for (at, key) in keys.iter().enumerate() {
             let class = inverted_class(&self.table.descriptor, &self.index, at)?;
-            terms.extend(class.terms(&with_room_for_terms(eval(key)?)?).iter().map(|term| stored_term(at, term)));
+            terms.extend(
+                class.terms(&with_room_for_terms(eval(key)?)?).iter().map(|term| stored_term(at, term)),
+            );
         }
         terms.sort_unstable();
         terms.dedup();
