@@ -125,7 +125,8 @@ proptest! {
                 prop_assert!(whole.is_none_or(|whole| row[at].as_i64() == Some(whole)));
                 let alone = in_cell.column(at, &key, &[]).unwrap();
                 let is_lossy = datum::key::type_is_lossy(TYPES[types[at]].0);
-                prop_assert!(is_lossy || alone.is_null() || format!("{alone:?}") == format!("{:?}", row[at]));
+                let is_same = format!("{alone:?}") == format!("{:?}", row[at]);
+                prop_assert!(is_lossy || alone.is_null() || is_same);
             }
         }
     }
