@@ -31,3 +31,4 @@ INSERT INTO t (v) SELECT count(*) FROM generate_series(1, 5000) i GROUP BY i % 5
 SELECT last_value, (SELECT max(later) FROM t) FROM t_later_seq
 SELECT i, nextval('wheel'), nextval('wheel') FROM generate_series(1, 4) i GROUP BY i ORDER BY i
 SELECT nextval('wheel')
+SELECT set_config('app.calls', coalesce(current_setting('app.calls', true), '') || 'x', true), nextval('wheel')

@@ -114,6 +114,7 @@ impl Session {
         if self.txn.opening.is_none() {
             self.fix_snapshot(); // of a portal that was bound and not executed
         }
+        self.shared.settings.lock().keep_calls();
         let result = self.run_guarded(wire, bound, mode, timed_from).await;
         self.fix_snapshot();
 
@@ -230,6 +231,7 @@ impl Session {
             match error.retry() {
                 Retry::Sequence(id) => {
                     self.take_back_statement()?;
+                    self.shared.settings.lock().take_back_calls();
                     self.shared.sequences.lock().expect_rows(listed_rows(&bound.prepared.statement.kind));
                     self.fetch_block(id).await?;
                     continue;

@@ -56,6 +56,8 @@ pub struct Settings {
     reset: Layer,
     at_begin: Option<Layer>,
     savepoints: Vec<(Layer, Layer)>,
+    /// The values before the first `set_config` of the running statement.
+    before_calls: Option<Saved>,
     derived: Derived,
     /// Apart from the layers, so that choosing a level costs no plan its shortcut.
     pub(super) levels: Levels,
@@ -88,6 +90,7 @@ impl Settings {
             reset: empty,
             at_begin: None,
             savepoints: Vec::new(),
+            before_calls: None,
             derived: Derived::default(),
             transaction_id: None,
             levels: Levels::default(),
@@ -277,6 +280,26 @@ impl Settings {
         (self.session, self.local) = (saved.session.clone(), saved.local.clone());
         self.refresh_all();
     }
+
+    /// Comes before a function changes a setting.
+    pub fn note_call(&mut self) {
+        if self.before_calls.is_none() {
+            self.before_calls = Some(self.save());
+        }
+    }
+
+    /// Undoes what functions have set since `keep_calls`, for a statement that starts over and calls them again.
+    pub fn take_back_calls(&mut self) {
+        if let Some(saved) = self.before_calls.take() {
+            self.restore(&saved);
+        }
+    }
+
+    /// What functions have set so far stays.
+    pub fn keep_calls(&mut self) {
+        self.before_calls = None;
+    }
+
     /// Reported parameters that changed, with their values; forgets them.
     pub fn take_changed(&mut self) -> Vec<(&'static str, String)> {
         let names = std::mem::take(&mut self.changed);

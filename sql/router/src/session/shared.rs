@@ -241,6 +241,7 @@ impl SessionInfo for SessionShared {
     fn set_config(&self, name: &str, value: Option<&str>, local: bool) -> Result<String, DatumError> {
         let catalog = self.catalog();
         catalog.snapshot.may_set(catalog.user_id, name)?;
+        self.settings.lock().note_call();
 
         // The text is a list already, and keeps its spelling.
         if let Some(path) = value.filter(|_| name.eq_ignore_ascii_case("search_path")) {
