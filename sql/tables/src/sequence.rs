@@ -97,6 +97,8 @@ pub struct Sequences {
     last: Option<u32>,
     /// What the running statement took, in order: it comes back if the statement is tried again.
     taken: Vec<(u32, Block)>,
+    /// For each of those, its sequence's entry in `current`, and `last`, as they were before it.
+    replaced: Vec<(Option<i64>, Option<u32>)>,
     /// Size of the next block, for statements that need many values.
     wanted: HashMap<u32, i64>,
     /// The rows that the running statement is known to have; 0: not known.
@@ -134,7 +136,10 @@ impl Sequences {
             {
                 b.left += 1
             }
-            _ => self.taken.push((id, Block { next: value, left: 1, increment })),
+            _ => {
+                self.taken.push((id, Block { next: value, left: 1, increment }));
+                self.replaced.push((self.current.get(&id).copied(), self.last));
+            }
         }
         self.current.insert(id, value);
         self.last = Some(id);
@@ -201,10 +206,15 @@ impl Sequences {
         }
         (self.discarded, self.generations, self.restarted) = (discarded, generations, restarted);
     }
-    /// The statement is tried again: what it took went to nobody.
+    /// The statement is tried again: what it took went to nobody, and `currval` and `lastval` forget it.
     pub fn give_back(&mut self) {
-        for (id, block) in self.taken.drain(..).rev() {
+        for ((id, block), (current, last)) in self.taken.drain(..).zip(self.replaced.drain(..)).rev() {
             self.blocks.entry(id).or_default().push_front(block);
+            match current {
+                Some(value) => self.current.insert(id, value),
+                None => self.current.remove(&id),
+            };
+            self.last = last;
         }
     }
 
@@ -216,6 +226,7 @@ impl Sequences {
     /// For a statement that tries only its current row again: the values so far stay taken.
     pub fn begin_row(&mut self) {
         self.taken.clear();
+        self.replaced.clear();
         self.is_stream = true;
     }
 
@@ -242,6 +253,7 @@ impl Sequences {
         }
 
         self.taken.clear();
+        self.replaced.clear();
         self.wanted.clear();
         (self.rows, self.is_stream) = (0, false);
         self.set.clear();
@@ -496,6 +508,21 @@ mod tests {
         s.end_statement();
         s.give_back();
         assert_eq!(s.nextval(seven()), Ok(6));
+    }
+
+    #[test]
+    fn a_statement_that_is_tried_again_sees_the_current_value_from_before_it() {
+        let mut s = Sequences::default();
+        s.blocks.entry(7).or_default().push_back(Block { next: 1, left: 3, increment: 1 });
+        assert_eq!(s.nextval(seven()), Ok(1));
+        s.give_back();
+        assert!(s.currval(seven(), "s").is_err() && s.lastval().is_err());
+
+        assert_eq!(s.nextval(seven()), Ok(1));
+        s.end_statement();
+        assert_eq!([(); 2].map(|()| s.nextval(seven())), [Ok(2), Ok(3)]);
+        s.give_back();
+        assert_eq!((s.currval(seven(), "s"), s.lastval()), (Ok(1), Ok(1)));
     }
 
     #[test]
