@@ -52,6 +52,13 @@ async fn temporary_tables_lie_at_their_router(demo: &Demo, us: &Hearing) {
     assert_eq!(rows(&us.0, localities).await, r#"REGIONAL BY TABLE IN "us-east""#);
     run(&us.0, "discard temp").await;
 
+    let placed =
+        "create temp table tree (id int) partition by list (id) locality regional by table in primary region;
+        create temp table leaf partition of tree default";
+    run(&us.0, placed).await;
+    assert_eq!(rows(&us.0, localities).await, "REGIONAL BY TABLE IN PRIMARY REGION");
+    run(&us.0, "discard temp").await;
+
     // The database lacks the third router's region.
     let (elsewhere, _) = session(demo, 2, "shop").await;
     run(&elsewhere, "create temp table plain (v text)").await;

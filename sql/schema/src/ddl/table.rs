@@ -68,7 +68,9 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()
         add_column(edit, id, &mut table, column, ElementState::Public).await?;
     }
     let by_row = create.residency.is_some().then_some(LocalityClause::ByRow { column: None });
-    let inherited = interleave::locality(edit, create)?.or(locality::of_temporary(edit, schema_id)?);
+    // A partition follows its parent, also into the primary region.
+    let at_router = locality::of_temporary(edit, schema_id)?.filter(|_| create.partitioning.of.is_none());
+    let inherited = interleave::locality(edit, create)?.or(at_router);
     if let Some(clause) = create.locality.as_ref().or(by_row.as_ref()).or(inherited.as_ref()) {
         let database = edit.database()?;
         table.locality = {
