@@ -21,8 +21,11 @@ use std::sync::Arc;
 pub(crate) const READS_MAX: usize = 50_000;
 /// What one range answers to reads of several keys. It refuses more, and is then asked for fewer keys at a time.
 const GET_BYTES_MAX: u64 = 16 << 20;
-/// What such reads may bring together.
-const GET_PARTS_BYTES_MAX: usize = 128 << 20;
+
+/// What such reads may bring together: an eighth of the process's memory, within bounds.
+fn get_parts_bytes_max() -> usize {
+    (runtime::heap::limit_bytes() / 8).clamp(128 << 20, 1 << 30)
+}
 
 /// How a span is read.
 #[derive(Clone, Debug)]
@@ -157,10 +160,11 @@ impl Coordinator {
     ) -> Result<Vec<GetReply>, TxnError> {
         let (mut replies, mut got_bytes, mut part_keys) = (Vec::new(), 0, keys.len());
         while replies.len() < keys.len() {
-            if got_bytes > GET_PARTS_BYTES_MAX {
+            if got_bytes > get_parts_bytes_max() {
                 let text = format!(
-                    "the values of {} keys exceed {GET_PARTS_BYTES_MAX} bytes: read fewer rows at once",
-                    keys.len()
+                    "the values of {} keys exceed {} bytes: read fewer rows at once",
+                    keys.len(),
+                    get_parts_bytes_max()
                 );
                 return Err(KvError::invalid(text).into());
             }
