@@ -26,6 +26,8 @@ const PURGE_DELAY_MS: c_long = 10_000;
 const LOOK_PARTS: usize = 32;
 const LARGE_BLOCK_BYTES_MIN: usize = 256 << 10;
 
+static SINCE_LOOK_BYTES: AtomicUsize = AtomicUsize::new(0);
+
 struct Counted;
 
 // Safety: each call goes on to mimalloc unchanged, and the count neither allocates nor unwinds.
@@ -70,8 +72,6 @@ fn note(allocated: usize, freed: usize) {
 /// Gives freed memory back at once, if with it the process could pass its limit. `coming_bytes` are about to be allocated.
 #[cold]
 fn purge_near_limit(changed_bytes: usize, coming_bytes: usize) {
-    static SINCE_LOOK_BYTES: AtomicUsize = AtomicUsize::new(0);
-    static LOOKING: std::sync::Mutex<()> = std::sync::Mutex::new(());
     let limit = heap::limit_bytes();
     if !cfg!(target_os = "linux")
         || SINCE_LOOK_BYTES.fetch_add(changed_bytes, Relaxed).saturating_add(changed_bytes)
@@ -79,6 +79,17 @@ fn purge_near_limit(changed_bytes: usize, coming_bytes: usize) {
     {
         return;
     }
+    look(coming_bytes);
+}
+
+/// For a statement that is about to be refused.
+pub fn trim_heap() {
+    look(0);
+}
+
+fn look(coming_bytes: usize) {
+    static LOOKING: std::sync::Mutex<()> = std::sync::Mutex::new(());
+    let limit = heap::limit_bytes();
 
     // mimalloc leaves out a purge while another is under way, and its memory would then look wasted. The next change looks again.
     let Ok(_alone) = LOOKING.try_lock() else { return };
@@ -92,6 +103,34 @@ fn purge_near_limit(changed_bytes: usize, coming_bytes: usize) {
     let allocated = heap::used_bytes().saturating_sub(coming_bytes);
     tables::budget::set_overhead(resident_bytes().unwrap_or(0).saturating_sub(allocated));
 }
+
+/// Gives back the pages of this thread's stack that lie beyond the caller. A thread would keep them for as long as it lives.
+#[cfg(target_os = "linux")]
+pub fn trim_stack() {
+    /// Left alone, for the calls from here. It is a multiple of every size of a page.
+    const MARGIN_BYTES: usize = 256 << 10;
+
+    let mut attributes = std::mem::MaybeUninit::<libc::pthread_attr_t>::uninit();
+    let (mut lowest, mut stack_bytes) = (std::ptr::null_mut(), 0);
+    // Safety: the attributes are read only once they are filled in, and are destroyed once.
+    unsafe {
+        if libc::pthread_getattr_np(libc::pthread_self(), attributes.as_mut_ptr()) != 0 {
+            return;
+        }
+        libc::pthread_attr_getstack(attributes.as_ptr(), &raw mut lowest, &raw mut stack_bytes);
+        libc::pthread_attr_destroy(attributes.as_mut_ptr());
+    }
+
+    // The attributes lie in the deepest frame.
+    let free_bytes = attributes.as_ptr().addr().wrapping_sub(lowest.addr());
+    if (2 * MARGIN_BYTES..stack_bytes).contains(&free_bytes) {
+        // Safety: these pages are of this thread's stack, which grows downwards, and no frame lies in them.
+        unsafe { libc::madvise(lowest, (free_bytes / MARGIN_BYTES - 1) * MARGIN_BYTES, libc::MADV_DONTNEED) };
+    }
+}
+
+#[cfg(not(target_os = "linux"))]
+pub fn trim_stack() {}
 
 /// Without mapped files, which the system can take back. It allocates nothing. `None` on systems other than Linux.
 fn resident_bytes() -> Option<usize> {

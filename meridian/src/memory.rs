@@ -1,8 +1,10 @@
 //! How much memory this process may take: what `--memory` says, or else the limit of its container.
 
+use crate::allocator;
 use std::fs::read_to_string;
 use std::path::Path;
 use std::sync::Arc;
+use tables::budget::Trimming;
 
 /// What a process of each role needs whatever it is told.
 pub const CELL_BYTES_MIN: u64 = 256 << 20;
@@ -31,6 +33,7 @@ pub fn settle(stated_bytes: u64, least_bytes: u64) -> u64 {
         runtime::heap::set_limit(usize::try_from(bytes).unwrap_or(usize::MAX));
     }
     datum::budget::set_fallback(tables::budget::check_process, Arc::new(tables::budget::RowBudget));
+    tables::budget::set_trimming(Trimming { heap: allocator::trim_heap, stack: allocator::trim_stack });
     bound.unwrap_or(0)
 }
 

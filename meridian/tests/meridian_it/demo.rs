@@ -41,6 +41,16 @@ impl Demo {
     pub fn mapped_bytes(&self) -> usize {
         self.status_bytes("RssFile:")
     }
+    /// The most that is resident of one stack. Stacks are known by their size.
+    pub fn deepest_stack_bytes(&self) -> usize {
+        const STACK_KIBIBYTES: &str = "131072";
+        let maps = std::fs::read_to_string(format!("/proc/{}/smaps", self.child.id())).expect("it runs");
+        let values = |field: &'static str| {
+            maps.lines().filter_map(move |line| line.strip_prefix(field)?.split_whitespace().next())
+        };
+        let stacks = values("Size:").zip(values("Anonymous:")).filter(|(size, _)| *size == STACK_KIBIBYTES);
+        stacks.filter_map(|(_, resident)| resident.parse::<usize>().ok()).max().expect("it has threads") << 10
+    }
     fn status_bytes(&self, field: &str) -> usize {
         let status = std::fs::read_to_string(format!("/proc/{}/status", self.child.id())).expect("it runs");
         let value = status.lines().find_map(|line| line.strip_prefix(field)?.split_whitespace().next());

@@ -58,7 +58,7 @@ async fn large_values_are_refused_and_the_process_stays_within_its_limit() {
     assert_eq!(rows(&client, "select count(*) from kept").await, "0");
 
     // A job computes these, and no piece of them is large.
-    run(&client, "create table source as select 'x'::text v").await;
+    run(&client, "create table source as select 'x'::text v from generate_series(1, 5000)").await;
     let padded = "cardinality(array_fill(v, array[100000])::char(100000)[])";
     for sql in [
         format!("create index on source (({padded}))"),
@@ -67,11 +67,19 @@ async fn large_values_are_refused_and_the_process_stays_within_its_limit() {
         assert_eq!(failure(&client, &sql).await, "54000", "{sql}");
     }
 
+    deep_stacks_are_given_back(&demo, &client).await;
+
     let wide = "select repeat(md5(g::text), 32000) x from generate_series(1, 1000) g offset 0";
     assert_eq!(rows(&client, &format!("select sum(octet_length(x)) from ({wide}) q")).await, "1024000000");
 
     greedy_sessions_leave_room_for_others(&demo, &client).await;
     assert!(demo.peak_bytes() < LIMIT_BYTES + demo.mapped_bytes(), "{} bytes at the peak", demo.peak_bytes());
+}
+
+async fn deep_stacks_are_given_back(demo: &Demo, client: &Client) {
+    let deep = nested(190, "id", |inner| format!("({inner}{})", " + id".repeat(700)));
+    assert_eq!(failure(client, &format!("select {deep} from kept")).await, "54001");
+    assert!(demo.deepest_stack_bytes() < 16 << 20, "a stack of {} bytes stays", demo.deepest_stack_bytes());
 }
 
 /// Each statement would keep 10 GB, and none of its values is too large.
@@ -89,6 +97,20 @@ async fn greedy_sessions_leave_room_for_others(demo: &Demo, other: &Client) {
         }
     };
     tokio::join!(join_all((0..4).map(greedy)), modest);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_type_that_names_another_several_times_at_each_level_is_quick() {
+    let demo = Demo::start();
+    let client = connect(&demo.url).await.unwrap();
+    run(&client, "set statement_timeout = '60s'; create type t0 as (a int, b int, c int)").await;
+    for level in 1..20 {
+        run(&client, &format!("create type t{level} as (a t{0}, b t{0}, c t{0})", level - 1)).await;
+    }
+
+    run(&client, "create table nest (x t19)").await;
+    run(&client, "insert into nest values (null), (row(null, null, null))").await;
+    assert_eq!(rows(&client, "select * from nest order by 1").await, "(,,)\nNULL");
 }
 
 #[tokio::test(flavor = "multi_thread")]

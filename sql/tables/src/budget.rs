@@ -16,8 +16,8 @@ use datum::budget::{Budget, VALUE_BYTES_MAX};
 use parking_lot::Mutex;
 use runtime::heap::{self, Counts};
 use std::cell::Cell;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicIsize, AtomicUsize, Ordering::Relaxed};
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio_util::sync::CancellationToken;
@@ -27,7 +27,7 @@ const VALUES_BYTES_MAX: usize = 4 * VALUE_BYTES_MAX;
 /// A statement that has allocated no more than this in all is never refused.
 pub const SMALL_BYTES_MAX: usize = 1 << 20;
 /// Of the process's limit, the sixteenths that may be in use for a statement that holds nothing to go on. What it holds counts
-/// once more, up to so many sixteenths. The rest is for stacks, for the allocator, and for what is taken between two checks.
+/// once more, up to so many sixteenths. The rest is for shallow stacks, for the allocator, and for what is taken between two checks.
 const USED_SIXTEENTHS_MAX: usize = 13;
 const OWN_SIXTEENTHS_MAX: usize = 2;
 /// The sixteenths that may be in use while a growing list is copied into its next block.
@@ -41,12 +41,30 @@ const HANDOVER_BYTES_MIN: usize = 32 << 20;
 const HANDOVER_WAIT: Duration = Duration::from_millis(1);
 /// No cancellation reaches a job while it computes a value, so that must end by itself. A busy process leaves a job little time.
 const ROW_TIME_MAX: Duration = Duration::from_secs(600);
+/// A row is to blame for a lack of memory if it needs one of so many parts of the process's limit.
+const ROW_BLAMED_PARTS: usize = 8;
+/// A stack of this depth counts as memory of its statement, and is given back to the system afterwards.
+const DEEP_STACK_BYTES_MIN: usize = 4 << 20;
 
 const PROCESS_HINT: &str =
     "Run fewer large statements at once, work on smaller values, or start the server with a larger --memory.";
 const STATEMENT_HINT: &str = "Work on smaller values, or raise meridian.query_memory.";
 
 static OVERHEAD_BYTES: AtomicUsize = AtomicUsize::new(0);
+static TRIMMING: OnceLock<Trimming> = OnceLock::new();
+
+/// How the binary gives unused memory back to the system.
+pub struct Trimming {
+    /// What the allocator keeps. It ends with a call of `set_overhead`.
+    pub heap: fn(),
+    /// The part of this thread's stack that lies beyond the caller.
+    pub stack: fn(),
+}
+
+/// The first call counts.
+pub fn set_trimming(trimming: Trimming) {
+    TRIMMING.get_or_init(|| trimming);
+}
 
 /// Notes what the process holds beyond its allocations and cannot give back, such as the unused parts of huge pages.
 pub fn set_overhead(bytes: usize) {
@@ -74,11 +92,40 @@ thread_local! {
     static STRETCH: Cell<Stretch> = const { Cell::new(Stretch { start: Counts::ZERO, handover: None }) };
     /// The largest block that has grown in this stretch, and is still held.
     static GROWN_BLOCK_BYTES: Cell<usize> = const { Cell::new(0) };
+    /// Where the stack stood when the stretch began, and how much of it has been counted since.
+    static STACK: Cell<(usize, usize)> = const { Cell::new((0, 0)) };
 }
 
 fn begin_stretch() {
     STRETCH.set(Stretch { start: heap::of_thread(), handover: None });
     GROWN_BLOCK_BYTES.set(0);
+    STACK.set((stack_position(), 0));
+}
+
+fn end_stretch() {
+    heap::claim(0);
+    let (_, stack_bytes) = STACK.take();
+    if stack_bytes > 0 {
+        if let Some(trimming) = TRIMMING.get() {
+            (trimming.stack)();
+        }
+        heap::note(0, stack_bytes);
+    }
+}
+
+fn stack_position() -> usize {
+    let marker = 0u8;
+    std::ptr::from_ref(std::hint::black_box(&marker)).addr()
+}
+
+/// Counts a deep stack as if it were allocated. Stacks grow downwards.
+fn count_stack() {
+    let (base, counted_bytes) = STACK.get();
+    let depth_bytes = base.saturating_sub(stack_position());
+    if depth_bytes > counted_bytes.max(DEEP_STACK_BYTES_MIN) {
+        heap::note(depth_bytes - counted_bytes, 0);
+        STACK.set((base, depth_bytes));
+    }
 }
 
 /// Notes that a large block gets another size; 0: it is freed. The allocator calls it, so it allocates nothing.
@@ -171,6 +218,7 @@ impl StatementBudget {
 impl Budget for StatementBudget {
     fn check(&self, bytes: usize) -> Result<(), DatumError> {
         hand_over_if_long(bytes);
+        count_stack();
         let interruption = match (self.standing)() {
             Standing::Runs => None,
             Standing::Interrupted(message) => Some(DatumError::QueryCanceled(message)),
@@ -189,8 +237,8 @@ impl Budget for StatementBudget {
     }
 
     fn leave(&self) {
+        end_stretch();
         let (now, start) = (heap::of_thread(), STRETCH.get().start);
-        heap::claim(0);
         self.allocated_bytes.fetch_add(now.allocated_since(start), Relaxed);
         self.held_bytes
             .store(self.held_bytes.load(Relaxed).saturating_add(now.grown_since(start)).max(0), Relaxed);
@@ -205,6 +253,7 @@ pub struct RowBudget;
 impl Budget for RowBudget {
     fn check(&self, bytes: usize) -> Result<(), DatumError> {
         hand_over_if_long(bytes);
+        count_stack();
         let Stretch { start, handover } = STRETCH.get();
         if handover.is_some_and(|(first_check, _)| first_check.elapsed() > ROW_TIME_MAX) {
             let text = format!("an expression takes more than {ROW_TIME_MAX:?} for one stored row");
@@ -212,12 +261,22 @@ impl Budget for RowBudget {
         }
 
         let needed = bytes.saturating_add_signed(heap::of_thread().grown_since(start).max(0));
-        let limit = VALUES_BYTES_MAX.min(heap::limit_bytes() / 2);
-        if needed > limit {
-            let text = format!("an expression needs more than {limit} bytes of memory for one stored row");
-            return Err(DatumError::ProgramLimitExceeded(text));
+        let too_large = || {
+            let text = format!(
+                "an expression needs {needed} bytes of memory or more for one stored row, which the server cannot spare"
+            );
+            DatumError::ProgramLimitExceeded(text)
+        };
+        if needed > VALUES_BYTES_MAX {
+            return Err(too_large());
         }
-        if needed <= SMALL_BYTES_MAX { Ok(()) } else { claim(bytes, needed, GROWN_BLOCK_BYTES.get()) }
+        if needed <= SMALL_BYTES_MAX {
+            return Ok(());
+        }
+
+        let is_to_blame = needed >= heap::limit_bytes() / ROW_BLAMED_PARTS;
+        claim(bytes, needed, GROWN_BLOCK_BYTES.get())
+            .map_err(|error| if is_to_blame { too_large() } else { error })
     }
 
     fn enter(&self) {
@@ -225,7 +284,7 @@ impl Budget for RowBudget {
     }
 
     fn leave(&self) {
-        heap::claim(0);
+        end_stretch();
     }
 }
 
@@ -244,13 +303,29 @@ pub fn check_process(bytes: usize) -> Result<(), DatumError> {
 
 /// Claims `bytes` of the process for a statement that will then hold `own_bytes`, and may copy a block of `copied_bytes` instead.
 fn claim(bytes: usize, own_bytes: usize, copied_bytes: usize) -> Result<(), DatumError> {
+    let claimed = claim_once(bytes, own_bytes, copied_bytes);
+
+    // The overhead is measured as memory is taken and freed. If all is refused because of it, that may not happen again.
+    match TRIMMING.get() {
+        Some(trimming) if claimed.is_err() && counted_overhead_bytes() > 0 => {
+            (trimming.heap)();
+            claim_once(bytes, own_bytes, copied_bytes)
+        }
+        _ => claimed,
+    }
+}
+
+fn counted_overhead_bytes() -> usize {
+    OVERHEAD_BYTES.load(Relaxed).saturating_sub(heap::limit_bytes() / 16 * OVERHEAD_SIXTEENTHS_FREE)
+}
+
+fn claim_once(bytes: usize, own_bytes: usize, copied_bytes: usize) -> Result<(), DatumError> {
     if bytes > 0 {
         heap::claim(bytes);
     }
 
     let limit = heap::limit_bytes();
-    let used = heap::used_bytes()
-        + OVERHEAD_BYTES.load(Relaxed).saturating_sub(limit / 16 * OVERHEAD_SIXTEENTHS_FREE);
+    let used = heap::used_bytes() + counted_overhead_bytes();
     let beside_copy =
         (limit / 16 * COPYING_SIXTEENTHS_MAX).saturating_sub(copied_bytes.saturating_sub(bytes));
     let used_max = used_bytes_max(limit, own_bytes).min(beside_copy);
