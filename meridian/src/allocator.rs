@@ -140,6 +140,16 @@ fn resident_bytes() -> Option<usize> {
     Some(std::str::from_utf8(line).ok()?.split_whitespace().next()?.parse::<usize>().ok()? << 10)
 }
 
+/// From now on the process gets small pages only. Each thread holds huge pages that it has hardly used, over 100 MiB in all.
+pub fn avoid_huge_pages() {
+    #[cfg(target_os = "linux")]
+    {
+        let (disabled, unused): (libc::c_ulong, libc::c_ulong) = (1, 0);
+        // Safety: it sets a flag of the process, and takes no address.
+        unsafe { libc::prctl(libc::PR_SET_THP_DISABLE, disabled, unused, unused, unused) };
+    }
+}
+
 /// For the start of the process, before it has other threads. `MIMALLOC_PURGE_DELAY` in the environment overrules it.
 pub fn purge_seldom() {
     // Safety: it stores a number, which no other thread reads yet.

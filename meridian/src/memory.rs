@@ -9,6 +9,8 @@ use tables::budget::Trimming;
 /// What a process of each role needs whatever it is told.
 pub const CELL_BYTES_MIN: u64 = 256 << 20;
 pub const ROUTER_BYTES_MIN: u64 = 128 << 20;
+/// A process with less cannot spare what huge pages waste.
+const HUGE_PAGES_BYTES_MIN: u64 = 2 << 30;
 
 /// Settles the bound of the process, from which on large statements are refused, and returns it. `stated_bytes` is `--memory`.
 /// Returns 0 if neither that nor a container sets one. Statements then end at the memory of the machine.
@@ -31,6 +33,9 @@ pub fn settle(stated_bytes: u64, least_bytes: u64) -> u64 {
     let bound = given.map(|bytes| bytes.max(least_bytes));
     if let Some(bytes) = bound.or(machine) {
         runtime::heap::set_limit(usize::try_from(bytes).unwrap_or(usize::MAX));
+        if bytes < HUGE_PAGES_BYTES_MIN {
+            allocator::avoid_huge_pages();
+        }
     }
     datum::budget::set_fallback(tables::budget::check_process, Arc::new(tables::budget::RowBudget));
     tables::budget::set_trimming(Trimming { heap: allocator::trim_heap, stack: allocator::trim_stack });
