@@ -155,7 +155,8 @@ async fn xmloption_decides_what_is_well_formed(client: &Client) {
         run(client, fragment).await;
     }
 
-    run(client, "set xml option document").await;
+    run(client, "create table notes (body xml default 'a<b/>'); set xml option document").await;
+    assert_eq!(rows(client, "insert into notes default values returning body").await, "a<b/>");
     for fragment in fragments {
         refused(client, fragment, "2200M", "invalid XML document").await;
     }

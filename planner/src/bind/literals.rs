@@ -193,7 +193,7 @@ impl<'a> Settler<'a> {
         let mut edits = Vec::new();
         for literal in literals {
             let Some(types) = types.get(&literal.at) else { continue };
-            match self.settled(&literal, types, site) {
+            match self.settled(sql, &literal, types, site) {
                 Ok(new) => edits.extend(new.map(|new| (literal.bytes, new))),
                 Err(_) if self.origin == Origin::EarlierRelease => {}
                 Err(error) => return Err(error.into()),
@@ -206,15 +206,21 @@ impl<'a> Settler<'a> {
     /// What takes the place of a literal; `None`: it stays.
     fn settled(
         &mut self,
+        sql: &str,
         literal: &StringLiteral,
         types: &[Typed],
         site: Site<'_>,
     ) -> Result<Option<String>, DatumError> {
         let text = literal.text.as_str();
-        // The binder reads an interval of a table's definition in the default style, whatever the session's is.
-        let is_open = |typed: &&Typed| {
-            typed.is_open || self.origin == Origin::Statement && depends_on_interval_style(typed.ty, text)
+        // The binder reads an interval of a table's definition in the default style, whatever the session's is. Earlier releases
+        // did not if it was a whole default.
+        let follows_style = match self.origin {
+            Origin::Statement => true,
+            Origin::StatementEnd => false,
+            Origin::EarlierRelease => matches!(site, Site::Default(_)) && literal.bytes.len() == sql.len(),
         };
+        let is_open =
+            |typed: &&Typed| typed.is_open || follows_style && depends_on_interval_style(typed.ty, text);
         let Some(typed) = types.iter().find(is_open).copied() else { return Ok(None) };
         let ty = typed.ty.id;
 

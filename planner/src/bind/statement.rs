@@ -335,7 +335,12 @@ impl Binder<'_> {
             )))
             .with_hint("You will need to rewrite or cast the expression."));
         }
-        self.coerce(bound, ty, CastContext::Assignment, 0).map_err(|mut e| {
+
+        // A literal that stands alone gets its type only here.
+        let before = std::mem::replace(&mut self.is_stored, true);
+        let fitted = self.coerce(bound, ty, CastContext::Assignment, 0);
+        self.is_stored = before;
+        fitted.map_err(|mut e| {
             e.0.position = None;
             e
         })

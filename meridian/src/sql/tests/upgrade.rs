@@ -242,8 +242,9 @@ async fn literals_of_release_0_8_are_settled_under_the_defaults_of_their_databas
     for sql in [
         "alter database app set timezone = 'Asia/Tokyo'",
         "alter database app set datestyle = 'ISO, DMY'",
+        "alter database app set intervalstyle = sql_standard",
         "create table target ()",
-        "create table visits (at timestamptz check (true), day date, made timestamptz, names regclass default 'target')",
+        "create table visits (at timestamptz check (true), day date, made timestamptz, names regclass default 'target', lag interval)",
     ] {
         client.batch_execute(sql).await.expect(sql);
     }
@@ -255,6 +256,7 @@ async fn literals_of_release_0_8_are_settled_under_the_defaults_of_their_databas
     table.checks[0].check_sql = "at >= '2025-01-01'".to_owned();
     table.columns[1].default_sql = Some("'01/02/2024'".to_owned());
     table.columns[2].default_sql = Some("'now'".to_owned());
+    table.columns[4].default_sql = Some("'-1 2:00:00'".to_owned());
     let key = reserved::descriptor_key(id);
     db.run(Default::default(), |txn| {
         let (key, table) = (key.clone(), table.clone());
@@ -271,7 +273,8 @@ async fn literals_of_release_0_8_are_settled_under_the_defaults_of_their_databas
     let (_, table) = find_table(&db, "visits").await;
     let defaults: Vec<_> = table.columns.iter().filter_map(|column| column.default_sql.as_deref()).collect();
     let target = format!("'{}'::regclass", find_table(&db, "target").await.0);
-    assert_eq!(defaults, ["'2024-02-01'::date", "'now'::text::timestamp with time zone", target.as_str()]);
+    let (now, lag) = ("'now'::text::timestamp with time zone", "'-1 days -02:00:00'::interval");
+    assert_eq!(defaults, ["'2024-02-01'::date", now, target.as_str(), lag]);
     assert_eq!(table.checks[0].check_sql, "at >= '2024-12-31 15:00:00+00'::timestamp with time zone");
     cluster.shutdown().await;
 }
