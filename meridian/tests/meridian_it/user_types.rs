@@ -47,6 +47,16 @@ async fn types_hold_beside_other_sessions() {
 
     indexes_keep_agreeing_with_composite_values(&one).await;
     a_literal_with_a_date_keeps_its_label(&one).await;
+    a_rewrite_stores_no_oid_for_a_name(&one).await;
+}
+
+async fn a_rewrite_stores_no_oid_for_a_name(client: &Client) {
+    run(client, "create table audited (source regclass); insert into audited values ('audited')").await;
+    for change in ["text", "varchar(63) using source::text", "text[] using array[source]"] {
+        refused(client, &format!("alter table audited alter source type {change}"), "0A000", "regclass")
+            .await;
+    }
+    run(client, "alter table audited alter source type oid").await;
 }
 
 async fn a_literal_with_a_date_keeps_its_label(client: &Client) {

@@ -10,11 +10,11 @@ use catalog::{ColumnDescriptor, TableDescriptor};
 use datum::collation::{Collation, DEFAULT};
 use datum::functions::string_any::quote_ident;
 use datum::{CastContext, SqlType, TypeId};
-use planner::CatalogView;
 use planner::bind::conversion::{assigned_value, converted_default, is_plain_cast, no_cast};
 use planner::bind::resolve::can_coerce;
 use planner::parse::collation::Collate;
 use planner::parse::ddl::AlterTable;
+use planner::{CatalogView, Scalar};
 use tables::compiled::rewrite::references::foreign_keys_of;
 use tables::error::{SqlError, SqlResult, SqlState};
 use tables::policy;
@@ -122,8 +122,9 @@ pub async fn change(
         if rewrites {
             check_placement(&table, &old)?;
             let assignment = Assignment { column: new.clone(), sql: conversion_sql(&old, change)? };
-            assigned_value(&edit.catalog, &table.name, before, &assignment)
+            let value = assigned_value(&edit.catalog, &table.name, before, &assignment)
                 .map_err(draft::without_position)?;
+            check_no_name_is_printed(&value, &old)?;
             check_generation(edit, &table, &new)?;
             new.default_sql = converted_default(&edit.catalog, &old, change.ty)?;
             assignments.push(assignment);
@@ -191,6 +192,24 @@ fn check_use(table: &TableDescriptor, new: &ColumnDescriptor) -> SqlResult<()> {
         return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, text));
     }
     Ok(())
+}
+
+/// A rewrite has no catalog, so it would store the OID of a relation where its name is meant.
+fn check_no_name_is_printed(value: &Scalar, column: &ColumnDescriptor) -> SqlResult<()> {
+    let mut prints_name = |part: &Scalar| match part {
+        Scalar::Cast { arg, ty, .. }
+        | Scalar::CastArray { arg, ty, .. }
+        | Scalar::CastViaText { arg, ty } => {
+            arg.ty().id.innermost() == TypeId::REGCLASS && ty.id.innermost().category() == 'S'
+        }
+        _ => false,
+    };
+    if !value.any(&mut prints_name) {
+        return Ok(());
+    }
+
+    let text = format!("cannot alter type of column \"{}\" by a cast from regclass to text", column.name);
+    Err(SqlError::unsupported(text).with_hint("Add a new column, and fill it by UPDATE."))
 }
 
 /// A rewrite leaves every row in its region.
