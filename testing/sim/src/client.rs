@@ -132,7 +132,7 @@ impl SimClient {
             // Under READ COMMITTED only a lock keeps what was read.
             locks: rng.random_range(0..3) == 0 || level == Isolation::ReadCommitted,
             by_statements: by_statements || level != Isolation::Serializable,
-            has_intents: false,
+            last_intent: None,
             death,
             savepoint: None,
             client: self,
@@ -166,7 +166,8 @@ pub(crate) struct SimTransaction<'a> {
     locks: bool,
     /// Each call is a statement, which may be tried again alone.
     by_statements: bool,
-    has_intents: bool,
+    /// The last write, if it has been sent and still holds.
+    last_intent: Option<(Key, i64)>,
     death: Option<Death>,
     savepoint: Option<Savepoint>,
     client: &'a mut SimClient,
@@ -184,6 +185,22 @@ pub(crate) fn before_commit(error: &TxnError) -> ClientError {
         TxnErrorKind::Corrupt | TxnErrorKind::Bug => ClientError::Fatal(format!("{error:?}")),
         _ => ClientError::Retry(error.to_string()),
     }
+}
+
+/// Checks that a write is there at the time of its commit, if that can be read. No audit would miss a transfer that is lost whole.
+async fn confirm(
+    db: &txn::Db,
+    (key, value): (Key, i64),
+    commit_ts: kv::Timestamp,
+) -> Result<(), ClientError> {
+    let reader = db.begin(TxnOptions { start: Some(commit_ts), ..Default::default() });
+    let Ok(found) = reader.get(key).await else { return Ok(()) };
+    if found.as_deref().map(number).transpose()? == Some(value) {
+        return Ok(());
+    }
+    Err(ClientError::Fatal(format!(
+        "a commit at {commit_ts} was acknowledged, and its write of {value} is lost"
+    )))
 }
 
 /// A read, as a statement.
@@ -273,7 +290,7 @@ impl workload::Transaction for SimTransaction<'_> {
         }
         let bytes = value.to_be_bytes().to_vec();
         self.txn.put(cell_key(table, key), bytes).await.map_err(|e| before_commit(&e))?;
-        self.has_intents |= self.flushes;
+        self.last_intent = self.flushes.then(|| (cell_key(table, key), value));
         self.flush().await
     }
     async fn insert(&mut self, table: &str, key: i64, value: i64) -> Result<bool, ClientError> {
@@ -292,6 +309,7 @@ impl workload::Transaction for SimTransaction<'_> {
         }
     }
     async fn delete(&mut self, table: &str, key: i64) -> Result<(), ClientError> {
+        self.last_intent = None;
         self.txn.delete(cell_key(table, key)).await.map_err(|e| before_commit(&e))?;
         self.flush().await
     }
@@ -303,10 +321,13 @@ impl workload::Transaction for SimTransaction<'_> {
         let Some(savepoint) = self.savepoint else {
             return Err(ClientError::Fatal("no savepoint".to_owned()));
         };
+        self.last_intent = None;
         self.txn.rollback_to(savepoint).map_err(|e| before_commit(&e))
     }
     async fn commit(self: Box<Self>) -> Result<(), ClientError> {
-        if self.has_intents && self.client.pause.begin_if_due() {
+        let is_paused =
+            self.last_intent.is_some() && self.death.is_none() && self.client.pause.begin_if_due();
+        if is_paused {
             // The work stands still from its next poll on.
             tokio::task::yield_now().await;
         }
@@ -328,7 +349,10 @@ impl workload::Transaction for SimTransaction<'_> {
             },
         };
         match committed {
-            Ok(_) => Ok(()),
+            Ok(info) => match self.last_intent.clone().filter(|_| is_paused) {
+                Some(intent) => confirm(&self.client.process.db, intent, info.commit_ts).await,
+                None => Ok(()),
+            },
             Err(e) if e.kind() == TxnErrorKind::Ambiguous => Err(ClientError::Unknown(e.to_string())),
             Err(e) => Err(before_commit(&e)),
         }

@@ -109,7 +109,8 @@ async fn hang_disks(cluster: &Cluster, rng: &mut StdRng) {
 
 /// Stops one client after the other, so that those who still work meet the locks of the others and abort their transactions.
 async fn pause_long(cluster: &Cluster, clients: u64, rng: &mut StdRng) {
-    let (hosts, with_client) = (cluster.hosts(), rng.random_range(0..clients));
+    // The cell stops when it can no longer keep the first clients from their commits, and while a client still sends to it.
+    let (hosts, with_client) = (cluster.hosts(), rng.random_range(clients / 2..clients - 1));
     for client in 0..clients {
         cluster.trace.event(format_args!("client {client} stands still"));
         cluster.tally.count("paused clients");
