@@ -383,7 +383,7 @@ fn a_table_is_told_as_the_statements_that_make_it() {
     let catalog = catalog();
     let table = catalog.snapshot.table(TABLE).unwrap();
     let expected = "\
-CREATE SEQUENCE public.s CACHE 1;
+CREATE SEQUENCE public.s;
 CREATE TABLE public.t (
   id integer NOT NULL DEFAULT nextval('s'::regclass),
   a text,
