@@ -54,7 +54,7 @@ pub mod statistics_object;
 pub mod storage;
 pub mod stored;
 mod table;
-pub mod triggers;
+mod triggers;
 pub mod type_statements;
 pub mod types;
 mod unsupported;

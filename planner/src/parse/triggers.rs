@@ -1,22 +1,8 @@
 //! ENABLE and DISABLE TRIGGER, as ALTER TABLE has them.
 
+use super::ddl::{TriggerSwitch, Triggers};
 use super::parser::Parser;
 use crate::error::Result;
-
-/// What the action does, and to which triggers.
-#[derive(Clone, Debug, PartialEq)]
-pub struct TriggerSwitch {
-    pub enables: bool,
-    pub triggers: Triggers,
-}
-
-#[derive(Clone, Debug, PartialEq)]
-pub enum Triggers {
-    /// Also those that keep foreign keys.
-    All,
-    User,
-    Named(String),
-}
 
 impl Parser<'_> {
     /// The action of ALTER TABLE, if it is one of triggers.

@@ -3,8 +3,7 @@
 //! The executors work in batches, which a LIMIT or an EXISTS cuts short. So a scan under one either knows the limit, or leaves
 //! such calls to a filter above it, which takes one row at a time.
 
-use super::push_down_filter::wrap;
-use super::{for_each_rel_mut, node_scalars_mut};
+use super::{for_each_rel_mut, node_scalars_mut, wrap};
 use crate::plan::{JoinStrategy, Rel, RelKind};
 use crate::scalar::{Scalar, SubqueryKind};
 use datum::functions::advisory::scope_of;

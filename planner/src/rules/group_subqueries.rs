@@ -7,11 +7,10 @@ use super::conditions::{fails_by_row, stopping_at_null};
 use super::copies::substitute;
 use super::estimate::cost;
 use super::joins::is_repeatable;
-use super::push_down_filter::wrap;
 use super::split_or::cannot_fail;
 use super::unnest_subqueries::{join, pull_up, strip_for_exists};
 use super::{
-    Rules, fold, for_each_rel_mut, for_each_scalar_mut, free_columns, ids, is_volatile, tree_calls_volatile,
+    Rules, wrap, fold, for_each_rel_mut, for_each_scalar_mut, free_columns, ids, is_volatile, tree_calls_volatile,
     used_by,
 };
 use crate::error::Result;

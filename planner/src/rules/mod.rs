@@ -211,6 +211,18 @@ pub fn free_columns(rel: &Rel) -> HashSet<usize> {
     walk(&mut rel.clone(), &mut used_ids, &mut made);
     used_ids.difference(&made).copied().collect()
 }
+
+/// Puts a filter with these conditions above `rel`, if there are any.
+fn wrap(rel: Rel, predicates: Vec<Scalar>) -> Rel {
+    match Scalar::conjunction(predicates) {
+        None => rel,
+        Some(predicate) => {
+            let columns = rel.columns.clone();
+            Rel::new(RelKind::Filter { input: Box::new(rel), predicate }, columns)
+        }
+    }
+}
+
 pub fn ids(rel: &Rel) -> HashSet<usize> {
     rel.columns.iter().map(|c| c.id).collect()
 }

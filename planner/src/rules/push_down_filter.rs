@@ -4,21 +4,12 @@ use super::conditions::cheap_first;
 use super::copies::substitute;
 use super::postpone_locks::take_late;
 use super::split_or::factored;
-use super::{ids, is_volatile, leakproof, used_by};
+use super::{ids, is_volatile, leakproof, used_by, wrap};
 use crate::plan::*;
 use crate::scalar::Scalar;
 use datum::Datum;
 use std::collections::{HashMap, HashSet};
 
-pub fn wrap(rel: Rel, predicates: Vec<Scalar>) -> Rel {
-    match Scalar::conjunction(predicates) {
-        None => rel,
-        Some(predicate) => {
-            let columns = rel.columns.clone();
-            Rel::new(RelKind::Filter { input: Box::new(rel), predicate }, columns)
-        }
-    }
-}
 fn and(filter: &mut Option<Scalar>, more: Vec<Scalar>) {
     let mut all = filter.take().map_or(vec![], Scalar::conjuncts);
     all.extend(more);

@@ -232,7 +232,7 @@ pub enum AlterTable {
     },
     SetLocality(LocalityClause),
     RowSecurity(crate::parse::row_security::RowSecuritySwitch),
-    Triggers(crate::parse::triggers::TriggerSwitch),
+    Triggers(TriggerSwitch),
     /// What a function of Citus does.
     Distribute(Distribution),
     /// SET RESIDENCY; `monitor`: the policy is looked at and not followed.
@@ -285,4 +285,19 @@ pub struct IndexColumnDef {
     pub operator: Option<crate::parse::ast::OperatorName>,
     pub descending: bool,
     pub nulls_first: bool,
+}
+
+/// What ENABLE or DISABLE TRIGGER does, and to which triggers.
+#[derive(Clone, Debug, PartialEq)]
+pub struct TriggerSwitch {
+    pub enables: bool,
+    pub triggers: Triggers,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum Triggers {
+    /// Also those that keep foreign keys.
+    All,
+    User,
+    Named(String),
 }

@@ -4,9 +4,9 @@ use super::flatten::{Condition, Parts};
 use super::{Set, members};
 use crate::bind::same::same;
 use crate::plan::*;
-use crate::rules::push_down_filter::{push_down, wrap};
+use crate::rules::push_down_filter::push_down;
 use crate::rules::split_or::{cannot_fail, conjuncts, implied};
-use crate::rules::used_by;
+use crate::rules::{used_by, wrap};
 use crate::scalar::Scalar;
 use datum::{Operator, TypeId};
 

@@ -3,8 +3,9 @@
 use super::automaton::{Automaton, Builder};
 use super::divide::Divider;
 use super::parts::Part;
+use super::positions::Positions;
 use super::regex::Flags;
-use super::scan::{Ends, Positions, Scanner};
+use super::scan::{Ends, Scanner};
 use super::starts::Backwards;
 use super::syntax::{Atom, Direction, Preference};
 use super::translate::Translated;
@@ -78,7 +79,7 @@ impl Finder {
 
     fn starts(&self, text: &str) -> Result<Option<Positions>, DatumError> {
         match self.backwards.get_or_init(|| Backwards::new(&self.pattern, self.syntax, PROGRAM_BYTES_MAX)) {
-            Some(backwards) => backwards.starts(text, Positions::before(text.len())),
+            Some(backwards) => backwards.starts(text, Positions::new(text.len())),
             None => Ok(None),
         }
     }

@@ -12,6 +12,7 @@ mod divide;
 pub mod engine;
 pub mod like;
 mod parts;
+mod positions;
 pub mod regex;
 mod scan;
 pub mod similar;

@@ -3,6 +3,7 @@
 //! One run takes at most the length of the text times the size of the fragment. Positions count bytes.
 
 use super::automaton::{Automaton, Fragment, Label, State};
+use super::positions::Positions;
 use super::syntax::{Direction, Preference};
 use crate::DatumError;
 use regex_automata::util::look::LookMatcher;
@@ -19,45 +20,6 @@ const ENDS_MAX: usize = 4_096;
 /// What the sets of positions for one text may take together. There is one for each lookaround and each level of groups.
 const POSITIONS_BYTES_MAX: usize = 128 << 20;
 const STEPS_BETWEEN_POLLS: usize = 4_096;
-
-/// A set of positions, kept as bits by their distance from where a run began.
-pub(super) struct Positions {
-    origin: usize,
-    bits: Vec<u64>,
-    /// The bytes of all sets of its scanner, among which its own count once it is complete.
-    all_bytes: Option<Rc<Cell<usize>>>,
-}
-
-impl Drop for Positions {
-    fn drop(&mut self) {
-        if let Some(all_bytes) = &self.all_bytes {
-            all_bytes.set(all_bytes.get() - size_of_val(self.bits.as_slice()));
-        }
-    }
-}
-
-impl Positions {
-    /// An empty set, for a run backwards from `end`.
-    pub fn before(end: usize) -> Positions {
-        Positions { origin: end, bits: Vec::new(), all_bytes: None }
-    }
-
-    pub fn is_empty(&self) -> bool {
-        self.bits.is_empty()
-    }
-
-    pub fn insert(&mut self, at: usize) {
-        let distance = at.abs_diff(self.origin);
-        self.bits.resize(self.bits.len().max(distance / 64 + 1), 0);
-        self.bits[distance / 64] |= 1 << (distance % 64);
-    }
-
-    /// `at` must lie on the side of the origin that the run went to.
-    pub fn contains(&self, at: usize) -> bool {
-        let distance = at.abs_diff(self.origin);
-        self.bits.get(distance / 64).is_some_and(|word| (word >> (distance % 64)) & 1 == 1)
-    }
-}
 
 #[derive(Clone, Copy)]
 struct Run {
@@ -151,22 +113,19 @@ impl<'a> Scanner<'a> {
     }
 
     fn collect(&mut self, run: Run) -> Result<Positions, DatumError> {
-        let mut positions = Positions { origin: run.from, bits: Vec::new(), all_bytes: None };
+        let mut positions = Positions::new(run.from);
         self.run(run, |at| {
             positions.insert(at);
             ControlFlow::Continue(())
         })?;
 
-        positions.bits.shrink_to_fit();
-        let bytes = self.positions_bytes.get() + size_of_val(positions.bits.as_slice());
-        if bytes > POSITIONS_BYTES_MAX {
+        positions.count_in(&self.positions_bytes);
+        if self.positions_bytes.get() > POSITIONS_BYTES_MAX {
             return Err(DatumError::ProgramLimitExceeded(format!(
                 "regular expression needs more than {POSITIONS_BYTES_MAX} bytes of memory for a text of {} bytes: use fewer groups",
                 self.text.len()
             )));
         }
-        self.positions_bytes.set(bytes);
-        positions.all_bytes = Some(self.positions_bytes.clone());
         Ok(positions)
     }
 

@@ -3,7 +3,7 @@
 //! One call of the `regex` crate cannot be interrupted, and may take the length of the text times the size of the expression.
 //! Here the same automaton is stepped through byte by byte, and the statement's budget is asked in between.
 
-use super::scan::Positions;
+use super::positions::Positions;
 use crate::{DatumError, budget};
 use regex_automata::hybrid::dfa::DFA;
 use regex_automata::nfa::thompson::{self, WhichCaptures};
@@ -70,7 +70,7 @@ mod tests {
             let backwards = Backwards::new(pattern, syntax::Config::new(), 1 << 20).unwrap();
             let forwards = regex::Regex::new(pattern).unwrap();
             for text in ["", "aab ab", "x\nxab", "éébé"] {
-                let Some(starts) = backwards.starts(text, Positions::before(text.len())).unwrap() else {
+                let Some(starts) = backwards.starts(text, Positions::new(text.len())).unwrap() else {
                     assert!(pattern.contains(r"\b") && !text.is_ascii(), "{pattern} in {text}");
                     continue;
                 };

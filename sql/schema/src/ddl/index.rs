@@ -162,6 +162,26 @@ pub fn renew_key_form(edit: &Editor<'_>, index: &mut IndexDescriptor) {
     set_timing(edit, index, timing);
 }
 
+/// Gives a secondary index of `table` a new id and the newest form of keys, and declares that it must be filled.
+pub async fn refill(
+    edit: &mut Editor<'_>,
+    table_id: u32,
+    mut table: TableDescriptor,
+    old_id: u32,
+) -> SqlResult<()> {
+    if !table.primary.partitions.is_empty() {
+        locality::regions_must_rest(&*edit.database()?)?;
+    }
+
+    let new_id = table.next_index_id;
+    table.next_index_id += 1;
+    for index in table.indexes.iter_mut().filter(|index| index.id == old_id) {
+        index.id = new_id;
+        renew_key_form(edit, index);
+    }
+    attached::declare(edit, table_id, table, Need::Index(new_id)).await
+}
+
 pub fn taken(name: &str) -> SqlError {
     SqlError::new(SqlState::DUPLICATE_TABLE, format!("relation \"{name}\" already exists"))
 }

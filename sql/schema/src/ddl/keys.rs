@@ -1,7 +1,7 @@
 //! Primary keys that come and go, constraints that take over an index, and the names that a table's constraints share.
 
 use super::alter::position;
-use super::{index, index_keys, key_layout, locality, reindex, table::hidden_primary};
+use super::{index, index_keys, key_layout, locality, table::hidden_primary};
 use crate::attached;
 use crate::editor::Editor;
 use catalog::descriptor::ElementState;
@@ -177,7 +177,7 @@ pub async fn unique_using(
     // The keys of a deferrable index have another form, so it is built anew.
     edit.let_jobs_end(id)?;
     index::must_rest(&table)?;
-    reindex::refill(edit, id, table, index_id).await
+    index::refill(edit, id, table, index_id).await
 }
 
 /// An index that a constraint can take over.

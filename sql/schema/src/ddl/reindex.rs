@@ -2,7 +2,6 @@
 //! entries until the commit. The index of a primary key holds the rows, so its table is rewritten, with all of its indexes.
 
 use super::{draft, index};
-use crate::attached::{self, Need};
 use crate::editor::{Editor, undefined_table};
 use catalog::{Feature, TableDescriptor};
 use planner::parse::ddl::ObjectName;
@@ -40,7 +39,7 @@ pub async fn execute(edit: &mut Editor<'_>, statement: &Reindex) -> SqlResult<()
         } else {
             for index_id in &indexes {
                 let table = edit.table_to_edit(id)?;
-                refill(edit, id, table, *index_id).await?;
+                index::refill(edit, id, table, *index_id).await?;
             }
         }
 
@@ -72,26 +71,6 @@ fn stored_indexes(edit: &mut Editor<'_>, mut pending: Vec<Chosen>) -> BTreeMap<u
         }
     }
     stored
-}
-
-/// Gives a secondary index of `table` a new id and the newest form of keys, and declares that it must be filled.
-pub async fn refill(
-    edit: &mut Editor<'_>,
-    table_id: u32,
-    mut table: TableDescriptor,
-    old_id: u32,
-) -> SqlResult<()> {
-    if !table.primary.partitions.is_empty() {
-        super::locality::regions_must_rest(&*edit.database()?)?;
-    }
-
-    let new_id = table.next_index_id;
-    table.next_index_id += 1;
-    for index in table.indexes.iter_mut().filter(|index| index.id == old_id) {
-        index.id = new_id;
-        index::renew_key_form(edit, index);
-    }
-    attached::declare(edit, table_id, table, Need::Index(new_id)).await
 }
 
 fn all_of(id: u32, table: &TableDescriptor) -> Chosen {

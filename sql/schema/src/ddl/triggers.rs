@@ -3,7 +3,7 @@
 use crate::editor::Editor;
 use catalog::TableDescriptor;
 use catalog::rights::Need;
-use planner::parse::triggers::{TriggerSwitch, Triggers};
+use planner::parse::ddl::{TriggerSwitch, Triggers};
 use tables::error::{SqlError, SqlResult, SqlState};
 
 /// Turns the foreign keys that the table has now, as a child or as a parent, off or on for its writers.

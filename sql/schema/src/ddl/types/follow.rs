@@ -2,8 +2,8 @@
 //!
 //! Expressions are kept as text. So a change of attributes is refused while an expression would no longer bind.
 
-use super::attributes::Followers;
 use super::domain::is_null;
+use super::followers::Followers;
 use super::{nesting, shown};
 use crate::ddl::views;
 use crate::editor::{Editor, rewrite_must_rest};

@@ -7,6 +7,7 @@
 //! sequences    those that the defaults of domains name
 //! texts        the walk over all SQL that tables, views and domains keep as text
 //! literals     settles those that a statement could not settle before it ran
+//! followers    the texts that a change of attributes rewrites
 //! attributes   what reads an attribute that is renamed or dropped
 //! domain       CREATE and ALTER DOMAIN
 //! typed_table  tables whose columns are the attributes of a type
@@ -22,6 +23,7 @@ mod dependents;
 mod sequences;
 pub mod texts;
 pub mod literals;
+mod followers;
 mod attributes;
 mod domain;
 mod typed_table;
