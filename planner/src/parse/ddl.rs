@@ -7,7 +7,8 @@ mod table;
 pub use session::{Discard, FetchCount, IsolationLevel, Session, SetValue, TransactionModes};
 pub use table::{
     AlterTable, ColumnDef, ConstraintMode, CreateIndex, CreateTable, CreateTableAs, ForeignKeyDef,
-    Generation, Identity, IndexColumnDef, IndexKey, OnCommit, TableConstraint, TriggerSwitch, Triggers, WrittenExpr,
+    Generation, Identity, IndexColumnDef, IndexKey, OnCommit, TableConstraint, TriggerSwitch, Triggers,
+    WrittenExpr,
 };
 
 use super::ast::{Expr, Statement};

@@ -10,8 +10,8 @@ use super::joins::is_repeatable;
 use super::split_or::cannot_fail;
 use super::unnest_subqueries::{join, pull_up, strip_for_exists};
 use super::{
-    Rules, wrap, fold, for_each_rel_mut, for_each_scalar_mut, free_columns, ids, is_volatile, tree_calls_volatile,
-    used_by,
+    Rules, fold, for_each_rel_mut, for_each_scalar_mut, free_columns, ids, is_volatile, tree_calls_volatile,
+    used_by, wrap,
 };
 use crate::error::Result;
 use crate::eval::FAILS;

@@ -7,13 +7,13 @@ use super::followers::{Followers, users_of};
 use super::texts::{self, Part, Place};
 use super::{dependents, shown};
 use crate::editor::Editor;
-use catalog::rights::Dependents;
 use catalog::TableDescriptor;
+use catalog::rights::Dependents;
 use datum::functions::string_any::quote_ident;
 use datum::{TypeId, TypeKind};
+use planner::PlanErrorKind;
 use planner::bind::kept::{NO_ATTRIBUTE, with_renamed_field};
 use planner::parse::stored::after_dots;
-use planner::PlanErrorKind;
 use std::ops::Range;
 use tables::error::{SqlError, SqlResult, SqlState};
 
