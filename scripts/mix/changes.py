@@ -303,7 +303,8 @@ def drop_primary_key(draw: Draw, table: Table) -> list[str]:
 @change(1)
 def distribute(draw: Draw, table: Table) -> list[str]:
     keys = [index for index in table.indexes if index.check != "none"]
-    need(is_plain(table) and all("id" in index.columns and index.expression == "{v}" for index in keys))
+    need(is_plain(table) and not table.has_children)
+    need(all("id" in index.columns and index.expression == "{v}" for index in keys))
     table.required.append("id")
     table.is_distributed = table.is_of_citus = True
     return [once(ours(f"select create_distributed_table('{table.name}', 'id')"))]
@@ -318,7 +319,7 @@ def undistribute(draw: Draw, table: Table) -> list[str]:
 
 @change(3)
 def reference_table(draw: Draw, table: Table) -> list[str]:
-    need(is_plain(table) and not table.locality.region_column and not draw.schema.is_restricted)
+    need(is_plain(table) and not table.has_children and not table.locality.region_column and not draw.schema.is_restricted)
     table.locality, table.is_distributed, table.is_of_citus = Locality(), True, True
     return [once(ours(f"select create_reference_table('{table.name}')"))]
 

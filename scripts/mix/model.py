@@ -119,6 +119,8 @@ class Index:
     predicate: str = ""
     check: Literal["none", "immediate", "deferrable"] = "none"
     is_constraint: bool = False
+    # The first column of a primary key says DESC.
+    is_descending: bool = False
     # What follows ON CONFLICT to name it, if it can be the arbiter of DO UPDATE.
     arbiter: str = ""
     # Conditions that it serves, if they are not those of a btree.
@@ -148,6 +150,8 @@ class Table:
     is_distributed: bool = False
     # It is so by one of Citus's functions, which can be undone.
     is_of_citus: bool = False
+    # Another table is interleaved in it.
+    has_children: bool = False
     # It is interleaved with a foreign key.
     needs_parent: bool = False
     # No row has this id or a greater one.

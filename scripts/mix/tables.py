@@ -238,7 +238,7 @@ def primary_key(draw: Draw, definition: Definition) -> None:
 def descending_key(draw: Draw, definition: Definition) -> None:
     names = key_columns(draw, definition.table)
     need(not definition.table.column(names[0]).type.is_caseless)
-    set_key(definition, names, ours("desc"))
+    set_key(definition, names, ours("desc")).is_descending = True
 
 
 @key(1)
@@ -303,8 +303,8 @@ def interleaved_table(draw: Draw, definition: Definition) -> None:
     )
 
     table.column("id").type, table.locality = parent.column("id").type, replace(parent.locality, clause="")
-    table.is_distributed = True
-    set_key(definition, [*parent_key.columns, "land"])
+    table.is_distributed = parent.has_children = True
+    set_key(definition, [*parent_key.columns, "land"], ours("desc" * parent_key.is_descending))
     # Only the first table has a row for each id of the others.
     table.needs_parent = parent is draw.schema.tables[0] and draw.chance(0.5)
     if table.needs_parent:
