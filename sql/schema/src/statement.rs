@@ -84,8 +84,9 @@ impl Statement<'_> {
 
             if !(has_lacked || edit.is_stale()) || edit.run.has_failed {
                 self.txn.release(writes);
-                if edit.run.has_failed && matches!(&ran, Err(error) if error.retry() != Retry::Never) {
-                    // A request that must restart has taken its locks, and the next attempt may have to wait for a job.
+                let may_block_job = edit.run.has_failed || edit.run.has_written_rows;
+                if may_block_job && matches!(&ran, Err(error) if error.retry() != Retry::Never) {
+                    // A statement that must restart has taken its locks, and the next attempt may have to wait for a job.
                     self.txn.rollback_to(start)?;
                 }
                 ran?;
@@ -114,7 +115,7 @@ impl Statement<'_> {
             }
             if must_bind_again {
                 // The next attempt keeps its turn at the locks, but cannot give them up for a job that needs them.
-                if is_in_way_of_jobs(&run) {
+                if run.has_written_rows || is_in_way_of_jobs(&run) {
                     self.txn.rollback_to(start)?;
                 }
                 break;

@@ -131,7 +131,10 @@ async fn meet(edit: &mut Editor<'_>, fit: FitRows, effects: Effects) -> SqlResul
     let is_owned = tables.iter().all(|id| owns(edit, *id));
     if (is_hopeful || is_owned) && may_be_small(edit, id)? {
         match few_rows(edit, id).await? {
-            Some(rows) => return in_place::fit(edit, &fit, Some(rows)).await,
+            Some(rows) => {
+                edit.run.has_written_rows |= is_hopeful && !rows.is_empty();
+                return in_place::fit(edit, &fit, Some(rows)).await;
+            }
             // The restart forgets this read, which any writer of the table could spoil.
             None if !is_owned => {
                 return Err(edit.txn.retry("the table has too many rows for one transaction").into());

@@ -33,7 +33,11 @@ pub async fn convert(edit: &mut Editor<'_>, draft: &TableRef, conversion: &Conve
 
     edit.txn.see_own_writes();
     match choose(edit, draft, conversion).await? {
-        Converter::Transaction => convert_in_place(edit, conversion).await?,
+        Converter::Transaction => {
+            let is_alone = is_lone(edit);
+            edit.run.has_written_rows |= is_alone;
+            convert_in_place(edit, conversion).await?;
+        }
         Converter::AttachedJob => {
             take_new_shape(edit, conversion).await?;
             mirror::fill(edit, draft.id, (*draft.descriptor).clone()).await?;

@@ -48,6 +48,8 @@ pub struct Run {
     pub jobs_ended: Vec<u64>,
     /// A lock was refused, so no other run follows.
     pub has_failed: bool,
+    /// A lone statement has filled or converted a small table. Its next attempt leaves that to a job, which needs the same keys.
+    pub has_written_rows: bool,
     /// The statement is only explained.
     pub is_dry: bool,
     /// What a dry run would have done to the rows of tables in its own transaction.
@@ -66,6 +68,7 @@ impl Run {
             jobs_ahead: Vec::new(),
             jobs_ended: Vec::new(),
             has_failed: false,
+            has_written_rows: false,
             is_dry: false,
             skipped_work: Vec::new(),
             loads: Default::default(),
