@@ -327,7 +327,9 @@ impl Case<'_> {
     fn unknown_heading(&self, BadValue { text, .. }: BadValue<'_>) -> Option<String> {
         let is_words =
             !self.line.contains(|c: char| c.is_ascii_digit()) && text.contains(char::is_alphabetic);
-        (self.number == 1 && is_words).then(|| "If line 1 is a heading, use HEADER to skip it.".to_owned())
+        let has_row_below = self.sample.line(2).is_some_and(|below| !is_blank(below) && below != "\\.");
+        (self.number == 1 && is_words && has_row_below)
+            .then(|| "If line 1 is a heading, use HEADER to skip it.".to_owned())
     }
 
     /// A later field of the first row would fit the column, and the refused value fits a column of another type.
