@@ -18,6 +18,10 @@ def is_plain(table: Table) -> bool:
     return not table.partitions and not table.is_distributed
 
 
+def can_be_distributed(table: Table) -> bool:
+    return is_plain(table) and not table.has_children and not any(index.is_hashed for index in table.indexes)
+
+
 def ordered_columns(table: Table) -> list[Column]:
     return [table.column(name) for name in table.shown if table.column(name).type.is_ordered]
 
@@ -303,7 +307,7 @@ def drop_primary_key(draw: Draw, table: Table) -> list[str]:
 @change(1)
 def distribute(draw: Draw, table: Table) -> list[str]:
     keys = [index for index in table.indexes if index.check != "none"]
-    need(is_plain(table) and not table.has_children)
+    need(can_be_distributed(table))
     need(all("id" in index.columns and index.expression == "{v}" for index in keys))
     table.required.append("id")
     table.is_distributed = table.is_of_citus = True
@@ -319,7 +323,7 @@ def undistribute(draw: Draw, table: Table) -> list[str]:
 
 @change(3)
 def reference_table(draw: Draw, table: Table) -> list[str]:
-    need(is_plain(table) and not table.has_children and not table.locality.region_column and not draw.schema.is_restricted)
+    need(can_be_distributed(table) and not table.locality.region_column and not draw.schema.is_restricted)
     table.locality, table.is_distributed, table.is_of_citus = Locality(), True, True
     return [once(ours(f"select create_reference_table('{table.name}')"))]
 
@@ -386,5 +390,6 @@ def analyze(draw: Draw, table: Table) -> list[str]:
 def split_at(draw: Draw, table: Table) -> list[str]:
     index = draw.one(index for index in table.indexes if index.expression == "{v}" and not index.searches)
     need(not table.partitions and not table.is_distributed and index.columns[0] in table.shown)
+    need(not index.is_hashed or len(index.columns) == 1)
     values = ", ".join(f"({table.column(index.columns[0]).type.value(draw.number(table))})" for _ in range(2))
     return [ours(f"alter index {table.name}@{index.name} split at values {values}")]

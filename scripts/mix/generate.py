@@ -103,7 +103,10 @@ def change_among_writes(draw: Draw, table: Table) -> list[str]:
 def cursor(draw: Draw, table: Table) -> list[str]:
     """It does not see the writes that follow it."""
     declare = f"declare ids cursor for select id from {table.name} t where {draw.old_rows(table).condition()} order by id"
-    return ["begin", declare, "fetch 3 from ids", *write.draw(draw, whole(table)), "fetch 500 from ids", "commit"]
+    writes = write.draw(draw, whole(table))
+    # Only PostgreSQL refuses that beside a cursor.
+    need(not writes[0].startswith("truncate"))
+    return ["begin", declare, "fetch 3 from ids", *writes, "fetch 500 from ids", "commit"]
 
 
 @transaction(1)

@@ -121,6 +121,8 @@ class Index:
     is_constraint: bool = False
     # The first column of a primary key says DESC.
     is_descending: bool = False
+    # A primary key has buckets.
+    is_hashed: bool = False
     # What follows ON CONFLICT to name it, if it can be the arbiter of DO UPDATE.
     arbiter: str = ""
     # Conditions that it serves, if they are not those of a btree.

@@ -267,9 +267,9 @@ def hashed_key(draw: Draw, definition: Definition) -> None:
     names = key_columns(draw, table)
     need(not table.column(names[0]).type.is_caseless)
     if draw.chance(0.5):
-        set_key(definition, names, after=ours("using hash with (bucket_count = 3)"))
+        set_key(definition, names, after=ours("using hash with (bucket_count = 3)")).is_hashed = True
     else:
-        set_key(definition, names, ours("hash"))
+        set_key(definition, names, ours("hash")).is_hashed = True
         definition.clauses.append(ours(draw.maybe("split into 3 tablets")))
 
 
