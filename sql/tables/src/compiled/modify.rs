@@ -134,7 +134,7 @@ struct Settled<'a> {
 
 /// The keys at which a new row may conflict, each with the number of its arbiter.
 struct ArbiterKeys {
-    /// Those of the row's own region first: one for each arbiter whose predicate it meets.
+    /// Those of the row's own region first: one for each arbiter whose predicate it meets, unless the key has a NULL.
     all: Vec<(usize, Key)>,
     own: usize,
 }
@@ -616,6 +616,10 @@ impl Write {
         for at in &conflict.arbiters {
             let index = &self.codec.indexes[*at];
             let Some(key) = index.key(row)? else { continue };
+            // A NULL conflicts with nothing. Its entry ends in the row's key, so it would be found if only that is taken.
+            if !index.holds_rows && index.codec.has_null(&key) {
+                continue;
+            }
             if index.over_regions && !known_unique.contains(at) {
                 elsewhere.extend(index.codec.elsewhere(&key).map(|other| (*at, other)));
             }
