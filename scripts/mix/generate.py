@@ -159,7 +159,8 @@ class Generator:
     def create(self) -> None:
         draw = self.draw
         self.unit(lambda: [f"\\database {database.draw(draw)}"])
-        regions = theirs(f"create type {REGION_TYPE} as enum ({', '.join(map(repr, HOMES))})")
+        labels = sorted(HOMES, key=lambda home: home != draw.schema.primary_region)
+        regions = theirs(f"create type {REGION_TYPE} as enum ({', '.join(map(repr, labels))})")
         grants = [f"alter default privileges grant all on {objects} to {ROLE}" for objects in ("tables", "sequences")]
         self.run(atomic([*DEFINITIONS, regions, theirs(MUST_BE_SHOWN), *grants]))
 
