@@ -210,14 +210,20 @@ impl Parser<'_> {
         }
         if self.is("into") {
             self.pos += 1;
-            if self.is_any(&["temp", "temporary", "local", "global"])
-                && !matches!(self.peek_at(1), Tok::Punct('.'))
-            {
-                return Err(PlanError::not_supported("SELECT INTO a temporary table").at(self.at()));
+            let is_temporary = self.is_any(&["temp", "temporary", "local", "global"])
+                && !matches!(self.peek_at(1), Tok::Punct('.'));
+            if self.is_any(&["local", "global"]) && is_temporary {
+                self.pos += 1;
             }
-            self.eat("unlogged");
+            if !is_temporary {
+                self.eat("unlogged");
+            } else if !self.eat("temp") {
+                self.expect("temporary")?;
+            }
+
             self.eat("table");
-            s.into = Some(self.object_name()?);
+            let name = self.object_name()?;
+            s.into = Some(if is_temporary { name.into_temporary()? } else { name });
         }
         if self.eat("from") {
             s.from = self.table_list()?;
