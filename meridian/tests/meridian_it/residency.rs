@@ -125,6 +125,7 @@ async fn a_view_that_the_last_release_has_filled_from_abroad_is_reported() {
     let report = "select view_name, source, region, rule from meridian_catalog.misplaced_views";
     assert_eq!(rows(&eu.0, report).await, "accepted|far1|eu-west|placement");
     for change in [
+        "grant select on far to public",
         "revoke all on far from public",
         "alter table far add column w int",
         "comment on materialized view accepted is 'x'",
