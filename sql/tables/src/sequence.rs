@@ -97,8 +97,8 @@ pub struct Sequences {
     last: Option<u32>,
     /// What the running statement took, in order: it comes back if the statement is tried again.
     taken: Vec<(u32, Block)>,
-    /// For each of those, its sequence's entry in `current`, and `last`, as they were before it.
-    replaced: Vec<(Option<i64>, Option<u32>)>,
+    /// For each of those and each `setval`: the sequence, and its entry in `current` and `last` as they were before.
+    replaced: Vec<(u32, Option<i64>, Option<u32>)>,
     /// Size of the next block, for statements that need many values.
     wanted: HashMap<u32, i64>,
     /// The rows that the running statement is known to have; 0: not known.
@@ -138,7 +138,7 @@ impl Sequences {
             }
             _ => {
                 self.taken.push((id, Block { next: value, left: 1, increment }));
-                self.replaced.push((self.current.get(&id).copied(), self.last));
+                self.replaced.push((id, self.current.get(&id).copied(), self.last));
             }
         }
         self.current.insert(id, value);
@@ -191,7 +191,7 @@ impl Sequences {
             return Err(DatumError::SequenceEmpty(id));
         }
         if called {
-            self.current.insert(id, value);
+            self.replaced.push((id, self.current.insert(id, value), self.last));
             self.last = Some(id);
         }
         Ok(value)
@@ -208,8 +208,10 @@ impl Sequences {
     }
     /// The statement is tried again: what it took went to nobody, and `currval` and `lastval` forget it.
     pub fn give_back(&mut self) {
-        for ((id, block), (current, last)) in self.taken.drain(..).zip(self.replaced.drain(..)).rev() {
+        for (id, block) in self.taken.drain(..).rev() {
             self.blocks.entry(id).or_default().push_front(block);
+        }
+        for (id, current, last) in self.replaced.drain(..).rev() {
             match current {
                 Some(value) => self.current.insert(id, value),
                 None => self.current.remove(&id),
@@ -523,6 +525,11 @@ mod tests {
         assert_eq!([(); 2].map(|()| s.nextval(seven())), [Ok(2), Ok(3)]);
         s.give_back();
         assert_eq!((s.currval(seven(), "s"), s.lastval()), (Ok(1), Ok(1)));
+
+        s.set.insert((7, 42, true));
+        assert_eq!(s.setval(seven(), 42, true), Ok(42));
+        s.give_back();
+        assert_eq!(s.currval(seven(), "s"), Ok(1), "the arguments of setval must come out the same");
     }
 
     #[test]
