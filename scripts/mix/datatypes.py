@@ -69,7 +69,7 @@ TYPES = [
     Type("pg_lsn", "'1/' || to_hex({n})", has_hash=False),
     Type("tid", "'(' || {n} || ',1)'", has_hash=False),
     Type("xid8", "{n}::text", has_hash=False),
-    Type("regtype", "(array['int', 'text', 'date[]'])[1 + {n} % 3]", is_distinct=False, has_hash=False),
+    Type("regtype", "(array[23, 25, 1182])[1 + {n} % 3]", is_distinct=False, has_hash=False),
     Type("pg_snapshot", "'1:' || {n} + 9 || ':4,7'", is_distinct=False, is_ordered=False),
     Type("json", "json_build_object('n', {n})", is_distinct=False, is_ordered=False),
     Type("jsonpath", "'$.a[' || {n} || ']'", is_distinct=False, is_ordered=False),
