@@ -128,11 +128,24 @@ impl Coordinator {
 
     /// See `Transaction::require_seen`.
     pub(super) async fn require_seen(&self, keys: &[Key]) -> Result<(), TxnError> {
+        // All entries of an index are newer than a snapshot from before it was built.
+        if self.are_seen(keys).await? || (self.catch_up_newest().await? && self.are_seen(keys).await?) {
+            return Ok(());
+        }
+
+        let retry_at = self.state.lock().read_ts;
+        let reason = "a row that the statement has met is newer than the snapshot".to_owned();
+        Err(TxnError::SnapshotTooOld {
+            source: KvError::TxnRetry(TxnRetry { retry_at, reason, key: Key::new() }),
+        })
+    }
+
+    async fn are_seen(&self, keys: &[Key]) -> Result<bool, TxnError> {
         let (refreshes, at) = {
             let state = &mut *self.state.lock();
             let weak = state.weak.as_mut().filter(|weak| weak.level == Isolation::RepeatableRead);
             let Some(from) = weak.and_then(|weak| weak.snapshots.newest()).map(|snapshot| snapshot.at) else {
-                return Ok(());
+                return Ok(true);
             };
 
             let stored = keys.iter().filter(|key| state.buffer.value_at(key, u32::MAX).is_none());
@@ -140,13 +153,7 @@ impl Coordinator {
             (stored.map(refresh).collect::<Vec<_>>(), state.read_ts)
         };
 
-        if self.are_unchanged(&refreshes, at).await? {
-            return Ok(());
-        }
-        let reason = "a row that the statement has met is newer than the snapshot".to_owned();
-        Err(TxnError::SnapshotTooOld {
-            source: KvError::TxnRetry(TxnRetry { retry_at: at, reason, key: Key::new() }),
-        })
+        self.are_unchanged(&refreshes, at).await
     }
 }
 

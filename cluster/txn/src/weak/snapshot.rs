@@ -44,6 +44,8 @@ pub(super) struct Snapshot {
 pub(super) struct Snapshots {
     all: BTreeMap<u64, Snapshot>,
     newest: u64,
+    /// The `since` of the last statement.
+    since: Timestamp,
 }
 
 impl Snapshots {
@@ -53,6 +55,12 @@ impl Snapshots {
 
     pub fn open(&mut self) -> Option<&mut Snapshot> {
         self.newest().filter(|snapshot| !snapshot.is_fixed)
+    }
+
+    /// The newest snapshot, if the last statement must not read it where it is.
+    fn behind(&self) -> Option<SnapshotView> {
+        let is_behind = self.all.get(&self.newest)?.at < self.since;
+        is_behind.then_some(SnapshotView { number: self.newest, since: self.since, follows: false })
     }
 
     /// The number of the snapshot for a query that begins now.
@@ -107,7 +115,13 @@ pub(crate) struct KeptSnapshot {
 
 impl KeptSnapshot {
     pub(super) fn new(of: Arc<Coordinator>, view: SnapshotView) -> KeptSnapshot {
-        of.state.lock().snapshot(view).handles += 1;
+        {
+            let mut state = of.state.lock();
+            state.snapshot(view).handles += 1;
+            if let Some(weak) = &mut state.weak {
+                weak.snapshots.since = view.since;
+            }
+        }
         KeptSnapshot { of, view }
     }
 }
@@ -195,6 +209,14 @@ impl Coordinator {
         let reason = "the schema has changed since the snapshot was taken".to_owned();
         let cause = KvError::TxnRetry(TxnRetry { retry_at: view.since, reason, key: Key::new() });
         Box::pin(self.move_snapshot(view, view.since, cause)).await
+    }
+
+    /// As `catch_up`, for a statement that has read nothing of its snapshot. Says whether that has moved.
+    pub(super) async fn catch_up_newest(&self) -> Result<bool, TxnError> {
+        let behind = self.state.lock().weak.as_ref().and_then(|weak| weak.snapshots.behind());
+        let Some(view) = behind else { return Ok(false) };
+        self.catch_up(view).await?;
+        Ok(true)
     }
 
     /// See `Transaction::outwait_uncertainty`. Says whether the transaction has a snapshot.
