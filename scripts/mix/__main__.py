@@ -22,12 +22,14 @@ from .servers import Failure, Servers
 # Ranges never merge, so a long run takes a new cluster now and then.
 SEEDS_PER_CLUSTER = 12
 UNUSED_SHOWN_MAX = 30
-SHORT = {"seed": 1, "minutes": 1.25}
+# The same statements on a quick machine and on a slow one. These seeds have 600, 50,000 and 3,000 rows, and all kinds of fault.
+SHORT = {"seed": 9, "seeds": 3, "steps": 15, "fault_every": 5, "minutes": 30}
 
 
 def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="test-mix.sh", description=__doc__)
     option = parser.add_argument
+    short = " ".join(f"--{name.replace('_', '-')} {value}" for name, value in SHORT.items())
     option("--binary", type=Path, required=True, help=argparse.SUPPRESS)
     option("--seed", type=int, default=randrange(10**6), help="the first seed (a new one)")
     option("--seeds", type=int, default=10**6, help="the run ends after so many seeds")
@@ -37,7 +39,7 @@ def parse_options() -> argparse.Namespace:
     option("--rows", type=int, default=50_000, help="of the largest statements (%(default)s)")
     option("--fault-every", type=int, default=15, metavar="STEPS", help="how often a fault begins; 0: never (%(default)s)")
     option("--without", nargs="+", default=[], choices=sorted(FEATURES), metavar="FEATURE", help="features that are not drawn")
-    option("--short", action="store_true", help="other defaults: " + ", ".join(f"--{name} {it}" for name, it in SHORT.items()))
+    option("--short", action="store_true", help=f"other defaults: {short}")
     option("--replay", type=Path, metavar="SCRIPT", help="runs the script of a failure instead of seeds")
     option("--reduce", action="store_true", help="with --replay: takes out what the failure does not need, for --minutes at most")
     option("--scripts", type=Path, metavar="DIR", default=Path(tempfile.gettempdir()), help="where failures go (%(default)s)")
