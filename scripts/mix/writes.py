@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from .draw import Draw, Features, Window, need
 from .model import Column, Table
 from .queries import FETCHED_ROWS_MAX, search, searchable
-from .script import SEVERAL_ROWS, theirs
+from .script import SEVERAL_ROWS, may, theirs
 
 Values = dict[str, str]
 LITERAL_ROWS_MAX = 8
@@ -186,7 +186,9 @@ def insert_again(draw: Draw, target: Target) -> list[str]:
     values = rows(draw, target, window, draw.one([0, draw.fresh_shift(window)]))
     is_deferrable = any(index.check == "deferrable" for index in target.table.indexes)
     conflict = draw.maybe(" on conflict do nothing", 0.1 if is_deferrable else 0.7)
-    return finish(draw, target, window, f"insert into {target.name} as t {values}{conflict}")
+    lines = finish(draw, target, window, f"insert into {target.name} as t {values}{conflict}")
+    # PostgreSQL refuses a deferrable arbiter only when a row gets as far as that index.
+    return [may("55000", line) for line in lines] if conflict and is_deferrable else lines
 
 
 @write(4)
