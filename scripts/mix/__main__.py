@@ -22,6 +22,8 @@ from .servers import Failure, Servers
 # Ranges never merge, so a long run takes a new cluster now and then.
 SEEDS_PER_CLUSTER = 12
 UNUSED_SHOWN_MAX = 30
+# A seed with larger statements takes a third of the steps, or it would take most of a run.
+MANY_ROWS = 10_000
 # The same statements on a quick machine and on a slow one. These seeds have 600, 50,000 and 3,000 rows, and all kinds of fault.
 SHORT = {"seed": 9, "seeds": 3, "steps": 15, "fault_every": 5, "minutes": 30}
 
@@ -35,7 +37,9 @@ def parse_options() -> argparse.Namespace:
     option("--seeds", type=int, default=10**6, help="the run ends after so many seeds")
     option("--minutes", type=float, default=5, help="or after so long (%(default)s)")
     option("--failures", type=int, default=1, help="or after so many seeds have failed (%(default)s)")
-    option("--steps", type=int, default=45, help="transactions of a seed, after its tables are filled (%(default)s)")
+    option(
+        "--steps", type=int, default=45, help="transactions of a seed, after its tables are filled (%(default)s); fewer if large"
+    )
     option("--rows", type=int, default=50_000, help="of the largest statements (%(default)s)")
     option("--fault-every", type=int, default=15, metavar="STEPS", help="how often a fault begins; 0: never (%(default)s)")
     option("--without", nargs="+", default=[], choices=sorted(FEATURES), metavar="FEATURE", help="features that are not drawn")
@@ -62,6 +66,9 @@ class Run:
     def has_time(self) -> bool:
         return time.monotonic() < self.end
 
+    def summary(self) -> str:
+        return ", ".join(f"{name}: {count}" for name, count in sorted(self.counts.items()))
+
     def close(self) -> None:
         if runner := self.runner:
             self.runner = None
@@ -86,7 +93,8 @@ class Run:
         generator = Generator(seed, options.rows, frozenset(options.without), self.unit)
         try:
             generator.create()
-            for step in takewhile(lambda _: self.has_time(), range(options.steps)):
+            steps = options.steps // 3 if generator.draw.rows_max > MANY_ROWS else options.steps
+            for step in takewhile(lambda _: self.has_time(), range(steps)):
                 if options.fault_every and step % options.fault_every == options.fault_every // 2:
                     generator.fault()
                 generator.step()
@@ -128,7 +136,7 @@ class Run:
             if not self.has_time() or self.counts["failures"] >= options.failures:
                 break
 
-        print(", ".join(f"{name}: {count}" for name, count in sorted(self.counts.items())))
+        print(self.summary())
         unused = sorted(FEATURES - set(self.used))
         print(f"{len(self.used)} of {len(FEATURES)} features took effect")
         if 0 < len(unused) <= UNUSED_SHOWN_MAX:
@@ -148,7 +156,7 @@ class Run:
     def replay(self, path: Path) -> bool:
         units = script.parse(path.read_text())
         if not (failure := self.failure_of(units)):
-            print("the script passes")
+            print(f"the script passes\n{self.summary()}")
             return True
 
         print(f"the script FAILS: {failure}")

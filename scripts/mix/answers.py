@@ -34,8 +34,8 @@ def failed(error: psycopg.Error) -> Answer:
 
 
 def ask(client: Client, statement: str, copied: bytes | None = None) -> Answer:
-    cursor = client.cursor()
     try:
+        cursor = client.cursor()
         if not statement.startswith("copy "):
             cursor.execute(statement)
         else:

@@ -18,7 +18,7 @@ from .writes import MUST_BE_SHOWN, draw_target, rows, whole, write
 
 # The rows of a seed's largest statements, and the commands of `faults.py`. Both take turns, so that a short run has them all.
 SCALES = [40, 600, 3_000, 600, 50_000, 3_000]
-FAULTS = ["move_leases", "kill", "move_leases", "move_leases", "empty_caches", "move_leases", "move_leases"]
+FAULTS = ["move_leases", "kill", "move_leases", "move_leases", "move_leases", "empty_caches", "move_leases"]
 LEVELS = ["read committed", "repeatable read", "serializable"]
 ZONES = ["UTC", "Asia/Tokyo", "America/New_York"]
 SETTINGS = [

@@ -229,6 +229,10 @@ def key_columns(draw: Draw, table: Table) -> list[str]:
     return draw.one([["id"], ["id"], ["tenant", "id"], *drawn[:2]])
 
 
+def has_caseless_column(table: Table, names: list[str]) -> bool:
+    return any(table.column(name).type.is_caseless for name in table.unique_key(names))
+
+
 @key(4)
 def primary_key(draw: Draw, definition: Definition) -> None:
     set_key(definition, key_columns(draw, definition.table))
@@ -237,7 +241,7 @@ def primary_key(draw: Draw, definition: Definition) -> None:
 @key(1)
 def descending_key(draw: Draw, definition: Definition) -> None:
     names = key_columns(draw, definition.table)
-    need(not definition.table.column(names[0]).type.is_caseless)
+    need(not has_caseless_column(definition.table, names))
     set_key(definition, names, ours("desc")).is_descending = True
 
 
@@ -265,7 +269,7 @@ def generated_key(draw: Draw, definition: Definition) -> None:
 def hashed_key(draw: Draw, definition: Definition) -> None:
     table = definition.table
     names = key_columns(draw, table)
-    need(not table.column(names[0]).type.is_caseless)
+    need(not has_caseless_column(table, names))
     if draw.chance(0.5):
         set_key(definition, names, after=ours("using hash with (bucket_count = 3)")).is_hashed = True
     else:
