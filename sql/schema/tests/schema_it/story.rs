@@ -237,6 +237,10 @@ async fn come_to_rest(world: &World) -> Result<(), Failure> {
             return Err(Failure::Stuck(unfinished.join("; ")));
         }
         steer_jobs(world, &client, &mut StdRng::seed_from_u64(0)).await;
+        // Whoever cancels the rebuild of a deferrable key must do it by hand.
+        if verdict::has_cancelled_rebuild(world).await {
+            drop(client.run("REINDEX INDEX t1_n_key").await);
+        }
         sleep(LOOK_EVERY).await;
     }
 }

@@ -29,10 +29,18 @@ async fn jobs(world: &World, span: kv::Span) -> Vec<Job> {
     world.scan(span).await.into_iter().map(|row| Job::decode(row.value).unwrap()).collect()
 }
 
+async fn all_jobs(world: &World) -> Vec<Job> {
+    [jobs(world, reserved::jobs_span()).await, jobs(world, JobIndex::Ended.span()).await].concat()
+}
+
+pub async fn has_cancelled_rebuild(world: &World) -> bool {
+    let is_rebuild = |job: &Job| matches!(job.details, Some(JobDetails::RebuildKeys(_)));
+    all_jobs(world).await.iter().any(|job| is_rebuild(job) && job.state() == JobState::Cancelled)
+}
+
 /// Counts the jobs by their end, and those that have succeeded by their kind.
 pub async fn count_jobs(world: &World) {
-    for job in [jobs(world, reserved::jobs_span()).await, jobs(world, JobIndex::Ended.span()).await].concat()
-    {
+    for job in all_jobs(world).await {
         world.cluster.tally.count(job.state().name());
         if let (JobState::Succeeded, Some(details)) = (job.state(), &job.details) {
             world.cluster.tally.count(kind(details));
