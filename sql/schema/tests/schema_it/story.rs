@@ -238,7 +238,8 @@ async fn come_to_rest(world: &World) -> Result<(), Failure> {
         }
         steer_jobs(world, &client, &mut StdRng::seed_from_u64(0)).await;
         // Whoever cancels the rebuild of a deferrable key must do it by hand.
-        if verdict::has_cancelled_rebuild(world).await {
+        let has_old_key = unfinished.iter().any(|what| what.ends_with(verdict::OLD_KEY));
+        if has_old_key && verdict::has_cancelled_rebuild(world).await {
             drop(client.run("REINDEX INDEX t1_n_key").await);
         }
         sleep(LOOK_EVERY).await;

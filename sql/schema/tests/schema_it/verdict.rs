@@ -7,6 +7,8 @@ use catalog::{DescriptorKind, TableDescriptor};
 use prost::Message;
 use std::collections::BTreeSet;
 
+pub const OLD_KEY: &str = "a deferrable key of 0.8";
+
 /// Lists the kinds of job. A new kind does not compile until it is listed, and then some seed must run it.
 macro_rules! job_kinds {
     ($($kind:ident)*) => {
@@ -84,7 +86,7 @@ fn scaffolding(table: &TableDescriptor) -> impl Iterator<Item = &'static str> {
         (table.new_primary.is_some(), "a second primary index"),
         (table.residency_change.is_some(), "a change of residency"),
         (table.indexes.iter().any(|index| !index.is_public()), "an index that is not public"),
-        (table.indexes.iter().any(|index| index.has_prefix_keys()), "a deferrable key of 0.8"),
+        (table.indexes.iter().any(|index| index.has_prefix_keys()), OLD_KEY),
         (table.columns.iter().any(|column| !column.is_public()), "a column that is not public"),
         (table.checks.iter().any(|check| check.not_valid), "a check that is not valid"),
         (table.foreign_keys.iter().any(|key| key.not_valid), "a foreign key that is not valid"),
