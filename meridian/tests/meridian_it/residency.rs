@@ -40,6 +40,24 @@ async fn copies_stay_at_home_or_warn() {
     temporary_tables_lie_at_their_router(&demo, &us).await;
     create_table_as_warns_of_rows_from_abroad(&eu, &us).await;
     estimates_tell_nothing_of_hidden_rows(&eu.0).await;
+    statistics_under_a_policy_stay_at_home(&demo).await;
+}
+
+async fn statistics_under_a_policy_stay_at_home(demo: &Demo) {
+    let bank = r#"create database bank primary region "eu-west" regions "us-east""#;
+    run(&session(demo, 0, "app").await.0, bank).await;
+    let us = Hearing::at(demo, 1, "bank").await;
+    let query = "select most_common_vals from pg_stats";
+    run(&us.0, &format!("create materialized view earlier as {query}")).await;
+
+    let module = "builtin 'by-country' with ('eu-west' = 'DE', 'us-east' = 'US', stay = 'iban')";
+    run(&us.0, &format!("create policy module banking from {module}")).await;
+    run(&us.0, "create table accounts (id int, country text, iban text) residency banking (country)").await;
+
+    let leak = r#"values of pg_stats in region "eu-west", which its residency policy forbids"#;
+    refused(&us.0, &format!("create materialized view later as {query}"), "42P16", leak).await;
+    refused(&us.0, "refresh materialized view earlier", "42P16", leak).await;
+    assert!(us.warnings(&format!("create table made as {query}")).await.ends_with(leak));
 }
 
 async fn temporary_tables_lie_at_their_router(demo: &Demo, us: &Hearing) {

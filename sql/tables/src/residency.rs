@@ -55,9 +55,14 @@ pub struct Leak {
 }
 
 impl Leak {
-    /// `pg_stats` shows the values of its reader's region.
-    pub fn of_statistics(database: &DatabaseDescriptor, region: &str) -> Option<Leak> {
-        database.restricted.then(|| Leak { table: None, region: region.to_owned(), rule: Rule::Placement })
+    /// `pg_stats` shows the values of its reader's region, for every table of the database.
+    pub fn of_statistics(catalog: &CatalogSnapshot, database_id: u32, region: &str) -> Option<Leak> {
+        let rule = if catalog.database_by_id(database_id)?.restricted {
+            Rule::Placement
+        } else {
+            catalog.tables(database_id).any(|(_, table)| has_policy(table)).then_some(Rule::Policy)?
+        };
+        Some(Leak { table: None, region: region.to_owned(), rule })
     }
 
     pub fn of_table(table: &TableDescriptor, region: &str, rule: Rule) -> Leak {
@@ -89,7 +94,7 @@ pub fn sources_of_view(
     let read_by = |view: &TableDescriptor| {
         let sources = || view.view.iter().flat_map(|definition| &definition.sources);
         if sources().any(|source| source.is_system && source.name == "pg_stats")
-            && let Some(leak) = Leak::of_statistics(database, region)
+            && let Some(leak) = Leak::of_statistics(catalog, view.database_id, region)
         {
             return Err(leak);
         }

@@ -44,12 +44,14 @@ pub fn leak_of_copy(
     (eval, params): (&EvalContext, &[Datum]),
     region: &str,
 ) -> SqlResult<Option<Leak>> {
-    let database = catalog.snapshot.database_by_id(catalog.database_id).filter(|d| d.regions.len() > 1);
-    let (PlanKind::Query(rel), Some(database)) = (&plan.kind, database) else { return Ok(None) };
+    let has_regions =
+        catalog.snapshot.database_by_id(catalog.database_id).is_some_and(|d| d.regions.len() > 1);
+    let (PlanKind::Query(rel), true) = (&plan.kind, has_regions) else { return Ok(None) };
 
     let reads_statistics = plan.lookups.views.iter().any(|(_, name)| name == "pg_stats");
-    let of_statistics = Leak::of_statistics(database, region)
-        .filter(|_| reads_statistics && region != &*catalog.gateway_region);
+    let of_statistics = (reads_statistics && region != &*catalog.gateway_region)
+        .then(|| Leak::of_statistics(&catalog.snapshot, catalog.database_id, region))
+        .flatten();
 
     let target = Target { catalog, region, rules: &[Rule::Placement, Rule::Policy] };
     Ok(target.leak_of_plan(plan, rel, Env { ctx: eval, params, slots: &[] })?.or(of_statistics))
