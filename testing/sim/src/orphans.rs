@@ -12,12 +12,14 @@ use crate::{
 use kv::Timestamp;
 use parking_lot::Mutex;
 use rand::{RngExt, rngs::StdRng};
-use std::collections::VecDeque;
+use std::{collections::VecDeque, time::Duration};
 use txn::{Transaction, TxnError, TxnOptions};
 use workload::{ClientError, Transaction as _};
 
 /// Statements of one transaction at most.
 const STATEMENTS_MAX: u32 = 3;
+/// Longest time between the start of a transaction and its first statement. Audits lie further back, so they do not push it.
+const IDLE_MS_MAX: u64 = 800;
 /// How old a commit is before its snapshot is read.
 const AUDIT_AFTER_NS: u64 = 1_000_000_000;
 /// Longest time of an audit, milliseconds.
@@ -83,6 +85,11 @@ impl Orphans {
         let txn = session.txn.clone();
         let txn = if is_faulty { txn.at_snapshot(Timestamp::ZERO) } else { txn.for_checks() };
         txn.allow_weak_locks();
+
+        // A slow client writes at an old timestamp, after children have come and gone that it never sees.
+        if rng.random_ratio(1, 4) {
+            tokio::time::sleep(Duration::from_millis(rng.random_range(0..IDLE_MS_MAX))).await;
+        }
         statements(&txn, family, rng).await.map_err(|e| before_commit(&e))?;
 
         let has_writes = txn.has_writes();
