@@ -64,7 +64,9 @@ impl From<QueryError> for SqlError {
             QueryError::NegativeLimit => SqlError::new(SqlState::INVALID_ROW_COUNT_IN_LIMIT, e.to_string()),
             QueryError::NegativeOffset => SqlError::new(SqlState::INVALID_ROW_COUNT_IN_OFFSET, e.to_string()),
             QueryError::MemoryExceeded { .. } => SqlError::new(SqlState::OUT_OF_MEMORY, e.to_string())
-                .with_hint(format!("Raise {MEMORY_SETTING}.")),
+                .with_hint(format!(
+                    "Raise {MEMORY_SETTING}. A router spills to disk only with a --spill-dir."
+                )),
             QueryError::SharedMemoryExceeded { .. } => SqlError::new(SqlState::OUT_OF_MEMORY, e.to_string())
                 .with_hint("Run fewer large queries at once, or start the server with a larger --memory."),
             QueryError::Spill(_) => SqlError::new(SqlState::DISK_FULL, e.to_string())
