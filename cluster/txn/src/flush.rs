@@ -15,7 +15,7 @@ use crate::{
     state::{Phase, State},
 };
 use futures::future::BoxFuture;
-use kv::{Key, KvError, Request, Span, mvcc::LockStrength, request::WaitPolicy};
+use kv::{Key, KvError, Request, Span, key, mvcc::LockStrength, request::WaitPolicy};
 use std::sync::Arc;
 use tokio::sync::oneshot;
 
@@ -101,6 +101,18 @@ impl Coordinator {
             && (state.footprint.has_intents()
                 || (state.sequences.last() > start
                     && (!self.is_large_statement(state) || state.buffer.packed.has_conditions_after(0))))
+    }
+
+    /// See `Transaction::must_flush_before_commit`.
+    pub fn must_flush_before_commit(&self, is_repeated: bool) -> bool {
+        let state = self.state.lock();
+        if !state.buffer.is_packed() {
+            return false;
+        }
+
+        let mut domiciles = state.buffer.packed.firsts().map(|first| key::domicile_of(first.key).ok());
+        let first = domiciles.next().flatten();
+        is_repeated || state.footprint.has_intents() || domiciles.any(|domicile| domicile != first)
     }
 
     /// Sends what is buffered, in parallel by range. A dropped or failed flush leaves the transaction usable for

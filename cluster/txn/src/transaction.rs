@@ -376,6 +376,12 @@ impl Transaction {
         self.inner.flush().await
     }
 
+    /// Whether many writes should be sent before `set_commit_below`, because they may take longer than that limit allows. Those that
+    /// one batch can commit stay, unless the transaction `is_repeated`: then they may have come too late before.
+    pub fn must_flush_before_commit(&self, is_repeated: bool) -> bool {
+        self.inner.must_flush_before_commit(is_repeated)
+    }
+
     /// Flushes, and returns what `Db::begin_as` needs to see the writes so far, in any process.
     pub fn share_writes(&self) -> BoxFuture<'_, Result<kv::Txn, TxnError>> {
         Box::pin(async move {

@@ -56,6 +56,24 @@ async fn a_packed_buffer_answers_reads_and_commits_in_one_phase() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn many_writes_leave_before_the_commit_unless_one_batch_can_commit_them() {
+    let cells = Cells::start(&[16, 17], 0).await;
+    let txn = begin(&db_of(&cells));
+    put(&txn, 0..5, bytes(1)).await;
+    assert!(!txn.must_flush_before_commit(true), "few writes take no time");
+
+    put(&txn, 5..300, bytes(1)).await;
+    assert!(!txn.must_flush_before_commit(false));
+    assert!(txn.must_flush_before_commit(true));
+
+    txn.put(row(17, 0), bytes(1)).await.unwrap();
+    assert!(txn.must_flush_before_commit(false));
+    txn.flush().await.unwrap();
+    assert!(!txn.must_flush_before_commit(true));
+    assert_eq!(txn.commit().await.unwrap().domiciles, 2);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_load_in_any_order_survives_a_split_and_a_rollback_during_a_flush() {
     let cells = Cells::start(&[16], 0).await;
     let db = db_of(&cells);

@@ -262,7 +262,18 @@ impl Session {
             let ids = std::mem::take(&mut self.txn.drop_at_commit);
             Box::pin(self.drop_at_commit(&ids)).await.map_err(no_retry)?;
         }
+        if self.txn.txn.as_ref().is_some_and(|txn| txn.must_flush_before_commit(self.attempt > 1)) {
+            Box::pin(self.flush_before_commit()).await?;
+        }
         if self.txn.schema.has_changes() { Box::pin(self.prepare_schema_change()).await } else { Ok(None) }
+    }
+
+    /// The commit must lie within the catalog's lease as it is when the commit begins, which leaves it only some seconds.
+    async fn flush_before_commit(&mut self) -> SqlResult<()> {
+        self.transaction().flush().await.map_err(|error| {
+            let error = self.name_conflict(error.into());
+            if self.txn.block == Block::Explicit { error.with_retry(Retry::Never) } else { error }
+        })
     }
 
     /// Waits for the users of what the transaction has changed, and writes the descriptors.
