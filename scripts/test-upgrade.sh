@@ -100,7 +100,7 @@ gated=(
   "create table unchecked (parent int references parents); alter table unchecked disable trigger all"
   "create table hashed_stays (during daterange) partition by hash (during)"
   "create table letters (body xml)"
-  "create view distances as select point(id, size) <-> point(0, 0) as far from parents"
+  "create view distances as select point(id, id) <-> point(0, 0) as far from parents"
 )
 [ "$from" != 0.1 ] || gated+=(
   "grant pg_monitor to keeper"
