@@ -250,7 +250,6 @@ impl Session {
                 _ if self.attempt >= self.attempts_max() => return Err(error),
                 _ => self.attempt += 1,
             }
-            tracing::debug!(attempt = self.attempt, why = %error.0.message, "a statement is tried again");
             let _span = super::traces::retry(&error, self.attempt);
             self.recover(error, true).await?;
             self.services.metrics.retries.inc();
