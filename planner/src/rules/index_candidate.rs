@@ -1,7 +1,7 @@
 //! An index as one scan sees it. Each expression of its key becomes a column of its own, in the scan's conditions and order too,
 //! so that `choose_index` matches it like any other.
 
-use super::choose_index::independent;
+use super::index_match::independent;
 use super::split_or::branches;
 use super::{Rules, implies};
 use crate::bind::same::same;

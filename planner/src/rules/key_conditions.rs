@@ -1,6 +1,6 @@
 //! What the filter of a scan implies of the keys of its table's partitions.
 
-use super::choose_index::independent;
+use super::index_match::independent;
 use crate::bind::Binder;
 use crate::bind::collate::index::restate;
 use crate::bind::collate::keyed_value;

@@ -19,6 +19,7 @@ mod hold_repeated;
 mod implication;
 mod implied_span;
 mod index_candidate;
+mod index_match;
 mod inline_ctes;
 mod joins;
 mod key_conditions;

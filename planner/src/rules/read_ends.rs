@@ -1,8 +1,9 @@
 //! The least and the greatest value of a column that an index begins with are its first and last entry. An aggregate that asks for
 //! nothing else reads these, each as a subquery that is evaluated once, and not all rows.
 
-use super::choose_index::{Wanted, column_of, scan_with_columns};
+use super::choose_index::{Wanted, scan_with_columns};
 use super::index_candidate::{OrderKey, Subject};
+use super::index_match::column_of;
 use super::{Rules, used_by};
 use crate::bind::resolve::is_binary_coercible;
 use crate::plan::*;
