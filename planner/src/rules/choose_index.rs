@@ -3,9 +3,9 @@
 
 use super::compare_indexes::Offer;
 use super::index_candidate::{Candidate, OrderKey, Subject, over_indexed_scan};
-use super::index_match::{Choice, column_of};
+use super::index_match::{Match, column_of};
 use super::joins::equality;
-use super::{Rules, shard_key, used_by};
+use super::{Rules, used_by};
 use crate::plan::*;
 use crate::scalar::Scalar;
 use catalog::{IndexDescriptor, TableDescriptor};
@@ -122,30 +122,31 @@ impl Rules<'_, '_> {
         let mut conditions = s.filter.clone().map_or(vec![], Scalar::conjuncts);
         conditions.extend(extra.iter().cloned());
         let table = s.table.descriptor.clone();
-        let mut choices: Vec<(i64, Choice, Option<bool>)> = Vec::new();
+        let mut choices: Vec<(i64, Match, Option<bool>)> = Vec::new();
         let usable = std::iter::once(&table.primary).chain(table.indexes.iter().filter(|i| i.is_public()));
         for index in usable {
             let Some(candidate) = self.candidate(s, index, &conditions) else { continue };
             let choice = self.match_index(s, &table, &candidate, &conditions, order);
-            let reverse = order.and_then(|keys| satisfied(&table, &candidate, &choice.span, keys));
-            let mut score = narrowing(&candidate.index, &choice.span);
+            let reverse = order.and_then(|keys| satisfied(&table, &candidate, &choice, keys));
+            let mut score = narrowing(&candidate.index, &choice.spans[0]);
             score += if index.predicate.is_some() { 35 } else { 0 };
-            let is_whole = choice.span.columns.iter().all(ColumnConstraint::is_not_null) && index.is_total();
+            let is_whole =
+                choice.spans[0].columns.iter().all(ColumnConstraint::is_not_null) && index.is_total();
             if order.is_some() && reverse.is_none() && is_whole && index.id != table.primary.id {
                 continue;
             }
-            score += if choice.unique { 1000 } else { 0 };
-            score += if choice.covered { 20 } else { 0 };
+            score += if choice.is_unique { 1000 } else { 0 };
+            score += if choice.is_covering { 20 } else { 0 };
             score += if reverse.is_some() { 40 } else { 0 };
             score += i64::from(index.id == table.primary.id);
-            if is_whole && !choice.covered && reverse.is_none() {
+            if is_whole && !choice.is_covering && reverse.is_none() {
                 continue;
             }
             // an uncovered index only for its order costs a look-up for each row
             // Sort keys never cover their text, but the first rows need few look-ups.
             let has_sort_keys = index.columns.iter().any(|key| key.sort_keys().is_some());
             let ends_early = has_sort_keys && wanted == Wanted::First && conditions.is_empty();
-            if is_whole && !choice.covered && !ends_early {
+            if is_whole && !choice.is_covering && !ends_early {
                 score -= 30;
             }
             choices.push((score, choice, reverse));
@@ -156,35 +157,19 @@ impl Rules<'_, '_> {
         let (choice, reverse) = if self.methods.index_scan {
             let offers = choices.iter().map(|(_, choice, reverse)| Offer {
                 index_id: choice.index_id,
-                span: &choice.span,
-                is_covering: choice.covered,
+                span: &choice.spans[0],
+                is_covering: choice.is_covering,
                 needs_sort: order.is_some() && reverse.is_none(),
             });
-            let at = if choices[best].1.unique { best } else { self.cheaper_index(s, offers, best, wanted) };
+            let at =
+                if choices[best].1.is_unique { best } else { self.cheaper_index(s, offers, best, wanted) };
             let (_, choice, reverse) = choices.swap_remove(at);
             (choice, reverse)
         } else {
             (self.match_index(s, &table, &Candidate::plain(s, &table.primary, &[]), &[], None), None)
         };
 
-        let is_open = choice.span.region.is_none() && !table.primary.partitions.is_empty();
-        let region = if is_open { self.computed_region(s, &conditions) } else { None };
-        s.index_id = choice.index_id;
-        s.index_join = !choice.covered;
-        let mut i = 0;
-        conditions.retain(|_| {
-            i += 1;
-            !choice.used.contains(&(i - 1))
-        });
-        s.filter = Scalar::conjunction(conditions);
-        let mut span = choice.span;
-        if region.is_some() {
-            (span.region, span.is_computed) = (region, true);
-        }
-        s.spans = match table.index(choice.index_id) {
-            Some(index) => shard_key::pair(&table, index, span),
-            None => vec![span],
-        };
+        self.read_by(s, choice, conditions);
         s.ordered = reverse.is_some();
         s.reverse = reverse == Some(true);
         reverse.is_some()
@@ -226,34 +211,33 @@ fn narrowing(index: &IndexDescriptor, span: &IndexSpan) -> i64 {
 fn satisfied(
     table: &TableDescriptor,
     candidate: &Candidate<'_>,
-    span: &IndexSpan,
+    choice: &Match,
     keys: &[OrderKey],
 ) -> Option<bool> {
     let index = Some(&*candidate.index).filter(|index| !index.is_inverted())?;
-    let fixed = span.columns.iter().take_while(|c| matches!(c, ColumnConstraint::Equal(_))).count();
-    // lists give several runs, which are not one order
-    if span.columns[fixed..].iter().any(|c| !c.is_range()) {
-        return None;
-    }
+    let fixed = (0..).take_while(|at| choice.is_fixed(*at)).count();
     if index
         .buckets
         .is_some_and(|buckets| fixed < buckets.columns as usize && buckets.count > MERGED_BUCKETS_MAX)
     {
         return None;
     }
-    let fixed_ids: Vec<u32> = index.key_columns().take(fixed).map(|k| k.column_id).collect();
-    let mut rest = index.key_columns().skip(fixed);
+    let (fixed, rest): (Vec<_>, Vec<_>) =
+        index.key_columns().enumerate().partition(|(at, _)| choice.is_fixed(*at));
+    let fixed_ids: Vec<u32> = fixed.iter().map(|(_, k)| k.column_id).collect();
+    let mut rest = rest.into_iter();
+    let has_no_null =
+        |at: usize, id: u32| choice.keeps_out_null(at) || table.column(id).is_some_and(|c| c.not_null);
     let mut reverse: Option<bool> = None;
     for key in keys {
         let (id, OrderKey { descending, nulls_first, .. }) = (&candidate.column_id(key), key);
         if fixed_ids.contains(id) {
             continue;
         }
-        let Some(k) = rest.next() else {
+        let Some((at, k)) = rest.next() else {
             // A unique index read to its end leaves nothing to order, unless several keys may have NULL.
-            let mut open = index.key_columns().skip(span.columns.len());
             let is_strict = index.nulls_not_distinct
-                || open.all(|k| table.column(k.column_id).is_some_and(|c| c.not_null));
+                || index.key_columns().enumerate().all(|(at, k)| has_no_null(at, k.column_id));
             return if index.is_always_unique() && is_strict || index.id == table.primary.id {
                 Some(reverse.unwrap_or(false))
             } else {
@@ -267,12 +251,9 @@ fn satisfied(
         if reverse.is_some_and(|r| r != backwards) {
             return None;
         }
-        // The span's last column has a range, which no NULL is in.
-        let is_bounded = reverse.is_none() && span.columns.len() > fixed;
-        let not_null = is_bounded || table.column(*id).is_some_and(|c| c.not_null);
         let index_nulls_first = k.descending != k.nulls_reversed;
         let seen_nulls_first = index_nulls_first != backwards;
-        if !not_null && seen_nulls_first != *nulls_first {
+        if !has_no_null(at, *id) && seen_nulls_first != *nulls_first {
             return None;
         }
         reverse = Some(backwards);

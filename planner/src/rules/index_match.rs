@@ -2,7 +2,8 @@
 
 use super::implied_span::Confinement;
 use super::index_candidate::{Candidate, OrderKey};
-use super::{Rules, used_by};
+use super::{Rules, shard_key, used_by};
+use crate::bind::same::same;
 use crate::eval::eval;
 use crate::plan::*;
 use crate::scalar::Scalar;
@@ -19,12 +20,35 @@ pub(super) struct Found {
     /// Conditions used up, by position.
     used: Vec<usize>,
 }
-pub(super) struct Choice {
+
+/// One way to read the rows of a scan. Its entries come in the order of the index's key, however many spans it has.
+pub(super) struct Match {
     pub index_id: u32,
-    pub span: IndexSpan,
+    /// Never empty. One span without constraints: the whole index.
+    pub spans: Vec<IndexSpan>,
+    /// The conditions that it proves, by position.
     pub used: Vec<usize>,
-    pub unique: bool,
-    pub covered: bool,
+    /// It reads one row at most.
+    pub is_unique: bool,
+    /// The entries have all columns that somebody asks for.
+    pub is_covering: bool,
+}
+
+impl Match {
+    /// Whether all entries have the same value at this position of `IndexDescriptor::key_columns`.
+    pub fn is_fixed(&self, at: usize) -> bool {
+        let Some(ColumnConstraint::Equal(first)) = self.spans[0].columns.get(at) else { return false };
+        let is_same =
+            |c: &ColumnConstraint| matches!(c, ColumnConstraint::Equal(other) if same(first, other));
+        self.spans[1..].iter().all(|span| span.columns.get(at).is_some_and(is_same))
+    }
+
+    /// Whether no entry has NULL at this position.
+    pub fn keeps_out_null(&self, at: usize) -> bool {
+        self.spans
+            .iter()
+            .all(|span| span.columns.get(at).is_some_and(|c| !matches!(c, ColumnConstraint::IsNull)))
+    }
 }
 
 /// The column under a relabelling, or under a cast that keeps its keys.
@@ -47,7 +71,7 @@ impl Rules<'_, '_> {
         candidate: &Candidate<'_>,
         conditions: &[Scalar],
         order: Option<&[OrderKey]>,
-    ) -> Choice {
+    ) -> Match {
         let index = &*candidate.index;
         let mut span = IndexSpan { columns: candidate.searches.clone(), ..IndexSpan::default() };
         let mut used = Vec::new();
@@ -142,8 +166,26 @@ impl Rules<'_, '_> {
         let covered = fetched.all(|(c, id)| held(*c) || !is_asked_for(id))
             && (primary || s.lock.is_none() && !index.is_inverted());
         let unique = (index.is_always_unique() || primary) && pinned == given.len();
-        Choice { index_id: index.id, span, used, unique, covered }
+        Match { index_id: index.id, spans: vec![span], used, is_unique: unique, is_covering: covered }
     }
+
+    /// Makes a scan read as a match says. Those of the conditions that it does not prove become the filter.
+    pub(super) fn read_by(&mut self, s: &mut Scan, mut chosen: Match, conditions: Vec<Scalar>) {
+        let table = s.table.descriptor.clone();
+        let is_open = chosen.spans[0].region.is_none() && !table.primary.partitions.is_empty();
+        if is_open && let Some(region) = self.computed_region(s, &conditions) {
+            for span in &mut chosen.spans {
+                (span.region, span.is_computed) = (Some(region.clone()), true);
+            }
+        }
+
+        let left = conditions.into_iter().enumerate().filter(|(at, _)| !chosen.used.contains(at));
+        s.filter = Scalar::conjunction(left.map(|(_, condition)| condition).collect());
+        (s.index_id, s.index_join) = (chosen.index_id, !chosen.is_covering);
+        let index = table.index(chosen.index_id).unwrap_or(&table.primary);
+        s.spans = chosen.spans.into_iter().flat_map(|span| shard_key::pair(&table, index, span)).collect();
+    }
+
     /// What the conditions say of one column: equality before lists before ranges.
     pub(super) fn constraint(
         &mut self,

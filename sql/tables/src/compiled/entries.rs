@@ -155,9 +155,19 @@ impl Entries {
     }
     /// Lets an order be that of the columns, and not that of each bucket in turn.
     pub fn across_buckets(mut self, codec: &IndexCodec) -> Entries {
-        let Some(bucketing) = codec.bucketing().filter(|_| self.ordered && !self.are_keys()) else {
-            return self;
-        };
+        let Some(bucketing) = codec.bucketing().filter(|_| self.ordered) else { return self };
+        if self.are_keys() {
+            // Keys are read in the order in which they are asked for.
+            let from = codec.columns_at();
+            for lane in &mut self.lanes {
+                let keys = lane.keys.make_contiguous();
+                keys.sort_unstable_by(|a, b| a.get(from..).cmp(&b.get(from..)));
+                if self.reverse {
+                    keys.reverse();
+                }
+            }
+            return Entries { merged_from: from, ..self };
+        }
         let of_buckets = |Lane { region, spans, .. }| {
             buckets::separate(bucketing, spans).map(move |spans| Lane {
                 region: region.clone(),
@@ -292,7 +302,7 @@ impl Entries {
         let elsewhere = get(txn, far, &self.values, None).await?;
         if !elsewhere.is_empty() {
             entries.extend(elsewhere);
-            entries.sort_by(|a, b| columns(&a.0).cmp(columns(&b.0)));
+            entries.sort_by(|a, b| a.0.get(self.merged_from..).cmp(&b.0.get(self.merged_from..)));
             if self.reverse {
                 entries.reverse();
             }
@@ -375,11 +385,6 @@ fn limits(reverse: bool, page_rows: u64, values: &Values, options: PageOptions) 
         (out.lock, out.wait) = (l.strength, l.wait);
     }
     out
-}
-
-/// What sorts the same in every region.
-fn columns(key: &Key) -> &[u8] {
-    key.get(INDEX_PREFIX_LEN..).unwrap_or_default()
 }
 
 fn take_keys(keys: &mut VecDeque<Key>) -> Vec<Key> {
