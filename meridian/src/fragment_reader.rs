@@ -70,6 +70,7 @@ impl TaskReader for FragmentReader {
             }
 
             let (id, destination) = (txn.id(), fragment.delivery.destination.clone());
+            let reads = fragment.delivery.timing.map(|_| txn.count_reads());
             let context = self.queries.context_of_fragment(&fragment, txn);
             let _cancel_when_dropped = context.cancel.clone().drop_guard();
             let budget = StatementBudget::until_cancelled(context.memory_limit_bytes, context.cancel.clone());
@@ -80,6 +81,7 @@ impl TaskReader for FragmentReader {
                 run.await.map_err(|_| NoFindings::Failed)?.map_err(no_findings)?;
 
             drop(span.with("meridian.fragment.rows", rows));
+            answer.keys_read = reads.map(|reads| reads.so_far()).unwrap_or_default();
             if !outbox.is_empty() {
                 answer.outbox = self.keep(id, outbox, destination).ok_or(NoFindings::Failed)?;
             }

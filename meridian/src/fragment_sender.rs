@@ -92,6 +92,7 @@ impl FragmentSender for Sender {
                 return Ok(None);
             };
             let Some(answer) = Answer::decode(&found.bytes) else { return Ok(None) };
+            txn.add_reads(&answer.keys_read);
 
             let done = CancellationToken::new();
             if answer.outbox != 0 {

@@ -230,6 +230,7 @@ impl ScanSource for Rows {
     fn read(&self, scan: &Scan, env: ScanEnv, order: Order) -> BoxStream<'static, Result<Piece, BoxError>> {
         let env = Env { ctx: &env.eval, params: &env.params, slots: &env.slots };
         self.txn.count_outputs_by(exec::program::Output::rows_in);
+        self.txn.count_scanned_by(exec::program::Output::scanned_for);
         let pieces = tables::compiled::program::read(scan, env, order, &self.txn);
         stream::iter([pieces]).try_flatten().map_err(BoxError::from).boxed()
     }

@@ -2,6 +2,7 @@
 
 use crate::{
     TxnError, TxnOptions,
+    reads_count::ReadsTally,
     state::{Phase, State},
 };
 use kv::{
@@ -55,6 +56,8 @@ pub(crate) struct Coordinator {
     pub heartbeat_gate: Arc<tokio::sync::Mutex<()>>,
     /// Made when somebody begins to measure.
     pub cost: OnceLock<Arc<Cost>>,
+    /// Made when somebody begins to count reads.
+    pub reads_tally: OnceLock<Arc<ReadsTally>>,
 }
 
 impl Coordinator {
@@ -88,6 +91,7 @@ impl Coordinator {
             flush_gate: Default::default(),
             heartbeat_gate: Default::default(),
             cost: OnceLock::new(),
+            reads_tally: OnceLock::new(),
         })
     }
 
@@ -167,10 +171,15 @@ impl Coordinator {
         }
 
         let batch = BatchRequest::new(header, requests);
+        let counted = self.reads_tally.get().map(|tally| (tally, ReadsTally::addressed_by(&batch)));
         let result = match self.cost.get() {
             None => self.services.sender.send(batch).await,
             Some(cost) => self.services.sender.send_measured(batch, cost).await,
         };
+        if let (Some((tally, addressed)), Ok(reply)) = (counted, &result) {
+            tally.note(addressed, reply);
+        }
+
         let mut state = self.state.lock();
         match &result {
             Ok(reply) => {

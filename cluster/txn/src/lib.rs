@@ -4,6 +4,7 @@
 //! ```text
 //! Db / Transaction     what SQL sessions and background jobs call
 //!   read, write        requests of a statement; buffer: its writes, sent together with the commit
+//!   reads_count        how many keys of each index were read, for whoever asks
 //!   sole_read          a transaction that reads one key and nothing else
 //!   presence           reads that ask only whether a key has a value: the parents of foreign keys
 //!   sequence           savepoints: sequence numbers that were undone
@@ -48,6 +49,7 @@ mod packed;
 mod prepared;
 mod presence;
 mod read;
+mod reads_count;
 mod refresh;
 mod release;
 mod sequence;
@@ -74,6 +76,7 @@ pub use observer::{Observed, Observer};
 pub use prepared::{MayHold, PREPARED_MAX, PrepareError, PreparedTxn, Progress, Verdict};
 pub use presence::Hold;
 pub use read::{ScanOptions, ScanPage, Values};
+pub use reads_count::{KeysRead, ReadsCount};
 pub use runtime::beat;
 pub use sequence::Savepoint;
 pub use state::TxnOptions;

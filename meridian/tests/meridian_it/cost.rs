@@ -64,3 +64,32 @@ async fn explain_analyze_tells_what_a_statement_cost() {
     let refused = clients[0].simple_query("EXPLAIN ANALYZE CREATE TABLE t (a int)").await;
     assert!(refused.is_err());
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn explain_analyze_tells_what_the_cells_have_read() {
+    let demo = Demo::start();
+    let client = workload::postgres::connect(&demo.url).await.expect("a connection");
+    let tables = "CREATE TABLE t (id int PRIMARY KEY, k int, v int); CREATE INDEX ON t (k);
+        INSERT INTO t SELECT i, i % 100, i FROM generate_series(1, 1000) i";
+    client.batch_execute(tables).await.expect("a table");
+    let read = async |sql: &str| {
+        let lines = table(&client, &format!("EXPLAIN ANALYZE {sql}")).await;
+        let line = lines.iter().find_map(|line| line[0].strip_prefix("read: "));
+        line.unwrap_or_else(|| panic!("{lines:?}")).to_owned()
+    };
+
+    // In a block each statement has a count of its own.
+    client.batch_execute("BEGIN; DECLARE c CURSOR FOR SELECT v FROM t WHERE id <= 7").await.expect("a block");
+    for (sql, expected) in [
+        ("SELECT v FROM t WHERE id = 5", "1 row of t"),
+        ("SELECT v FROM t WHERE id = -5", "nothing"),
+        ("SELECT id FROM t WHERE k = 5", "10 entries of t_k_idx"),
+        ("SELECT v FROM t WHERE k = 5", "10 rows of t, 10 entries of t_k_idx"),
+        ("SELECT count(*) FROM t WHERE v = 5", "1000 rows of t"),
+        ("SELECT id FROM t WHERE v = 5", "1000 rows of t"),
+        ("FETCH ALL FROM c", "7 rows of t"),
+        ("DELETE FROM t WHERE id BETWEEN 1 AND 3", "3 rows of t"),
+    ] {
+        assert_eq!(read(sql).await, expected, "{sql}");
+    }
+}

@@ -39,6 +39,7 @@ async fn fragments_run_in_the_region_of_their_rows() {
 
     results_are_those_of_the_gateway(&eu).await;
     only_the_result_crosses(&eu, &us).await;
+    what_a_fragment_reads_is_counted(&eu).await;
     a_fragment_sees_what_its_statement_sees(&eu).await;
     a_write_skew_aborts(&eu, &ap).await;
     the_gateway_takes_over(&eu).await;
@@ -53,6 +54,13 @@ async fn crossed(client: &Client, sql: &str) -> (usize, usize, usize) {
     let (_, told) = line.split_once("us-east (").unwrap_or_else(|| panic!("{sql}: {line}"));
     let numbers: Vec<usize> = told.split(' ').filter_map(|word| word.parse().ok()).collect();
     (numbers[0], numbers[2], numbers[3])
+}
+
+async fn what_a_fragment_reads_is_counted(eu: &Client) {
+    let join = "select count(*) from orders o join customers c on c.nation + 1 = o.price";
+    let plan = rows(eu, &format!("explain analyze {join}")).await;
+    assert!(plan.contains("In Cells: "), "{plan}");
+    assert!(plan.contains("read: 2000 rows of orders, 100 rows of customers\n"), "{plan}");
 }
 
 async fn planned_fragments(client: &Client, sql: &str) -> usize {

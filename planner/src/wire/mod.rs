@@ -19,7 +19,7 @@ use datum::context::{DateOrder, DateStyle, IntervalStyle};
 use std::sync::Arc;
 
 /// Of the code, of the output, and of the states of aggregates in it. A change to any of them needs the next version.
-pub const VERSION: u32 = 1;
+pub const VERSION: u32 = 2;
 /// The whole output of a program that has failed. The gateway then reads the rows, and meets the error itself.
 pub const FAILED: &[u8] = &[];
 /// Bytes of one program. A larger one runs at the gateway.

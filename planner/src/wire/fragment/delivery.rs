@@ -2,14 +2,16 @@
 //!
 //! ```text
 //! delivery   destination, bounds, timing, claims of each shuffle that it reads, output
-//! answer     figures, outbox, pages of each partition, bytes of all, the first page
+//! answer     figures, keys read, outbox, pages of each partition, bytes of all, the first page
 //! request    outbox, kind, partition, page
 //! ```
 
 use crate::distribute::{Claim, Delivery, Output, PARTITIONS_MAX};
 use crate::explain::{Figures, Timing};
 use crate::wire::bytes::{Reader, Writer};
+use kv::key::{IndexId, TableId};
 use kv::{DomicileId, StoreId};
+use std::collections::BTreeMap;
 
 const TIMINGS: [Option<Timing>; 3] = [None, Some(Timing::Off), Some(Timing::On)];
 
@@ -76,6 +78,8 @@ pub(super) fn take_delivery(input: &mut Reader<'_>, width: usize) -> Option<Deli
 pub struct Answer {
     /// By `Rel::number`, if they were asked for.
     pub figures: Vec<(u32, Figures)>,
+    /// Rows and entries that it has read of each index, if figures were asked for.
+    pub keys_read: BTreeMap<(TableId, IndexId), u64>,
     /// Where the cell keeps the other pages; 0: there are none.
     pub outbox: u64,
     /// How many these are, for each partition.
@@ -96,6 +100,11 @@ impl Answer {
             numbers.into_iter().for_each(|number| out.number(number));
         }
 
+        out.number(self.keys_read.len() as u64);
+        for ((table, index), keys) in &self.keys_read {
+            [(*table).into(), (*index).into(), *keys].into_iter().for_each(|number| out.number(number));
+        }
+
         out.number(self.outbox);
         out.numbers(self.pages.iter().map(|pages| *pages as u64));
         out.number(self.bytes);
@@ -111,9 +120,13 @@ impl Answer {
             let (peak_bytes, spilled_bytes) = (input.number()?, input.number()?);
             Some((number, Figures { loops, rows, startup_ns, total_ns, peak_bytes, spilled_bytes }))
         };
+        let of_index = |input: &mut Reader<'_>| -> Option<((TableId, IndexId), u64)> {
+            Some(((input.number()?, input.number()?), input.number()?))
+        };
         let mut input = Reader::new(bytes);
         let answer = Answer {
             figures: input.list(figures)?,
+            keys_read: input.list(of_index)?.into_iter().collect(),
             outbox: input.number()?,
             pages: input.list(Reader::number)?,
             bytes: input.number()?,

@@ -1,7 +1,7 @@
 //! What one run of a program has made, and its bytes.
 //!
 //! ```text
-//! rows that passed the filters (varint), then one of:
+//! entries that were scanned, rows that passed the filters (varints), then one of:
 //! 0, nothing or batches as an Arrow IPC stream
 //! 1, for each group: the number of its values (varint), and these
 //! ```
@@ -20,6 +20,7 @@ const STATES: u8 = 1;
 const ALIGNMENT: usize = 8;
 
 pub struct Output {
+    pub(crate) scanned: u64,
     pub(crate) passed: u64,
     pub(crate) body: Body,
 }
@@ -36,6 +37,7 @@ impl Output {
     /// A fault in this program.
     pub fn encode(&self) -> Result<Vec<u8>, ExecError> {
         let mut out = Vec::new();
+        put_varint(&mut out, self.scanned);
         put_varint(&mut out, self.passed);
         match &self.body {
             Body::Batches(batches) => {
@@ -62,8 +64,13 @@ impl Output {
         }
     }
 
+    /// The entries that were scanned to make an encoded output. That of a program which has failed does not say.
+    pub fn scanned_for(mut bytes: &[u8]) -> u64 {
+        take_varint(&mut bytes).unwrap_or(0)
+    }
+
     pub(crate) fn decode(mut bytes: &[u8]) -> Result<Output, ExecError> {
-        let passed = take_varint(&mut bytes)?;
+        let (scanned, passed) = (take_varint(&mut bytes)?, take_varint(&mut bytes)?);
         let body = match bytes {
             [BATCHES] => Body::Batches(Vec::new()),
             [BATCHES, stream @ ..] => {
@@ -74,7 +81,7 @@ impl Output {
                 return Err(ExecError::Internal("a cell has answered with an unknown kind of output".into()));
             }
         };
-        Ok(Output { passed, body })
+        Ok(Output { scanned, passed, body })
     }
 }
 
@@ -106,7 +113,7 @@ mod tests {
 
     #[test]
     fn an_output_counts_as_the_rows_that_it_holds_and_not_as_those_that_passed() {
-        let rows_in = |body| Output::rows_in(&Output { passed: 100, body }.encode().unwrap());
+        let rows_in = |body| Output::rows_in(&Output { scanned: 200, passed: 100, body }.encode().unwrap());
         let column: ArrayRef = Arc::new(Int32Array::from(vec![1, 2, 3]));
         let batch = RecordBatch::try_from_iter([("n", column)]).unwrap();
 

@@ -116,6 +116,7 @@ enum Taken {
 /// One output in the making.
 pub struct Run {
     prepared: Arc<Prepared>,
+    scanned: u64,
     passed: u64,
     sink: Sink,
 }
@@ -135,7 +136,7 @@ impl Run {
                 Sink::Groups(Box::new(Groups::new(groups, calls, &prepared.types)))
             }
         };
-        Run { prepared, passed: 0, sink }
+        Run { prepared, scanned: 0, passed: 0, sink }
     }
 
     /// Takes all of the entries.
@@ -165,6 +166,7 @@ impl Run {
                 Err(error) => return Err(error),
             }
         }
+        self.scanned += done as u64;
         Ok(done)
     }
 
@@ -194,7 +196,7 @@ impl Run {
             Sink::First(first) => Body::Batches(vec![first.finish()?]),
             Sink::Groups(groups) => Body::States(groups.into_states()?),
         };
-        Ok(Output { passed: self.passed, body })
+        Ok(Output { scanned: self.scanned, passed: self.passed, body })
     }
 
     /// How many more rows may pass.

@@ -1,5 +1,5 @@
-//! EXPLAIN ANALYZE: runs the statement, keeps its rows to itself, and says which regions it asked, what crossed a border, and
-//! how long that took.
+//! EXPLAIN ANALYZE: runs the statement, keeps its rows to itself, and says what it read, which regions it asked, what crossed a
+//! border, and how long that took.
 
 use super::Session;
 use super::run::{Bound, Mode};
@@ -7,10 +7,13 @@ use crate::wire::Wire;
 use kv_client::RegionCost;
 use planner::explain::{Profile, Value};
 use planner::parse::ast::StatementKind;
+use planner::parse::ddl::Session as Command;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
+use tables::SessionCatalog;
 use tables::error::{SqlError, SqlResult};
 use tokio::time::Instant;
+use txn::KeysRead;
 
 impl Session {
     /// Runs `inner`, and gives what comes after the plan. A statement that is a transaction by itself has committed by then, and the
@@ -25,19 +28,12 @@ impl Session {
         mode: Mode,
         profile: &Arc<Profile>,
     ) -> SqlResult<Vec<(String, Value)>> {
-        if !matches!(
-            inner.prepared.statement.kind,
-            StatementKind::Query(_)
-                | StatementKind::Insert(_)
-                | StatementKind::Update(_)
-                | StatementKind::Delete(_)
-                | StatementKind::Merge(_)
-        ) {
-            let only = "EXPLAIN ANALYZE runs SELECT, INSERT, UPDATE, DELETE and MERGE only; EXPLAIN shows other plans";
+        if !can_be_analyzed(&inner.prepared.statement.kind) {
+            let only = "EXPLAIN ANALYZE runs SELECT, INSERT, UPDATE, DELETE, MERGE and FETCH only; EXPLAIN shows other plans";
             return Err(SqlError::unsupported(only));
         }
         let txn = self.transaction();
-        let (measure, started) = (txn.measure(), Instant::now());
+        let (measure, reads, started) = (txn.measure(), txn.count_reads(), Instant::now());
         let mode = Mode { describe: false, discard: true, ..mode };
         self.profile = Arc::downgrade(profile);
         let tag = self.attempt_inner(wire, inner, mode).await;
@@ -50,10 +46,43 @@ impl Session {
         let rows = tag.rsplit(' ').next().and_then(|count| count.parse().ok()).unwrap_or(0.0);
         Ok(vec![
             ("rows".into(), Value::count(rows)),
+            ("read".into(), read(&reads.so_far(), &self.shared.catalog())),
             ("regions".into(), regions(&measure.so_far(), txn.gateway_region()).into()),
             ("Execution Time".into(), Value::milliseconds(ms)),
         ])
     }
+}
+
+fn can_be_analyzed(kind: &StatementKind) -> bool {
+    match kind {
+        StatementKind::Query(_)
+        | StatementKind::Insert(_)
+        | StatementKind::Update(_)
+        | StatementKind::Delete(_)
+        | StatementKind::Merge(_) => true,
+        StatementKind::Session(command) => matches!(**command, Command::Fetch { .. }),
+        _ => false,
+    }
+}
+
+/// The rows that were read of each table and the entries of each of its other indexes, the largest number first.
+fn read(keys: &KeysRead, catalog: &SessionCatalog) -> Value {
+    let describe = |(&(table_id, index_id), &count): (&(u32, u32), &u64)| {
+        let table = catalog.snapshot.table(table_id);
+        let table = table.as_ref().map(|table| &*table.descriptor);
+        let (rows, entries) = if count == 1 { ("row", "entry") } else { ("rows", "entries") };
+        match (table, table.and_then(|table| table.index(index_id))) {
+            (Some(table), _) if table.primary.id == index_id => format!("{count} {rows} of {}", table.name),
+            (_, Some(index)) => format!("{count} {entries} of {}", index.name),
+            (_, None) => format!("{count} {entries} of index {index_id} of table {table_id}"),
+        }
+    };
+    let mut indexes: Vec<_> = keys.iter().collect();
+    indexes.sort_by_key(|(_, count)| std::cmp::Reverse(**count));
+    if indexes.is_empty() {
+        return Value::List(vec!["nothing".to_owned()]);
+    }
+    Value::List(indexes.into_iter().map(describe).collect())
 }
 
 /// Who was asked, the gateway's own region first; of the others what crossed the border.

@@ -285,7 +285,7 @@ impl Session {
                 tag("DECLARE CURSOR")
             }
             Command::Fetch { name, count, is_move } => {
-                let what = (name.as_str(), *count, *is_move);
+                let what = (name.as_str(), *count, *is_move || mode.discard);
                 self.fetch(wire, catalog, what, &bound.formats, mode).await.map(Some)
             }
             Command::CloseCursor { name } => {
