@@ -221,8 +221,14 @@ fn a_cell_learns_what_a_shuffle_would_take_out_of_its_region() {
 #[test]
 fn answers_and_requests_read_back_and_are_refused_when_cut_off() {
     let figures = Figures { loops: 1, rows: 2, startup_ns: 3, total_ns: 4, peak_bytes: 5, spilled_bytes: 6 };
-    let answer =
-        Answer { figures: vec![(7, figures)], keys_read: [((100, 1), 300)].into(), outbox: 8, pages: vec![9, 0], bytes: 10, first_page: vec![1] };
+    let answer = Answer {
+        figures: vec![(7, figures)],
+        keys_read: [((100, 1), 300)].into(),
+        outbox: 8,
+        pages: vec![9, 0],
+        bytes: 10,
+        first_page: vec![1],
+    };
     let bytes = answer.encode();
     assert_eq!(Answer::decode(&bytes), Some(answer));
     assert!((0..bytes.len()).all(|len| Answer::decode(&bytes[..len]).is_none()));
