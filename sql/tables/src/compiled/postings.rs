@@ -1,11 +1,13 @@
 //! Searches an inverted index: unites the entries of each group's terms, and intersects the groups.
 //!
 //! The entries of one term are its *posting list*, sorted by the primary key. All lists are read side by side, a page at a time, so
-//! memory does not grow with their length. A list skips ahead to the first row that every group may still have.
+//! memory does not grow with their length. A list skips ahead to the first row that every group may still have. The list of a
+//! common term is only asked for the rows of the rarest group.
 
-use super::entries::Entry;
+use super::entries::{Entry, get};
 use super::eval::{Env, eval};
 use super::row_entries::{inverted_class, stored_term, with_room_for_terms};
+use super::skip_locked::SEARCH;
 use super::table::{IndexEntry, TableCodec};
 use crate::error::SqlResult;
 use datum::Datum;
@@ -23,6 +25,9 @@ const ROUND_ROWS_MAX: u64 = 16_384;
 const PAGE_ROWS_MIN: u64 = 16;
 /// Lists that are read at the same time.
 const READS_MAX: usize = 64;
+/// A list with so many entries for each of the rarest group is asked by keys, up to the second number in one round.
+const COMMON_TERM_RATIO: usize = 8;
+const ROUND_KEYS_MAX: usize = 65_536;
 
 /// A search, in one part of the index after the other.
 pub struct Postings {
@@ -111,18 +116,23 @@ impl Postings {
         &mut self,
         txn: &Transaction,
         part: &[u8],
-        options: ScanOptions,
+        mut options: ScanOptions,
     ) -> SqlResult<Option<Vec<Entry>>> {
         if self.lists.is_empty() {
             let lists =
                 |group: &Vec<Vec<u8>>| group.iter().map(|term| List::new([part, term].concat())).collect();
             self.lists = self.terms.iter().map(lists).collect();
+            if self.lists.len() > 1 {
+                // It is enough to tell common terms from rare ones.
+                options.keys_max = PAGE_ROWS_MIN;
+            }
         }
         if !self.skip_ahead() {
             self.lists.clear();
             return Ok(None);
         }
-        self.read(txn, options).await?;
+        self.read(txn, options.clone()).await?;
+        self.probe(txn, &options).await?;
         Ok(Some(self.take_common()))
     }
 
@@ -153,6 +163,43 @@ impl Postings {
         Ok(())
     }
 
+    /// Brings the lists of common terms as far as the rarest group has been read, by asking them for just its rows.
+    async fn probe(&mut self, txn: &Transaction, options: &ScanOptions) -> SqlResult<()> {
+        // `None` lies behind all rows.
+        let read_to = |group: &Vec<List>| group.iter().filter_map(List::first_unread_row).min();
+        let ends = self.lists.iter().map(read_to).enumerate();
+        let farthest = ends.max_by(|(_, a), (_, b)| (a.is_none(), a).cmp(&(b.is_none(), b)));
+        let Some((rarest, end)) = farthest.filter(|_| self.lists.len() > 1) else { return Ok(()) };
+
+        let rows = self.lists[rarest].iter().flat_map(|list| list.entries.iter().map(|(key, _)| list.row_of(key)));
+        let mut rows: Vec<Key> = rows.filter(|row| end.as_ref().is_none_or(|end| row < end)).collect();
+        rows.sort_unstable();
+        rows.dedup();
+
+        let (mut probes, mut room) = (Vec::new(), ROUND_KEYS_MAX);
+        let lock = (options.wait == SEARCH.wait).then_some(SEARCH);
+        let others = self.lists.iter_mut().enumerate().filter(|(at, _)| *at != rarest);
+        for list in others.flat_map(|(_, group)| group) {
+            let Some(from) = list.first_unread_row() else { continue };
+            let (compared, unread) = rows.split_at(rows.partition_point(|row| *row < from));
+            let is_behind = end.as_ref().is_none_or(|end| from < *end);
+            if is_behind && compared.len() * COMMON_TERM_RATIO <= list.entries.len() && unread.len() <= room {
+                room -= unread.len();
+                let (keys, end) = (unread.iter().map(|row| list.key_of(row)).collect(), end.as_ref());
+                probes.push(async move {
+                    list.entries.extend(get(txn, keys, &options.values, lock).await?);
+                    let rest = end.map(|end| list.key_of(end)).zip(list.unread.take());
+                    list.unread = rest.map(|(start, span)| Span::new(start, span.end));
+                    SqlResult::Ok(())
+                });
+            }
+        }
+        while !probes.is_empty() {
+            futures::future::try_join_all(probes.split_off(probes.len().saturating_sub(READS_MAX))).await?;
+        }
+        Ok(())
+    }
+
     /// Compares the lists as far as all of them have been read.
     fn take_common(&mut self) -> Vec<Entry> {
         let end = self.lists.iter().flatten().filter_map(List::first_unread_row).min();
@@ -175,6 +222,10 @@ impl List {
 
     fn row_of(&self, key: &Key) -> Key {
         key.slice(self.prefix.len()..)
+    }
+
+    fn key_of(&self, row: &Key) -> Key {
+        [&self.prefix[..], &row[..]].concat().into()
     }
 
     fn first_unread_row(&self) -> Option<Key> {
