@@ -120,7 +120,7 @@ pub fn with_regions(plan: &Plan, ctx: &EvalContext) -> Plan {
     for rel in held.chain(plan.steps.sources_mut()).chain(plan.kind.source_mut()) {
         for_each_rel_mut(rel, &mut |rel| {
             let RelKind::Scan(scan) = &mut rel.kind else { return };
-            for span in scan.spans.iter_mut().filter(|span| span.is_computed) {
+            for span in scan.all_spans_mut().filter(|span| span.is_computed) {
                 let Some(ColumnConstraint::In(values)) = &mut span.region else { continue };
                 let Some(ty) = values.first().map(|value| value.ty().id) else { continue };
                 if let Some(regions) = computed_regions(values, &env) {

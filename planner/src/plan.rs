@@ -7,7 +7,7 @@
 mod scan;
 mod write;
 
-pub use scan::{ColumnConstraint, IndexSpan, RowLock, Scan, VirtualScan};
+pub use scan::{ColumnConstraint, IndexRead, IndexSpan, RowLock, Scan, VirtualScan};
 pub use write::{
     Check, ConflictAction, CopyFormat, CopyFrom, CopyOptions, CopyTo, Delete, Generated, Insert, OnConflict,
     Returning, Update,

@@ -316,6 +316,7 @@ impl Binder<'_> {
             index_id: table.descriptor.primary.id,
             index_join: false,
             spans: vec![IndexSpan::default()],
+            others: Vec::new(),
             reverse: false,
             ordered: false,
             fetch: readable.iter().map(|c| c.id).collect(),

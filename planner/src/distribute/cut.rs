@@ -133,6 +133,9 @@ impl Cut {
 impl KeyCut {
     /// With the ids of the columns that decide the slice of a row. `None`: the scan cannot be narrowed.
     pub(super) fn of(scan: &Scan, domicile: DomicileId) -> Option<(KeyCut, Vec<u32>)> {
+        if !scan.others.is_empty() {
+            return None;
+        }
         let table = &scan.table.descriptor;
         let span = key::index_span(domicile, scan.table.id, scan.index_id);
         if let Some(buckets) = table.primary.buckets.filter(|_| scan.index_id == table.primary.id) {
@@ -151,8 +154,8 @@ impl KeyCut {
         let ty = TypeId(column.type_oid);
 
         let can_narrow = |span: &IndexSpan| {
-            use ColumnConstraint::{Equal, In, Range};
-            matches!(span.columns.first(), None | Some(Equal(_) | In(_) | Range { .. }))
+            use ColumnConstraint::{All, Equal, In, Range};
+            matches!(span.columns.first(), None | Some(Equal(_) | In(_) | Range { .. } | All(_)))
         };
         if scan.index_id != table.primary.id || !CUT_TYPES.contains(&ty) || !scan.spans.iter().all(can_narrow)
         {
@@ -221,7 +224,13 @@ impl KeyCut {
         if span.columns.is_empty() {
             span.columns.push(ColumnConstraint::Range { low: None, high: None });
         }
-        let first = &mut span.columns[0];
+        let first = match &mut span.columns[0] {
+            ColumnConstraint::All(parts) => {
+                parts.push(ColumnConstraint::Range { low: None, high: None });
+                parts.last_mut()?
+            }
+            first => first,
+        };
         let values = first.scalars().into_iter().map(|value| value.as_const().cloned());
         let values = values.collect::<Option<Vec<Datum>>>()?;
         let constant = |value: &Datum| Scalar::constant(value.clone(), self.ty);

@@ -13,7 +13,7 @@
 use super::cut::{Cut, Home, KeyCut};
 use super::gateway::{Exchanges, Gateway};
 use super::stage::{Input, Method, Stage, Way};
-use super::survey::{domicile_of, domiciles_of, scans};
+use super::survey::{domicile_of, domiciles_of, lies_with_its_rows, scans};
 use super::worth::bytes;
 use crate::plan::{ColumnConstraint, IndexSpan, Join, JoinKey, JoinKind, JoinStrategy, Rel, RelKind, Scan};
 use crate::policy::reads_by_residency_policy;
@@ -118,7 +118,7 @@ impl Slicing<'_> {
                 (home, None) => (Cut::Whole(home), Vec::new()),
             },
             None => {
-                let index = scan.index().filter(|_| lies_with_its_rows(scan))?;
+                let index = scan.index().filter(|_| has_regions_of_its_rows(scan))?;
                 let homes = index.partitions.iter().map(|part| {
                     self.home(DomicileId(part.domicile_id)).filter(|home| home.region == part.region)
                 });
@@ -196,7 +196,7 @@ impl Slicing<'_> {
             Some(ColumnConstraint::Equal(Scalar::Outer { level: 1, index, .. })) => regions.contains(index),
             _ => false,
         };
-        lies_with_its_rows(scan) && scan.spans.iter().all(is_of_left_row)
+        has_regions_of_its_rows(scan) && scan.all_spans().all(is_of_left_row)
     }
 
     fn is_global(self, domicile: DomicileId) -> bool {
@@ -300,9 +300,8 @@ pub(super) fn has_order(rel: &Rel) -> bool {
 }
 
 /// Whether a scan of an index with a part for each region finds its rows in the region of their entries.
-fn lies_with_its_rows(scan: &Scan) -> bool {
-    let primary = &scan.table.descriptor.primary;
-    scan.index().is_some_and(|index| !index.partitions.is_empty() && index.domiciles() == primary.domiciles())
+fn has_regions_of_its_rows(scan: &Scan) -> bool {
+    scan.index().is_some_and(|index| !index.partitions.is_empty()) && lies_with_its_rows(scan)
 }
 
 fn are_colocated(join: &Join, left: &Sliced, right: &Sliced) -> bool {

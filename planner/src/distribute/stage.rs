@@ -77,7 +77,7 @@ impl Stage {
     pub fn may_have_rows(&self, top: &Rel, slice: &Slice, env: &Env<'_>) -> bool {
         let reads = |number: &u32| match operator(top, *number).map(|rel| &rel.kind) {
             Some(RelKind::Scan(scan)) => {
-                scan.spans.iter().any(|span| reads_in(span, &slice.home.region, env) != Some(false))
+                scan.all_spans().any(|span| reads_in(span, &slice.home.region, env) != Some(false))
             }
             _ => true,
         };
@@ -117,7 +117,7 @@ impl Stage {
         if let RelKind::Scan(scan) = &mut rel.kind
             && self.narrowed.contains(&number)
         {
-            return scan.spans.iter_mut().try_for_each(|span| match (&self.cut, &slice.share) {
+            return scan.all_spans_mut().try_for_each(|span| match (&self.cut, &slice.share) {
                 (Cut::Keys(_, cut), Share::Keys { low, high }) => {
                     cut.narrow(span, low.as_ref(), high.as_ref())
                 }

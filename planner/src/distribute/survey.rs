@@ -138,8 +138,8 @@ pub(crate) fn repeats_second_input(rel: &Rel) -> bool {
 
 /// The domicile in which a scan reads, if the plan alone shows that there is only one.
 pub(super) fn domicile_of(scan: &Scan) -> Option<DomicileId> {
-    let (index, primary) = (scan.index()?, &scan.table.descriptor.primary);
-    if scan.index_join && index.domiciles() != primary.domiciles() {
+    let index = scan.index()?;
+    if scan.index_join && !lies_with_its_rows(scan) {
         return None;
     }
     if index.partitions.is_empty() {
@@ -147,7 +147,7 @@ pub(super) fn domicile_of(scan: &Scan) -> Option<DomicileId> {
     }
 
     let mut labels = Vec::new();
-    for span in &scan.spans {
+    for span in scan.all_spans() {
         let values = match span.region.as_ref().filter(|_| !span.is_computed)? {
             ColumnConstraint::Equal(value) => std::slice::from_ref(value),
             ColumnConstraint::In(values) => &values[..],
@@ -160,6 +160,13 @@ pub(super) fn domicile_of(scan: &Scan) -> Option<DomicileId> {
     labels.dedup();
     let [label] = labels[..] else { return None };
     index.partitions.iter().find(|part| part.region == label).map(|part| DomicileId(part.domicile_id))
+}
+
+/// Whether each index that a scan reads has its entries in the domiciles of the rows.
+pub(super) fn lies_with_its_rows(scan: &Scan) -> bool {
+    let table = &scan.table.descriptor;
+    scan.reads()
+        .all(|(id, _)| table.index(id).is_some_and(|index| index.domiciles() == table.primary.domiciles()))
 }
 
 /// All domiciles in which a scan may read.

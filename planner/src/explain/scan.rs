@@ -3,6 +3,7 @@
 use super::expression::{list, show};
 use super::node::Node;
 use crate::plan::*;
+use crate::rules::spans::kindred::as_written;
 use crate::scalar::Scalar;
 
 pub(super) fn alias(alias: &str, name: &str) -> String {
@@ -15,23 +16,24 @@ pub(super) fn describe(scan: &Scan, node: &mut Node) {
     let label = alias(&scan.alias, &t.name);
     let full = scan.spans.iter().all(|s| s.columns.is_empty());
     let back = if scan.reverse { " Backward" } else { "" };
-    let index_name = index.map_or("?", |i| i.name.as_str());
+    let names: Vec<&str> = scan.reads().map(|(id, _)| t.index(id).map_or("?", |i| i.name.as_str())).collect();
+    let index_name = names.join(", ");
     let lock = if scan.lock.is_some() { " (locking)" } else { "" };
     if full && scan.index_id == t.primary.id && !scan.ordered {
         node.name("Seq Scan", format!("Seq Scan on {}{label}{lock}", t.name));
     } else {
         let only = if scan.index_join || scan.index_id == t.primary.id { "" } else { " Only" };
-        let kind = format!("Index{only} Scan");
+        let kind = format!("Index{} Scan", if scan.others.is_empty() { only } else { " Union" });
         node.name(&kind, format!("{kind}{back} using {index_name} on {}{label}{lock}", t.name));
         node.field("Scan Direction", if scan.reverse { "Backward" } else { "Forward" });
-        node.field("Index Name", index_name);
+        node.field("Index Name", index_name.as_str());
     }
     node.field("Relation Name", t.name.as_str());
     node.field("Alias", &*scan.alias);
 
     let fetch: Vec<String> =
         scan.fetch.iter().map(|id| t.column(*id).map_or("?".into(), |c| c.name.clone())).collect();
-    let condition = |span: &IndexSpan| {
+    let condition = |(index, span): (Option<&catalog::IndexDescriptor>, &IndexSpan)| {
         let columns: Vec<catalog::IndexColumn> = index.into_iter().flat_map(|i| i.key_columns()).collect();
         let part = |(at, c): (usize, &ColumnConstraint)| {
             let key = columns.get(if let ColumnConstraint::Search { key, .. } = c { *key } else { at })?;
@@ -54,7 +56,8 @@ pub(super) fn describe(scan: &Scan, node: &mut Node) {
         parts.join(" AND ")
     };
     // Of a shard alone there is nothing to say here.
-    let conditions: Vec<String> = scan.spans.iter().map(condition).filter(|c| !c.is_empty()).collect();
+    let spans = scan.reads().flat_map(|(id, spans)| spans.iter().map(move |span| (t.index(id), span)));
+    let conditions: Vec<String> = spans.map(condition).filter(|c| !c.is_empty()).collect();
     if !conditions.is_empty() {
         node.add("Index Cond", conditions.join(" OR "));
     }
@@ -77,9 +80,16 @@ pub(super) fn describe(scan: &Scan, node: &mut Node) {
 
 /// What is said of one column of an index.
 fn constraint(name: &str, c: &ColumnConstraint) -> String {
-    let v = |e: &Scalar| show(e, &[]);
+    let v = |e: &Scalar| show(as_written(e).0, &[]);
     match c {
         ColumnConstraint::Equal(e) => format!("{name} = {}", v(e)),
+        ColumnConstraint::In(l) if l.is_empty() => "false".to_owned(),
+        ColumnConstraint::NotIn(l) => {
+            format!("{name} NOT IN ({})", list(&l.iter().map(v).collect::<Vec<_>>()))
+        }
+        ColumnConstraint::All(parts) => {
+            parts.iter().map(|part| constraint(name, part)).collect::<Vec<_>>().join(" AND ")
+        }
         ColumnConstraint::In(l) => format!("{name} IN ({})", list(&l.iter().map(v).collect::<Vec<_>>())),
         ColumnConstraint::InArray(a) => format!("{name} = ANY ({})", v(a)),
         ColumnConstraint::Prefix(e) => format!("{name} ^@ {}", v(e)),
@@ -87,14 +97,16 @@ fn constraint(name: &str, c: &ColumnConstraint) -> String {
         ColumnConstraint::IsNull => format!("{name} IS NULL"),
         c if c.is_not_null() => format!("{name} IS NOT NULL"),
         ColumnConstraint::Range { low, high } => {
-            let mut parts = Vec::new();
-            if let Some((e, i)) = low {
-                parts.push(format!("{name} >{} {}", if *i { "=" } else { "" }, v(e)));
-            }
-            if let Some((e, i)) = high {
-                parts.push(format!("{name} <{} {}", if *i { "=" } else { "" }, v(e)));
-            }
-            parts.join(" AND ")
+            let bound = |(operators, bound): ([&str; 2], &Option<(Scalar, bool)>)| {
+                let (value, is_inclusive) = bound.as_ref()?;
+                let operator = as_written(value).1.unwrap_or(operators[usize::from(*is_inclusive)]);
+                Some(format!("{name} {operator} {}", v(value)))
+            };
+            [([">", ">="], low), (["<", "<="], high)]
+                .into_iter()
+                .filter_map(bound)
+                .collect::<Vec<_>>()
+                .join(" AND ")
         }
     }
 }
@@ -113,7 +125,7 @@ fn shards(scan: &Scan) -> String {
 /// In how many buckets a scan looks.
 fn read_buckets(scan: &Scan, buckets: catalog::together::Buckets) -> String {
     let hashed = buckets.columns as usize;
-    let is_equal = |c: &ColumnConstraint| matches!(c, ColumnConstraint::Equal(_) | ColumnConstraint::IsNull);
+    let is_equal = |c: &ColumnConstraint| c.only_value().is_some() || c.admits_null();
     match &scan.spans[..] {
         spans if spans.iter().any(|span| span.fixed_columns() < hashed) => {
             format!("all {}{}", buckets.count, if scan.ordered { ", merged" } else { "" })
@@ -126,7 +138,8 @@ fn read_buckets(scan: &Scan, buckets: catalog::together::Buckets) -> String {
 fn regions(scan: &Scan, index: &catalog::IndexDescriptor) -> String {
     let column = scan.table.descriptor.column(index.region_column_id).map_or("?", |c| &c.name);
     let mut chosen: Vec<String> = Vec::new();
-    for region in scan.spans.iter().flat_map(|s| &s.region) {
+    let is_narrowed = scan.all_spans().all(|span| span.region.is_some());
+    for region in scan.all_spans().flat_map(|s| &s.region).filter(|_| is_narrowed) {
         let each = match region {
             ColumnConstraint::In(values) if values.is_empty() => vec!["none".to_owned()],
             // Several rows may live in one.
@@ -146,7 +159,7 @@ fn regions(scan: &Scan, index: &catalog::IndexDescriptor) -> String {
     }
     let all: Vec<&str> = index.partitions.iter().map(|p| p.region.as_str()).collect();
     let is_point = |s: &IndexSpan| {
-        let pinned = |c: &ColumnConstraint| !c.is_range() && !matches!(c, ColumnConstraint::IsNull);
+        let pinned = |c: &ColumnConstraint| !c.is_range() && !c.admits_null();
         s.columns.len() == index.key_columns().count() && s.columns.iter().all(pinned)
     };
     // A key that names its region is a different one in each.

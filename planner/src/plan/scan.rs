@@ -7,7 +7,7 @@ use kv::mvcc::LockStrength;
 use kv::request::WaitPolicy;
 use std::sync::Arc;
 
-/// Reads rows of one table by one of its indexes.
+/// Reads rows of one table by one of its indexes, or by several that serve one OR together.
 #[derive(Clone)]
 pub struct Scan {
     pub table: TableRef,
@@ -19,6 +19,9 @@ pub struct Scan {
     pub index_join: bool,
     /// Which keys; never empty; they may overlap if several (the executor removes doubles). One span without constraints: all.
     pub spans: Vec<IndexSpan>,
+    /// What is read after these spans. Each row comes once. If there is any, `index_join` is set, `filter` has all conditions, and the rows
+    /// have no order.
+    pub others: Vec<IndexRead>,
     pub reverse: bool,
     /// Rows must come in the order of the index (else: as it suits the executor).
     pub ordered: bool,
@@ -36,24 +39,64 @@ pub struct Scan {
     pub lock: Option<RowLock>,
 }
 
+/// Spans of one index.
+#[derive(Clone)]
+pub struct IndexRead {
+    pub index_id: u32,
+    pub spans: Vec<IndexSpan>,
+}
+
 impl Scan {
+    /// The id of each index that it reads, with the spans.
+    pub fn reads(&self) -> impl Iterator<Item = (u32, &[IndexSpan])> {
+        let others = self.others.iter().map(|read| (read.index_id, &read.spans[..]));
+        std::iter::once((self.index_id, &self.spans[..])).chain(others)
+    }
+
+    pub fn all_spans(&self) -> impl Iterator<Item = &IndexSpan> {
+        self.reads().flat_map(|(_, spans)| spans)
+    }
+
+    pub fn all_spans_mut(&mut self) -> impl Iterator<Item = &mut IndexSpan> {
+        self.spans.iter_mut().chain(self.others.iter_mut().flat_map(|read| &mut read.spans))
+    }
+
+    /// The expressions in its spans.
+    pub fn bounds(&self) -> impl Iterator<Item = &Scalar> {
+        self.all_spans().flat_map(IndexSpan::constraints).flat_map(ColumnConstraint::scalars)
+    }
+
+    /// Its bounds, filter and limit.
+    pub fn scalars_mut(&mut self) -> Vec<&mut Scalar> {
+        let spans = self.spans.iter_mut().chain(self.others.iter_mut().flat_map(|read| &mut read.spans));
+        let bounds = spans.flat_map(IndexSpan::constraints_mut).flat_map(ColumnConstraint::scalars_mut);
+        self.filter.iter_mut().chain(&mut self.limit).chain(bounds).collect()
+    }
+
     /// The prefix that is the only reason to read a secondary index and look its rows up, if it is known only at execution.
     /// It may turn out to be empty (`LIKE $1` with `%a`), and then `over_primary` gives the same rows more cheaply.
     pub fn uncertain_prefix(&self) -> Option<&Scalar> {
         let [span] = &self.spans[..] else { return None };
         let [ColumnConstraint::Prefix(prefix)] = &span.columns[..] else { return None };
-        (self.index_join && !self.ordered && prefix.as_const().is_none()).then_some(prefix)
+        (self.index_join && !self.ordered && self.others.is_empty() && prefix.as_const().is_none())
+            .then_some(prefix)
     }
 
     /// Whether it searches an inverted index. Its operands may turn out to rule out no row: `over_primary` must then run instead.
     pub fn is_inverted(&self) -> bool {
-        self.index().is_some_and(catalog::IndexDescriptor::is_inverted)
+        self.reads().filter_map(|(id, _)| self.table.descriptor.index(id)).any(|index| index.is_inverted())
     }
 
     /// A scan of the whole primary index in the same regions, with the same filter.
     pub fn over_primary(&self) -> Scan {
-        let spans = self.spans.iter().map(|span| IndexSpan { columns: vec![], ..span.clone() }).collect();
-        Scan { index_id: self.table.descriptor.primary.id, index_join: false, spans, ..self.clone() }
+        let whole = |span: &IndexSpan| IndexSpan {
+            columns: Vec::new(),
+            region: span.region.clone(),
+            is_computed: span.is_computed,
+            buckets: span.buckets.clone(),
+        };
+        let (index_id, spans) = (self.table.descriptor.primary.id, self.all_spans().map(whole).collect());
+        Scan { index_id, index_join: false, spans, others: Vec::new(), ..self.clone() }
     }
 
     pub fn index(&self) -> Option<&catalog::IndexDescriptor> {
@@ -79,7 +122,7 @@ impl RowLock {
 }
 
 /// Constraints on a prefix of an index's columns. Each value has exactly the column's type and is over parameters, slots
-/// and (in a lookup join or an `Apply`) the outer row. All but the last are `Equal`, `In`, `InArray` or `IsNull`.
+/// and (in a lookup join or an `Apply`) the outer row. Only the last may be a range (`ColumnConstraint::is_range`).
 #[derive(Clone, Default)]
 pub struct IndexSpan {
     pub columns: Vec<ColumnConstraint>,
@@ -113,6 +156,10 @@ pub enum ColumnConstraint {
     /// One of the elements of an array value; NULLs among them count for nothing.
     InArray(Scalar),
     IsNull,
+    /// Neither NULL nor one of these; no row if one of them is NULL.
+    NotIn(Vec<Scalar>),
+    /// All of these, which are neither `All` nor `Search`. An `Equal` comes first, and ranges come last.
+    All(Vec<ColumnConstraint>),
     /// Between two bounds (value, inclusive), never NULL itself; no row if a bound is NULL. Without any bound: IS NOT NULL.
     Range {
         low: Option<(Scalar, bool)>,
@@ -142,10 +189,25 @@ impl ColumnConstraint {
 
     /// Whether it admits a run of values, so that later columns of the index cannot narrow the span.
     pub fn is_range(&self) -> bool {
-        matches!(
-            self,
-            ColumnConstraint::Range { .. } | ColumnConstraint::Prefix(_) | ColumnConstraint::Search { .. }
-        )
+        use ColumnConstraint::{NotIn, Prefix, Range, Search};
+        matches!(self.parts()[0], Range { .. } | NotIn(_) | Prefix(_) | Search { .. })
+    }
+
+    /// The constraints of which it is the intersection.
+    pub fn parts(&self) -> &[ColumnConstraint] {
+        match self {
+            ColumnConstraint::All(parts) if !parts.is_empty() => parts,
+            _ => std::slice::from_ref(self),
+        }
+    }
+
+    /// The only value that it may admit.
+    pub fn only_value(&self) -> Option<&Scalar> {
+        if let ColumnConstraint::Equal(value) = &self.parts()[0] { Some(value) } else { None }
+    }
+
+    pub fn admits_null(&self) -> bool {
+        self.parts().iter().all(|part| matches!(part, ColumnConstraint::IsNull))
     }
 
     /// Whether it keeps out nothing but NULL.
@@ -159,9 +221,25 @@ impl ColumnConstraint {
                 vec![e]
             }
             ColumnConstraint::Search { operand, .. } => vec![operand],
-            ColumnConstraint::In(list) => list.iter().collect(),
+            ColumnConstraint::In(list) | ColumnConstraint::NotIn(list) => list.iter().collect(),
+            ColumnConstraint::All(parts) => parts.iter().flat_map(ColumnConstraint::scalars).collect(),
             ColumnConstraint::IsNull => vec![],
             ColumnConstraint::Range { low, high } => low.iter().chain(high).map(|(e, _)| e).collect(),
+        }
+    }
+
+    pub fn scalars_mut(&mut self) -> Vec<&mut Scalar> {
+        match self {
+            ColumnConstraint::Equal(e) | ColumnConstraint::InArray(e) | ColumnConstraint::Prefix(e) => {
+                vec![e]
+            }
+            ColumnConstraint::Search { operand, .. } => vec![operand],
+            ColumnConstraint::In(list) | ColumnConstraint::NotIn(list) => list.iter_mut().collect(),
+            ColumnConstraint::All(parts) => {
+                parts.iter_mut().flat_map(ColumnConstraint::scalars_mut).collect()
+            }
+            ColumnConstraint::IsNull => vec![],
+            ColumnConstraint::Range { low, high } => low.iter_mut().chain(high).map(|(e, _)| e).collect(),
         }
     }
 }

@@ -4,12 +4,10 @@
 use super::compare_indexes::Offer;
 use super::index_candidate::{Candidate, OrderKey, Subject, over_indexed_scan};
 use super::index_match::{Match, column_of};
-use super::joins::equality;
 use super::{Rules, used_by};
 use crate::plan::*;
 use crate::scalar::Scalar;
 use catalog::{IndexDescriptor, TableDescriptor};
-use std::collections::HashSet;
 
 /// Buckets at most that a scan merges to keep an order. It holds a page of each.
 const MERGED_BUCKETS_MAX: u32 = 64;
@@ -73,17 +71,12 @@ impl Rules<'_, '_> {
                 self.choose_for(s, None, &[], wanted);
                 return;
             }
-            // `expand_partitions` has made its keys conditions.
-            RelKind::Join(j) if j.strategy == JoinStrategy::Lookup && j.on.is_empty() => {}
-            RelKind::Join(j) if j.strategy == JoinStrategy::Lookup => {
+            // `expand_partitions` has given partitions the conditions of their look-ups.
+            RelKind::Join(j)
+                if j.strategy == JoinStrategy::Lookup && matches!(j.right.kind, RelKind::Scan(_)) =>
+            {
                 self.choose_indexes(&mut j.left);
-                if let RelKind::Scan(scan) = &mut j.right.kind
-                    && let Some(chosen) = self.looked_up(scan, &j.on)
-                {
-                    **scan = chosen;
-                    j.on.clear();
-                } else {
-                    j.strategy = JoinStrategy::Hash { build_left: false };
+                if !self.choose_look_up(j) {
                     self.choose_indexes(&mut j.right);
                 }
                 return;
@@ -96,19 +89,6 @@ impl Rules<'_, '_> {
         for input in rel.inputs_mut() {
             self.choose_indexes(input);
         }
-    }
-
-    /// The scan as the right side of a lookup join, if an index begins with one of the keys. The others become its filter.
-    pub(super) fn looked_up(&mut self, scan: &Scan, on: &[JoinKey]) -> Option<Scan> {
-        let turned = |k: &JoinKey| equality(JoinKey { left: k.right.clone(), right: k.left.clone(), ..*k });
-        let mut trial = scan.clone();
-        self.choose_for(&mut trial, None, &on.iter().map(turned).collect::<Vec<_>>(), Wanted::All);
-
-        let outer: HashSet<usize> = on.iter().flat_map(|k| used_by(&k.left)).collect();
-        let names_outer =
-            |c: &ColumnConstraint| matches!(c, ColumnConstraint::Equal(e) if !used_by(e).is_disjoint(&outer));
-        let by_span = trial.spans.iter().flat_map(IndexSpan::constraints).any(names_outer);
-        by_span.then_some(trial)
     }
 
     /// Chooses for one scan; `order`: keys that the rows should come in. Returns whether they do.
@@ -152,6 +132,13 @@ impl Rules<'_, '_> {
             choices.push((score, choice, reverse));
         }
 
+        for union in self.match_unions(s, &conditions) {
+            let score = |(id, spans): (u32, &[IndexSpan])| {
+                table.index(id).map_or(0, |index| narrowing(index, &spans[0]).max(35))
+            };
+            choices.push((union.reads().map(score).min().unwrap_or(0) - 5, union, None));
+        }
+
         // The first of the highest scores, unless statistics know better.
         let best = (0..choices.len()).rev().max_by_key(|at| choices[*at].0).unwrap_or(0);
         let (choice, reverse) = if self.methods.index_scan {
@@ -188,7 +175,7 @@ fn order_key(input: &mut Rel, key: &SortKey) -> Option<OrderKey> {
 
 /// How far a span narrows an index down; 0: not at all.
 fn narrowing(index: &IndexDescriptor, span: &IndexSpan) -> i64 {
-    let one = |(c, key): (&ColumnConstraint, catalog::IndexColumn)| match c {
+    let one = |(c, key): (&ColumnConstraint, catalog::IndexColumn)| match &c.parts()[0] {
         // Of rows that say their region every index has the region's part: that the key names it, too, proves nothing more.
         _ if !index.partitions.is_empty() && key.column_id == index.region_column_id => 0,
         // Neither does a shard key, which follows from the others.
@@ -202,7 +189,7 @@ fn narrowing(index: &IndexDescriptor, span: &IndexSpan) -> i64 {
         // It may turn out to be empty.
         ColumnConstraint::Prefix(_) => 25,
         c if c.is_not_null() => 0,
-        ColumnConstraint::Range { .. } => 30,
+        _ => 30,
     };
     span.columns.iter().zip(index.key_columns()).map(one).sum()
 }

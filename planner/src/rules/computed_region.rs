@@ -34,18 +34,13 @@ impl Rules<'_, '_> {
         // One value for each source, in every combination.
         let mut rows: Vec<Vec<Scalar>> = vec![Vec::new()];
         for column in sources.iter().map(|at| &table.columns[*at]) {
-            let fetched = s.fetch.iter().position(|id| *id == column.id)?;
-            let found = self.constraint(s.fetch_ids[fetched], column, conditions, &s.fetch_ids)?;
-            let values = match found.constraint {
+            let values = match self.listed(s, column, conditions)?.0 {
                 // What a policy is asked about has one spelling there.
                 _ if !by_policy && !has_one_spelling(column) => return None,
                 ColumnConstraint::Equal(value) => vec![value],
                 ColumnConstraint::In(values) => values,
                 ColumnConstraint::IsNull => vec![Scalar::constant(Datum::Null, TypeId(column.type_oid))],
-                ColumnConstraint::InArray(_)
-                | ColumnConstraint::Range { .. }
-                | ColumnConstraint::Search { .. }
-                | ColumnConstraint::Prefix(_) => return None,
+                _ => return None,
             };
             if rows.len() * values.len() > COMPUTED_MAX {
                 return None;

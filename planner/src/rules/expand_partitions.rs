@@ -2,7 +2,6 @@
 //! ordered, so a join sees one table however many partitions there are, and each partition still gets an index of its own choice.
 
 use super::Rules;
-use super::joins::equality;
 use super::key_conditions::KeyConditions;
 use crate::error::{PlanError, Result};
 use crate::partitions::{Append, OWN_COLUMNS_ID, Pruning, TABLEOID_ID, Tree};
@@ -61,18 +60,9 @@ impl Rules<'_, '_> {
                     return Ok(());
                 }
             }
-            // The keys become a condition on the left row, by which each look-up chooses its partition.
             RelKind::Join(join) if join.strategy == JoinStrategy::Lookup => {
-                if let RelKind::Scan(scan) = &mut join.right.kind
-                    && scan.table.descriptor.is_partitioned()
-                {
-                    let keys = join
-                        .on
-                        .drain(..)
-                        .map(|key| equality(JoinKey { left: key.right, right: key.left, ..key }));
-                    scan.filter = Scalar::conjunction(
-                        keys.chain(scan.filter.take().into_iter().flat_map(Scalar::conjuncts)).collect(),
-                    );
+                if matches!(&join.right.kind, RelKind::Scan(scan) if scan.table.descriptor.is_partitioned()) {
+                    self.look_up_in_partitions(join);
                 }
             }
             _ => {}

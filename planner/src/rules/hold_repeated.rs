@@ -80,9 +80,7 @@ pub fn lift_outer_conditions(rel: &mut Rel) {
 fn lift(rel: &mut Rel) {
     let (filter, own) = match &mut rel.kind {
         RelKind::Scan(s) => {
-            let mut by_outer =
-                s.spans.iter().flat_map(IndexSpan::constraints).flat_map(ColumnConstraint::scalars);
-            if s.lock.is_some() || s.limit.is_some() || by_outer.any(|e| !used_by(e).is_empty()) {
+            if s.lock.is_some() || s.limit.is_some() || s.bounds().any(|e| !used_by(e).is_empty()) {
                 return;
             }
             (&mut s.filter, &s.fetch_ids)

@@ -1,9 +1,10 @@
 //! An index as one scan sees it. Each expression of its key becomes a column of its own, in the scan's conditions and order too,
-//! so that `choose_index` matches it like any other.
+//! so that `index_match` matches it like any other.
 
-use super::index_match::independent;
+use super::spans::independent;
 use super::split_or::branches;
 use super::{Rules, implies};
+use crate::bind::collate::index::restate;
 use crate::bind::same::same;
 use crate::plan::{ColumnConstraint, Rel, RelKind, Scan};
 use crate::scalar::Scalar;
@@ -121,7 +122,7 @@ impl Rules<'_, '_> {
         if !candidate.computed.is_empty() {
             let Candidate { conditions, computed, .. } = &mut candidate;
             for condition in conditions.to_mut() {
-                computed.iter().for_each(|key| crate::bind::collate::index::restate(condition, &key.expr));
+                condition.transform(&mut |part| computed.iter().for_each(|key| restate(part, &key.expr)));
                 name_keys(condition, computed);
             }
         }

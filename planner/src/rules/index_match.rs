@@ -1,32 +1,26 @@
 //! Matches the conditions of a scan with the columns of one index: which keys are read, and which conditions that proves.
 
-use super::implied_span::Confinement;
 use super::index_candidate::{Candidate, OrderKey};
+use super::spans::{Claim, Cover, KeyShape, Keys, cover};
 use super::{Rules, shard_key, used_by};
 use crate::bind::same::same;
-use crate::eval::eval;
 use crate::plan::*;
 use crate::scalar::Scalar;
 use catalog::{ColumnDescriptor, IndexDescriptor, TableDescriptor};
-use datum::{CastContext, Datum, EvalContext, TypeId};
+use datum::{Datum, TypeId};
 use std::collections::HashSet;
 
-/// Shards at most that are looked into one by one for a condition on what lies behind the shard key.
-const BUCKETS_MAX: u32 = 256;
-
-/// What one condition says of one column.
-pub(super) struct Found {
-    pub constraint: ColumnConstraint,
-    /// Conditions used up, by position.
-    used: Vec<usize>,
-}
+/// `<>`, NOT IN and IS NOT NULL make spans by themselves only if statistics say that they leave no more than this share of the rows.
+const EXCEPTIONS_SHARE_MAX: f64 = 0.2;
 
 /// One way to read the rows of a scan. Its entries come in the order of the index's key, however many spans it has.
 pub(super) struct Match {
     pub index_id: u32,
     /// Never empty. One span without constraints: the whole index.
     pub spans: Vec<IndexSpan>,
-    /// The conditions that it proves, by position.
+    /// Further indexes, if several serve one OR. The rows then have no order.
+    pub others: Vec<IndexRead>,
+    /// The conditions that it proves, by position, ascending.
     pub used: Vec<usize>,
     /// It reads one row at most.
     pub is_unique: bool,
@@ -35,19 +29,22 @@ pub(super) struct Match {
 }
 
 impl Match {
+    /// The id of each index that it reads, with the spans.
+    pub fn reads(&self) -> impl Iterator<Item = (u32, &[IndexSpan])> {
+        let others = self.others.iter().map(|read| (read.index_id, &read.spans[..]));
+        std::iter::once((self.index_id, &self.spans[..])).chain(others)
+    }
+
     /// Whether all entries have the same value at this position of `IndexDescriptor::key_columns`.
     pub fn is_fixed(&self, at: usize) -> bool {
-        let Some(ColumnConstraint::Equal(first)) = self.spans[0].columns.get(at) else { return false };
-        let is_same =
-            |c: &ColumnConstraint| matches!(c, ColumnConstraint::Equal(other) if same(first, other));
-        self.spans[1..].iter().all(|span| span.columns.get(at).is_some_and(is_same))
+        let mut values = self.spans.iter().map(|span| span.columns.get(at)?.only_value());
+        let Some(first) = values.next().flatten().filter(|_| self.others.is_empty()) else { return false };
+        values.all(|other| other.is_some_and(|other| same(first, other)))
     }
 
     /// Whether no entry has NULL at this position.
     pub fn keeps_out_null(&self, at: usize) -> bool {
-        self.spans
-            .iter()
-            .all(|span| span.columns.get(at).is_some_and(|c| !matches!(c, ColumnConstraint::IsNull)))
+        self.spans.iter().all(|span| span.columns.get(at).is_some_and(|c| !c.admits_null()))
     }
 }
 
@@ -73,252 +70,167 @@ impl Rules<'_, '_> {
         order: Option<&[OrderKey]>,
     ) -> Match {
         let index = &*candidate.index;
-        let mut span = IndexSpan { columns: candidate.searches.clone(), ..IndexSpan::default() };
-        let mut used = Vec::new();
-        let mut pinned = 0;
-        let given: Vec<_> = index.key_columns().skip(usize::from(index.policy_column_id() != 0)).collect();
-        let mut declared = if index.is_inverted() { &[] } else { &given[..] };
-        let mut every_shard = false;
-        if index.policy_column_id() != 0 {
-            match self.shards(s, index, conditions) {
-                Some(shards) => span.columns.push(shards),
-                None if (1..=BUCKETS_MAX).contains(&index.shard_buckets) => {
-                    let keys =
-                        index.shard_keys().map(|key| Scalar::constant(Datum::bytea(key), TypeId::BYTEA));
-                    span.columns.push(ColumnConstraint::In(keys.collect()));
-                    every_shard = true;
-                }
-                // What is said of the columns behind it is of no help then.
-                None => declared = &[],
-            }
-        }
-        // The region column's place in the key if nothing is said of it.
-        let mut any_region = None;
-        for k in declared {
-            let Some((column, id)) = candidate.column(s, k.column_id) else { break };
-            let mut found = self.constraint(id, column, &candidate.conditions, &candidate.own);
-            let mut without_null = not_null(id, &candidate.conditions).peekable();
-            // Of use where rows are wanted in the column's order.
-            if found.is_none()
-                && without_null.peek().is_some()
-                && order.is_some_and(|keys| keys.iter().any(|key| candidate.column_id(key) == k.column_id))
-            {
-                let constraint = ColumnConstraint::Range { low: None, high: None };
-                found = Some(Found { constraint, used: vec![] });
-            }
-            if found.is_none()
-                && !index.partitions.is_empty()
-                && k.column_id == index.region_column_id
-                && let Some(all) = all_regions(table, index, column)
-            {
-                any_region = Some(span.columns.len());
-                span.columns.push(all);
-                continue;
-            }
-            let Some(found) = found else { break };
-            used.extend(found.used);
-            if !matches!(found.constraint, ColumnConstraint::IsNull) {
-                used.extend(without_null);
-            }
-            let point = !found.constraint.is_range();
-            pinned += usize::from(matches!(found.constraint, ColumnConstraint::Equal(_)));
-            span.columns.push(found.constraint);
-            if !point {
-                break;
-            }
-        }
-        if any_region.is_some_and(|at| at + 1 == span.columns.len()) {
-            span.columns.pop(); // every region, and all of each
-        }
-        if every_shard && span.columns.len() == 1 {
-            span.columns.clear(); // and all of each
-        }
+        let Cover { spans, proven: mut used } = self.cover_index(s, candidate, order);
+        let declared = declared(index).count();
+        let is_point = |span: &[ColumnConstraint]| {
+            span.len() == declared && span.iter().all(|c| c.only_value().is_some())
+        };
+        let mut is_unique = has_unique_keys(table, index) && matches!(&spans[..], [span] if is_point(span));
+
+        let spans = match index.policy_column_id() {
+            _ if index.is_inverted() => vec![candidate.searches.clone()],
+            0 => spans,
+            _ => self.in_shards(s, index, conditions, spans).unwrap_or_else(|| {
+                (used, is_unique) = (Vec::new(), false);
+                vec![Vec::new()]
+            }),
+        };
+
         let region = table.column(index.region_column_id).filter(|_| !index.partitions.is_empty());
-        if let Some(column) = region
-            && let Some(p) = s.fetch.iter().position(|f| *f == column.id)
-            && let Some(found) = self.constraint(s.fetch_ids[p], column, conditions, &s.fetch_ids)
-            && !found.constraint.is_range()
-        {
-            used.extend(found.used);
-            span.region = Some(found.constraint);
-        }
+        let (region, by_region) = region.and_then(|column| self.listed(s, column, conditions)).unzip();
+        used.extend(by_region.flatten());
+        let span = |columns| IndexSpan { columns, region: region.clone(), ..IndexSpan::default() };
+        let spans: Vec<IndexSpan> = spans.into_iter().map(span).collect();
+
         // Such a scan may turn to the primary index when it runs, with the same filter. Others need not test what is proven, even on
-        // a locked row: only a scan of the primary index follows a row to a newer version.
+        // a locked row: READ COMMITTED starts over when a secondary index leads to a newer version.
         if !matches!(
-            span.columns.first(),
+            spans[0].columns.first(),
             Some(ColumnConstraint::Prefix(_) | ColumnConstraint::Search { .. })
         ) {
-            // Nothing tests these on a locked row: READ COMMITTED starts over when a secondary index leads to a newer version.
             used.extend(&candidate.proven);
         }
-        let primary = index.id == table.primary.id;
-        let held = |id: u32| {
-            primary
-                || region.is_some_and(|c| c.id == id)
-                || index.columns.iter().any(|k| k.column_id == id)
-                || index.stored_column_ids.contains(&id)
-                || table.primary.columns.iter().any(|k| k.column_id == id)
+        used.sort_unstable();
+        used.dedup();
+
+        let is_covering = self.is_covering(s, index, conditions, &used);
+        Match { index_id: index.id, spans, others: Vec::new(), used, is_unique, is_covering }
+    }
+
+    /// The spans over the columns that an index was declared with, as far as the scan fetches them.
+    fn cover_index(&mut self, s: &Scan, candidate: &Candidate<'_>, order: Option<&[OrderKey]>) -> Cover {
+        let (table, index) = (&*s.table.descriptor, &*candidate.index);
+        if index.is_inverted() {
+            return Cover { spans: vec![Vec::new()], proven: Vec::new() };
+        }
+        let columns: Vec<(&ColumnDescriptor, usize)> =
+            declared(index).map_while(|key| candidate.column(s, key.column_id)).collect();
+        let mut claims = self.claims(&columns, &candidate.conditions, &candidate.own);
+
+        let is_in_order =
+            |id: u32| order.is_some_and(|keys| keys.iter().any(|key| candidate.column_id(key) == id));
+        let shape = |(column, _): &(&ColumnDescriptor, usize)| KeyShape {
+            values: (column.id == index.region_column_id && !index.partitions.is_empty())
+                .then(|| all_regions(table, index, column))
+                .flatten(),
+            skips_null: is_in_order(column.id),
         };
-        let left = conditions.iter().enumerate().filter(|(at, _)| !used.contains(at));
+        let mut shapes: Vec<KeyShape> = columns.iter().map(shape).collect();
+
+        for claim in &mut claims {
+            claim.retain(&mut |key, constraint| {
+                let left_out = match constraint {
+                    ColumnConstraint::NotIn(values) => &values[..],
+                    _ if constraint.is_not_null() => &[],
+                    _ => return true,
+                };
+                let column = self.facts(&s.table).column(table, columns[key].0.id);
+                let are_few = column.values().is_some()
+                    && 1.0 - column.null_fraction - column.listed(left_out) <= EXCEPTIONS_SHARE_MAX;
+                shapes[key].skips_null |= are_few;
+                are_few || left_out.is_empty()
+            });
+        }
+        cover(&claims, &shapes, has_unique_keys(table, index).then(|| declared(index).count()))
+    }
+
+    /// What each condition says of some columns, which come with their identities.
+    fn claims(
+        &mut self,
+        columns: &[(&ColumnDescriptor, usize)],
+        conditions: &[Scalar],
+        own: &[usize],
+    ) -> Vec<Claim> {
+        let types: Vec<TypeId> = columns.iter().map(|(column, _)| TypeId(column.type_oid)).collect();
+        let position = |expr: &Scalar| match expr {
+            Scalar::Column { index, .. } => columns.iter().position(|(_, id)| id == index),
+            _ => None,
+        };
+        let mut keys = Keys { binder: self.binder, types: &types, position: &position, own };
+        conditions.iter().map(|condition| keys.claim(condition)).collect()
+    }
+
+    /// The single values that conditions leave to a column, and the condition that says just that, if one does.
+    pub(super) fn listed(
+        &mut self,
+        s: &Scan,
+        column: &ColumnDescriptor,
+        conditions: &[Scalar],
+    ) -> Option<(ColumnConstraint, Option<usize>)> {
+        let id = s.fetch_ids[s.fetch.iter().position(|fetched| *fetched == column.id)?];
+        let claims = self.claims(&[(column, id)], conditions, &s.fetch_ids);
+
+        let exact = claims.iter().enumerate().filter_map(|(at, claim)| match claim {
+            Claim::Key(_, constraint) if !constraint.is_range() => Some((constraint, at)),
+            _ => None,
+        });
+        match exact.min_by_key(|(constraint, _)| constraint.only_value().is_none()) {
+            Some((constraint, at)) => Some((constraint.clone(), Some(at))),
+            None => Some((ColumnConstraint::In(claims.iter().find_map(|claim| claim.values_of(0))?), None)),
+        }
+    }
+
+    /// Whether the entries have all that is asked for, also by the conditions that are not `used`.
+    fn is_covering(&self, s: &Scan, index: &IndexDescriptor, conditions: &[Scalar], used: &[usize]) -> bool {
+        let primary = &s.table.descriptor.primary;
+        if index.id == primary.id {
+            return true;
+        }
+
+        let is_held = |id: u32| {
+            !index.partitions.is_empty() && index.region_column_id == id
+                || index.columns.iter().chain(&primary.columns).any(|k| k.column_id == id)
+                || index.stored_column_ids.contains(&id)
+        };
+        let left = conditions.iter().enumerate().filter(|(at, _)| used.binary_search(at).is_err());
         let named: HashSet<usize> = left.flat_map(|(_, condition)| used_by(condition)).collect();
         let is_asked_for = |id: &usize| self.needed.contains(id) || named.contains(id);
         let mut fetched = s.fetch.iter().zip(&s.fetch_ids);
-        let covered = fetched.all(|(c, id)| held(*c) || !is_asked_for(id))
-            && (primary || s.lock.is_none() && !index.is_inverted());
-        let unique = (index.is_always_unique() || primary) && pinned == given.len();
-        Match { index_id: index.id, spans: vec![span], used, is_unique: unique, is_covering: covered }
+        s.lock.is_none() && !index.is_inverted() && fetched.all(|(c, id)| is_held(*c) || !is_asked_for(id))
     }
 
     /// Makes a scan read as a match says. Those of the conditions that it does not prove become the filter.
-    pub(super) fn read_by(&mut self, s: &mut Scan, mut chosen: Match, conditions: Vec<Scalar>) {
+    pub(super) fn read_by(&mut self, s: &mut Scan, chosen: Match, conditions: Vec<Scalar>) {
         let table = s.table.descriptor.clone();
-        let is_open = chosen.spans[0].region.is_none() && !table.primary.partitions.is_empty();
+        let paired = |index_id: u32, spans: Vec<IndexSpan>| -> Vec<IndexSpan> {
+            let index = table.index(index_id).unwrap_or(&table.primary);
+            spans.into_iter().flat_map(|span| shard_key::pair(&table, index, span)).collect()
+        };
+        (s.index_id, s.index_join) = (chosen.index_id, !chosen.is_covering);
+        s.spans = paired(chosen.index_id, chosen.spans);
+        let other = |IndexRead { index_id, spans }| IndexRead { index_id, spans: paired(index_id, spans) };
+        s.others = chosen.others.into_iter().map(other).collect();
+
+        let is_open = !table.primary.partitions.is_empty() && s.all_spans().any(|span| span.region.is_none());
         if is_open && let Some(region) = self.computed_region(s, &conditions) {
-            for span in &mut chosen.spans {
+            for span in s.all_spans_mut().filter(|span| span.region.is_none()) {
                 (span.region, span.is_computed) = (Some(region.clone()), true);
             }
         }
 
-        let left = conditions.into_iter().enumerate().filter(|(at, _)| !chosen.used.contains(at));
+        let left =
+            conditions.into_iter().enumerate().filter(|(at, _)| chosen.used.binary_search(at).is_err());
         s.filter = Scalar::conjunction(left.map(|(_, condition)| condition).collect());
-        (s.index_id, s.index_join) = (chosen.index_id, !chosen.is_covering);
-        let index = table.index(chosen.index_id).unwrap_or(&table.primary);
-        s.spans = chosen.spans.into_iter().flat_map(|span| shard_key::pair(&table, index, span)).collect();
-    }
-
-    /// What the conditions say of one column: equality before lists before ranges.
-    pub(super) fn constraint(
-        &mut self,
-        id: usize,
-        column: &ColumnDescriptor,
-        conditions: &[Scalar],
-        own: &[usize],
-    ) -> Option<Found> {
-        let mut low: Option<((Scalar, bool), usize)> = None;
-        let mut high: Option<((Scalar, bool), usize)> = None;
-        let mut listed: Option<Found> = None;
-        for (i, c) in conditions.iter().enumerate() {
-            match c {
-                Scalar::Operator { operator, args, .. } if args.len() == 2 => {
-                    let (value, flipped) = if column_of(&args[0]) == Some(id) {
-                        (&args[1], false)
-                    } else if column_of(&args[1]) == Some(id) {
-                        (&args[0], true)
-                    } else {
-                        continue;
-                    };
-                    // Text compares by bytes, so the operators of the pattern classes (`~<~`) are the ordinary ones.
-                    let name = match (operator.name.trim_matches('~'), flipped) {
-                        ("<", true) => ">",
-                        (">", true) => "<",
-                        ("<=", true) => ">=",
-                        (">=", true) => "<=",
-                        (n, _) => n,
-                    };
-                    if !matches!(name, "=" | "<" | ">" | "<=" | ">=") {
-                        continue;
-                    }
-                    let Some(value) = self.key_value(value, column, own) else { continue };
-                    match name {
-                        "=" => {
-                            return Some(Found { constraint: ColumnConstraint::Equal(value), used: vec![i] });
-                        }
-                        "<" | "<=" if high.is_none() => high = Some(((value, name == "<="), i)),
-                        ">" | ">=" if low.is_none() => low = Some(((value, name == ">="), i)),
-                        _ => {}
-                    }
-                }
-                Scalar::InList { operator, all: false, arg, list }
-                    if operator.name == "=" && column_of(arg) == Some(id) =>
-                {
-                    let values: Option<Vec<Scalar>> =
-                        list.iter().map(|v| self.key_value(v, column, own)).collect();
-                    if let Some(values) = values {
-                        listed = Some(Found { constraint: ColumnConstraint::In(values), used: vec![i] });
-                    }
-                }
-                Scalar::Quantified { operator, all: false, arg, array }
-                    if operator.name == "="
-                        && column_of(arg) == Some(id)
-                        && listed.is_none()
-                        && array.ty().id.element() == Some(TypeId(column.type_oid))
-                        && independent(array, own) =>
-                {
-                    let constraint = ColumnConstraint::InArray((**array).clone());
-                    listed = Some(Found { constraint, used: vec![i] });
-                }
-                Scalar::IsNull { arg, negated: false }
-                    if column_of(arg) == Some(id) && listed.is_none() && !arg.ty().id.is_row() =>
-                {
-                    listed = Some(Found { constraint: ColumnConstraint::IsNull, used: vec![i] });
-                }
-                Scalar::Column { index, .. } if *index == id => {
-                    let constraint = ColumnConstraint::Equal(Scalar::bool(true));
-                    return Some(Found { constraint, used: vec![i] });
-                }
-                _ => {}
-            }
-        }
-        if listed.is_some() {
-            return listed;
-        }
-        if low.is_none() && high.is_none() {
-            let constraint = conditions
-                .iter()
-                .filter_map(Confinement::of)
-                .filter(|c| column_of(c.subject) == Some(id) && independent(c.value, own))
-                .find_map(|c| c.constraint(self.binder))?;
-            return Some(Found { constraint, used: vec![] });
-        }
-        let used = low.iter().chain(&high).map(|(_, i)| *i).collect();
-        let constraint = ColumnConstraint::Range { low: low.map(|(b, _)| b), high: high.map(|(b, _)| b) };
-        Some(Found { constraint, used })
-    }
-    /// A value of exactly the column's type, if that loses nothing.
-    fn key_value(&mut self, value: &Scalar, column: &ColumnDescriptor, own: &[usize]) -> Option<Scalar> {
-        if !independent(value, own) {
-            return None;
-        }
-        let target = TypeId(column.type_oid);
-        let from = value.ty().id;
-        // A cidr is compared as an inet, and has the same key.
-        if from == target || (from, target) == (TypeId::INET, TypeId::CIDR) {
-            return Some(value.clone());
-        }
-        let integer = |t: TypeId| matches!(t, TypeId::INT2 | TypeId::INT4 | TypeId::INT8);
-        if crate::bind::resolve::is_binary_coercible(from, target) {
-            return Some(Scalar::Relabel { arg: Box::new(value.clone()), ty: target.plain() });
-        }
-        if integer(from) && integer(target) {
-            let wider = |a: TypeId| match a {
-                TypeId::INT2 => 2,
-                TypeId::INT4 => 4,
-                _ => 8,
-            };
-            let constant = value.as_const().is_some();
-            if wider(from) > wider(target) && !constant {
-                return None;
-            }
-            let cast = self.binder.coerce(value.clone(), target.plain(), CastContext::Assignment, 0).ok()?;
-            if constant {
-                let v = eval(&cast, &[], &[], &[], &EvalContext::default()).ok()?;
-                return Some(Scalar::constant(v, target));
-            }
-            return Some(cast);
-        }
-        None
     }
 }
 
-/// Names none of the scan's own columns and may be computed beforehand.
-pub(super) fn independent(value: &Scalar, own: &[usize]) -> bool {
-    !super::is_volatile(value) && used_by(value).iter().all(|c| !own.contains(c))
+/// The columns of the key behind that of a policy.
+fn declared(index: &IndexDescriptor) -> impl Iterator<Item = catalog::IndexColumn> {
+    index.key_columns().skip(usize::from(index.policy_column_id() != 0))
 }
 
-/// Conditions, by position, that say IS NOT NULL of a column. Whatever else a span says of it but IS NULL proves them.
-fn not_null(id: usize, conditions: &[Scalar]) -> impl Iterator<Item = usize> {
-    let is_it = move |c: &Scalar| matches!(c, Scalar::IsNull { arg, negated: true } if column_of(arg) == Some(id) && !arg.ty().id.is_row());
-    conditions.iter().enumerate().filter(move |(_, c)| is_it(c)).map(|(at, _)| at)
+fn has_unique_keys(table: &TableDescriptor, index: &IndexDescriptor) -> bool {
+    index.is_always_unique() || index.id == table.primary.id
 }
 
 /// The values that the region column of rows in an index can have.

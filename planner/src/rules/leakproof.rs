@@ -92,6 +92,9 @@ pub fn is_comparison(scalar: &Scalar) -> bool {
         | Scalar::InList { operator, .. }
         | Scalar::Quantified { operator, .. }
         | Scalar::IsDistinct { equal: operator, .. } => is_plain_comparison(operator),
+        Scalar::RowCompare { equal, strict, .. } => {
+            equal.iter().chain(strict).copied().all(is_plain_comparison)
+        }
         _ => false,
     }
 }
@@ -104,6 +107,10 @@ fn is_integer(ty: TypeId) -> bool {
 fn is_plain_comparison(operator: &Operator) -> bool {
     let is_simple = |ty: TypeId| ty == TypeId::ANYENUM || !matches!(ty.category(), 'A' | 'P' | 'C');
     let (Some(left), right) = (operator.left, operator.right) else { return false };
+    let both = |family: [TypeId; 2]| family.contains(&left) && family.contains(&right);
+    let are_kindred = is_integer(left) && is_integer(right)
+        || both([TypeId::FLOAT4, TypeId::FLOAT8])
+        || both([TypeId::NAME, TypeId::TEXT]);
     matches!(operator.name, "=" | "<>" | "<" | "<=" | ">" | ">=")
-        && (left == right && is_simple(left) || is_integer(left) && is_integer(right))
+        && (left == right && is_simple(left) || are_kindred)
 }

@@ -17,13 +17,14 @@ mod group_subqueries;
 mod hoist_subqueries;
 mod hold_repeated;
 mod implication;
-mod implied_span;
 mod index_candidate;
 mod index_match;
+mod index_union;
 mod inline_ctes;
 mod joins;
 mod key_conditions;
 mod leakproof;
+mod look_up;
 mod look_up_ctids;
 mod number_columns;
 mod postpone_locks;
@@ -32,6 +33,7 @@ mod push_down_filter;
 mod read_ends;
 mod shard_key;
 mod skip_unread;
+pub mod spans;
 mod split_or;
 mod steps;
 mod unnest_subqueries;
@@ -71,23 +73,7 @@ const PLAN_DEPTH_MAX: usize = 4_000;
 pub fn node_scalars_mut(rel: &mut Rel) -> Vec<&mut Scalar> {
     match &mut rel.kind {
         RelKind::Values(rows) => rows.iter_mut().flatten().collect(),
-        RelKind::Scan(s) => {
-            let mut out: Vec<&mut Scalar> = s.filter.iter_mut().chain(&mut s.limit).collect();
-            for c in s.spans.iter_mut().flat_map(IndexSpan::constraints_mut) {
-                match c {
-                    ColumnConstraint::Equal(e)
-                    | ColumnConstraint::InArray(e)
-                    | ColumnConstraint::Search { operand: e, .. }
-                    | ColumnConstraint::Prefix(e) => out.push(e),
-                    ColumnConstraint::In(list) => out.extend(list),
-                    ColumnConstraint::IsNull => {}
-                    ColumnConstraint::Range { low, high } => {
-                        out.extend(low.iter_mut().chain(high).map(|(e, _)| e));
-                    }
-                }
-            }
-            out
-        }
+        RelKind::Scan(s) => s.scalars_mut(),
         RelKind::Append(append) => append.operands.iter_mut().collect(),
         RelKind::VirtualScan(s) => s.filter.iter_mut().collect(),
         RelKind::TableFunction { calls, .. } => calls.iter_mut().flat_map(|c| &mut c.args).collect(),

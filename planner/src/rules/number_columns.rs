@@ -49,18 +49,8 @@ pub fn number_rel(rel: &mut Rel, outer: &mut Vec<Vec<usize>>) -> Result<()> {
         RelKind::Scan(s) => {
             // before pruning output[i] was column i: `fetch_ids` is kept in that shape by `prune_columns`
             let fetch = s.fetch_ids.clone();
-            for c in s.spans.iter_mut().flat_map(IndexSpan::constraints_mut) {
-                match c {
-                    ColumnConstraint::Equal(e)
-                    | ColumnConstraint::InArray(e)
-                    | ColumnConstraint::Search { operand: e, .. }
-                    | ColumnConstraint::Prefix(e) => number(e, &[], outer)?,
-                    ColumnConstraint::In(list) => list.iter_mut().try_for_each(|e| number(e, &[], outer))?,
-                    ColumnConstraint::IsNull => {}
-                    ColumnConstraint::Range { low, high } => {
-                        low.iter_mut().chain(high).try_for_each(|(e, _)| number(e, &[], outer))?;
-                    }
-                }
+            for c in s.all_spans_mut().flat_map(IndexSpan::constraints_mut) {
+                c.scalars_mut().into_iter().try_for_each(|e| number(e, &[], outer))?;
             }
             if let Some(f) = &mut s.filter {
                 number(f, &fetch, outer)?;

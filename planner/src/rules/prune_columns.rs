@@ -67,8 +67,7 @@ fn collect(rel: &mut Rel, needed: &mut HashSet<usize>) {
             }
         }
         if let RelKind::Scan(s) = &rel.kind {
-            let constraints = s.spans.iter().flat_map(IndexSpan::constraints);
-            constraints.flat_map(|c| c.scalars()).for_each(|e| used(e, needed));
+            s.bounds().for_each(|e| used(e, needed));
         }
     }
     for input in rel.inputs_mut() {

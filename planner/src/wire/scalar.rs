@@ -2,6 +2,7 @@
 
 use super::bytes::{Reader, Writer};
 use crate::program::{DEPTH_MAX, needs_no_session};
+use crate::rules::spans;
 use crate::scalar::{RowComparison, Scalar};
 use datum::{Cast, Operator, SqlType, TypeId};
 
@@ -191,7 +192,8 @@ impl Reader<'_> {
                     datum::functions::by_name(name).iter().copied().find(|function| function.args == types);
                 let function = listed.or_else(|| datum::functions::unlisted(name));
                 let is_it = |own: &&datum::Function| own.name == name && own.args == types;
-                let function = function.or_else(|| datum::collation::functions::all().find(is_it))?;
+                let function = function.or_else(|| datum::collation::functions::all().find(is_it));
+                let function = function.or_else(|| spans::FUNCTIONS.into_iter().find(is_it))?;
                 Scalar::Call { function, args, spread: self.flag()?, ty }
             }
             Tag::Operator => Scalar::Operator { operator: self.operator()?, args, ty },

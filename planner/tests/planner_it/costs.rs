@@ -210,7 +210,7 @@ fn nothing_that_may_fail_is_taken_out_of_a_disjunction() {
     let sql = "select 1 from nation, region where (r_regionkey = 1 and 9 / n_nationkey = 1) or (r_regionkey = 2 and 9 / n_nationkey = 1)";
     assert_eq!(view.text(sql).lines().filter(|line| line.contains("9 / n_nationkey")).count(), 1);
     assert_has(&view, sql, "Join Filter: (((r_regionkey = 1) AND ((9 / n_nationkey) = 1)) OR");
-    assert_has(&view, sql, "Filter: ((r_regionkey = 1) OR (r_regionkey = 2))");
+    assert_has(&view, sql, "Index Cond: r_regionkey IN (1, 2)");
 }
 
 #[test]

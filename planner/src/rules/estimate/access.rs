@@ -3,6 +3,7 @@
 use super::profile::{Profile, TableFacts};
 use super::selectivity::{elements, selectivity};
 use crate::plan::{ColumnConstraint, IndexSpan, Scan};
+use crate::rules::spans::kindred::as_written;
 use crate::scalar::Scalar;
 use catalog::{IndexDescriptor, TableDescriptor};
 use datum::Datum;
@@ -25,6 +26,8 @@ pub struct Access {
     /// As in `TableFacts`.
     pub far_ns: Option<f64>,
     pub is_locking: bool,
+    /// It reads several indexes or an inverted one, which a join does for one row at a time.
+    pub is_unbatched: bool,
     /// `rows` follows from constants and statistics, and not from a guess.
     pub is_known: bool,
 }
@@ -33,10 +36,17 @@ impl Access {
     /// Of a scan whose index has been chosen.
     pub fn of(scan: &Scan, facts: &TableFacts) -> Access {
         let table = &scan.table.descriptor;
-        let index = scan.index().unwrap_or(&table.primary);
-        let each = scan.spans.iter().map(|span| Access::of_span(table, index, span, facts));
+        let spans = scan.reads().flat_map(|(id, spans)| spans.iter().map(move |span| (id, span)));
+        let each = spans
+            .map(|(id, span)| Access::of_span(table, table.index(id).unwrap_or(&table.primary), span, facts));
+        let is_unbatched = !scan.others.is_empty() || scan.is_inverted();
         let sum = each.reduce(|a, b| Access { seeks: a.seeks + b.seeks, rows: a.rows + b.rows, ..a });
-        Access { index_join: scan.index_join, is_locking: scan.lock.is_some(), ..sum.unwrap_or_default() }
+        Access {
+            index_join: scan.index_join,
+            is_locking: scan.lock.is_some(),
+            is_unbatched,
+            ..sum.unwrap_or_default()
+        }
     }
 
     pub fn of_span(
@@ -54,9 +64,9 @@ impl Access {
 
         let mut share = indexed_share(table, index, facts);
         for (constraint, key) in span.columns.iter().zip(index.key_columns()) {
-            access.seeks *= match constraint {
+            access.seeks *= match &constraint.parts()[0] {
                 ColumnConstraint::In(list) => list.len() as f64,
-                ColumnConstraint::InArray(array) => elements(array),
+                ColumnConstraint::InArray(array) => elements(as_written(array).0),
                 _ => 1.0,
             };
             if key.column_id == index.policy_column_id() {
@@ -74,7 +84,7 @@ impl Access {
             access.seeks *= f64::from(buckets.count);
         }
 
-        let is_exact = |c: &ColumnConstraint| !c.is_range() && !matches!(c, ColumnConstraint::IsNull);
+        let is_exact = |c: &ColumnConstraint| !c.is_range() && !c.admits_null();
         let is_point = (index.unique || index.id == table.primary.id)
             && span.columns.len() == index.key_columns().count()
             && span.columns.iter().all(is_exact);
@@ -101,14 +111,19 @@ fn column_share(
     facts: &TableFacts,
 ) -> (f64, bool) {
     fn bound(bound: &Option<(Scalar, bool)>) -> Option<(&Scalar, bool)> {
-        bound.as_ref().map(|(value, is_inclusive)| (value, *is_inclusive))
+        bound.as_ref().map(|(value, is_inclusive)| (as_written(value).0, *is_inclusive))
     }
     let column = facts.column(table, id);
     let share = match constraint {
-        ColumnConstraint::Equal(value) => column.equal(value),
+        ColumnConstraint::Equal(value) => column.equal(as_written(value).0),
         ColumnConstraint::In(list) => column.listed(list),
-        ColumnConstraint::InArray(array) => column.in_array(array),
+        ColumnConstraint::InArray(array) => column.in_array(as_written(array).0),
         ColumnConstraint::IsNull => column.null_fraction,
+        ColumnConstraint::NotIn(list) => (1.0 - column.null_fraction - column.listed(list)).max(0.0),
+        ColumnConstraint::All(parts) => {
+            let each = parts.iter().map(|part| column_share(part, table, id, facts));
+            return each.min_by(|a, b| a.0.total_cmp(&b.0)).unwrap_or((1.0, false));
+        }
         ColumnConstraint::Search { .. } => return (SLICE, false),
         ColumnConstraint::Range { low, high } => column.range(bound(low), bound(high)),
         ColumnConstraint::Prefix(prefix) => {
@@ -123,6 +138,6 @@ fn column_share(
     let has_values = |values: super::values::Values<'_>| {
         !values.statistics.common.is_empty() || !values.statistics.histogram.is_empty()
     };
-    let is_constant = constraint.scalars().iter().all(|value| value.as_const().is_some());
+    let is_constant = constraint.scalars().iter().all(|value| as_written(value).0.as_const().is_some());
     (share, is_constant && column.values().is_some_and(has_values))
 }

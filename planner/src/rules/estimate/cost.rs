@@ -79,8 +79,10 @@ pub fn scan(access: &Access, rows: f64, width_bytes: f64) -> Cost {
 pub fn lookup(left: &Input, access: &Access, rows: f64, width_bytes: f64) -> Cost {
     let (keys, round_trip) = (left.rows * access.seeks, round_trip_ns(access));
     let entries = (left.rows * access.rows).max(rows);
-    let batches = (keys / if access.is_locking { LOCKING_KEYS } else { BATCH_KEYS }).max(1.0);
+    let batches =
+        (keys / if access.is_locking || access.is_unbatched { LOCKING_KEYS } else { BATCH_KEYS }).max(1.0);
     let own = batches * round_trip
+        + f64::from(access.is_unbatched) * left.rows * SUBPLAN_NS
         + keys * SEEK_NS
         + entries * (SOUGHT_ROW_NS + entry_ns(access))
         + rows * returned_row_ns(access, width_bytes);

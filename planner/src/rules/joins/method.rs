@@ -31,8 +31,8 @@ pub struct Plans {
     pub best: HashMap<Set, Candidate>,
     /// The keys of `best` in the order in which they were found.
     pub sets: Vec<Set>,
-    /// What a look-up into a leaf reads, by the leaf's columns that are keys.
-    lookups: HashMap<(Set, Vec<Option<usize>>), Option<Access>>,
+    /// What a look-up into a leaf reads, by the addresses in the graph of its keys and further conditions.
+    lookups: HashMap<(Set, Vec<*const Scalar>), Option<Access>>,
 }
 
 impl Plans {
@@ -99,27 +99,27 @@ impl Rules<'_, '_> {
                 );
             }
         }
-        if link.keys.is_empty() {
-            return best;
-        }
 
-        for build_left in [false, true].into_iter().filter(|build_left| !build_left || !link.null_aware) {
+        let has_keys = !link.keys.is_empty();
+        for build_left in
+            [false, true].into_iter().filter(|build_left| has_keys && (!build_left || !link.null_aware))
+        {
             let cost = cost::hash(link.kind, build_left, (&l, &r), rows);
             offer(sides, Method::Direct(JoinStrategy::Hash { build_left }), methods.hash_join, cost);
         }
         let swapped: Vec<Key<'_>> = link.keys.iter().map(|key| key.swapped()).collect();
-        if !link.null_aware {
+        if has_keys && !link.null_aware {
             let (l, r) = (in_order(graph, left, &swapped, l), in_order(graph, right, &link.keys, r));
             offer(sides, Method::Direct(JoinStrategy::Merge), methods.merge_join, cost::merge(&l, &r, rows));
         }
 
         let lookup = Method::Direct(JoinStrategy::Lookup);
-        if is_plain && let Some(access) = self.lookup(graph, plans, right, &link.keys) {
+        if is_plain && let Some(access) = self.lookup(graph, plans, right, &link.keys, &link.residual) {
             offer(sides, lookup, methods.nested_loop, cost::lookup(&l, &access, rows, r.cost.width_bytes));
         }
         let is_reversible = link.kind == JoinKind::Semi && link.residual.is_empty();
         if (is_inner || is_reversible)
-            && let Some(access) = self.lookup(graph, plans, left, &swapped)
+            && let Some(access) = self.lookup(graph, plans, left, &swapped, &link.residual)
         {
             let outer =
                 if is_inner { r } else { cost::grouped(&r, distinct_keys(graph, &link, right, r.rows)) };
@@ -135,13 +135,20 @@ impl Rules<'_, '_> {
         best
     }
 
-    /// What one look-up reads, if the set is a table with an index that begins with right expressions of the keys.
-    fn lookup(&mut self, graph: &Graph, plans: &mut Plans, set: Set, keys: &[Key<'_>]) -> Option<Access> {
+    /// What one look-up reads, if the set is a table with an index that right expressions of the keys or other conditions can search.
+    fn lookup(
+        &mut self,
+        graph: &Graph,
+        plans: &mut Plans,
+        set: Set,
+        keys: &[Key<'_>],
+        residual: &[&Scalar],
+    ) -> Option<Access> {
         let RelKind::Scan(scan) = &graph.only(set)?.rel.kind else { return None };
-        let columns = keys.iter().map(|key| plain_column(key.right)).collect();
-        *plans.lookups.entry((set, columns)).or_insert_with(|| {
-            let scan = self.looked_up(scan, &keys.iter().map(Key::owned).collect::<Vec<_>>())?;
-            Some(Access::of(&scan, &self.facts(&scan.table)))
+        let conditions = keys.iter().map(|key| key.right).chain(residual.iter().copied());
+        *plans.lookups.entry((set, conditions.map(std::ptr::from_ref).collect())).or_insert_with(|| {
+            let found = self.look_up(scan, &keys.iter().map(Key::owned).collect::<Vec<_>>(), residual)?;
+            Some(Access::of(&found.scan, &self.facts(&scan.table)))
         })
     }
 }

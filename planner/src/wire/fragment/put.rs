@@ -83,18 +83,28 @@ impl TreeWriter {
         [scan.index_join, scan.reverse, scan.ordered].into_iter().for_each(|flag| self.out.flag(flag));
         self.out.numbers(scan.fetch.iter().map(|id| u64::from(*id)));
 
-        self.list(&scan.spans, |writer, span| {
-            writer.list(&span.columns, Self::constraint)?;
-            writer.optional(&span.region, Self::constraint)?;
-            writer.out.flag(span.is_computed);
-            writer.optional(&span.buckets, |writer, buckets| {
-                writer.variant(buckets.start.into()).bare_variant(buckets.end.into())
-            })
-        })?;
+        // A scan of several indexes says so by an empty list, which a reader that does not know them refuses.
+        if !scan.others.is_empty() {
+            self.out.number(0);
+            self.list(&scan.others, |writer, read| {
+                writer.out.number(read.index_id.into());
+                writer.list(&read.spans, Self::span)
+            })?;
+        }
+        self.list(&scan.spans, Self::span)?;
         self.optional(&scan.filter, Self::scalar)?;
         self.positions(&scan.output);
         self.optional(&scan.limit, Self::scalar)?;
         scan.lock.is_none().then_some(())
+    }
+
+    fn span(&mut self, span: &IndexSpan) -> Option<()> {
+        self.list(&span.columns, Self::constraint)?;
+        self.optional(&span.region, Self::constraint)?;
+        self.out.flag(span.is_computed);
+        self.optional(&span.buckets, |writer, buckets| {
+            writer.variant(buckets.start.into()).bare_variant(buckets.end.into())
+        })
     }
 
     fn constraint(&mut self, constraint: &ColumnConstraint) -> Option<()> {
@@ -105,6 +115,8 @@ impl TreeWriter {
             ColumnConstraint::Prefix(text) => self.variant(3).scalar(text),
             ColumnConstraint::Search { .. } => None,
             ColumnConstraint::IsNull => self.bare_variant(4),
+            ColumnConstraint::NotIn(values) => self.variant(6).scalars(values),
+            ColumnConstraint::All(parts) => self.variant(7).list(parts, Self::constraint),
             ColumnConstraint::Range { low, high } => {
                 self.variant(5).optional(low, Self::bound)?;
                 self.optional(high, Self::bound)

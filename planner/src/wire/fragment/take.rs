@@ -112,24 +112,27 @@ impl TreeReader<'_> {
         let (index_join, reverse, ordered) = (self.input.flag()?, self.input.flag()?, self.input.flag()?);
         let fetch: Vec<u32> = self.input.list(Reader::number)?;
 
-        let spans = self.list(|reader| {
-            let (columns, region) = (reader.list(Self::constraint)?, reader.optional(Self::constraint)?);
-            let is_computed = reader.input.flag()?;
-            let buckets = reader.optional(|reader| Some(reader.input.number()?..reader.input.number()?))?;
-            Some(IndexSpan { columns, region, is_computed, buckets })
-        })?;
+        let (mut spans, mut others) = (self.list(Self::span)?, Vec::new());
+        if spans.is_empty() {
+            others = self.list(|reader| {
+                Some(IndexRead { index_id: reader.input.number()?, spans: reader.list(Self::span)? })
+            })?;
+            spans = self.list(Self::span)?;
+        }
         let (filter, output) = (self.optional_scalar(fetch.len())?, self.positions(fetch.len())?);
         let limit = self.optional_scalar(0)?;
 
         let descriptor = &table.descriptor;
-        let is_known =
-            descriptor.index(index_id).is_some() && fetch.iter().all(|id| descriptor.column(*id).is_some());
+        let is_known = descriptor.index(index_id).is_some()
+            && others.iter().all(|read| descriptor.index(read.index_id).is_some())
+            && fetch.iter().all(|id| descriptor.column(*id).is_some());
         (is_known && !spans.is_empty()).then(|| Scan {
             alias: table.descriptor.name.as_str().into(),
             table,
             index_id,
             index_join,
             spans,
+            others,
             reverse,
             ordered,
             fetch,
@@ -141,15 +144,35 @@ impl TreeReader<'_> {
         })
     }
 
+    fn span(&mut self) -> Option<IndexSpan> {
+        let (columns, region) = (self.list(Self::constraint)?, self.optional(Self::constraint)?);
+        let is_computed = self.input.flag()?;
+        let buckets = self.optional(|reader| Some(reader.input.number()?..reader.input.number()?))?;
+        Some(IndexSpan { columns, region, is_computed, buckets })
+    }
+
     fn constraint(&mut self) -> Option<ColumnConstraint> {
+        let tag = self.input.number()?;
+        if tag != 7 {
+            return self.single_constraint(tag);
+        }
+        let parts = self.list(|reader| {
+            let tag = reader.input.number()?;
+            reader.single_constraint(tag)
+        })?;
+        (!parts.is_empty()).then_some(ColumnConstraint::All(parts))
+    }
+
+    fn single_constraint(&mut self, tag: u8) -> Option<ColumnConstraint> {
         let bound = |reader: &mut Self| Some((reader.scalar(0)?, reader.input.flag()?));
-        Some(match self.input.number::<u8>()? {
+        Some(match tag {
             0 => ColumnConstraint::Equal(self.scalar(0)?),
             1 => ColumnConstraint::In(self.scalars(0)?),
             2 => ColumnConstraint::InArray(self.scalar(0)?),
             3 => ColumnConstraint::Prefix(self.scalar(0)?),
             4 => ColumnConstraint::IsNull,
             5 => ColumnConstraint::Range { low: self.optional(bound)?, high: self.optional(bound)? },
+            6 => ColumnConstraint::NotIn(self.scalars(0)?),
             _ => return None,
         })
     }

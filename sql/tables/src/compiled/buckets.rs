@@ -5,28 +5,18 @@
 use crate::error::{SqlError, SqlResult, SqlState};
 use catalog::row::bucket::{Bucketing, bucket_at, key_in_bucket, span_in_bucket};
 use kv::{Key, Span};
-use planner::plan::IndexSpan;
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
 
 /// Spans of one scan at most, over all buckets. With 16 buckets, that allows all lists that a plain index takes.
-const SPANS_MAX: usize = 1_600_000;
+pub const SPANS_MAX: usize = 1_600_000;
 
-/// Puts what one span of a plan has come to into buckets. The span of a whole index stays as it is.
+/// Puts what one span of a plan has come to into buckets. Each has one value in so many `fixed` columns.
 ///
 /// # Errors
 /// 54000.
-pub fn place(
-    bucketing: &Bucketing,
-    planned: &IndexSpan,
-    keys: &mut [Key],
-    spans: &mut Vec<Span>,
-) -> SqlResult<()> {
-    if planned.columns.is_empty() {
-        return Ok(());
-    }
-
-    if planned.fixed_columns() >= bucketing.hashed() {
+pub fn place(bucketing: &Bucketing, fixed: usize, keys: &mut [Key], spans: &mut Vec<Span>) -> SqlResult<()> {
+    if fixed >= bucketing.hashed() {
         for key in keys {
             *key = key_in_bucket(key, bucketing.of(key)?);
         }

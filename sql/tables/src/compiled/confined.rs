@@ -105,21 +105,27 @@ impl Target<'_> {
 
 fn reached_domiciles(scan: &Scan, env: Env<'_>) -> SqlResult<Vec<DomicileId>> {
     let table = &scan.table.descriptor;
-    let Some(index) = scan.index() else { return Ok(table.domiciles().into_iter().collect()) };
+    let mut reached = Vec::new();
+    for (index_id, spans) in scan.reads() {
+        let Some(index) = table.index(index_id) else { return Ok(table.domiciles().into_iter().collect()) };
+        reached.extend(domiciles_of_spans(&IndexCodec::new(scan.table.id, table, index)?, spans, env)?);
+    }
+    Ok(reached)
+}
 
+fn domiciles_of_spans(codec: &IndexCodec, spans: &[IndexSpan], env: Env<'_>) -> SqlResult<Vec<DomicileId>> {
     // Constraints by other rows and by subqueries may have any value.
     let is_known = |constraint: &&ColumnConstraint| {
         let varies = |s: &Scalar| s.any(&mut |s| matches!(s, Scalar::Outer { .. } | Scalar::Slot { .. }));
         !constraint.scalars().into_iter().any(varies)
     };
-    let widened = scan.spans.iter().map(|span| IndexSpan {
+    let widened = spans.iter().map(|span| IndexSpan {
         columns: span.columns.iter().take_while(is_known).cloned().collect(),
         region: span.region.as_ref().filter(is_known).cloned(),
         ..span.clone()
     });
 
-    let codec = IndexCodec::new(scan.table.id, table, index)?;
-    let targets = span::targets(&codec, false, &widened.collect::<Vec<_>>(), env)?;
+    let targets = span::targets(codec, false, &widened.collect::<Vec<_>>(), env)?;
     let reached = codec.parts().iter().zip(targets).filter(|(_, target)| !target.spans.is_empty());
     let domicile =
         |prefix: &[u8]| kv::key::domicile_of(prefix).map_err(|error| SqlError::internal(error.to_string()));

@@ -13,15 +13,17 @@
 use super::buckets;
 use super::postings::Postings;
 use super::skip_locked::SEARCH;
-use super::span::Target;
+use super::span::{Sieve, Target};
 use crate::error::SqlResult;
 use catalog::row::IndexCodec;
 use kv::key::INDEX_PREFIX_LEN;
+use kv::mvcc::LockStrength;
 use kv::reply::GetReply;
 use kv::request::ColumnIds;
 use kv::{Bytes, Key, Span};
 use planner::plan::RowLock;
 use std::collections::VecDeque;
+use std::sync::Arc;
 use txn::{ScanOptions, Transaction, Values};
 
 /// Rows of one page of a scan: the first is small, later ones grow to the second.
@@ -33,6 +35,9 @@ const PAGE_BYTES_MAX: u64 = 1 << 20;
 const OVERTAKEN_PAGES_MAX: u32 = 3;
 /// Keys of one multi-get.
 const GET_KEYS_MAX: usize = 512;
+/// Spans of one page: as many as it may have rows, within these bounds.
+const PAGE_SPANS_MIN: u64 = 16;
+const PAGE_SPANS_MAX: u64 = 512;
 
 pub type Entry = (Key, Bytes);
 
@@ -44,6 +49,34 @@ struct Lane {
     spans: VecDeque<Span>,
     /// Read, and not yet given out.
     entries: VecDeque<Entry>,
+    sieve: Option<Arc<Sieve>>,
+}
+
+impl Lane {
+    /// Reads the next page of its spans, of which it has some.
+    async fn scan(&mut self, txn: &Transaction, options: ScanOptions) -> SqlResult<Vec<Entry>> {
+        let is_plain = !options.reverse && options.lock == LockStrength::None;
+        let count =
+            if is_plain { options.keys_max.clamp(PAGE_SPANS_MIN, PAGE_SPANS_MAX) as usize } else { 1 };
+        let pages = match count.min(self.spans.len()) {
+            1 => vec![txn.scan(self.spans[0].clone(), options).await?],
+            count => Box::pin(txn.scan_many(&self.spans.make_contiguous()[..count], options)).await?,
+        };
+
+        let mut entries = Vec::new();
+        for page in pages {
+            self.spans.pop_front();
+            entries.extend(page.rows.into_iter().map(|row| (row.key, row.value)));
+            if let Some(rest) = page.resume {
+                self.spans.push_front(rest);
+                break;
+            }
+        }
+        if let Some(sieve) = &self.sieve {
+            entries.retain(|(key, _)| sieve.admits(key));
+        }
+        Ok(entries)
+    }
 }
 
 /// A read under way.
@@ -109,7 +142,7 @@ impl Entries {
         ordered: bool,
     ) -> Entries {
         let mut lanes = Vec::with_capacity(targets.len());
-        for (part, Target { mut keys, mut spans }) in codec.parts().iter().zip(targets) {
+        for (part, Target { mut keys, mut spans, sieve }) in codec.parts().iter().zip(targets) {
             if keys.is_empty() && spans.is_empty() {
                 continue;
             }
@@ -118,7 +151,9 @@ impl Entries {
                 spans.reverse();
             }
             let region = part.region.label().unwrap_or_default().to_owned();
-            let lane = Lane { region, keys: keys.into(), spans: spans.into(), entries: VecDeque::new() };
+            let sieve = sieve.map(Arc::new);
+            let lane =
+                Lane { region, keys: keys.into(), spans: spans.into(), entries: VecDeque::new(), sieve };
             let at = if part.region.label() == Some(home) { 0 } else { lanes.len() };
             lanes.insert(at, lane);
         }
@@ -126,7 +161,10 @@ impl Entries {
             codec.region().is_some_and(|at| codec.key_columns.iter().any(|k| k.position == at));
         let apart = names_region && !ordered;
         // Else keys are asked region by region, which needs the same ones of each.
-        let are_same = !names_region && lanes.windows(2).all(|l| l[0].keys.len() == l[1].keys.len());
+        let is_same = |(a, b): (&Key, &Key)| a.get(INDEX_PREFIX_LEN..) == b.get(INDEX_PREFIX_LEN..);
+        let have_same_keys =
+            |l: &[Lane]| l[0].keys.len() == l[1].keys.len() && l[0].keys.iter().zip(&l[1].keys).all(is_same);
+        let are_same = !names_region && lanes.windows(2).all(have_same_keys);
         if lanes.len() > 1 && !apart && !are_same {
             for lane in &mut lanes {
                 let points = lane.keys.drain(..).map(|k| Span::new(k.clone(), kv::key::next(&k)));
@@ -168,10 +206,11 @@ impl Entries {
             }
             return Entries { merged_from: from, ..self };
         }
-        let of_buckets = |Lane { region, spans, .. }| {
+        let of_buckets = |Lane { region, spans, sieve, .. }| {
             buckets::separate(bucketing, spans).map(move |spans| Lane {
                 region: region.clone(),
                 spans,
+                sieve: sieve.clone(),
                 ..Lane::default()
             })
         };
@@ -195,9 +234,9 @@ impl Entries {
         if self.are_far { Values::Columns(columns.clone()) } else { Values::All }
     }
 
-    /// Whether a read can take its locks: all entries lie in one region.
+    /// Whether a read can take its locks: all entries lie in one region, and all are wanted.
     pub fn is_one_part(&self) -> bool {
-        self.lanes.len() <= 1
+        self.lanes.len() <= 1 && self.lanes.iter().all(|lane| lane.sieve.is_none())
     }
 
     /// Whether only complete keys are read.
@@ -236,24 +275,30 @@ impl Entries {
                     let entries = get(txn, keys, &self.values, options.lock_keys).await?;
                     return Ok(Some(Page { entries, locked: options.lock_keys.is_some() }));
                 }
-                let Some(span) = lane.spans.pop_front() else { return Ok(None) };
+                if lane.spans.is_empty() {
+                    return Ok(None);
+                }
+                let options = match options.lock_spans {
+                    _ if lane.sieve.is_none() => options,
+                    lock => {
+                        PageOptions { lock_spans: lock.filter(|lock| *lock == SEARCH), ..PageOptions::all() }
+                    }
+                };
                 let limits = limits(self.reverse, self.page_rows, &self.values, options);
                 self.page_rows = (self.page_rows * 4).min(PAGE_ROWS_MAX);
-                let read_ts = txn.read_ts();
-                let page = txn.scan(span, limits).await?;
-                if let Some(rest) = page.resume {
-                    if let (Some(pages), Some(lock)) = (&mut self.overtaken, options.lock_spans)
-                        && lock.wait == kv::request::WaitPolicy::Block
-                        && txn.read_ts() > read_ts
-                    {
-                        *pages += 1;
-                        if pages.is_multiple_of(OVERTAKEN_PAGES_MAX) {
-                            Box::pin(txn.lock_ahead(rest.clone(), lock.strength, PAGE_ROWS_MAX)).await?;
-                        }
+
+                let (read_ts, spans) = (txn.read_ts(), lane.spans.len());
+                let entries = lane.scan(txn, limits).await?;
+                if let (Some(pages), Some(lock)) = (&mut self.overtaken, options.lock_spans)
+                    && let Some(rest) = lane.spans.front().filter(|_| lane.spans.len() == spans)
+                    && lock.wait == kv::request::WaitPolicy::Block
+                    && txn.read_ts() > read_ts
+                {
+                    *pages += 1;
+                    if pages.is_multiple_of(OVERTAKEN_PAGES_MAX) {
+                        Box::pin(txn.lock_ahead(rest.clone(), lock.strength, PAGE_ROWS_MAX)).await?;
                     }
-                    lane.spans.push_front(rest);
                 }
-                let entries = page.rows.into_iter().map(|r| (r.key, r.value)).collect();
                 Ok(Some(Page { entries, locked: options.lock_spans.is_some() }))
             }
             lanes if self.apart && lanes.iter().any(|l| !l.keys.is_empty()) => {
@@ -330,18 +375,16 @@ impl Entries {
         for lane in self.lanes[..asked].iter().filter(|l| l.entries.is_empty() && !l.spans.is_empty()) {
             permit(self.guard.as_ref(), lane)?;
         }
-        let reads = self.lanes[..asked].iter_mut().filter(|l| l.entries.is_empty()).map(|lane| {
-            let limits = limits.clone();
-            async move {
-                let Some(span) = lane.spans.pop_front() else { return SqlResult::Ok(()) };
-                let page = txn.scan(span, limits).await?;
-                if let Some(rest) = page.resume {
-                    lane.spans.push_front(rest);
+        let reads = self.lanes[..asked]
+            .iter_mut()
+            .filter(|l| l.entries.is_empty() && !l.spans.is_empty())
+            .map(|lane| {
+                let limits = limits.clone();
+                async move {
+                    lane.entries = lane.scan(txn, limits).await?.into();
+                    SqlResult::Ok(())
                 }
-                lane.entries.extend(page.rows.into_iter().map(|r| (r.key, r.value)));
-                Ok(())
-            }
-        });
+            });
         futures::future::try_join_all(reads).await?;
         self.lanes.retain(|l| !l.entries.is_empty() || !l.spans.is_empty());
         if self.lanes.is_empty() {

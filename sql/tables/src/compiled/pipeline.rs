@@ -1,9 +1,10 @@
-//! Reads of the compiled road: one table by one index (or no table), then filters, projections and limits, row by row.
+//! Reads of the compiled road: one table by its indexes (or no table), then filters, projections and limits, row by row.
 
 mod append;
 mod function;
 pub mod lookup;
 mod single;
+mod union;
 
 pub use single::SingleRow;
 
@@ -75,6 +76,8 @@ struct ScanOp {
     limit: Option<Scalar>,
     lock: Option<RowLock>,
     travel: Option<Travel>,
+    /// What is read after it (`union`).
+    others: Vec<ScanOp>,
 }
 
 #[derive(Clone)]
@@ -128,6 +131,7 @@ impl Pipeline {
 
         let mut over_primary = None;
         if let RelKind::Scan(scan) = &at.kind
+            && scan.others.is_empty()
             && let Some(doubt) = (scan.uncertain_prefix().cloned().map(Doubt::Prefix))
                 .or(scan.is_inverted().then_some(Doubt::Terms))
             && let Some(op) = ScanOp::compile(&scan.over_primary(), tables)?
@@ -158,6 +162,9 @@ impl Pipeline {
 
 impl ScanOp {
     fn compile(scan: &planner::plan::Scan, tables: &mut Tables) -> SqlResult<Option<ScanOp>> {
+        if !scan.others.is_empty() {
+            return union::compile(scan, tables);
+        }
         let codec = tables.codec(&scan.table)?;
         let Some(index) = codec.indexes.iter().position(|i| i.id == scan.index_id) else { return Ok(None) };
         let fetch = codec.positions(&scan.fetch)?;
@@ -191,6 +198,7 @@ impl ScanOp {
             output: scan.output.clone(),
             limit: scan.limit.clone(),
             lock: scan.lock,
+            others: Vec::new(),
             codec,
         }))
     }
@@ -199,6 +207,13 @@ impl ScanOp {
 impl ScanOp {
     fn postings(&self, env: Env<'_>) -> SqlResult<Option<Box<Postings>>> {
         Postings::of(&self.codec, &self.codec.indexes[self.index], &self.spans, env)
+    }
+
+    fn is_inverted(&self) -> bool {
+        self.codec
+            .descriptor()
+            .index(self.codec.indexes[self.index].id)
+            .is_some_and(|index| index.is_inverted())
     }
 
     /// The primary keys of the rows of entries. `full`: room for a row.
@@ -264,6 +279,7 @@ pub struct Cursor {
     /// Of an index join: the primary keys of the last page whose rows are still to be fetched, and how many are fetched at once.
     unjoined: Vec<Key>,
     joined_keys_max: usize,
+    progress: union::Progress,
 }
 
 enum State {
@@ -307,6 +323,7 @@ impl Cursor {
             waiting: VecDeque::new(),
             unjoined: Vec::new(),
             joined_keys_max: usize::MAX,
+            progress: union::Progress::default(),
         }
     }
 
@@ -341,7 +358,7 @@ impl Cursor {
             self.start(&pipeline)?;
             if let (Source::Scan(op), State::Reading(Some(entries))) = (&pipeline.source, &self.state)
                 && let Some(lock) = op.lock
-                && !entries.are_keys()
+                && !(entries.are_keys() && op.others.is_empty())
                 && (op.index_join || op.filter.is_some() || !entries.is_one_part())
             {
                 self.search = Box::pin(Search::begin(&self.txn, lock)).await?;
@@ -360,6 +377,9 @@ impl Cursor {
                     Box::pin(self.function_rows(&pipeline, function, args, &mut batch)).await
                 }
                 Source::Append(op) => self.appended_rows(&pipeline, op, &mut batch).await,
+                Source::Scan(op) if self.unjoined.is_empty() && self.progress.advance(op, false) => {
+                    self.open(op)
+                }
                 Source::Scan(op) if self.search.is_some() => {
                     Box::pin(self.searched_page(&pipeline, op, &mut batch)).await
                 }
@@ -403,31 +423,45 @@ impl Cursor {
             _ => State::Reading(None),
         };
         if let Source::Scan(op) = &pipeline.source {
-            if op.index == 0 && !op.index_join {
-                // The spans speak only of the key, and the filter is tested on the version that is locked.
+            if op.index == 0 && !op.index_join || !op.others.is_empty() {
+                // The spans speak only of the key or prove nothing, and the filter is tested on the version that is locked.
                 self.txn.follow_rows();
             }
-            let index = &op.codec.indexes[op.index];
-            let targets = span::targets(&index.codec, index.has_point_keys(), &op.spans, env)?;
-            let home = self.txn.gateway_region();
-            let entries = Entries::new(&index.codec, targets, home, op.reverse, op.ordered)
-                .searching(op.postings(env)?)
-                .across_buckets(&index.codec)
-                .read_by(&self.txn)
-                .with_columns(&op.entry_columns)
-                .guarded(op.travel.clone().map(|travel| travel.guard(home, &ctx)));
             self.scan_left =
                 row_count(op.limit.as_ref(), env, u64::MAX, "LIMIT", SqlState::INVALID_ROW_COUNT_IN_LIMIT)?;
-            let limits = self.limits.iter().map(|(skip, left)| skip.saturating_add(*left));
-            let limit = limits.fold(self.scan_left.min(self.expected), u64::min);
-            let entries =
-                if self.is_exhaustive && limit == u64::MAX { entries.exhaustive() } else { entries };
-            self.state = State::Reading(Some(entries.limited(limit, home)));
+            self.progress.start(op, env)?;
+            self.open(op)?;
         }
         if self.limits.iter().any(|l| l.1 == 0) || self.scan_left == 0 {
             self.state = State::Done;
         }
         Ok(())
+    }
+
+    /// Begins the current read of a scan.
+    fn open(&mut self, scan: &ScanOp) -> SqlResult<()> {
+        let (op, home) = (self.progress.current(scan), self.txn.gateway_region());
+        let env = Env { ctx: &self.ctx, params: &self.params, slots: &self.slots };
+        let index = &op.codec.indexes[op.index];
+        let targets = span::targets(&index.codec, index.has_point_keys(), &op.spans, env)?;
+        let entries = Entries::new(&index.codec, targets, home, op.reverse, op.ordered)
+            .searching(op.postings(env)?)
+            .across_buckets(&index.codec)
+            .read_by(&self.txn)
+            .with_columns(&op.entry_columns)
+            .guarded(op.travel.clone().map(|travel| travel.guard(home, &self.ctx)));
+
+        let limits = self.limits.iter().map(|(skip, left)| skip.saturating_add(*left));
+        let limit = limits.fold(self.scan_left.min(self.expected), u64::min);
+        let entries = if self.is_exhaustive && limit == u64::MAX { entries.exhaustive() } else { entries };
+        self.state = State::Reading(Some(entries.limited(limit, home)));
+        Ok(())
+    }
+
+    /// Goes on to the scan's next index, or ends it.
+    fn end_read(&mut self, scan: &ScanOp) -> SqlResult<()> {
+        self.state = State::Done;
+        if self.progress.advance(scan, true) { self.open(scan) } else { Ok(()) }
     }
 
     fn values(&mut self, pipeline: &Pipeline, rows: &[Vec<Scalar>], out: &mut RowBatch) -> SqlResult<()> {
@@ -507,7 +541,8 @@ impl Cursor {
     }
 
     /// Reads one page of the scan.
-    async fn page(&mut self, pipeline: &Pipeline, op: &ScanOp, out: &mut RowBatch) -> SqlResult<()> {
+    async fn page(&mut self, pipeline: &Pipeline, scan: &ScanOp, out: &mut RowBatch) -> SqlResult<()> {
+        let op = self.progress.current(scan);
         let State::Reading(Some(entries)) = &mut self.state else { return Ok(()) };
         let lock = op.lock.filter(|_| op.index == 0);
         let options = PageOptions {
@@ -519,10 +554,7 @@ impl Cursor {
         // `locked`: whether rows were read with their lock already.
         let (mut primary_rows, mut locked) = (Vec::new(), false);
         if self.unjoined.is_empty() {
-            let Some(page) = entries.next(&self.txn, options).await? else {
-                self.state = State::Done;
-                return Ok(());
-            };
+            let Some(page) = entries.next(&self.txn, options).await? else { return self.end_read(scan) };
             if page.entries.is_empty() {
                 return Ok(());
             }
@@ -533,6 +565,8 @@ impl Cursor {
                 }
                 false => (primary_rows, locked) = (page.entries, page.locked),
             }
+            self.unjoined.retain(|key| self.progress.is_new(key));
+            primary_rows.retain(|(key, _)| self.progress.is_new(key));
         }
 
         if op.index_join {
@@ -594,18 +628,20 @@ impl Cursor {
     }
 
     /// Reads one page of candidates for SKIP LOCKED, and locks as many of them as are wanted.
-    async fn searched_page(&mut self, pipeline: &Pipeline, op: &ScanOp, out: &mut RowBatch) -> SqlResult<()> {
+    async fn searched_page(
+        &mut self,
+        pipeline: &Pipeline,
+        scan: &ScanOp,
+        out: &mut RowBatch,
+    ) -> SqlResult<()> {
+        let op = self.progress.current(scan);
         let (State::Reading(Some(entries)), Some(search)) = (&mut self.state, &mut self.search) else {
             return Ok(());
         };
         let (of_entries, of_rows) =
             (entries.values_of(&op.entry_columns), entries.values_of(&op.row_columns));
-        let Some(page) =
-            entries.next(&self.txn, PageOptions { lock_spans: Some(SEARCH), ..PageOptions::all() }).await?
-        else {
-            self.state = State::Done;
-            return Ok(());
-        };
+        let options = PageOptions { lock_keys: Some(SEARCH), lock_spans: Some(SEARCH), ..PageOptions::all() };
+        let Some(mut page) = entries.next(&self.txn, options).await? else { return self.end_read(scan) };
 
         let (params, slots, ctx) = (self.params.clone(), self.slots.clone(), self.ctx.clone());
         let env = Env { ctx: &ctx, params: &params, slots: &slots };
@@ -613,6 +649,11 @@ impl Cursor {
         let mut candidates = op.row_keys(&page.entries, &mut full)?;
         let entry_of: HashMap<Key, Key> =
             candidates.iter().cloned().zip(page.entries.iter().map(|entry| entry.0.clone())).collect();
+        match op.index_join {
+            true => candidates.retain(|key| self.progress.is_new(key)),
+            false => page.entries.retain(|(key, _)| self.progress.is_new(key)),
+        }
+
         let mut passed = HashMap::new();
         if op.filter.is_some() {
             let rows = match op.index_join {

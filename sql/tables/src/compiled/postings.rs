@@ -171,7 +171,8 @@ impl Postings {
         let farthest = ends.max_by(|(_, a), (_, b)| (a.is_none(), a).cmp(&(b.is_none(), b)));
         let Some((rarest, end)) = farthest.filter(|_| self.lists.len() > 1) else { return Ok(()) };
 
-        let rows = self.lists[rarest].iter().flat_map(|list| list.entries.iter().map(|(key, _)| list.row_of(key)));
+        let rows =
+            self.lists[rarest].iter().flat_map(|list| list.entries.iter().map(|(key, _)| list.row_of(key)));
         let mut rows: Vec<Key> = rows.filter(|row| end.as_ref().is_none_or(|end| row < end)).collect();
         rows.sort_unstable();
         rows.dedup();

@@ -5,7 +5,7 @@
 //! a region    small answers on demand while the reader may stop, then several ranges at once
 //! a range     one answer after the other
 //! ```
-//! Complete keys, and regions that must be merged by key, are read as entries. Every column that a program reads counts as travelled.
+//! Complete keys, spans with a sieve, and regions that must be merged by key, are read as entries. Every column that a program reads counts as travelled.
 //!
 //! Answers that are read ahead are bounded in number and in bytes. They count for the process's memory, and not for the query's.
 
@@ -60,14 +60,14 @@ pub fn read(scan: &Scan, env: Env<'_>, order: Order, txn: &Transaction) -> SqlRe
     let guard = Travel::of(&table, &[(number, &columns)]).map(|travel| travel.guard(home, env.ctx));
 
     let targets = span::targets(&index.codec, index.has_point_keys(), &scan.spans, env)?;
-    let has_keys = targets.iter().any(|target| !target.keys.is_empty());
+    let needs_entries = targets.iter().any(|target| !target.keys.is_empty() || target.sieve.is_some());
     let read = || targets.iter().filter(|target| !target.spans.is_empty());
     let has_buckets =
         index.codec.bucketing().is_some() && read().any(|target| super::buckets::are_several(&target.spans));
     let needs_merge = scan.ordered && (read().count() > 1 || has_buckets);
     let spans: usize = targets.iter().map(|target| target.spans.len()).sum();
     let is_light = |code: &kv::Bytes| spans == 1 || spans * code.len() <= CODE_OF_SPANS_BYTES_MAX;
-    let Some(code) = order.code.filter(|code| !has_keys && !needs_merge && is_light(code)) else {
+    let Some(code) = order.code.filter(|code| !needs_entries && !needs_merge && is_light(code)) else {
         let entries = Entries::new(&index.codec, targets, home, scan.reverse, scan.ordered).read_by(txn);
         return Ok(as_entries(
             entries.across_buckets(&index.codec).with_columns(&columns).guarded(guard),

@@ -1,14 +1,23 @@
 //! From constraints on an index's columns to keys and spans of keys.
+//!
+//! Lists multiply. Where they would give too many spans, one span reaches from a list's first value to its last, and a sieve picks the
+//! wanted entries out of it.
+
+mod values;
+#[cfg(test)]
+mod tests;
 
 use super::buckets;
 use super::eval::{Env, eval};
-use crate::error::{SqlError, SqlResult, SqlState};
-use catalog::row::{INDEX_KEY_BYTES_MAX, IndexCodec, KeyColumn, Part};
+use crate::error::{SqlError, SqlResult};
+use catalog::row::{INDEX_KEY_BYTES_MAX, IndexCodec, Part};
 use datum::Datum;
 use kv::{Key, Span, key};
 use planner::plan::{ColumnConstraint, IndexSpan};
+use std::ops::Range;
+use values::{Column, OPEN_END, ValueSet};
 
-/// Most spans that IN lists of one statement may multiply to.
+/// Most spans that the lists of one scan may multiply to. A single list may have any length.
 const SPANS_MAX: usize = 100_000;
 
 /// What a scan reads of one part of an index: keys that are complete, or spans (never both); sorted, without doubles or overlaps.
@@ -16,6 +25,28 @@ const SPANS_MAX: usize = 100_000;
 pub struct Target {
     pub keys: Vec<Key>,
     pub spans: Vec<Span>,
+    /// If the spans hold further entries. No filter keeps these out.
+    pub sieve: Option<Sieve>,
+}
+
+impl Target {
+    pub fn of(span: Span) -> Target {
+        Target { spans: vec![span], ..Target::default() }
+    }
+}
+
+/// Tells by its key whether an entry lies in the spans of a plan.
+#[derive(Debug, PartialEq, Eq, Hash)]
+pub struct Sieve {
+    columns_at: usize,
+    spans: Vec<Vec<ValueSet>>,
+}
+
+impl Sieve {
+    pub fn admits(&self, key: &[u8]) -> bool {
+        let columns = key.get(self.columns_at..).unwrap_or_default();
+        self.spans.iter().any(|sets| sets.iter().try_fold(columns, |rest, set| set.behind(rest)).is_some())
+    }
 }
 
 /// Evaluates the constraints, for each part of the index. `unique_keys`: a key with all columns given (and none NULL) has at most
@@ -29,26 +60,39 @@ pub fn targets(
     spans: &[IndexSpan],
     env: Env<'_>,
 ) -> SqlResult<Vec<Target>> {
+    targets_within(SPANS_MAX, codec, unique_keys, spans, env)
+}
+
+fn targets_within(
+    spans_max: usize,
+    codec: &IndexCodec,
+    unique_keys: bool,
+    spans: &[IndexSpan],
+    env: Env<'_>,
+) -> SqlResult<Vec<Target>> {
+    let buckets = codec.bucketing().map_or(1, |bucketing| usize::from(bucketing.count()));
+    let spans_max = spans_max.min(buckets::SPANS_MAX / buckets) / spans.len().max(1);
+    let maker = Maker { codec, unique_keys, spans_max, is_alone: spans.len() == 1 };
+
     let mut out = Vec::with_capacity(codec.parts().len());
     let regions = spans.iter().map(|span| regions(span, env)).collect::<SqlResult<Vec<_>>>()?;
     for part in codec.parts() {
-        let mut target = Target::default();
         let is_it = |value: &Datum| value.label().is_some() && value.label() == part.region.label();
+        let (mut target, mut all_sets, mut is_wide) = (Target::default(), Vec::new(), false);
         for (span, regions) in spans.iter().zip(&regions) {
-            if regions.as_ref().is_none_or(|regions| regions.iter().any(is_it)) {
-                let (first_key, first_span) = (target.keys.len(), target.spans.len());
-                one(codec, part, unique_keys, span, env, &mut target)?;
-                if let Some(bucketing) = codec.bucketing() {
-                    let mut added = target.spans.split_off(first_span);
-                    buckets::place(bucketing, span, &mut target.keys[first_key..], &mut added)?;
-                    target.spans.append(&mut added);
-                }
+            if regions.as_ref().is_none_or(|regions| regions.iter().any(is_it))
+                && let Some(sets) = value_sets(codec, part, span, env)?
+            {
+                is_wide |= maker.add(part, span, &sets, &mut target)?;
+                all_sets.push(sets);
             }
         }
+
         if let Some(wanted) = spans.first().and_then(|span| span.buckets.as_ref()) {
             buckets::keep(wanted, &mut target.keys, &mut target.spans);
         }
-        out.push(tidy(target));
+        target.sieve = is_wide.then(|| Sieve { columns_at: codec.columns_at(), spans: all_sets });
+        out.push(tidy(target, codec));
     }
     Ok(out)
 }
@@ -66,11 +110,7 @@ fn regions(span: &IndexSpan, env: Env<'_>) -> SqlResult<Option<Vec<Datum>>> {
             });
         }
         Some(ColumnConstraint::IsNull) => &[],
-        Some(
-            ColumnConstraint::Range { .. } | ColumnConstraint::Prefix(_) | ColumnConstraint::Search { .. },
-        ) => {
-            return Err(SqlError::internal("a range of regions was not left to the filter"));
-        }
+        Some(_) => return Err(SqlError::internal("a range of regions was not left to the filter")),
     };
     if span.is_computed {
         return Ok(planner::computed_regions(values, &env.of_planner()));
@@ -78,7 +118,7 @@ fn regions(span: &IndexSpan, env: Env<'_>) -> SqlResult<Option<Vec<Datum>>> {
     Ok(Some(values.iter().map(|v| eval(v, &[], env)).collect::<Result<_, _>>()?))
 }
 
-fn tidy(mut out: Target) -> Target {
+fn tidy(mut out: Target, codec: &IndexCodec) -> Target {
     // A bound that is longer than every entry's key lies between the same entries when it is cut.
     let bounds = out.spans.iter_mut().flat_map(|span| [&mut span.start, &mut span.end]);
     bounds.chain(&mut out.keys).for_each(|key| key.truncate(INDEX_KEY_BYTES_MAX + 1));
@@ -96,7 +136,10 @@ fn tidy(mut out: Target) -> Target {
         let mut merged: Vec<Span> = Vec::with_capacity(out.spans.len());
         for span in out.spans.drain(..) {
             match merged.last_mut() {
-                Some(last) if span.start < last.end => {
+                // Spans that touch may lie in two buckets.
+                Some(last)
+                    if span.start < last.end || span.start == last.end && codec.bucketing().is_none() =>
+                {
                     if span.end > last.end {
                         last.end = span.end;
                     }
@@ -109,154 +152,105 @@ fn tidy(mut out: Target) -> Target {
     out
 }
 
-fn one(
+/// The values of each column of a span. `None`: it has no key in this part.
+fn value_sets(
     codec: &IndexCodec,
     part: &Part,
-    unique_keys: bool,
     span: &IndexSpan,
     env: Env<'_>,
-    out: &mut Target,
-) -> SqlResult<()> {
-    let mut prefixes = vec![part.prefix.clone()];
-    let mut has_null = false;
-    for (at, constraint) in span.columns.iter().enumerate() {
-        let column = codec
+) -> SqlResult<Option<Vec<ValueSet>>> {
+    // `Postings` reads within the whole part.
+    let constraints = span.columns.iter().take_while(|c| !matches!(c, ColumnConstraint::Search { .. }));
+    let mut sets = Vec::with_capacity(span.columns.len());
+    for (at, constraint) in constraints.enumerate() {
+        let key = codec
             .key_columns
             .get(at)
             .ok_or_else(|| SqlError::internal("a span has more columns than its index"))?;
-        // Where the key names the region, a part has keys of its own only.
-        let is_here = |value: &Datum| {
-            !value.is_null()
-                && (codec.region() != Some(column.position) || value.label() == part.region.label())
-        };
-        match constraint {
-            ColumnConstraint::Equal(value) => {
-                let value = eval(value, &[], env)?;
-                if !is_here(&value) {
-                    return Ok(());
-                }
-                reserve_keys(prefixes.len(), &value)?;
-                prefixes.iter_mut().for_each(|p| column.encode(p, &value));
-            }
-            ColumnConstraint::In(values) => {
-                let values = values.iter().map(|v| eval(v, &[], env)).collect::<Result<Vec<_>, _>>()?;
-                prefixes = multiply(prefixes, column, values.iter().filter(|v| is_here(v)))?;
-            }
-            ColumnConstraint::InArray(array) => match eval(array, &[], env)? {
-                Datum::Array(a) => {
-                    prefixes = multiply(prefixes, column, a.values.iter().filter(|v| is_here(v)))?;
-                }
-                _ => return Ok(()),
-            },
-            // `Postings` reads within the whole part.
-            ColumnConstraint::Search { .. } => break,
-            ColumnConstraint::IsNull => {
-                has_null = true;
-                prefixes.iter_mut().for_each(|p| column.encode(p, &Datum::Null));
-            }
-            ColumnConstraint::Prefix(text) => {
-                let text = eval(text, &[], env)?;
-                if !text.is_null() {
-                    reserve_keys(2 * prefixes.len(), &text)?;
-                    out.spans.extend(prefixes.into_iter().map(|prefix| starting_with(column, prefix, &text)));
-                }
-                return Ok(());
-            }
-            ColumnConstraint::Range { low, high } => {
-                let bound = |b: &Option<(planner::Scalar, bool)>| -> SqlResult<Option<(Datum, bool)>> {
-                    match b {
-                        Some((v, inclusive)) => Ok(Some((eval(v, &[], env)?, *inclusive))),
-                        None => Ok(None),
-                    }
-                };
-                let (low, high) = (bound(low)?, bound(high)?);
-                if [&low, &high].into_iter().flatten().any(|b| b.0.is_null()) {
-                    return Ok(());
-                }
-                for prefix in prefixes {
-                    datum::budget::poll()?;
-                    let range = range(column, &prefix, low.as_ref(), high.as_ref());
-                    if range.start < range.end {
-                        out.spans.push(range);
-                    }
-                }
-                return Ok(());
-            }
+        let region = (codec.region() == Some(key.position)).then_some(&part.region);
+        let set = Column { key, region, env }.admitted(constraint)?;
+        if set.count() == 0 {
+            return Ok(None);
         }
+        sets.push(set);
     }
-    if unique_keys && !has_null && span.columns.len() == codec.key_columns.len() {
-        out.keys.extend(prefixes.into_iter().map(Key::from));
-    } else {
-        out.spans.extend(prefixes.iter().map(|p| Span::prefix(p)));
-    }
-    Ok(())
+    Ok(Some(sets))
 }
 
-/// Before a value is appended to so many keys. Lists multiply, so a long value may be copied very often.
-fn reserve_keys(count: usize, value: &Datum) -> SqlResult<()> {
-    Ok(datum::budget::reserve(value.extent().repeated(count).encoded_bytes())?)
+/// Makes the keys of one scan.
+struct Maker<'a> {
+    codec: &'a IndexCodec,
+    unique_keys: bool,
+    /// For each span of the plan.
+    spans_max: usize,
+    /// The plan has one span.
+    is_alone: bool,
 }
 
-fn multiply<'v>(
-    prefixes: Vec<Vec<u8>>,
-    column: &KeyColumn,
-    values: impl Iterator<Item = &'v Datum> + Clone,
-) -> SqlResult<Vec<Vec<u8>>> {
-    let count = prefixes.len().saturating_mul(values.clone().count());
-    if count > SPANS_MAX {
-        return Err(SqlError::new(
-            SqlState::PROGRAM_LIMIT_EXCEEDED,
-            format!("lists of the condition name {count} keys, more than {SPANS_MAX}"),
-        ));
-    }
-
-    let prefix_bytes = prefixes.iter().map(Vec::len).max().unwrap_or(0);
-    let value_bytes: usize = values.clone().map(|value| value.extent().encoded_bytes()).sum();
-    datum::budget::reserve(count * prefix_bytes + prefixes.len() * value_bytes)?;
-
-    let mut out = Vec::with_capacity(count);
-    for prefix in &prefixes {
-        for value in values.clone() {
-            let mut p = prefix.clone();
-            column.encode(&mut p, value);
-            out.push(p);
+impl Maker<'_> {
+    /// Adds what one span of the plan comes to. Says whether that holds further entries.
+    fn add(&self, part: &Part, planned: &IndexSpan, sets: &[ValueSet], out: &mut Target) -> SqlResult<bool> {
+        let hashed = self.codec.bucketing().map_or(0, |bucketing| bucketing.hashed());
+        let (mut prefixes, mut fixed) = (vec![part.prefix.clone()], 0);
+        let (mut keys, mut spans, mut is_wide) = (Vec::new(), Vec::new(), false);
+        for set in sets {
+            let is_first_list = self.is_alone && prefixes.len() == 1 && fixed + 1 >= hashed;
+            is_wide = set.count() > 1
+                && !is_first_list
+                && prefixes.len().saturating_mul(set.count()) > self.spans_max;
+            spans = match set {
+                _ if is_wide => with_runs(&prefixes, &[set.hull()])?,
+                ValueSet::Runs(runs) => with_runs(&prefixes, runs)?,
+                ValueSet::Points(points) => {
+                    (prefixes, fixed) = (with_points(prefixes, points)?, fixed + 1);
+                    continue;
+                }
+            };
+            prefixes.clear();
+            break;
         }
+
+        let has_null = planned.columns.iter().any(ColumnConstraint::admits_null);
+        if self.unique_keys && !has_null && fixed == self.codec.key_columns.len() {
+            keys.extend(prefixes.into_iter().map(Key::from));
+        } else {
+            spans.extend(prefixes.iter().map(|prefix| Span::prefix(prefix)));
+        }
+
+        // The span of a whole index stays as it is.
+        if let Some(bucketing) = self.codec.bucketing().filter(|_| !sets.is_empty()) {
+            buckets::place(bucketing, fixed, &mut keys, &mut spans)?;
+        }
+        out.keys.append(&mut keys);
+        out.spans.append(&mut spans);
+        Ok(is_wide)
     }
-    Ok(out)
 }
 
-/// The span of one column's values that begin with a text.
-fn starting_with(column: &KeyColumn, mut prefix: Vec<u8>, text: &Datum) -> Span {
-    column.encode(&mut prefix, text);
-    Span::prefix(&prefix[..prefix.len() - datum::key::TEXT_END.len()])
+/// Before each of some prefixes gets each of some endings. A long value may be copied very often.
+fn reserve(prefixes: &[Vec<u8>], endings: usize, ending_bytes: usize) -> SqlResult<()> {
+    let prefix_bytes: usize = prefixes.iter().map(Vec::len).sum();
+    Ok(datum::budget::reserve(prefix_bytes * endings + prefixes.len() * ending_bytes)?)
 }
 
-/// The span of one column between two bounds, without NULL.
-fn range(
-    column: &KeyColumn,
-    prefix: &[u8],
-    low: Option<&(Datum, bool)>,
-    high: Option<&(Datum, bool)>,
-) -> Span {
-    let with = |v: &Datum| {
-        let mut out = prefix.to_vec();
-        column.encode(&mut out, v);
-        out
+fn with_points(mut prefixes: Vec<Vec<u8>>, points: &[Vec<u8>]) -> SqlResult<Vec<Vec<u8>>> {
+    reserve(&prefixes, points.len(), points.iter().map(Vec::len).sum())?;
+    if let [point] = points {
+        prefixes.iter_mut().for_each(|prefix| prefix.extend_from_slice(point));
+        return Ok(prefixes);
+    }
+    Ok(prefixes
+        .iter()
+        .flat_map(|prefix| points.iter().map(move |point| [&prefix[..], point].concat()))
+        .collect())
+}
+
+fn with_runs(prefixes: &[Vec<u8>], runs: &[Range<Vec<u8>>]) -> SqlResult<Vec<Span>> {
+    reserve(prefixes, 2 * runs.len(), runs.iter().map(|run| run.start.len() + run.end.len()).sum())?;
+    let span = |prefix: &[u8], run: &Range<Vec<u8>>| {
+        let end =
+            if run.end == OPEN_END { key::prefix_end(prefix) } else { [prefix, &run.end].concat().into() };
+        Span::new([prefix, &run.start].concat(), end)
     };
-    // In key order the bounds of a descending column change places.
-    let (first, last) = if column.descending { (high, low) } else { (low, high) };
-    let null_first = column.descending != column.nulls_reversed;
-    let start = match first {
-        Some((v, true)) => Key::from(with(v)),
-        Some((v, false)) => key::prefix_end(&with(v)),
-        None if null_first => key::prefix_end(&with(&Datum::Null)),
-        None => Key::copy_from_slice(prefix),
-    };
-    let end = match last {
-        Some((v, true)) => key::prefix_end(&with(v)),
-        Some((v, false)) => Key::from(with(v)),
-        None if null_first => key::prefix_end(prefix),
-        None => Key::from(with(&Datum::Null)),
-    };
-    Span::new(start, end)
+    Ok(prefixes.iter().flat_map(|prefix| runs.iter().map(move |run| span(prefix, run))).collect())
 }

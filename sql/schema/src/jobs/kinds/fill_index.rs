@@ -340,8 +340,7 @@ impl Fill {
             start: Some(now),
             ..Default::default()
         });
-        let spans = |span| Wanted { keys: Vec::new(), spans: vec![span] };
-        let mut entries = Entries::new(codec, codec.spans().map(spans).collect(), "", false, true);
+        let mut entries = Entries::new(codec, codec.spans().map(Wanted::of).collect(), "", false, true);
         let mut last: Option<(Key, Bytes)> = None;
         while let Some(page) = entries.next(&reader, PageOptions::all()).await? {
             for entry in page.entries {

@@ -221,7 +221,7 @@ pub async fn check_over_regions(db: &Db, conversion: &Conversion) -> SqlResult<(
             continue;
         }
         let codec = &index.codec;
-        let parts = codec.spans().map(|span| Target { keys: Vec::new(), spans: vec![span] }).collect();
+        let parts = codec.spans().map(Target::of).collect();
         let (mut merged, mut last) = (Entries::new(codec, parts, "", false, true), Key::new());
         while let Some(page) = merged.next(&reader, PageOptions::all()).await? {
             for (key, _) in page.entries {

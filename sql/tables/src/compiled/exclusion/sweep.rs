@@ -23,8 +23,7 @@ async fn sweep(
 ) -> SqlResult<()> {
     let codec = &rule.index.codec;
     let is_wanted = |span: &Span| only.is_none() || kv::key::domicile_of(&span.start).ok() == only;
-    let target =
-        |span: Span| Target { keys: Vec::new(), spans: Some(span).into_iter().filter(is_wanted).collect() };
+    let target = |span: Span| Some(span).filter(is_wanted).map(Target::of).unwrap_or_default();
     let mut entries =
         Entries::new(codec, codec.spans().map(target).collect(), reader.gateway_region(), false, true)
             .with_columns(&ColumnIds::default());

@@ -75,7 +75,7 @@ struct Block<'a> {
 }
 
 impl Lookup {
-    /// `None`: the scan locks rows, keeps an order, or searches an inverted index, so that each probe needs a scan of its own.
+    /// `None`: the scan locks rows, keeps an order, or reads several indexes or an inverted one, so that each probe needs a scan of its own.
     ///
     /// # Errors
     /// A descriptor is malformed.
@@ -86,8 +86,8 @@ impl Lookup {
         ctx: EvalContext,
         txn: Transaction,
     ) -> SqlResult<Option<Lookup>> {
-        if scan.lock.is_some() || scan.ordered || scan.is_inverted() || !scan.filter.iter().all(is_compilable)
-        {
+        let is_plain = scan.others.is_empty() && !scan.is_inverted();
+        if scan.lock.is_some() || scan.ordered || !is_plain || !scan.filter.iter().all(is_compilable) {
             return Ok(None);
         }
         let Some(op) = ScanOp::compile(scan, &mut Tables::default())? else { return Ok(None) };
@@ -237,12 +237,13 @@ impl Block<'_> {
                 self.lookup.permit(part)?;
                 // Sorted spans cost one message for each range.
                 spans.sort_unstable();
-                lanes.push(spans);
+                lanes.push((part, spans));
             }
         }
 
         let bytes_max = self.bytes_max / lanes.len().max(1);
-        let reads: Vec<_> = lanes.into_iter().map(|spans| self.read_lane(spans.into(), bytes_max)).collect();
+        let reads: Vec<_> =
+            lanes.into_iter().map(|(part, spans)| self.read_lane(part, spans.into(), bytes_max)).collect();
         for lane in try_join_all(reads).await? {
             for (all, mut here) in found.iter_mut().zip(lane) {
                 all.entries.append(&mut here.entries);
@@ -253,7 +254,12 @@ impl Block<'_> {
     }
 
     /// Reads the spans of one part, each with the number of its probe.
-    async fn read_lane(&self, mut spans: VecDeque<(Span, usize)>, bytes_max: usize) -> SqlResult<Vec<Found>> {
+    async fn read_lane(
+        &self,
+        part: usize,
+        mut spans: VecDeque<(Span, usize)>,
+        bytes_max: usize,
+    ) -> SqlResult<Vec<Found>> {
         let mut found: Vec<Found> = self.targets.iter().map(|_| Found::default()).collect();
         let (mut bytes, mut crowded_pages) = (0, 0);
         while !spans.is_empty() && bytes <= bytes_max && crowded_pages < CROWDED_PAGES_MAX {
@@ -267,9 +273,12 @@ impl Block<'_> {
             let pages = self.lookup.txn.scan_many(&asked, options).await?;
 
             let (mut page_rows, mut page_spans) = (0, 0);
-            for ((_, number), page) in std::mem::take(&mut spans).into_iter().zip(pages) {
+            for ((_, number), mut page) in std::mem::take(&mut spans).into_iter().zip(pages) {
                 page_rows += page.rows.len();
                 page_spans += usize::from(!page.rows.is_empty());
+                if let Some(sieve) = &self.targets[number][part].sieve {
+                    page.rows.retain(|row| sieve.admits(&row.key));
+                }
                 let found = &mut found[number];
                 let room = if found.state == State::Complete {
                     self.lookup.entries_max() - found.entries.len()

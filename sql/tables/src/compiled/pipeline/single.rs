@@ -135,6 +135,7 @@ fn complete_key(op: &ScanOp) -> Option<Vec<Scalar>> {
     let has_regions = index.codec.region().is_some() || span.region.is_some() || op.travel.is_some();
     if has_regions
         || op.index_join
+        || !op.others.is_empty()
         || !index.has_point_keys()
         || span.columns.len() != index.codec.key_columns.len()
     {

@@ -1,29 +1,13 @@
-//! What a condition that is no comparison implies about the keys of an index: the prefix of a LIKE pattern, the two ends of a
+//! What a condition that is no comparison implies about the keys of an index: the prefix of a pattern, the two ends of a
 //! subnet. The span may hold more rows than the condition admits, so the condition stays in the filter.
 
-use super::fold;
+use super::prefix;
 use crate::bind::Binder;
 use crate::plan::ColumnConstraint;
+use crate::rules::fold;
 use crate::scalar::Scalar;
-use datum::function::Volatility;
 use datum::pattern::like;
 use datum::{CastContext, Datum, Function, TypeId};
-
-/// Gives the prefix of a pattern, which may be known only at execution. SQL cannot call it.
-static LIKE_PREFIX: Function = Function {
-    oid: 0,
-    name: "like_prefix",
-    args: &[TypeId::TEXT],
-    variadic: false,
-    optional: 0,
-    result: TypeId::TEXT,
-    strict: true,
-    volatility: Volatility::Immutable,
-    eval: |_, args| {
-        Ok(args.first().and_then(Datum::as_str).map(|p| like::prefix(p).0).map_or(Datum::Null, Datum::text))
-    },
-    since: datum::Release::Earlier,
-};
 
 /// A condition that confines its subject by a value.
 pub(super) struct Confinement<'a> {
@@ -33,7 +17,7 @@ pub(super) struct Confinement<'a> {
 }
 
 enum Kind {
-    Like,
+    Pattern { prefix: &'static Function, ignores_case: bool },
     StartsWith,
     InSubnet,
 }
@@ -47,9 +31,12 @@ impl<'a> Confinement<'a> {
         };
         let [left, right] = &args[..] else { return None };
 
+        let is_text = matches!(left.ty().id, TypeId::TEXT | TypeId::VARCHAR | TypeId::NAME | TypeId::BPCHAR);
+        let pattern = |prefix| Kind::Pattern { prefix, ignores_case: name.ends_with('*') };
         let (subject, value, kind) = match (name, right.ty().id) {
-            ("~~", TypeId::TEXT) => (left, right, Kind::Like),
-            ("^@" | "starts_with", TypeId::TEXT) => (left, right, Kind::StartsWith),
+            ("~~" | "~~*", TypeId::TEXT) if is_text => (left, right, pattern(&prefix::OF_LIKE)),
+            ("~" | "~*", TypeId::TEXT) if is_text => (left, right, pattern(&prefix::OF_REGEX)),
+            ("^@" | "starts_with", TypeId::TEXT) if is_text => (left, right, Kind::StartsWith),
             ("<<" | "<<=", TypeId::INET) => (left, right, Kind::InSubnet),
             (">>" | ">>=", TypeId::INET) => (right, left, Kind::InSubnet),
             _ => return None,
@@ -58,23 +45,31 @@ impl<'a> Confinement<'a> {
     }
 
     /// Gives `None` if it is known that no key is ruled out.
-    pub fn constraint(&self, binder: &mut Binder<'_>) -> Option<ColumnConstraint> {
+    pub fn constraint(&self, key: TypeId, binder: &mut Binder<'_>) -> Option<ColumnConstraint> {
         let value = self.value.clone();
         let mut prefix = match self.kind {
             Kind::InSubnet => return subnet(binder, value),
             Kind::StartsWith => value,
-            Kind::Like => Scalar::Call {
-                function: &LIKE_PREFIX,
-                args: vec![value],
-                spread: false,
-                ty: TypeId::TEXT.plain(),
-            },
+            Kind::Pattern { prefix: function, ignores_case } => {
+                if !ignores_case && let Some(only) = only_match(function, &value) {
+                    return Some(ColumnConstraint::Equal(Scalar::constant(Datum::text(only), key)));
+                }
+                let args = std::iter::once(value).chain(ignores_case.then(|| Scalar::bool(true))).collect();
+                Scalar::Call { function, args, spread: false, ty: TypeId::TEXT.plain() }
+            }
         };
 
         fold(&mut prefix);
         let is_empty = prefix.as_const().and_then(Datum::as_str) == Some("");
         (!is_empty).then_some(ColumnConstraint::Prefix(prefix))
     }
+}
+
+/// The text of a constant pattern that has no wildcard.
+fn only_match(function: &Function, pattern: &Scalar) -> Option<String> {
+    let prefix_of = if std::ptr::eq(function, &prefix::OF_LIKE) { like::prefix } else { prefix::of_regex };
+    let (text, is_whole) = prefix_of(pattern.as_const()?.as_str()?);
+    is_whole.then_some(text)
 }
 
 /// Whatever a network contains sorts between the network itself and its last host.
