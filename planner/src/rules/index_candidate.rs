@@ -1,6 +1,7 @@
 //! An index as one scan sees it. Each expression of its key becomes a column of its own, in the scan's conditions and order too,
 //! so that `index_match` matches it like any other.
 
+use super::push_down_not::push_down_not;
 use super::spans::independent;
 use super::split_or::branches;
 use super::{Rules, implies};
@@ -96,7 +97,7 @@ impl Rules<'_, '_> {
         let bound = &facts.computed_index(index.id)?.bound;
 
         if let Some(predicate) = &bound.predicate {
-            let predicate = [by_identities(scan, predicate)];
+            let predicate = [push_down_not(by_identities(scan, predicate))];
             if !implies(conditions, &predicate[0]) {
                 return None;
             }

@@ -30,6 +30,7 @@ mod number_columns;
 mod postpone_locks;
 mod prune_columns;
 mod push_down_filter;
+mod push_down_not;
 mod read_ends;
 mod shard_key;
 mod skip_unread;

@@ -2,15 +2,16 @@
 //!
 //! What is taken out is evaluated ahead of whatever guarded it in its branch. So only conditions that cannot fail qualify.
 
+use super::push_down_not::push_down_not;
 use super::used_by;
 use crate::bind::same::same;
 use crate::scalar::Scalar;
 use datum::{Datum, TypeId};
 
-/// The conjuncts of a condition, where `(a AND b) OR (a AND c)` counts as `a` and `b OR c`.
+/// The conjuncts of a condition, where `(a AND b) OR (a AND c)` counts as `a` and `b OR c`, and `NOT (a OR b)` as `NOT a` and `NOT b`.
 pub fn factored(condition: Scalar) -> Vec<Scalar> {
     let mut conjuncts = Vec::new();
-    for conjunct in condition.conjuncts() {
+    for conjunct in push_down_not(condition).conjuncts() {
         match factor(&conjunct) {
             Some(factors) => conjuncts.extend(factors),
             None => conjuncts.push(conjunct),

@@ -2,7 +2,7 @@
 
 use super::profile::{ColumnProfile, DISTINCT, Origin, Profile};
 use crate::eval::eval;
-use crate::scalar::Scalar;
+use crate::scalar::{RowComparison, Scalar};
 use datum::{Datum, EvalContext};
 
 /// Guesses for values that are not known when the plan is made.
@@ -154,12 +154,19 @@ fn effect(conditions: &[&Scalar], rows: &Profile) -> Effect {
 
 /// A column, an operator as seen from it, and the other operand.
 fn comparison<'a>(condition: &'a Scalar, rows: &Profile) -> Option<(usize, &'static str, &'a Scalar)> {
-    let Scalar::Operator { operator, args, .. } = condition else { return None };
-    let [left, right] = &args[..] else { return None };
+    let (name, left, right) = match condition {
+        Scalar::Operator { operator, args, .. } if args.len() == 2 => (operator.name, &args[0], &args[1]),
+        // The first fields decide an order for most rows.
+        Scalar::RowCompare { comparison, left, right, .. } if comparison.is_order() => {
+            let is_less = matches!(comparison, RowComparison::Less | RowComparison::LessEqual);
+            (if is_less { "<=" } else { ">=" }, left.first()?, right.first()?)
+        }
+        _ => return None,
+    };
     if let Some((id, _)) = rows.column(left) {
-        return Some((id, operator.name, right));
+        return Some((id, name, right));
     }
-    let name = match operator.name {
+    let name = match name {
         "<" => ">",
         "<=" => ">=",
         ">" => "<",
