@@ -14,6 +14,7 @@ pub use placement::place;
 pub use profile::{Counters, Figures, Profile, Timing};
 
 use crate::eval::{Env, computed_regions};
+use crate::partitions::AppendOrder;
 use crate::plan::*;
 use crate::rules::for_each_rel_mut;
 use crate::scalar::Scalar;
@@ -261,10 +262,21 @@ fn describe(rel: &Rel, node: &mut Node) {
             }
         }
         RelKind::Aggregate(a) => {
-            node.name("Aggregate", if a.groups.is_empty() { "Aggregate" } else { "HashAggregate" });
-            node.field("Strategy", if a.groups.is_empty() { "Plain" } else { "Hashed" });
+            let (title, strategy) = match (&a.groups[..], &a.presorted[..]) {
+                ([], _) => ("Aggregate", "Plain"),
+                (_, []) => ("HashAggregate", "Hashed"),
+                _ => ("GroupAggregate", "Sorted"),
+            };
+            node.name("Aggregate", title);
+            node.field("Strategy", strategy);
             if !a.groups.is_empty() {
                 node.add("Group Key", Value::List(a.groups.iter().map(s).collect()));
+            }
+            if !a.presorted.is_empty() {
+                node.add(
+                    "Presorted Key",
+                    Value::List(a.presorted.iter().map(|at| s(&a.groups[*at])).collect()),
+                );
             }
             let calls: Vec<String> = a
                 .calls
@@ -292,6 +304,14 @@ fn describe(rel: &Rel, node: &mut Node) {
             *node = Node::new("WindowAgg");
             let partition = list(&w.partition.iter().map(s).collect::<Vec<_>>());
             node.add("Partition", format!("{partition}; Order: {}", list(&keys(&w.order))));
+            if w.is_sorted {
+                node.add("Input", "sorted");
+            }
+        }
+        RelKind::Sort { keys: ks, presorted: presorted @ 1.., .. } => {
+            *node = Node::new("Incremental Sort");
+            node.add("Sort Key", Value::List(keys(ks)));
+            node.add("Presorted Key", Value::List(keys(&ks[..*presorted])));
         }
         RelKind::Sort { keys: ks, fetch, .. } => {
             node.name("Sort", if fetch.is_some() { "Top-N Sort" } else { "Sort" });
@@ -318,7 +338,14 @@ fn describe(rel: &Rel, node: &mut Node) {
             node.name("SetOp", title);
         }
         RelKind::Append(append) => {
-            *node = Node::new("Append");
+            match &append.order {
+                AppendOrder::Forward => *node = Node::new("Append"),
+                AppendOrder::Backward => node.name("Append", "Append Backward"),
+                AppendOrder::Merged(by) => {
+                    *node = Node::new("Merge Append");
+                    node.add("Sort Key", Value::List(keys(by)));
+                }
+            }
             if !append.operands.is_empty() {
                 node.add(
                     "Pruned By",

@@ -86,6 +86,7 @@ impl Tree {
             RelKind::Apply(_) => "Apply",
             RelKind::Aggregate(_) => "Aggregate",
             RelKind::Window(_) => "WindowAgg",
+            RelKind::Sort { presorted: 1.., .. } => "Incremental Sort",
             RelKind::Sort { fetch: Some(_), .. } => "Top-N Sort",
             RelKind::Sort { .. } => "Sort",
             RelKind::Limit { .. } => "Limit",

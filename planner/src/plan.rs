@@ -95,6 +95,8 @@ pub enum RelKind {
         keys: Vec<SortKey>,
         /** Only the first rows are wanted. */
         fetch: Option<Scalar>,
+        /// The input is sorted by so many of the keys already. Each run of rows that are equal in them is sorted by itself.
+        presorted: usize,
     },
     /// LIMIT and OFFSET, of type int8; a NULL limit is none. With ties: also rows equal to the last by the input's sort keys.
     Limit {
@@ -118,7 +120,7 @@ pub enum RelKind {
         left: Box<Rel>,
         right: Box<Rel>,
     },
-    /// The partitions of a table.
+    /// The partitions of a table, or the branches of a UNION ALL that keep an order.
     Append(Box<crate::partitions::Append>),
     /// WITH RECURSIVE: the rows of `initial`, then those of `step`, which reads the round before it as `WorkingTable`, until a
     /// round yields none. Without `all`, each row comes once.
@@ -206,6 +208,18 @@ pub struct Join {
     pub null_aware: bool,
 }
 
+impl Join {
+    /// The position of the side that is read only as far as the join's rows are asked for.
+    pub fn streamed_side(&self) -> Option<usize> {
+        match self.strategy {
+            _ if self.null_aware || self.kind == JoinKind::Full => None,
+            JoinStrategy::Lookup | JoinStrategy::Hash { build_left: false } => Some(0),
+            JoinStrategy::Hash { build_left: true } if self.kind == JoinKind::Inner => Some(1),
+            _ => None,
+        }
+    }
+}
+
 #[derive(Clone)]
 pub struct JoinKey {
     pub left: Scalar,
@@ -261,6 +275,8 @@ pub struct AggregateRel {
     pub sets: Option<Vec<Vec<usize>>>,
     /// Then these.
     pub calls: Vec<AggregateCall>,
+    /// Positions in `groups` by which the input is sorted. The output then is, too, and a group comes as soon as its run has ended.
+    pub presorted: Vec<usize>,
 }
 
 #[derive(Clone)]
@@ -306,6 +322,26 @@ pub struct WindowRel {
     pub order: Vec<SortKey>,
     /// Output: the input's columns, then these.
     pub calls: Vec<WindowCall>,
+    /// The input comes partition by partition, each in `order`. A row then comes out as soon as its values are known.
+    pub is_sorted: bool,
+}
+
+/// The later rows of its partition on which a row's values depend.
+#[derive(Clone, Copy, Default)]
+pub struct Lookahead {
+    pub rows: usize,
+    /// All that are equal to it in the window's order.
+    pub peers: bool,
+}
+
+impl WindowRel {
+    /// `None`: a call may need the whole partition, or must not be computed twice.
+    pub fn lookahead(&self) -> Option<Lookahead> {
+        self.calls.iter().try_fold(Lookahead::default(), |all, call| {
+            let own = call.lookahead()?;
+            Some(Lookahead { rows: all.rows.max(own.rows), peers: all.peers || own.peers })
+        })
+    }
 }
 
 #[derive(Clone)]
@@ -315,6 +351,35 @@ pub struct WindowCall {
     pub filter: Option<Scalar>,
     pub frame: WindowFrame,
     pub ty: SqlType,
+}
+
+impl WindowCall {
+    fn lookahead(&self) -> Option<Lookahead> {
+        use datum::window::WindowKind as Kind;
+
+        if self.args.iter().chain(&self.filter).any(crate::rules::is_volatile) {
+            return None;
+        }
+        let rows = |count: i64| Some(Lookahead { rows: usize::try_from(count).unwrap_or(0), peers: false });
+        let offset = || self.args.get(1).map_or(Some(1), |offset| offset.as_const()?.as_i64());
+        if let WindowFunction::Window(function) = self.function {
+            match function.kind {
+                Kind::RowNumber | Kind::Rank | Kind::DenseRank => return rows(0),
+                Kind::Lag => return rows(offset()?.checked_neg()?),
+                Kind::Lead => return rows(offset()?),
+                Kind::PercentRank | Kind::CumeDist | Kind::Ntile => return None,
+                Kind::FirstValue | Kind::LastValue | Kind::NthValue => {}
+            }
+        }
+
+        match (&self.frame.end, self.frame.units) {
+            (FrameBound::CurrentRow | FrameBound::Preceding(_), units) => {
+                Some(Lookahead { rows: 0, peers: units != FrameUnits::Rows })
+            }
+            (FrameBound::Following(count), FrameUnits::Rows) => rows(count.as_const()?.as_i64()?),
+            _ => None,
+        }
+    }
 }
 
 #[derive(Clone, Copy)]
@@ -587,6 +652,16 @@ impl Rel {
             exprs.push(expr);
         }
         Rel::new(RelKind::Project { input: Box::new(self), exprs }, columns)
+    }
+
+    /// Whether it is a sort, an aggregate or a window that relies on an order of its input, and yields rows before it has read all.
+    pub fn works_on_sorted_input(&self) -> bool {
+        match &self.kind {
+            RelKind::Sort { presorted, .. } => *presorted > 0,
+            RelKind::Aggregate(aggregate) => !aggregate.presorted.is_empty(),
+            RelKind::Window(window) => window.is_sorted,
+            _ => false,
+        }
     }
 
     pub fn inputs(&self) -> Vec<&Rel> {

@@ -38,6 +38,7 @@ impl Binder<'_> {
             self.with(with)?;
         }
 
+        self.is_cursor = true;
         self.is_cursor_next = matches!(query.body, SetExpr::Select(_));
         let rel = self.query(&Query { with: None, ..(**query).clone() })?;
         Ok(PlanKind::Query(Box::new(rel)))

@@ -324,6 +324,7 @@ impl Binder<'_> {
             filter: None,
             output: (0..columns.len()).collect(),
             limit: None,
+            first_rows: None,
             lock,
         };
         (Rel::new(RelKind::Scan(Box::new(scan)), columns), scope)

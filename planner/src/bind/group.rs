@@ -228,7 +228,8 @@ impl Binder<'_> {
         // One group of which nothing is asked has one row, whatever it is of.
         let idle = groups.is_empty() && sets.is_none() && calls.is_empty();
         let input = if idle { Rel::one_row() } else { input };
-        let rel = self.collate_distinct_calls(AggregateRel { input, groups, sets, calls })?;
+        let rel =
+            self.collate_distinct_calls(AggregateRel { input, groups, sets, calls, presorted: Vec::new() })?;
         let rel = Rel::new(RelKind::Aggregate(Box::new(rel)), columns.clone());
         Ok((if chosen.is_empty() { rel } else { rel.project(columns, chosen) }, rewrite))
     }

@@ -97,6 +97,8 @@ pub struct Binder<'a> {
     untyped: bool,
     /// The next SELECT is that of a cursor.
     is_cursor_next: bool,
+    /// The statement is the query of a cursor.
+    pub(crate) is_cursor: bool,
     pub(crate) cursor_keys: crate::cursor::CursorKeys,
     /// IS NULL does not make text of a parameter without a type.
     null_tests_untyped: bool,
@@ -145,6 +147,7 @@ impl<'a> Binder<'a> {
             selects: vec![],
             untyped: false,
             is_cursor_next: false,
+            is_cursor: false,
             cursor_keys: Default::default(),
             null_tests_untyped: false,
             record_fields: HashMap::new(),

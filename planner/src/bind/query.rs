@@ -424,7 +424,7 @@ pub(super) fn filter(rel: Rel, predicate: Scalar) -> Rel {
 }
 pub(super) fn sort(rel: Rel, keys: Vec<SortKey>) -> Rel {
     let columns = rel.columns.clone();
-    Rel::new(RelKind::Sort { input: Box::new(rel), keys, fetch: None }, columns)
+    Rel::new(RelKind::Sort { input: Box::new(rel), keys, fetch: None, presorted: 0 }, columns)
 }
 pub(super) fn sort_key(expr: Scalar, o: &OrderItem) -> SortKey {
     SortKey { expr, descending: o.descending, nulls_first: o.nulls_first.unwrap_or(o.descending) }

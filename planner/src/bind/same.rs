@@ -194,7 +194,13 @@ pub(super) fn same_window(
 ) -> bool {
     let operator = |(call, partition, order): (&WindowCall, &[Scalar], &[SortKey])| {
         let (partition, order) = (partition.to_vec(), order.to_vec());
-        let window = WindowRel { input: Rel::one_row(), partition, order, calls: vec![call.clone()] };
+        let window = WindowRel {
+            input: Rel::one_row(),
+            partition,
+            order,
+            calls: vec![call.clone()],
+            is_sorted: false,
+        };
         Rel::new(RelKind::Window(Box::new(window)), vec![])
     };
     window_form(a.0, b.0)

@@ -351,7 +351,8 @@ fn add_windows(mut rel: Rel, mut windows: Vec<Window>) -> Rel {
             source: None,
         }));
         let calls = calls.into_iter().map(|(_, c)| c).collect();
-        rel = Rel::new(RelKind::Window(Box::new(WindowRel { input: rel, partition, order, calls })), columns);
+        let window = WindowRel { input: rel, partition, order, calls, is_sorted: false };
+        rel = Rel::new(RelKind::Window(Box::new(window)), columns);
     }
     rel
 }

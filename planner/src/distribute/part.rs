@@ -23,6 +23,11 @@ impl Part {
             return None;
         }
 
+        // A fragment would read all that an operator above it is meant to leave unread.
+        if is_cut_short(rel) {
+            return None;
+        }
+
         let site = Site::of(plan, rel, gateway);
         let rival = if site.is_some() { Rival::Site } else { Rival::Gateway };
         match Spread::of(plan, rel, gateway, rival) {
@@ -37,6 +42,15 @@ impl Part {
             Part::Site(site) => &site.spans,
             Part::Spread(spread) => &spread.spans,
         }
+    }
+}
+
+/// Whether a tree reads an index in order for a reader outside of it that takes only the first rows.
+fn is_cut_short(rel: &Rel) -> bool {
+    match &rel.kind {
+        RelKind::Scan(scan) => scan.ordered && scan.first_rows.is_some(),
+        RelKind::Limit { limit: Some(_), .. } => false,
+        _ => rel.inputs().into_iter().any(is_cut_short),
     }
 }
 

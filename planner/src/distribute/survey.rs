@@ -99,10 +99,10 @@ fn can_travel(rel: &Rel, depth: usize) -> bool {
             | RelKind::Recursive { .. }
             | RelKind::WorkingTable { .. }
     );
-    // The search of an inverted index has no form on the wire.
+    // The search of an inverted index has no form on the wire, and neither has what an operator knows of its input's order.
     let is_search = matches!(&rel.kind, RelKind::Scan(scan) if scan.is_inverted());
     let prints_names = rel.columns.iter().any(|column| needs_catalog(column.ty));
-    depth < DEPTH_MAX && !needs_gateway && !is_search && !prints_names
+    depth < DEPTH_MAX && !needs_gateway && !is_search && !rel.works_on_sorted_input() && !prints_names
 }
 
 /// Whether a cell can evaluate all expressions of a tree, which this spoils. `outer_rows`: those that operators of the fragment provide.

@@ -82,6 +82,13 @@ impl Bounds {
         Ok(out)
     }
 
+    /// Whether the members that are read are ranges in the order of their keys' values.
+    pub(super) fn are_ranges_of_values(&self, is_read: impl Fn(usize) -> bool) -> bool {
+        self.strategy == Strategy::Range
+            && self.orders.iter().all(Option::is_none)
+            && !self.default.is_some_and(is_read)
+    }
+
     /// The partition that takes a row with these keys.
     pub fn find(&self, keys: &[Datum]) -> Option<usize> {
         let own = match self.strategy {

@@ -3,19 +3,30 @@
 
 use super::bounds::{Bounds, Interval, Side};
 use super::tree::{Child, Tree};
-use crate::plan::Rel;
+use crate::plan::{Rel, SortKey};
 use crate::scalar::Scalar;
 use datum::{Datum, compare::compare};
 use std::sync::Arc;
 
-/// The rows of several partitions, one after the other. All inputs have the same columns, with the same identities.
+/// The rows of several inputs, which are partitions as a rule. All inputs have the same columns, with the same identities.
 #[derive(Clone)]
 pub struct Append {
     /// One for each leaf of `pruning`.
     pub inputs: Vec<Rel>,
-    pub pruning: Arc<Pruning>,
+    /// `None`: the inputs are branches of a UNION ALL, and all are read.
+    pub pruning: Option<Arc<Pruning>>,
     /// What the keys are compared with, as far as it is not constant. They name no column of the inputs.
     pub operands: Vec<Scalar>,
+    pub order: AppendOrder,
+}
+
+#[derive(Clone)]
+pub enum AppendOrder {
+    /// One input after the other.
+    Forward,
+    Backward,
+    /// Each input is sorted by these keys, and so is the output.
+    Merged(Vec<SortKey>),
 }
 
 #[derive(Clone)]
@@ -68,6 +79,18 @@ impl Pruning {
             }
         }
         leaves
+    }
+
+    /// The ids of the columns by which each leaf's rows sort after those of the leaves before it. `None`: there are no such columns.
+    pub(crate) fn ranged_columns(&self) -> Option<Vec<u32>> {
+        let [level] = &self.tree.levels[..] else { return None };
+        if !level.bounds.are_ranges_of_values(|member| level.children[member].is_some()) {
+            return None;
+        }
+        let id = |key: &Scalar| {
+            if let Scalar::Column { index, .. } = key { u32::try_from(*index).ok() } else { None }
+        };
+        level.keys.iter().map(id).collect()
     }
 }
 

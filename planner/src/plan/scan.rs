@@ -35,6 +35,8 @@ pub struct Scan {
     pub output: Vec<usize>,
     /// At most this many rows (after `filter`), int8.
     pub limit: Option<Scalar>,
+    /// Its reader is expected to stop early, so the first request asks for only so many entries. It changes no result.
+    pub first_rows: Option<u64>,
     /// Rows that pass `filter` are locked before they are yielded, and read at their newest version.
     pub lock: Option<RowLock>,
 }

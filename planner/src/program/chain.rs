@@ -38,7 +38,9 @@ impl<'p> Chain<'p> {
     pub fn ending_in(rel: &'p Rel) -> Option<Chain<'p>> {
         let (top, mut at) = match &rel.kind {
             RelKind::Scan(_) => (Top::Scan, rel),
-            RelKind::Sort { input, keys, fetch: Some(count) }
+            // A program would run over all rows.
+            _ if rel.works_on_sorted_input() => return None,
+            RelKind::Sort { input, keys, fetch: Some(count), .. }
                 if keys.iter().all(|k| is_portable(&k.expr)) =>
             {
                 (Top::First { keys, count }, &**input)

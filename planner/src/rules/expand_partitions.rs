@@ -4,7 +4,7 @@
 use super::Rules;
 use super::key_conditions::KeyConditions;
 use crate::error::{PlanError, Result};
-use crate::partitions::{Append, OWN_COLUMNS_ID, Pruning, TABLEOID_ID, Tree};
+use crate::partitions::{Append, AppendOrder, OWN_COLUMNS_ID, Pruning, TABLEOID_ID, Tree};
 use crate::plan::*;
 use crate::scalar::Scalar;
 use crate::view::TableRef;
@@ -12,53 +12,12 @@ use datum::{Datum, TypeId};
 use std::collections::HashMap;
 use std::sync::Arc;
 
-/// The scan of a partitioned table below projections.
-fn parent_scan(rel: &mut Rel) -> Option<&mut Rel> {
-    if matches!(&rel.kind, RelKind::Scan(scan) if scan.table.descriptor.is_partitioned()) {
-        return Some(rel);
-    }
-    match &mut rel.kind {
-        RelKind::Project { input, .. } => parent_scan(input),
-        _ => None,
-    }
-}
-
-/// What a limit reads, below its sort if it has one.
-fn below_sort(rel: &mut Rel) -> &mut Rel {
-    if !matches!(rel.kind, RelKind::Sort { .. }) {
-        return rel;
-    }
-    rel.inputs_mut().swap_remove(0)
-}
-
 impl Rules<'_, '_> {
     pub(super) fn expand_partitions(&mut self, rel: &mut Rel) -> Result<()> {
-        let columns = &rel.columns;
         match &mut rel.kind {
             RelKind::Scan(scan) if scan.table.descriptor.is_partitioned() => {
-                *rel = self.appended(rel.clone(), &|_, rows| rows)?;
+                *rel = self.appended(rel.clone())?;
                 return Ok(());
-            }
-            // Each partition gives its own first rows, which its indexes may have in order.
-            RelKind::Limit { input, limit: Some(limit), offset: None, ties }
-                if ties.is_empty() && !super::is_volatile(limit) =>
-            {
-                let keys =
-                    if let RelKind::Sort { keys, .. } = &input.kind { Some(keys.clone()) } else { None };
-                let rows = below_sort(input);
-                if let Some(scan) = parent_scan(rows).map(|scan| scan.clone()) {
-                    let (above, limit) = (rows.clone(), limit.clone());
-                    let first_rows = |count: usize, of_leaf: Rel| {
-                        let mut own = above.clone();
-                        parent_scan(&mut own).into_iter().for_each(|place| *place = of_leaf.clone());
-                        if count == 1 { own } else { first(own, keys.clone(), limit.clone(), columns) }
-                    };
-                    *rows = self.appended(scan, &first_rows)?;
-                    if let RelKind::Values(_) = rows.kind {
-                        rows.columns = above.columns;
-                    }
-                    return Ok(());
-                }
             }
             RelKind::Join(join) if join.strategy == JoinStrategy::Lookup => {
                 if matches!(&join.right.kind, RelKind::Scan(scan) if scan.table.descriptor.is_partitioned()) {
@@ -70,8 +29,8 @@ impl Rules<'_, '_> {
         rel.inputs_mut().into_iter().try_for_each(|input| self.expand_partitions(input))
     }
 
-    /// The rows of the partitions that a scan's filter admits. `complete` gets their number and the rows of each.
-    fn appended(&mut self, parent: Rel, complete: &dyn Fn(usize, Rel) -> Rel) -> Result<Rel> {
+    /// The rows of the partitions that a scan's filter admits.
+    fn appended(&mut self, parent: Rel) -> Result<Rel> {
         let RelKind::Scan(scan) = &parent.kind else {
             return Err(PlanError::internal("partitions of no scan"));
         };
@@ -88,7 +47,7 @@ impl Rules<'_, '_> {
 
         let mut inputs = Vec::with_capacity(tree.leaves.len());
         for leaf in &tree.leaves {
-            let rows = complete(tree.leaves.len(), self.leaf_rows(scan, &parent.columns, &leaf.table)?);
+            let rows = self.leaf_rows(scan, &parent.columns, &leaf.table)?;
             inputs.push(self.order_joins(rows).0);
         }
         let (columns, rows) = match &inputs[..] {
@@ -96,7 +55,8 @@ impl Rules<'_, '_> {
             [_] => return Ok(inputs.remove(0)),
             [first, ..] => (first.columns.clone(), inputs.iter().map(|input| input.rows).sum()),
         };
-        let append = Append { inputs, operands, pruning: Arc::new(Pruning { tree, conditions }) };
+        let pruning = Some(Arc::new(Pruning { tree, conditions }));
+        let append = Append { inputs, operands, pruning, order: AppendOrder::Forward };
         Ok(Rel { rows, ..Rel::new(RelKind::Append(Box::new(append)), columns) })
     }
 
@@ -166,15 +126,4 @@ impl Rules<'_, '_> {
         let input = Box::new(Rel::new(RelKind::Scan(Box::new(scan)), stored));
         Ok(Rel::new(RelKind::Project { input, exprs }, columns.to_vec()))
     }
-}
-
-/// The first rows, by `keys` if there are any.
-fn first(mut rows: Rel, keys: Option<Vec<SortKey>>, limit: Scalar, columns: &[Column]) -> Rel {
-    if let Some(keys) = keys {
-        rows = Rel::new(RelKind::Sort { input: Box::new(rows), keys, fetch: None }, columns.to_vec());
-    }
-    Rel::new(
-        RelKind::Limit { input: Box::new(rows), limit: Some(limit), offset: None, ties: Vec::new() },
-        columns.to_vec(),
-    )
 }

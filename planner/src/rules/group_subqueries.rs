@@ -23,6 +23,8 @@ use std::collections::{HashMap, HashSet};
 
 /// So many outer rows look their groups up one by one in a table of unknown size.
 const SUBPLAN_ROWS_MAX: f64 = 200.0;
+/// In a known one too, if they are so few beside its rows. They then conflict with the writers of only those groups.
+const SUBPLAN_SHARE_MAX: f64 = 0.05;
 
 /// The rows for which a subquery is computed.
 #[derive(Clone, Copy)]
@@ -175,7 +177,13 @@ impl Rules<'_, '_> {
         let indexed = groups.iter().find_map(|group| indexed_by(&source, group.id)).cloned();
 
         let keys = groups.iter().map(|group| Scalar::column(group.id, group.ty)).collect();
-        let grouped = AggregateRel { input: source, groups: keys, sets: None, calls: calls.to_vec() };
+        let grouped = AggregateRel {
+            input: source,
+            groups: keys,
+            sets: None,
+            calls: calls.to_vec(),
+            presorted: Vec::new(),
+        };
         let columns = groups.into_iter().chain(results.iter().cloned()).collect();
         let mut right = Rel::new(RelKind::Aggregate(Box::new(grouped)), columns);
         if indexed.is_some_and(|table| self.prefers_subplan(outer, &right, &table)) {
@@ -235,7 +243,8 @@ impl Rules<'_, '_> {
 
         // Rows that can be read twice ask for their groups in batches (`reduce_groups`).
         let is_batched = is_repeatable(rel) && !matches!(outer.rel.kind, RelKind::Apply(_));
-        !is_batched && cost::subplans_are_cheaper(rows.rows, facts.rows)
+        let are_few = rows.rows <= SUBPLAN_ROWS_MAX.min(facts.rows * SUBPLAN_SHARE_MAX);
+        !is_batched && (are_few || cost::subplans_are_cheaper(rows.rows, facts.rows))
     }
 }
 

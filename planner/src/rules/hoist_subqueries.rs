@@ -1,5 +1,6 @@
 //! Replaces the subqueries in the expressions of one operator by slots, and by columns that its input is made to yield.
 
+use super::goal::Wanted;
 use super::group_subqueries::Outer;
 use super::{Rules, is_correlated, is_volatile, node_scalars_mut, used_by};
 use crate::bind::same::same;
@@ -288,7 +289,8 @@ impl Rules<'_, '_> {
                 return Ok(if negated { Scalar::Not(Box::new(value)) } else { value });
             }
         };
-        let rel = self.run(rel)?;
+        let rel =
+            self.run_for(rel, if slot_kind == SlotKind::Exists { Wanted::Rows(1.0) } else { Wanted::All })?;
         self.slots.push(Slot { kind: slot_kind, rel, ty });
         Ok(Scalar::Slot { index: self.slots.len() - 1, ty })
     }

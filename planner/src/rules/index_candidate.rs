@@ -7,7 +7,7 @@ use super::split_or::branches;
 use super::{Rules, implies};
 use crate::bind::collate::index::restate;
 use crate::bind::same::same;
-use crate::plan::{ColumnConstraint, Rel, RelKind, Scan};
+use crate::plan::{ColumnConstraint, Scan};
 use crate::scalar::Scalar;
 use catalog::{ColumnDescriptor, IndexDescriptor};
 use datum::TypeId;
@@ -210,33 +210,4 @@ fn unlabelled(expr: &Scalar) -> &Scalar {
         }
         _ => expr,
     }
-}
-
-/// An expression over the output of projections, as one over the scan below them. `None`: there is no such scan, or none of its
-/// indexes has an expression as a key.
-pub(super) fn over_indexed_scan(mut rel: &Rel, expr: &Scalar) -> Option<Scalar> {
-    let mut projections = Vec::new();
-    while let RelKind::Project { input, exprs } = &rel.kind {
-        projections.push((&rel.columns, exprs));
-        rel = input;
-    }
-    let RelKind::Scan(scan) = &rel.kind else { return None };
-    scan.table
-        .descriptor
-        .indexes
-        .iter()
-        .flat_map(|index| &index.columns)
-        .find(|key| key.expression.is_some())?;
-
-    let mut expr = expr.clone();
-    for (columns, exprs) in projections {
-        expr.transform(&mut |part| {
-            if let Scalar::Column { index, .. } = part
-                && let Some(at) = columns.iter().position(|column| column.id == *index)
-            {
-                *part = exprs[at].clone();
-            }
-        });
-    }
-    Some(expr)
 }

@@ -48,18 +48,6 @@ impl Match {
     }
 }
 
-/// The column under a relabelling, or under a cast that keeps its keys.
-pub(super) fn column_of(s: &Scalar) -> Option<usize> {
-    match s {
-        Scalar::Column { index, .. } => Some(*index),
-        Scalar::Relabel { arg, .. } => column_of(arg),
-        Scalar::Cast { cast, arg, .. } if (cast.from, cast.to) == (TypeId::CIDR, TypeId::INET) => {
-            column_of(arg)
-        }
-        _ => None,
-    }
-}
-
 impl Rules<'_, '_> {
     pub(super) fn match_index(
         &mut self,

@@ -1,7 +1,6 @@
 //! Finds how a join can look up the rows of its right side for each row of its left one: by its keys, and by whatever else of its
 //! condition makes spans or searches an inverted index.
 
-use super::choose_index::Wanted;
 use super::estimate::Access;
 use super::joins::equality;
 use super::spans::unguarded;
@@ -53,8 +52,7 @@ impl Rules<'_, '_> {
             return None;
         }
 
-        let mut trial = scan.clone();
-        self.choose_for(&mut trial, None, conditions, Wanted::All);
+        let trial = self.choose_index(scan, conditions);
         let names_outer = trial.bounds().any(|bound| !used_by(bound).is_disjoint(&outer));
         names_outer.then_some(trial)
     }

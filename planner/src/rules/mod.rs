@@ -5,7 +5,6 @@ pub mod backends;
 mod barriers;
 mod lookups;
 mod choose_index;
-mod compare_indexes;
 mod computed_region;
 mod conditions;
 mod copies;
@@ -13,21 +12,27 @@ pub mod effects;
 mod estimate;
 mod expand_partitions;
 mod fold;
+mod goal;
 mod group_subqueries;
 mod hoist_subqueries;
 mod hold_repeated;
 mod implication;
 mod index_candidate;
 mod index_match;
+mod index_order;
 mod index_union;
 mod inline_ctes;
 mod joins;
 mod key_conditions;
 mod leakproof;
+mod limit_windows;
 mod look_up;
 mod look_up_ctids;
 mod number_columns;
+mod path;
+mod paths;
 mod postpone_locks;
+mod postpone_subqueries;
 mod prune_columns;
 mod push_down_filter;
 mod push_down_not;
@@ -49,6 +54,7 @@ pub use number_columns::number_scalar;
 use crate::bind::Binder;
 use crate::budget::too_complex;
 use crate::error::Result;
+use crate::partitions::AppendOrder;
 use crate::plan::*;
 use crate::program::Chain;
 use crate::row_check::RowCheck;
@@ -57,6 +63,8 @@ use crate::scalar::{Scalar, SubqueryKind};
 use crate::view::Methods;
 use datum::function::Volatility;
 use datum::{Cast, SqlType, TypeId};
+use goal::{Goal, Wanted};
+use path::Path;
 use std::collections::{HashMap, HashSet};
 
 /// Scans and projections that the compiled road takes have at most so many rows of VALUES.
@@ -66,6 +74,8 @@ const COMPILED_SCAN_NS_MAX: f64 = 4e6;
 
 /// Aggregates of one statement that are planned again with fewer groups. Each attempt may contain others.
 const REDUCTIONS_MAX: usize = 24;
+/// The same for the joins within a leaf of another, which are ordered again for their first rows.
+const REORDERINGS_MAX: usize = 16;
 
 /// How deep the operators of a plan may lie within one another. The executors descend through them by recursion.
 const PLAN_DEPTH_MAX: usize = 4_000;
@@ -75,7 +85,11 @@ pub fn node_scalars_mut(rel: &mut Rel) -> Vec<&mut Scalar> {
     match &mut rel.kind {
         RelKind::Values(rows) => rows.iter_mut().flatten().collect(),
         RelKind::Scan(s) => s.scalars_mut(),
-        RelKind::Append(append) => append.operands.iter_mut().collect(),
+        RelKind::Append(append) => {
+            let keys =
+                if let AppendOrder::Merged(keys) = &mut append.order { &mut keys[..] } else { &mut [] };
+            append.operands.iter_mut().chain(keys.iter_mut().map(|key| &mut key.expr)).collect()
+        }
         RelKind::VirtualScan(s) => s.filter.iter_mut().collect(),
         RelKind::TableFunction { calls, .. } => calls.iter_mut().flat_map(|c| &mut c.args).collect(),
         RelKind::Filter { predicate, .. } => vec![predicate],
@@ -303,20 +317,25 @@ pub(crate) struct Rules<'b, 'a> {
     /// The columns and rows of common table expressions, by number.
     cte_profiles: HashMap<usize, (Vec<Scalar>, estimate::Profile)>,
     reductions_left: usize,
+    reorderings_left: usize,
 }
 
 impl Rules<'_, '_> {
-    /// All rules over one tree, positions last.
-    fn run(&mut self, mut rel: Rel) -> Result<Rel> {
+    /// All rules over one tree, of which all rows are read.
+    fn run(&mut self, rel: Rel) -> Result<Rel> {
+        self.run_for(rel, Wanted::All)
+    }
+
+    fn run_for(&mut self, mut rel: Rel, wanted: Wanted) -> Result<Rel> {
         self.inline_ctes(&mut rel);
         skip_unread::skip_unread(&mut rel);
         for_each_scalar_mut(&mut rel, &mut effects::limit_exists);
+        postpone_subqueries::postpone_subqueries(&mut rel);
         postpone_locks::postpone_locks(&mut rel);
         for_each_scalar_mut(&mut rel, &mut |s| self.fold(s));
         let columns: Vec<usize> = rel.columns.iter().map(|c| c.id).collect();
         rel = self.unnest(rel)?;
-        let has_join = has_join(&rel);
-        if has_join {
+        if has_join(&rel) {
             // What stood in subqueries has not been folded, and estimates need its constants.
             for_each_scalar_mut(&mut rel, &mut fold);
         }
@@ -328,19 +347,11 @@ impl Rules<'_, '_> {
         if self.binder.has_policies {
             barriers::lift(&mut rel);
         }
-        if has_join {
-            self.needed = prune_columns::needed(&mut rel);
-        }
-        rel = self.order_joins(rel).0;
-        self.expand_partitions(&mut rel)?;
-        self.needed = prune_columns::needed(&mut rel);
-        self.read_ends(&mut rel);
-        self.choose_indexes(&mut rel);
-        hold_repeated::lift_outer_conditions(&mut rel);
-        effects::lift_from_scans(&mut rel);
-        prune_columns::prune(&mut rel);
-        estimate::cost::annotate(&mut rel, &self.tables);
-        self.hold_repeated(&mut rel);
+        self.limit_windows(&mut rel);
+        self.read_ends(&mut rel)?;
+        rel = self.choose(rel, wanted)?.plan;
+        self.complete(&mut rel, wanted);
+
         // joins may have changed the order of the columns
         if rel.columns.iter().map(|c| c.id).ne(columns.iter().copied()) {
             let out: Vec<Column> =
@@ -350,6 +361,28 @@ impl Rules<'_, '_> {
             rel = Rel { rows, cost, ..Rel::new(RelKind::Project { input: Box::new(rel), exprs }, out) };
         }
         Ok(rel)
+    }
+
+    /// The rules that go by cost. Conditions have reached the scans.
+    fn choose(&mut self, mut rel: Rel, wanted: Wanted) -> Result<Path> {
+        if has_join(&rel) {
+            self.needed = prune_columns::needed(&mut rel);
+        }
+        rel = self.order_joins_for(rel, &Goal::of(wanted)).0;
+        self.expand_partitions(&mut rel)?;
+        self.needed = prune_columns::needed(&mut rel);
+        Ok(self.best_path(rel, wanted))
+    }
+
+    /// The rules for a tree whose path has been chosen.
+    fn complete(&mut self, rel: &mut Rel, wanted: Wanted) {
+        let rows = (wanted != Wanted::All).then(|| rel.rows * wanted.share(rel.rows, 1.0));
+        self.size_first_pages(rel, rows);
+        hold_repeated::lift_outer_conditions(rel);
+        effects::lift_from_scans(rel);
+        prune_columns::prune(rel);
+        estimate::cost::annotate(rel, &self.tables);
+        self.hold_repeated(rel);
     }
 
     fn fold(&mut self, s: &mut Scalar) {
@@ -372,7 +405,8 @@ fn run_kind(r: &mut Rules<'_, '_>, kind: &mut PlanKind) -> Result<Vec<Column>> {
     let empty = || Rel::one_row();
     match kind {
         PlanKind::Query(rel) => {
-            **rel = r.run(std::mem::replace(rel, empty()))?;
+            let wanted = if r.binder.is_cursor { Wanted::OF_CURSOR } else { Wanted::All };
+            **rel = r.run_for(std::mem::replace(rel, empty()), wanted)?;
             columns = rel.columns.clone();
         }
         PlanKind::Insert(i) => {
@@ -434,6 +468,7 @@ pub(crate) fn finish(mut b: Binder<'_>, mut kind: PlanKind, parameters: Vec<SqlT
         tables: HashMap::new(),
         cte_profiles: HashMap::new(),
         reductions_left: REDUCTIONS_MAX,
+        reorderings_left: REORDERINGS_MAX,
     };
     r.hold_steps();
     r.choose_inlined()?;
@@ -553,7 +588,9 @@ fn is_one_scan(rel: &Rel) -> bool {
 fn is_compiled(rel: &Rel) -> bool {
     match &rel.kind {
         RelKind::Values(rows) => rows.len() <= COMPILED_VALUES_MAX,
-        RelKind::Append(append) => append.inputs.iter().all(is_compiled),
+        RelKind::Append(append) => {
+            !matches!(append.order, AppendOrder::Merged(_)) && append.inputs.iter().all(is_compiled)
+        }
         // A scan of everything is compiled only if a limit or a lock bounds or needs it.
         RelKind::Scan(s) => {
             let is_whole = |span: &IndexSpan| span.columns.iter().all(ColumnConstraint::is_not_null);

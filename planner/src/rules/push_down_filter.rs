@@ -171,8 +171,9 @@ fn push_into(mut rel: Rel, mut predicates: Vec<Scalar>) -> Rel {
             rel.kind = RelKind::Aggregate(a);
             wrap(rel, predicates)
         }
-        RelKind::Sort { input, keys, fetch } if fetch.is_none() => {
-            rel.kind = RelKind::Sort { input: Box::new(push_down(*input, predicates)), keys, fetch };
+        RelKind::Sort { input, keys, fetch, presorted } if fetch.is_none() => {
+            rel.kind =
+                RelKind::Sort { input: Box::new(push_down(*input, predicates)), keys, fetch, presorted };
             rel
         }
         RelKind::Limit { mut input, limit: None, offset: None, ties } => {

@@ -5,6 +5,7 @@ mod catalog_view;
 mod costs;
 mod errors;
 mod exchanges;
+mod first_rows;
 mod fragments;
 mod implication;
 mod oracle;

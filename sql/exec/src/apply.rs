@@ -1,7 +1,7 @@
 //! `Apply`: runs the subplan again for each outer row. The planner leaves only what it cannot decorrelate.
 
 use crate::ExecError;
-use crate::rows::{Node, Row, chunks, only, row_size};
+use crate::rows::{Node, Row, RowStream, chunks, only, row_size};
 use crate::scope::Scope;
 use datum::{Datum, SqlType};
 use futures::{StreamExt, TryStreamExt, stream};
@@ -12,37 +12,49 @@ pub(crate) fn lower(rel: &Rel, a: &Apply, scope: &Scope) -> Result<Node, ExecErr
     let (apply, s) = (Arc::new(a.clone()), scope.clone());
     let types: Arc<[SqlType]> = rel.columns.iter().map(|c| c.ty).collect();
     scope.node("Apply", rel, &[&a.input], move |inputs| {
+        let outer = Outer { input: only(inputs), waiting: Vec::new().into_iter(), done_rows: 0 };
         let (apply, s, types) = (apply.clone(), s.clone(), types.clone());
-        only(inputs)
-            .map_ok(move |batch| {
-                let (apply, s, types) = (apply.clone(), s.clone(), types.clone());
-                let pieces = stream::try_unfold(batch.into_iter(), move |mut rest| {
-                    let (apply, s, types) = (apply.clone(), s.clone(), types.clone());
-                    async move {
-                        let out = next_rows(&s, &apply, &types, &mut rest).await?;
-                        Ok::<_, ExecError>((!out.is_empty()).then(|| (chunks(out), rest)))
-                    }
-                });
-                pieces.try_flatten()
-            })
-            .try_flatten()
-            .boxed()
+        let pieces = stream::try_unfold(outer, move |mut outer| {
+            let (apply, s, types) = (apply.clone(), s.clone(), types.clone());
+            async move {
+                let out = next_rows(&s, &apply, &types, &mut outer).await?;
+                Ok::<_, ExecError>((!out.is_empty()).then(|| (chunks(out), outer)))
+            }
+        });
+        pieces.try_flatten().boxed()
     })
 }
 
-/// The output for the next outer rows, until it has the bytes of a batch. It is empty only at the end.
+/// The rows for which the subplan runs.
+struct Outer {
+    input: RowStream,
+    waiting: std::vec::IntoIter<Row>,
+    done_rows: usize,
+}
+
+/// The output for the next outer rows. It is empty only at the end.
+///
+/// It stops at the bytes of a batch, and at half as many outer rows as are done: a LIMIT above may need no more.
 async fn next_rows(
     scope: &Scope,
     apply: &Apply,
     types: &[SqlType],
-    rest: &mut std::vec::IntoIter<Row>,
+    outer: &mut Outer,
 ) -> Result<Vec<Row>, ExecError> {
     let (mut out, mut charge, mut out_bytes) = (Vec::new(), scope.charge("apply"), 0);
-    while out_bytes < scope.batch_bytes()
-        && let Some(row) = rest.next()
+    let end = outer.done_rows + outer.done_rows / 2;
+    while out.is_empty()
+        || out_bytes < scope.batch_bytes() && outer.done_rows < end && outer.waiting.len() > 0
     {
+        let Some(row) = outer.waiting.next() else {
+            let Some(batch) = outer.input.try_next().await? else { break };
+            outer.waiting = batch.into_iter();
+            continue;
+        };
+
         let from = out.len();
         one(scope, apply, types, row, &mut out).await?;
+        outer.done_rows += 1;
         // Subplans may never wait: let a cancellation through.
         tokio::task::consume_budget().await;
 

@@ -1,17 +1,16 @@
 //! Reads the pages of complete fragments as rows, and finishes the operator that they have computed in slices.
 
+use crate::merge::merged;
 use crate::order::{limited, row_count};
-use crate::rows::{BATCH_ROWS, Row, RowStream, execute, types};
+use crate::rows::{BATCH_ROWS, RowStream, execute, types};
 use crate::scope::Scope;
 use crate::sender::Sent;
-use crate::{BoxError, ExecError, ScanSource, aggregate, key};
-use datum::TypeId;
+use crate::{BoxError, ExecError, ScanSource, aggregate};
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
 use planner::distribute::{Claim, Finish};
-use planner::plan::{Rel, RelKind, SortKey};
+use planner::plan::{Rel, RelKind};
 use planner::wire::fragment::{self as wire};
-use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};
 
 /// The rows that a shuffle has left for one fragment.
@@ -42,7 +41,7 @@ pub(crate) fn finish(
     let slices: Vec<RowStream> =
         sent.into_iter().map(|sent| rows_of(sent, &scope.run.ctx.source, width)).collect();
     if let (Finish::Merge, RelKind::Sort { keys, .. }) = (finish, &rel.kind) {
-        return Ok(Merge::of(slices, keys, scope));
+        return Ok(merged(slices, keys, scope));
     }
 
     let all = stream::iter(slices).flatten().boxed();
@@ -82,60 +81,4 @@ fn batches(page: Vec<u8>, width: usize) -> RowStream {
         Ok((!rows.is_empty()).then_some((rows, (page, at))))
     });
     batches.boxed()
-}
-
-/// Merges sorted streams. It holds one batch of each.
-struct Merge {
-    /// Each with the rows at hand, behind their sort keys.
-    inputs: Vec<(RowStream, VecDeque<(Row, Row)>)>,
-    keys: Vec<SortKey>,
-    order: Vec<(TypeId, bool, bool)>,
-    scope: Scope,
-}
-
-impl Merge {
-    fn of(inputs: Vec<RowStream>, keys: &[SortKey], scope: &Scope) -> RowStream {
-        let merge = Merge {
-            inputs: inputs.into_iter().map(|input| (input, VecDeque::new())).collect(),
-            keys: keys.to_vec(),
-            order: keys.iter().map(|key| (key.expr.ty().id, key.descending, key.nulls_first)).collect(),
-            scope: scope.clone(),
-        };
-        let merged = stream::try_unfold(merge, |mut merge| async move {
-            merge.refill().await?;
-            Ok(Some(merge.take()).filter(|rows| !rows.is_empty()).map(|rows| (rows, merge)))
-        });
-        merged.boxed()
-    }
-
-    /// Gives every input rows, and drops those that have ended.
-    async fn refill(&mut self) -> Result<(), ExecError> {
-        for (input, rows) in &mut self.inputs {
-            if !rows.is_empty() {
-                continue;
-            }
-            for row in input.try_next().await?.unwrap_or_default() {
-                let keys = self.keys.iter().map(|key| self.scope.eval(&key.expr, &row));
-                rows.push_back((keys.collect::<Result<_, _>>()?, row));
-            }
-        }
-        self.inputs.retain(|(_, rows)| !rows.is_empty());
-        Ok(())
-    }
-
-    /// Rows in order, until an input has none at hand.
-    fn take(&mut self) -> Vec<Row> {
-        let mut merged = Vec::new();
-        while merged.len() < BATCH_ROWS {
-            let at_hand = self.inputs.iter_mut().map(|(_, rows)| rows);
-            let Some(rows) = at_hand.min_by(|a, b| key::compare(&self.order, &a[0].0, &b[0].0)) else {
-                break;
-            };
-            merged.extend(rows.pop_front().map(|(_, row)| row));
-            if rows.is_empty() {
-                break;
-            }
-        }
-        merged
-    }
 }

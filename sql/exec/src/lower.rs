@@ -1,6 +1,7 @@
 //! From our plan to DataFusion's operators.
 
-use crate::order::{limited, row_count, sorted};
+use crate::merge::merged;
+use crate::order::{limited, row_count, sorted, sorted_by_runs};
 use crate::rows::{BATCH_ROWS, Node, Row, chunks, each, later, only, types};
 use crate::scan::without_outer;
 use crate::scope::{Materialised, Scope};
@@ -9,6 +10,7 @@ use crate::{ExecError, ScanEnv, aggregate, apply, join, key, project, recursive,
 use datum::Datum;
 use futures::{StreamExt, TryStreamExt, stream};
 use planner::Scalar;
+use planner::partitions::AppendOrder;
 use planner::plan::*;
 use planner::program::Chain;
 use planner::rules::stopping_at_null;
@@ -116,9 +118,12 @@ fn lower_operator(rel: &Rel, scope: &Scope) -> Result<Node, ExecError> {
         RelKind::Apply(a) => apply::lower(rel, a, scope),
         RelKind::Aggregate(a) => aggregate::lower(rel, a, scope),
         RelKind::Window(w) => window::lower(rel, w, scope),
-        RelKind::Sort { input, keys, fetch } => {
+        RelKind::Sort { input, keys, fetch, presorted } => {
             let fetch = row_count(scope, fetch.as_ref(), ExecError::NegativeLimit)?;
-            sorted(lower(input, scope)?, &types(input), keys, fetch, scope)
+            match presorted {
+                0 => sorted(lower(input, scope)?, &types(input), keys, fetch, scope),
+                _ => Ok(sorted_by_runs(lower(input, scope)?, types(input), (keys, *presorted), fetch, scope)),
+            }
         }
         RelKind::Limit { input, limit, offset, ties } => {
             let left = row_count(scope, limit.as_ref(), ExecError::NegativeLimit)?;
@@ -157,8 +162,17 @@ fn lower_operator(rel: &Rel, scope: &Scope) -> Result<Node, ExecError> {
         RelKind::Append(append) => {
             // An operand that fails rules nothing out. The filter raises its error if a row gets there.
             let operands: Vec<_> = append.operands.iter().map(|e| scope.eval(e, &[]).ok()).collect();
-            let inputs: Vec<&Rel> =
-                append.pruning.leaves(&operands).into_iter().map(|at| &append.inputs[at]).collect();
+            let mut inputs: Vec<&Rel> = match &append.pruning {
+                Some(pruning) => pruning.leaves(&operands).into_iter().map(|at| &append.inputs[at]).collect(),
+                None => append.inputs.iter().collect(),
+            };
+            match append.order.clone() {
+                AppendOrder::Merged(keys) => {
+                    return scope.node("MergeAppend", rel, &inputs, move |inputs| merged(inputs, &keys, &s));
+                }
+                AppendOrder::Backward => inputs.reverse(),
+                AppendOrder::Forward => {}
+            }
             scope.node("Append", rel, &inputs, |inputs| stream::iter(inputs).flatten().boxed())
         }
         RelKind::Recursive { number, initial, step, all } => {

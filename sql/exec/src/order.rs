@@ -5,6 +5,7 @@ use crate::column::{self, Form};
 use crate::project::project;
 use crate::resources::task_of;
 use crate::rows::{Node, Row, RowStream};
+use crate::runs::Runs;
 use crate::scalar::physical;
 use crate::scope::Scope;
 use crate::widths::{self, Sample, Widths};
@@ -65,6 +66,20 @@ pub(crate) fn sorted(
     let wide: Vec<SqlType> = with_keys.iter().map(Scalar::ty).collect();
     let input = project(input, types, &with_keys, scope)?;
     project(sorted_by(input, &wide, &keys, fetch, scope), &wide, &columns, scope)
+}
+
+/// As `sorted`, for an input that is sorted by the first `presorted` keys. It reads no further than the run of the row that is asked for.
+pub(crate) fn sorted_by_runs(
+    input: Node,
+    types: Vec<SqlType>,
+    (keys, presorted): (&[SortKey], usize),
+    fetch: Option<usize>,
+    scope: &Scope,
+) -> Node {
+    let runs =
+        Runs::new(types.clone(), keys[..presorted].iter().map(|key| key.expr.clone()).collect(), scope);
+    let (keys, scope, schema) = (keys.to_vec(), scope.clone(), column::schema(&types));
+    runs.lower("IncrementalSort", input, schema, move |stretch| sorted(stretch, &types, &keys, fetch, &scope))
 }
 
 fn may_be_wide(key: &Scalar) -> bool {

@@ -35,7 +35,7 @@ pub(crate) fn filter(input: Node, row: &[SqlType], predicate: &Scalar, scope: &S
             let verdicts = predicate.evaluate(&batch)?.into_array(batch.num_rows())?;
             Ok(filter_record_batch(&batch, as_boolean_array(&verdicts)?)?)
         });
-        Ok(widths::joined(passed.boxed(), bytes))
+        Ok(widths::joined(passed.boxed(), 1, bytes))
     })
 }
 

@@ -96,11 +96,12 @@ fn pieces(batch: RecordBatch, bytes: usize) -> impl Iterator<Item = DfResult<Rec
     })
 }
 
-/// Joins small batches until they have `ROWS_MAX` rows or `bytes`.
-pub(crate) fn joined(batches: Batches, bytes: usize) -> Batches {
-    let joined = stream::try_unfold(batches.fuse(), move |mut batches| async move {
+/// Joins small batches until they have `ROWS_MAX` rows or `bytes`. The first waits for no more than `first_rows`, and a later one for
+/// no more than have gone before it, since the reader may stop at any time.
+pub(crate) fn joined(batches: Batches, first_rows: usize, bytes: usize) -> Batches {
+    let joined = stream::try_unfold((batches.fuse(), 0), move |(mut batches, done_rows)| async move {
         let (mut held, mut held_rows, mut held_bytes) = (Vec::new(), 0, 0);
-        while held_rows < ROWS_MAX
+        while held_rows < first_rows.max(done_rows).min(ROWS_MAX)
             && held_bytes < bytes
             && let Some(batch) = batches.try_next().await?
         {
@@ -114,7 +115,7 @@ pub(crate) fn joined(batches: Batches, bytes: usize) -> Batches {
             [only] => only.clone(),
             [first, ..] => concat_batches(first.schema_ref(), &held)?,
         };
-        Ok(Some((batch, batches)))
+        Ok(Some((batch, (batches, done_rows + held_rows))))
     });
     joined.boxed()
 }
@@ -201,7 +202,13 @@ mod tests {
 
         let input =
             stream::iter([&[600][..], &[], &[600], &[10], &[10]].map(|lengths| Ok(batch(lengths)))).boxed();
-        assert_eq!(rows_of(joined(input, 1_000)), [2, 2]);
+        assert_eq!(rows_of(joined(input, ROWS_MAX, 1_000)), [2, 2]);
+    }
+
+    #[test]
+    fn joined_batches_grow_with_the_rows_that_were_taken() {
+        let input = stream::iter([[1]; 16].map(|lengths| Ok(batch(&lengths)))).boxed();
+        assert_eq!(rows_of(joined(input, 1, 1_000)), [1, 1, 2, 4, 8]);
     }
 
     #[test]

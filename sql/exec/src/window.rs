@@ -4,6 +4,8 @@
 //! A frame that only grows (from UNBOUNDED PRECEDING, the default) adds each row once; any other is computed anew for each
 //! row.
 
+mod stream;
+
 use crate::ExecError;
 use crate::key::{compare, sort_by};
 use crate::rows::{Node, Row, chunks, later, only};
@@ -23,6 +25,9 @@ pub(crate) fn lower(rel: &Rel, w: &WindowRel, scope: &Scope) -> Result<Node, Exe
     let (w, s) = (Arc::new(w.clone()), scope.clone());
     scope.node("Window", rel, &[&w.clone().input], move |inputs| {
         let (w, s, input) = (w.clone(), s.clone(), only(inputs));
+        if w.is_sorted {
+            return stream::rows(w, s, input, compute);
+        }
         later(async move {
             let rows = s.gather(input, "window").await?;
             Ok(chunks(compute(&w, &s, &rows.rows)?))
@@ -47,10 +52,12 @@ fn compute(w: &WindowRel, scope: &Scope, rows: &[Row]) -> Result<Vec<Row>, ExecE
         let order = w.order.iter().map(|k| scope.eval(&k.expr, row)).collect::<Result<Row, _>>()?;
         sorted.push(Sorted { row, partition, order });
     }
-    sort_by(&mut sorted, |a, b| {
-        compare(&by_partition, &a.partition, &b.partition)
-            .then_with(|| compare(&by_order, &a.order, &b.order))
-    })?;
+    if !w.is_sorted {
+        sort_by(&mut sorted, |a, b| {
+            compare(&by_partition, &a.partition, &b.partition)
+                .then_with(|| compare(&by_order, &a.order, &b.order))
+        })?;
+    }
     let mut out = Vec::with_capacity(rows.len());
     let mut at = 0;
     while at < sorted.len() {

@@ -188,8 +188,13 @@ impl Binder<'_> {
             let partition = rel.groups.iter().chain(&keys).chain(&bound.filter).cloned().collect();
             let input = std::mem::replace(&mut rel.input, Rel::one_row());
             let numbers;
-            (rel.input, numbers) =
-                self.counted(WindowRel { input, partition, order: vec![], calls: vec![row_number()?] });
+            (rel.input, numbers) = self.counted(WindowRel {
+                input,
+                partition,
+                order: vec![],
+                calls: vec![row_number()?],
+                is_sorted: false,
+            });
             let is_first =
                 self.compare_count("=", &numbers[0], Scalar::constant(Datum::Int8(1), TypeId::INT8))?;
             bound.filter = Scalar::conjunction(bound.filter.take().into_iter().chain([is_first]).collect());
@@ -235,6 +240,7 @@ impl Binder<'_> {
             input: Box::new(rel),
             keys: keys.iter().cloned().map(ascending).collect(),
             fetch: None,
+            presorted: 0,
         };
         Ok(Rel::new(RelKind::DistinctOn { input: Box::new(Rel::new(sort, columns.clone())), keys }, columns))
     }

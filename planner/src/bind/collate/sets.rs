@@ -57,7 +57,8 @@ impl Binder<'_> {
         let count = WindowFunction::Aggregate(count.ok_or_else(|| PlanError::internal("there is no count"))?);
         let calls = vec![row_number()?, counting(count, Some(is_right.clone()))];
         let order = vec![ascending(is_right.clone())];
-        let (counted, results) = self.counted(WindowRel { input: both, partition: keys, order, calls });
+        let (counted, results) =
+            self.counted(WindowRel { input: both, partition: keys, order, calls, is_sorted: false });
 
         let (number, others) = (&results[0], results[1].clone());
         let mut kept = vec![Scalar::Not(Box::new(is_right))];

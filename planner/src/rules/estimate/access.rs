@@ -5,13 +5,17 @@ use super::selectivity::{elements, selectivity};
 use crate::plan::{ColumnConstraint, IndexSpan, Scan};
 use crate::rules::spans::kindred::as_written;
 use crate::scalar::Scalar;
-use catalog::{IndexDescriptor, TableDescriptor};
+use catalog::{IndexColumn, IndexDescriptor, TableDescriptor};
 use datum::Datum;
 
 /// A table may have grown since it was counted, so a scan of all of it is taken to read at least so many rows.
 pub const SCANNED_ROWS_MIN: f64 = 5000.0;
 /// The share of a table in one shard of an unknown number, or behind an unknown prefix.
 const SLICE: f64 = 0.005;
+/// Without statistics a partial index is taken to hold this share of its table at least.
+const INDEXED_SHARE_MIN: f64 = 0.01;
+/// IS NOT NULL narrows a search if at least this share of a column is NULL.
+const MOSTLY_NULL: f64 = 0.8;
 
 /// What one run of a scan asks of the cells.
 #[derive(Clone, Copy, Default)]
@@ -30,22 +34,45 @@ pub struct Access {
     pub is_unbatched: bool,
     /// `rows` follows from constants and statistics, and not from a guess.
     pub is_known: bool,
+    /// Statistics say nothing about some constraint, not even what it leaves for an average value.
+    pub is_guessed: bool,
+    /// A condition on its columns, or the index's own predicate, keeps it from some entries.
+    pub narrows: bool,
 }
 
 impl Access {
     /// Of a scan whose index has been chosen.
     pub fn of(scan: &Scan, facts: &TableFacts) -> Access {
         let table = &scan.table.descriptor;
-        let spans = scan.reads().flat_map(|(id, spans)| spans.iter().map(move |span| (id, span)));
-        let each = spans
-            .map(|(id, span)| Access::of_span(table, table.index(id).unwrap_or(&table.primary), span, facts));
-        let is_unbatched = !scan.others.is_empty() || scan.is_inverted();
-        let sum = each.reduce(|a, b| Access { seeks: a.seeks + b.seeks, rows: a.rows + b.rows, ..a });
         Access {
             index_join: scan.index_join,
             is_locking: scan.lock.is_some(),
-            is_unbatched,
-            ..sum.unwrap_or_default()
+            is_unbatched: !scan.others.is_empty() || scan.is_inverted(),
+            ..Access::of_reads(table, scan.reads(), facts)
+        }
+    }
+
+    /// Of the spans of some indexes, each with its id.
+    pub fn of_reads<'s>(
+        table: &TableDescriptor,
+        reads: impl Iterator<Item = (u32, &'s [IndexSpan])>,
+        facts: &TableFacts,
+    ) -> Access {
+        let spans = reads.flat_map(|(id, spans)| spans.iter().map(move |span| (id, span)));
+        let each = spans
+            .map(|(id, span)| Access::of_span(table, table.index(id).unwrap_or(&table.primary), span, facts));
+        each.reduce(Access::and).unwrap_or_default()
+    }
+
+    /// Of reading both.
+    fn and(self, other: Access) -> Access {
+        Access {
+            seeks: self.seeks + other.seeks,
+            rows: self.rows + other.rows,
+            is_known: self.is_known && other.is_known,
+            is_guessed: self.is_guessed || other.is_guessed,
+            narrows: self.narrows && other.narrows,
+            ..self
         }
     }
 
@@ -55,7 +82,11 @@ impl Access {
         span: &IndexSpan,
         facts: &TableFacts,
     ) -> Access {
-        let is_whole = span.columns.iter().all(ColumnConstraint::is_not_null) && index.is_total();
+        let is_idle = |constraint: &ColumnConstraint, key: &IndexColumn| {
+            constraint.is_not_null() && facts.column(table, key.column_id).null_fraction < MOSTLY_NULL
+        };
+        let mut constraints = span.columns.iter().zip(index.key_columns());
+        let is_whole = index.is_total() && constraints.all(|(constraint, key)| is_idle(constraint, &key));
         let far_ns = facts.far_ns.filter(|_| span.region.is_none());
         let mut access = Access { seeks: 1.0, is_whole, far_ns, is_known: true, ..Access::default() };
         if is_whole {
@@ -63,6 +94,7 @@ impl Access {
         }
 
         let mut share = indexed_share(table, index, facts);
+        access.narrows = !index.is_total();
         for (constraint, key) in span.columns.iter().zip(index.key_columns()) {
             access.seeks *= match &constraint.parts()[0] {
                 ColumnConstraint::In(list) => list.len() as f64,
@@ -72,10 +104,13 @@ impl Access {
             if key.column_id == index.policy_column_id() {
                 // It follows from the columns behind it, if the span has any.
                 share *= if span.columns.len() == 1 { SLICE } else { 1.0 };
+                access.narrows = true;
             } else if index.partitions.is_empty() || key.column_id != index.region_column_id {
-                let (of_column, is_known) = column_share(constraint, table, key.column_id, facts);
+                let (of_column, basis) = column_share(constraint, table, key.column_id, facts);
                 share *= of_column;
-                access.is_known &= is_known;
+                access.is_known &= basis == Basis::Values;
+                access.is_guessed |= basis == Basis::Guess;
+                access.narrows |= !is_idle(constraint, &key);
             }
         }
 
@@ -100,16 +135,27 @@ fn indexed_share(table: &TableDescriptor, index: &IndexDescriptor, facts: &Table
         return 1.0;
     };
     let columns = table.columns.iter().map(|column| facts.column(table, column.id)).enumerate().collect();
-    selectivity(&[&predicate], &Profile { rows: facts.rows, columns, ..Profile::default() })
+    let share = selectivity(&[&predicate], &Profile { rows: facts.rows, columns, ..Profile::default() });
+    if facts.is_assumed { share.max(INDEXED_SHARE_MIN) } else { share }
 }
 
-/// The share of the rows that meet a constraint, and whether the statistics tell it.
+/// What an estimate rests on.
+#[derive(Clone, Copy, PartialEq)]
+enum Basis {
+    /// Constants, and the values in the statistics.
+    Values,
+    /// The number of distinct values.
+    Average,
+    Guess,
+}
+
+/// The share of the rows that meet a constraint.
 fn column_share(
     constraint: &ColumnConstraint,
     table: &TableDescriptor,
     id: u32,
     facts: &TableFacts,
-) -> (f64, bool) {
+) -> (f64, Basis) {
     fn bound(bound: &Option<(Scalar, bool)>) -> Option<(&Scalar, bool)> {
         bound.as_ref().map(|(value, is_inclusive)| (as_written(value).0, *is_inclusive))
     }
@@ -122,9 +168,9 @@ fn column_share(
         ColumnConstraint::NotIn(list) => (1.0 - column.null_fraction - column.listed(list)).max(0.0),
         ColumnConstraint::All(parts) => {
             let each = parts.iter().map(|part| column_share(part, table, id, facts));
-            return each.min_by(|a, b| a.0.total_cmp(&b.0)).unwrap_or((1.0, false));
+            return each.min_by(|a, b| a.0.total_cmp(&b.0)).unwrap_or((1.0, Basis::Guess));
         }
-        ColumnConstraint::Search { .. } => return (SLICE, false),
+        ColumnConstraint::Search { .. } => return (SLICE, Basis::Guess),
         ColumnConstraint::Range { low, high } => column.range(bound(low), bound(high)),
         ColumnConstraint::Prefix(prefix) => {
             let known = prefix.as_const().and_then(Datum::as_str).zip(column.values());
@@ -139,5 +185,10 @@ fn column_share(
         !values.statistics.common.is_empty() || !values.statistics.histogram.is_empty()
     };
     let is_constant = constraint.scalars().iter().all(|value| as_written(value).0.as_const().is_some());
-    (share, is_constant && column.values().is_some_and(has_values))
+    let basis = match column.values() {
+        Some(values) if is_constant && has_values(values) => Basis::Values,
+        Some(_) if !constraint.is_range() => Basis::Average,
+        _ => Basis::Guess,
+    };
+    (share, basis)
 }

@@ -21,15 +21,15 @@ const PAGE_ROWS: f64 = 10_000.0;
 const NEAR_ROUND_TRIP_NS: f64 = 200_000.0;
 const FAR_BYTE_NS: f64 = 10.0;
 
-const BUILD_ROW_NS: f64 = 60.0;
-const PROBE_ROW_NS: f64 = 30.0;
+pub(super) const BUILD_ROW_NS: f64 = 60.0;
+pub(super) const PROBE_ROW_NS: f64 = 30.0;
 const MERGE_ROW_NS: f64 = 100.0;
-const COMPARISON_NS: f64 = 20.0;
-const ROW_NS: f64 = 20.0;
+pub(super) const COMPARISON_NS: f64 = 20.0;
+pub(super) const ROW_NS: f64 = 20.0;
 /// An outer, semi or anti join that builds its left side gives its rows late and out of order, which has to pay.
 const LATE_OUTPUT_NS: f64 = 200_000.0;
 /// One run of a subplan, beside what it reads.
-const SUBPLAN_NS: f64 = 100_000.0;
+pub(super) const SUBPLAN_NS: f64 = 100_000.0;
 
 /// A table of more bytes goes to disk: half of a query's memory.
 const HELD_BYTES_MAX: f64 = (128 << 20) as f64;
@@ -40,7 +40,7 @@ const SPILLED_ROW_NS: f64 = 300.0;
 pub const DISABLED_NS: f64 = 1e15;
 
 /// One input of a join.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Default)]
 pub struct Input {
     pub rows: f64,
     pub cost: Cost,
@@ -199,6 +199,7 @@ pub fn annotate(rel: &mut Rel, tables: &Tables) {
         RelKind::Apply(apply) => {
             time(startup_ns, total_ns + first.rows * (SUBPLAN_NS + apply.subplan.cost.total_ns))
         }
+        _ if rel.works_on_sorted_input() => time(startup_ns, total_ns + first.rows * (BUILD_ROW_NS + ROW_NS)),
         RelKind::Aggregate(_) | RelKind::Distinct { .. } => grouped(&first, rows).cost,
         RelKind::Sort { fetch: Some(_), .. } => blocking(&first, COMPARISON_NS).cost,
         RelKind::Sort { .. } | RelKind::Window(_) => sorted(&first).cost,

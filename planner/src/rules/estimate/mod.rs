@@ -9,9 +9,11 @@ mod selectivity;
 mod operators;
 mod access;
 pub mod cost;
+mod price;
 mod distance;
 
 pub use access::Access;
 pub use distance::joins_run_near_rows;
+pub use price::Price;
 pub use profile::{Profile, TableFacts, bounded};
 pub use selectivity::selectivity;

@@ -21,6 +21,14 @@ const ROWS_MAX: f64 = 1e18;
 const NULL_FRACTION: f64 = 0.005;
 const VARIABLE_WIDTH_BYTES: f64 = 32.0;
 
+/// The statistics of a smaller table choose no index: it may have grown manifold since.
+const TRUSTED_ROWS_MIN: f64 = 1000.0;
+/// What such a table is taken for instead. It is so large that each further column of a key narrows a search, and an equality narrows
+/// it more than any other test.
+const ASSUMED_ROWS: f64 = 1e12;
+const ASSUMED_DISTINCT: f64 = 1000.0;
+const ASSUMED_NULL_FRACTION: f64 = 0.05;
+
 /// What the catalog says of a table.
 #[derive(Clone)]
 pub struct TableFacts {
@@ -29,6 +37,8 @@ pub struct TableFacts {
     pub rows: f64,
     /// The round trip to its rows, if they lie in another region than the operator that reads them.
     pub far_ns: Option<f64>,
+    /// They are `for_choice`, and say nothing of the table as it is.
+    pub is_assumed: bool,
     computed_indexes: Vec<Arc<ComputedIndex>>,
 }
 
@@ -64,8 +74,17 @@ impl TableFacts {
             statistics,
             rows,
             far_ns: far_ns.filter(|_| view.is_remote(table)),
+            is_assumed: false,
             computed_indexes: computed_indexes.collect(),
         }
+    }
+
+    /// What indexes are chosen by. The plan for a very large table is good enough for a small one, but not the other way round.
+    pub fn for_choice(self) -> TableFacts {
+        if self.statistics.is_some() && self.rows >= TRUSTED_ROWS_MIN {
+            return self;
+        }
+        TableFacts { statistics: None, rows: ASSUMED_ROWS, is_assumed: true, ..self }
     }
 
     pub fn computed_index(&self, id: u32) -> Option<&ComputedIndex> {
@@ -76,6 +95,9 @@ impl TableFacts {
         let descriptor = table.column(id);
         let ty = descriptor.map_or(TypeId::UNKNOWN, |column| TypeId(column.type_oid));
         let mut column = ColumnProfile::unknown(ty, self.rows);
+        if self.is_assumed && ty != TypeId::BOOL {
+            (column.domain, column.null_fraction) = (ASSUMED_DISTINCT, ASSUMED_NULL_FRACTION);
+        }
         if let Some(statistics) = &self.statistics
             && let Some(known) = statistics.columns.get(&id)
         {

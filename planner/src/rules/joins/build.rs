@@ -10,7 +10,7 @@ use crate::rules::estimate::{bounded, selectivity};
 use crate::scalar::Scalar;
 
 impl Rules<'_, '_> {
-    /// A lookup join keeps its keys until `choose_indexes` turns them into spans.
+    /// A lookup join keeps its keys until `paths` turns them into spans.
     pub(super) fn build(&mut self, graph: &Graph, plans: &Plans, set: Set) -> Rel {
         let candidate = plans.best[&set];
         let Some((left_set, right_set, method)) = candidate.join else {
@@ -69,7 +69,13 @@ impl Rules<'_, '_> {
             columns.push(column);
         }
         Rel::new(
-            RelKind::Aggregate(Box::new(AggregateRel { input, groups, sets: None, calls: vec![] })),
+            RelKind::Aggregate(Box::new(AggregateRel {
+                input,
+                groups,
+                sets: None,
+                calls: vec![],
+                presorted: vec![],
+            })),
             columns,
         )
     }
@@ -82,9 +88,12 @@ impl Rules<'_, '_> {
     }
 }
 
-/// `choose_indexes` removes the sort if an index gives the order.
+/// `paths` removes the sort if an index gives the order.
 fn sort<'a>(input: Rel, keys: impl Iterator<Item = &'a Scalar>) -> Rel {
     let keys = keys.map(|key| SortKey { expr: key.clone(), descending: false, nulls_first: false }).collect();
     let (rows, columns) = (input.rows, input.columns.clone());
-    Rel { rows, ..Rel::new(RelKind::Sort { input: Box::new(input), keys, fetch: None }, columns) }
+    Rel {
+        rows,
+        ..Rel::new(RelKind::Sort { input: Box::new(input), keys, fetch: None, presorted: 0 }, columns)
+    }
 }

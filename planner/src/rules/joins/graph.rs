@@ -9,6 +9,7 @@ use crate::plan::*;
 use crate::rules::Rules;
 use crate::rules::estimate::cost::{self, Input};
 use crate::rules::estimate::{Profile, bounded, selectivity};
+use crate::rules::goal::Wanted;
 use crate::scalar::Scalar;
 use datum::Operator;
 
@@ -95,8 +96,7 @@ impl Rules<'_, '_> {
 
     /// What a tree with ordered joins takes, if its indexes are chosen without regard to a join above.
     pub(super) fn input(&mut self, rel: &Rel) -> Input {
-        let mut trial = rel.clone();
-        self.choose_indexes(&mut trial);
+        let mut trial = self.best_path(rel.clone(), Wanted::All).plan;
         trial.columns.retain(|column| self.needed.contains(&column.id));
         cost::annotate(&mut trial, &self.tables);
 

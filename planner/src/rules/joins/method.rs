@@ -136,7 +136,7 @@ impl Rules<'_, '_> {
     }
 
     /// What one look-up reads, if the set is a table with an index that right expressions of the keys or other conditions can search.
-    fn lookup(
+    pub(super) fn lookup(
         &mut self,
         graph: &Graph,
         plans: &mut Plans,

@@ -12,6 +12,7 @@ mod method;
 mod search;
 mod build;
 mod reduce_groups;
+mod first_rows;
 
 pub use derive::plain_column;
 pub use flatten::equality;
@@ -19,6 +20,7 @@ pub use reduce_groups::is_repeatable;
 
 use super::Rules;
 use super::estimate::{Profile, TableFacts};
+use super::goal::Goal;
 use super::push_down_filter::push_down;
 use crate::plan::*;
 use crate::scalar::Scalar;
@@ -38,19 +40,25 @@ fn contains(set: Set, subset: Set) -> bool {
 
 impl Rules<'_, '_> {
     /// Runs when conditions have reached the scans. May run again over its own result.
-    pub fn order_joins(&mut self, mut rel: Rel) -> (Rel, Profile) {
+    pub fn order_joins(&mut self, rel: Rel) -> (Rel, Profile) {
+        self.order_joins_for(rel, &Goal::default())
+    }
+
+    pub(super) fn order_joins_for(&mut self, mut rel: Rel, goal: &Goal) -> (Rel, Profile) {
         if matches!(rel.kind, RelKind::Join(_)) {
             let mut graph = self.graph(rel);
             let mut plans = self.search(&graph);
             if self.reduce_groups(&mut graph, &plans) {
                 plans = self.search(&graph);
             }
+            self.prefer_first_rows(&mut graph, &mut plans, goal);
             return (self.build(&graph, &plans, graph.all()), graph.into_profile());
         }
 
         let mut inputs = Vec::new();
-        for input in rel.inputs_mut() {
-            let (ordered, profile) = self.order_joins(std::mem::replace(input, Rel::one_row()));
+        let goals: Vec<Goal> = (0..rel.inputs().len()).map(|at| goal.of_input(&rel, at)).collect();
+        for (input, goal) in rel.inputs_mut().into_iter().zip(&goals) {
+            let (ordered, profile) = self.order_joins_for(std::mem::replace(input, Rel::one_row()), goal);
             *input = ordered;
             inputs.push(profile);
         }

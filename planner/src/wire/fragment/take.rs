@@ -65,10 +65,14 @@ impl TreeReader<'_> {
                 partition: self.scalars(width)?,
                 order: self.sort_keys(width)?,
                 calls: self.list(|reader| reader.window_call(width))?,
+                is_sorted: false,
             })),
-            Tag::Sort => {
-                RelKind::Sort { input, keys: self.sort_keys(width)?, fetch: self.optional_scalar(0)? }
-            }
+            Tag::Sort => RelKind::Sort {
+                input,
+                keys: self.sort_keys(width)?,
+                fetch: self.optional_scalar(0)?,
+                presorted: 0,
+            },
             Tag::Limit => RelKind::Limit {
                 input,
                 limit: self.optional_scalar(0)?,
@@ -140,6 +144,7 @@ impl TreeReader<'_> {
             filter,
             output,
             limit,
+            first_rows: None,
             lock: None,
         })
     }
@@ -225,7 +230,7 @@ impl TreeReader<'_> {
                 ty: reader.input.ty()?,
             })
         })?;
-        Some(AggregateRel { input, groups, sets, calls })
+        Some(AggregateRel { input, groups, sets, calls, presorted: Vec::new() })
     }
 
     fn registered(&mut self) -> Option<&'static Aggregate> {

@@ -21,9 +21,10 @@ mod tests;
 
 pub(crate) use groups::Groups;
 
-use crate::ExecError;
 use crate::rows::{Node, Row, RowStream, types};
+use crate::runs::Runs;
 use crate::scope::Scope;
+use crate::{ExecError, column};
 use datum::SqlType;
 use futures::{StreamExt, TryStreamExt};
 use groups::Feed;
@@ -35,7 +36,19 @@ use planner::plan::{AggregateRel, Rel};
 use std::sync::Arc;
 
 pub(crate) fn lower(rel: &Rel, a: &AggregateRel, scope: &Scope) -> Result<Node, ExecError> {
-    lower_over("Aggregate", rel, &a.input, aggregation(a, Feed::Arguments), scope)
+    if a.presorted.is_empty() {
+        return lower_over("Aggregate", rel, &a.input, aggregation(a, Feed::Arguments), scope);
+    }
+
+    // A stretch is one run or one batch. The groups of one batch are never spilled, so the runs keep their order.
+    let (input, (own, inner, output)) = (types(&a.input), (a.clone(), scope.clone(), types(rel)));
+    let evaluator = Arc::new(Evaluator::new(&a.groups, &a.calls, &input));
+    let runs = Runs::new(input, a.presorted.iter().map(|at| a.groups[*at].clone()).collect(), scope);
+    Ok(runs.lower("GroupAggregate", scope.lower(&a.input)?, column::schema(&output), move |stretch| {
+        let (definition, stretch) =
+            (aggregation(&own, Feed::Arguments), Input::Plan(stretch, evaluator.clone()));
+        Ok(GroupExec::plan("Aggregate", definition, stretch, &output, &inner))
+    }))
 }
 
 /// Merges rows of `Groups::into_states`, any number for each group, into the output of `a`. Its input is not run.

@@ -134,7 +134,13 @@ fn random_call(random: &mut Random) -> AggregateCall {
 }
 
 fn random_aggregate(random: &mut Random) -> AggregateRel {
-    let mut a = AggregateRel { input: Rel::one_row(), groups: Vec::new(), sets: None, calls: Vec::new() };
+    let mut a = AggregateRel {
+        input: Rel::one_row(),
+        groups: Vec::new(),
+        sets: None,
+        calls: Vec::new(),
+        presorted: Vec::new(),
+    };
     for _ in 0..random.below(4) {
         let (ty, depth) = (random.ty(), random.pick(&[0, 0, 1]));
         a.groups.push(random.scalar(ty, depth));
@@ -414,7 +420,13 @@ fn many_groups(group_count: i64) -> Vec<Row> {
 fn sums_by(key: usize) -> AggregateRel {
     let column = |at: usize| Scalar::column(at, MANY[at]);
     let calls = vec![named("count", Vec::new()), named("sum", vec![column(2)])];
-    AggregateRel { input: Rel::one_row(), groups: vec![column(key)], sets: None, calls }
+    AggregateRel {
+        input: Rel::one_row(),
+        groups: vec![column(key)],
+        sets: None,
+        calls,
+        presorted: Vec::new(),
+    }
 }
 
 #[tokio::test]

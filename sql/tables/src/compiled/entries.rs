@@ -245,9 +245,20 @@ impl Entries {
     }
 
     /// Tells that the reader stops after `limit` rows. If any few will do, the region `home` may have enough.
-    pub fn limited(self, limit: u64, home: &str) -> Entries {
+    pub fn limited(mut self, limit: u64, home: &str) -> Entries {
+        // Each of the buckets that are merged has its share of the first rows, and is asked for twice that.
+        let first_rows = self.page_rows.min(limit);
+        if self.ordered && !self.are_far && self.lanes.len() > 2 && first_rows < PAGE_ROWS_FIRST {
+            self.page_rows = (2 * first_rows).div_ceil(self.lanes.len() as u64) + 1;
+        }
+
         let is_near = self.lanes.first().is_some_and(|lane| lane.region == home);
         Entries { near_first: is_near && !self.ordered && limit <= PAGE_ROWS_FIRST, ..self }
+    }
+
+    /// Lets the first page have so many entries, if the planner has said how many may be enough.
+    pub fn beginning_with(self, rows: Option<u64>) -> Entries {
+        Entries { page_rows: rows.unwrap_or(self.page_rows), ..self }
     }
 
     /// Tells that the reader takes all entries.

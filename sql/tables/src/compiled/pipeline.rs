@@ -74,6 +74,7 @@ struct ScanOp {
     filter: Option<Scalar>,
     output: Vec<usize>,
     limit: Option<Scalar>,
+    first_rows: Option<u64>,
     lock: Option<RowLock>,
     travel: Option<Travel>,
     /// What is read after it (`union`).
@@ -197,6 +198,7 @@ impl ScanOp {
             filter: scan.filter.clone(),
             output: scan.output.clone(),
             limit: scan.limit.clone(),
+            first_rows: scan.first_rows,
             lock: scan.lock,
             others: Vec::new(),
             codec,
@@ -447,6 +449,7 @@ impl Cursor {
         let entries = Entries::new(&index.codec, targets, home, op.reverse, op.ordered)
             .searching(op.postings(env)?)
             .across_buckets(&index.codec)
+            .beginning_with(op.first_rows)
             .read_by(&self.txn)
             .with_columns(&op.entry_columns)
             .guarded(op.travel.clone().map(|travel| travel.guard(home, &self.ctx)));

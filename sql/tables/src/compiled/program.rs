@@ -80,7 +80,7 @@ pub fn read(scan: &Scan, env: Env<'_>, order: Order, txn: &Transaction) -> SqlRe
     let rows_max = match order.demand {
         Demand::All => u64::MAX,
         Demand::AtMost(rows) if scan.filter.is_none() => rows.max(1),
-        Demand::AtMost(_) | Demand::Unknown => ROWS_FIRST,
+        Demand::AtMost(_) | Demand::Unknown => scan.first_rows.unwrap_or(ROWS_FIRST),
     };
     let values = Values::Program(columns, Program { version: wire::VERSION, code });
     let reader = Reader { txn: txn.clone(), values, reverse: scan.reverse, rows_max, spans: VecDeque::new() };
@@ -92,7 +92,7 @@ pub fn read(scan: &Scan, env: Env<'_>, order: Order, txn: &Transaction) -> SqlRe
 
 fn as_entries(entries: Entries, scan: &Scan, demand: Demand, txn: Transaction) -> Pieces {
     let limit = if let Demand::AtMost(rows) = demand { rows } else { u64::MAX };
-    let entries = entries.limited(limit, txn.gateway_region());
+    let entries = entries.beginning_with(scan.first_rows).limited(limit, txn.gateway_region());
     let options =
         PageOptions { wanted: if scan.filter.is_some() { u64::MAX } else { limit }, ..PageOptions::all() };
 

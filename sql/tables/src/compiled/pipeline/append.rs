@@ -7,13 +7,14 @@ use crate::error::SqlResult;
 use crate::query::RowBatch;
 use futures::future::BoxFuture;
 use planner::Scalar;
-use planner::partitions::{Append, Pruning};
+use planner::partitions::{Append, AppendOrder, Pruning};
 use std::sync::Arc;
 
 pub(super) struct AppendOp {
     inputs: Vec<Arc<Pipeline>>,
-    pruning: Arc<Pruning>,
+    pruning: Option<Arc<Pruning>>,
     operands: Vec<Scalar>,
+    is_backward: bool,
 }
 
 /// The partitions that are still to be read.
@@ -23,21 +24,38 @@ pub(super) struct Appending {
 }
 
 impl AppendOp {
-    /// `None`: this road does not run one of the inputs.
+    /// `None`: this road does not run one of the inputs, or they are merged.
     pub fn compile(append: &Append, tables: &mut Tables) -> SqlResult<Option<AppendOp>> {
+        let is_backward = match append.order {
+            AppendOrder::Forward => false,
+            AppendOrder::Backward => true,
+            AppendOrder::Merged(_) => return Ok(None),
+        };
         let mut inputs = Vec::with_capacity(append.inputs.len());
         for input in &append.inputs {
             let Some(input) = Pipeline::compile(input, tables)? else { return Ok(None) };
             inputs.push(Arc::new(input));
         }
-        let op = AppendOp { inputs, pruning: append.pruning.clone(), operands: append.operands.clone() };
+        let op = AppendOp {
+            inputs,
+            pruning: append.pruning.clone(),
+            operands: append.operands.clone(),
+            is_backward,
+        };
         Ok(op.operands.iter().all(is_compilable).then_some(op))
     }
 
     /// An operand that fails rules nothing out. The filter raises its error if a row gets there.
     pub fn start(&self, env: Env<'_>) -> Box<Appending> {
         let operands: Vec<_> = self.operands.iter().map(|operand| eval(operand, &[], env).ok()).collect();
-        Box::new(Appending { current: None, rest: self.pruning.leaves(&operands).into_iter() })
+        let mut read = match &self.pruning {
+            Some(pruning) => pruning.leaves(&operands),
+            None => (0..self.inputs.len()).collect(),
+        };
+        if self.is_backward {
+            read.reverse();
+        }
+        Box::new(Appending { current: None, rest: read.into_iter() })
     }
 }
 
