@@ -23,6 +23,8 @@ pub struct Faults {
     hold_no_reads: AtomicBool,
     keep_outdated_reserves: AtomicBool,
     trust_missing_records: AtomicBool,
+    keep_dead_spans: AtomicBool,
+    learn_beside_writes: AtomicBool,
 }
 
 impl Faults {
@@ -167,6 +169,24 @@ impl Faults {
 
     pub(crate) fn keep_outdated_reserves(&self) -> bool {
         self.keep_outdated_reserves.load(Ordering::Relaxed)
+    }
+
+    /// A write leaves its key in a span that scans skip as dead.
+    pub fn set_keep_dead_spans(&self, on: bool) {
+        self.keep_dead_spans.store(on, Ordering::Relaxed);
+    }
+
+    pub(crate) fn keep_dead_spans(&self) -> bool {
+        self.keep_dead_spans.load(Ordering::Relaxed)
+    }
+
+    /// A span counts as dead as a scan has seen it, whatever was written there meanwhile.
+    pub fn set_learn_beside_writes(&self, on: bool) {
+        self.learn_beside_writes.store(on, Ordering::Relaxed);
+    }
+
+    pub(crate) fn learn_beside_writes(&self) -> bool {
+        self.learn_beside_writes.load(Ordering::Relaxed)
     }
 
     pub(crate) fn delete_below_presence(&self) -> bool {

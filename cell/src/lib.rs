@@ -14,6 +14,7 @@ pub mod buffer;
 pub mod cache;
 pub mod paged;
 pub mod faults;
+pub mod dead;
 pub mod mvcc;
 pub mod concurrency;
 pub mod evaluate;

@@ -83,6 +83,44 @@ pub trait StateReader: Send + Sync {
     fn is_unwritten_since(&self, _span: &kv::Span, _since: Timestamp, _now: Timestamp) -> bool {
         false
     }
+
+    /// `None`: nobody remembers where scans have found only deleted keys.
+    fn dead_spans(&self) -> Option<&dyn DeadSpans> {
+        None
+    }
+}
+
+/// A part of the keyspace of versions that holds whole keys, and only such whose newest version is a deletion.
+#[derive(Clone, Debug)]
+pub struct DeadSpan {
+    pub span: kv::Span,
+    /// No version in it lies above this.
+    pub newest: Timestamp,
+}
+
+/// A moment in the writes of a store: a read that begins after it sees all writes before it.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct WriteMark(pub u64);
+
+/// How many versions of deleted keys a scan steps over in a row.
+#[derive(Clone, Copy, Debug)]
+pub struct Strides {
+    /// Fewer are not worth a seek. At least 1.
+    pub versions_min: usize,
+    /// After so many it reports them, though more may follow.
+    pub versions_max: usize,
+}
+
+/// The dead spans of a store, as one reader may use them. Spans are never points, and never empty.
+pub trait DeadSpans {
+    fn strides(&self) -> Strides;
+    fn mark(&self) -> WriteMark;
+    /// The first dead span without a version above `at` that a scan of `within` comes to, cut to `within`. It may miss some.
+    fn next(&self, within: &kv::Span, reverse: bool, at: Timestamp) -> Option<DeadSpan>;
+    /// Takes a span that the caller has found in rows which it began to read after it had taken `mark`.
+    fn learn(&self, found: DeadSpan, mark: WriteMark);
+    /// Adds the work of a scan to the metrics.
+    fn count(&self, versions_scanned: u64, spans_skipped: u64);
 }
 
 /// `StateReader::version` by a seek.

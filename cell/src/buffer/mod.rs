@@ -32,7 +32,7 @@ use std::{
 };
 
 /// A write that takes more memory passes by the buffer: it would hold a thread of the runtime for too long.
-const SMALL_WRITE_BYTES_MAX: usize = 128 << 10;
+pub(crate) const SMALL_WRITE_BYTES_MAX: usize = 128 << 10;
 /// Beside a flush or sync of this age writers wait, so that a leader notices a disk that hangs (`replica::stall`).
 const ROWS_WAIT_AFTER: Duration = Duration::from_secs(1);
 const LEASES_WAIT_AFTER: Duration = Duration::from_secs(10);

@@ -7,7 +7,7 @@ use crate::{
         lock_table::Want,
     },
     mvcc::{
-        Conflict, MvccError, ReadAt, presence, read, refresh,
+        Conflict, MvccError, ReadAt, Times, presence, read, refresh,
         scan::{self, Held, ScanLocks},
     },
 };
@@ -161,8 +161,9 @@ impl<'a> Evaluator<'a> {
             return Ok(Reply::Done(DoneReply::default()));
         }
 
-        let resume =
-            refresh::rest_after(&self.workspace, &r.span, &mut self.refreshes_left).map_err(Self::bad_row)?;
+        let times = Times { dead_at: r.from, limit: self.input.read_ts };
+        let resume = refresh::rest_after(&self.workspace, &r.span, times, &mut self.refreshes_left)
+            .map_err(Self::bad_row)?;
         if resume.is_some() && self.input.mode == Mode::Version {
             // Too much for the latches of a commit: the coordinator refreshes by itself.
             return Err(Stop::NotOnePhase(self.write_ts));

@@ -6,7 +6,7 @@ use crate::{
         lock_table::Want,
         stored_locks::{ROWS_MAX, SPANS_MAX},
     },
-    mvcc::{MvccError, refresh, scan, stored_locks},
+    mvcc::{MvccError, Times, refresh, scan, stored_locks},
 };
 use kv::{
     Bytes, Key, KvError, Reply, Span, TxnId, TxnStatus,
@@ -48,14 +48,17 @@ impl Evaluator<'_> {
     /// Keeps other writers out of what a transaction has read. It stops short in a long span, as a refresh does.
     pub(super) fn hold_reads(&mut self, r: &Refresh) -> Result<Reply, Stop> {
         let strength = if r.presence_only { LockStrength::KeyShare } else { LockStrength::Share };
-        let resume =
-            refresh::rest_after(&self.workspace, &r.span, &mut self.refreshes_left).map_err(Self::bad_row)?;
+        // The writes lie at or above the reads already.
+        let times = Times { dead_at: self.input.read_ts, limit: kv::Timestamp::MAX };
+        let resume = refresh::rest_after(&self.workspace, &r.span, times, &mut self.refreshes_left)
+            .map_err(Self::bad_row)?;
         let span = scan::scanned_part(&r.span, resume.as_ref(), false);
         if (!span.is_point() && span.start >= span.end) || self.input.faults.hold_no_reads() {
             return Ok(Reply::Done(DoneReply { resume, ..Default::default() }));
         }
 
-        let newest = match stored_locks::newest_write(&self.workspace, &span, self.txn()?.id, strength) {
+        let own = self.txn()?.id;
+        let newest = match stored_locks::newest_write(&self.workspace, &span, own, strength, times.dead_at) {
             Err(MvccError::Conflict(conflicts)) => {
                 return Err(Stop::Conflict { conflicts, want: Want::Lock(strength) });
             }

@@ -10,8 +10,9 @@
 //! ```
 //! Pure over a [`Workspace`]: no clock, no waiting, no table of locks in memory.
 
-mod ahead;
 pub mod read;
+mod versions;
+mod ahead;
 pub mod refresh;
 pub mod presence;
 pub mod collect;
@@ -29,6 +30,7 @@ use kv::{
     mvcc::{LockRecord, LockStrength},
     transaction::SequenceRange,
 };
+pub use versions::Times;
 pub use walk::Walk;
 pub use workspace::Workspace;
 

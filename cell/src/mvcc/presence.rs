@@ -3,7 +3,11 @@
 //! An intent or a version matters only if it changes the answer. A transaction whose intent was passed may still delete the key,
 //! but that is a new write, which the timestamp cache moves above the read.
 
-use super::{Conflict, MvccError, ReadAt, read, refresh::intrusion};
+use super::{
+    Conflict, MvccError, ReadAt, read,
+    refresh::intrusion,
+    versions::{Stored, Times, Versions},
+};
 use crate::seam::StateReader;
 use kv::{
     Key, Span, Timestamp, TxnId,
@@ -82,13 +86,12 @@ pub fn gone_between(
         }
     }
 
-    for row in reader.range(Keyspace::Versions, &span.start, &read::versions_end(&span.end), false) {
-        let (bytes, version) = row?;
-        let (key, ts) = mvcc::split_version_key(&bytes)?;
-        let is_between = from < ts && ts <= to && span.contains(key);
+    for row in Versions::new(reader, span, false, Times { dead_at: from, limit: to }) {
+        let Stored { key, at, version } = row?;
+        let is_between = from < at && at <= to && span.contains(&key);
         if is_between
             && mvcc::is_tombstone(&version)?
-            && let Some(found) = gone(bytes.slice(..key.len()))?
+            && let Some(found) = gone(key)?
         {
             return Ok(Some(found));
         }

@@ -11,7 +11,8 @@ use kv::{
 
 pub(crate) use kv::mvcc::after_versions;
 
-/// Behind all versions of the keys before `end`.
+/// Behind all versions of the keys before `end`. Keys are self-delimiting, so only an `end` made by `key::next` cuts a key from its
+/// own versions.
 pub fn versions_end(end: &Bytes) -> Bytes {
     match end.split_last() {
         Some((0, key)) => Bytes::from(after_versions(key)),

@@ -1,6 +1,9 @@
 //! Finds out whether others have written to a span between two timestamps.
 
-use super::{MvccError, read};
+use super::{
+    MvccError, read,
+    versions::{Stored, Times, Versions},
+};
 use crate::seam::StateReader;
 use kv::{
     Key, Span, Timestamp, TxnId, TxnStatus,
@@ -12,12 +15,14 @@ use kv::{
 pub const REFRESHED_MAX: usize = 10_000;
 
 /// The rest of `span` behind its first `left` versions or locks, if there is any; lowers `left`. It never cuts within a key.
+/// Versions that a reader of `times` seeks past do not count.
 ///
 /// # Errors
 /// The store's.
 pub fn rest_after(
     reader: &dyn StateReader,
     span: &Span,
+    times: Times,
     left: &mut usize,
 ) -> Result<Option<Span>, MvccError> {
     if span.is_point() || span.start >= span.end {
@@ -27,20 +32,22 @@ pub fn rest_after(
         return Ok(Some(span.clone()));
     }
 
-    let (mut end, allowed) = (span.end.clone(), *left);
-    for keyspace in [Keyspace::Versions, Keyspace::Locks] {
-        for (seen, row) in reader.range(keyspace, &span.start, &end, false).enumerate() {
-            let mut key = row?.0;
-            *left = left.saturating_sub(1);
-            if keyspace == Keyspace::Versions {
-                key.truncate(mvcc::split_version_key(&key)?.0.len());
+    let allowed = *left;
+    let mut cut =
+        |keys: &mut dyn Iterator<Item = Result<Key, MvccError>>, end: Key| -> Result<Key, MvccError> {
+            for (seen, key) in keys.enumerate() {
+                let key = key?;
+                *left = left.saturating_sub(1);
+                if seen >= allowed && key > span.start {
+                    return Ok(key.min(end));
+                }
             }
-            if seen >= allowed && key > span.start {
-                end = key;
-                break;
-            }
-        }
-    }
+            Ok(end)
+        };
+
+    let end = cut(&mut Versions::new(reader, span, false, times).map(|row| Ok(row?.key)), span.end.clone())?;
+    let locks = reader.range(Keyspace::Locks, &span.start, &end, false);
+    let end = cut(&mut locks.map(|row| Ok(row?.0)), end)?;
     Ok((end < span.end).then(|| Span::new(end, span.end.clone())))
 }
 
@@ -75,12 +82,10 @@ pub fn changed_between(
             return Ok(Some((key, at)));
         }
     }
-    let end = read::versions_end(&span.end);
-    for row in reader.range(Keyspace::Versions, &span.start, &end, false) {
-        let bytes = row?.0;
-        let (key, ts) = mvcc::split_version_key(&bytes)?;
-        if from < ts && ts <= to && span.contains(key) {
-            return Ok(Some((bytes.slice(..key.len()), ts)));
+    for row in Versions::new(reader, span, false, Times { dead_at: from, limit: to }) {
+        let Stored { key, at, .. } = row?;
+        if from < at && at <= to && span.contains(&key) {
+            return Ok(Some((key, at)));
         }
     }
     Ok(None)

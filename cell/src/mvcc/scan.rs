@@ -6,8 +6,9 @@
 
 use super::{
     Conflict, Holder, MvccError, ReadAt,
-    ahead::{Ahead, Stored},
+    ahead::Ahead,
     read,
+    versions::{Stored, Times, Versions},
 };
 use crate::prefixes;
 use crate::seam::{Pairs, StateReader};
@@ -23,8 +24,6 @@ use std::iter::Peekable;
 
 /// Conflicts that one scan gathers at most, so that many abandoned intents are met in few rounds.
 pub const CONFLICTS_MAX: usize = 256;
-/// Versions of one key that are stepped over before the scan seeks past them.
-const STEPS_BEFORE_SEEK: usize = 8;
 
 /// What a batch may still return; shared by its scans.
 #[derive(Clone, Copy, Debug, Default)]
@@ -115,19 +114,9 @@ pub struct Scanned {
     pub resume: Option<Span>,
 }
 
-/// The version keys of the keys below `end`: keys are self-delimiting, so only an `end` made by `key::next` cuts a key
-/// from its own versions.
-pub(super) fn versions_end(end: &Key) -> Vec<u8> {
-    match end.split_last() {
-        Some((0, key)) => read::after_versions(key),
-        _ => end.to_vec(),
-    }
-}
-
 struct Scan<'a, 'b> {
     reader: &'a dyn StateReader,
     span: &'b Span,
-    end: Vec<u8>,
     reverse: bool,
     versions: Ahead<'a>,
     locks: Peekable<Pairs<'a>>,
@@ -136,15 +125,20 @@ struct Scan<'a, 'b> {
 }
 
 impl<'a, 'b> Scan<'a, 'b> {
-    fn new(reader: &'a dyn StateReader, span: &'b Span, reverse: bool, limits: &Limits) -> Self {
-        let end = versions_end(&span.end);
-        let mut versions = Ahead::new(reader.range(Keyspace::Versions, &span.start, &end, reverse));
+    fn new(
+        reader: &'a dyn StateReader,
+        span: &'b Span,
+        reverse: bool,
+        times: Times,
+        limits: &Limits,
+    ) -> Self {
+        let mut versions = Ahead::new(Versions::new(reader, span, reverse, times));
         if let Some(keys) = limits.keys {
             // One more shows that the last key has no further version.
             versions.expect(usize::try_from(keys).unwrap_or(usize::MAX).saturating_add(1));
         }
         let none: Pairs<'_> = Box::new(std::iter::empty());
-        Scan { reader, span, end, reverse, versions, locks: none.peekable(), unlooked: Some(span.clone()) }
+        Scan { reader, span, reverse, versions, locks: none.peekable(), unlooked: Some(span.clone()) }
     }
     /// Parts what is left of the span behind the last version that was read ahead.
     fn part(&self, left: Span) -> Result<(Span, Option<Span>), MvccError> {
@@ -263,26 +257,31 @@ impl<'a, 'b> Scan<'a, 'b> {
     /// The newest version of `key` at or below `limit`, moving past all of the key's versions.
     fn version(&mut self, key: &Key, limit: Timestamp) -> Result<Option<read::Version>, MvccError> {
         let mut found: Option<(Timestamp, Bytes)> = None;
-        let mut steps = 0;
         while self.versions.peek()?.is_some_and(|next| next.key == *key) {
             let Some(Stored { at: ts, version: value, .. }) = self.versions.next() else { break };
             // In reverse the last one that fits is the newest, forward the first.
             if ts <= limit && (self.reverse || found.is_none()) {
                 found = Some((ts, value));
             }
-            steps += 1;
-            if !self.reverse && steps % STEPS_BEFORE_SEEK == 0 {
-                let start = match found {
-                    Some(_) => read::after_versions(key),
-                    None => mvcc::version_key(key, limit.min(ts.prev())),
-                };
-                self.versions = Ahead::new(self.reader.range(Keyspace::Versions, &start, &self.end, false));
-            }
         }
         match found {
             None => Ok(None),
             Some((ts, value)) => Ok(Some((ts, mvcc::into_value(value)?))),
         }
+    }
+    /// Whether the read sees a version of `key` above its intent, which has `committed`: an index fill writes past intents.
+    /// `found` is what the scan has met, but it may have skipped a deletion.
+    fn is_replaced(
+        &self,
+        key: &Key,
+        found: Option<&read::Version>,
+        committed: Timestamp,
+        at: &ReadAt<'_>,
+    ) -> Result<bool, MvccError> {
+        if found.is_none() && self.versions.newest_left_out() > committed {
+            return Ok(self.reader.version(key, at.limit())?.is_some_and(|(ts, _)| ts > committed));
+        }
+        Ok(found.is_some_and(|(ts, _)| *ts > committed))
     }
     /// The conflict with the lock of a key, and those that soon follow, up to the bound.
     fn gather(&mut self, first: Conflict, at: &ReadAt<'_>) -> Result<Vec<Conflict>, MvccError> {
@@ -329,7 +328,7 @@ pub fn scan(
         out.resume = Some(span.clone());
         return Ok(out);
     }
-    let mut scan = Scan::new(reader, span, reverse, limits);
+    let mut scan = Scan::new(reader, span, reverse, Times { dead_at: at.read_ts, limit: at.limit() }, limits);
     // Intents of one transaction lie together: it is asked about once.
     let mut asked: Option<(Bytes, Option<TxnReply>)> = None;
     loop {
@@ -351,9 +350,10 @@ pub fn scan(
                     let passes =
                         |r: &&TxnReply| !at.newest || (lock.vote_key.is_some() && r.write_ts <= at.read_ts);
                     let record = asked.as_ref().and_then(|(_, r)| r.as_ref()).filter(passes);
-                    // An index fill writes past intents, so a stored version may be the newer one.
-                    let stored_at = version.as_ref().map(|(ts, _)| *ts);
-                    let is_replaced = record.is_some_and(|r| stored_at > Some(r.write_ts));
+                    let is_replaced = match record {
+                        Some(record) => scan.is_replaced(&key, version.as_ref(), record.write_ts, at)?,
+                        None => false,
+                    };
                     match record.map(|r| left_behind(lock, r, at)).transpose()?.flatten() {
                         Some(Left::Value(_)) if is_replaced => {}
                         Some(Left::Value(value)) => own = Some(value),

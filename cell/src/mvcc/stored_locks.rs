@@ -1,11 +1,14 @@
 //! Finds stored locks (`kv::stored_lock`) in the store, and what is in the way of a new one over a span.
 
-use super::{Conflict, MvccError, read};
+use super::{
+    Conflict, MvccError,
+    versions::{Times, Versions},
+};
 use crate::seam::StateReader;
 use kv::{
     Key, Span, Timestamp, TxnId,
     command::{Keyspace, WriteBatch},
-    mvcc::{self, LockRecord, LockStrength},
+    mvcc::{LockRecord, LockStrength},
     stored_lock::StoredLock,
 };
 
@@ -52,7 +55,7 @@ pub fn copies_for_split(
     Ok(right.keys().all(|marker| range.contains(marker)).then_some(writes))
 }
 
-/// The timestamp of the newest version in `span`.
+/// The timestamp of the newest version in `span`. Keys that are dead at `dead_at` need not count.
 ///
 /// # Errors
 /// `Conflict`: another transaction than `own` has an intent there that a lock of `strength` forbids. Or the store's.
@@ -61,6 +64,7 @@ pub fn newest_write(
     span: &Span,
     own: TxnId,
     strength: LockStrength,
+    dead_at: Timestamp,
 ) -> Result<Timestamp, MvccError> {
     let end = span.end_key();
     for row in reader.range(Keyspace::Locks, &span.start, &end, false) {
@@ -76,8 +80,8 @@ pub fn newest_write(
         return Ok(reader.version(&span.start, Timestamp::MAX)?.map(|(at, _)| at).unwrap_or_default());
     }
     let mut newest = Timestamp::ZERO;
-    for row in reader.range(Keyspace::Versions, &span.start, &read::versions_end(&end), false) {
-        newest.forward(mvcc::split_version_key(&row?.0)?.1);
+    for row in Versions::new(reader, span, false, Times { dead_at, limit: Timestamp::MAX }) {
+        newest.forward(row?.at);
     }
     Ok(newest)
 }

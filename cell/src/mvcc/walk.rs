@@ -3,7 +3,7 @@
 //! A batch that writes where nothing is costs one seek in all instead of one for each key. Locks are looked up key by key
 //! until many are found: a walk would step over all that are gone between two keys.
 
-use super::{MvccError, read, scan::versions_end};
+use super::{MvccError, read};
 use crate::seam::{Pair, Pairs, StateReader};
 use bytes::Bytes;
 use kv::{Key, Span, Timestamp, command::Keyspace, mvcc};
@@ -76,7 +76,7 @@ impl<'a> Walk<'a> {
             may_have_locks: true,
             locks: None,
             locks_found: 0,
-            versions: Versions::new(reader, &span.start, versions_end(&span.end)),
+            versions: Versions::new(reader, &span.start, read::versions_end(&span.end).into()),
         }
     }
     /// Whether nothing lies in the whole span.

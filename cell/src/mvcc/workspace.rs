@@ -3,7 +3,7 @@
 use crate::{
     faults::Faults,
     merge, prefixes,
-    seam::{self, Pair, Pairs, StateReader, StoreError, StoredVersion},
+    seam::{self, DeadSpans, Pair, Pairs, StateReader, StoreError, StoredVersion},
 };
 use bytes::Bytes;
 use kv::block::{Block, BlockBuilder};
@@ -189,5 +189,9 @@ impl StateReader for Workspace<'_> {
             None => self.base.first(keyspace, start, end),
             Some(_) => self.range(keyspace, start, end, false).next().transpose(),
         }
+    }
+    fn dead_spans(&self) -> Option<&dyn DeadSpans> {
+        // Own versions have not cut them, and may never be written.
+        self.base.dead_spans().filter(|_| self.own(Keyspace::Versions).is_none())
     }
 }

@@ -3,6 +3,7 @@
 use super::{Blocking, ProgramLimits, SplitSizes, collect, idle};
 use crate::{
     concurrency::{Concurrency, Pusher, SenderPusher},
+    dead::DeadLimits,
     execute::{Executor, Faults, RangeReplica},
     seam::{LogStore, StateStore},
     transport::PeerTransport,
@@ -99,6 +100,7 @@ pub struct CellConfig {
     /// Runs the programs that ride in scans. Without it, the cell answers with rows.
     pub programs: Option<Arc<dyn ProgramRunner>>,
     pub program_limits: ProgramLimits,
+    pub dead_limits: DeadLimits,
     /// Runs parts of transactions of other regions; `None`: they are refused.
     pub task_host: Option<Arc<dyn kv_client::TaskServer>>,
 }
@@ -146,6 +148,7 @@ impl CellConfig {
             splits: None,
             programs: None,
             program_limits: ProgramLimits::default(),
+            dead_limits: DeadLimits::default(),
             task_host: None,
         }
     }

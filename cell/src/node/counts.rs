@@ -1,7 +1,7 @@
 //! Every counter of a cell by name, for the metrics.
 
 use super::Cell;
-use crate::{raft::network::NetworkCounters, replica::Counters};
+use crate::{dead::ScanCounters, raft::network::NetworkCounters, replica::Counters};
 use std::sync::atomic::Ordering;
 
 /// A total since the cell started.
@@ -47,6 +47,10 @@ impl Cell {
             messages_sent: "Raft messages sent",
             snapshots_sent: "snapshots sent",
         });
-        replicas.into_iter().chain(network)
+        let scans = read_all!(self.scan_counters() => ScanCounters {
+            versions_scanned: "versions that scans and refreshes have read",
+            dead_spans_skipped: "spans of deleted rows that scans and refreshes have skipped",
+        });
+        replicas.into_iter().chain(network).chain(scans)
     }
 }

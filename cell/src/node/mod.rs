@@ -56,6 +56,7 @@ pub use split_sizes::SplitSizes;
 
 use crate::{
     concurrency::Concurrency,
+    dead::{self, ScanCounters, WatchedStore},
     execute::Faults,
     raft::{log::write_synced, network},
     replica::{Counters, Host, Replica, Shared, install, state::LocalState},
@@ -100,6 +101,7 @@ pub enum CellError {
 pub(crate) struct Inner {
     config: CellConfig,
     shared: Arc<Shared>,
+    dead_spans: Arc<dead::Registry>,
     slots: RwLock<BTreeMap<RangeId, Slot>>,
     /// Ranges whose rows do not load: named, not served.
     broken: Mutex<BTreeMap<RangeId, String>>,
@@ -141,8 +143,9 @@ impl Cell {
     pub fn start(mut config: CellConfig) -> BoxFuture<'static, Result<Cell, CellError>> {
         Box::pin(async move {
             let state = config.state.clone();
-            config.state =
-                Arc::new(config.blocking.run(move || crate::paged::PagedStore::open(state)).await?);
+            let paged = config.blocking.run(move || crate::paged::PagedStore::open(state)).await?;
+            let dead_spans = dead::Registry::new(config.dead_limits);
+            config.state = Arc::new(WatchedStore::new(Arc::new(paged), dead_spans.clone()));
 
             let shared = Shared::new(
                 config.store_id,
@@ -155,6 +158,7 @@ impl Cell {
             )?;
             let inner = Arc::new(Inner {
                 shared: Arc::new(shared),
+                dead_spans,
                 slots: RwLock::default(),
                 broken: Mutex::default(),
                 born: Notify::new(),
@@ -211,6 +215,7 @@ impl Cell {
 
     /// Lets the simulator plant faults in the replicas. The first call counts.
     pub fn plant(&self, faults: Arc<Faults>) {
+        self.inner.dead_spans.plant(faults.clone());
         self.inner.shared.faults.get_or_init(|| faults);
     }
 
@@ -245,6 +250,9 @@ impl Cell {
     }
     pub fn counters(&self) -> &Counters {
         &self.inner.shared.counters
+    }
+    pub fn scan_counters(&self) -> &ScanCounters {
+        self.inner.dead_spans.counters()
     }
     pub fn network_counters(&self) -> &network::NetworkCounters {
         &self.inner.shared.network_counters

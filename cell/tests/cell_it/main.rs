@@ -7,6 +7,7 @@ mod hooked_store;
 
 mod assertions;
 mod collect;
+mod dead_rows;
 mod placement;
 mod placement_leases;
 mod past_reads;
