@@ -316,6 +316,11 @@ impl Cluster {
         let count = |cell: &Cell| cell.counters().follower_reads_served.load(Ordering::Relaxed);
         self.serving().iter().map(|(_, cell)| count(cell)).sum()
     }
+    /// Dead spans that scans in the cells which run now have skipped.
+    pub fn dead_spans_skipped(&self) -> u64 {
+        let count = |cell: &Cell| cell.scan_counters().dead_spans_skipped.load(Ordering::Relaxed);
+        self.serving().iter().map(|(_, cell)| count(cell)).sum()
+    }
     /// Replicas that have come to ranges since these were made.
     pub fn replicas_added(&self) -> u64 {
         let added = |r: &Arc<RangeDescriptor>| r.next_replica_id - 1 - VOTERS as u64;

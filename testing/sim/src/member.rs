@@ -9,8 +9,10 @@ use crate::{
 };
 use async_trait::async_trait;
 use cell::{
+    dead::DeadLimits,
     faults::Faults,
     node::{Blocking, Cell, CellConfig, executors},
+    seam::Strides,
     server::CancellationToken,
 };
 use control::{
@@ -45,6 +47,13 @@ const CATALOG_TABLE: key::TableId = 202;
 const CACHE_BYTES: [u64; 2] = [4 << 10, 1 << 20];
 /// Some cells buffer their writes. On the others each write is a step at which they can crash.
 const BUFFER_BYTES: [usize; 3] = [0, 32 << 10, 0];
+/// Tables have few rows here, so a single deleted one makes a dead span, and every bound is met.
+const DEAD_LIMITS: DeadLimits = DeadLimits {
+    strides: Strides { versions_min: 1, versions_max: 8 },
+    ages_max: 3,
+    spans_bytes_max: 16 << 10,
+    writes_bytes_max: 2 << 10,
+};
 
 impl Cluster {
     /// Makes the node of a life from its disk; `None`: it cannot start.
@@ -179,6 +188,7 @@ impl CellPolicies for Settings {
             sleep_after: SLEEP_AFTER,
             programs: self.lister.clone().map(|lister| Arc::new(lister) as _),
             program_limits: programs::LIMITS,
+            dead_limits: DEAD_LIMITS,
             ..config
         }
     }

@@ -23,6 +23,7 @@ pub enum Planted {
     ForgetStoredLocks,
     HoldNoReads,
     KeepOutdatedReserves,
+    KeepDeadSpans,
     /// A session drops a commit and tells its client that it was cancelled.
     CancelWithoutSettling,
     /// A cursor reads each page as the statement does that runs then.
@@ -54,6 +55,7 @@ impl Planted {
             Planted::ForgetStoredLocks => faults.set_forget_stored_locks(true),
             Planted::HoldNoReads => faults.set_hold_no_reads(true),
             Planted::KeepOutdatedReserves => faults.set_keep_outdated_reserves(true),
+            Planted::KeepDeadSpans => faults.set_keep_dead_spans(true),
             Planted::TrustNewVoters => faults.set_trust_new_voters(true),
             Planted::TrustMissingRecords => faults.set_trust_missing_records(true),
             Planted::UnguardedClocks => cluster.clocks.leave_unguarded(),

@@ -76,7 +76,8 @@ pub fn run_each(
     };
     std::thread::scope(|scope| (0..threads).for_each(|_| drop(scope.spawn(work))));
     let (coverage, failed) = outcome.into_inner();
-    println!("slowest recovery: {} ms; {:?}", coverage.recovery_ms_max, coverage.counts);
+    let Coverage { recovery_ms_max, dead_spans_skipped, counts, .. } = &coverage;
+    println!("slowest recovery: {recovery_ms_max} ms; {dead_spans_skipped} dead spans skipped; {counts:?}");
     if failed.is_empty() { Ok(coverage) } else { Err(failed) }
 }
 

@@ -129,6 +129,8 @@ pub struct Coverage {
     pub collected: u64,
     /// Reads that their replicas served by closed timestamps.
     pub follower_reads: u64,
+    /// Dead spans that their scans skipped.
+    pub dead_spans_skipped: u64,
     pub counts: crate::tally::Counts,
     /// The longest time from the end of the faults until everything answered.
     pub recovery_ms_max: u64,
@@ -140,6 +142,7 @@ impl Coverage {
         self.while_starting += other.while_starting;
         self.collected += other.collected;
         self.follower_reads += other.follower_reads;
+        self.dead_spans_skipped += other.dead_spans_skipped;
         self.recovery_ms_max = self.recovery_ms_max.max(other.recovery_ms_max);
         other.counts.iter().for_each(|(kind, count)| *self.counts.entry(kind).or_default() += count);
     }

@@ -348,6 +348,7 @@ impl Play {
             coverage: Coverage {
                 collected: cluster.collected(),
                 follower_reads: cluster.follower_reads(),
+                dead_spans_skipped: cluster.dead_spans_skipped(),
                 counts: cluster.tally.counts(),
                 recovery_ms_max: recovery.took_ms(),
                 ..cluster.coverage()

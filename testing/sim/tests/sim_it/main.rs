@@ -35,6 +35,7 @@ fn seeds() {
     if count >= SEEDS {
         assert!(coverage.collected > 0, "no old version was collected");
         assert!(coverage.follower_reads > 0, "no follower served a read");
+        assert!(coverage.dead_spans_skipped > 0, "no scan skipped a dead span");
         assert!(coverage.counts.contains_key("lost disks"), "no disk was lost");
         for kind in ["wakes", "wakes while a cell is down", "unclaimed domiciles", "half-made domiciles"] {
             assert!(coverage.counts.contains_key(kind), "there were no {kind}");

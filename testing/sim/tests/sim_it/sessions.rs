@@ -36,6 +36,7 @@ fn seeds_of_sessions_keep_every_promise() {
     ];
     let never: Vec<_> = kinds.into_iter().filter(|kind| !coverage.counts.contains_key(kind)).collect();
     assert!(!is_whole || never.is_empty(), "never happened: {never:?}");
+    assert!(!is_whole || coverage.dead_spans_skipped > 0, "no scan skipped a dead span");
 }
 
 #[test]
@@ -126,6 +127,11 @@ fn finds_a_row_that_is_skipped_for_ever() {
 #[test]
 fn finds_a_cursor_that_sees_later_writes() {
     assert_found(Planted::CursorWithoutView, Mix::Cursors, Strain::None, &["a cursor shows"]);
+}
+
+#[test]
+fn finds_a_row_that_is_skipped_as_dead() {
+    assert_found(Planted::KeepDeadSpans, Mix::Cursors, Strain::None, &["not serializable"]);
 }
 
 #[test]
