@@ -3,7 +3,6 @@
 //! It looks at requests and replies alone, so it misses no way to read. A key that is asked for and absent does not count, and neither do
 //! old versions or the transaction's own buffer.
 
-use crate::Transaction;
 use kv::key::{self, IndexId, TableId};
 use kv::{BatchReply, BatchRequest, Reply};
 use parking_lot::Mutex;
@@ -32,6 +31,10 @@ impl ReadsTally {
         batch.iter().map(|request| index_of(&request.span().start)).collect()
     }
 
+    pub fn count_scanned_by(&self, scanned_for: fn(&[u8]) -> u64) {
+        self.scanned_for.get_or_init(|| scanned_for);
+    }
+
     pub fn note(&self, addressed: Addressed, reply: &BatchReply) {
         let keys_of = |reply: &Option<Reply>| match reply {
             Some(Reply::Get(got)) => u64::from(got.value.is_some()),
@@ -45,7 +48,7 @@ impl ReadsTally {
         self.add(answered.filter_map(|(index, union)| Some((index?, keys_of(&union.reply)))));
     }
 
-    fn add(&self, read: impl Iterator<Item = ((TableId, IndexId), u64)>) {
+    pub fn add(&self, read: impl Iterator<Item = ((TableId, IndexId), u64)>) {
         let mut keys = self.keys.lock();
         for (index, count) in read.filter(|(_, count)| *count > 0) {
             let sum = keys.entry(index).or_default();
@@ -61,6 +64,11 @@ pub struct ReadsCount {
 }
 
 impl ReadsCount {
+    pub(crate) fn new(tally: Arc<ReadsTally>) -> ReadsCount {
+        let before = tally.keys.lock().clone();
+        ReadsCount { tally, before }
+    }
+
     /// Without the indexes of which nothing was read.
     pub fn so_far(&self) -> KeysRead {
         let mut keys = self.tally.keys.lock().clone();
@@ -69,28 +77,5 @@ impl ReadsCount {
             *count > 0
         });
         keys
-    }
-}
-
-impl Transaction {
-    /// Counts the keys that are read from now on; a little slower until the transaction's end.
-    pub fn count_reads(&self) -> ReadsCount {
-        let tally = self.inner.reads_tally.get_or_init(Default::default).clone();
-        let before = tally.keys.lock().clone();
-        ReadsCount { tally, before }
-    }
-
-    /// Tells a transaction that counts its reads how many keys lie behind the output of a program. The first call holds.
-    pub fn count_scanned_by(&self, scanned_for: fn(&[u8]) -> u64) {
-        if let Some(tally) = self.inner.reads_tally.get() {
-            tally.scanned_for.get_or_init(|| scanned_for);
-        }
-    }
-
-    /// Adds what a leaf of this transaction has counted in another cell.
-    pub fn add_reads(&self, read: &KeysRead) {
-        if let Some(tally) = self.inner.reads_tally.get() {
-            tally.add(read.iter().map(|(index, count)| (*index, *count)));
-        }
     }
 }

@@ -6,6 +6,7 @@ use crate::{
     buffer::{Check, WriteKind},
     coordinator::Coordinator,
     read::Values,
+    reads_count::{KeysRead, ReadsCount},
     view::{KeptValues, Owner, View},
     weak::{Basis, Isolation, KeptSnapshot},
 };
@@ -664,6 +665,25 @@ impl Transaction {
     pub fn count_outputs_by(&self, rows_in_output: fn(&[u8]) -> u64) {
         if let Some(cost) = self.inner.cost.get() {
             cost.count_outputs_by(rows_in_output);
+        }
+    }
+
+    /// Counts the keys that are read from now on; a little slower until the transaction's end.
+    pub fn count_reads(&self) -> ReadsCount {
+        ReadsCount::new(self.inner.reads_tally.get_or_init(Default::default).clone())
+    }
+
+    /// Tells a transaction that counts its reads how many keys lie behind the output of a program. The first call holds.
+    pub fn count_scanned_by(&self, scanned_for: fn(&[u8]) -> u64) {
+        if let Some(tally) = self.inner.reads_tally.get() {
+            tally.count_scanned_by(scanned_for);
+        }
+    }
+
+    /// Adds what a leaf of this transaction has counted in another cell.
+    pub fn add_reads(&self, read: &KeysRead) {
+        if let Some(tally) = self.inner.reads_tally.get() {
+            tally.add(read.iter().map(|(index, count)| (*index, *count)));
         }
     }
 
