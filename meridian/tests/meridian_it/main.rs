@@ -64,6 +64,7 @@ mod statements;
 mod table_locks;
 mod text;
 mod together;
+mod tpcc;
 mod traces;
 mod turns;
 mod two_phase;

@@ -5,6 +5,7 @@
 //! bank       transfers keep the sum                      register   one cell: linearizable
 //! tokens     rows that move: each is in one place        lists      many cells: serializable, by adya
 //! ```
+//! `ledger` and `tpcc` speak SQL, and so need a URL.
 
 pub mod client;
 pub mod history;
@@ -15,5 +16,6 @@ pub mod tokens;
 pub mod lists;
 pub mod postgres;
 pub mod ledger;
+pub mod tpcc;
 
 pub use client::{Client, ClientError, Transaction};
