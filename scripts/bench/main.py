@@ -5,10 +5,11 @@ import time
 from pathlib import Path
 
 import bulk
+import oltp
 import short
 from servers import Servers
 
-CASES = ["select1", "read", "update", "tpcb", "cut", "spread", "bulk", "digest", "idle"]
+CASES = ["select1", "read", "text", "update", "tpcb", "cut", "spread", "sysbench", "tpcc", "bulk", "digest", "idle"]
 IDLE_RANGES = 1000
 IDLE_AFTER_S = 90
 IDLE_FOR_S = 60
@@ -22,7 +23,7 @@ def parse_options():
         parser.add_argument(name, nargs=count, required=True)
     parser.add_argument("--cases", type=lambda text: text.split(","), default=CASES)
     parser.add_argument("--clients", type=lambda text: list(map(int, text.split(","))), default=[1, 8, 32])
-    for name, default in ("--seconds", 9), ("--scale", 10), ("--settle", 30), ("--rounds", 3):
+    for name, default in ("--seconds", 9), ("--scale", 10), ("--settle", 30), ("--rounds", 3), ("--warehouses", 2), ("--shrink", 1):
         parser.add_argument(name, type=int, default=default)
 
     options = parser.parse_args()
@@ -52,7 +53,7 @@ def short_transactions(options, servers, case):
     leases = servers.leases()
     print(f"\nleases: {leases}\n{short.HEADING}")
     for clients in options.clients:
-        peer = servers.postgres if case in ("select1", "read") else servers.quorum
+        peer = servers.postgres if case in ("select1", "read", "text") else servers.quorum
         listeners = servers.listeners() if (case, clients) == ("read", 8) else []
         short.compare(options, [peer, servers.meridian, *listeners], case, clients)
     if (now := servers.leases()) != leases:
@@ -78,11 +79,15 @@ def idle(servers):
 def main():
     options = parse_options()
     servers = Servers(options)
-    if set(options.cases) - {"select1", "bulk", "idle"}:
+    if set(options.cases) - {"select1", "sysbench", "tpcc", "bulk", "idle"}:
         load_and_settle(options, servers)
 
     for case in options.cases:
         match case:
+            case "sysbench":
+                oltp.sysbench(options, [servers.quorum, servers.meridian])
+            case "tpcc":
+                oltp.tpcc(options, [servers.quorum, servers.meridian])
             case "bulk":
                 bulk.compare(options, servers)
             case "digest":

@@ -1,4 +1,4 @@
-"""Short transactions, by pgbench -M prepared. The servers take three turns, so what else the machine does meets all of them."""
+"""Short transactions, by pgbench. The servers take three turns, so what else the machine does meets all of them."""
 
 import re
 import subprocess
@@ -8,7 +8,9 @@ SCRIPTS = {
     "select1": "select 1;",
     "update": "\\set aid random(1, 100000 * :scale)\nupdate pgbench_accounts set abalance = abalance + 1 where aid = :aid;",
 }
-BUILT_IN = {"read": "select-only", "tpcb": "tpcb-like", "cut": "tpcb-like", "spread": "tpcb-like"}
+BUILT_IN = {"read": "select-only", "text": "select-only", "tpcb": "tpcb-like", "cut": "tpcb-like", "spread": "tpcb-like"}
+# These have their values in the text. The others are prepared.
+SIMPLE = {"text"}
 TURNS = 3
 HEADING = "case     clients  server        per_s   p50_ms   p99_ms  cpu_us/txn  failed  rate_ratio"
 
@@ -36,7 +38,8 @@ def script(options, case):
 def drive(options, server, case, shares, tally):
     """One turn, with so many clients at each listener."""
     seconds = max(options.seconds // TURNS, 1)
-    command = ["pgbench", "-n", "-M", "prepared", "-T", str(seconds), "-l", f"--log-prefix={options.work}/times", *script(options, case)]
+    protocol = "simple" if case in SIMPLE else "prepared"
+    command = ["pgbench", "-n", "-M", protocol, "-T", str(seconds), "-l", f"--log-prefix={options.work}/times", *script(options, case)]
     before = server.cpu_s()
     runs = [
         subprocess.Popen([*command, "-c", str(share), url], stdout=subprocess.PIPE, text=True)
