@@ -10,7 +10,7 @@ TARGET_DIR := $(or $(CARGO_TARGET_DIR),target)
 CARGO := scripts/cargo.sh
 
 .PHONY: help demo bin/meridian check test test-sql test-all sim sim-schema test-release test-dist test-root test-starvation test-queries \
-	test-mix test-upgrade test-apps test-drivers test-regress accept e2e generate release dist bench bench-queries bench-schema bench-policies \
+	test-mix test-work test-upgrade test-apps test-drivers test-regress accept e2e generate release dist bench bench-queries bench-schema bench-policies \
 	bench-foreign-keys fmt lint clean
 
 help: ## lists the targets
@@ -59,6 +59,9 @@ test-queries: $(if $(MERIDIAN),,bin/meridian) ## random queries beside PostgreSQ
 
 test-mix: $(if $(MERIDIAN),,bin/meridian) ## random schemas and writes of all features beside PostgreSQL 15, under faults; ARGS=--help
 	@scripts/test-mix.sh $(ARGS)
+
+test-work: $(if $(MERIDIAN),,bin/meridian) ## selective statements must read about as many rows as in PostgreSQL 15; ARGS=--help
+	@scripts/test-work.sh $(ARGS)
 
 test-upgrade: bin/meridian ## rolls three cells and a router from the last and from the first release to this one and back, under load
 	@scripts/test-upgrade.sh d11b12e

@@ -33,7 +33,7 @@ step "cells that join and leave, and a disk that is lost"
 scripts/test-members.sh
 step "three regions, one of which is killed under load"
 scripts/test-regions.sh
-step "random queries beside PostgreSQL 15, while ranges split and a cell is killed"
+step "the rows that selective statements read, and random queries beside PostgreSQL 15, while ranges split and a cell is killed"
 scripts/test-queries.sh --short
 step "all features together beside PostgreSQL 15, while leases move and cells are killed"
 scripts/test-mix.sh --short

@@ -12,7 +12,7 @@ from itertools import takewhile
 from pathlib import Path
 from random import randrange
 
-from . import script
+from . import script, selective
 from .draw import FEATURES
 from .generate import Generator
 from .runner import Runner
@@ -25,7 +25,7 @@ UNUSED_SHOWN_MAX = 30
 # A seed with larger statements takes a third of the steps, or it would take most of a run.
 MANY_ROWS = 10_000
 # The same statements on a quick machine and on a slow one. These seeds have 600, 50,000 and 3,000 rows, and all kinds of fault.
-SHORT = {"seed": 9, "seeds": 3, "steps": 15, "fault_every": 5, "minutes": 30}
+SHORT = {"seed": 9, "seeds": 3, "steps": 15, "fault_every": 5, "minutes": 30, "selective": 60}
 
 
 def parse_options() -> argparse.Namespace:
@@ -42,6 +42,9 @@ def parse_options() -> argparse.Namespace:
     )
     option("--rows", type=int, default=50_000, help="of the largest statements (%(default)s)")
     option("--fault-every", type=int, default=15, metavar="STEPS", help="how often a fault begins; 0: never (%(default)s)")
+    option(
+        "--selective", type=int, default=200, metavar="N", help="statements whose work is checked on each cluster (%(default)s)"
+    )
     option("--without", nargs="+", default=[], choices=sorted(FEATURES), metavar="FEATURE", help="features that are not drawn")
     option("--short", action="store_true", help=f"other defaults: {short}")
     option("--replay", type=Path, metavar="SCRIPT", help="runs the script of a failure instead of seeds")
@@ -127,6 +130,8 @@ class Run:
             if on_cluster == SEEDS_PER_CLUSTER:
                 self.new_cluster()
                 on_cluster = 0
+                if options.selective and not selective.check(self.servers, seed, options.selective, self.counts):
+                    self.counts["failures"] += 1
             on_cluster += 1
             self.counts["seeds"] += 1
             if not self.seed(seed):

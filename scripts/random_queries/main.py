@@ -1,7 +1,9 @@
 """Random queries on five cells in three regions and on PostgreSQL 15. A case depends on the seed and its number alone, and leaves the rows as they were."""
 
 import argparse
+import os
 import re
+import subprocess
 import time
 from collections import Counter
 from contextlib import nullcontext, suppress
@@ -27,7 +29,7 @@ ATTEMPTS_MAX = 8
 # The locks of a router that was killed last for some seconds.
 ATTEMPT_PAUSE_S = 0.5
 CONFLICTS = ("40001", "40P01")
-SHORT = {"seed": 1, "cases": 300, "seconds": 25, "kills": 1, "rows": 1500}
+SHORT = {"seed": 1, "cases": 300, "seconds": 25, "kills": 1, "rows": 1500, "selective": 200}
 
 
 def parse_options():
@@ -40,6 +42,7 @@ def parse_options():
     option("--only", type=lambda text: list(map(int, text.split(","))), help="runs these cases before and after ANALYZE, without faults")
     option("--rows", type=int, default=3000, help="of the largest table (%(default)s)")
     option("--kills", type=int, default=3, help="how often a cell is killed (%(default)s)")
+    option("--selective", type=int, default=1000, help="statements drawn for test-work.sh, which runs first; 0: it does not (%(default)s)")
     option("--timeout", type=int, default=60, help="seconds after which a statement counts as a difference (%(default)s)")
     option("--differences", type=int, default=10, help="the run ends after so many (%(default)s)")
     option("--short", action="store_true", help="other defaults: " + ", ".join(f"--{name} {value}" for name, value in SHORT.items()))
@@ -234,9 +237,18 @@ class Run:
             raise SystemExit(f"{ended} cells have ended by themselves: see their logs with --keep")
 
 
+def reads_few_rows(options):
+    """It has servers of its own: these would cut its tables into hundreds of ranges."""
+    if options.only or not options.selective:
+        return True
+    command = [launch.SCRIPTS / "test-work.sh", "--everyday", "--drawn", str(options.selective), "--seed", str(options.seed)]
+    return subprocess.run(command, env=os.environ | {"MERIDIAN": options.binary}).returncode == 0
+
+
 def main():
     options = parse_options()
     print(f"seed {options.seed}")
+    has_read_few_rows = reads_few_rows(options)
     with launch.directory(options.keep) as work:
         peers = launch.Peers(options.binary, work, f"--split-bytes {SPLIT_BYTES}", CELL_REGIONS)
         run = None
@@ -257,6 +269,8 @@ def main():
     print(", ".join(f"{name}: {count}" for name, count in {"differences": 0, **run.counts}.items()))
     if run.counts["differences"] or not run.counts["equal answers"]:
         raise SystemExit(1)
+    if not has_read_few_rows:
+        raise SystemExit("test-work.sh has failed: see the beginning")
 
 
 if __name__ == "__main__":

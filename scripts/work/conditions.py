@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from random import Random
 
-from .things import COLUMNS, EDGES, GROUPS, INDEXED, INTEGERS, MOMENTS, RANKS_OF_CHANGES, ROWS, Column
+from .things import COLUMNS, EDGES, GROUPS, INDEXED, INTEGERS, LAST_DATE, MOMENTS, RANKS_OF_CHANGES, ROWS, Column
 
 NEAR = 20
 
@@ -46,9 +46,6 @@ class Draw:
             return self.values.choice([None, *EDGES[type][0], *EDGES[type][1]])
         return column.text(self.rank(column), type)
 
-    def any(self, column: Column, type: str) -> str:
-        return self.value(self.any_text(column, type), type)
-
     def integer(self, low: int, high: int) -> str:
         return self.value(str(self.values.randint(low, high)), self.shapes.choice(INTEGERS))
 
@@ -60,12 +57,15 @@ class Draw:
 
 def equal(draw: Draw) -> str:
     column, type = draw.column()
-    return draw.shapes.choice(["t.{0} = {1}", "{1} = t.{0}", "not t.{0} <> {1}"]).format(column.name, draw.any(column, type))
+    value = draw.value(draw.any_text(column, type), type)
+    return draw.shapes.choice(["t.{0} = {1}", "{1} = t.{0}", "not t.{0} <> {1}"]).format(column.name, value)
 
 
 def listed(draw: Draw) -> str:
+    """A list is cast to one type, and no timestamp holds the last date."""
     column, type = draw.column()
-    return f"t.{column.name} in ({', '.join(draw.any(column, type) for _ in range(draw.shapes.randint(2, 4)))})"
+    texts = [draw.any_text(column, type) for _ in range(draw.shapes.randint(2, 4))]
+    return f"t.{column.name} in ({', '.join(draw.value('infinity' if text == LAST_DATE else text, type) for text in texts)})"
 
 
 def in_array(draw: Draw) -> str:

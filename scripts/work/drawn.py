@@ -150,7 +150,7 @@ KINDS: list[Callable[[Draw], str]] = [
     *[sorted_rows, locked, top_under_filter, first_groups, extreme, exists, join_of_large, in_subquery],
     *[above_set_operation, above_groups, merge],
 ]
-EXEMPT = {top_under_filter: Exemption.GAMBLE}
+EXEMPT: dict[Callable[[Draw], str], Exemption] = {top_under_filter: Exemption.GAMBLE}
 
 
 def case(seed: int, number: int) -> Case:

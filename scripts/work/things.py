@@ -22,6 +22,7 @@ INTEGERS = ["smallint", "int", "bigint"]
 FLOATS = ["real", "float8", "numeric", "int"]
 STRINGS = ["text", "varchar", "name", "bpchar"]
 MOMENTS = ["date", "timestamp", "timestamptz"]
+LAST_DATE = "5874897-12-31"
 # Values below and above those of all rows, many of them beyond the narrower types of their family.
 EDGES = {
     "smallint": (["-32768"], ["32767"]),
@@ -30,7 +31,7 @@ EDGES = {
     "numeric": (["-1e30"], ["1e30", "NaN"]),
     "real": (["-Infinity", "-3e38"], ["Infinity", "NaN"]),
     "float8": (["-Infinity", "-1e300"], ["Infinity", "NaN", "1e300"]),
-    "date": (["-infinity", "4713-01-01 BC"], ["infinity", "5874897-12-31"]),
+    "date": (["-infinity", "4713-01-01 BC"], ["infinity", LAST_DATE]),
     "timestamp": (["-infinity", "0001-01-01"], ["infinity", "294276-12-30"]),
     "timestamptz": (["-infinity", "0001-01-01"], ["infinity", "294276-12-30"]),
     **dict.fromkeys(STRINGS, ([""], ["z" * 40])),
@@ -71,7 +72,7 @@ INDEXED = [
     Column("single", "real", "{} / 10.0", FLOATS, number(0.1)),
     Column("twice", "float8", "{} / 10.0", FLOATS, number(0.1)),
     Column("label", "text", SPELLED, STRINGS, string),
-    Column("title", "varchar(12)", SPELLED, STRINGS[:3], string),
+    Column("title", "varchar(12)", SPELLED, STRINGS[:2], string),
     Column("padded", "char(8)", SPELLED, ["bpchar", "varchar"], string),
     Column("due", "date", f"timestamp '{FIRST_MOMENT}' {LATER}", MOMENTS, moment),
     Column("seen", "timestamp", f"timestamp '{FIRST_MOMENT}' {LATER}", MOMENTS, moment),
@@ -108,8 +109,8 @@ LAYOUTS = {
     "hashed": Layout(key="using hash with (bucket_count = 3)"),
     "partitioned": Layout(partitions=("(minvalue) to (3000)", "(3000) to (7000)", "(7000) to (maxvalue)")),
     # These need a database with the regions eu-west and us-east.
-    "by-row": Layout(locality="locality regional by row"),
     "abroad": Layout(locality='locality regional by table in "us-east"'),
+    "by-row": Layout(locality="locality regional by row"),
 }
 REGION = "(array['eu-west', 'us-east'])[1 + g % 2]::meridian_internal_region"
 
