@@ -6,6 +6,8 @@ use super::sql::{rows, run};
 use workload::postgres::connect;
 use workload::tpcc::{self, Database};
 
+/// On a busy machine a short run may end before its first order.
+const RUNS_MAX: usize = 20;
 /// A wrong change, what undoes it, and the conditions that it breaks.
 const DAMAGES: [(&str, &str, &[usize]); 6] = [
     ("update warehouse set w_ytd = w_ytd + 1", "update warehouse set w_ytd = w_ytd - 1", &[1, 8]),
@@ -55,20 +57,24 @@ async fn warehouses_in_two_regions_stay_consistent_and_damage_is_found() {
     let database =
         Database { urls, warehouses: 2, shrink: 100, regions: vec!["eu-west".into(), "us-east".into()] };
 
+    assert!(command(&database, "--warehouses 2 --seconds 0").await.unwrap().starts_with("loaded in "));
+    let client = connect(&database.urls[0]).await.unwrap();
+    run(&client, "set search_path = tpcc").await;
+
     for how in ["serializable", "read-committed --values-in-text"] {
-        let options = format!("--warehouses 2 --clients 4 --seconds 3 --isolation {how}");
-        let printed = command(&database, &options).await.unwrap();
-        assert!(printed.ends_with("all conditions of consistency hold\n"), "{printed}");
+        let options = format!("--warehouses 2 --clients 4 --seconds 2 --isolation {how}");
+        let before = rows(&client, "select count(*) from orders").await;
+        for runs in 1.. {
+            let printed = command(&database, &options).await.unwrap();
+            assert!(printed.ends_with("all conditions of consistency hold\n"), "{printed}");
+            if rows(&client, "select count(*) from orders").await != before {
+                break;
+            }
+            assert!(runs < RUNS_MAX, "no order is entered: {printed}");
+        }
     }
     let refusal = command(&database, "--warehouses 3").await.unwrap_err();
     assert!(refusal.contains("holds warehouses: 2"), "{refusal}");
-
-    let client = connect(&database.urls[0]).await.unwrap();
-    run(&client, "set search_path = tpcc").await;
-    let loaded = "2 * 10 * 30";
-    let has_worked =
-        format!("select (select count(*) from orders) + (select count(*) from history) > 2 * {loaded}");
-    assert_eq!(rows(&client, &has_worked).await, "t");
     assert_eq!(rows(&client, "select distinct region from order_line where ol_w_id = 2").await, "us-east");
 
     for (damage, repair, expected) in DAMAGES {
