@@ -188,7 +188,8 @@ pub struct Session {
 impl Session {
     pub async fn open(url: &str, values: Values) -> Result<Session, Error> {
         let client = crate::postgres::connect(url).await?;
-        client.batch_execute(&format!("set search_path = {SCHEMA}")).await?;
+        // The type of regions lies in `public`.
+        client.batch_execute(&format!("set search_path = {SCHEMA}, public")).await?;
         Ok(Session { client, values, prepared: HashMap::new() })
     }
 
