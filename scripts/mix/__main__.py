@@ -25,7 +25,7 @@ UNUSED_SHOWN_MAX = 30
 # A seed with larger statements takes a third of the steps, or it would take most of a run.
 MANY_ROWS = 10_000
 # The same statements on a quick machine and on a slow one. These seeds have 600, 50,000 and 3,000 rows, and all kinds of fault.
-SHORT = {"seed": 9, "seeds": 3, "steps": 15, "fault_every": 5, "minutes": 30, "selective": 60}
+SHORT = {"seed": 9, "seeds": 3, "steps": 15, "fault_every": 5, "minutes": 30, "selective": 40}
 
 
 def parse_options() -> argparse.Namespace:

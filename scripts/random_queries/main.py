@@ -29,7 +29,7 @@ ATTEMPTS_MAX = 8
 # The locks of a router that was killed last for some seconds.
 ATTEMPT_PAUSE_S = 0.5
 CONFLICTS = ("40001", "40P01")
-SHORT = {"seed": 1, "cases": 300, "seconds": 25, "kills": 1, "rows": 1500, "selective": 200}
+SHORT = {"seed": 1, "cases": 300, "seconds": 25, "kills": 1, "rows": 1500, "selective": 80}
 
 
 def parse_options():
