@@ -29,7 +29,7 @@ use std::sync::Arc;
 use take::TreeReader;
 
 /// Of a fragment and of its result. A change to either, or to what an operator means, needs the next version.
-pub const VERSION: u32 = 2;
+pub const VERSION: u32 = 3;
 /// It gives a row without columns a size.
 const ROW: u8 = 1;
 
