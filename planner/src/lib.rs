@@ -28,6 +28,7 @@ pub mod rules;
 pub mod scalar;
 pub mod statistics;
 pub mod steps;
+pub mod values;
 pub mod view;
 pub mod wire;
 

@@ -142,7 +142,7 @@ fn of_command(command: &Session) -> Vec<Requirement<'_>> {
         // Its query has a proof of its own, and so has the change of each table.
         Session::Citus(_) => vec![],
         Session::Set { name, .. } | Session::Reset { name: Some(name) } => vec![SetParameter(name)],
-        Session::Load => vec![Superuser("load a library")],
+        Session::Load { .. } => vec![Superuser("load a library")],
         // The inner statement has a plan and a proof of its own.
         Session::Prepare { .. }
         | Session::Execute { .. }

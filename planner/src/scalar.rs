@@ -409,6 +409,14 @@ impl Scalar {
             | Scalar::RowCompare { .. } => TypeId::BOOL.plain(),
         }
     }
+    /// The same value under another type.
+    pub fn relabeled(self, ty: SqlType) -> Scalar {
+        match self {
+            _ if self.ty() == ty => self,
+            Scalar::Const { value, .. } => Scalar::Const { value, ty },
+            _ => Scalar::Relabel { arg: Box::new(self), ty },
+        }
+    }
     pub fn as_const(&self) -> Option<&Datum> {
         match self {
             Scalar::Const { value, .. } => Some(value),

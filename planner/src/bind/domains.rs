@@ -66,15 +66,6 @@ fn has_parts(ty: SqlType) -> bool {
     ty.id.catalog_type().is_some_and(|own| own.is_composite() || own.range_type().is_some())
 }
 
-/// The same value under another type.
-fn relabeled(value: Scalar, ty: SqlType) -> Scalar {
-    match value {
-        _ if value.ty() == ty => value,
-        Scalar::Const { value, .. } => Scalar::Const { value, ty },
-        _ => Scalar::Relabel { arg: Box::new(value), ty },
-    }
-}
-
 impl Binder<'_> {
     /// Gives an expression a type. `at`: where to point in errors.
     ///
@@ -90,7 +81,7 @@ impl Binder<'_> {
         if to.domain.0 == 0 && !has_parts(to) {
             let value = self.coerce_base(expr, to, context, at)?;
             let leaves_domain = context == CastContext::Explicit && value.ty().domain.0 != 0;
-            return Ok(if leaves_domain { relabeled(value, to) } else { value });
+            return Ok(if leaves_domain { value.relabeled(to) } else { value });
         }
         if from == to && matches!(expr, Scalar::Checked { .. } | Scalar::Column { .. }) {
             return Ok(expr);
@@ -104,23 +95,19 @@ impl Binder<'_> {
             false if self.is_typed_by(from.id, to.id) => self.cast_typed_row(expr, to.id)?,
             false => self.coerce_base(expr, to.base(), context, at)?,
         };
-        if let Some(index) = parameter.filter(|_| from.id == TypeId::UNKNOWN) {
+        if let Some(index) = parameter.filter(|_| from.id == TypeId::UNKNOWN && self.strings.is_none()) {
             self.parameters[index] = Some(SqlType { typmod: -1, ..to });
         }
 
         let has_checked_fields = from.id == to.id || from.id == TypeId::RECORD;
-        if to.domain.0 == 0 && has_checked_fields {
-            Ok(relabeled(value, to))
-        } else {
-            self.checked(value, to)
-        }
+        if to.domain.0 == 0 && has_checked_fields { Ok(value.relabeled(to)) } else { self.checked(value, to) }
     }
 
     /// A value of the base type of `ty` that nobody has checked yet, as one of `ty`.
     pub(super) fn checked(&mut self, value: Scalar, ty: SqlType) -> Result<Scalar> {
         Ok(match self.rules_of(ty)? {
             Some(rules) => Scalar::Checked { arg: Box::new(value), rules, ty },
-            None => relabeled(value, ty),
+            None => value.relabeled(ty),
         })
     }
 

@@ -50,6 +50,7 @@ mod select;
 mod shown_default;
 mod statement;
 pub(crate) mod steps;
+mod strings;
 pub mod system_columns;
 mod type_statements;
 mod types;
@@ -57,9 +58,11 @@ pub mod views;
 mod whole_row;
 
 pub use deparse::Style;
+pub(crate) use expr::number;
 pub use scope::{REGION_COLUMN, REGION_COLUMN_ELSEWHERE, REGION_TYPE, REGION_TYPE_ELSEWHERE, column_named};
 pub use shown_default::shown_default;
-pub use statement::{bind, bind_cursor, constant, execute_arguments};
+pub use statement::{BindAs, bind, constant, execute_arguments};
+pub(crate) use statement::{finished, unfinished};
 
 use crate::error::{PlanError, PlanErrorKind, Result};
 use crate::plan::{Access, AccessObject, Column};
@@ -115,6 +118,8 @@ pub struct Binder<'a> {
     is_stored: bool,
     /// Kept while a text is bound only to learn the types of its literals.
     literal_notes: Option<literals::Notes>,
+    /// Kept while a template is bound.
+    pub(crate) strings: Option<strings::Strings>,
 }
 
 /// A common table expression while it is bound.
@@ -159,6 +164,7 @@ impl<'a> Binder<'a> {
             declared: steps::Declared::default(),
             is_stored: false,
             literal_notes: None,
+            strings: None,
         }
     }
     pub(crate) fn fresh(&mut self) -> usize {

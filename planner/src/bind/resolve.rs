@@ -423,7 +423,7 @@ impl Binder<'_> {
             if let Some(typed) = self.coerce_under_collate(&expr, to, context, at) {
                 return typed;
             }
-            return self.coerce_unknown(expr, to, explicit, at);
+            return self.coerce_unknown(expr, to, context, at);
         }
         if explicit
             && from.id.kind().is_some()
@@ -460,7 +460,14 @@ impl Binder<'_> {
         };
         Ok(out)
     }
-    fn coerce_unknown(&mut self, expr: Scalar, to: SqlType, explicit: bool, at: usize) -> Result<Scalar> {
+    fn coerce_unknown(
+        &mut self,
+        expr: Scalar,
+        to: SqlType,
+        context: CastContext,
+        at: usize,
+    ) -> Result<Scalar> {
+        let explicit = context == CastContext::Explicit;
         if to.id == UNKNOWN {
             return Ok(expr);
         }
@@ -516,6 +523,9 @@ impl Binder<'_> {
                 Ok(typmod(self.open_literal(text, input_ty)))
             }
             Scalar::Param { index, .. } => {
+                if let Some(strings) = &mut self.strings {
+                    return Ok(strings.typed(index, to, context, &mut self.parameters));
+                }
                 let declared = self.parameters.get_mut(index);
                 match declared {
                     Some(slot @ None) => {

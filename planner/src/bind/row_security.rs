@@ -314,7 +314,7 @@ impl Binder<'_> {
         let result =
             Column { id: own.fresh(), name: "passes".into(), ty: TypeId::BOOL.plain(), source: None };
         let query = Rel::one_row().project(Vec::new(), vec![(result, condition)]);
-        let mut plan = rules::finish(own, PlanKind::Query(Box::new(query)), types)?;
+        let mut plan = rules::finish(own, PlanKind::Query(Box::new(query)), types, None)?;
         plan.number_operators();
         Ok(RowTest::Query { plan: Arc::new(plan), inputs })
     }

@@ -65,7 +65,7 @@ impl Twins {
 }
 
 /// Equal values may still differ: `1.0` and `1.00`, or a day and 24 hours.
-pub(super) fn identical(a: &Datum, b: &Datum) -> bool {
+pub(crate) fn identical(a: &Datum, b: &Datum) -> bool {
     let (mut x, mut y) = (Vec::new(), Vec::new());
     datum::value_format::encode(&mut x, a);
     datum::value_format::encode(&mut y, b);

@@ -21,39 +21,61 @@ use datum::{CastContext, SqlType, TypeId};
 /// # Errors
 /// For the client, with the position in the text.
 pub fn bind(statement: &Statement, view: &dyn CatalogView, types: &[Option<SqlType>]) -> Result<Plan> {
-    bounded(|| bind_by(statement, view, types, &|b| b.statement(statement, types)))
+    bounded(|| {
+        let (b, kind) = unfinished(statement, view, types, BindAs::Statement)?;
+        finished(b, kind, None)
+    })
 }
 
-/// As `bind`, for the query of a cursor.
-///
-/// # Errors
-/// As `bind`.
-pub fn bind_cursor(statement: &Statement, view: &dyn CatalogView, types: &[Option<SqlType>]) -> Result<Plan> {
-    bounded(|| bind_by(statement, view, types, &|b| b.cursor_query(statement)))
+/// What a statement is bound as.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum BindAs {
+    Statement,
+    /// The query of DECLARE.
+    Cursor,
+    /// Its parameters stand for constants. Those of type `unknown` are strings.
+    Template,
 }
 
-fn bind_by(
+/// The first half of `bind`, which ends before the rules.
+pub(crate) fn unfinished<'a>(
     statement: &Statement,
-    view: &dyn CatalogView,
+    view: &'a dyn CatalogView,
     types: &[Option<SqlType>],
-    bind_kind: &dyn Fn(&mut Binder<'_>) -> Result<PlanKind>,
-) -> Result<Plan> {
+    bind_as: BindAs,
+) -> Result<(Binder<'a>, PlanKind)> {
+    let is_template = bind_as == BindAs::Template;
     let mut parameters: Vec<Option<SqlType>> =
-        types.iter().map(|t| t.filter(|t| t.id.0 != 0 && t.id != TypeId::UNKNOWN)).collect();
+        types.iter().map(|t| t.filter(|t| is_template || t.id.0 != 0 && t.id != TypeId::UNKNOWN)).collect();
     parameters.resize(parameters.len().max(statement.parameters as usize), None);
-    let mut b = Binder::new(view, parameters.clone());
+
+    let binder =
+        || Binder { strings: is_template.then(Default::default), ..Binder::new(view, parameters.clone()) };
+    let bind_kind = |b: &mut Binder<'a>| match bind_as {
+        BindAs::Cursor => b.cursor_query(statement),
+        BindAs::Statement | BindAs::Template => b.statement(statement, types),
+    };
+    let mut b = binder();
     let mut kind = bind_kind(&mut b)?;
     if b.markers == Markers::Missed {
-        b = Binder { markers: Markers::On, ..Binder::new(view, parameters) };
+        b = Binder { markers: Markers::On, ..binder() };
         kind = bind_kind(&mut b)?;
     }
+    Ok((b, kind))
+}
 
+/// The second half.
+pub(crate) fn finished(
+    mut b: Binder<'_>,
+    kind: PlanKind,
+    probes: Option<&mut rules::Probes>,
+) -> Result<Plan> {
     let parameters = std::mem::take(&mut b.parameters)
         .into_iter()
         .enumerate()
         .map(|(i, t)| t.ok_or_else(|| indeterminate(i)))
         .collect::<Result<Vec<_>>>()?;
-    let mut plan = rules::finish(b, kind, parameters)?;
+    let mut plan = rules::finish(b, kind, parameters, probes)?;
     plan.number_operators();
 
     // Folding passes over the errors of constants, and so over one that the budget has caused.

@@ -96,6 +96,8 @@ pub fn show(e: &Scalar, row: &[String]) -> String {
             format!("(ROW({}) {op} ROW({}))", all(left), all(right))
         }
         Scalar::Subquery(_) => "(SubPlan)".into(),
+        // No column has this identity. It stands for a value that must not be shown.
+        Scalar::Placeholder { index: 0, .. } => "?".into(),
         Scalar::Placeholder { index, .. } => format!("?{index}"),
     }
 }

@@ -17,7 +17,7 @@ mod grant;
 mod ignored;
 mod index;
 pub mod layout;
-mod lexer;
+pub(crate) mod lexer;
 mod lock_table;
 pub mod calls;
 pub mod collation;
@@ -206,7 +206,7 @@ impl Parser<'_> {
         if let Some(session) = self.session()? {
             return Ok(StatementKind::Session(Box::new(session)));
         }
-        const REFUSED: &[&str] = &["call", "do", "import", "security", "load"];
+        const REFUSED: &[&str] = &["call", "do", "import", "security"];
         if let Some(word) = self.word().filter(|w| REFUSED.contains(w)) {
             return Err(PlanError::not_supported(word.to_uppercase()).at(at));
         }

@@ -133,6 +133,7 @@ impl Parser<'_> {
                 Session::CheckTable { tables: self.object_names()? }
             }
             "checkpoint" => Session::Checkpoint,
+            "load" => Session::Load { library: self.string()? },
             _ => {
                 self.pos -= 1;
                 return Ok(None);

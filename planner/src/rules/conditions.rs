@@ -54,7 +54,7 @@ fn is_total(node: &Scalar) -> bool {
 }
 
 /// Whether an expression may raise an error, or have an effect, for some rows and not for others.
-pub(super) fn fails_by_row(scalar: &Scalar) -> bool {
+pub fn fails_by_row(scalar: &Scalar) -> bool {
     scalar.any(&mut |part| !is_total(part) && (is_volatile(part) || !used_by(part).is_empty()))
 }
 

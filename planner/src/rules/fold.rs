@@ -48,6 +48,23 @@ fn fold_one(s: &mut Scalar) {
                 *s = args.pop().unwrap_or(Scalar::bool(false));
             }
         }
+        Scalar::Case { whens, otherwise, ty } => {
+            whens.retain(|(condition, _)| condition.is_true() || condition.as_const().is_none());
+            if let Some(at) = whens.iter().position(|(condition, _)| condition.is_true()) {
+                **otherwise = whens.swap_remove(at).1;
+                whens.truncate(at);
+            }
+            if whens.is_empty() {
+                *s = std::mem::replace(&mut **otherwise, Scalar::bool(false)).relabeled(*ty);
+            }
+        }
+        Scalar::Coalesce { args, ty } => {
+            let nulls = args.iter().take_while(|arg| arg.as_const().is_some_and(Datum::is_null)).count();
+            args.drain(..nulls.min(args.len().saturating_sub(1)));
+            if args.len() == 1 || args.first().is_some_and(|first| first.as_const().is_some()) {
+                *s = args.swap_remove(0).relabeled(*ty);
+            }
+        }
         _ => {
             if let Some(Ok(value)) = constant_value(s) {
                 *s = Scalar::Const { value, ty: s.ty() };
@@ -56,9 +73,9 @@ fn fold_one(s: &mut Scalar) {
     }
 }
 
-/// Evaluates an immutable operation on constants.
-fn constant_value(s: &Scalar) -> Option<Result<Datum, DatumError>> {
-    let foldable = match s {
+/// Whether a node becomes a constant if its operands are.
+pub fn is_foldable(s: &Scalar) -> bool {
+    match s {
         Scalar::Call { function, .. } => function.volatility == Volatility::Immutable,
         Scalar::Operator { operator, .. } => operator.volatility == Volatility::Immutable,
         Scalar::Cast { cast, .. } | Scalar::CastArray { cast, .. } => {
@@ -74,8 +91,12 @@ fn constant_value(s: &Scalar) -> Option<Result<Datum, DatumError>> {
         | Scalar::Array { .. }
         | Scalar::Case { .. } => true,
         _ => false,
-    };
-    let is_constant = foldable && s.children().iter().all(|c| c.as_const().is_some());
+    }
+}
+
+/// Evaluates an immutable operation on constants.
+fn constant_value(s: &Scalar) -> Option<Result<Datum, DatumError>> {
+    let is_constant = is_foldable(s) && s.children().iter().all(|c| c.as_const().is_some());
     is_constant.then(|| eval(s, &[], &[], &[], &EvalContext::default()))
 }
 

@@ -132,7 +132,7 @@ impl Rules<'_, '_> {
 }
 
 /// Turns an expression over a table's row into one over a scan's columns. Those that it does not fetch match nothing.
-fn by_identities(scan: &Scan, expr: &Scalar) -> Scalar {
+pub(super) fn by_identities(scan: &Scan, expr: &Scalar) -> Scalar {
     let mut expr = expr.clone();
     expr.transform(&mut |part| {
         if let Scalar::Column { index, .. } = part {

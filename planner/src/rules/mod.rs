@@ -33,6 +33,7 @@ mod path;
 mod paths;
 mod postpone_locks;
 mod postpone_subqueries;
+mod probes;
 mod prune_columns;
 mod push_down_filter;
 mod push_down_not;
@@ -44,12 +45,15 @@ mod split_or;
 mod steps;
 mod unnest_subqueries;
 
+pub(crate) use conditions::fails_by_row;
 pub use conditions::stopping_at_null;
 pub(crate) use copies::{check_forced_copies, is_too_large_to_copy};
 pub use fold::fold;
+pub(crate) use fold::is_foldable;
 pub use implication::implies;
 pub(crate) use leakproof::barrier;
 pub use number_columns::number_scalar;
+pub use probes::Probes;
 
 use crate::bind::Binder;
 use crate::budget::too_complex;
@@ -318,6 +322,8 @@ pub(crate) struct Rules<'b, 'a> {
     cte_profiles: HashMap<usize, (Vec<Scalar>, estimate::Profile)>,
     reductions_left: usize,
     reorderings_left: usize,
+    /// Absent unless the plan is a generic one whose values will be looked at.
+    probes: Option<&'b mut Probes>,
 }
 
 impl Rules<'_, '_> {
@@ -370,6 +376,7 @@ impl Rules<'_, '_> {
         }
         rel = self.order_joins_for(rel, &Goal::of(wanted)).0;
         self.expand_partitions(&mut rel)?;
+        self.note_probes(&mut rel);
         self.needed = prune_columns::needed(&mut rel);
         Ok(self.best_path(rel, wanted))
     }
@@ -453,7 +460,12 @@ fn run_view_checks(r: &mut Rules<'_, '_>, checks: &mut Option<Vec<ViewCheck>>) -
 ///
 /// # Errors
 /// `FeatureNotSupported`: a correlation that no operator runs; `Internal`.
-pub(crate) fn finish(mut b: Binder<'_>, mut kind: PlanKind, parameters: Vec<SqlType>) -> Result<Plan> {
+pub(crate) fn finish(
+    mut b: Binder<'_>,
+    mut kind: PlanKind,
+    parameters: Vec<SqlType>,
+    probes: Option<&mut Probes>,
+) -> Result<Plan> {
     let methods = b.view.methods();
     let ctes = b.ctes.iter_mut().filter_map(|cte| cte.rel.as_mut());
     let is_near = methods.fragments && estimate::joins_run_near_rows(&mut kind, ctes, b.view);
@@ -469,6 +481,7 @@ pub(crate) fn finish(mut b: Binder<'_>, mut kind: PlanKind, parameters: Vec<SqlT
         cte_profiles: HashMap::new(),
         reductions_left: REDUCTIONS_MAX,
         reorderings_left: REORDERINGS_MAX,
+        probes,
     };
     r.hold_steps();
     r.choose_inlined()?;

@@ -169,7 +169,9 @@ pub enum Session {
     Split(Box<Split>),
     Citus(Box<CitusCall>),
     Checkpoint,
-    Load,
+    Load {
+        library: String,
+    },
     ShowJobs,
     PauseJob {
         id: i64,
