@@ -44,7 +44,7 @@ const LIBRARIES: [&str; 10] = [
 /// # Errors
 /// A malformed filter, for the person who gave it.
 pub fn init(options: &Options, role: &'static str) -> anyhow::Result<Option<traces::Export>> {
-    let level = if role == "demo" { "warn,statement=info" } else { "info" };
+    let level = if role == "demo" { "warn,statement=info,auto_explain=info" } else { "info" };
     let filter = options.log.clone().unwrap_or_else(|| format!("{level},{}", LIBRARIES.join(",")));
     let filter = EnvFilter::try_new(&filter)
         .map_err(|e| anyhow::anyhow!("--log {filter:?} is not a filter: {e}; try `info`"))?;

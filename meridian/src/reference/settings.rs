@@ -39,6 +39,7 @@ fn values(parameter: &Parameter) -> String {
             format!("{} from {}", quantity(unit), show_int(min, unit))
         }
         Kind::Int { min, max, unit } => format!("{} to {}", show_int(min, unit), show_int(max, unit)),
+        Kind::Real { min, max } if max <= 1.0 => format!("{min} to {max}"),
         Kind::Real { min, .. } => format!("a number from {min}"),
         Kind::Enum(names) => codes(names),
         Kind::Several(names) => format!("any of {}", codes(names)),

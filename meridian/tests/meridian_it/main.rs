@@ -7,6 +7,7 @@
 
 mod advisory_locks;
 mod applications;
+mod auto_explain;
 mod backends;
 mod binary;
 mod buckets;
@@ -39,6 +40,7 @@ mod long_read;
 mod memory;
 mod monitoring;
 mod online;
+mod plan_cache;
 mod plans;
 mod policies;
 mod policy_jobs;

@@ -11,7 +11,7 @@ use workload::postgres::connect;
 const DECLARED_IN: [&str; 3] =
     ["src/metrics.rs", "../sql/router/src/metrics.rs", "../operator/src/metrics.rs"];
 
-fn get(demo: &Demo, path: &str) -> String {
+pub fn get(demo: &Demo, path: &str) -> String {
     let mut socket = std::net::TcpStream::connect(&demo.http).unwrap();
     write!(socket, "GET {path} HTTP/1.0\r\n\r\n").unwrap();
     let mut answer = String::new();

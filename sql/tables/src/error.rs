@@ -159,6 +159,7 @@ states! {
     CANNOT_CONNECT_NOW "57P03";
     IDLE_SESSION_TIMEOUT "57P05";
     IO_ERROR "58030";
+    UNDEFINED_FILE "58P01";
     INTERNAL_ERROR "XX000";
     DATA_CORRUPTED "XX001";
 }
@@ -182,6 +183,8 @@ pub enum Severity {
     Warning,
     Notice,
     Info,
+    Log,
+    Debug,
 }
 
 impl Severity {
@@ -192,6 +195,8 @@ impl Severity {
             Severity::Warning => "WARNING",
             Severity::Notice => "NOTICE",
             Severity::Info => "INFO",
+            Severity::Log => "LOG",
+            Severity::Debug => "DEBUG",
         }
     }
 }

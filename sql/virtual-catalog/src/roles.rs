@@ -159,10 +159,18 @@ pub fn pg_tablespace(rows: &mut Rows<'_>) {
 pub fn pg_settings(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for s in (catalog.settings)() {
         let (least, greatest) = s.bounds.unzip();
+        let is_reserved = tables::rights::SUPERUSER_PARAMETERS.contains(&s.name);
+        let context = if s.is_fixed {
+            "internal"
+        } else if is_reserved {
+            "superuser"
+        } else {
+            "user"
+        };
         row!(rows, {
             name: s.name, setting: s.value, unit: s.unit,
             category: if s.is_fixed { "Preset Options" } else { "Client Connection Defaults" },
-            short_desc: s.description, context: if s.is_fixed { "internal" } else { "user" }, vartype: s.kind,
+            short_desc: s.description, context: context, vartype: s.kind,
             source: s.source, min_val: least, max_val: greatest,
             enumvals: s.choices.map(|names| texts(names.iter().map(|name| (*name).to_owned()))), boot_val: s.default,
             reset_val: s.reset_value, pending_restart: false,

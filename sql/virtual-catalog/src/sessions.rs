@@ -22,7 +22,6 @@ pub fn pg_cursors(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     }
 }
 
-/// Plans keep their parameters symbolic, so every execution counts as one of a generic plan.
 pub fn pg_prepared_statements(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     let Some(session) = catalog.session() else { return };
     for s in session.statements() {
@@ -30,7 +29,7 @@ pub fn pg_prepared_statements(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
         row!(rows, {
             name: s.name, statement: &s.statement, prepare_time: Datum::Timestamptz(s.created_micros),
             parameter_types: Datum::array(TypeId::REGTYPE, types), from_sql: s.from_sql,
-            generic_plans: s.executions, custom_plans: 0i64,
+            generic_plans: s.executions - s.custom_plans, custom_plans: s.custom_plans,
         });
     }
 }

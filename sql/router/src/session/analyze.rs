@@ -2,6 +2,7 @@
 //! border, and how long that took.
 
 use super::Session;
+use super::keys_read::read;
 use super::run::{Bound, Mode};
 use crate::wire::Wire;
 use kv_client::RegionCost;
@@ -10,10 +11,8 @@ use planner::parse::ast::StatementKind;
 use planner::parse::ddl::Session as Command;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
-use tables::SessionCatalog;
 use tables::error::{SqlError, SqlResult};
 use tokio::time::Instant;
-use txn::KeysRead;
 
 impl Session {
     /// Runs `inner`, and gives what comes after the plan. A statement that is a transaction by itself has committed by then, and the
@@ -63,26 +62,6 @@ fn can_be_analyzed(kind: &StatementKind) -> bool {
         StatementKind::Session(command) => matches!(**command, Command::Fetch { .. }),
         _ => false,
     }
-}
-
-/// The rows that were read of each table and the entries of each of its other indexes, the largest number first.
-fn read(keys: &KeysRead, catalog: &SessionCatalog) -> Value {
-    let describe = |(&(table_id, index_id), &count): (&(u32, u32), &u64)| {
-        let table = catalog.snapshot.table(table_id);
-        let table = table.as_ref().map(|table| &*table.descriptor);
-        let (rows, entries) = if count == 1 { ("row", "entry") } else { ("rows", "entries") };
-        match (table, table.and_then(|table| table.index(index_id))) {
-            (Some(table), _) if table.primary.id == index_id => format!("{count} {rows} of {}", table.name),
-            (_, Some(index)) => format!("{count} {entries} of {}", index.name),
-            (_, None) => format!("{count} {entries} of index {index_id} of table {table_id}"),
-        }
-    };
-    let mut indexes: Vec<_> = keys.iter().collect();
-    indexes.sort_by_key(|(_, count)| std::cmp::Reverse(**count));
-    if indexes.is_empty() {
-        return Value::List(vec!["nothing".to_owned()]);
-    }
-    Value::List(indexes.into_iter().map(describe).collect())
 }
 
 /// Who was asked, the gateway's own region first; of the others what crossed the border.

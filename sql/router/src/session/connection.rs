@@ -300,8 +300,7 @@ impl Session {
             Some(p) => vec![p],
             None => {
                 let statements = planning::parse(text)?;
-                let prepared: Vec<_> =
-                    statements.into_iter().map(|s| Prepared::new(Arc::new(s), Vec::new())).collect();
+                let prepared: Vec<_> = statements.into_iter().map(|s| self.plans.prepare(s)).collect();
                 if let [one] = &prepared[..] {
                     self.plans.put(&key, &[], one.clone());
                 }

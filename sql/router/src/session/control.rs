@@ -238,7 +238,7 @@ impl Session {
                     ));
                 }
                 let prepared = Prepared::new(Arc::new((**statement).clone()), types.clone());
-                let (planned, _) = prepared.plan(catalog)?;
+                let planned = prepared.plan(catalog)?;
                 let row = StatementRow {
                     name: name.clone(),
                     statement: bound.prepared.statement.text.clone(),
@@ -253,7 +253,7 @@ impl Session {
             Command::Execute { name, arguments } => {
                 let prepared = self.find_prepared(name)?;
                 let ctx = self.eval_context();
-                let (inner, _) = prepared.plan(catalog)?;
+                let inner = prepared.plan(catalog)?;
                 self.keep_shape(name, &inner.fields)?;
                 self.count_execution(name);
                 let params = planning::execute_arguments(arguments, &inner.plan, name, catalog, &ctx)?;
@@ -300,6 +300,7 @@ impl Session {
             }
             Command::DropAbsent(statement) => self.drop_absent(catalog, statement).map(Some),
             Command::Unlisten { .. } => tag("UNLISTEN"),
+            Command::Load { library } => super::auto_explain::load(library).and(tag("LOAD")),
             Command::Checkpoint => tag("CHECKPOINT"),
             Command::ShowJobs
             | Command::PauseJob { .. }
@@ -509,7 +510,7 @@ impl Session {
         self.prepared.get(name).map(|n| n.prepared.clone()).ok_or_else(|| no_prepared(name))
     }
 
-    /// The prepared statement that EXECUTE names, with its arguments and its plan. `None`: the statement is no EXECUTE.
+    /// The prepared statement that EXECUTE names, with its arguments and its plan for them. `None`: the statement is no EXECUTE.
     ///
     /// # Errors
     /// For the client.
@@ -522,8 +523,11 @@ impl Session {
         let Command::Execute { name, arguments } = command.as_ref() else { return Ok(None) };
 
         let (prepared, ctx) = (self.find_prepared(name)?, self.eval_context());
-        let (compiled, _) = prepared.plan(catalog)?;
-        let params = planning::execute_arguments(arguments, &compiled.plan, name, catalog, &ctx)?.into();
+        let generic = prepared.plan(catalog)?;
+        let params: Arc<[Datum]> =
+            planning::execute_arguments(arguments, &generic.plan, name, catalog, &ctx)?.into();
+        let compiled =
+            prepared.choose(catalog, Some(&params), &self.choosing(&prepared))?.planned.compiled.clone();
         Ok(Some((Bound { prepared, params, formats: Vec::new() }, compiled)))
     }
 
@@ -597,7 +601,6 @@ fn name_of(command: &Command) -> &'static str {
     match command {
         Command::Listen { .. } => "LISTEN",
         Command::Notify { .. } => "NOTIFY",
-        Command::Load => "LOAD",
         _ => "this command",
     }
 }

@@ -3,7 +3,7 @@
 
 use super::Session;
 use super::cursor_place::Place;
-use super::prepared::{Portal, PortalState, Prepared, Suspended, Verb};
+use super::prepared::{Choosing, Portal, PortalState, Prepared, Suspended, Verb};
 use super::run::{Bound, Mode};
 use super::source::Source;
 use crate::wire::Wire;
@@ -19,6 +19,7 @@ use tables::activity::listing::CursorRow;
 use tables::compiled::CompiledKind;
 use tables::error::{Retry, SqlError, SqlResult, SqlState};
 use tables::query::RowBatch;
+use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 /// Memory that the rows of a cursor WITH HOLD may take after its transaction, the rows that are read ahead, and those that
@@ -63,7 +64,11 @@ impl Session {
         let declared: Vec<Option<SqlType>> = types.iter().map(|t| Some(*t)).collect();
         // What is wrong with the query is said now.
         let prepared = Prepared::of_cursor(Arc::new(query.clone()), declared);
-        let (compiled, _) = prepared.plan(catalog)?;
+        let compiled = prepared
+            .choose(catalog, Some(&bound.params), &self.choosing(&prepared))?
+            .planned
+            .compiled
+            .clone();
         if !compiled.steps.is_empty() {
             return Err(SqlError::unsupported(
                 "DECLARE CURSOR must not contain data-modifying statements in WITH",
@@ -134,7 +139,7 @@ impl Session {
         formats: &[i16],
         mode: Mode,
     ) -> SqlResult<u64> {
-        let compiled = portal.compiled.clone();
+        let (compiled, started) = (portal.compiled.clone(), Instant::now());
         // A simple query names no formats, so DECLARE BINARY decides.
         let formats = if mode.describe { &portal.formats[..] } else { formats };
         let mut writer = RowWriter::new(&compiled.fields, formats);
@@ -142,7 +147,13 @@ impl Session {
             wire.row_description(&compiled.fields, |at| writer.format(at));
         }
         if matches!(portal.state, PortalState::Ready) {
-            portal.state = PortalState::Suspended(self.open_cursor(catalog, portal).await?);
+            let mut rest = self.open_cursor(catalog, portal).await?;
+            rest.watch = self.take_watch();
+            if let Some(watch) = &mut rest.watch {
+                (watch.statement, watch.reads) = (portal.prepared.statement.clone(), None);
+                watch.ran = Some((rest.compiled.plan.clone(), portal.catalog.clone()));
+            }
+            portal.state = PortalState::Suspended(rest);
         }
         let mut rest = match &mut portal.state {
             PortalState::Suspended(rest) => Some(&mut **rest),
@@ -162,6 +173,9 @@ impl Session {
             }
         }
 
+        if let Some(watch) = rest.and_then(|rest| rest.watch.as_mut()) {
+            watch.add(started.elapsed(), given);
+        }
         if portal.place.is_exhausted {
             portal.state = PortalState::Done;
         }
@@ -173,7 +187,7 @@ impl Session {
         present: &SessionCatalog,
         portal: &mut Portal,
     ) -> SqlResult<Box<Suspended>> {
-        portal.catch_up(present)?;
+        portal.catch_up(present, &Choosing { eval: None, ..self.choosing(&portal.prepared) })?;
         let (catalog, compiled) = (&portal.catalog, &portal.compiled);
         let (PlanKind::Query(rel), CompiledKind::Query(reader), []) =
             (&compiled.plan.kind, &compiled.kind, &compiled.steps[..])
@@ -201,6 +215,7 @@ impl Session {
             guard: Some(guard),
             lacks: self.loading.wanted.lacks.clone(),
             execution: None,
+            watch: None,
         }))
     }
 
@@ -282,7 +297,8 @@ impl Session {
         for name in names {
             let Some(mut portal) = self.portals.remove(&name) else { continue };
             if matches!(portal.state, PortalState::Ready) {
-                let (catalog, _) = self.look_up(None, |catalog| portal.catch_up(catalog)).await?;
+                let how = Choosing { eval: None, ..self.choosing(&portal.prepared) };
+                let (catalog, _) = self.look_up(None, |catalog| portal.catch_up(catalog, &how)).await?;
                 portal.state = PortalState::Suspended(self.open_to_hold(&catalog, &mut portal).await?);
             }
             portal.view = None;

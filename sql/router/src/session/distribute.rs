@@ -149,7 +149,8 @@ impl Session {
         rows_max: usize,
     ) -> SqlResult<(Arc<Compiled>, Vec<Vec<Datum>>)> {
         let prepared = Prepared::new(Arc::new(query.clone()), types.iter().copied().map(Some).collect());
-        let (catalog, compiled, _) = self.planned(&prepared, None).await?;
+        let (catalog, choice) = self.planned(&prepared, None, None).await?;
+        let compiled = choice.planned.compiled.clone();
         let allowed = catalog.allow(compiled.clone())?;
         if let Some(error) = &compiled.plan.failure {
             return Err(error.clone().into());

@@ -39,7 +39,10 @@ impl Session {
             None => {
                 let prepared =
                     Prepared::new(Arc::new(Statement::clone(statement)), bound.prepared.declared.clone());
-                (Bound { prepared, params: bound.params.clone(), formats: Vec::new() }, None)
+                let for_values = (!explain.analyze && !bound.params.is_empty())
+                    .then(|| prepared.choose(catalog, Some(&bound.params), &self.choosing(&prepared)));
+                let planned = for_values.transpose()?.map(|choice| choice.planned.compiled.plan.clone());
+                (Bound { prepared, params: bound.params.clone(), formats: Vec::new() }, planned)
             }
         };
         let summary =

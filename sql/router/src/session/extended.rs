@@ -59,7 +59,11 @@ impl Session {
                 });
                 let declared =
                     type_oids.iter().map(|oid| declared_type(*oid)).collect::<SqlResult<Vec<_>>>()?;
-                let prepared = Prepared::new(Arc::new(statement), declared);
+                // One with a name will run often enough to pay for a plan of its own.
+                let prepared = match name.is_empty() && declared.is_empty() {
+                    true => self.plans.prepare(statement),
+                    false => Prepared::new(Arc::new(statement), declared),
+                };
                 self.plans.put(&key, type_oids, prepared.clone());
                 prepared
             }
@@ -83,7 +87,7 @@ impl Session {
             {
                 Ok(prepared.declared.iter().flatten().copied().collect())
             }
-            _ => Ok(self.plan(prepared).await?.plan.parameters.clone()),
+            _ => Ok(prepared.parameters(&self.plan(prepared).await?.plan).to_vec()),
         }
     }
 
@@ -102,7 +106,7 @@ impl Session {
             ));
         }
 
-        let shortcut = self.shortcut(&prepared);
+        let shortcut = self.shortcut(&prepared, None).map(|(shortcut, _)| shortcut);
         let compiled = match &shortcut {
             Some(shortcut) => shortcut.compiled.clone(),
             None => {
@@ -111,7 +115,7 @@ impl Session {
             }
         };
 
-        let types = &compiled.plan.parameters;
+        let types = prepared.parameters(&compiled.plan);
         check_parameters(&bind, types)?;
         let inner = if shortcut.is_some() { None } else { Some(self.shown(&compiled).await?) };
         let fields = inner.as_ref().map_or(&compiled.fields, |inner| &inner.fields);
@@ -225,8 +229,8 @@ impl Session {
     }
 
     async fn plan(&mut self, prepared: &Arc<Prepared>) -> SqlResult<Arc<Compiled>> {
-        match self.shortcut(prepared) {
-            Some(shortcut) => Ok(Arc::clone(&*shortcut.compiled)),
+        match self.shortcut(prepared, None) {
+            Some((shortcut, _)) => Ok(Arc::clone(&*shortcut.compiled)),
             None => Box::pin(self.plan_in_full(prepared)).await,
         }
     }
@@ -242,7 +246,7 @@ impl Session {
         handle.signals.begin_statement();
         tokio::select! {
             biased;
-            planned = self.planned(prepared, time) => Ok(planned?.1),
+            planned = self.planned(prepared, None, time) => Ok(planned?.1.planned.compiled.clone()),
             _ = handle.signals.any(&[Demand::Cancel, Demand::Terminate]) => Err(cancelled()),
             () = until(deadline) => Err(timed_out()),
         }
@@ -257,9 +261,8 @@ impl Session {
         if !portal {
             backend::parameter_description(
                 &mut wire.out,
-                compiled
-                    .plan
-                    .parameters
+                prepared
+                    .parameters(&compiled.plan)
                     .iter()
                     .map(|t| if t.domain.is_domain() { t.domain.0 } else { t.described().0 }),
             );
@@ -382,7 +385,7 @@ fn declared_type(oid: u32) -> SqlResult<Option<SqlType>> {
     if oid == 0 || oid == TypeId::UNKNOWN.0 {
         return Ok(None);
     }
-    // Whether the catalog has a type, `planning::plan` asks.
+    // Whether the catalog has a type, `planning::known_types` asks.
     if TypeId(oid).category() == 'X' && TypeId(oid).catalog_type().is_none() {
         let text = format!("type with OID {oid} does not exist");
         return Err(SqlError::new(SqlState::UNDEFINED_OBJECT, text));

@@ -4,11 +4,15 @@
 //! connection   messages of the protocol, one at a time
 //! run          one statement: plan, privileges, attempts, rows out
 //! extended     Parse, Bind, Describe, Execute
+//! prepared     statements and portals, and which plan runs for which values
+//! choosing     what the session gives to that choice, and notes of it
+//! auto_explain the plans of slow statements in the log
 //! shortcut     what a plan needs checked only once for each catalog
 //! short        an attempt that goes by a shortcut
 //! write        INSERT, UPDATE and DELETE, once their source is open
 //! change       a statement that changes the schema
 //! analyze      EXPLAIN ANALYZE
+//! keys_read    how it words what was read
 //! check        CHECK TABLE
 //! explain      the rows of EXPLAIN, as text or JSON
 //! vacuum       ANALYZE and VACUUM
@@ -50,9 +54,11 @@
 mod absent;
 pub mod activity;
 mod analyze;
+mod auto_explain;
 mod change;
 mod check;
 mod check_queries;
+mod choosing;
 mod extended;
 mod explain;
 mod forecast;
@@ -74,6 +80,7 @@ mod held;
 pub mod identity;
 mod interrupt;
 mod isolation;
+mod keys_read;
 mod loading;
 mod lock_counts;
 mod lock_table;
@@ -116,15 +123,14 @@ mod write;
 
 use crate::server::{Services, SessionHandle};
 use as_of::ReadTime;
-use datum::EvalContext;
 use datum::context::SessionInfo;
-use prepared::{Named, PlanCache, Portal, Prepared};
+use datum::{Datum, EvalContext};
+use prepared::{Choice, Named, PlanCache, Planned, Portal, Prepared};
 use schema::DdlSession;
 use shared::SessionShared;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tables::SessionCatalog;
-use tables::compiled::Compiled;
 use tables::compiled::foreign_key::Links;
 use tables::error::{SqlError, SqlResult, SqlState};
 use tables::snapshot::CatalogSnapshot;
@@ -154,6 +160,10 @@ pub struct Session {
     prepared: BTreeMap<String, Named>,
     portals: BTreeMap<String, Portal>,
     plans: PlanCache,
+    /// The plan under which the running statement is counted.
+    ran: Option<Arc<Planned>>,
+    /// Present while a statement runs whose plan `auto_explain` may want.
+    watch: Option<Box<auto_explain::Watch>>,
     traces: traces::Traces,
     /// When the first message of a statement came that is not executed yet. Kept only under a `statement_timeout`.
     first_message: Option<tokio::time::Instant>,
@@ -163,7 +173,7 @@ pub struct Session {
     /// The catalog as this session sees it, while nothing changes.
     catalog: Option<(CatalogKey, Arc<SessionCatalog>)>,
     loading: loading::Loading,
-    /// Alive while EXPLAIN ANALYZE runs its statement.
+    /// Alive while EXPLAIN ANALYZE runs its statement, or `auto_explain` analyses one.
     profile: std::sync::Weak<planner::explain::Profile>,
     notices: Vec<SqlError>,
     /// Set with the first temporary table; the schema goes when the session does.
@@ -264,6 +274,8 @@ impl Session {
             prepared: BTreeMap::new(),
             portals: BTreeMap::new(),
             plans: PlanCache::default(),
+            ran: None,
+            watch: None,
             traces,
             first_message: None,
             counters,
@@ -380,40 +392,44 @@ impl Session {
         self.catalog = Some((CatalogKey { snapshot, settings_version, statistics_version }, catalog.clone()));
         Ok(catalog)
     }
-    /// Plans a statement; `time`: when it reads, if it says so. What it names and is not there may have been made through
+    /// Plans a statement, for its `values` if these are known; `time`: when it reads, if it says so. What it names and is not there may have been made through
     /// another router a moment ago, and what is fenced may have been changed:
-    /// then the newest catalog decides. Says whether the plan was at hand.
+    /// then the newest catalog decides.
     ///
     /// # Errors
     /// For the client.
     async fn planned(
         &mut self,
         prepared: &Prepared,
+        values: Option<&[Datum]>,
         time: Option<ReadTime>,
-    ) -> SqlResult<(Arc<SessionCatalog>, Arc<Compiled>, bool)> {
+    ) -> SqlResult<(Arc<SessionCatalog>, Choice)> {
+        let how = self.choosing(prepared);
+        let choose = |catalog: &Arc<SessionCatalog>| prepared.choose(catalog, values, &how);
+
         // The end of a block needs no catalog, and must come through without one.
         if run::ends_block(prepared) {
             let catalog = self.shared.catalog();
-            return prepared.plan(&catalog).map(|(compiled, was_planned)| (catalog, compiled, was_planned));
+            return choose(&catalog).map(|choice| (catalog, choice));
         }
 
         let fenced = self.services.catalog.lease().map(|lease| lease.fenced_ids()).unwrap_or_default();
-        let (mut catalog, mut first) = self.look_up(time, |catalog| prepared.plan(catalog)).await?;
-        if let Ok((compiled, _)) = &first
-            && self.await_statistics(&compiled.plan, &catalog).await
+        let (mut catalog, mut first) = self.look_up(time, choose).await?;
+        if let Ok(choice) = &first
+            && self.await_statistics(&choice.planned.compiled.plan, &catalog).await
         {
-            (catalog, first) = self.look_up(time, |catalog| prepared.plan(catalog)).await?;
+            (catalog, first) = self.look_up(time, choose).await?;
         }
         let is_in_doubt = match &first {
-            Ok((compiled, _)) => uses::may_depend_on(&compiled.plan, &fenced),
+            Ok(choice) => uses::may_depend_on(&choice.planned.compiled.plan, &fenced),
             Err(error) => error.is_undefined() || !fenced.is_empty(),
         };
         if !is_in_doubt || self.services.catalog.refresh().await?.version == catalog.snapshot.version {
-            return first.map(|(compiled, was_planned)| (catalog, compiled, was_planned));
+            return first.map(|choice| (catalog, choice));
         }
 
-        let (catalog, second) = self.look_up(time, |catalog| prepared.plan(catalog)).await?;
-        second.map(|(compiled, was_planned)| (catalog, compiled, was_planned))
+        let (catalog, second) = self.look_up(time, choose).await?;
+        second.map(|choice| (catalog, choice))
     }
 
     fn ddl_session(&self, catalog: &Arc<SessionCatalog>, text: &Arc<str>) -> DdlSession {

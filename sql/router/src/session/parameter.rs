@@ -81,6 +81,18 @@ parameters! {
     "TimeZone" = "UTC", Kind::TimeZone, true, "Sets the time zone for displaying and interpreting time stamps.";
     "application_name" = "", Kind::Text, true, "Sets the application name to be reported in statistics and logs.";
     "array_nulls" = "on", Kind::Only, false, "Enable input of NULL elements in arrays.";
+    "auto_explain.log_analyze" = "off", Kind::Bool, false, "Counts what the operators of a logged plan do, as EXPLAIN ANALYZE does.";
+    "auto_explain.log_buffers" = "off", Kind::Bool, false, "Accepted; of no effect.";
+    "auto_explain.log_format" = "text", Kind::Enum(&["text", "json"]), false, "Sets the format of logged plans.";
+    "auto_explain.log_level" = "log", Kind::Enum(&["debug5", "debug4", "debug3", "debug2", "debug1", "debug", "info", "notice", "warning", "log"]), false, "Sets the level of the message that gives a logged plan to the client too.";
+    "auto_explain.log_min_duration" = "-1", Kind::Int { min: -1, max: i32::MAX as i64, unit: Unit::Ms }, false, "Logs the plan of each statement that takes at least this long; -1 logs none.";
+    "auto_explain.log_nested_statements" = "off", Kind::Bool, false, "Accepted; of no effect.";
+    "auto_explain.log_settings" = "off", Kind::Bool, false, "Adds to a logged plan the settings of the planner that are not at their defaults.";
+    "auto_explain.log_timing" = "on", Kind::Bool, false, "Times the operators that auto_explain.log_analyze counts.";
+    "auto_explain.log_triggers" = "off", Kind::Bool, false, "Accepted; of no effect.";
+    "auto_explain.log_verbose" = "off", Kind::Bool, false, "Accepted; of no effect.";
+    "auto_explain.log_wal" = "off", Kind::Bool, false, "Accepted; of no effect.";
+    "auto_explain.sample_rate" = "1", Kind::Real { min: 0.0, max: 1.0 }, false, "Sets the share of statements whose plans may be logged.";
     "backslash_quote" = "safe_encoding", Kind::Enum(&["safe_encoding", "on", "off"]), false, "Sets whether \"\\'\" is allowed in string literals.";
     "block_size" = "8192", Kind::Fixed, false, "Shows the size of a disk block.";
     "bytea_output" = "hex", Kind::Enum(&["hex", "escape"]), false, "Sets the output format for bytea.";
@@ -176,7 +188,7 @@ parameters! {
     "parallel_setup_cost" = "1000", COST, false, "Accepted; of no effect.";
     "parallel_tuple_cost" = "0.1", COST, false, "Accepted; of no effect.";
     "password_encryption" = "scram-sha-256", Kind::Only, false, "Chooses the algorithm for encrypting passwords.";
-    "plan_cache_mode" = "auto", Kind::Enum(&["auto", "force_generic_plan", "force_custom_plan"]), false, "Accepted; of no effect.";
+    "plan_cache_mode" = "auto", Kind::Enum(&["auto", "force_generic_plan", "force_custom_plan"]), false, "Says whether a statement with parameters is planned for their values.";
     "quote_all_identifiers" = "off", Kind::Bool, false, "When generating SQL fragments, quote all identifiers.";
     "random_page_cost" = "4", COST, false, "Accepted; of no effect.";
     "restrict_nonsystem_relation_kind" = "", Kind::Several(&["view", "foreign-table"]), false, "Prohibits access to non-system relations of specified kinds.";
@@ -188,6 +200,7 @@ parameters! {
     "server_version" = "15.8", Kind::Fixed, true, "Shows the server version.";
     "server_version_num" = "150008", Kind::Fixed, false, "Shows the server version as an integer.";
     "session_authorization" = "", Kind::Fixed, true, "Sets the session user name.";
+    "session_preload_libraries" = "", Kind::Several(super::auto_explain::LIBRARIES), false, "Accepted; of no effect.";
     "session_replication_role" = "origin", Kind::Enum(&["origin", "replica", "local"]), false, "With replica, the session's writes do not keep foreign keys.";
     "shared_buffers" = "128MB", Kind::Fixed, false, "Sets the number of shared memory buffers used by the server.";
     "ssl" = "on", Kind::Fixed, false, "Enables SSL connections.";

@@ -18,33 +18,19 @@ pub fn parse(text: &str) -> Result<Vec<Statement>> {
     planner::parse(text)
 }
 
-/// Binds and plans a statement.
+/// Binds and plans a statement, for a plan that is only looked at.
 ///
 /// # Errors
 /// For the client.
 pub fn plan(statement: &Statement, declared: &[Option<SqlType>], catalog: &dyn CatalogView) -> Result<Plan> {
-    within_budget(planner::bind(statement, catalog, &known_types(declared, catalog)?)?)
+    planner::bind(statement, catalog, &known_types(declared, catalog)?)
 }
 
-/// As `plan`, for the query of a cursor.
+/// The declared types of a statement's parameters as the binder takes them.
 ///
 /// # Errors
 /// For the client.
-pub fn plan_cursor(
-    statement: &Statement,
-    declared: &[Option<SqlType>],
-    catalog: &dyn CatalogView,
-) -> Result<Plan> {
-    within_budget(planner::bind::bind_cursor(statement, catalog, &known_types(declared, catalog)?)?)
-}
-
-/// Rules that cannot fail stop early when the budget has ended. Such a plan must be neither run nor kept.
-fn within_budget(plan: Plan) -> Result<Plan> {
-    datum::budget::check(0)?;
-    Ok(plan)
-}
-
-fn known_types(declared: &[Option<SqlType>], catalog: &dyn CatalogView) -> Result<Vec<Option<SqlType>>> {
+pub fn known_types(declared: &[Option<SqlType>], catalog: &dyn CatalogView) -> Result<Vec<Option<SqlType>>> {
     // A client names a type of the catalog by its number alone.
     let known = |ty: SqlType| -> Result<SqlType> {
         let Some(own) = ty.id.catalog_type() else { return Ok(ty) };

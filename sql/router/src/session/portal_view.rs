@@ -32,7 +32,7 @@ impl Session {
 
         // A schema change of this transaction may have written the rows or entries of this plan after that moment.
         let is_rewritten = self.txn.schema.has_changes()
-            && (plan.versions != view.plan.versions
+            && (plan.versions.iter().any(|table| !view.plan.versions.contains(table))
                 || plan.versions.iter().any(|table| self.txn.copied_drafts.contains(table)));
         let handle = if is_rewritten {
             txn.open_cursor(Some(&txn.cursor()))

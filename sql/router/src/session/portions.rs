@@ -41,6 +41,7 @@ impl Session {
             guard: None,
             lacks: self.loading.wanted.lacks.clone(),
             execution: None,
+            watch: None,
         });
         rest.left = self.first_rows(&mut rest.source).await?;
         rest.left.reverse();

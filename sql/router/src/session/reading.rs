@@ -93,6 +93,9 @@ impl Session {
             txn.allow_weak_locks();
         }
         self.store_locks_in_block(&txn, catalog);
+        if let Some(watch) = self.watch.as_mut().filter(|watch| watch.profile.is_some()) {
+            watch.reads = Some(txn.count_reads());
+        }
         if !plan.read_only && matches!(plan.kind, PlanKind::Query(_) | PlanKind::CopyTo(_)) {
             txn.await_release_at_end(); // it may lock rows that nothing will write
         }

@@ -1,6 +1,6 @@
 //! One statement: planned, allowed, and tried until it succeeds or must fail.
 
-use super::prepared::{Prepared, Suspended, Verb};
+use super::prepared::{Choice, Prepared, Suspended, Verb};
 use super::source::Source;
 use super::transaction::Block;
 use super::write::WriteInput;
@@ -92,6 +92,16 @@ pub(super) struct Bound {
     pub formats: Vec<i16>,
 }
 
+impl Bound {
+    /// With the parameters of the chosen plan.
+    fn for_choice(&self, choice: &Choice) -> Cow<'_, Bound> {
+        match &choice.constants {
+            Some(constants) => Cow::Owned(Bound { params: constants.clone(), ..self.clone() }),
+            None => Cow::Borrowed(self),
+        }
+    }
+}
+
 impl Session {
     /// Runs a statement to its end (or to `rows_max`), and writes its results. On error the rows before it stay in the output,
     /// unless it is a conflict, and the transaction knows that it failed.
@@ -110,6 +120,7 @@ impl Session {
         self.shared.activity.lock().run(&bound.prepared.statement.text, self.statement_micros, block_start);
         let timed_from = self.first_message.take().unwrap_or(started);
         self.log_statement(&bound.prepared.statement);
+        self.begin_watch(&bound.prepared.statement);
 
         if self.txn.opening.is_none() {
             self.fix_snapshot(); // of a portal that was bound and not executed
@@ -133,9 +144,13 @@ impl Session {
         self.services.catalog.note_statement(took);
         self.counters.active_micros.add(took.as_micros() as u64);
 
+        let (ran, watch) = (self.ran.take(), self.take_watch());
         match result {
             Ok(mut suspended) => {
-                self.track(&bound.prepared, took, suspended.as_deref_mut());
+                if let Some(watch) = watch {
+                    self.end_watch(wire, watch, took, suspended.as_deref_mut());
+                }
+                self.track(&bound.prepared, ran.as_deref(), took, suspended.as_deref_mut());
                 if self.txn.txn.is_some() {
                     self.txn.statements += 1;
                 }
@@ -195,8 +210,12 @@ impl Session {
             self.loading.is_repeatable = true;
             self.shared.forget_waits();
             self.shared.locks.lock().begin_attempt()?;
-            let attempted = match self.shortcut(&bound.prepared) {
-                Some(shortcut) => self.attempt_short(wire, bound, mode, &shortcut).await,
+            self.ran = None;
+            let attempted = match self.shortcut(&bound.prepared, Some(&bound.params)) {
+                Some((shortcut, choice)) => {
+                    self.note_choice(&bound.prepared, &choice);
+                    self.attempt_short(wire, &bound.for_choice(&choice), mode, &shortcut).await
+                }
                 None => self.attempt_in_full(wire, bound, mode).await,
             };
             let attempted = self.budget.upheld().map_err(SqlError::from).and(attempted);
@@ -392,17 +411,14 @@ impl Session {
         // From here on a restart forgets what was read since: that must not be what earlier statements have read.
         self.begin_statement();
         let time = self.time_of(&bound.prepared)?;
-        let (mut catalog, mut compiled, was_planned) = self.planned(&bound.prepared, time).await?;
-        if time.is_none() && self.catch_up_for(&compiled.plan, &catalog).await {
-            (catalog, compiled, _) = self.planned(&bound.prepared, time).await?;
+        let (mut catalog, mut choice) = self.planned(&bound.prepared, Some(&bound.params), time).await?;
+        if time.is_none() && self.catch_up_for(&choice.planned.compiled.plan, &catalog).await {
+            (catalog, choice) = self.planned(&bound.prepared, Some(&bound.params), time).await?;
         }
+        self.note_choice(&bound.prepared, &choice);
+        let (bound, compiled) = (&*bound.for_choice(&choice), choice.planned.compiled.clone());
         let ctx = self.eval_context();
         let metrics = &self.services.metrics;
-        if was_planned {
-            metrics.plan_cache_hits.inc()
-        } else {
-            metrics.plan_cache_misses.inc()
-        }
         metrics.statements.with_label_values(&[kind(&compiled.plan), road(&compiled)]).inc();
         let compiled = catalog.allow(compiled)?;
         if let Some(error) = &compiled.plan.failure {

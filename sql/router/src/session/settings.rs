@@ -3,8 +3,10 @@
 //! Two layers over the defaults: `session` lives on after commit, `local` until the end of the transaction. Both are
 //! shared maps, so that a savepoint keeps a copy for the price of two counters.
 
+use super::auto_explain;
 use super::isolation::{self, Levels};
 use super::parameter::{self, Kind, PARAMETERS, Parameter};
+use super::prepared::PlanCacheMode;
 use super::statement_log::LogLevel;
 use crate::wire::keepalive::Keepalive;
 use datum::context::{DateOrder, DateStyle, IntervalStyle};
@@ -46,6 +48,9 @@ pub struct Derived {
     pub log_statement: LogLevel,
     /// `None`: no statement is logged as slow.
     pub log_min_duration: Option<Duration>,
+    /// `None`: no plan is logged.
+    pub auto_explain: Option<Arc<auto_explain::Options>>,
+    pub plan_cache_mode: PlanCacheMode,
 }
 
 /// See the module.
@@ -325,6 +330,14 @@ impl Settings {
         };
         PARAMETERS.iter().map(row).collect()
     }
+    /// The settings that bear on plans and are not at their defaults, each as `name = 'value'`.
+    fn changed_for_plans(&self) -> Vec<String> {
+        let bears = |name: &str| {
+            ["enable_", "meridian.", "plan_cache_mode"].iter().any(|start| name.starts_with(start))
+        };
+        let changed = PARAMETERS.iter().filter(|p| bears(p.name) && self.value_of(p) != p.default);
+        changed.map(|p| format!("{} = '{}'", p.name, self.value_of(p))).collect()
+    }
     fn refresh(&mut self, name: &str) {
         self.version += 1;
         if let Some(p) = parameter::find(name).filter(|p| p.reported && !self.changed.contains(&p.name)) {
@@ -399,6 +412,12 @@ impl Settings {
             log_min_duration: u64::try_from(int("log_min_duration_statement"))
                 .ok()
                 .map(Duration::from_millis),
+            auto_explain: u64::try_from(int("auto_explain.log_min_duration")).ok().map(|ms| {
+                Arc::new(auto_explain::Options::new(Duration::from_millis(ms), get, || {
+                    self.changed_for_plans()
+                }))
+            }),
+            plan_cache_mode: PlanCacheMode::named(&get("plan_cache_mode")),
             min_messages: match get("client_min_messages").as_str() {
                 "error" | "fatal" | "panic" => 2,
                 "warning" => 1,

@@ -28,7 +28,6 @@ impl Session {
         shortcut: &Shortcut,
     ) -> SqlResult<Finished> {
         self.begin_statement();
-        self.services.metrics.plan_cache_hits.inc();
         shortcut.counter.inc();
 
         let compiled = &shortcut.compiled;

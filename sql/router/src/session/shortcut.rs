@@ -4,9 +4,9 @@
 //! that the shortcuts lapse. Each execution still asks whether the catalog is the newest, and registers its uses.
 
 use super::loading::shows_catalog;
-use super::prepared::Prepared;
+use super::prepared::{Choice, Prepared};
 use super::{Session, held, run, uses};
-use datum::EvalContext;
+use datum::{Datum, EvalContext};
 use planner::PlanKind;
 use planner::parse::ast::StatementKind;
 use planner::parse::ddl::{Session as Command, TransactionModes};
@@ -59,9 +59,16 @@ impl Work {
 }
 
 impl Session {
-    /// The shortcut of a statement, if it has one that holds now.
-    pub(super) fn shortcut(&mut self, prepared: &Prepared) -> Option<Arc<Shortcut>> {
-        let (key, catalog) = self.catalog.as_ref().filter(|_| self.goes_by_newest_catalog())?;
+    /// The shortcut of a statement, if it has one that holds now: for its `values`, if these are known.
+    pub(super) fn shortcut(
+        &mut self,
+        prepared: &Prepared,
+        values: Option<&[Datum]>,
+    ) -> Option<(Arc<Shortcut>, Choice)> {
+        let (key, catalog) = self
+            .catalog
+            .as_ref()
+            .filter(|_| self.goes_by_newest_catalog() && self.profile.strong_count() == 0)?;
         let mut fenced = Vec::new();
         if !self.loading.is_confirmed {
             // In this order: a fence is lifted only after the router has the change.
@@ -74,10 +81,11 @@ impl Session {
             }
         }
 
+        let choice = prepared.at_hand(catalog, values, &self.choosing(prepared))?;
         let shortcut =
-            prepared.shortcut(catalog, |compiled| self.make_shortcut(prepared, compiled, catalog))?;
+            choice.planned.shortcut(|| self.make_shortcut(prepared, &choice.planned.compiled, catalog))?;
         self.loading.is_confirmed = fenced.is_empty();
-        (!uses::may_depend_on(&shortcut.compiled.plan, &fenced)).then_some(shortcut)
+        (!uses::may_depend_on(&shortcut.compiled.plan, &fenced)).then_some((shortcut, choice))
     }
 
     /// Whether the next statement goes by the router's catalog as it is.

@@ -5,16 +5,23 @@
 //! None gets passwords, or the values of parameters.
 
 use super::Session;
+use super::auto_explain::Watch;
+use super::prepared::Suspended;
+use crate::wire::Wire;
 use planner::parse::Statement;
 use planner::parse::ast::StatementKind;
 use planner::parse::ddl::{AlterTable, Ddl, Session as Command};
 use planner::parse::normal_form::normal_text;
 use planner::parse::redact::without_literals;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tables::error::SqlError;
 
 /// The part of a statement that a line holds.
 const TEXT_BYTES_MAX: usize = 16 << 10;
+
+/// A sample is drawn in steps of one in so many.
+const SAMPLE_STEPS: u64 = 1 << 32;
 
 /// The values of `log_statement`; each includes those before it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -95,6 +102,44 @@ impl Session {
         );
     }
 
+    /// Follows a statement that is about to run, if `auto_explain` may want its plan.
+    pub(super) fn begin_watch(&mut self, statement: &Arc<Statement>) {
+        let Some(options) = self.shared.settings.lock().derived().auto_explain.clone() else { return };
+        if self.services.db.entropy().below(SAMPLE_STEPS) as f64 >= options.sample_rate * SAMPLE_STEPS as f64
+        {
+            return;
+        }
+
+        let catalog = self.shared.catalog();
+        let (_, user) = super::identity::log_in_user(&self.shared.settings.lock(), &catalog.snapshot);
+        let statement = self.executed_by(statement).unwrap_or_else(|| statement.clone());
+        let watch = Watch::new(options, self.shared.pid, user, statement);
+        self.profile = watch.profile.as_ref().map_or_else(Weak::new, Arc::downgrade);
+        self.watch = Some(watch);
+    }
+
+    pub(super) fn take_watch(&mut self) -> Option<Box<Watch>> {
+        self.watch.take().inspect(|_| self.profile = Weak::new())
+    }
+
+    /// For a statement that has succeeded. `rest` is what it has not given out yet, and takes the watch along.
+    pub(super) fn end_watch(
+        &mut self,
+        wire: &mut Wire,
+        mut watch: Box<Watch>,
+        took: Duration,
+        rest: Option<&mut Suspended>,
+    ) {
+        watch.add(took, rest.as_ref().map_or(self.tagged_rows, |rest| rest.count));
+        match rest {
+            Some(rest) => {
+                watch.reads = None;
+                rest.watch = Some(watch);
+            }
+            None => watch.end().iter().for_each(|notice| wire.error(notice)),
+        }
+    }
+
     /// Logs a statement that has ended, if it is one for the audit.
     pub(super) fn audit(&self, statement: &Statement, error: Option<&SqlError>) {
         let executed = self.executed_by(statement);
@@ -122,7 +167,7 @@ impl Session {
     }
 
     /// The prepared statement that EXECUTE names.
-    fn executed_by(&self, statement: &Statement) -> Option<std::sync::Arc<Statement>> {
+    fn executed_by(&self, statement: &Statement) -> Option<Arc<Statement>> {
         let StatementKind::Session(command) = &statement.kind else { return None };
         let Command::Execute { name, .. } = command.as_ref() else { return None };
         self.find_prepared(name).ok().map(|prepared| prepared.statement.clone())

@@ -1,7 +1,7 @@
 //! Counts the statements that succeed in the router's history, and resets the histories of all routers.
 
 use super::Session;
-use super::prepared::{Prepared, Suspended};
+use super::prepared::{Planned, Prepared, Suspended};
 use super::shared::SessionShared;
 use crate::backends::ask;
 use crate::history::{ENTRIES_MAX, Entry, PLAN_BYTES_MAX};
@@ -53,8 +53,14 @@ pub(super) fn rows_of(tag: &str) -> u64 {
 }
 
 impl Session {
-    /// Takes note of a statement that has succeeded. `rest` is what it has not given out yet.
-    pub(super) fn track(&mut self, prepared: &Prepared, took: Duration, rest: Option<&mut Suspended>) {
+    /// Takes note of a statement that has succeeded by the plan `ran`. `rest` is what it has not given out yet.
+    pub(super) fn track(
+        &mut self,
+        prepared: &Prepared,
+        ran: Option<&Planned>,
+        took: Duration,
+        rest: Option<&mut Suspended>,
+    ) {
         let tagged_rows = std::mem::take(&mut self.tagged_rows);
         let rows = rest.as_ref().map_or(tagged_rows, |rest| rest.count);
         let command = match &prepared.statement.kind {
@@ -70,8 +76,10 @@ impl Session {
         };
         let prepared = executed.as_deref().unwrap_or(prepared);
         self.log_if_slow(&prepared.statement, took, rows);
-        if !matches!(command, Some(Command::Prepare { .. } | Command::Deallocate { .. })) {
-            self.count(prepared, took, rows, rest);
+        if let Some(ran) = ran
+            && !matches!(command, Some(Command::Prepare { .. } | Command::Deallocate { .. }))
+        {
+            self.count(prepared, ran, took, rows, rest);
         }
     }
 
@@ -89,11 +97,19 @@ impl Session {
             execution.has_failed = done.is_err();
         }
         if done.is_ok() {
+            rest.watch.iter_mut().for_each(|watch| watch.add(took, rest.count));
             self.log_if_slow(&prepared.statement, took, rest.count);
         }
     }
 
-    fn count(&self, prepared: &Prepared, took: Duration, rows: u64, rest: Option<&mut Suspended>) {
+    fn count(
+        &self,
+        prepared: &Prepared,
+        ran: &Planned,
+        took: Duration,
+        rows: u64,
+        rest: Option<&mut Suspended>,
+    ) {
         let (statement, began_micros) = (&prepared.statement, self.statement_micros);
         let key = StatementKey {
             user_id: self.user_id,
@@ -101,23 +117,21 @@ impl Session {
             fingerprint: statement.fingerprint,
         };
 
-        prepared.with_tracked(|plan, tracked| {
-            let tracked = match tracked {
-                Some(tracked) if tracked.entry.counts(key) => tracked,
-                stale => stale.insert(Tracked {
-                    entry: self.services.history.entry(key, statement, began_micros),
-                    outline: planner::outline(plan, PLAN_BYTES_MAX).into(),
-                }),
-            };
-            match rest {
-                None => tracked.add(began_micros, took, rows),
-                Some(rest) => {
-                    let tracked = tracked.clone();
-                    rest.execution =
-                        Some(Unfinished { tracked, began_micros, took, rows, has_failed: false });
-                }
+        let mut kept = ran.tracked.lock();
+        let tracked = match &mut *kept {
+            Some(tracked) if tracked.entry.counts(key) => tracked,
+            stale => stale.insert(Tracked {
+                entry: self.services.history.entry(key, statement, began_micros),
+                outline: planner::outline(&ran.compiled.plan, PLAN_BYTES_MAX).into(),
+            }),
+        };
+        match rest {
+            None => tracked.add(began_micros, took, rows),
+            Some(rest) => {
+                let tracked = tracked.clone();
+                rest.execution = Some(Unfinished { tracked, began_micros, took, rows, has_failed: false });
             }
-        });
+        }
     }
 
     /// Passes the resets that a statement has made on to the other routers.

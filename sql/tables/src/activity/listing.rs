@@ -29,6 +29,8 @@ pub struct StatementRow {
     pub from_sql: bool,
     pub created_micros: i64,
     pub executions: i64,
+    /// Those of them by a plan that was made for their values.
+    pub custom_plans: i64,
 }
 
 /// A transaction that PREPARE TRANSACTION has left.

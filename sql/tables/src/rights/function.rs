@@ -7,8 +7,24 @@ use catalog::rights::{Need, Object};
 use datum::{Datum, DatumError};
 
 /// PostgreSQL reserves more parameters, which have no effect here.
-pub const SUPERUSER_PARAMETERS: [&str; 3] =
-    ["log_min_duration_statement", "log_statement", "session_replication_role"];
+pub const SUPERUSER_PARAMETERS: [&str; 16] = [
+    "auto_explain.log_analyze",
+    "auto_explain.log_buffers",
+    "auto_explain.log_format",
+    "auto_explain.log_level",
+    "auto_explain.log_min_duration",
+    "auto_explain.log_nested_statements",
+    "auto_explain.log_settings",
+    "auto_explain.log_timing",
+    "auto_explain.log_triggers",
+    "auto_explain.log_verbose",
+    "auto_explain.log_wal",
+    "auto_explain.sample_rate",
+    "log_min_duration_statement",
+    "log_statement",
+    "session_preload_libraries",
+    "session_replication_role",
+];
 
 impl CatalogSnapshot {
     /// Whether a role may set a parameter: by SET, by `set_config` or when it connects.
