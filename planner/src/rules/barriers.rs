@@ -76,6 +76,14 @@ fn expose_tree(rel: &mut Rel, exposed: &mut HashSet<usize>) {
     if matches!(rel.kind, RelKind::Scan(_)) {
         return;
     }
+    if let RelKind::SetOp { left, right, .. } = &rel.kind {
+        for (own, column) in [left, right].into_iter().flat_map(|side| side.columns.iter().zip(&rel.columns)) {
+            if exposed.contains(&column.id) {
+                exposed.insert(own.id);
+            }
+        }
+    }
+
     let passed: HashSet<usize> = rel.inputs().into_iter().flat_map(ids).collect();
     let makes_exposed = rel.columns.iter().any(|c| exposed.contains(&c.id) && !passed.contains(&c.id));
     for scalar in node_scalars_mut(rel) {

@@ -17,7 +17,7 @@ const COPIED_NODES_MAX: usize = 512;
 const FORCED_NODES_MAX: usize = 500_000;
 
 /// Those within subqueries count too.
-fn nodes(scalar: &Scalar) -> usize {
+pub(super) fn nodes(scalar: &Scalar) -> usize {
     let mut count = 0;
     scalar.any(&mut |part| {
         count += 1;

@@ -50,6 +50,13 @@ pub fn split(conditions: Vec<Scalar>, behind: &mut Rel) -> (Vec<Scalar>, Vec<Sca
         is_leakproof(scalar) && used_by(scalar).is_disjoint(computed)
     };
     for_each_rel_mut(behind, &mut |rel| {
+        if let RelKind::SetOp { left, right, .. } = &rel.kind {
+            for (own, column) in [left, right].into_iter().flat_map(|side| side.columns.iter().zip(&rel.columns)) {
+                if computed.contains(&own.id) {
+                    computed.insert(column.id);
+                }
+            }
+        }
         let RelKind::Project { exprs, .. } = &rel.kind else { return };
         for (value, column) in exprs.iter().zip(&rel.columns) {
             if !is_safe(value, &computed) {

@@ -9,6 +9,7 @@ mod computed_region;
 mod conditions;
 mod copies;
 pub mod effects;
+mod equal_keys;
 mod estimate;
 mod expand_partitions;
 mod fold;

@@ -1,14 +1,21 @@
 //! Moves conditions towards the scans; outer joins whose padded rows a condition rejects become inner ones.
 
-use super::conditions::cheap_first;
-use super::copies::substitute;
+use super::conditions::{cheap_first, fails_by_row};
+use super::copies::{nodes, substitute};
+use super::equal_keys::is_decided_by;
 use super::postpone_locks::take_late;
-use super::split_or::factored;
-use super::{ids, is_volatile, leakproof, used_by, wrap};
+use super::split_or::{cannot_fail, factored};
+use super::{fold, ids, is_immutable, is_volatile, leakproof, used_by, wrap};
+use crate::eval::eval;
 use crate::plan::*;
 use crate::scalar::Scalar;
-use datum::Datum;
+use datum::{Datum, EvalContext};
 use std::collections::{HashMap, HashSet};
+
+/// The nodes of all copies of the conditions that go into the branches of one set operation.
+const BRANCH_NODES_MAX: usize = 100_000;
+/// Conditions of so many nodes go into any number of branches.
+const FEW_NODES_MAX: usize = 64;
 
 fn and(filter: &mut Option<Scalar>, more: Vec<Scalar>) {
     let mut all = filter.take().map_or(vec![], Scalar::conjuncts);
@@ -23,6 +30,32 @@ fn take(predicates: &mut Vec<Scalar>, all: &HashSet<usize>, side: &HashSet<usize
     *predicates = rest;
     mine
 }
+/// Takes out the conditions that may move. One that can fail stays behind any that stays, which may be its guard.
+fn take_if(predicates: &mut Vec<Scalar>, mut may_move: impl FnMut(&Scalar) -> bool) -> Vec<Scalar> {
+    let mut is_guarded = false;
+    let moving = predicates.extract_if(.., |p| {
+        let stays = is_volatile(p) || is_guarded && fails_by_row(p) || !may_move(p);
+        is_guarded |= stays;
+        !stays
+    });
+    moving.collect()
+}
+
+/// Whether a column can be computed for rows that the tree would have rejected first.
+pub(super) fn is_made_safely(rel: &Rel, id: usize) -> bool {
+    let at = rel.columns.iter().position(|column| column.id == id);
+    match (&rel.kind, at) {
+        (RelKind::Project { input, exprs }, Some(at)) => {
+            cannot_fail(&exprs[at]) && used_by(&exprs[at]).into_iter().all(|id| is_made_safely(input, id))
+        }
+        (RelKind::Project { .. }, None) => true,
+        (RelKind::SetOp { left, right, .. }, Some(at)) => {
+            [left, right].into_iter().all(|side| is_made_safely(side, side.columns[at].id))
+        }
+        _ => rel.inputs().into_iter().all(|input| is_made_safely(input, id)),
+    }
+}
+
 /// Whether a NULL in any of these columns makes the condition not true.
 fn rejects_null(p: &Scalar, columns: &HashSet<usize>) -> bool {
     fn strict(s: &Scalar, columns: &HashSet<usize>) -> bool {
@@ -188,6 +221,28 @@ fn push_into(mut rel: Rel, mut predicates: Vec<Scalar>) -> Rel {
             rel.kind = RelKind::Distinct { input: Box::new(push_down(*input, down)) };
             wrap(rel, stay)
         }
+        RelKind::Window(mut w) => {
+            let own = rel.columns.iter().map(|c| c.id).collect();
+            let down = take_if(&mut predicates, |p| is_decided_by(p, &w.partition, &own));
+            w.input = push_down(w.input, down);
+            rel.kind = RelKind::Window(w);
+            wrap(rel, predicates)
+        }
+        RelKind::DistinctOn { input, keys } => {
+            let own = ids(&input);
+            let down = take_if(&mut predicates, |p| is_decided_by(p, &keys, &own));
+            rel.kind = RelKind::DistinctOn { input: Box::new(push_down(*input, down)), keys };
+            wrap(rel, predicates)
+        }
+        RelKind::ProjectSet { input, exprs } => {
+            // A row whose sets are empty is not seen above.
+            let passed = ids(&input);
+            let made: HashSet<usize> = rel.columns.iter().map(|c| c.id).filter(|id| !passed.contains(id)).collect();
+            let down = take_if(&mut predicates, |p| used_by(p).is_disjoint(&made) && is_harmless(p, &input));
+            rel.kind = RelKind::ProjectSet { input: Box::new(push_down(*input, down)), exprs };
+            wrap(rel, predicates)
+        }
+        RelKind::SetOp { .. } => push_into_branches(rel, predicates),
         RelKind::Scan(mut s) => {
             and(&mut s.filter, predicates);
             rel.kind = RelKind::Scan(s);
@@ -206,4 +261,69 @@ fn push_into(mut rel: Rel, mut predicates: Vec<Scalar>) -> Rel {
             wrap(rel, predicates)
         }
     }
+}
+
+/// Whether a condition over a tree raises no error, even for rows that it would not have seen where it stands.
+fn is_harmless(p: &Scalar, rel: &Rel) -> bool {
+    !fails_by_row(p) && used_by(p).into_iter().all(|id| is_made_safely(rel, id))
+}
+
+/// Gives a copy of each condition to both sides of a set operation.
+fn push_into_branches(mut rel: Rel, mut predicates: Vec<Scalar>) -> Rel {
+    let RelKind::SetOp { op, all, .. } = rel.kind else { return wrap(rel, predicates) };
+    let keys: Vec<Scalar> = rel.columns.iter().map(|c| Scalar::column(c.id, c.ty)).collect();
+    let own = ids(&rel);
+    let (mut copied, mut branches) = (0, None);
+    let down = take_if(&mut predicates, |p| {
+        let may_move = match op {
+            SetOpKind::Union => all || is_decided_by(p, &keys, &own),
+            // Each side has rows that do not come out.
+            SetOpKind::Intersect | SetOpKind::Except => is_decided_by(p, &keys, &own) && is_harmless(p, &rel),
+        };
+        let with = copied + nodes(p);
+        let fits = with <= FEW_NODES_MAX || with * *branches.get_or_insert_with(|| leaves(&rel)) <= BRANCH_NODES_MAX;
+        if may_move && fits {
+            copied = with;
+        }
+        may_move && fits
+    });
+
+    let columns = rel.columns.clone();
+    for input in rel.inputs_mut() {
+        let branch = std::mem::replace(input, Rel::one_row());
+        let values: Vec<Scalar> = branch.columns.iter().map(|c| Scalar::column(c.id, c.ty)).collect();
+        let renamed: HashMap<usize, &Scalar> = columns.iter().map(|c| c.id).zip(&values).collect();
+        let mut conditions = down.clone();
+        for p in &mut conditions {
+            assert!(substitute(p, &renamed), "a column is never too large to copy");
+        }
+
+        *input = match conditions.iter().any(|p| rules_out(p, &branch)) {
+            true => Rel::new(RelKind::Values(Vec::new()), branch.columns),
+            false => push_down(branch, conditions),
+        };
+    }
+    wrap(rel, predicates)
+}
+
+fn leaves(rel: &Rel) -> usize {
+    rel.inputs().into_iter().map(leaves).sum::<usize>().max(1)
+}
+
+/// Whether the constants of a branch fail a condition, as `'order' AS kind` fails `kind = 'user'`.
+fn rules_out(p: &Scalar, branch: &Rel) -> bool {
+    let RelKind::Project { exprs, .. } = &branch.kind else { return false };
+    let columns = branch.columns.iter().map(|c| c.id).zip(exprs);
+    let constants: HashMap<usize, &Scalar> = columns.filter(|(_, e)| e.as_const().is_some()).collect();
+    if !used_by(p).iter().any(|id| constants.contains_key(id)) {
+        return false;
+    }
+
+    let mut verdict = p.clone();
+    substitute(&mut verdict, &constants);
+    fold(&mut verdict);
+    let is_open = verdict.any(&mut |part| matches!(part, Scalar::Column { .. } | Scalar::Param { .. } | Scalar::Slot { .. }));
+    !is_open
+        && is_immutable(&verdict)
+        && matches!(eval(&verdict, &[], &[], &[], &EvalContext::default()), Ok(Datum::Bool(false) | Datum::Null))
 }

@@ -4,7 +4,7 @@ use super::flatten::{Condition, Parts};
 use super::{Set, members};
 use crate::bind::same::same;
 use crate::plan::*;
-use crate::rules::push_down_filter::push_down;
+use crate::rules::push_down_filter::{is_made_safely, push_down};
 use crate::rules::split_or::{cannot_fail, conjuncts, implied};
 use crate::rules::{used_by, wrap};
 use crate::scalar::Scalar;
@@ -150,18 +150,6 @@ impl Parts {
                 .then(|| Constant { filter: filter.clone(), at })
         })
     }
-}
-
-/// Whether a column can be computed for rows that the tree would have rejected first.
-fn is_made_safely(rel: &Rel, id: usize) -> bool {
-    let RelKind::Project { input, exprs } = &rel.kind else {
-        return rel.inputs().into_iter().all(|input| is_made_safely(input, id));
-    };
-    exprs
-        .iter()
-        .zip(&rel.columns)
-        .filter(|(_, column)| column.id == id)
-        .all(|(expr, _)| cannot_fail(expr) && used_by(expr).into_iter().all(|id| is_made_safely(input, id)))
 }
 
 /// An equality with a constant, and the place of the column in it.

@@ -11,6 +11,7 @@ mod graph;
 mod method;
 mod search;
 mod build;
+mod key_places;
 mod reduce_groups;
 mod first_rows;
 

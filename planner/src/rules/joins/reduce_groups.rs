@@ -4,13 +4,13 @@
 //! few JOIN (many GROUP BY k) ON few.k = k     few JOIN ((many SEMI JOIN few' ON k = few'.k) GROUP BY k) ON few.k = k
 //! ```
 //! `few'` is a second reading of some leaves of the join. The semi join is then planned like any other, often as look-ups.
+//! Windows, DISTINCT ON and set operations are reduced in the same way. Each branch of a union gets a reading of its own.
 //!
 //! Source: Seshadri et al., "Cost-Based Optimization for Magic: Algebra and Implementation".
 
-use super::derive::plain_column;
 use super::graph::{Graph, Key};
 use super::method::Plans;
-use super::{Set, members};
+use super::{Set, key_places, members};
 use crate::plan::*;
 use crate::rules::split_or::cannot_fail;
 use crate::rules::{Rules, for_each_rel_mut, is_volatile, node_scalars_mut, prune_columns, used_by};
@@ -18,6 +18,8 @@ use crate::scalar::Scalar;
 
 /// What each row of the other side is expected to cost the aggregate.
 const ASKED_ROW_NS: f64 = 10_000.0;
+/// Readings of the other side for one leaf.
+const PLACES_MAX: usize = 64;
 
 impl Rules<'_, '_> {
     /// Returns whether a leaf has become cheaper.
@@ -27,7 +29,7 @@ impl Rules<'_, '_> {
         if grouped.is_empty() || self.reductions_left == 0 {
             return false;
         }
-        let repeatable = |at: &usize| !grouped.contains(at) && is_repeatable(&graph.leaves[*at].rel);
+        let repeatable = |at: &usize| !grouped.contains(at) && may_ask(&graph.leaves[*at].rel);
         let repeatable = (0..graph.leaves.len()).filter(repeatable).fold(0, |set: Set, at| set | 1 << at);
 
         let mut is_changed = false;
@@ -39,7 +41,7 @@ impl Rules<'_, '_> {
             // Fewer keys ask for more groups, but may need fewer look-ups.
             let singles = keys.chunks(1).filter(|_| keys.len() > 1);
             for keys in std::iter::once(&keys[..]).chain(singles) {
-                let Some(reduced) = self.reduced(whole.clone(), asking.clone(), keys) else { continue };
+                let Some(reduced) = self.reduced(whole.clone(), &asking, keys) else { continue };
                 let input = self.input(&reduced);
                 if input.cost.total_ns < leaf.input.cost.total_ns {
                     (leaf.rel, leaf.input, is_changed) = (reduced, input, true);
@@ -52,30 +54,35 @@ impl Rules<'_, '_> {
     }
 
     /// The left expressions of the keys are over `asking`, the right ones over `grouped`.
-    fn reduced(&mut self, mut grouped: Rel, asking: Rel, keys: &[JoinKey]) -> Option<Rel> {
+    fn reduced(&mut self, mut grouped: Rel, asking: &Rel, keys: &[JoinKey]) -> Option<Rel> {
         self.reductions_left = self.reductions_left.checked_sub(1)?;
-        let computed =
-            keys.iter().map(|key| (self.key_column(&key.left, &asking), key.left.clone())).collect();
-        let mut right = asking.project(vec![], computed);
-        self.renumber(&mut right);
-        if !is_repeatable(&right) {
+        if !may_ask(asking) || keys.iter().any(|key| is_volatile(&key.left)) {
             return None;
         }
 
-        let below = |(key, column): (&JoinKey, &Column)| {
-            let (left, right) = (below_groups(&grouped, &key.right)?, Scalar::column(column.id, column.ty));
-            Some(JoinKey { left, right, equal: key.equal })
-        };
-        let on = keys.iter().zip(&right.columns).map(below).collect::<Option<_>>()?;
+        let followed = keys.iter().map(|key| key.right.clone()).enumerate().collect();
+        key_places::for_each(&mut grouped, followed, &mut |place, followed| {
+            let below = |(at, key): (usize, Scalar)| JoinKey { left: key, right: keys[at].left.clone(), ..keys[at] };
+            self.keep_asked(place, asking, followed.into_iter().map(below).collect());
+        });
+        Some(self.order_joins(grouped).0)
+    }
+
+    /// Puts a semi join with a new reading of `asking` on top of a tree. The right expressions of the keys are over `asking`.
+    fn keep_asked(&mut self, rel: &mut Rel, asking: &Rel, mut on: Vec<JoinKey>) {
+        let computed = on.iter().map(|key| (self.key_column(&key.right, asking), key.right.clone())).collect();
+        let mut right = asking.clone().project(vec![], computed);
+        self.renumber(&mut right);
+        for (key, column) in on.iter_mut().zip(&right.columns) {
+            key.right = Scalar::column(column.id, column.ty);
+        }
         self.needed.extend(prune_columns::needed(&mut right));
 
-        let input = grouped_input(&mut grouped)?;
-        let left = std::mem::replace(input, Rel::one_row());
+        let left = std::mem::replace(rel, Rel::one_row());
         let columns = left.columns.clone();
         let (kind, strategy, output) = (JoinKind::Semi, JoinStrategy::Nested, (0..columns.len()).collect());
         let join = Join { kind, left, right, on, residual: None, strategy, output, null_aware: false };
-        *input = Rel::new(RelKind::Join(Box::new(join)), columns);
-        Some(self.order_joins(grouped).0)
+        *rel = Rel::new(RelKind::Join(Box::new(join)), columns);
     }
 }
 
@@ -85,76 +92,63 @@ fn asker(graph: &Graph, plans: &Plans, at: usize, repeatable: Set) -> Option<(Se
     if leaf.attachment.as_ref().is_some_and(|a| a.null_aware || a.kind == JoinKind::Full) {
         return None;
     }
+    // The right side of a semi join asks too, as in `leaf.k IN (SELECT ...)`.
+    let is_semi = |set: Set| {
+        let attachment = graph.only(set).and_then(|own| own.attachment.as_ref());
+        leaf.attachment.is_none() && attachment.is_some_and(|a| a.kind == JoinKind::Semi && a.requires == 1 << at)
+    };
     let keys = |set: Set| -> Vec<JoinKey> {
         let has = |id: &usize| members(set).any(|m| graph.leaves[m].rel.columns.iter().any(|c| c.id == *id));
         let is_fit = |key: &&Key<'_>| {
             cannot_fail(key.left)
                 && used_by(key.left).iter().all(has)
-                && below_groups(&leaf.rel, key.right).is_some()
+                && (1..=PLACES_MAX).contains(&key_places::count(&leaf.rel, key.right))
         };
-        graph.link(set, 1 << at).keys.iter().filter(is_fit).map(Key::owned).collect()
+        let linking = match is_semi(set) {
+            true => graph.link(1 << at, set).keys.into_iter().map(Key::swapped).collect(),
+            false => graph.link(set, 1 << at).keys,
+        };
+        linking.iter().filter(is_fit).map(Key::owned).collect()
     };
 
     let price = |set: &Set| plans.best[set].input.cost.total_ns + plans.best[set].input.rows * ASKED_ROW_NS;
     let is_fit = |set: &Set| {
         let input = plans.best[set].input;
         let is_cheaper = input.cost.total_ns < leaf.input.cost.total_ns && input.rows < leaf.input.rows;
-        set & !repeatable == 0 && !graph.is_unattached(*set) && is_cheaper
+        set & !repeatable == 0 && (!graph.is_unattached(*set) || is_semi(*set)) && is_cheaper
     };
     let mut sets: Vec<Set> = plans.sets.iter().copied().filter(is_fit).collect();
     sets.sort_by(|a, b| price(a).total_cmp(&price(b)));
     sets.into_iter().map(|set| (set, keys(set))).find(|(_, keys)| !keys.is_empty())
 }
 
-/// Whether a tree is an aggregate under filters and projections, of which leaving groups out cannot be noticed.
+/// Whether a tree hides its tables from a join, and leaving groups out cannot be noticed.
 fn is_grouped(rel: &Rel) -> bool {
-    fn has_groups(rel: &Rel) -> bool {
-        match &rel.kind {
-            RelKind::Filter { input, .. } | RelKind::Project { input, .. } => has_groups(input),
-            RelKind::Aggregate(aggregate) => aggregate.sets.is_none() && !aggregate.groups.is_empty(),
-            _ => false,
-        }
-    }
-    has_groups(rel) && all_operators(rel, |_| true)
-}
-
-fn grouped_input(rel: &mut Rel) -> Option<&mut Rel> {
-    match &mut rel.kind {
-        RelKind::Filter { input, .. } | RelKind::Project { input, .. } => grouped_input(input),
-        RelKind::Aggregate(aggregate) => Some(&mut aggregate.input),
-        _ => None,
-    }
-}
-
-/// A key over a grouped tree as one over the aggregate's input, if it is a column that is grouped by.
-fn below_groups(rel: &Rel, key: &Scalar) -> Option<Scalar> {
-    let id = plain_column(key)?;
-    let by = |exprs: &[Scalar]| {
-        let expr = exprs.get(rel.columns.iter().position(|column| column.id == id)?)?;
-        let mut key = key.clone();
-        key.transform(&mut |part| {
-            if matches!(part, Scalar::Column { .. }) {
-                *part = expr.clone();
-            }
-        });
-        plain_column(expr).map(|_| key)
-    };
-    match &rel.kind {
-        RelKind::Filter { input, .. } => below_groups(input, key),
-        RelKind::Project { input, exprs } => below_groups(input, &by(exprs)?),
-        RelKind::Aggregate(aggregate) => by(&aggregate.groups),
-        _ => None,
-    }
+    key_places::has_closed_top(rel) && all_operators(rel, |_| true)
 }
 
 /// Whether reading a tree twice gives the same rows and has no effect.
 pub fn is_repeatable(rel: &Rel) -> bool {
+    all_operators(rel, repeats)
+}
+
+/// The same, where the tree may also list values.
+fn may_ask(rel: &Rel) -> bool {
     all_operators(rel, |kind| match kind {
+        RelKind::TableFunction { calls, .. } => calls.iter().all(|call| {
+            matches!(call.function, SetFunction::Table(own) if matches!(own.name, "unnest" | "generate_series"))
+        }),
+        other => repeats(other),
+    })
+}
+
+fn repeats(kind: &RelKind) -> bool {
+    match kind {
         RelKind::Scan(_) | RelKind::Values(_) | RelKind::CteScan { .. } => true,
         RelKind::Filter { .. } | RelKind::Project { .. } | RelKind::Join(_) | RelKind::Sort { .. } => true,
         RelKind::Aggregate(aggregate) => aggregate.calls.is_empty(),
         _ => false,
-    })
+    }
 }
 
 /// Whether all operators pass a test, lock nothing and call nothing volatile.
