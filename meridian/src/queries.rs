@@ -252,8 +252,7 @@ impl ScanSource for Rows {
             self.client.as_ref().ok_or_else(|| SqlError::internal("a fragment reads a virtual table"))?;
         let catalog = client.query.catalog.clone();
         // Some of these tables read the cluster, and a look-up of a range that is under way holds up all others of this process.
-        let (schema, name, pinned) =
-            (scan.schema.clone(), scan.name.clone(), scan.pinned.with(&client.query.params));
+        let (schema, name, pinned) = (scan.schema.clone(), scan.name.clone(), scan.pinned.clone());
         let rows = async move { catalog.virtuals.scan(&schema, &name, &pinned, &catalog).await };
         runtime::driven(Box::pin(rows)).await.map_err(|e| BoxError::from(SqlError::from(e)))
     }

@@ -16,12 +16,14 @@ pub use profile::{Counters, Figures, Profile, Timing};
 use crate::eval::{Env, computed_regions};
 use crate::partitions::AppendOrder;
 use crate::plan::*;
+use crate::rules::catalog_keys::searches;
 use crate::rules::for_each_rel_mut;
 use crate::scalar::Scalar;
 use crate::view::TableRef;
 use datum::EvalContext;
 use expression::list;
 use scan::alias;
+use std::collections::BTreeSet;
 use std::fmt::Write;
 
 /// Whether nodes carry the planner's estimates.
@@ -183,6 +185,14 @@ fn describe(rel: &Rel, node: &mut Node) {
             node.name("Virtual Scan", title);
             node.field("Relation Name", &*v.name);
             node.field("Alias", &*v.alias);
+            for (label, searches) in [("Search Key", &searches(v)), ("Key From Join", &v.awaited)] {
+                let keys =
+                    searches.iter().flat_map(|search| &search.0).filter_map(|probe| v.key(probe.column));
+                let names: BTreeSet<String> = keys.map(|key| key.name.to_string()).collect();
+                if !names.is_empty() {
+                    node.add(label, Value::List(names.into_iter().collect()));
+                }
+            }
             if let Some(f) = &v.filter {
                 let fetch: Vec<String> = v.fetch.iter().map(|i| format!("#{i}")).collect();
                 node.add("Filter", show(f, &fetch));

@@ -1,41 +1,49 @@
-//! What the conditions of a scan say about single columns of a computed table. Rows that they rule out need not be computed.
+//! The keys of a computed table, and the values that a scan wants of them. Other rows need not be made.
 
-use datum::Datum;
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
+use std::sync::Arc;
 
-/// By position in a computed table: the values of which a column must equal one.
-pub type Pinned = BTreeMap<usize, Vec<Datum>>;
-
-/// As [`Pinned`], before the parameters are known.
-#[derive(Clone, Default)]
-pub struct Pins(pub(crate) BTreeMap<usize, Vec<Pin>>);
-
-#[derive(Clone)]
-pub(crate) enum Pin {
-    Constant(Datum),
-    Parameter(usize),
-    /// A parameter that is an integer, and is cast to `oid`.
-    IntegerAsOid(usize),
+/// A column by which a computed table can be searched.
+#[derive(Clone, Debug)]
+pub struct Key {
+    /// Its position in the table.
+    pub column: usize,
+    pub name: Arc<str>,
+    pub reach: Reach,
 }
 
-impl Pin {
-    fn value(&self, parameters: &[Datum]) -> Option<Datum> {
-        match self {
-            Pin::Constant(value) => Some(value.clone()),
-            Pin::Parameter(index) => parameters.get(*index).cloned(),
-            Pin::IntegerAsOid(index) => u32::try_from(parameters.get(*index)?.as_i64()?).ok().map(Datum::Oid),
-        }
-    }
+/// How many rows one value of a key stands for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Reach {
+    /// Those of a few objects, however many the database has.
+    Object,
+    /// Those of a schema, or of a kind of object.
+    Group,
 }
 
-impl Pins {
-    pub fn has_parameters(&self) -> bool {
-        self.0.values().flatten().any(|pin| !matches!(pin, Pin::Constant(_)))
-    }
+/// A value that a key may have.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Sought {
+    Oid(u32),
+    Letter(u8),
+    Name(Arc<str>),
+    /// Any name that begins so. It is not empty.
+    Prefix(Arc<str>),
+}
 
-    /// It leaves out a column with a value that it cannot tell.
-    pub fn with(&self, parameters: &[Datum]) -> Pinned {
-        let values = |pins: &[Pin]| pins.iter().map(|pin| pin.value(parameters)).collect::<Option<Vec<_>>>();
-        self.0.iter().filter_map(|(column, pins)| Some((*column, values(pins)?))).collect()
-    }
+/// What one condition says: each row that passes has one of these values in that value's column.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Pin {
+    pub values: BTreeSet<(usize, Sought)>,
+    /// It is known before the statement runs, when the router can still load what it leads to.
+    pub is_early: bool,
+}
+
+/// What one reading of a computed table asks for.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Pinned {
+    /// Each wanted row meets all of them.
+    pub pins: Vec<Pin>,
+    /// Nobody reads the others, so what is costly to learn may be missing from them.
+    pub columns: Vec<usize>,
 }

@@ -4,10 +4,12 @@
 //! serves every execution of a prepared statement. In a finished plan each scalar's columns are positions in the row of
 //! the operator's input (joins: left columns, then right ones).
 
+mod computed;
 mod scan;
 mod write;
 
-pub use scan::{ColumnConstraint, IndexRead, IndexSpan, RowLock, Scan, VirtualScan};
+pub use computed::{Probe, ProbeKind, Search, VirtualScan};
+pub use scan::{ColumnConstraint, IndexRead, IndexSpan, RowLock, Scan};
 pub use write::{
     Check, ConflictAction, CopyFormat, CopyFrom, CopyOptions, CopyTo, Delete, Generated, Insert, OnConflict,
     Returning, Update,
@@ -15,7 +17,7 @@ pub use write::{
 
 use crate::budget::step;
 use crate::parse::ddl::{Ddl, Session};
-pub use crate::pins::{Pinned, Pins};
+pub use crate::pins::{Key as VirtualKey, Pin, Pinned, Reach, Sought};
 use crate::row_check::RowCheck;
 use crate::row_query::ViewCheck;
 use crate::scalar::Scalar;
@@ -489,14 +491,14 @@ pub struct Lookups {
     pub by_rows: bool,
     /// The computed tables that it reads, by schema and name.
     pub views: std::collections::BTreeSet<(String, String)>,
-    /// The columns that it reads of them, by the table's name and their position.
-    pub view_columns: std::collections::BTreeSet<(String, usize)>,
-    /// What each of its scans of them asks for, with the table's name.
-    pub pinned: Vec<(Arc<str>, Pins)>,
+    /// For each of its scans of them, the table's name and the searches that constants and parameters decide.
+    pub searches: Vec<(Arc<str>, Vec<Search>)>,
     /// It shows types by name, for which it looks for relations of the same name.
     pub prints_types: bool,
     /// It asks for the size of a relation or of a database.
     pub sizes: bool,
+    /// Not all of these are relations of `names`.
+    pub sizes_by_rows: bool,
 }
 
 /// A statement, ready to run.

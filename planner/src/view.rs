@@ -1,7 +1,7 @@
 //! What the planner asks of the catalog. Synchronous: the router answers from the catalog that it holds in memory, at one
 //! version for the whole of a statement.
 
-use crate::plan::Access;
+use crate::plan::{Access, VirtualKey};
 use crate::statistics::TableStatistics;
 use catalog::{ColumnDescriptor, RoleDescriptor, SequenceDescriptor, TableDescriptor};
 use datum::collation::{Collation, predefined};
@@ -24,6 +24,7 @@ pub struct VirtualTable {
     /// OID in pg_class.
     pub oid: u32,
     pub columns: Arc<[(Arc<str>, SqlType)]>,
+    pub keys: Arc<[VirtualKey]>,
 }
 
 impl VirtualTable {
@@ -42,7 +43,13 @@ impl VirtualTable {
     pub fn of_sequence(id: u32) -> VirtualTable {
         let columns =
             Self::SEQUENCE_COLUMNS.iter().map(|(name, ty)| (Arc::from(*name), ty.plain())).collect();
-        VirtualTable { schema: Self::SEQUENCES.into(), name: id.to_string().into(), oid: id, columns }
+        VirtualTable {
+            schema: Self::SEQUENCES.into(),
+            name: id.to_string().into(),
+            oid: id,
+            columns,
+            keys: Arc::default(),
+        }
     }
 }
 

@@ -11,6 +11,7 @@ mod auto_explain;
 mod backends;
 mod binary;
 mod buckets;
+mod catalog_keys;
 mod catalogs;
 mod closed_output;
 mod cluster;

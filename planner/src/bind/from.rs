@@ -251,10 +251,12 @@ impl Binder<'_> {
             schema: v.schema.clone(),
             name: v.name.clone(),
             alias: label.into(),
+            keys: v.keys.clone(),
             fetch: all.clone(),
             fetch_ids: columns.iter().map(|c| c.id).collect(),
             filter: None,
             output: all,
+            awaited: Vec::new(),
             pinned: Default::default(),
         };
         let in_scope = |(i, c): (usize, &Column)| ScopeColumn {

@@ -1,7 +1,7 @@
 //! What the operators of a plan did while EXPLAIN ANALYZE ran it. The executor counts and reads the clock.
 
 use super::node::{Actual, Node, Value};
-use crate::plan::{Plan, Rel};
+use crate::plan::{Plan, Rel, RelKind};
 use std::collections::{BTreeMap, HashMap};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -17,6 +17,8 @@ pub struct Counters {
     pub held_bytes: AtomicU64,
     pub peak_bytes: AtomicU64,
     pub spilled_bytes: AtomicU64,
+    /// Of a computed table, before the filter.
+    pub made_rows: AtomicU64,
 }
 
 /// The counters of an operator that has ended.
@@ -145,6 +147,9 @@ impl Profile {
         let times_ms = (self.timing == Timing::On).then_some(times_ms);
         node.actual = Some(Actual { times_ms, rows: average(figures.rows), loops });
 
+        if let (RelKind::VirtualScan(_), Some(counters)) = (&rel.kind, attempt.operators.get(&rel.number)) {
+            node.add("Rows Made", Value::count(counters.made_rows.load(Relaxed) as f64));
+        }
         for (name, bytes) in
             [("Peak Memory Usage", figures.peak_bytes), ("Disk Usage", figures.spilled_bytes)]
         {

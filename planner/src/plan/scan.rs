@@ -1,6 +1,5 @@
-//! The leaves of a plan: scans of stored and of computed tables.
+//! The leaves of a plan that read stored tables.
 
-use crate::pins::Pins;
 use crate::scalar::Scalar;
 use crate::view::TableRef;
 use kv::mvcc::LockStrength;
@@ -244,22 +243,4 @@ impl ColumnConstraint {
             ColumnConstraint::Range { low, high } => low.iter_mut().chain(high).map(|(e, _)| e).collect(),
         }
     }
-}
-
-/// Rows of a computed table.
-#[derive(Clone)]
-pub struct VirtualScan {
-    pub schema: Arc<str>,
-    pub name: Arc<str>,
-    pub alias: Arc<str>,
-    /// Positions in the table's own columns.
-    pub fetch: Vec<usize>,
-    /// Their identities, of use to the planner only.
-    pub fetch_ids: Vec<usize>,
-    /// Over `fetch`.
-    pub filter: Option<Scalar>,
-    /// Positions in `fetch`.
-    pub output: Vec<usize>,
-    /// What `filter` says about single columns. Other rows need not be computed.
-    pub pinned: Pins,
 }

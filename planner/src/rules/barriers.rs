@@ -77,7 +77,8 @@ fn expose_tree(rel: &mut Rel, exposed: &mut HashSet<usize>) {
         return;
     }
     if let RelKind::SetOp { left, right, .. } = &rel.kind {
-        for (own, column) in [left, right].into_iter().flat_map(|side| side.columns.iter().zip(&rel.columns)) {
+        for (own, column) in [left, right].into_iter().flat_map(|side| side.columns.iter().zip(&rel.columns))
+        {
             if exposed.contains(&column.id) {
                 exposed.insert(own.id);
             }

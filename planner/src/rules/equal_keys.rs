@@ -28,7 +28,9 @@ fn compares(scalar: &Scalar) -> bool {
         Scalar::IsNull { .. } | Scalar::IsDistinct { .. } => true,
         Scalar::Operator { operator, .. }
         | Scalar::InList { operator, .. }
-        | Scalar::Quantified { operator, .. } => matches!(operator.name, "=" | "<>" | "<" | "<=" | ">" | ">="),
+        | Scalar::Quantified { operator, .. } => {
+            matches!(operator.name, "=" | "<>" | "<" | "<=" | ">" | ">=")
+        }
         _ => false,
     }
 }

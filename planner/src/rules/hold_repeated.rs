@@ -1,6 +1,7 @@
 //! What a subplan would read again for each outer row, though it does not depend on that row, is read once and held: it
 //! becomes a common table expression. The conditions that name the outer row stay above it.
 
+use super::search_catalogs::{awaits_keys, is_searched_by_outer};
 use super::{Rules, free_columns, is_volatile, node_scalars_mut, used_by};
 use crate::bind::CteEntry;
 use crate::plan::*;
@@ -23,7 +24,7 @@ impl Rules<'_, '_> {
         if !reads(rel) {
             return;
         }
-        if !free_columns(rel).is_empty() || changes(rel) {
+        if !free_columns(rel).is_empty() || changes(rel) || awaits_keys(rel) {
             for input in rel.inputs_mut() {
                 self.hold(input);
             }
@@ -85,6 +86,7 @@ fn lift(rel: &mut Rel) {
             }
             (&mut s.filter, &s.fetch_ids)
         }
+        RelKind::VirtualScan(s) if is_searched_by_outer(s) => return,
         RelKind::VirtualScan(s) => (&mut s.filter, &s.fetch_ids),
         _ => return rel.inputs_mut().into_iter().for_each(lift),
     };

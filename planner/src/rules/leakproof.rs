@@ -51,7 +51,9 @@ pub fn split(conditions: Vec<Scalar>, behind: &mut Rel) -> (Vec<Scalar>, Vec<Sca
     };
     for_each_rel_mut(behind, &mut |rel| {
         if let RelKind::SetOp { left, right, .. } = &rel.kind {
-            for (own, column) in [left, right].into_iter().flat_map(|side| side.columns.iter().zip(&rel.columns)) {
+            for (own, column) in
+                [left, right].into_iter().flat_map(|side| side.columns.iter().zip(&rel.columns))
+            {
                 if computed.contains(&own.id) {
                     computed.insert(column.id);
                 }

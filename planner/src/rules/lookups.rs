@@ -1,9 +1,8 @@
 //! Finds what a statement looks up in the catalog while it runs. Evaluation cannot wait, so the router loads that before.
 
+use super::catalog_keys::{is_early, unnumbered_searches};
 use super::node_scalars_mut;
-use super::split_or::conjuncts;
-use crate::pins::{Pin, Pins};
-use crate::plan::{Column, Lookups, ProjectItem, Rel, RelKind, SetCall, SetFunction, VirtualScan};
+use crate::plan::{Column, Lookups, ProjectItem, Rel, RelKind, SetCall, SetFunction};
 use crate::scalar::Scalar;
 use datum::{Datum, SqlType, TypeId};
 
@@ -66,11 +65,10 @@ pub(super) fn add_result(lookups: &mut Lookups, columns: &[Column], scans: usize
 
 /// Looks at this operator only, not at its inputs.
 pub(super) fn add(lookups: &mut Lookups, rel: &mut Rel) {
-    if let RelKind::VirtualScan(scan) = &mut rel.kind {
-        scan.pinned = pinned(scan);
-        lookups.pinned.push((scan.name.clone(), scan.pinned.clone()));
+    if let RelKind::VirtualScan(scan) = &rel.kind {
+        let searches = scan.filter.iter().flat_map(|filter| unnumbered_searches(scan, filter));
+        lookups.searches.push((scan.name.clone(), searches.filter(is_early).collect()));
         lookups.views.insert((scan.schema.to_string(), scan.name.to_string()));
-        lookups.view_columns.extend(scan.fetch.iter().map(|at| (scan.name.to_string(), *at)));
     }
     let walks_partitions = |call: &SetCall| matches!(call.function, SetFunction::Table(f) if f.name.starts_with("pg_partition_"));
     lookups.by_rows |= match &rel.kind {
@@ -85,59 +83,30 @@ pub(super) fn add(lookups: &mut Lookups, rel: &mut Rel) {
     }
 }
 
-fn pinned(scan: &VirtualScan) -> Pins {
-    let by_position =
-        |(id, values)| Some((scan.fetch[scan.fetch_ids.iter().position(|own| *own == id)?], values));
-    Pins(scan.filter.iter().flat_map(conjuncts).filter_map(equalities).filter_map(by_position).collect())
-}
-
-fn pin(value: &Scalar) -> Option<Pin> {
-    match value {
-        Scalar::Const { value, .. } => Some(Pin::Constant(value.clone())),
-        Scalar::Param { index, .. } => Some(Pin::Parameter(*index)),
-        Scalar::Relabel { arg, .. } => pin(arg),
-        Scalar::Cast { arg, ty, .. } if ty.id == TypeId::OID => match **arg {
-            Scalar::Param { index, ty } if matches!(ty.id, TypeId::INT4 | TypeId::INT8) => {
-                Some(Pin::IntegerAsOid(index))
-            }
-            _ => None,
-        },
+/// What names the relation, if a value is a constant `regclass`.
+fn constant_relation(scalar: &Scalar) -> Option<String> {
+    match (scalar, scalar.children().as_slice()) {
+        _ if scalar.ty().id != TypeId::REGCLASS => None,
+        (Scalar::Const { value: Datum::Oid(oid), .. }, _) => Some(oid.to_string()),
+        (_, [Scalar::Const { value: Datum::Text(name), .. }]) => Some(name.to_string()),
         _ => None,
     }
-}
-
-/// The column of a condition that compares it with constants or parameters, and these. Only types count whose equal values have the same bytes.
-fn equalities(condition: &Scalar) -> Option<(usize, Vec<Pin>)> {
-    let (column, values) = match condition {
-        Scalar::Operator { operator, args, .. } if operator.name == "=" => match &args[..] {
-            [value, column @ Scalar::Column { .. }] | [column, value] => {
-                (column, std::slice::from_ref(value))
-            }
-            _ => return None,
-        },
-        Scalar::InList { operator, all: false, arg, list } if operator.name == "=" => (&**arg, &list[..]),
-        _ => return None,
-    };
-
-    let Scalar::Column { index, ty } = column else { return None };
-    let values: Vec<Pin> = values.iter().map(pin).collect::<Option<_>>()?;
-    matches!(ty.id, TypeId::NAME | TypeId::OID | TypeId::CHAR).then_some((*index, values))
 }
 
 fn add_scalar(lookups: &mut Lookups, scalar: &Scalar) {
     let children = scalar.children();
     lookups.prints_types |= is_type(scalar.ty()) && scalar.as_const().is_none();
     if is_relation(scalar.ty()) {
-        match (scalar, children.as_slice()) {
-            (Scalar::Const { value: Datum::Oid(oid), .. }, _) => lookups.names.extend([oid.to_string()]),
-            (_, [Scalar::Const { value: Datum::Text(name), .. }]) if scalar.ty().id == TypeId::REGCLASS => {
-                lookups.names.insert(name.to_string());
-            }
-            _ => lookups.by_rows = true,
+        match constant_relation(scalar) {
+            Some(name) => lookups.names.extend([name]),
+            None => lookups.by_rows = true,
         }
-    } else if let Scalar::Call { function, .. } = scalar {
+    } else if let Scalar::Call { function, args, .. } = scalar {
         lookups.prints_types |= OF_TYPES.contains(&function.name);
-        lookups.sizes |= SIZE_FUNCTIONS.contains(&function.name);
+        if SIZE_FUNCTIONS.contains(&function.name) {
+            lookups.sizes = true;
+            lookups.sizes_by_rows |= args.first().and_then(constant_relation).is_none();
+        }
         lookups.by_rows |= lookups.sizes || FUNCTIONS.contains(&function.name);
         lookups.by_rows |= OF_PARTITIONS.contains(&function.name);
     }

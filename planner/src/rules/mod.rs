@@ -3,6 +3,7 @@
 
 pub mod backends;
 mod barriers;
+pub mod catalog_keys;
 mod lookups;
 mod choose_index;
 mod computed_region;
@@ -39,6 +40,7 @@ mod prune_columns;
 mod push_down_filter;
 mod push_down_not;
 mod read_ends;
+pub mod search_catalogs;
 mod shard_key;
 mod skip_unread;
 pub mod spans;
@@ -390,6 +392,7 @@ impl Rules<'_, '_> {
         effects::lift_from_scans(rel);
         prune_columns::prune(rel);
         estimate::cost::annotate(rel, &self.tables);
+        search_catalogs::search_catalogs(rel);
         self.hold_repeated(rel);
     }
 

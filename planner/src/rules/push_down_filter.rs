@@ -94,7 +94,11 @@ fn rejects_null(p: &Scalar, columns: &HashSet<usize>) -> bool {
 pub fn push_down(rel: Rel, mut predicates: Vec<Scalar>) -> Rel {
     cheap_first(&mut predicates);
     let late = take_late(&rel, &mut predicates);
-    wrap(push_into(rel, predicates), late)
+    let pushed = match rel.kind {
+        RelKind::SetOp { op, all, .. } => push_into_branches(rel, (op, all), predicates),
+        _ => push_into(rel, predicates),
+    };
+    wrap(pushed, late)
 }
 
 fn push_into(mut rel: Rel, mut predicates: Vec<Scalar>) -> Rel {
@@ -237,12 +241,12 @@ fn push_into(mut rel: Rel, mut predicates: Vec<Scalar>) -> Rel {
         RelKind::ProjectSet { input, exprs } => {
             // A row whose sets are empty is not seen above.
             let passed = ids(&input);
-            let made: HashSet<usize> = rel.columns.iter().map(|c| c.id).filter(|id| !passed.contains(id)).collect();
+            let made: HashSet<usize> =
+                rel.columns.iter().map(|c| c.id).filter(|id| !passed.contains(id)).collect();
             let down = take_if(&mut predicates, |p| used_by(p).is_disjoint(&made) && is_harmless(p, &input));
             rel.kind = RelKind::ProjectSet { input: Box::new(push_down(*input, down)), exprs };
             wrap(rel, predicates)
         }
-        RelKind::SetOp { .. } => push_into_branches(rel, predicates),
         RelKind::Scan(mut s) => {
             and(&mut s.filter, predicates);
             rel.kind = RelKind::Scan(s);
@@ -269,8 +273,7 @@ fn is_harmless(p: &Scalar, rel: &Rel) -> bool {
 }
 
 /// Gives a copy of each condition to both sides of a set operation.
-fn push_into_branches(mut rel: Rel, mut predicates: Vec<Scalar>) -> Rel {
-    let RelKind::SetOp { op, all, .. } = rel.kind else { return wrap(rel, predicates) };
+fn push_into_branches(mut rel: Rel, (op, all): (SetOpKind, bool), mut predicates: Vec<Scalar>) -> Rel {
     let keys: Vec<Scalar> = rel.columns.iter().map(|c| Scalar::column(c.id, c.ty)).collect();
     let own = ids(&rel);
     let (mut copied, mut branches) = (0, None);
@@ -281,7 +284,8 @@ fn push_into_branches(mut rel: Rel, mut predicates: Vec<Scalar>) -> Rel {
             SetOpKind::Intersect | SetOpKind::Except => is_decided_by(p, &keys, &own) && is_harmless(p, &rel),
         };
         let with = copied + nodes(p);
-        let fits = with <= FEW_NODES_MAX || with * *branches.get_or_insert_with(|| leaves(&rel)) <= BRANCH_NODES_MAX;
+        let fits =
+            with <= FEW_NODES_MAX || with * *branches.get_or_insert_with(|| leaves(&rel)) <= BRANCH_NODES_MAX;
         if may_move && fits {
             copied = with;
         }
@@ -312,18 +316,21 @@ fn leaves(rel: &Rel) -> usize {
 
 /// Whether the constants of a branch fail a condition, as `'order' AS kind` fails `kind = 'user'`.
 fn rules_out(p: &Scalar, branch: &Rel) -> bool {
-    let RelKind::Project { exprs, .. } = &branch.kind else { return false };
-    let columns = branch.columns.iter().map(|c| c.id).zip(exprs);
-    let constants: HashMap<usize, &Scalar> = columns.filter(|(_, e)| e.as_const().is_some()).collect();
-    if !used_by(p).iter().any(|id| constants.contains_key(id)) {
-        return false;
+    let (mut verdict, mut below) = (p.clone(), branch);
+    while let RelKind::Project { input, exprs } = &below.kind {
+        if !substitute(&mut verdict, &below.columns.iter().map(|c| c.id).zip(exprs).collect()) {
+            return false;
+        }
+        below = input;
     }
 
-    let mut verdict = p.clone();
-    substitute(&mut verdict, &constants);
     fold(&mut verdict);
-    let is_open = verdict.any(&mut |part| matches!(part, Scalar::Column { .. } | Scalar::Param { .. } | Scalar::Slot { .. }));
+    let is_open = verdict
+        .any(&mut |part| matches!(part, Scalar::Column { .. } | Scalar::Param { .. } | Scalar::Slot { .. }));
     !is_open
         && is_immutable(&verdict)
-        && matches!(eval(&verdict, &[], &[], &[], &EvalContext::default()), Ok(Datum::Bool(false) | Datum::Null))
+        && matches!(
+            eval(&verdict, &[], &[], &[], &EvalContext::default()),
+            Ok(Datum::Bool(false) | Datum::Null)
+        )
 }

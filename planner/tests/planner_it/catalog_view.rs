@@ -2,6 +2,7 @@
 
 use catalog::descriptor::*;
 use datum::{EnumType, EnumTypes, TypeId};
+use planner::plan::{Reach, VirtualKey};
 use planner::{CatalogView, Relation, TableRef, VirtualTable};
 use std::sync::Arc;
 
@@ -154,6 +155,9 @@ impl CatalogView for Small {
                     ("relname".into(), TypeId::NAME.plain()),
                     ("relkind".into(), TypeId::CHAR.plain()),
                 ]),
+                keys: [(0, "oid"), (1, "relname")]
+                    .map(|(column, name)| VirtualKey { column, name: name.into(), reach: Reach::Object })
+                    .into(),
             }));
         }
         let found = self.tables.iter().find(|t| t.descriptor.name == name);

@@ -11,4 +11,5 @@ mod implication;
 mod oracle;
 mod plans;
 mod programs;
+mod pushed;
 mod warehouse;

@@ -66,8 +66,15 @@ pub(crate) fn scope(
     ctes: &Arc<[OnceCell<crate::scope::Materialised>]>,
     task: &Arc<TaskContext>,
 ) -> Scope {
-    let run =
-        Run { plan: plan.clone(), ctx: ctx.clone(), slots, ctes: ctes.clone(), task: task.clone(), lower };
+    let run = Run {
+        plan: plan.clone(),
+        ctx: ctx.clone(),
+        slots,
+        ctes: ctes.clone(),
+        task: task.clone(),
+        lower,
+        searches: Arc::default(),
+    };
     Scope {
         run: Arc::new(run),
         outer: Vec::new(),

@@ -30,6 +30,7 @@ mod key_filters;
 mod aggregate;
 pub mod program;
 mod scan;
+mod computed;
 mod join;
 mod apply;
 mod window;

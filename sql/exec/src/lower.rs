@@ -7,7 +7,6 @@ use crate::scan::without_outer;
 use crate::scope::{Materialised, Scope};
 use crate::set_functions::{Opened, project_set, set_rows};
 use crate::{ExecError, ScanEnv, aggregate, apply, join, key, project, recursive, set, singly, window};
-use datum::Datum;
 use futures::{StreamExt, TryStreamExt, stream};
 use planner::Scalar;
 use planner::partitions::AppendOrder;
@@ -61,29 +60,7 @@ fn lower_operator(rel: &Rel, scope: &Scope) -> Result<Node, ExecError> {
                 rows.map_err(|e| ExecError::Source(e.into())).boxed()
             })
         }
-        RelKind::VirtualScan(scan) => {
-            let scan =
-                Arc::new(VirtualScan { filter: scan.filter.as_ref().map(stopping_at_null), ..scan.clone() });
-            scope.node(format!("VirtualScan: {}.{}", scan.schema, scan.name), rel, &[], move |_| {
-                let (s, scan) = (s.clone(), scan.clone());
-                later(async move {
-                    let rows = s.run.ctx.source.virtual_scan(&scan).await;
-                    let rows = rows.map_err(|e| ExecError::Source(e.into()))?;
-                    let mut out = Vec::new();
-                    for row in rows {
-                        let pick = |p: &usize| row.get(*p).cloned().unwrap_or(Datum::Null);
-                        let fetched: Row = scan.fetch.iter().map(pick).collect();
-                        if let Some(f) = &scan.filter
-                            && s.eval(f, &fetched)?.as_bool() != Some(true)
-                        {
-                            continue;
-                        }
-                        out.push(scan.output.iter().map(|p| fetched[*p].clone()).collect());
-                    }
-                    Ok(chunks(out))
-                })
-            })
-        }
+        RelKind::VirtualScan(scan) => crate::computed::lower(rel, scan, scope),
         RelKind::TableFunction { calls, ordinality } => {
             let (calls, ordinality) = (calls.clone(), *ordinality);
             scope.node("TableFunction", rel, &[], move |_| {

@@ -6,10 +6,11 @@ use datafusion_execution::TaskContext;
 use datafusion_execution::memory_pool::{MemoryConsumer, MemoryReservation};
 use datum::Datum;
 use futures::TryStreamExt;
-use planner::plan::{Plan, Rel};
+use planner::plan::{Pin, Plan, Rel};
 use planner::program::KeyFilter;
 use planner::{Env, Scalar, eval_in};
-use std::sync::{Arc, OnceLock};
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, OnceLock};
 use tokio::sync::OnceCell;
 
 /// Makes the operators of a plan.
@@ -25,6 +26,20 @@ pub(crate) struct Run {
     pub task: Arc<TaskContext>,
     /// Knows all operators, which reach their inputs and subplans through it.
     pub lower: Lower,
+    pub searches: Arc<Mutex<BTreeMap<Searched, Searches>>>,
+}
+
+/// The schema and the name of a computed table, the fetched columns, and the pins that stay the same for all outer rows.
+pub(crate) type Searched = (Arc<str>, Arc<str>, Vec<usize>, Vec<Pin>);
+
+/// What the scans of subplans have got of one computed table.
+#[derive(Default)]
+pub(crate) struct Searches {
+    pub answers: BTreeMap<Vec<Pin>, Arc<Vec<Row>>>,
+    /// The rows and values in `answers`.
+    pub size: usize,
+    pub large_answers: usize,
+    pub whole: Option<Materialised>,
 }
 
 /// Rows that are held, with the memory that they are charged for.
@@ -96,6 +111,10 @@ impl Scope {
             key_filters: Vec::new(),
             is_watched: false,
         }
+    }
+    /// Whether its operators run again for each outer row, or in each round of a recursion.
+    pub fn is_repeated(&self) -> bool {
+        !self.outer.is_empty() || !self.working.is_empty()
     }
     pub fn with_env<R>(&self, f: impl FnOnce(&Env<'_>) -> R) -> R {
         let outer: Vec<&[Datum]> = self.outer.iter().map(|r| r.as_ref()).collect();

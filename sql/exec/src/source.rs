@@ -42,7 +42,7 @@ pub trait ScanSource: Send + Sync {
     fn pages(&self, _claim: Claim) -> BoxStream<'static, Result<Vec<u8>, BoxError>> {
         Box::pin(futures::stream::iter([Err("this source reaches no cells".into())]))
     }
-    /// All rows of a virtual table with all its columns; filter and projection are done here.
+    /// The rows of a virtual table with all its columns, at least those that `scan.pinned` asks for. Filter and projection are done here.
     ///
     /// # Errors
     /// As the source says.

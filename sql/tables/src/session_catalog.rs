@@ -24,7 +24,7 @@ use std::sync::{Arc, Weak};
 #[async_trait]
 pub trait VirtualCatalog: Send + Sync {
     fn find(&self, schema: &str, name: &str) -> Option<VirtualTable>;
-    /// The rows of a virtual table, with all its columns. It may leave out those that `pinned` rules out.
+    /// The rows of a virtual table, with all its columns. It may leave out the rows that `pinned` rules out.
     ///
     /// # Errors
     /// For the client.

@@ -2,7 +2,7 @@
 //!
 //! Tools know `pg_catalog` and `information_schema` by name. `meridian_catalog` is shown as the contents of a built-in extension.
 
-use super::definition::{self, Rows, row};
+use super::definition::{Rows, row};
 use catalog::reserved::{MERIDIAN_CATALOG_OID, PG_CATALOG_OID, ROOT_ROLE_ID};
 use tables::SessionCatalog;
 
@@ -21,7 +21,7 @@ pub fn pg_extension(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 
 /// The members of the extension.
 pub fn pg_depend(rows: &mut Rows<'_>) {
-    let tables = definition::all().iter().filter(|d| &*d.table.schema == "meridian_catalog");
+    let tables = rows.computed().filter(|d| &*d.table.schema == "meridian_catalog");
     for (class, oid) in tables.map(|d| (PG_CLASS, d.table.oid)).chain([(PG_NAMESPACE, MERIDIAN_CATALOG_OID)])
     {
         row!(rows, { classid: class, objid: oid, refclassid: PG_EXTENSION, refobjid: EXTENSION_OID, deptype: b'e' });

@@ -22,7 +22,9 @@ fn all(catalog: &SessionCatalog) -> impl Iterator<Item = CollationDescriptor> {
 }
 
 pub fn pg_collation(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
-    for c in all(catalog) {
+    let selected = rows.selected.clone();
+    let predefined = predefined::all().iter().filter(|own| selected.has_row(own.collation.oid, &own.name));
+    for c in predefined.map(CollationDescriptor::of_predefined).chain(catalog.collations().iter().cloned()) {
         let provider = match c.rules.oid {
             DEFAULT => b'd',
             _ if c.rules.is_icu => b'i',
@@ -67,7 +69,7 @@ pub fn pg_depend(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
                 row!(rows, { classid: PG_TYPE, objid: id, refclassid: PG_COLLATION, refobjid: oid, deptype: b'n' });
             }
         }
-        for (id, table) in catalog.snapshot.tables_and_views(catalog.database_id) {
+        for (id, table) in rows.selected.tables_and_views(catalog) {
             let mut depends = |class: u32, id: u32, column: u32| {
                 row!(rows, {
                     classid: class, objid: id, objsubid: i32::from(attnum(column)), refclassid: PG_COLLATION, refobjid: oid,

@@ -4,6 +4,7 @@ use super::built_in::PG_NAMESPACE;
 use super::definition::{Rows, attnum, row};
 use super::relations::{PG_CLASS, PG_CONSTRAINT};
 use super::row_security::{self, PG_POLICY};
+use super::selection::Selection;
 use tables::SessionCatalog;
 use tables::snapshot::{Entry, Object};
 
@@ -51,12 +52,14 @@ pub fn of_part(catalog: &SessionCatalog, class: u32, oid: u32, number: u32) -> O
 }
 
 pub fn pg_description(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
-    let own = catalog.snapshot.guarded_from(catalog.database_id).map(|(id, _)| id);
-    add(rows, catalog, own.filter(|id| catalog.snapshot.database_by_id(*id).is_none()));
+    let own = rows.selected.entries(catalog).map(|entry| entry.id);
+    add(rows, catalog, own);
     for ((class, oid, number), text) in of_parts(catalog) {
         row!(rows, { objoid: oid, classoid: class, objsubid: i32::from(attnum(number)), description: text });
     }
-    for (_, _, policy) in row_security::all(catalog).filter(|(.., policy)| policy.comment.is_some()) {
+    for (_, _, policy) in
+        row_security::all(&rows.selected, catalog).filter(|(.., policy)| policy.comment.is_some())
+    {
         row!(rows, { objoid: policy.oid, classoid: PG_POLICY, description: policy.comment.as_ref() });
     }
 }
@@ -69,7 +72,11 @@ pub fn pg_shdescription(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 /// `obj_description`. `listed_in`: the name of the object's catalog, if it is given.
 pub fn of_object(catalog: &SessionCatalog, oid: u32, listed_in: Option<&str>) -> Option<String> {
     if listed_in == Some("pg_policy") {
-        return row_security::all(catalog).find(|(.., policy)| policy.oid == oid)?.2.comment.clone();
+        return row_security::all(&Selection::of_part(catalog, oid), catalog)
+            .find(|(.., policy)| policy.oid == oid)?
+            .2
+            .comment
+            .clone();
     }
     let (_, own, text) =
         of_entry(catalog.snapshot.entry(oid).filter(|entry| entry.database_id().is_some())?)?;

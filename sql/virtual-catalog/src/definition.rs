@@ -1,10 +1,14 @@
 //! The columns of computed tables (`tables.txt`), and rows made by the names of columns.
 
+use super::keys;
+use super::selection::Selection;
 use datum::types::TYPES;
 use datum::{Array, Datum, SqlType, TypeId as T};
+use planner::plan::VirtualKey;
 use planner::view::VirtualTable;
 use std::collections::HashMap;
 use std::sync::{Arc, OnceLock};
+use tables::statistics::Analyses;
 
 /// A computed table: what it is called and what its columns are.
 pub struct Definition {
@@ -53,7 +57,13 @@ fn parse(line: &str) -> Option<Definition> {
         columns.push((column.into(), SqlType::new(info.id, -1)));
         not_null.push(ty.ends_with('!'));
     }
-    let table = VirtualTable { schema: schema.into(), name: name.into(), oid, columns: columns.into() };
+
+    let key = |(name, lead): &(&str, keys::Lead)| {
+        let column = columns.iter().position(|(own, _)| **own == **name)?;
+        Some(VirtualKey { column, name: (*name).into(), reach: lead.reach() })
+    };
+    let keys = keys::of(schema, name).iter().map(key).collect::<Option<_>>()?;
+    let table = VirtualTable { schema: schema.into(), name: name.into(), oid, columns: columns.into(), keys };
     Some(Definition { table, kind, audience, not_null })
 }
 
@@ -86,6 +96,10 @@ pub struct Rows<'a> {
     pub rows: Vec<Vec<Datum>>,
     /// The owner of each row, for [`Audience::Owner`].
     pub owners: Vec<u32>,
+    /// Whose rows are wanted.
+    pub selected: Selection,
+    /// Of the selected tables, if the reader asks for a column that shows them.
+    pub statistics: Arc<Analyses>,
 }
 
 impl<'a> Rows<'a> {
@@ -93,7 +107,19 @@ impl<'a> Rows<'a> {
         let columns = definition.table.columns.iter().zip(&definition.not_null);
         let blank =
             columns.map(|((_, ty), not_null)| if *not_null { zero(ty.id) } else { Datum::Null }).collect();
-        Rows { definition, blank, rows: Vec::new(), owners: Vec::new() }
+        Rows {
+            definition,
+            blank,
+            rows: Vec::new(),
+            owners: Vec::new(),
+            selected: Selection::default(),
+            statistics: Arc::default(),
+        }
+    }
+    /// The selected ones among the computed tables.
+    pub fn computed(&self) -> impl Iterator<Item = &'static Definition> + use<> {
+        let selected = self.selected.clone();
+        all().iter().filter(move |definition| selected.has(definition.table.oid))
     }
     /// Adds a row; columns that are not named hold NULL, or zero where NULL cannot be.
     pub fn add<const N: usize>(&mut self, values: [(&'static str, Datum); N]) {

@@ -1,10 +1,11 @@
 //! `pg_describe_object`: the words for an object that `pg_depend` names by its catalog and its OID.
 
-use super::relations::{self, default_oid};
+use super::selection::Selection;
 use super::{definition, extensions, gist, key_oids, names, row_security, usage_grants, user_types};
 use datum::operator_class::{CLASSES, FAMILIES, INVERTED_CLASSES};
 use datum::{DatumError, TypeId};
 use tables::SessionCatalog;
+use tables::snapshot::default_oid;
 
 /// `None`: there is no such object.
 ///
@@ -37,14 +38,15 @@ pub fn object(
         "pg_opfamily" => gist::describe_family(catalog, oid).or_else(|| operator_family(oid)),
         "pg_constraint" => constraint(catalog, oid),
         "pg_attrdef" => default(catalog, oid),
-        "pg_rewrite" => relations::tables_and_views(catalog)
+        "pg_rewrite" => Selection::of_part(catalog, oid)
+            .tables_and_views(catalog)
             .find(|(_, table)| table.view.as_ref().is_some_and(|view| view.rule_oid == oid))
             .and_then(|(id, _)| Some(format!("rule _RETURN on {}", relation(catalog, id)?))),
-        "pg_policy" => {
-            row_security::all(catalog).find(|(.., policy)| policy.oid == oid).and_then(|(id, _, policy)| {
+        "pg_policy" => row_security::all(&Selection::of_part(catalog, oid), catalog)
+            .find(|(.., policy)| policy.oid == oid)
+            .and_then(|(id, _, policy)| {
                 Some(format!("policy {} on {}", policy.name, relation(catalog, id)?))
-            })
-        }
+            }),
         _ => {
             let text = format!("pg_describe_object is not supported for the catalog with OID {class}");
             return Err(DatumError::FeatureNotSupported(text));
@@ -91,7 +93,8 @@ fn column_of(catalog: &SessionCatalog, oid: u32, number: u32) -> Option<String> 
 }
 
 fn constraint(catalog: &SessionCatalog, oid: u32) -> Option<String> {
-    let of_table = relations::tables(catalog).find_map(|(id, table)| {
+    let holders = Selection::of_part(catalog, key_oids::index_of(oid).unwrap_or(oid));
+    let of_table = holders.tables(catalog).find_map(|(id, table)| {
         let (name, _) = table.constraints().find(|(_, own)| key_oids::shown(table, *own) == oid)?;
         Some(format!("constraint {name} on {}", relation(catalog, id)?))
     });
@@ -104,7 +107,7 @@ fn constraint(catalog: &SessionCatalog, oid: u32) -> Option<String> {
 }
 
 fn default(catalog: &SessionCatalog, oid: u32) -> Option<String> {
-    relations::tables_and_views(catalog).find_map(|(id, table)| {
+    Selection::of_part(catalog, oid).tables_and_views(catalog).find_map(|(id, table)| {
         let column = table.visible_columns().find(|column| default_oid(id, column.id) == oid)?;
         Some(format!("default value for {}", column_of(catalog, id, column.id)?))
     })

@@ -2,7 +2,7 @@
 
 use super::definition::{Rows, attnum, count, int2s, oids, row};
 use super::relations::{PG_CLASS, PG_CONSTRAINT};
-use super::{information_schema, names, partitions, plain_dump, relations};
+use super::{information_schema, names, partitions, plain_dump};
 use catalog::foreign_key::{Action, Timing};
 use catalog::{ForeignKey, IndexDescriptor, TableDescriptor};
 use datum::functions::string_any::quote_ident;
@@ -26,8 +26,11 @@ impl Reference<'_> {
     }
 }
 
-fn references(catalog: &SessionCatalog) -> impl Iterator<Item = Reference<'_>> {
-    relations::tables(catalog).flat_map(move |(child_id, child)| of_table(catalog, child_id, child))
+fn references<'c>(
+    rows: &Rows<'_>,
+    catalog: &'c SessionCatalog,
+) -> impl Iterator<Item = Reference<'c>> + use<'c> {
+    rows.selected.tables(catalog).flat_map(move |(child_id, child)| of_table(catalog, child_id, child))
 }
 
 /// The foreign keys of a table, each before those that are derived from it.
@@ -100,7 +103,7 @@ pub fn pg_constraint(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
         ids.iter().filter_map(|id| Some(table.column(*id)?.sql_type().id)).collect()
     };
 
-    for r in references(catalog) {
+    for r in references(rows, catalog) {
         let (key, above) = (&r.key, r.above);
         let (own, other) = (types(r.child, &key.column_ids), types(&r.parent, &key.parent_column_ids));
         row!(rows, {
@@ -144,7 +147,7 @@ fn equalities(left: &[TypeId], right: &[TypeId]) -> Datum {
 }
 
 pub fn pg_depend(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
-    for r in references(catalog) {
+    for r in references(rows, catalog) {
         let own = r.key.column_ids.iter().map(|id| (r.child_id, attnum(*id), b'a'));
         let other = r.key.parent_column_ids.iter().map(|id| (r.key.parent_id, attnum(*id), b'n'));
         for (object, column, kind) in own.chain(other).chain(r.index().map(|index| (index.oid, 0, b'n'))) {
@@ -167,7 +170,7 @@ pub fn standard(rows: &mut Rows<'_>, view: &str, catalog: &SessionCatalog) {
             "constraint_table_usage" => (constraint_table_usage, |r| r.key.parent_id),
             _ => return,
         };
-    for r in references(catalog).filter(|r| information_schema::is_seen(catalog, table(r))) {
+    for r in references(rows, catalog).filter(|r| information_schema::is_seen(catalog, table(r))) {
         add(rows, catalog, &r);
     }
 }

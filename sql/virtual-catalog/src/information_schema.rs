@@ -33,11 +33,17 @@ fn is_column_seen(catalog: &SessionCatalog, table: &TableDescriptor, column_id: 
         || catalog.may(Need::Any(table.column(column_id), privilege::COLUMN_ALL)).is_ok()
 }
 /// Tables and views that the role may see, with the name of their schema. The standard knows no materialised views.
-pub fn seen_tables(catalog: &SessionCatalog) -> impl Iterator<Item = (String, &TableDescriptor)> {
-    seen_with_ids(catalog).map(|(_, schema, t)| (schema, t))
+pub fn seen_tables<'c>(
+    rows: &Rows<'_>,
+    catalog: &'c SessionCatalog,
+) -> impl Iterator<Item = (String, &'c TableDescriptor)> + use<'c> {
+    seen_with_ids(rows, catalog).map(|(_, schema, t)| (schema, t))
 }
-fn seen_with_ids(catalog: &SessionCatalog) -> impl Iterator<Item = (u32, String, &TableDescriptor)> {
-    relations::tables_and_views(catalog).filter(|(_, t)| t.view.is_none() || t.is_plain_view()).filter_map(
+fn seen_with_ids<'c>(
+    rows: &Rows<'_>,
+    catalog: &'c SessionCatalog,
+) -> impl Iterator<Item = (u32, String, &'c TableDescriptor)> + use<'c> {
+    rows.selected.tables_and_views(catalog).filter(|(_, t)| t.view.is_none() || t.is_plain_view()).filter_map(
         |(id, t)| {
             let schema = catalog.snapshot.schema_name(t.schema_id)?;
             is_seen(catalog, id).then_some((id, schema, &**t))
@@ -46,13 +52,13 @@ fn seen_with_ids(catalog: &SessionCatalog) -> impl Iterator<Item = (u32, String,
 }
 
 pub fn tables(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
-    for d in definition::all() {
+    for d in rows.computed() {
         row!(rows, {
             table_catalog: &catalog.database, table_schema: &d.table.schema, table_name: &d.table.name,
             table_type: if d.kind == b'r' { "BASE TABLE" } else { "VIEW" }, is_insertable_into: NO, is_typed: NO,
         });
     }
-    for (id, schema, t) in seen_with_ids(catalog) {
+    for (id, schema, t) in seen_with_ids(rows, catalog) {
         let (type_schema, type_name) = udt(catalog, T(t.of_type));
         row!(rows, {
             table_catalog: &catalog.database, table_schema: schema, table_name: &t.name, table_type: if t.view.is_some() { "VIEW" } else { "BASE TABLE" },
@@ -158,10 +164,10 @@ fn identity(
     Some((s.start.to_string(), s.increment.to_string(), s.max.to_string(), s.min.to_string(), s.cycle))
 }
 pub fn columns(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
-    for d in definition::all() {
+    for d in rows.computed() {
         system_columns(rows, catalog, d);
     }
-    for (id, schema, t) in seen_with_ids(catalog) {
+    for (id, schema, t) in seen_with_ids(rows, catalog) {
         let assignable = views::assignable_columns(catalog, id).unwrap_or_default();
         // PostgreSQL tells attnum, with holes where columns were dropped.
         for c in t.visible_columns().filter(|c| is_column_seen(catalog, t, c.id)) {
@@ -215,7 +221,7 @@ fn system_columns(rows: &mut Rows<'_>, catalog: &SessionCatalog, d: &Definition)
 
 /// Which columns generated columns are computed from.
 pub fn column_column_usage(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
-    for (schema, t) in seen_tables(catalog) {
+    for (schema, t) in seen_tables(rows, catalog) {
         for c in t.visible_columns() {
             let read = c.generated_sql.as_ref().map_or_else(Vec::new, |sql| relations::check_columns(t, sql));
             for column in read {
@@ -237,7 +243,7 @@ pub fn schemata(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     }
 }
 pub fn sequences(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
-    for (id, s) in catalog.sequences() {
+    for (id, s) in rows.selected.sequences(catalog) {
         let seen = privileges::on_relation(catalog, catalog.user_id, id, (privilege::SEQUENCE_ALL, false));
         // Those of identity columns are not shown, as in PostgreSQL.
         let table = catalog.snapshot.table(s.owned_by_table);
@@ -268,7 +274,7 @@ fn standard_keys(table: &TableDescriptor) -> impl Iterator<Item = &catalog::Inde
 }
 pub fn table_constraints(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     let said = |holds: bool| if holds { YES } else { NO };
-    for (schema, t) in seen_tables(catalog) {
+    for (schema, t) in seen_tables(rows, catalog) {
         let keys = standard_keys(t).map(|i| match t.is_primary_key(i) {
             true => (i.name.clone(), "PRIMARY KEY", None, i.timing()),
             false => (i.name.clone(), "UNIQUE", Some(said(!i.nulls_not_distinct)), i.timing()),
@@ -287,7 +293,7 @@ pub fn table_constraints(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     }
 }
 pub fn check_constraints(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
-    for (schema, t) in seen_tables(catalog) {
+    for (schema, t) in seen_tables(rows, catalog) {
         let checks = t.declared_checks().map(|c| {
             let text = catalog.qualify_functions(&catalog.name_types(&print::check_constraint(c, false)));
             let clause = text.trim_start_matches("CHECK ").trim_end_matches(" NOT VALID").to_owned();
@@ -304,7 +310,7 @@ pub fn check_constraints(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     }
 }
 pub fn key_column_usage(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
-    for (schema, t) in seen_tables(catalog) {
+    for (schema, t) in seen_tables(rows, catalog) {
         for index in standard_keys(t) {
             for (i, c) in
                 index.columns.iter().enumerate().filter(|(_, c)| is_column_seen(catalog, t, c.column_id))
@@ -319,7 +325,7 @@ pub fn key_column_usage(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     }
 }
 pub fn constraint_column_usage(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
-    for (schema, t) in seen_tables(catalog) {
+    for (schema, t) in seen_tables(rows, catalog) {
         let keys = standard_keys(t).map(|i| {
             (&i.name, i.columns.iter().filter_map(|c| t.column(c.declared_column_id())).collect::<Vec<_>>())
         });
@@ -335,7 +341,7 @@ pub fn constraint_column_usage(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     }
 }
 pub fn constraint_table_usage(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
-    for (schema, t) in seen_tables(catalog) {
+    for (schema, t) in seen_tables(rows, catalog) {
         for name in standard_keys(t).map(|i| &i.name) {
             row!(rows, {
                 table_catalog: &catalog.database, table_schema: &schema, table_name: &t.name,
@@ -346,7 +352,7 @@ pub fn constraint_table_usage(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 }
 /// table_privileges and role_table_grants: one row for each privilege that somebody was granted.
 pub fn table_privileges(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
-    for (schema, t) in seen_tables(catalog) {
+    for (schema, t) in seen_tables(rows, catalog) {
         for g in rights::Acl::of(rights::Object::table(t)).into_listed(privilege::TABLE_ALL) {
             let grantee = match g.grantee {
                 0 => "PUBLIC".to_owned(),
@@ -369,7 +375,7 @@ pub fn column_privileges(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     let role = |id| if id == 0 { "PUBLIC".to_owned() } else { names::role_name(&catalog.snapshot, id) };
     let is_mine = |id| id == 0 || catalog.may(Need::Inherit(id)).is_ok();
 
-    for (schema, t) in seen_tables(catalog) {
+    for (schema, t) in seen_tables(rows, catalog) {
         let acl = rights::Acl::of(rights::Object::table(t));
         let grants =
             [acl.clone().into_listed(privilege::TABLE_ALL), acl.on_columns().cloned().collect()].concat();

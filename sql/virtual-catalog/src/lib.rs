@@ -1,7 +1,10 @@
 //! Computed tables: pg_catalog and information_schema as PostgreSQL 15 has them, meridian_catalog over the cluster, and
-//! the functions and reg* names over the catalog. Rows are made from the session's snapshot each time they are read.
+//! the functions and reg* names over the catalog. Rows are made from the session's snapshot each time they are read, and only
+//! for the objects that the reader's keys lead to.
 //!
 //! ```text
+//! keys                the columns by which tables are searched
+//! selection, search   the objects whose rows a reading makes, and how its keys lead to them
 //! definition          columns of every table (tables.txt), rows by names of columns
 //! audience            who sees which rows
 //! backends            the sessions of all routers, and their locks
@@ -14,7 +17,6 @@
 //! conversions         between encodings
 //! key_oids            the OIDs of constraints that have an index
 //! user_types          domains, composite types and the row types of tables
-//! row_types           the rows of pg_type that stand for tables
 //! signatures          parameters of routines, pg_proc
 //! print               SQL text of indexes, constraints, access lists
 //! create_table        SHOW CREATE TABLE, with its locality
@@ -68,6 +70,7 @@ mod gist;
 mod hash_classes;
 mod information_schema;
 mod key_oids;
+mod keys;
 mod locality;
 mod names;
 mod partitions;
@@ -81,7 +84,8 @@ mod relations;
 mod roles;
 mod routines;
 mod row_security;
-mod row_types;
+mod search;
+mod selection;
 mod sequences;
 mod sessions;
 mod signatures;
@@ -104,8 +108,8 @@ mod tests;
 
 pub use cluster::{CellRow, ClusterInfo, JobRow, RangeRow, TrafficRow};
 pub use create_table::create_statements;
-pub use sources::{Source, need_pinned, source_of};
-pub use statistics::{ShownStatistics, shown_statistics};
+pub use sizes::measured_tables;
+pub use sources::{Source, need_searched, source_of};
 
 use async_trait::async_trait;
 use datum::{Datum, DatumError};
@@ -148,14 +152,17 @@ impl VirtualCatalog for Virtuals {
         audience::may_read(catalog, catalog.user_id, definition).map_err(QueryError::Sql)?;
 
         let mut rows = Rows::new(definition);
+        rows.selected = search::select(catalog, definition, &pinned.pins);
+        let statistics = statistics::read(catalog, definition, &rows.selected, &pinned.columns).await;
+        rows.statistics = Arc::new(statistics.map_err(QueryError::Sql)?);
         match schema {
             "pg_catalog" if name == "pg_sequences" => {
                 sequences::pg_sequences(&mut rows, &*self.cluster, catalog).await?
             }
-            "pg_catalog" if name == "pg_type" => {
-                types::pg_type(&mut rows, &plain_dump::shown(catalog), pinned)
+            "pg_catalog" => {
+                let shown = plain_dump::shown(catalog, &rows.selected);
+                pg_catalog(&mut rows, name, &shown)
             }
-            "pg_catalog" => pg_catalog(&mut rows, name, &plain_dump::shown(catalog)),
             "information_schema" => {
                 standard(&mut rows, name, catalog);
                 foreign_keys::standard(&mut rows, name, catalog);
@@ -265,7 +272,7 @@ fn pg_catalog(rows: &mut Rows<'_>, name: &str, catalog: &SessionCatalog) {
         "pg_locks" => backends::pg_locks(rows, catalog),
         "pg_stat_statements" => statements::pg_stat_statements(rows, catalog),
         "pg_stat_statements_info" => statements::pg_stat_statements_info(rows, catalog),
-        "pg_type" => types::pg_type(rows, catalog, &Pinned::new()),
+        "pg_type" => types::pg_type(rows, catalog),
         "pg_cursors" => sessions::pg_cursors(rows, catalog),
         "pg_prepared_statements" => sessions::pg_prepared_statements(rows, catalog),
         "pg_prepared_xacts" => sessions::pg_prepared_xacts(rows, catalog),

@@ -82,7 +82,7 @@ pub fn has_attached(catalog: &SessionCatalog, table: &TableDescriptor, oid: u32)
 }
 
 pub fn pg_partitioned_table(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
-    for (id, t) in catalog.snapshot.tables(catalog.database_id) {
+    for (id, t) in rows.selected.tables(catalog) {
         let Some(by) = &t.partitioning else { continue };
         let class = |key: &IndexColumn| match key.operator_class {
             0 => OperatorClass::default_for(key.sql_type(t).id).map_or(0, |class| class.oid),
@@ -103,7 +103,7 @@ pub fn pg_partitioned_table(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 }
 
 pub fn pg_inherits(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
-    for (id, t) in catalog.snapshot.tables(catalog.database_id) {
+    for (id, t) in rows.selected.tables(catalog) {
         let indexes =
             t.all_indexes().filter_map(|index| Some((index.oid, parent_element(catalog, t, index.oid)?)));
         for (own, parent) in t.parent_id().map(|parent| (id, parent)).into_iter().chain(indexes) {

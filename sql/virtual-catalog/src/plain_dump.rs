@@ -3,6 +3,7 @@
 //! A dump cannot say where rows live, and pg_dump shows a server's warnings only with `--verbose`. So such tables are refused until
 //! the session sets [`SETTING`]. pg_catalog then shows their hidden columns as ordinary ones, and the dump holds their values.
 
+use super::selection::Selection;
 use catalog::{ColumnDescriptor, Descriptor, DescriptorKind, ForeignKey, TableDescriptor};
 use datum::functions::string_any::{quote_ident, quote_literal};
 use std::sync::Arc;
@@ -13,7 +14,7 @@ use tables::policy;
 const SETTING: &str = "meridian.plain_dump";
 
 fn is_on(catalog: &SessionCatalog) -> bool {
-    (catalog.settings)().iter().any(|row| row.name == SETTING && row.value == "on")
+    catalog.session().and_then(|session| session.setting(SETTING)).is_some_and(|value| value == "on")
 }
 
 fn is_hidden(table: &TableDescriptor, column: &ColumnDescriptor) -> bool {
@@ -63,15 +64,15 @@ fn check_sequences(catalog: &SessionCatalog, table: &TableDescriptor) -> SqlResu
     Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text).with_hint(hint))
 }
 
-/// The catalog that pg_catalog shows to the session.
-pub fn shown(catalog: &Arc<SessionCatalog>) -> Arc<SessionCatalog> {
+/// The catalog from which pg_catalog shows the selected tables to the session.
+pub(crate) fn shown(catalog: &Arc<SessionCatalog>, selected: &Selection) -> Arc<SessionCatalog> {
     let Some(database) = catalog.snapshot.database_by_id(catalog.database_id).filter(|_| is_on(catalog))
     else {
         return catalog.clone();
     };
 
     let mut snapshot = (*catalog.snapshot).clone();
-    for (id, table) in catalog.snapshot.tables(catalog.database_id) {
+    for (id, table) in selected.tables(catalog) {
         let columns =
             table.columns.iter().map(|c| plain_column(table, c, &database.primary_region)).collect();
         snapshot.put(Descriptor::new(

@@ -1,6 +1,6 @@
 //! pg_class and what hangs on it: columns, indexes, constraints, defaults, sequences, dependencies, comments.
 
-use super::definition::{self, Rows, attnum, count, int2_vector, int2s, oid_vector, row};
+use super::definition::{Rows, attnum, count, int2_vector, int2s, oid_vector, row};
 use super::statistics::Shown;
 use super::{defaults, hash_classes, key_oids, names, partitions, print, storage, types, views};
 use catalog::descriptor::ElementState;
@@ -12,8 +12,8 @@ use datum::operator_class::OperatorClass;
 use datum::{Datum, SqlType, TypeId as T, inverted};
 use planner::bind::{Style, index::shown};
 use std::collections::BTreeSet;
-use std::sync::Arc;
 use tables::SessionCatalog;
+use tables::snapshot::default_oid;
 
 pub const PG_CLASS: u32 = 1259;
 pub const PG_CONSTRAINT: u32 = 2606;
@@ -25,24 +25,11 @@ pub fn shown_indexes(table: &TableDescriptor) -> impl Iterator<Item = &IndexDesc
     let primary = (!table.has_hidden_primary()).then_some(&table.primary);
     primary.into_iter().chain(table.indexes.iter())
 }
-/// The user's tables of the session's database.
-pub fn tables(catalog: &SessionCatalog) -> impl Iterator<Item = (u32, &Arc<TableDescriptor>)> {
-    catalog.snapshot.tables(catalog.database_id)
-}
-/// The same with its views.
-pub fn tables_and_views(catalog: &SessionCatalog) -> impl Iterator<Item = (u32, &Arc<TableDescriptor>)> {
-    catalog.snapshot.tables_and_views(catalog.database_id)
-}
-
-/// `pg_attrdef.oid`: there is no other number for a default.
-pub fn default_oid(table: u32, column: u32) -> u32 {
-    table.wrapping_shl(11).wrapping_add(column)
-}
 
 pub fn pg_class(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     super::user_types::pg_class(rows, catalog);
     let snapshot = &catalog.snapshot;
-    for d in definition::all() {
+    for d in rows.computed() {
         row!(rows, {
             oid: d.table.oid, relname: &d.table.name, relnamespace: names::virtual_schema_oid(&d.table.schema),
             relowner: reserved::ROOT_ROLE_ID, relam: if d.kind == b'r' { AM_HEAP } else { 0 }, relfilenode: 0u32,
@@ -50,8 +37,8 @@ pub fn pg_class(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             relnatts: count(d.table.columns.len()), relhasrules: d.kind == b'v', relispopulated: true, relreplident: b'n',
         });
     }
-    let statistics = Shown::of(catalog);
-    for (id, t) in tables_and_views(catalog) {
+    let statistics = Shown(rows.statistics.clone());
+    for (id, t) in rows.selected.tables_and_views(catalog) {
         let has_rows = !t.is_plain_view() && !t.is_partitioned();
         let (tuples, pages) = statistics.size(id, t);
         let temporary = snapshot.schema_by_id(t.schema_id).is_some_and(|s| s.temporary.is_some());
@@ -84,7 +71,7 @@ pub fn pg_class(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             });
         }
     }
-    for (id, s) in catalog.sequences() {
+    for (id, s) in rows.selected.sequences(catalog) {
         row!(rows, {
             oid: id, relname: &s.name, relnamespace: s.schema_id, relowner: s.owner, relfilenode: id,
             reltuples: Datum::Float4(1.0), relpersistence: if snapshot.is_temporary(s.schema_id) { b't' } else { b'p' },
@@ -164,7 +151,7 @@ fn shown_expression(catalog: &SessionCatalog, column: &ColumnDescriptor) -> Opti
 
 pub fn pg_attribute(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     super::user_types::pg_attribute(rows, catalog);
-    for d in definition::all() {
+    for d in rows.computed() {
         if d.kind == b'r' {
             system_attributes(rows, d.table.oid, None, |_| false);
         }
@@ -177,7 +164,7 @@ pub fn pg_attribute(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             );
         }
     }
-    for (id, t) in tables_and_views(catalog) {
+    for (id, t) in rows.selected.tables_and_views(catalog) {
         let mut next = 1;
         for c in t.visible_columns() {
             (next..c.id).for_each(|number| dropped_attribute(rows, id, number));
@@ -227,7 +214,7 @@ pub fn pg_attribute(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             }
         }
     }
-    for (id, _) in catalog.sequences() {
+    for (id, _) in rows.selected.sequences(catalog) {
         system_attributes(rows, id, None, |_| false);
         for (i, (name, ty)) in planner::view::VirtualTable::SEQUENCE_COLUMNS.into_iter().enumerate() {
             let a = Attribute {
@@ -306,7 +293,7 @@ pub fn pretty_index_expression(catalog: &SessionCatalog, table_id: u32, text: &s
 }
 
 pub fn pg_index(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
-    for (id, t) in tables(catalog) {
+    for (id, t) in rows.selected.tables(catalog) {
         for index in shown_indexes(t) {
             let key_types = || index.columns.iter().map(|key| key.declared().sql_type(t).id);
             let [indexprs, indpred] = index_expressions(catalog, t, index, Style::Plain);
@@ -352,7 +339,7 @@ pub fn check_columns<'a>(table: &'a TableDescriptor, sql: &str) -> Vec<&'a Colum
 
 pub fn pg_constraint(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     super::user_types::pg_constraint(rows, catalog);
-    for (id, t) in tables(catalog) {
+    for (id, t) in rows.selected.tables(catalog) {
         for index in key_constraints(t) {
             let kind = match index.is_exclusion {
                 true => b'x',
@@ -387,7 +374,7 @@ pub fn pg_constraint(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 }
 
 pub fn pg_attrdef(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
-    for (id, t) in tables_and_views(catalog) {
+    for (id, t) in rows.selected.tables_and_views(catalog) {
         for c in t.visible_columns() {
             if let Some(sql) = shown_expression(catalog, c) {
                 row!(rows, { oid: default_oid(id, c.id), adrelid: id, adnum: attnum(c.id), adbin: sql });
@@ -397,7 +384,7 @@ pub fn pg_attrdef(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 }
 
 pub fn pg_sequence(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
-    for (id, s) in catalog.sequences() {
+    for (id, s) in rows.selected.sequences(catalog) {
         row!(rows, {
             seqrelid: id, seqtypid: sequence_type(s), seqstart: s.start, seqincrement: s.increment, seqmax: s.max,
             seqmin: s.min, seqcache: s.cache, seqcycle: s.cycle,
@@ -412,7 +399,7 @@ pub fn pg_depend(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     super::user_types::pg_depend(rows, catalog);
     super::built_in::pg_depend(rows);
     super::collations::pg_depend(rows, catalog);
-    for (id, s) in catalog.sequences() {
+    for (id, s) in rows.selected.sequences(catalog) {
         let Some(t) = catalog.snapshot.table(s.owned_by_table) else { continue };
         let identity = t.descriptor.column(s.owned_by_column).is_some_and(|c| c.identity != 0);
         row!(rows, {
@@ -420,7 +407,7 @@ pub fn pg_depend(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             refobjsubid: i32::from(attnum(s.owned_by_column)), deptype: if identity { b'i' } else { b'a' },
         });
     }
-    for (id, t) in tables_and_views(catalog) {
+    for (id, t) in rows.selected.tables_and_views(catalog) {
         if let Some(parent_id) = t.parent_id() {
             row!(rows, { classid: PG_CLASS, objid: id, refclassid: PG_CLASS, refobjid: parent_id, deptype: b'a' });
         }
@@ -516,7 +503,7 @@ pub fn pg_description(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     super::extensions::pg_description(rows, catalog);
     super::statistics_objects::pg_description(rows, catalog);
     super::collations::pg_description(rows, catalog);
-    for (id, t) in tables_and_views(catalog) {
+    for (id, t) in rows.selected.tables_and_views(catalog) {
         for (class, oid, text) in element_comments(t) {
             let oid = if class == PG_CONSTRAINT { key_oids::shown(t, oid) } else { oid };
             row!(rows, { objoid: oid, classoid: class, objsubid: 0, description: text });
@@ -531,13 +518,13 @@ pub fn pg_description(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 }
 
 pub fn pg_tables(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
-    for d in definition::all().iter().filter(|d| d.kind == b'r') {
+    for d in rows.computed().filter(|d| d.kind == b'r') {
         row!(rows, {
             schemaname: &d.table.schema, tablename: &d.table.name, tableowner: owner(catalog, reserved::ROOT_ROLE_ID),
             hasindexes: false, hasrules: false, hastriggers: false, rowsecurity: false,
         });
     }
-    for (_, t) in tables(catalog).filter(|(_, t)| t.view.is_none()) {
+    for (_, t) in rows.selected.tables(catalog).filter(|(_, t)| t.view.is_none()) {
         row!(rows, {
             schemaname: catalog.snapshot.schema_name(t.schema_id), tablename: &t.name, tableowner: owner(catalog, t.owner),
             hasindexes: shown_indexes(t).next().is_some(), hasrules: false, hastriggers: t.has_references(),
@@ -550,7 +537,7 @@ fn owner(catalog: &SessionCatalog, id: u32) -> String {
 }
 
 pub fn pg_indexes(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
-    for (_, t) in tables(catalog) {
+    for (_, t) in rows.selected.tables(catalog) {
         let schema = catalog.snapshot.schema_name(t.schema_id).unwrap_or_default();
         for index in shown_indexes(t) {
             row!(rows, {
@@ -563,13 +550,13 @@ pub fn pg_indexes(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 
 /// Names only: no blocks are counted.
 pub fn pg_statio_tables(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
-    for (id, t) in tables(catalog).filter(|(_, t)| !t.is_partitioned()) {
+    for (id, t) in rows.selected.tables(catalog).filter(|(_, t)| !t.is_partitioned()) {
         row!(rows, { relid: id, schemaname: catalog.snapshot.schema_name(t.schema_id), relname: &t.name });
     }
 }
 /// As `pg_statio_tables`, for indexes.
 pub fn pg_stat_indexes(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
-    for (id, t) in tables(catalog).filter(|(_, t)| !t.is_partitioned()) {
+    for (id, t) in rows.selected.tables(catalog).filter(|(_, t)| !t.is_partitioned()) {
         for index in shown_indexes(t) {
             row!(rows, {
                 relid: id, indexrelid: index.oid, schemaname: catalog.snapshot.schema_name(t.schema_id),

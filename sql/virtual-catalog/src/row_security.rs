@@ -1,7 +1,8 @@
 //! Row-security policies: their rows in `pg_policy`, `pg_policies` and `pg_depend`, and their SQL text.
 
 use super::definition::{Rows, attnum, oids, row};
-use super::relations::{PG_CLASS, tables};
+use super::relations::PG_CLASS;
+use super::selection::Selection;
 use super::{names, views};
 use catalog::TableDescriptor;
 use catalog::rights::{PUBLIC, rows::is_bound};
@@ -15,8 +16,12 @@ use tables::SessionCatalog;
 pub const PG_POLICY: u32 = 3256;
 const PG_TYPE: u32 = 1247;
 
-pub fn all(catalog: &SessionCatalog) -> impl Iterator<Item = (u32, &TableDescriptor, &RowPolicy)> {
-    tables(catalog)
+pub fn all<'c>(
+    selected: &Selection,
+    catalog: &'c SessionCatalog,
+) -> impl Iterator<Item = (u32, &'c TableDescriptor, &'c RowPolicy)> + use<'c> {
+    selected
+        .tables(catalog)
         .flat_map(|(id, table)| table.row_policies().iter().map(move |policy| (id, &**table, policy)))
 }
 
@@ -43,7 +48,7 @@ fn kind(policy: &RowPolicy) -> &'static str {
 }
 
 pub fn pg_policy(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
-    let mut by_age: Vec<_> = all(catalog).collect();
+    let mut by_age: Vec<_> = all(&rows.selected, catalog).collect();
     by_age.sort_by_key(|(.., policy)| policy.oid);
     for (id, _, policy) in by_age {
         let command = match policy.command() {
@@ -62,7 +67,7 @@ pub fn pg_policy(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 }
 
 pub fn pg_policies(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
-    for (_, table, policy) in all(catalog) {
+    for (_, table, policy) in all(&rows.selected, catalog) {
         let roles = role_names(catalog, policy).into_iter().map(Datum::text).collect();
         row!(rows, {
             schemaname: catalog.snapshot.schema_name(table.schema_id), tablename: &table.name,
@@ -74,7 +79,7 @@ pub fn pg_policies(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 }
 
 pub fn pg_depend(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
-    for (id, _, policy) in all(catalog) {
+    for (id, _, policy) in all(&rows.selected, catalog) {
         let mut depend = |class: u32, object: u32, column: u32, kind: u8| {
             row!(rows, {
                 classid: PG_POLICY, objid: policy.oid, refclassid: class, refobjid: object,

@@ -44,7 +44,7 @@ pub async fn pg_sequences(
     cluster: &dyn ClusterInfo,
     catalog: &SessionCatalog,
 ) -> Result<(), QueryError> {
-    let all: Vec<_> = catalog.sequences().collect();
+    let all: Vec<_> = rows.selected.sequences(catalog).collect();
     for some in all.chunks(READS_MAX) {
         let reads: Vec<_> = some.iter().map(|(id, s)| position(cluster, catalog, *id, s)).collect();
         let positions = futures::future::try_join_all(reads).await?;

@@ -123,6 +123,10 @@ pub fn describe(catalog: &SessionCatalog, function: &str, oid: u32, position: u3
 
 pub fn pg_proc(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for (r, schema_id) in extensions::routines(catalog) {
+        if !rows.selected.has_row(r.oid, r.name) {
+            continue;
+        }
+
         let all = parameters(r);
         let has_modes = all.iter().any(|p| p.mode != b'i');
         let defaults: Vec<&str> = all.iter().filter_map(|p| p.default.as_deref()).collect();

@@ -1,13 +1,26 @@
 //! `pg_relation_size` and its kin: the bytes of keys and values in one copy, before compression, as the last ANALYZE found them.
 
 use super::functions::oid;
+use super::names;
 use super::statistics::Shown;
-use super::{names, relations};
 use catalog::statistics::TableCounts;
 use catalog::{IndexDescriptor, TableDescriptor};
-use datum::{Datum, DatumError};
+use datum::{Datum, DatumError, TypeId};
+use planner::plan::Lookups;
 use std::collections::BTreeSet;
 use tables::SessionCatalog;
+
+/// The tables whose sizes a statement may ask for. Functions cannot wait, so the session reads their statistics before.
+pub fn measured_tables(lookups: &Lookups, catalog: &SessionCatalog) -> Vec<u32> {
+    if lookups.sizes_by_rows {
+        return catalog.snapshot.tables(catalog.database_id).map(|(id, _)| id).collect();
+    }
+    let named =
+        lookups.names.iter().filter_map(|name| names::reg_in(catalog, TypeId::REGCLASS.0, name).ok()?);
+    let ids: BTreeSet<u32> =
+        named.map(|oid| catalog.snapshot.table_of_element(oid).map_or(oid, |table| table.id)).collect();
+    ids.into_iter().collect()
+}
 
 /// An estimate from the columns that an entry holds. The primary index is the table, and has no size of its own.
 fn index_bytes(table: &TableDescriptor, index: &IndexDescriptor, counts: &TableCounts) -> u64 {
@@ -57,7 +70,8 @@ pub fn of_database(catalog: &SessionCatalog, args: &[Datum]) -> Datum {
         return size(0);
     }
     let shown = Shown::of(catalog);
-    let each = relations::tables(catalog).map(|(id, _)| relation_bytes(catalog, &shown, id));
+    let each =
+        catalog.snapshot.tables(catalog.database_id).map(|(id, _)| relation_bytes(catalog, &shown, id));
     size(each.map(|(own, indexes)| own + indexes).sum())
 }
 

@@ -1,8 +1,10 @@
 //! Which descriptors each computed table is made from. A session loads them before its statement sends the first row.
 
-use super::row_types;
+use super::{definition, search};
+use datum::Datum;
 use planner::VirtualTable;
-use planner::plan::Pinned;
+use planner::plan::Search;
+use planner::rules::catalog_keys::early_pins;
 use tables::SessionCatalog;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -33,10 +35,10 @@ pub fn source_of(schema: &str, name: &str) -> Source {
 }
 
 /// Looks up the relations that a scan needs beyond its `Source`.
-/// `pg_type` is a special case by name: here, in this crate's `lib.rs`, and in the planner's `rules::lookups`.
-pub fn need_pinned(catalog: &SessionCatalog, name: &str, pinned: &Pinned) {
-    if name == "pg_type" {
-        row_types::tables(catalog, pinned);
+/// Only `pg_type` has any, which is a special case by name: here, in `search`, and in the planner's `rules::lookups`.
+pub fn need_searched(catalog: &SessionCatalog, name: &str, searches: &[Search], parameters: &[Datum]) {
+    if let Some(definition) = definition::find("pg_catalog", name).filter(|_| name == "pg_type") {
+        search::select(catalog, definition, &early_pins(searches, parameters)).need(catalog);
     }
 }
 

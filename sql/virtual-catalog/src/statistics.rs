@@ -1,17 +1,17 @@
 //! What ANALYZE has found: `pg_stats`, `pg_stat_user_tables`, and the sizes in `pg_class`.
 //!
-//! The session reads the statistics before the statement runs, and only if the statement asks for such a column.
+//! A scan reads the statistics of the tables that it shows, and only if it fetches such a column.
 
-use super::definition::{self, Rows, row, texts};
-use super::relations::tables;
+use super::definition::{Definition, Rows, row, texts};
+use super::selection::Selection;
 use catalog::statistics::{Runs, TableCounts};
 use catalog::{ColumnDescriptor, TableDescriptor};
 use datum::{Datum, EvalContext, TypeId, text_format};
-use planner::plan::Lookups;
 use planner::statistics::ColumnStatistics;
 use std::sync::Arc;
-use tables::SessionCatalog;
+use tables::activity::ShownStatistics;
 use tables::statistics::Analyses;
+use tables::{SessionCatalog, SqlResult};
 
 /// PostgreSQL's, so that tools which multiply `relpages` by it get the size.
 const PAGE_BYTES: u64 = 8_192;
@@ -28,28 +28,34 @@ const COUNTED: [&str; 7] = [
     "autoanalyze_count",
 ];
 
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum ShownStatistics {
-    Counts,
-    Values,
-}
-
-/// What a statement with these look-ups shows of statistics.
-pub fn shown_statistics(lookups: &Lookups) -> Option<ShownStatistics> {
-    if lookups.views.iter().any(|(_, name)| name == "pg_stats") {
-        return Some(ShownStatistics::Values);
-    }
-    let is_counted = |(name, at): &(String, usize)| {
-        let column = definition::find("pg_catalog", name).and_then(|found| found.table.columns.get(*at));
-        column.is_some_and(|(column, _)| COUNTED.contains(&&**column))
+/// Reads the statistics of the selected tables, if one of the fetched `columns` shows any.
+///
+/// # Errors
+/// The system domicile cannot be read.
+pub async fn read(
+    catalog: &SessionCatalog,
+    definition: &Definition,
+    selected: &Selection,
+    columns: &[usize],
+) -> SqlResult<Analyses> {
+    let table = &definition.table;
+    let is_counted = |at: &usize| table.columns.get(*at).is_some_and(|(name, _)| COUNTED.contains(&&**name));
+    let shown = match &*table.name {
+        "pg_stats" => ShownStatistics::Values,
+        _ if !table.keys.is_empty() && columns.iter().any(is_counted) => ShownStatistics::Counts,
+        _ => return Ok(Analyses::new()),
     };
-    (lookups.sizes || lookups.view_columns.iter().any(is_counted)).then_some(ShownStatistics::Counts)
+
+    let Some(session) = catalog.session() else { return Ok(Analyses::new()) };
+    let ids: Vec<u32> = selected.tables(catalog).map(|(id, _)| id).collect();
+    session.read_statistics(catalog.database_id, &ids, shown).await
 }
 
-/// The statistics that the session has read for its statement.
-pub struct Shown(Arc<Analyses>);
+/// Statistics that have been read for a statement.
+pub struct Shown(pub Arc<Analyses>);
 
 impl Shown {
+    /// Those for its functions.
     pub fn of(catalog: &SessionCatalog) -> Shown {
         Shown(catalog.session().map(|session| session.shown_statistics()).unwrap_or_default())
     }
@@ -69,12 +75,12 @@ impl Shown {
 }
 
 pub fn pg_stat_tables(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
-    let (shown, never) = (Shown::of(catalog), TableCounts::default());
+    let (shown, never) = (Shown(rows.statistics.clone()), TableCounts::default());
     let last = |runs: Runs| {
         (runs.count > 0).then(|| Datum::Timestamptz((runs.last_ns / 1_000) as i64 - POSTGRES_EPOCH_MICROS))
     };
 
-    for (id, table) in tables(catalog) {
+    for (id, table) in rows.selected.tables(catalog) {
         let counts = shown.counts(id, table).unwrap_or(&never);
         row!(rows, {
             relid: id, schemaname: catalog.snapshot.schema_name(table.schema_id), relname: &table.name,
@@ -87,10 +93,10 @@ pub fn pg_stat_tables(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 /// The columns that the role may read in all rows.
 pub fn pg_stats(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     let Some(database) = catalog.snapshot.database_by_id(catalog.database_id) else { return };
-    let shown = Shown::of(catalog);
+    let shown = Shown(rows.statistics.clone());
     let eval = EvalContext { enums: catalog.snapshot.enums_of(catalog.database_id), ..Default::default() };
 
-    for (id, table) in tables(catalog) {
+    for (id, table) in rows.selected.tables(catalog) {
         let found = shown.0.get(&id).and_then(|analysis| analysis.fit(database, table));
         let Some(found) = found.filter(|found| found.rows > 0.0) else { continue };
 

@@ -1,7 +1,8 @@
 //! `pg_statistic_ext`, and the functions that print what CREATE STATISTICS has defined.
 
 use super::definition::{Rows, attnum, int2_vector, row};
-use super::{names, relations};
+use super::names;
+use super::selection::Selection;
 use catalog::statistics_object::{KINDS, StatisticsObject};
 use catalog::{IndexColumn, TableDescriptor};
 use datum::functions::string_any::quote_ident;
@@ -17,9 +18,17 @@ const OF_EXPRESSIONS: u8 = b'e';
 const PG_STATISTIC_EXT: u32 = 3381;
 
 /// Each with the id and the descriptor of its table.
-fn all(catalog: &SessionCatalog) -> impl Iterator<Item = (u32, &TableDescriptor, &StatisticsObject)> {
-    relations::tables_and_views(catalog)
+fn all<'c>(
+    selected: &Selection,
+    catalog: &'c SessionCatalog,
+) -> impl Iterator<Item = (u32, &'c TableDescriptor, &'c StatisticsObject)> + use<'c> {
+    selected
+        .tables_and_views(catalog)
         .flat_map(|(id, table)| table.statistics_objects().map(move |object| (id, &**table, object)))
+}
+
+fn find(catalog: &SessionCatalog, oid: u32) -> Option<(u32, &TableDescriptor, &StatisticsObject)> {
+    all(&Selection::of_part(catalog, oid), catalog).find(|(.., object)| object.oid == oid)
 }
 
 fn shown<'k>(
@@ -32,7 +41,7 @@ fn shown<'k>(
 }
 
 pub fn pg_statistic_ext(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
-    for (id, table, object) in all(catalog) {
+    for (id, table, object) in all(&rows.selected, catalog) {
         let (columns, computed) =
             object.keys.split_at(object.keys.partition_point(|key| key.expression.is_none()));
         let expressions = (!computed.is_empty()).then(|| shown(catalog, table, computed.iter()));
@@ -46,25 +55,25 @@ pub fn pg_statistic_ext(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 }
 
 pub fn pg_description(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
-    for (.., object) in all(catalog).filter(|(.., object)| object.comment.is_some()) {
+    for (.., object) in all(&rows.selected, catalog).filter(|(.., object)| object.comment.is_some()) {
         row!(rows, { objoid: object.oid, classoid: PG_STATISTIC_EXT, description: object.comment.as_ref() });
     }
 }
 
 /// `obj_description`.
 pub fn comment(catalog: &SessionCatalog, oid: u32) -> Option<String> {
-    all(catalog).find(|(.., object)| object.oid == oid)?.2.comment.clone()
+    find(catalog, oid)?.2.comment.clone()
 }
 
 /// `pg_get_statisticsobjdef_columns`.
 pub fn columns(catalog: &SessionCatalog, oid: u32) -> Option<String> {
-    let (_, table, object) = all(catalog).find(|(.., object)| object.oid == oid)?;
+    let (_, table, object) = find(catalog, oid)?;
     Some(shown(catalog, table, object.keys.iter()))
 }
 
 /// `pg_get_statisticsobjdef`.
 pub fn definition(catalog: &SessionCatalog, oid: u32) -> Option<String> {
-    let (id, table, object) = all(catalog).find(|(.., object)| object.oid == oid)?;
+    let (id, table, object) = find(catalog, oid)?;
     let named: Vec<&str> = KINDS
         .into_iter()
         .filter(|(_, letter)| object.kinds.contains(*letter))
@@ -86,7 +95,7 @@ pub fn definition(catalog: &SessionCatalog, oid: u32) -> Option<String> {
 
 /// `pg_statistics_obj_is_visible`.
 pub fn is_visible(catalog: &SessionCatalog, oid: u32) -> Option<bool> {
-    let (id, _, object) = all(catalog).find(|(.., object)| object.oid == oid)?;
+    let (id, _, object) = find(catalog, oid)?;
     let name = ObjectName { database: None, schema: None, name: object.name.clone(), at: 0, only: false };
     Some(catalog.find_statistics(&name).ok()? == Some((id, oid)))
 }

@@ -398,3 +398,51 @@ CREATE INDEX ti ON public.t USING btree (b DESC, a) INCLUDE (\"Q x\");
 COMMENT ON TABLE public.t IS 'hi';";
     assert_eq!(create_statements(&catalog, &table.descriptor), expected);
 }
+
+/// The catalog with so many further tables like `t`.
+fn with_copies(copies: u32) -> Arc<SessionCatalog> {
+    let small = catalog();
+    let mut snapshot = (*small.snapshot).clone();
+    for n in 0..copies {
+        let (id, mut table) = (30_000 + 10 * n, (*small.snapshot.table(TABLE).unwrap().descriptor).clone());
+        table.name = format!("copy_{n}");
+        for (index, oid) in std::iter::once(&mut table.primary).chain(&mut table.indexes).zip(id + 1..) {
+            (index.oid, index.name) = (oid, format!("index_{oid}"));
+        }
+        (table.checks[0].oid, table.checks[0].name) = (id + 9, format!("check_{n}"));
+        (table.columns[0].default_sql, table.columns[0].owned_sequence) = (Some("1".into()), 0);
+        snapshot.put(Descriptor::new(id, DescriptorKind::Table(table)));
+    }
+    Arc::new(SessionCatalog { snapshot: Arc::new(snapshot), ..(*small).clone() })
+}
+
+#[tokio::test]
+async fn a_search_makes_as_many_rows_among_2000_tables_as_among_20() {
+    use planner::plan::{Pin, Reach, Sought};
+
+    let (few, many, mut searches) = (with_copies(20), with_copies(2_000), 0);
+    let own_oids = [TABLE, PRIMARY, CHECK, SEQUENCE, datum::TypeKind::TableRow.type_id(TABLE).0];
+    for table in definition::all().iter().map(|definition| &definition.table) {
+        for key in table.keys.iter().filter(|key| key.reach == Reach::Object) {
+            let values = match table.columns[key.column].1.id {
+                // The users of a type are not listed.
+                T::OID if &*key.name == "refobjid" => {
+                    own_oids[..4].iter().copied().map(Sought::Oid).collect()
+                }
+                T::OID => own_oids.map(Sought::Oid).to_vec(),
+                _ => vec![Sought::Name("t".into()), Sought::Name("s".into()), Sought::Prefix("t_".into())],
+            };
+            let is_listed =
+                |value: &Sought| &*key.name != "constraint_name" || !matches!(value, Sought::Prefix(_));
+            let values = values.into_iter().filter(is_listed).map(|value| (key.column, value)).collect();
+            let pinned = Pinned { pins: vec![Pin { values, is_early: true }], columns: Vec::new() };
+
+            let made = async |catalog: &Arc<SessionCatalog>| {
+                catalog.virtuals.scan(&table.schema, &table.name, &pinned, catalog).await.unwrap().len()
+            };
+            assert_eq!(made(&few).await, made(&many).await, "{}.{}", table.name, key.name);
+            searches += 1;
+        }
+    }
+    assert!(searches > 80, "{searches}");
+}

@@ -8,8 +8,7 @@ use datum::extensions::citext;
 use datum::function::CastContext;
 use datum::operator_class::{self, OperatorClass};
 use datum::types::{TYPES, TypeInfo};
-use datum::{Datum, TypeId as T, aggregates, cast, operators};
-use planner::plan::Pinned;
+use datum::{Datum, TypeId as T, TypeKind, aggregates, cast, operators};
 use std::collections::HashMap;
 use std::sync::OnceLock;
 use tables::SessionCatalog;
@@ -91,6 +90,10 @@ pub struct Named<'a> {
     pub kind: u8,
 }
 pub fn type_row(rows: &mut Rows<'_>, ty: T, n: &Named<'_>) {
+    if !rows.selected.has_row(ty.0, n.name) {
+        return;
+    }
+
     let l = layout(ty);
     let [subscript, input, output, receive, send, modin, modout, analyze] = l.functions;
     let (element, array) = match ty.info() {
@@ -110,9 +113,14 @@ pub fn type_row(rows: &mut Rows<'_>, ty: T, n: &Named<'_>) {
 
 /// Lists an array type that no value has here. Drivers follow `typarray` of every type when they connect.
 fn array_without_values(rows: &mut Rows<'_>, element: &TypeInfo) {
+    let name = format!("_{}", element.name);
+    if !rows.selected.has_row(element.array.0, &name) {
+        return;
+    }
+
     let [subscript, input, output, receive, send, _, _, analyze] = ENUM_ARRAY.functions;
     row!(rows, {
-        oid: element.array, typname: format!("_{}", element.name), typnamespace: PG_CATALOG_OID,
+        oid: element.array, typname: name, typnamespace: PG_CATALOG_OID,
         typowner: ROOT_ROLE_ID, typlen: ENUM_ARRAY.len, typtype: b'b', typcategory: b'A',
         typisdefined: true, typdelim: b',', typsubscript: subscript, typelem: element.id, typinput: input,
         typoutput: output, typreceive: receive, typsend: send, typanalyze: analyze, typalign: layout(element.id).align,
@@ -129,7 +137,7 @@ fn enums(catalog: &SessionCatalog) -> impl Iterator<Item = (T, &EnumDescriptor)>
         .filter(|(ty, _)| ty.is_enum())
 }
 
-pub fn pg_type(rows: &mut Rows<'_>, catalog: &SessionCatalog, pinned: &Pinned) {
+pub fn pg_type(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for t in TYPES {
         let kind = match t.category {
             'P' | 'X' => b'p',
@@ -157,7 +165,12 @@ pub fn pg_type(rows: &mut Rows<'_>, catalog: &SessionCatalog, pinned: &Pinned) {
         array_row(rows, ty, &d.name, d.schema_id, d.owner);
     }
     super::user_types::pg_type(rows, catalog);
-    super::row_types::pg_type(rows, catalog, pinned);
+    for (id, table) in rows.selected.tables_and_views(catalog) {
+        let (ty, name, schema, owner) =
+            (TypeKind::TableRow.type_id(id), &table.name, table.schema_id, table.owner);
+        type_row(rows, ty, &Named { name, schema, owner, kind: b'c' });
+        array_row(rows, ty, name, schema, owner);
+    }
     super::range_types::pg_type(rows, catalog);
     super::usage_grants::fill_pg_type(rows, catalog);
 }

@@ -20,7 +20,7 @@ const PG_DATABASE: u32 = 1262;
 /// The owners and grantees of databases, and of the schemas, relations, columns, policies, types and default privileges of the session's
 /// database. As in PostgreSQL, nothing depends on a role that the system has made.
 pub fn pg_shdepend(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
-    let (snapshot, own) = (&catalog.snapshot, catalog.database_id);
+    let (snapshot, own, selected) = (&catalog.snapshot, catalog.database_id, rows.selected.clone());
     let mut add = |database_id: u32, class: u32, id: u32, object: Object<'_>| {
         let listed = Acl::of(object).into_listed(object.privileges);
         let named: BTreeSet<u32> =
@@ -35,8 +35,8 @@ pub fn pg_shdepend(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 
     snapshot.databases().for_each(|(id, database)| add(0, PG_DATABASE, id, Object::database(database)));
     snapshot.schemas(own).for_each(|(id, schema)| add(own, PG_NAMESPACE, id, Object::schema(schema)));
-    relations::tables_and_views(catalog).for_each(|(id, table)| add(own, PG_CLASS, id, Object::table(table)));
-    catalog.sequences().for_each(|(id, sequence)| add(own, PG_CLASS, id, Object::sequence(sequence)));
+    selected.tables_and_views(catalog).for_each(|(id, table)| add(own, PG_CLASS, id, Object::table(table)));
+    selected.sequences(catalog).for_each(|(id, sequence)| add(own, PG_CLASS, id, Object::sequence(sequence)));
     snapshot.enum_descriptors(own).for_each(|(id, ty)| add(own, PG_TYPE, id, Object::user_type(ty)));
 
     for set in snapshot.database_by_id(own).iter().flat_map(|database| &database.default_privileges) {
@@ -53,14 +53,14 @@ pub fn pg_shdepend(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 fn roles_of_columns_and_policies(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     // Catalog, object, column, role and kind.
     let mut named: BTreeSet<(u32, u32, u32, u32, u8)> = BTreeSet::new();
-    for (id, table) in relations::tables_and_views(catalog) {
+    for (id, table) in rows.selected.tables_and_views(catalog) {
         let acl = Acl::of(Object::table(table));
         for grant in acl.on_columns().filter(|grant| table.column(grant.column_id).is_some()) {
             let others = [grant.grantee, grant.grantor].into_iter().filter(|role| *role != table.owner);
             named.extend(others.map(|role| (PG_CLASS, id, grant.column_id, role, b'a')));
         }
     }
-    for (_, _, policy) in row_security::all(catalog) {
+    for (_, _, policy) in row_security::all(&rows.selected, catalog) {
         named.extend(policy.roles.iter().map(|role| (PG_POLICY, policy.oid, 0, *role, b'r')));
     }
 
@@ -74,16 +74,18 @@ fn roles_of_columns_and_policies(rows: &mut Rows<'_>, catalog: &SessionCatalog) 
 
 /// Tables, sequences and types depend on their schemas, and checks on the columns that they read.
 pub fn pg_depend(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
-    let tables = relations::tables(catalog).filter(|(_, table)| table.view.is_none());
+    let tables = rows.selected.tables(catalog).filter(|(_, table)| table.view.is_none());
     let tables = tables.map(|(id, table)| (id, table.schema_id));
-    for (id, schema_id) in tables.chain(catalog.sequences().map(|(id, sequence)| (id, sequence.schema_id))) {
+    for (id, schema_id) in
+        tables.chain(rows.selected.sequences(catalog).map(|(id, sequence)| (id, sequence.schema_id)))
+    {
         row!(rows, { classid: PG_CLASS, objid: id, refclassid: PG_NAMESPACE, refobjid: schema_id, deptype: b'n' });
     }
     for (id, ty) in catalog.snapshot.enum_descriptors(catalog.database_id) {
         row!(rows, { classid: PG_TYPE, objid: id, refclassid: PG_NAMESPACE, refobjid: ty.schema_id, deptype: b'n' });
     }
 
-    for (id, table) in relations::tables(catalog) {
+    for (id, table) in rows.selected.tables(catalog) {
         for check in table.declared_checks() {
             for column in relations::check_columns(table, &check.check_sql) {
                 // It goes with the column, and its expression reads it.
@@ -100,13 +102,13 @@ pub fn pg_depend(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 
 /// Names only: no blocks are counted.
 pub fn pg_statio_sequences(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
-    for (id, sequence) in catalog.sequences() {
+    for (id, sequence) in rows.selected.sequences(catalog) {
         row!(rows, { relid: id, schemaname: catalog.snapshot.schema_name(sequence.schema_id), relname: &sequence.name });
     }
 }
 
 pub fn column_udt_usage(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
-    for (schema, table) in seen_tables(catalog) {
+    for (schema, table) in seen_tables(rows, catalog) {
         for column in table.visible_columns() {
             let (udt_schema, udt_name) = udt(catalog, column.sql_type().id);
             row!(rows, {
@@ -119,7 +121,7 @@ pub fn column_udt_usage(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 
 /// The elements of columns that are arrays.
 pub fn element_types(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
-    for (schema, table) in seen_tables(catalog) {
+    for (schema, table) in seen_tables(rows, catalog) {
         for column in table.visible_columns() {
             let Some(element) = column.sql_type().described().element() else { continue };
             let (udt_schema, udt_name) = udt(catalog, element);
@@ -138,7 +140,7 @@ pub fn usage_privileges(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     let role = |id| if id == 0 { "PUBLIC".to_owned() } else { names::role_name(&catalog.snapshot, id) };
     let is_mine = |id| id == 0 || catalog.may(Need::Inherit(id)).is_ok();
 
-    for (_, sequence) in catalog.sequences() {
+    for (_, sequence) in rows.selected.sequences(catalog) {
         let grants = Acl::of(Object::sequence(sequence)).into_listed(privilege::SEQUENCE_ALL);
         for g in grants
             .iter()

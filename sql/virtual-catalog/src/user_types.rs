@@ -90,6 +90,11 @@ pub fn constraint_definition(catalog: &SessionCatalog, oid: u32, style: Style) -
 
 pub fn pg_type(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for (Defined { id, descriptor, .. }, value) in domains(catalog) {
+        if !rows.selected.has_row(id.0, &descriptor.name) {
+            types::array_row(rows, id, &descriptor.name, descriptor.schema_id, descriptor.owner);
+            continue;
+        }
+
         let (ty, default) = (value.sql_type(), shown_default(catalog, value));
         let (layout, [input, receive]) = (types::layout(ty.id), DOMAIN_INPUTS);
         let [_, _, output, _, send, _, _, analyze] = layout.functions;
@@ -125,6 +130,9 @@ pub fn pg_class(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 pub fn pg_attribute(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for Defined { id, definition, .. } in of_kind(catalog, TypeKind::Composite) {
         let relation = id.relation_id();
+        if !rows.selected.has(relation) {
+            continue;
+        }
         for number in 1..definition.next_column_id {
             let Some(column) = definition.columns.iter().find(|column| column.id == number) else {
                 relations::dropped_attribute(rows, relation, number);
@@ -152,6 +160,7 @@ pub fn pg_constraint(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 
 /// pg_dump orders types and tables by these rows.
 pub fn pg_depend(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    let tables = rows.selected.tables_and_views(catalog);
     let mut depend = |(class, object, column): (u32, u32, u32), (on_class, on): (u32, u32), kind: u8| {
         row!(rows, {
             classid: class, objid: object, objsubid: i32::from(attnum(column)), refclassid: on_class, refobjid: on,
@@ -195,7 +204,7 @@ pub fn pg_depend(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
         }
     }
 
-    for (id, table) in relations::tables_and_views(catalog) {
+    for (id, table) in tables {
         let row_type = TypeKind::TableRow.type_id(id).0;
         depend((PG_TYPE, row_type, 0), (PG_CLASS, id), b'i');
         depend((PG_TYPE, row_type + 1, 0), (PG_TYPE, row_type), b'i');
@@ -300,7 +309,7 @@ fn of_composite(rows: &mut Rows<'_>, view: &str, catalog: &SessionCatalog, ty: &
 
 fn column_domain_usage(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for (_, table) in
-        relations::tables_and_views(catalog).filter(|(_, t)| t.view.is_none() || t.is_plain_view())
+        rows.selected.tables_and_views(catalog).filter(|(_, t)| t.view.is_none() || t.is_plain_view())
     {
         for column in table.visible_columns() {
             let Some(domain) = catalog.snapshot.enum_by_id(column.domain_oid) else { continue };

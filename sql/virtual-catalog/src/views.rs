@@ -5,6 +5,7 @@ use super::definition::{Rows, attnum, row, texts};
 use super::information_schema::{is_seen, yes};
 use super::names;
 use super::relations::{PG_CLASS, PG_CONSTRAINT, shown_indexes};
+use super::selection::Selection;
 use catalog::TableDescriptor;
 use catalog::rights::{Need, Object};
 use catalog::view::{CheckOption, ViewDefinition, ViewKind};
@@ -18,18 +19,20 @@ const PG_REWRITE: u32 = 2618;
 const PG_TYPE: u32 = 1247;
 const RULE_NAME: &str = "_RETURN";
 
-fn all(catalog: &SessionCatalog) -> impl Iterator<Item = (u32, &TableDescriptor, &ViewDefinition)> {
-    catalog
-        .snapshot
-        .views(catalog.database_id)
+type View<'c> = (u32, &'c TableDescriptor, &'c ViewDefinition);
+
+fn all<'c>(rows: &Rows<'_>, catalog: &'c SessionCatalog) -> impl Iterator<Item = View<'c>> + use<'c> {
+    rows.selected
+        .tables_and_views(catalog)
         .filter_map(|(id, table)| Some((id, &**table, table.view.as_deref()?)))
 }
 
-fn of_kind(
-    catalog: &SessionCatalog,
+fn of_kind<'c>(
+    rows: &Rows<'_>,
+    catalog: &'c SessionCatalog,
     kind: ViewKind,
-) -> impl Iterator<Item = (u32, &TableDescriptor, &ViewDefinition)> {
-    all(catalog).filter(move |(_, _, view)| view.kind() == kind)
+) -> impl Iterator<Item = View<'c>> + use<'c> {
+    all(rows, catalog).filter(move |(_, _, view)| view.kind() == kind)
 }
 
 /// `pg_class.relkind`.
@@ -113,7 +116,10 @@ fn asked_parentheses(args: &[Datum]) -> Parentheses {
 
 /// `pg_get_ruledef`. Only views have rules.
 pub fn pg_get_ruledef(catalog: &SessionCatalog, oid: u32, args: &[Datum]) -> Result<Datum, DatumError> {
-    let Some((id, table, _)) = all(catalog).find(|(.., view)| view.rule_oid == oid) else {
+    let mut holders = Selection::of_part(catalog, oid).tables_and_views(catalog);
+    let Some((id, table)) =
+        holders.find(|(_, table)| table.view.as_ref().is_some_and(|view| view.rule_oid == oid))
+    else {
         return Ok(Datum::Null);
     };
     let parentheses = asked_parentheses(args);
@@ -155,7 +161,7 @@ pub fn possible_writes(catalog: &SessionCatalog, id: u32) -> i32 {
 }
 
 pub fn pg_views(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
-    for (id, table, _) in of_kind(catalog, ViewKind::Plain) {
+    for (id, table, _) in of_kind(rows, catalog, ViewKind::Plain) {
         row!(rows, {
             schemaname: catalog.snapshot.schema_name(table.schema_id), viewname: &table.name,
             viewowner: names::role_name(&catalog.snapshot, table.owner), definition: listed_definition(catalog, id),
@@ -164,7 +170,7 @@ pub fn pg_views(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 }
 
 pub fn pg_matviews(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
-    for (id, table, view) in of_kind(catalog, ViewKind::Materialized) {
+    for (id, table, view) in of_kind(rows, catalog, ViewKind::Materialized) {
         row!(rows, {
             schemaname: catalog.snapshot.schema_name(table.schema_id), matviewname: &table.name,
             matviewowner: names::role_name(&catalog.snapshot, table.owner),
@@ -176,13 +182,13 @@ pub fn pg_matviews(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 
 pub fn pg_rewrite(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     // Tools take only a relation with this rule for a view. A computed view has no query, and its rule no number of its own.
-    for computed in super::definition::all().iter().filter(|computed| computed.kind == b'v') {
+    for computed in rows.computed().filter(|computed| computed.kind == b'v') {
         row!(rows, {
             oid: computed.table.oid, rulename: RULE_NAME, ev_class: computed.table.oid, ev_type: b'1', ev_enabled: b'O',
             is_instead: true, ev_qual: "<>", ev_action: "<>",
         });
     }
-    for (id, _, view) in all(catalog) {
+    for (id, _, view) in all(rows, catalog) {
         row!(rows, {
             oid: view.rule_oid, rulename: RULE_NAME, ev_class: id, ev_type: b'1', ev_enabled: b'O', is_instead: true,
             ev_qual: "<>", ev_action: &view.sql,
@@ -202,7 +208,7 @@ pub fn used_columns(view: &ViewDefinition) -> BTreeSet<(u32, u32)> {
 }
 
 pub fn pg_depend(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
-    for (id, table, view) in all(catalog) {
+    for (id, table, view) in all(rows, catalog) {
         // pg_dump starts from this row when it orders the refreshes of materialised views.
         row!(rows, {
             classid: PG_CLASS, objid: id, refclassid: PG_NAMESPACE, refobjid: table.schema_id, deptype: b'n',
@@ -233,7 +239,8 @@ fn owns(catalog: &SessionCatalog, table: &TableDescriptor) -> bool {
 
 /// information_schema.views.
 pub fn views(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
-    for (id, table, view) in of_kind(catalog, ViewKind::Plain).filter(|(id, ..)| is_seen(catalog, *id)) {
+    for (id, table, view) in of_kind(rows, catalog, ViewKind::Plain).filter(|(id, ..)| is_seen(catalog, *id))
+    {
         let is_writable = yes(is_writable(catalog, id));
         row!(rows, {
             table_catalog: &catalog.database, table_schema: catalog.snapshot.schema_name(table.schema_id),
@@ -246,7 +253,7 @@ pub fn views(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 }
 
 pub fn view_table_usage(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
-    for (_, own, view) in of_kind(catalog, ViewKind::Plain) {
+    for (_, own, view) in of_kind(rows, catalog, ViewKind::Plain) {
         let named: BTreeSet<u32> = view.relation_ids().collect();
         let tables = named.into_iter().filter_map(|id| Some(catalog.snapshot.table(id)?.descriptor));
         for table in tables.filter(|table| owns(catalog, table)) {
@@ -260,7 +267,7 @@ pub fn view_table_usage(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 }
 
 pub fn view_column_usage(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
-    for (_, own, view) in of_kind(catalog, ViewKind::Plain) {
+    for (_, own, view) in of_kind(rows, catalog, ViewKind::Plain) {
         for (id, column_id) in used_columns(view) {
             let Some(table) = catalog.snapshot.table(id).map(|table| table.descriptor) else { continue };
             let Some(column) = table.column(column_id).filter(|_| owns(catalog, &table)) else { continue };

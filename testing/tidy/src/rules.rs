@@ -91,7 +91,7 @@ pub const MODULES_IN_CIRCLES: &[(&str, usize)] = &[
     ("schema", 40),
     ("tables", 17),
     ("txn", 25),
-    ("virtual-catalog", 27),
+    ("virtual-catalog", 25),
 ];
 
 /// These build without what is heavy, so that an edit there is checked in seconds.

@@ -62,10 +62,13 @@ fn over_inputs(rel: &Rel, key: &Scalar) -> Option<Vec<Scalar>> {
         RelKind::Window(window) if is_among(&window.partition) => Some(vec![key.clone()]),
         RelKind::DistinctOn { keys, .. } if is_among(keys) => Some(vec![key.clone()]),
         RelKind::Project { exprs, .. } => Some(vec![with(exprs.get(at)?)?]),
-        RelKind::Aggregate(aggregate) if aggregate.sets.is_none() => Some(vec![with(aggregate.groups.get(at)?)?]),
-        RelKind::SetOp { left, right, .. } => {
-            [left, right].into_iter().map(|side| with(&Scalar::column(side.columns[at].id, side.columns[at].ty))).collect()
+        RelKind::Aggregate(aggregate) if aggregate.sets.is_none() => {
+            Some(vec![with(aggregate.groups.get(at)?)?])
         }
+        RelKind::SetOp { left, right, .. } => [left, right]
+            .into_iter()
+            .map(|side| with(&Scalar::column(side.columns[at].id, side.columns[at].ty)))
+            .collect(),
         _ => None,
     }
 }

@@ -62,7 +62,8 @@ impl Rules<'_, '_> {
 
         let followed = keys.iter().map(|key| key.right.clone()).enumerate().collect();
         key_places::for_each(&mut grouped, followed, &mut |place, followed| {
-            let below = |(at, key): (usize, Scalar)| JoinKey { left: key, right: keys[at].left.clone(), ..keys[at] };
+            let below =
+                |(at, key): (usize, Scalar)| JoinKey { left: key, right: keys[at].left.clone(), ..keys[at] };
             self.keep_asked(place, asking, followed.into_iter().map(below).collect());
         });
         Some(self.order_joins(grouped).0)
@@ -70,7 +71,8 @@ impl Rules<'_, '_> {
 
     /// Puts a semi join with a new reading of `asking` on top of a tree. The right expressions of the keys are over `asking`.
     fn keep_asked(&mut self, rel: &mut Rel, asking: &Rel, mut on: Vec<JoinKey>) {
-        let computed = on.iter().map(|key| (self.key_column(&key.right, asking), key.right.clone())).collect();
+        let computed =
+            on.iter().map(|key| (self.key_column(&key.right, asking), key.right.clone())).collect();
         let mut right = asking.clone().project(vec![], computed);
         self.renumber(&mut right);
         for (key, column) in on.iter_mut().zip(&right.columns) {
@@ -95,7 +97,8 @@ fn asker(graph: &Graph, plans: &Plans, at: usize, repeatable: Set) -> Option<(Se
     // The right side of a semi join asks too, as in `leaf.k IN (SELECT ...)`.
     let is_semi = |set: Set| {
         let attachment = graph.only(set).and_then(|own| own.attachment.as_ref());
-        leaf.attachment.is_none() && attachment.is_some_and(|a| a.kind == JoinKind::Semi && a.requires == 1 << at)
+        leaf.attachment.is_none()
+            && attachment.is_some_and(|a| a.kind == JoinKind::Semi && a.requires == 1 << at)
     };
     let keys = |set: Set| -> Vec<JoinKey> {
         let has = |id: &usize| members(set).any(|m| graph.leaves[m].rel.columns.iter().any(|c| c.id == *id));
@@ -134,11 +137,13 @@ pub fn is_repeatable(rel: &Rel) -> bool {
 
 /// The same, where the tree may also list values.
 fn may_ask(rel: &Rel) -> bool {
-    all_operators(rel, |kind| match kind {
+    all_operators(rel, |kind| {
+        match kind {
         RelKind::TableFunction { calls, .. } => calls.iter().all(|call| {
             matches!(call.function, SetFunction::Table(own) if matches!(own.name, "unnest" | "generate_series"))
         }),
         other => repeats(other),
+    }
     })
 }
 

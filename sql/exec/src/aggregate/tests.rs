@@ -73,6 +73,7 @@ fn scope(params: &[Datum], memory_limit_bytes: usize, disk: DiskManagerMode) -> 
         ctes: Arc::new([]),
         task,
         lower: crate::lower::lower,
+        searches: Arc::default(),
     };
     Scope {
         run: Arc::new(run),

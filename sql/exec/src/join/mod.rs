@@ -6,6 +6,7 @@
 //! interval   holds the right side, sorted; keeps the left order
 //! lookup     holds what a block of left rows has found; keeps the left order
 //! nested     DataFusion's, for conditions without a key
+//! led        one of the above, whose one side first gives its keys to the computed tables of the other
 //! ```
 
 mod condition;
@@ -15,6 +16,7 @@ mod hash;
 mod merge;
 mod interval;
 mod lookup;
+mod led;
 mod not_in;
 
 use crate::ExecError;
@@ -32,23 +34,29 @@ pub(crate) fn lower(rel: &Rel, join: &Join, scope: &Scope) -> Result<Node, ExecE
         return not_in::lower(rel, join, scope);
     }
 
-    let inputs = crate::key_filters::lower_sides(join, scope)?;
+    match led::leader(join, scope) {
+        Some(leader) => led::lower(rel, join, leader, join_sides, scope),
+        None => Ok(join_sides(rel, join, crate::key_filters::lower_sides(join, scope)?, scope)),
+    }
+}
+
+fn join_sides(rel: &Rel, join: &Join, inputs: [Node; 2], scope: &Scope) -> Node {
     let condition = Condition::of(join, scope);
     let schema = crate::column::schema(&types(rel));
     if join.strategy == JoinStrategy::Interval
         && let Some(bounds) = interval::Bounds::of(join, scope)
     {
-        return Ok(interval::lower(join, inputs, condition, bounds, schema));
+        return interval::lower(join, inputs, condition, bounds, schema);
     }
     if condition.left_keys.is_empty() {
-        return Ok(nested::lower(join, inputs, condition, schema, scope));
+        return nested::lower(join, inputs, condition, schema, scope);
     }
 
     // The inputs of a merge are sorted by all keys, which is no order by some of them.
     if join.strategy == JoinStrategy::Merge && condition.left_keys.len() == join.on.len() {
-        return Ok(merge::lower(join, inputs, condition, schema));
+        return merge::lower(join, inputs, condition, schema);
     }
-    Ok(hash::lower(join, inputs, condition, schema, scope))
+    hash::lower(join, inputs, condition, schema, scope)
 }
 
 fn join_type(kind: JoinKind) -> JoinType {

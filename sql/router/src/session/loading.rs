@@ -7,13 +7,14 @@ use super::Session;
 use super::as_of::ReadTime;
 use datum::{Datum, TypeId};
 use planner::parse::ddl::{Ddl, Session as Command, TEMPORARY_SCHEMA};
+use planner::plan::Search;
 use planner::{CatalogView, Plan, PlanKind};
 use std::sync::Arc;
 use std::time::Duration;
 use tables::SessionCatalog;
 use tables::error::SqlResult;
 use tables::snapshot::{CatalogSnapshot, Lack, Wanted};
-use virtual_catalog::{Source, need_pinned, source_of};
+use virtual_catalog::{Source, need_searched, source_of};
 
 /// A session that creates more tables is a migration. It loads its database, which spares it a read for each new name.
 const CREATED_LAZILY_MAX: u32 = 8;
@@ -143,8 +144,10 @@ pub(super) fn shows_catalog(plan: &Plan, catalog: &SessionCatalog) -> bool {
 /// # Errors
 /// The catalog lacks some of it.
 pub(super) fn look_ahead_with(plan: &Plan, catalog: &SessionCatalog, parameters: &[Datum]) -> SqlResult<()> {
-    for (name, pins) in plan.lookups.pinned.iter().filter(|(_, pins)| pins.has_parameters()) {
-        need_pinned(catalog, name, &pins.with(parameters));
+    for (name, searches) in
+        plan.lookups.searches.iter().filter(|(_, all)| all.iter().any(Search::has_parameters))
+    {
+        need_searched(catalog, name, searches, parameters);
         catalog.snapshot.check_answered()?;
     }
     Ok(())
@@ -161,8 +164,10 @@ pub(super) fn look_ahead(plan: &Plan, catalog: &SessionCatalog) {
         Source::Database => snapshot.need(database.clone()),
         Source::Outline | Source::Nothing => {}
     }
-    for (name, pins) in plan.lookups.pinned.iter().filter(|(_, pins)| !pins.has_parameters()) {
-        need_pinned(catalog, name, &pins.with(&[]));
+    for (name, searches) in
+        plan.lookups.searches.iter().filter(|(_, all)| !all.iter().any(Search::has_parameters))
+    {
+        need_searched(catalog, name, searches, &[]);
     }
 
     let names_relation = |ty: TypeId| matches!(ty, TypeId::REGCLASS | TypeId::REGCLASS_ARRAY);

@@ -239,6 +239,7 @@ impl Session {
             locks: Default::default(),
             others: Default::default(),
             shown_statistics: Default::default(),
+            own_statistics: Default::default(),
             shown_prepared: Default::default(),
             read_only: Default::default(),
             asks_read_only: Default::default(),

@@ -46,6 +46,8 @@ pub struct SessionShared {
     pub(super) locks: Mutex<super::locks::Locks>,
     pub(super) others: Mutex<Others>,
     pub(super) shown_statistics: Mutex<Weak<tables::statistics::Analyses>>,
+    /// What its transaction has found by ANALYZE, or has made void.
+    pub(super) own_statistics: Mutex<Weak<schema::statistics::store::Updates>>,
     /// The rows of `pg_prepared_xacts` for the last statement that has read it.
     pub(super) shown_prepared: Mutex<Vec<tables::activity::listing::PreparedRow>>,
     pub settings: Mutex<Settings>,

@@ -4,21 +4,60 @@ use super::shared::SessionShared;
 use crate::server::Services;
 use catalog::descriptor::TemporarySession;
 use datum::context::SessionInfo;
+use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use schema::TemporarySchemas;
+use schema::statistics::store::{self, BATCH_TABLES_MAX, Present};
 use std::sync::Arc;
+use tables::SqlResult;
 use tables::activity::listing::{CursorRow, PreparedRow, StatementRow};
 use tables::activity::statistics::DatabaseCounters;
-use tables::activity::{Connection, RouterState, SessionState};
+use tables::activity::{Connection, RouterState, SessionState, ShownStatistics};
 use tables::sequence::Sequences;
+use tables::statistics::{Analyses, Analysis};
 
 impl SessionState for SessionShared {
     fn sequences(&self) -> &Mutex<Sequences> {
         &self.sequences
     }
 
-    fn shown_statistics(&self) -> Arc<tables::statistics::Analyses> {
+    fn shown_statistics(&self) -> Arc<Analyses> {
         self.shown_statistics.lock().upgrade().unwrap_or_default()
+    }
+
+    fn read_statistics<'a>(
+        &'a self,
+        database_id: u32,
+        ids: &'a [u32],
+        shown: ShownStatistics,
+    ) -> BoxFuture<'a, SqlResult<Analyses>> {
+        Box::pin(async move {
+            let Some(services) = self.services.upgrade().filter(|_| !ids.is_empty()) else {
+                return Ok(Analyses::new());
+            };
+            let (db, region) = (&services.db, &services.options.region);
+
+            let mut all = Analyses::new();
+            if shown == ShownStatistics::Counts {
+                let counts = store::read_counts(db, ids).await?.into_iter();
+                all.extend(
+                    counts.map(|(id, counts)| {
+                        (id, Arc::new(Analysis::new(counts, Default::default(), region)))
+                    }),
+                );
+            } else {
+                for ids in ids.chunks(BATCH_TABLES_MAX) {
+                    all.extend(Present::read(db, database_id, ids).await?.with_values(db, region).await.0);
+                }
+            }
+
+            let own = self.own_statistics.lock().upgrade().unwrap_or_default();
+            for (id, analysis) in own.iter() {
+                all.remove(id);
+                all.extend(analysis.clone().map(|analysis| (*id, analysis)));
+            }
+            Ok(all)
+        })
     }
 
     fn shown_prepared(&self) -> Vec<PreparedRow> {

@@ -4,12 +4,13 @@ use super::Session;
 use crate::statistics::exchange;
 use kv::Timestamp;
 use planner::plan::{Plan, PlanKind, Road};
-use schema::statistics::store::{self, BATCH_TABLES_MAX, Present, Updates};
+use schema::statistics::store::Updates;
 use std::sync::Arc;
 use std::time::Duration;
+use tables::activity::{SessionState, ShownStatistics};
 use tables::statistics::{Analyses, Analysis};
 use tables::{SessionCatalog, SqlResult};
-use virtual_catalog::{ShownStatistics, shown_statistics};
+use virtual_catalog::measured_tables;
 
 /// How long a COMMIT waits until its statistics are stored. That goes on without it.
 const PUBLISH_WAIT: Duration = Duration::from_secs(10);
@@ -21,8 +22,9 @@ pub(super) struct Pending {
     pub updates: Vec<(u32, Option<Arc<Analysis>>)>,
     /// Rows by table.
     changed: Vec<(u32, u64)>,
-    /// What views show. It is held here so that it goes with the transaction.
+    /// What functions show, and the newest of `updates` for views. They are held here so that they go with the transaction.
     _shown: Option<Arc<Analyses>>,
+    _own: Option<Arc<Updates>>,
 }
 
 impl Pending {
@@ -73,7 +75,7 @@ impl Session {
         self.catalog.as_ref().is_some_and(|(key, _)| key.statistics_version != self.statistics_version())
     }
 
-    /// Reads what the computed tables of a plan show of statistics, if anything.
+    /// Lets the computed tables of a plan see the statistics of this transaction, and reads those that its functions show.
     ///
     /// # Errors
     /// The system domicile cannot be read.
@@ -82,27 +84,16 @@ impl Session {
         plan: &Plan,
         catalog: &SessionCatalog,
     ) -> SqlResult<()> {
-        let Some(shown) = shown_statistics(&plan.lookups) else { return Ok(()) };
-        let (db, region) = (&self.services.db, &self.services.options.region);
-        let ids: Vec<u32> = catalog.snapshot.tables(self.database_id).map(|(id, _)| id).collect();
-
-        let mut all = Analyses::new();
-        if shown == ShownStatistics::Counts {
-            let counts = store::read_counts(db, &ids).await?.into_iter();
-            all.extend(
-                counts.map(|(id, counts)| (id, Arc::new(Analysis::new(counts, Default::default(), region)))),
-            );
-        } else {
-            for ids in ids.chunks(BATCH_TABLES_MAX) {
-                all.extend(Present::read(db, self.database_id, ids).await?.with_values(db, region).await.0);
-            }
+        let own = Arc::new(self.txn.statistics.newest());
+        *self.shared.own_statistics.lock() = Arc::downgrade(&own);
+        self.txn.statistics._own = Some(own);
+        if !plan.lookups.sizes {
+            return Ok(());
         }
 
-        for (id, own) in self.txn.statistics.newest() {
-            all.remove(&id);
-            all.extend(own.map(|analysis| (id, analysis)));
-        }
-        let all = Arc::new(all);
+        let ids = measured_tables(&plan.lookups, catalog);
+        let all =
+            Arc::new(self.shared.read_statistics(self.database_id, &ids, ShownStatistics::Counts).await?);
         *self.shared.shown_statistics.lock() = Arc::downgrade(&all);
         self.txn.statistics._shown = Some(all);
         Ok(())

@@ -9,5 +9,5 @@ pub mod statistics;
 mod state;
 
 pub use backend::Backend;
-pub use state::{Connection, Encryption, RouterState, SessionState};
+pub use state::{Connection, Encryption, RouterState, SessionState, ShownStatistics};
 pub use survey::Survey;

@@ -2,9 +2,11 @@
 
 use super::listing::{CursorRow, PreparedRow, StatementRow};
 use super::statistics::DatabaseCounters;
+use crate::error::SqlResult;
 use crate::sequence::Sequences;
 use crate::statistics::Analyses;
 use datum::context::SessionInfo;
+use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use std::sync::Arc;
 
@@ -35,11 +37,25 @@ pub trait RouterState: Send + Sync {
     fn started_micros(&self) -> i64;
 }
 
+/// How much of a table's statistics a statement shows.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum ShownStatistics {
+    Counts,
+    Values,
+}
+
 /// A running session.
 pub trait SessionState: SessionInfo {
     fn sequences(&self) -> &Mutex<Sequences>;
-    /// The statistics of tables that it has read for the views of its statement.
+    /// The statistics of tables that it has read for the functions of its statement.
     fn shown_statistics(&self) -> Arc<Analyses>;
+    /// Reads the statistics of tables, as its transaction sees them.
+    fn read_statistics<'a>(
+        &'a self,
+        database_id: u32,
+        ids: &'a [u32],
+        shown: ShownStatistics,
+    ) -> BoxFuture<'a, SqlResult<Analyses>>;
     /// The prepared transactions that it has read for its statement.
     fn shown_prepared(&self) -> Vec<PreparedRow>;
     fn cursors(&self) -> Vec<CursorRow>;

@@ -24,6 +24,12 @@ pub(super) enum Key {
     /// Tables of a schema with a constraint of this name.
     HasConstraint(u32, Arc<str>),
     Has(Mention),
+    /// Relations of a database that have this name, or an index or a constraint with it.
+    Called(u32, Arc<str>),
+    /// The table or view with a default, a rule, a row-security policy or a statistics object of this OID.
+    HasPart(u32),
+    /// Tables that refer to this table or are its partitions, or whose column owns this sequence.
+    Uses(u32),
 }
 
 #[derive(Clone, Default)]
@@ -45,6 +51,16 @@ impl Index {
     pub fn ids(&self, key: Key) -> impl Iterator<Item = u32> {
         self.0.range((key.clone(), 0)..=(key, u32::MAX)).map(|(_, id)| *id)
     }
+
+    /// All that is filed under this key and under later ones.
+    pub fn starting_at(&self, key: Key) -> impl Iterator<Item = &(Key, u32)> {
+        self.0.range((key, 0)..)
+    }
+}
+
+/// `pg_attrdef.oid`: there is no other number for a default.
+pub fn default_oid(table: u32, column: u32) -> u32 {
+    table.wrapping_shl(11).wrapping_add(column)
 }
 
 /// Sorted.
@@ -53,6 +69,9 @@ fn keys(entry: &Entry) -> Vec<Key> {
     let mut keys: Vec<Key> = entry.names().map(|name| Key::Name(place, name.into())).collect();
     keys.extend(entry.database_id().map(Key::InDatabase));
     keys.extend(entry.schema_id().map(Key::InSchema));
+    if entry.is_relation() {
+        keys.extend(entry.names().map(|name| Key::Called(place.0, name.into())));
+    }
 
     match &entry.object {
         Object::Database(_) => keys.push(Key::Databases),
@@ -61,7 +80,10 @@ fn keys(entry: &Entry) -> Vec<Key> {
         Object::Schema(schema) => keys.push(Key::SchemasOf(schema.database_id)),
         Object::Enum(ty) => keys.push(Key::EnumsOf(ty.database_id)),
         Object::Sequence(sequence) => keys.extend(Mention::of_sequence(sequence).map(Key::Has)),
-        Object::Table(table) => add_table_keys(&mut keys, table),
+        Object::Table(table) => {
+            add_table_keys(&mut keys, table);
+            add_search_keys(&mut keys, entry.id, table);
+        }
     }
     keys.sort_unstable();
     keys.dedup();
@@ -76,4 +98,25 @@ fn add_table_keys(keys: &mut Vec<Key>, table: &TableDescriptor) {
         keys.extend([Key::HasElement(oid), Key::HasConstraint(table.schema_id, name.as_str().into())]);
     }
     keys.extend(Mention::of_table(table).map(Key::Has));
+}
+
+fn add_search_keys(keys: &mut Vec<Key>, id: u32, table: &TableDescriptor) {
+    keys.extend(table.constraints().map(|(name, _)| Key::Called(table.database_id, name.as_str().into())));
+
+    let computed =
+        table.columns.iter().filter(|column| column.default_sql.is_some() || column.generated_sql.is_some());
+    keys.extend(computed.map(|column| Key::HasPart(default_oid(id, column.id))));
+    keys.extend(table.view.iter().map(|view| Key::HasPart(view.rule_oid)));
+    keys.extend(table.row_policies().iter().map(|policy| Key::HasPart(policy.oid)));
+    keys.extend(table.statistics_objects().map(|object| Key::HasPart(object.oid)));
+
+    keys.extend(table.parent_id().map(Key::Uses));
+    keys.extend(
+        table.columns.iter().map(|column| column.owned_sequence).filter(|id| *id != 0).map(Key::Uses),
+    );
+    for key in &table.foreign_keys {
+        keys.extend(
+            key.derived.iter().map(|derived| derived.partition_id).chain([key.parent_id]).map(Key::Uses),
+        );
+    }
 }

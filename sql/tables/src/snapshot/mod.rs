@@ -9,6 +9,7 @@
 //! find       one object by name or id
 //! list       the objects of a database, of a schema, or that depend on another
 //! partitions partition trees, and the foreign keys that reach through them
+//! search     relations by any of their names and parts, and those that use another
 //! ```
 
 mod entry;
@@ -19,13 +20,16 @@ mod coverage;
 mod find;
 mod list;
 mod partitions;
+mod search;
 
 #[cfg(test)]
 mod tests;
 
 pub use entry::{Entry, Object};
+pub use index::default_oid;
 pub use lack::{Lack, Lacks, Wanted};
 pub use mention::Mention;
+pub use search::Name;
 
 use catalog::{ClusterVersion, Descriptor, DescriptorKind, rights};
 use coverage::Coverage;
