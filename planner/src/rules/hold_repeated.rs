@@ -55,7 +55,7 @@ fn repeated(rel: &mut Rel) -> Option<&mut Rel> {
 }
 
 /// Whether a tree reads a table.
-fn reads(rel: &Rel) -> bool {
+pub(super) fn reads(rel: &Rel) -> bool {
     matches!(rel.kind, RelKind::Scan(_) | RelKind::VirtualScan(_)) || rel.inputs().into_iter().any(reads)
 }
 

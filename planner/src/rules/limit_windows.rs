@@ -37,12 +37,15 @@ impl Rules<'_, '_> {
     /// NULL and negative values become 0.
     fn as_limit(&mut self, bound: Scalar) -> Option<Scalar> {
         let ty = TypeId::INT8.plain();
-        let bound = self.binder.coerce(bound, ty, CastContext::Implicit, 0).ok()?;
+        let mut bound = self.binder.coerce(bound, ty, CastContext::Implicit, 0).ok()?;
+        fold(&mut bound);
+        if let Some(known) = bound.as_const() {
+            return Some(Scalar::constant(Datum::Int8(known.as_i64().unwrap_or(0).max(0)), ty));
+        }
+
         let (less, _) = self.binder.self_operator("<", ty.id, 0).ok()?;
         let args = vec![bound, Scalar::constant(Datum::Int8(0), ty)];
-        let mut limit = Scalar::MinMax { greatest: true, less, args, ty };
-        fold(&mut limit);
-        Some(limit)
+        Some(Scalar::MinMax { greatest: true, less, args, ty })
     }
 }
 

@@ -83,6 +83,8 @@ const COMPILED_SCAN_NS_MAX: f64 = 4e6;
 const REDUCTIONS_MAX: usize = 24;
 /// The same for the joins within a leaf of another, which are ordered again for their first rows.
 const REORDERINGS_MAX: usize = 16;
+/// Times that one statement plans a leaf of a join as a subplan, to learn its cost.
+const SUBPLANS_MAX: usize = 32;
 
 /// How deep the operators of a plan may lie within one another. The executors descend through them by recursion.
 const PLAN_DEPTH_MAX: usize = 4_000;
@@ -325,6 +327,7 @@ pub(crate) struct Rules<'b, 'a> {
     cte_profiles: HashMap<usize, (Vec<Scalar>, estimate::Profile)>,
     reductions_left: usize,
     reorderings_left: usize,
+    subplans_left: usize,
     /// Absent unless the plan is a generic one whose values will be looked at.
     probes: Option<&'b mut Probes>,
 }
@@ -485,6 +488,7 @@ pub(crate) fn finish(
         cte_profiles: HashMap::new(),
         reductions_left: REDUCTIONS_MAX,
         reorderings_left: REORDERINGS_MAX,
+        subplans_left: SUBPLANS_MAX,
         probes,
     };
     r.hold_steps();

@@ -86,7 +86,7 @@ pub const MODULES_IN_CIRCLES: &[(&str, usize)] = &[
     ("kv", 14),
     ("meridian-policy", 2),
     ("operator", 2),
-    ("planner", 77),
+    ("planner", 74),
     ("router", 29),
     ("schema", 40),
     ("tables", 17),

@@ -29,7 +29,7 @@ pub(super) const ROW_NS: f64 = 20.0;
 /// An outer, semi or anti join that builds its left side gives its rows late and out of order, which has to pay.
 const LATE_OUTPUT_NS: f64 = 200_000.0;
 /// One run of a subplan, beside what it reads.
-pub(super) const SUBPLAN_NS: f64 = 100_000.0;
+pub const SUBPLAN_NS: f64 = 100_000.0;
 
 /// A table of more bytes goes to disk: half of a query's memory.
 const HELD_BYTES_MAX: f64 = (128 << 20) as f64;
@@ -119,6 +119,11 @@ pub fn merge(left: &Input, right: &Input, rows: f64) -> Cost {
 pub fn nested(left: &Input, right: &Input, rows: f64) -> Cost {
     let own = left.rows * right.rows * COMPARISON_NS + rows * ROW_NS;
     time(left.cost.total_ns + right.cost.startup_ns, left.cost.total_ns + right.cost.total_ns + own)
+}
+
+/// Testing a condition on rows that are held in memory.
+pub fn sifted_ns(rows: f64) -> f64 {
+    rows * (COMPARISON_NS + ROW_NS)
 }
 
 pub fn interval(left: &Input, right: &Input, rows: f64) -> Cost {

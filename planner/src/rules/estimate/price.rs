@@ -68,6 +68,11 @@ impl Price {
         self.with(rows, built_ns, built_ns + self.rows * PROBE_ROW_NS + rows * ROW_NS).in_order(0, 1.0)
     }
 
+    /// After work that comes before the first row.
+    pub fn after(self, work_ns: f64) -> Price {
+        self.with(self.rows, work_ns, work_ns)
+    }
+
     /// After a subplan has run for each row.
     pub fn applied(self, subplan_ns: f64, rows: f64) -> Price {
         self.with(rows, 0.0, self.rows * (cost::SUBPLAN_NS + subplan_ns))

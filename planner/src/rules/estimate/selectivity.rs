@@ -10,6 +10,8 @@ const OPEN_RANGE: f64 = 1.0 / 3.0;
 const CLOSED_RANGE: f64 = 0.005;
 const OTHER: f64 = 0.25;
 const PATTERN: f64 = 0.05;
+/// Applications search arrays and documents for what few rows have.
+const CONTAINED: f64 = 0.005;
 const ARRAY_ELEMENTS: f64 = 10.0;
 /// A bound on an aggregate usually picks the exceptional groups.
 const AGGREGATE_RANGE: f64 = 0.05;
@@ -219,6 +221,7 @@ fn binary(condition: &Scalar, name: &str, (left, right): (&Scalar, &Scalar), row
         "<" | "<=" | ">" | ">=" => OPEN_RANGE,
         "~~" | "~~*" | "~" | "~*" | "^@" => pattern(right),
         "!~~" | "!~~*" | "!~" | "!~*" => 1.0 - pattern(right),
+        "@>" | "<@" | "&&" | "?" | "?|" | "?&" | "@?" | "@@" => CONTAINED,
         _ => PATTERN,
     };
     tried(condition, guess, rows).unwrap_or(guess)

@@ -5,8 +5,8 @@ use super::flatten::equality;
 use super::graph::{Graph, Key};
 use super::method::{Method, Plans, distinct_keys};
 use crate::plan::*;
-use crate::rules::Rules;
 use crate::rules::estimate::{bounded, selectivity};
+use crate::rules::{Rules, wrap};
 use crate::scalar::Scalar;
 
 impl Rules<'_, '_> {
@@ -25,6 +25,10 @@ impl Rules<'_, '_> {
 
         let (kind, strategy) = match method {
             Method::Direct(strategy) => (link.kind, strategy),
+            Method::Applied { searches } => {
+                let applied = self.apply(left, right, &link, searches, rows);
+                return filtered(applied, &link.above, candidate.input.rows);
+            }
             Method::ReversedSemi => {
                 let groups = distinct_keys(graph, &link, right_set, right.rows);
                 (left, right) = (Rel { rows: groups, ..self.reverse(right, &mut on) }, left);
@@ -48,15 +52,7 @@ impl Rules<'_, '_> {
         let (residual, output) = (Scalar::conjunction(residual), (0..columns.len()).collect());
         let join = Join { kind, left, right, on, residual, strategy, output, null_aware: link.null_aware };
         let joined = Rel { rows, ..Rel::new(RelKind::Join(Box::new(join)), columns) };
-
-        let Some(predicate) = Scalar::conjunction(link.above.into_iter().cloned().collect()) else {
-            return joined;
-        };
-        let columns = joined.columns.clone();
-        Rel {
-            rows: candidate.input.rows,
-            ..Rel::new(RelKind::Filter { input: Box::new(joined), predicate }, columns)
-        }
+        filtered(joined, &link.above, candidate.input.rows)
     }
 
     /// Groups the right side of a semi join by its keys, and turns these round so that the groups are their left side.
@@ -86,6 +82,14 @@ impl Rules<'_, '_> {
         let name = shown.map_or_else(|| "key".into(), |column| column.name.clone());
         Column { id: self.binder.fresh(), name, ty: key.ty(), source: shown.and_then(|column| column.source) }
     }
+}
+
+/// A join under the conditions for the rows that come out of it, which leave so many.
+fn filtered(joined: Rel, conditions: &[&Scalar], rows: f64) -> Rel {
+    if conditions.is_empty() {
+        return joined;
+    }
+    Rel { rows, ..wrap(joined, conditions.iter().copied().cloned().collect()) }
 }
 
 /// `paths` removes the sort if an index gives the order.

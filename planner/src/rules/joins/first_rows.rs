@@ -1,7 +1,8 @@
 //! Orders a join of which only the first rows are wanted.
 //!
 //! The cheapest plan for all rows often reads whole tables before it yields one. Its rival here is a chain: one leaf, the *driver*, is
-//! read in the wanted order, and each of its rows looks its partners up in the other leaves. A limit above then stops them all.
+//! read in the wanted order, and each of its rows looks its partners up in the other leaves, or runs these as subplans. A limit above then
+//! stops them all.
 
 use super::graph::Graph;
 use super::method::{Candidate, Method, Plans};
@@ -10,7 +11,7 @@ use crate::plan::*;
 use crate::rules::estimate::cost::Input;
 use crate::rules::estimate::{Price, Profile};
 use crate::rules::goal::{Goal, ordered_column};
-use crate::rules::{Rules, has_join, used_by};
+use crate::rules::{Rules, has_join, ids, used_by};
 
 /// Larger joins keep the plan for all rows.
 const LEAVES_MAX: usize = 32;
@@ -51,7 +52,7 @@ impl Rules<'_, '_> {
             for price in prices {
                 // A sort above still waits for a whole run of the keys that the driver has.
                 let share = share + if price.ordered < keys.len() { 1.0 / price.runs } else { 0.0 };
-                let Some((steps, joined)) = self.chain(graph, plans, driver, price) else { continue };
+                let Some((steps, joined)) = self.chain(graph, plans, (driver, price), goal) else { continue };
                 let time_ns = joined.time_ns(share);
                 if time_ns < best.as_ref().map_or(usual_ns / CLEAR_GAIN, |best| best.time_ns) {
                     best = Some(Chain { driver, tree: tree.clone(), steps, time_ns });
@@ -89,23 +90,26 @@ impl Rules<'_, '_> {
         &mut self,
         graph: &Graph,
         plans: &mut Plans,
-        driver: usize,
-        mut price: Price,
+        (driver, mut price): (usize, Price),
+        goal: &Goal,
     ) -> Option<(Vec<(Set, Candidate)>, Price)> {
         let (mut set, mut steps): (Set, Vec<(Set, Candidate)>) = (1 << driver, Vec::new());
         while set != graph.all() {
             let rest = members(graph.all() & !set).map(|at| (1 as Set) << at);
-            let next =
-                rest.filter(|leaf| graph.sides(set, *leaf).is_some() && graph.is_connected(set, *leaf));
-            let mut next: Vec<(Set, f64)> = next.map(|leaf| (leaf, graph.rows(set | leaf))).collect();
+            let (connected, others): (Vec<Set>, Vec<Set>) = rest
+                .filter(|leaf| graph.sides(set, *leaf).is_some())
+                .partition(|leaf| graph.is_connected(set, *leaf));
+            let next = if connected.is_empty() { others } else { connected };
+            let mut next: Vec<(Set, f64)> =
+                next.into_iter().map(|leaf| (leaf, graph.rows(set | leaf))).collect();
             next.sort_by(|a, b| a.1.total_cmp(&b.1));
 
             let step = |(leaf, rows): (Set, f64)| {
-                Some((leaf, self.next_join(graph, plans, (set, leaf), price, rows)?))
+                Some((leaf, self.next_join(graph, plans, (set, leaf), (price, rows), goal)?))
             };
-            let (leaf, (strategy, joined)) = next.into_iter().find_map(step)?;
+            let (leaf, (method, joined)) = next.into_iter().find_map(step)?;
             let input = Input { rows: joined.rows, ..Input::default() };
-            steps.push((set | leaf, Candidate { input, join: Some((set, leaf, Method::Direct(strategy))) }));
+            steps.push((set | leaf, Candidate { input, join: Some((set, leaf, method)) }));
             (set, price) = (set | leaf, joined);
         }
         Some((steps, price))
@@ -117,27 +121,35 @@ impl Rules<'_, '_> {
         graph: &Graph,
         plans: &mut Plans,
         (set, leaf): (Set, Set),
-        price: Price,
-        rows: f64,
-    ) -> Option<(JoinStrategy, Price)> {
+        (price, rows): (Price, f64),
+        goal: &Goal,
+    ) -> Option<(Method, Price)> {
         let link = graph.link(set, leaf);
-        let may_look_up = self.methods.nested_loop && !link.null_aware;
-        let (strategy, joined) = match may_look_up
-            .then(|| self.lookup(graph, plans, leaf, &link.keys, &link.residual))
-            .flatten()
-        {
-            Some(access) => (JoinStrategy::Lookup, price.looked_up(&access, rows)),
-            None if price.ordered == 0 && self.methods.hash_join && !link.keys.is_empty() => {
-                let build = plans.best[&leaf].input;
-                (
-                    JoinStrategy::Hash { build_left: false },
-                    price.probed(&Price::new(build.rows, build.cost), rows),
-                )
-            }
-            None => return None,
-        };
         let keeps_all = link.kind == JoinKind::Left && link.above.is_empty();
-        Some((strategy, if keeps_all { joined } else { joined.sifted(rows / price.rows) }))
+        let sifted = |joined: Price| if keeps_all { joined } else { joined.sifted(rows / price.rows) };
+        if self.methods.nested_loop
+            && !link.null_aware
+            && let Some(access) = self.lookup(graph, plans, leaf, &link.keys, &link.residual)
+        {
+            return Some((Method::Direct(JoinStrategy::Lookup), sifted(price.looked_up(&access, rows))));
+        }
+
+        // A subplan does not say that a column of its own has the order of the left one that it equals.
+        let own = ids(&graph.only(leaf)?.rel);
+        let may_apply = goal.order.first().is_none_or(|key| used_by(&key.expr).is_disjoint(&own));
+        let may_hash = price.ordered == 0 && self.methods.hash_join && !link.keys.is_empty();
+        match may_apply.then(|| self.subplan(graph, &link, leaf)).flatten() {
+            Some(subplan) if subplan.searches || price.ordered > 0 => {
+                let joined = price.after(subplan.once_ns).applied(subplan.row_ns, rows);
+                Some((Method::Applied { searches: subplan.searches }, sifted(joined)))
+            }
+            _ if may_hash => {
+                let build = plans.best[&leaf].input;
+                let joined = price.probed(&Price::new(build.rows, build.cost), rows);
+                Some((Method::Direct(JoinStrategy::Hash { build_left: false }), sifted(joined)))
+            }
+            _ => None,
+        }
     }
 }
 

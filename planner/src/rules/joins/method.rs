@@ -16,6 +16,10 @@ pub enum Method {
     Direct(JoinStrategy),
     /// A semi join the other way round: the distinct keys of its right side look up the rows of its left one.
     ReversedSemi,
+    /// The right side is a subplan (`super::applied`).
+    Applied {
+        searches: bool,
+    },
 }
 
 /// The cheapest known way to make the rows of a set.
@@ -131,6 +135,12 @@ impl Rules<'_, '_> {
                 methods.nested_loop,
                 cost::lookup(&outer, &access, rows, l.cost.width_bytes),
             );
+        }
+
+        for (sides, outer) in std::iter::once((sides, l)).chain(is_inner.then_some(((right, left), r))) {
+            if let Some(cost) = self.applied_to_few(graph, sides, &outer) {
+                offer(sides, Method::Applied { searches: true }, true, cost);
+            }
         }
         best
     }

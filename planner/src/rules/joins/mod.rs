@@ -5,9 +5,11 @@
 //! ```
 //! The same tree with the same statistics gets the same plan: nothing depends on the order of a hash table.
 
+mod readings;
 mod flatten;
 mod derive;
 mod graph;
+mod applied;
 mod method;
 mod search;
 mod build;
@@ -17,7 +19,7 @@ mod first_rows;
 
 pub use derive::plain_column;
 pub use flatten::equality;
-pub use reduce_groups::is_repeatable;
+pub use readings::is_repeatable;
 
 use super::Rules;
 use super::estimate::{Profile, TableFacts};

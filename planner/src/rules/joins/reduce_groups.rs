@@ -4,16 +4,18 @@
 //! few JOIN (many GROUP BY k) ON few.k = k     few JOIN ((many SEMI JOIN few' ON k = few'.k) GROUP BY k) ON few.k = k
 //! ```
 //! `few'` is a second reading of some leaves of the join. The semi join is then planned like any other, often as look-ups.
-//! Windows, DISTINCT ON and set operations are reduced in the same way. Each branch of a union gets a reading of its own.
+//! Windows, DISTINCT ON and set operations are reduced in the same way, and so are other leaves that hide their tables: a view with
+//! computed columns, or a join on the right side of an outer or semi join. Each branch of a union gets a reading of its own.
 //!
 //! Source: Seshadri et al., "Cost-Based Optimization for Magic: Algebra and Implementation".
 
 use super::graph::{Graph, Key};
 use super::method::Plans;
+use super::readings::{is_plain_reading, may_ask, reads_table};
 use super::{Set, key_places, members};
 use crate::plan::*;
 use crate::rules::split_or::cannot_fail;
-use crate::rules::{Rules, for_each_rel_mut, is_volatile, node_scalars_mut, prune_columns, used_by};
+use crate::rules::{Rules, is_volatile, prune_columns, used_by};
 use crate::scalar::Scalar;
 
 /// What each row of the other side is expected to cost the aggregate.
@@ -29,12 +31,15 @@ impl Rules<'_, '_> {
         if grouped.is_empty() || self.reductions_left == 0 {
             return false;
         }
-        let repeatable = |at: &usize| !grouped.contains(at) && may_ask(&graph.leaves[*at].rel);
-        let repeatable = (0..graph.leaves.len()).filter(repeatable).fold(0, |set: Set, at| set | 1 << at);
+        let repeatable = |at: &usize| {
+            let rel = &graph.leaves[*at].rel;
+            !key_places::has_closed_top(rel) && may_ask(rel)
+        };
+        let mut repeatable = (0..graph.leaves.len()).filter(repeatable).fold(0, |set: Set, at| set | 1 << at);
 
         let mut is_changed = false;
         for at in grouped {
-            let Some((set, keys)) = asker(graph, plans, at, repeatable) else { continue };
+            let Some((set, keys)) = asker(graph, plans, at, repeatable & !(1 << at)) else { continue };
             let asking = self.build(graph, plans, set);
             let (whole, leaf) = (graph.leaves[at].rel.clone(), &mut graph.leaves[at]);
 
@@ -47,6 +52,7 @@ impl Rules<'_, '_> {
                     (leaf.rel, leaf.input, is_changed) = (reduced, input, true);
                     // Rows that the set rejects would seem to have no group.
                     leaf.attachment.iter_mut().for_each(|attachment| attachment.requires |= set);
+                    repeatable &= !(1 << at);
                 }
             }
         }
@@ -127,41 +133,7 @@ fn asker(graph: &Graph, plans: &Plans, at: usize, repeatable: Set) -> Option<(Se
 
 /// Whether a tree hides its tables from a join, and leaving groups out cannot be noticed.
 fn is_grouped(rel: &Rel) -> bool {
-    key_places::has_closed_top(rel) && all_operators(rel, |_| true)
-}
-
-/// Whether reading a tree twice gives the same rows and has no effect.
-pub fn is_repeatable(rel: &Rel) -> bool {
-    all_operators(rel, repeats)
-}
-
-/// The same, where the tree may also list values.
-fn may_ask(rel: &Rel) -> bool {
-    all_operators(rel, |kind| {
-        match kind {
-        RelKind::TableFunction { calls, .. } => calls.iter().all(|call| {
-            matches!(call.function, SetFunction::Table(own) if matches!(own.name, "unnest" | "generate_series"))
-        }),
-        other => repeats(other),
-    }
-    })
-}
-
-fn repeats(kind: &RelKind) -> bool {
-    match kind {
-        RelKind::Scan(_) | RelKind::Values(_) | RelKind::CteScan { .. } => true,
-        RelKind::Filter { .. } | RelKind::Project { .. } | RelKind::Join(_) | RelKind::Sort { .. } => true,
-        RelKind::Aggregate(aggregate) => aggregate.calls.is_empty(),
-        _ => false,
-    }
-}
-
-/// Whether all operators pass a test, lock nothing and call nothing volatile.
-fn all_operators(rel: &Rel, test: fn(&RelKind) -> bool) -> bool {
-    let mut all = true;
-    for_each_rel_mut(&mut rel.clone(), &mut |rel| {
-        all &= test(&rel.kind) && !matches!(&rel.kind, RelKind::Scan(scan) if scan.lock.is_some());
-        all &= !node_scalars_mut(rel).into_iter().any(|scalar| is_volatile(scalar));
-    });
-    all
+    !matches!(rel.kind, RelKind::Scan(_))
+        && (key_places::has_closed_top(rel) || reads_table(rel))
+        && is_plain_reading(rel)
 }

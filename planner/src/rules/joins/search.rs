@@ -6,7 +6,7 @@
 use super::Set;
 use super::graph::Graph;
 use super::method::{Candidate, Plans};
-use crate::plan::{Rel, RelKind};
+use super::readings::reads_table;
 use crate::rules::Rules;
 use std::collections::HashMap;
 
@@ -109,9 +109,4 @@ fn connected_pairs(graph: &Graph) -> Option<Vec<(Set, Set)>> {
         by_size.push(made);
     }
     Some(pairs)
-}
-
-fn reads_table(rel: &Rel) -> bool {
-    matches!(rel.kind, RelKind::Scan(_) | RelKind::CteScan { .. })
-        || rel.inputs().into_iter().any(reads_table)
 }

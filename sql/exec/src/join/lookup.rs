@@ -20,7 +20,7 @@ use tokio_util::task::AbortOnDropHandle;
 /// Left rows of the first block and of the largest, and the factor from one to the next.
 const BLOCK_ROWS_FIRST: usize = 16;
 const BLOCK_ROWS_MAX: usize = 4 * LOT_ROWS_MAX;
-const BLOCK_GROWTH: usize = 8;
+const BLOCK_GROWTH: usize = 4;
 const LOT_ROWS_MAX: usize = 1_024;
 /// Bytes that the right rows of a block may take, and no more than this share of the query's memory.
 const BLOCK_BYTES_MAX: usize = 16 << 20;
