@@ -5,10 +5,11 @@ use super::copies::{nodes, substitute};
 use super::equal_keys::is_decided_by;
 use super::postpone_locks::take_late;
 use super::split_or::{cannot_fail, factored};
-use super::{fold, ids, is_immutable, is_volatile, leakproof, used_by, wrap};
+use super::{fold, ids, is_volatile, leakproof, used_by, wrap};
 use crate::eval::eval;
 use crate::plan::*;
 use crate::scalar::Scalar;
+use datum::function::Volatility;
 use datum::{Datum, EvalContext};
 use std::collections::{HashMap, HashSet};
 
@@ -325,12 +326,22 @@ fn rules_out(p: &Scalar, branch: &Rel) -> bool {
     }
 
     fold(&mut verdict);
-    let is_open = verdict
-        .any(&mut |part| matches!(part, Scalar::Column { .. } | Scalar::Param { .. } | Scalar::Slot { .. }));
-    !is_open
-        && is_immutable(&verdict)
+    !verdict.any(&mut |part| !is_same_in_all_sessions(part))
         && matches!(
             eval(&verdict, &[], &[], &[], &EvalContext::default()),
             Ok(Datum::Bool(false) | Datum::Null)
         )
+}
+
+/// Whether a node that folding has left needs nothing but its operands. What PostgreSQL calls immutable may need more: the text of a
+/// float or a bytea depends on settings.
+fn is_same_in_all_sessions(node: &Scalar) -> bool {
+    match node {
+        Scalar::Const { .. } | Scalar::And(_) | Scalar::Or(_) | Scalar::Not(_) => true,
+        Scalar::IsNull { .. } | Scalar::IsBool { .. } => true,
+        Scalar::InList { operator, .. }
+        | Scalar::Quantified { operator, .. }
+        | Scalar::IsDistinct { equal: operator, .. } => operator.volatility == Volatility::Immutable,
+        _ => false,
+    }
 }

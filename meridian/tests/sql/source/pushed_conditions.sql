@@ -64,3 +64,5 @@ SELECT * FROM pc_shown WHERE 1 / secret = 1;
 DROP VIEW pc_shown, pc_both, pc_ranked, pc_last;
 DROP TABLE pc_a, pc_b, pc_few, pc_names, pc_secrets;
 DROP EXTENSION citext;
+SET LOCAL TimeZone = 'Asia/Tokyo'; SELECT n FROM (SELECT timestamp '2020-01-01 05:00' AS at, 1 AS n UNION ALL SELECT '2021-01-01', 2) s WHERE (at, n) < (timestamptz '2020-01-01 00:00Z', 0);
+SET LOCAL bytea_output = escape; SELECT n FROM (SELECT 'a'::bytea AS b, 1 AS n UNION ALL SELECT 'c', 2) s WHERE b::text = 'a';
