@@ -269,7 +269,7 @@ fn push_into(mut rel: Rel, mut predicates: Vec<Scalar>) -> Rel {
 }
 
 /// Whether a condition over a tree raises no error, even for rows that it would not have seen where it stands.
-fn is_harmless(p: &Scalar, rel: &Rel) -> bool {
+pub(super) fn is_harmless(p: &Scalar, rel: &Rel) -> bool {
     !fails_by_row(p) && used_by(p).into_iter().all(|id| is_made_safely(rel, id))
 }
 

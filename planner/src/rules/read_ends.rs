@@ -3,8 +3,10 @@
 
 use super::conditions::fails_by_row;
 use super::goal::Wanted;
-use super::push_down_filter::push_down;
-use super::{Rules, for_each_rel_mut, for_each_scalar_mut, free_columns, is_volatile, node_scalars_mut};
+use super::push_down_filter::{is_harmless, push_down};
+use super::{
+    Rules, for_each_rel_mut, for_each_scalar_mut, free_columns, has_join, is_volatile, node_scalars_mut,
+};
 use crate::bind::resolve::is_binary_coercible;
 use crate::error::Result;
 use crate::plan::*;
@@ -25,6 +27,10 @@ impl Rules<'_, '_> {
         }
         let Some(keys) = calls.iter().map(end_key).collect::<Option<Vec<_>>>() else { return Ok(()) };
         if !can_stream(input) {
+            return Ok(());
+        }
+        // The test for NULL goes below a join, where it computes the value for rows that have no partner.
+        if has_join(input) && !keys.iter().all(|key| is_harmless(&key.expr, input)) {
             return Ok(());
         }
 
