@@ -1,7 +1,10 @@
 //! Matches the conditions of a scan with the columns of one index: which keys are read, and which conditions that proves.
 
+use super::conditions::stopping_at_null;
 use super::index_candidate::{Candidate, OrderKey};
-use super::spans::{Claim, Cover, KeyShape, Keys, cover};
+use super::spans::kindred::as_written;
+use super::spans::{Claim, Cover, KeyShape, Keys, cover, independent};
+use super::split_or::cannot_fail;
 use super::{Rules, shard_key, used_by};
 use crate::bind::same::same;
 use crate::plan::*;
@@ -198,6 +201,7 @@ impl Rules<'_, '_> {
         s.spans = paired(chosen.index_id, chosen.spans);
         let other = |IndexRead { index_id, spans }| IndexRead { index_id, spans: paired(index_id, spans) };
         s.others = chosen.others.into_iter().map(other).collect();
+        guard_bounds(s, &conditions);
 
         let is_open = !table.primary.partitions.is_empty() && s.all_spans().any(|span| span.region.is_none());
         if is_open && let Some(region) = self.computed_region(s, &conditions) {
@@ -209,6 +213,25 @@ impl Rules<'_, '_> {
         let left =
             conditions.into_iter().enumerate().filter(|(at, _)| chosen.used.binary_search(at).is_err());
         s.filter = Scalar::conjunction(left.map(|(_, condition)| condition).collect());
+    }
+}
+
+/// Spans are computed before the filter sees a row, and in `$1 <> 0 AND id = 10 / $1` that would fail. So a bound that can fail is NULL,
+/// which admits no key, unless the conditions hold that name no column of the scan.
+fn guard_bounds(s: &mut Scan, conditions: &[Scalar]) {
+    let guards = conditions.iter().filter(|condition| independent(condition, &s.fetch_ids));
+    let Some(guard) = Scalar::conjunction(guards.cloned().collect()) else { return };
+    let guard = stopping_at_null(&guard);
+
+    let constraints = s.all_spans_mut().flat_map(IndexSpan::constraints_mut);
+    for bound in constraints.flat_map(ColumnConstraint::scalars_mut) {
+        let (written, _) = as_written(bound);
+        if written.children().is_empty() || cannot_fail(written) {
+            continue;
+        }
+        let ty = bound.ty();
+        let whens = vec![(guard.clone(), std::mem::replace(bound, Scalar::null(ty)))];
+        *bound = Scalar::Case { whens, otherwise: Box::new(Scalar::null(ty)), ty };
     }
 }
 

@@ -84,3 +84,11 @@ SELECT id FROM sp_parts WHERE id = 5::bigint OR name IN ('u5@x', 'u2500@x')
 SELECT f.id, p.id FROM sp_few f JOIN sp_parts p ON p.at BETWEEN f.at AND f.at + interval '20 min'
 SELECT f.id, p.id FROM sp_few f LEFT JOIN sp_parts p ON p.id = f.big OR p.name = f.name
 DROP TABLE sp, sp_few, sp_parts
+CREATE TABLE sp_guarded (id int PRIMARY KEY, a int, b int)
+CREATE INDEX ON sp_guarded (a)
+CREATE INDEX ON sp_guarded (b)
+INSERT INTO sp_guarded SELECT g, g % 100, g % 77 FROM generate_series(1, 300) g
+SELECT k, (SELECT count(*) FROM sp_guarded WHERE k <> 0 AND id = 10 / k) FROM generate_series(0, 2) k
+SELECT k, (SELECT count(*) FROM sp_guarded WHERE k <> 0 AND (a = 10 / k OR b = 10 / k)) FROM generate_series(0, 2) k
+SELECT k, (SELECT id FROM sp_guarded WHERE k <> 0 AND (a, id) > (10 / k, 1) ORDER BY a, id LIMIT 1) FROM generate_series(0, 2) k ORDER BY k
+DROP TABLE sp_guarded
