@@ -17,8 +17,8 @@ USERS = 10_000
 EXEMPT = {
     "top-with-rare-filter": Exemption.GAMBLE,
     "top-under-collation": Exemption.COLLATION,
-    "x-top-full-join": Exemption.WHOLE,
-    "x-top-cte-materialized": Exemption.WHOLE,
+    "top-full-join": Exemption.WHOLE,
+    "top-cte-materialized": Exemption.WHOLE,
     "gist-overlap": Exemption.GIST,
 }
 # These can say which rows they have changed.
