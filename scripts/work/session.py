@@ -17,6 +17,7 @@ Client = psycopg.Connection[TupleRow]
 Node = dict[str, Any]
 
 STATEMENT_TIMEOUT_S = 120
+LOAD_TIMEOUT_S = 900
 ORDERED = re.compile(r"^fetch | order by [^()]*$")
 
 
@@ -44,8 +45,10 @@ class Session:
     def create(self, schema: str, statements: Iterable[str]) -> None:
         """Replaces the schema."""
         self.enter(schema)
+        self.client.execute(f"set statement_timeout = '{LOAD_TIMEOUT_S}s'")
         for statement in f"drop schema if exists {schema} cascade", f"create schema {schema}", *statements:
             self.client.execute(statement)
+        self.client.execute(f"set statement_timeout = '{STATEMENT_TIMEOUT_S}s'")
 
     @contextmanager
     def begin(self, case: Case) -> Iterator[str]:
