@@ -6,9 +6,11 @@ use crate::rules::estimate::cost;
 use crate::rules::goal::count;
 use kv::request::WaitPolicy;
 
-/// The bounds of a first page. A scan of another region takes the largest: a second request costs more than entries that go unused.
+/// The bounds of a first page.
 const ROWS_MIN: f64 = 8.0;
 const ROWS_MAX: f64 = 128.0;
+/// For each other region. A second request there costs more than entries that go unused.
+const FAR_ROWS_MIN: f64 = 32.0;
 /// The share of the rows that pass a filter is only an estimate.
 const FILTERED_ROWS_MIN: f64 = 16.0;
 /// Other workers hold the first rows of a queue.
@@ -30,7 +32,7 @@ impl Rules<'_, '_> {
             };
             let is_far = self.binder.view.is_remote(&scan.table) && scan.spans[0].region.is_none();
             let least = match &scan.filter {
-                _ if is_far => ROWS_MAX,
+                _ if is_far => FAR_ROWS_MIN,
                 _ if skips => SKIPPING_ROWS_MIN,
                 Some(_) => FILTERED_ROWS_MIN,
                 None => ROWS_MIN,
