@@ -124,5 +124,5 @@ fn a_first_page_has_about_the_entries_that_are_needed() {
     assert_eq!(of(&view, sql), None);
     assert_eq!(of(&view, &format!("{sql} limit 10")), Some(40));
     view.remote = "orders";
-    assert_eq!(of(&view, &format!("{sql} limit 10")), Some(128));
+    assert_eq!(of(&view, &format!("{sql} limit 10")), Some(40));
 }

@@ -36,7 +36,12 @@ pub async fn load(database: &Database) -> Result<Loaded, Error> {
 
     session.run(&format!("create schema {SCHEMA}")).await?;
     for definition in database.definitions() {
-        session.run(&definition).await?;
+        let made = session.run(&definition).await;
+        if made.is_err() {
+            // The schema is still empty, and would be in the way of the next try. The first error is the one to report.
+            let _ = session.run(&format!("drop schema {SCHEMA} cascade")).await;
+        }
+        made?;
     }
 
     Loader::open(database, 1).await?.items().await?;
