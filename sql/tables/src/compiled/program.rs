@@ -32,6 +32,8 @@ use txn::{ScanOptions, Transaction, Values};
 /// Rows that the first answer scans if the reader may stop, and the factor by which later ones grow.
 const ROWS_FIRST: u64 = 128;
 const GROWTH: u64 = 8;
+/// The growth after a smaller first page, which may only have met the end of its range.
+const SMALL_GROWTH: u64 = 4;
 /// Once an answer may scan more rows than this, the reader is taken to want many.
 const ROWS_ON_DEMAND_MAX: u64 = 8_192;
 /// Ranges of one region that are scanned at once. Each holds two answers at most.
@@ -213,7 +215,8 @@ impl Reader {
                 continue;
             }
 
-            self.rows_max = self.rows_max.saturating_mul(GROWTH);
+            let growth = if self.rows_max < ROWS_FIRST { SMALL_GROWTH } else { GROWTH };
+            self.rows_max = self.rows_max.saturating_mul(growth);
             page.resume.into_iter().for_each(|rest| self.spans.push_front(rest));
             return Ok(Some((page.output.map_or(Piece::Entries(page.rows), Piece::Output), self)));
         }
