@@ -1,5 +1,6 @@
 """Runs a case on one server, for its answer or for the number of rows that it reads."""
 
+import json
 import re
 from collections import Counter
 from collections.abc import Iterable, Iterator
@@ -18,6 +19,8 @@ Node = dict[str, Any]
 
 STATEMENT_TIMEOUT_S = 120
 LOAD_TIMEOUT_S = 900
+# Of a MERGE into partitions, PostgreSQL 15 puts these members into an array, which is no JSON.
+MISPLACED = re.compile(r',\s*"Tuples (Inserted|Updated|Deleted|Skipped)": \d+')
 ORDERED = re.compile(r"^fetch | order by [^()]*$")
 
 
@@ -85,7 +88,8 @@ class Session:
             return "\n".join(self.rows(f"explain (analyze, timing off) {statement}").rows)
 
     def analyzed(self, statement: str) -> Node:
-        [([document],)] = self.client.execute(f"explain (analyze, timing off, format json) {statement}").fetchall()
+        [text] = self.rows(f"explain (analyze, timing off, format json) {statement}").rows
+        [document] = json.loads(MISPLACED.sub("", text))
         assert isinstance(document, dict)
         return document
 
