@@ -17,6 +17,8 @@ const FILTERED_ROWS_MIN: f64 = 16.0;
 const SKIPPING_ROWS_MIN: f64 = 32.0;
 /// A page has so many times the entries that are expected to be enough.
 const MARGIN: f64 = 2.0;
+/// The length of a run is often a guess, as over partitions. Longer ones are left to the growth of pages.
+const RUN_ROWS_MAX: f64 = 4.0;
 
 impl Rules<'_, '_> {
     /// Runs when paths are chosen. `wanted`: the rows that the reader of `rel` is expected to take; `None`: all.
@@ -57,7 +59,7 @@ impl Rules<'_, '_> {
 fn of_input(rel: &Rel, at: usize, input: &Rel, wanted: Option<f64>) -> Option<f64> {
     let intake = if rel.rows > 0.0 { input.rows / rel.rows } else { 1.0 };
     // An operator that works on runs reads one more to see that the last has ended.
-    let by_runs = || Some((wanted? + 1.0) * intake);
+    let by_runs = || Some((wanted? + 1.0) * intake.min(RUN_ROWS_MAX));
     match &rel.kind {
         RelKind::Limit { limit, offset, .. } => {
             let taken = count(limit.as_ref()).into_iter().chain(wanted).reduce(f64::min)?;
