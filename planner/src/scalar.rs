@@ -284,6 +284,17 @@ pub enum RowComparison {
 }
 
 impl RowComparison {
+    pub fn symbol(self) -> &'static str {
+        match self {
+            RowComparison::Equal => "=",
+            RowComparison::NotEqual => "<>",
+            RowComparison::Less => "<",
+            RowComparison::LessEqual => "<=",
+            RowComparison::Greater => ">",
+            RowComparison::GreaterEqual => ">=",
+        }
+    }
+
     /// What an operator means between rows. The operators that order text by its bytes count as orders.
     pub fn of(operator: &str) -> Option<RowComparison> {
         Some(match operator {

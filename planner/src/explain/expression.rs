@@ -1,6 +1,6 @@
 //! Expressions as SQL.
 
-use crate::scalar::{RowComparison, Scalar};
+use crate::scalar::Scalar;
 use datum::EvalContext;
 use datum::record::RowType;
 use std::fmt::Write;
@@ -85,14 +85,7 @@ pub fn show(e: &Scalar, row: &[String]) -> String {
         Scalar::Row(items) | Scalar::WholeRow { fields: items, .. } => format!("ROW({})", all(items)),
         Scalar::Field { arg, index, .. } => format!("({}).f{}", s(arg), index + 1),
         Scalar::RowCompare { comparison, left, right, .. } => {
-            let op = match comparison {
-                RowComparison::Equal => "=",
-                RowComparison::NotEqual => "<>",
-                RowComparison::Less => "<",
-                RowComparison::LessEqual => "<=",
-                RowComparison::Greater => ">",
-                RowComparison::GreaterEqual => ">=",
-            };
+            let op = comparison.symbol();
             format!("(ROW({}) {op} ROW({}))", all(left), all(right))
         }
         Scalar::Subquery(_) => "(SubPlan)".into(),

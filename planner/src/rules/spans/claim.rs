@@ -7,7 +7,7 @@ use crate::budget::step;
 use crate::plan::ColumnConstraint;
 use crate::rules::split_or::{cannot_fail, conjuncts};
 use crate::rules::{is_volatile, used_by};
-use crate::scalar::{RowComparison, Scalar};
+use crate::scalar::Scalar;
 use datum::{Datum, TypeId};
 
 /// Further fields of a row comparison are left to the filter.
@@ -196,15 +196,7 @@ impl Keys<'_, '_> {
                 array,
             )?,
             Scalar::RowCompare { comparison: order, left, right, .. } => {
-                let name = match order {
-                    RowComparison::Equal => "=",
-                    RowComparison::NotEqual => "<>",
-                    RowComparison::Less => "<",
-                    RowComparison::LessEqual => "<=",
-                    RowComparison::Greater => ">",
-                    RowComparison::GreaterEqual => ">=",
-                };
-                self.rows(left, comparison(name, outcome)?, right)?
+                self.rows(left, comparison(order.symbol(), outcome)?, right)?
             }
             Scalar::Operator { operator, args, .. } => {
                 match (&args[..], comparison(operator.name, outcome)) {
