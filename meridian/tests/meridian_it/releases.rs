@@ -63,7 +63,7 @@ async fn is_read_whole_and_upgraded(release: &Path) -> tempfile::TempDir {
 
     for start in ["as the release left it", "after the upgrade and a kill"] {
         let demo = Demo::open(&dir.path().join("data"), &[], Stdio::inherit());
-        assert_eq!(answers(release, &demo.url), expected, "{start}");
+        assert_eq!(comparable(&answers(release, &demo.url)), comparable(&expected), "{start}");
 
         let client = connect(&demo.url).await.expect("a connection");
         let version = rows(&client, "select version from meridian_catalog.cluster").await;
@@ -80,4 +80,19 @@ fn answers(release: &Path, url: &str) -> String {
     let mut psql = Command::new("sh");
     psql.args(["-c", r#"psql "$0" -Xq -f read.sql 2>&1"#, url]).current_dir(release).env("LC_ALL", "C.UTF-8");
     String::from_utf8(psql.output().expect("a shell starts").stdout).expect("UTF-8")
+}
+
+/// The lines without what depends on how far the rebuilds have come: a remark of CHECK TABLE, and the widths of its columns.
+fn comparable(answers: &str) -> Vec<String> {
+    const NOT_YET_REBUILT: &str =
+        "in the form of release 0.8: finish the upgrade, or REINDEX if no job rebuilds it";
+
+    let is_rule = |line: &&str| line.contains("-+-") && line.chars().all(|c| "-+".contains(c));
+    let lines = answers.lines().filter(|line| !is_rule(line));
+    lines
+        .map(|line| match line.contains("| problems |") {
+            true => line.split_whitespace().collect(),
+            false => line.replace(NOT_YET_REBUILT, ""),
+        })
+        .collect()
 }
