@@ -6,6 +6,7 @@
 
 pub mod bind;
 mod budget;
+pub mod callee;
 pub mod checked;
 pub mod distribute;
 pub mod cursor;
@@ -42,4 +43,4 @@ pub use parse::ddl;
 pub use parse::parse;
 pub use plan::{Plan, PlanKind, Rel, RelKind, Road};
 pub use scalar::Scalar;
-pub use view::{CatalogView, Methods, Relation, TableRef, VirtualTable};
+pub use view::{CatalogView, Methods, Relation, RoutineRef, TableRef, VirtualTable};

@@ -3,7 +3,7 @@
 
 use crate::plan::{Access, VirtualKey};
 use crate::statistics::TableStatistics;
-use catalog::{ColumnDescriptor, RoleDescriptor, SequenceDescriptor, TableDescriptor};
+use catalog::{ColumnDescriptor, RoleDescriptor, RoutineDescriptor, SequenceDescriptor, TableDescriptor};
 use datum::collation::{Collation, predefined};
 use datum::{EnumTypes, SqlType, TypeId};
 use std::sync::Arc;
@@ -14,6 +14,14 @@ pub struct TableRef {
     pub id: u32,
     pub version: u64,
     pub descriptor: Arc<TableDescriptor>,
+}
+
+/// A function, a procedure or an aggregate at one version.
+#[derive(Clone)]
+pub struct RoutineRef {
+    pub id: u32,
+    pub version: u64,
+    pub descriptor: Arc<RoutineDescriptor>,
 }
 
 /// A table that is computed: of pg_catalog, information_schema or meridian_catalog.
@@ -152,6 +160,13 @@ pub trait CatalogView {
         self.enum_named(schema, name)
             .or_else(|| of_rows(name))
             .or_else(|| of_rows(name.strip_prefix('_')?)?.array())
+    }
+    /// The routines of that name. Without a schema they come in the order of the search path, which never finds a temporary one.
+    fn routines(&self, _schema: Option<&str>, _name: &str) -> Vec<RoutineRef> {
+        Vec::new()
+    }
+    fn routine_by_id(&self, _id: u32) -> Option<RoutineRef> {
+        None
     }
     /// The sequence that `name` means in the stored default of `column`.
     fn sequence_of_default(&self, _column: &ColumnDescriptor, _name: &str) -> Option<u32> {

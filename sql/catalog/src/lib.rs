@@ -9,6 +9,7 @@ pub mod together;
 pub mod view;
 pub mod row_security;
 pub mod descriptor;
+pub mod routine;
 pub mod collation;
 pub mod types;
 pub mod extension;
@@ -44,4 +45,5 @@ pub use policy::{
     PolicyKind, PolicyModuleDescriptor, PolicySetting, PolicyVersion, ResidencyChange, ResidencyStage,
     WatchedWrites,
 };
+pub use routine::RoutineDescriptor;
 pub use version::{ClusterVersion, Feature};

@@ -55,6 +55,9 @@ pub struct ViewDefinition {
     /// Empty in a view that was defined before the upgrade to 0.8 was finished.
     #[prost(message, repeated, tag = "145")]
     pub row_shapes: Vec<RowShape>,
+    /// The routines that the query calls. Overloads share a name.
+    #[prost(message, repeated, tag = "540")]
+    pub routines: Vec<NamedType>,
 }
 
 /// A composite type of which the query has a literal, with the numbers of the attributes that it had then.
@@ -144,7 +147,7 @@ pub struct SourceColumn {
     pub is_read: bool,
 }
 
-/// A type of the catalog that the query names.
+/// A type, a collation or a routine of the catalog that the query names.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct NamedType {
     #[prost(uint32, tag = "1")]
@@ -177,6 +180,10 @@ impl ViewDefinition {
         self.types.iter().map(|ty| datum::TypeId(ty.oid)).map(|ty| ty.element().unwrap_or(ty).0)
     }
 
+    pub fn routine_ids(&self) -> impl Iterator<Item = u32> {
+        self.routines.iter().map(|routine| routine.oid)
+    }
+
     pub fn reads_column(&self, relation_id: u32, column_id: u32) -> bool {
         let columns = self.sources.iter().filter(|s| s.id == relation_id).flat_map(|s| &s.columns);
         columns.filter(|column| column.is_read).any(|column| column.id == column_id)
@@ -207,6 +214,7 @@ mod tests {
             sql: "x".into(),
             collations: Vec::new(),
             row_shapes: Vec::new(),
+            routines: Vec::new(),
             sources: vec![source],
             types: vec![NamedType { oid: 9, qualifier: "q".into(), name: "e".into() }],
             kind: ViewKind::Materialized as i32,

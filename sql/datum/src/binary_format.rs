@@ -198,7 +198,7 @@ pub fn input(ty: SqlType, body: &[u8], ctx: &EvalContext) -> Result<Datum, Datum
         TypeId::JSON => crate::json::parse(utf8(body)?)?,
         TypeId::JSONB => Datum::Jsonb(crate::Jsonb::receive(body)?),
         TypeId::JSONPATH => Datum::JsonPath(crate::JsonPath::receive(body)?),
-        TypeId::ACLITEM => crate::system_types::input(id, utf8(body)?)?,
+        TypeId::ACLITEM | TypeId::REFCURSOR => crate::system_types::input(id, utf8(body)?)?,
         TypeId::OID | TypeId::XID | TypeId::CID => Datum::Oid(u32::from_be_bytes(exact(id, body)?)),
         _ if id.is_reg() => Datum::Oid(u32::from_be_bytes(exact(id, body)?)),
         TypeId::XML => crate::packed::xml::parse(utf8(body)?, ctx)?,

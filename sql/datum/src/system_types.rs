@@ -1,4 +1,4 @@
-//! The types of the system catalogs' columns: `xid`, `cid`, `aclitem`, and those whose values only the server makes.
+//! The types of the system catalogs' columns: `xid`, `cid`, `aclitem`, `refcursor`, and those whose values only the server makes.
 //!
 //! Each is held as an OID or as text, and has the operators of that type.
 
@@ -28,9 +28,8 @@ impl T {
     pub fn held_as(self) -> Option<T> {
         match self {
             T::XID | T::CID => Some(T::OID),
-            T::ACLITEM | T::PG_NODE_TREE | T::PG_NDISTINCT | T::PG_DEPENDENCIES | T::PG_MCV_LIST => {
-                Some(T::TEXT)
-            }
+            T::ACLITEM | T::REFCURSOR => Some(T::TEXT),
+            T::PG_NODE_TREE | T::PG_NDISTINCT | T::PG_DEPENDENCIES | T::PG_MCV_LIST => Some(T::TEXT),
             _ => None,
         }
     }
@@ -50,6 +49,7 @@ pub(crate) fn input(ty: T, text: &str) -> Result<Datum, DatumError> {
         T::XID | T::CID => text.trim().parse().map(Datum::Oid).map_err(|_| {
             DatumError::InvalidTextRepresentation { type_name: ty.to_string(), value: text.to_owned() }
         }),
+        T::REFCURSOR => Ok(Datum::text(text)),
         T::ACLITEM => Ok(Datum::text(AclItem::parse(text)?.to_string())),
         _ => Err(DatumError::FeatureNotSupported(format!("cannot accept a value of type {ty}"))),
     }

@@ -196,6 +196,8 @@ types! {
     REGCLASS_ARRAY 2210 "_regclass" "regclass[]" -1 'A' false 0 2205;
     REGTYPE_ARRAY 2211 "_regtype" "regtype[]" -1 'A' false 0 2206;
     UUID_ARRAY 2951 "_uuid" "uuid[]" -1 'A' false 0 2950;
+    REFCURSOR 1790 "refcursor" "refcursor" -1 'U' false 2201 0 since V0_9;
+    REFCURSOR_ARRAY 2201 "_refcursor" "refcursor[]" -1 'A' false 0 1790 since V0_9;
     RECORD 2249 "record" "record" -1 'P' false 2287 0;
     RECORD_ARRAY 2287 "_record" "record[]" -1 'P' false 0 2249;
     CSTRING 2275 "cstring" "cstring" -2 'P' false 1263 0;
@@ -217,6 +219,9 @@ types! {
     ANYMULTIRANGE 4537 "anymultirange" "anymultirange" -1 'P' false 0 0;
     ANYCOMPATIBLE 5077 "anycompatible" "anycompatible" 4 'P' false 0 0;
     ANYCOMPATIBLEARRAY 5078 "anycompatiblearray" "anycompatiblearray" -1 'P' false 0 0;
+    ANYCOMPATIBLENONARRAY 5079 "anycompatiblenonarray" "anycompatiblenonarray" 4 'P' false 0 0 since V0_9;
+    ANYCOMPATIBLERANGE 5080 "anycompatiblerange" "anycompatiblerange" -1 'P' false 0 0 since V0_9;
+    ANYCOMPATIBLEMULTIRANGE 4538 "anycompatiblemultirange" "anycompatiblemultirange" -1 'P' false 0 0 since V0_9;
 }
 
 /// From this number on types are those of the catalog: those that `catalog_types` describes are even, each with the type of its arrays at the
@@ -296,6 +301,28 @@ impl TypeId {
                 self.element().unwrap_or(self),
                 T::TIME | T::TIMETZ | T::BIT | T::VARBIT | T::MONEY | T::PG_LSN
             )
+    }
+
+    /// Whether it is `anyelement`, `anycompatible` or one of their kin, for which a call's arguments give the type. `"any"` is not.
+    pub fn is_polymorphic(self) -> bool {
+        use TypeId as T;
+        self.is_of_compatible_family()
+            || matches!(
+                self,
+                T::ANYELEMENT | T::ANYARRAY | T::ANYNONARRAY | T::ANYENUM | T::ANYRANGE | T::ANYMULTIRANGE
+            )
+    }
+
+    /// Whether it is one of the polymorphic types whose arguments are cast to a common type.
+    pub fn is_of_compatible_family(self) -> bool {
+        matches!(
+            self,
+            TypeId::ANYCOMPATIBLE
+                | TypeId::ANYCOMPATIBLEARRAY
+                | TypeId::ANYCOMPATIBLENONARRAY
+                | TypeId::ANYCOMPATIBLERANGE
+                | TypeId::ANYCOMPATIBLEMULTIRANGE
+        )
     }
 
     /// Whether it is one of the reg* types: an OID that prints as a name.

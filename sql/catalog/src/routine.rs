@@ -1,0 +1,272 @@
+//! Routines: the functions, procedures and aggregates that users define.
+//!
+//! A routine is known by its schema, its name and the types of its input parameters. Its id is its OID in `pg_proc`.
+//!
+//! A quoted body is only text, and its names are looked up when it runs. Defaults of parameters and bodies in the standard's form
+//! (`RETURN`, `BEGIN ATOMIC`) are kept like a view's query, with what their names meant. Only these and the signature depend on
+//! other objects.
+
+use crate::descriptor::{Grant, StoredSetting};
+use crate::view::ViewDefinition;
+use datum::function::Volatility;
+use datum::{SqlType, TypeId};
+use prost::{Enumeration, Message};
+
+/// As in PostgreSQL.
+pub const INPUTS_MAX: usize = 100;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Enumeration)]
+#[repr(i32)]
+pub enum RoutineKind {
+    Function = 0,
+    Procedure = 1,
+    Aggregate = 2,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Enumeration)]
+#[repr(i32)]
+pub enum Language {
+    Sql = 0,
+    Plpgsql = 1,
+    Wasm = 2,
+    /// An aggregate, which has no body.
+    Internal = 3,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Enumeration)]
+#[repr(i32)]
+pub enum Mode {
+    In = 0,
+    Out = 1,
+    InOut = 2,
+    Variadic = 3,
+    /// A column of `RETURNS TABLE`.
+    Table = 4,
+}
+
+/// The stored form of `datum::function::Volatility`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Enumeration)]
+#[repr(i32)]
+pub enum DeclaredVolatility {
+    Volatile = 0,
+    Stable = 1,
+    Immutable = 2,
+}
+
+/// Only the catalog shows it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Enumeration)]
+#[repr(i32)]
+pub enum Parallel {
+    Unsafe = 0,
+    Restricted = 1,
+    Safe = 2,
+}
+
+/// How the body was written.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Enumeration)]
+#[repr(i32)]
+pub enum BodyForm {
+    /// `AS 'text'`.
+    Quoted = 0,
+    /// `RETURN expression`.
+    Return = 1,
+    /// `BEGIN ATOMIC ... END`.
+    Atomic = 2,
+}
+
+/// The type of a parameter or a result. It has a modifier only where a domain brings one.
+#[derive(Clone, Copy, PartialEq, Eq, Message)]
+pub struct StoredType {
+    #[prost(uint32, tag = "1")]
+    oid: u32,
+    #[prost(sint32, tag = "2")]
+    typmod: i32,
+    #[prost(uint32, tag = "3")]
+    domain_oid: u32,
+}
+
+#[derive(Clone, PartialEq, Message)]
+pub struct Parameter {
+    /// Empty: it has none.
+    #[prost(string, tag = "1")]
+    pub name: String,
+    #[prost(enumeration = "Mode", tag = "2")]
+    pub mode: i32,
+    /// Of a variadic parameter: the type of the array.
+    #[prost(message, required, tag = "3")]
+    pub ty: StoredType,
+    /// The query `SELECT (expression)`.
+    #[prost(message, optional, tag = "4")]
+    pub default: Option<ViewDefinition>,
+}
+
+/// See the module.
+#[derive(Clone, PartialEq, Message)]
+pub struct RoutineDescriptor {
+    #[prost(string, tag = "1")]
+    pub name: String,
+    #[prost(uint32, tag = "2")]
+    pub database_id: u32,
+    #[prost(uint32, tag = "3")]
+    pub schema_id: u32,
+    #[prost(uint32, tag = "4")]
+    pub owner: u32,
+    /// A new routine grants EXECUTE to PUBLIC.
+    #[prost(message, repeated, tag = "5")]
+    pub grants: Vec<Grant>,
+    #[prost(string, optional, tag = "6")]
+    pub comment: Option<String>,
+    #[prost(enumeration = "RoutineKind", tag = "7")]
+    pub kind: i32,
+    #[prost(enumeration = "Language", tag = "8")]
+    pub language: i32,
+    /// Of all modes, as they were declared.
+    #[prost(message, repeated, tag = "9")]
+    pub parameters: Vec<Parameter>,
+    /// `pg_proc.prorettype`. With output parameters: the type of the only one, or else `record`, as in any procedure that has one.
+    #[prost(message, required, tag = "10")]
+    pub result: StoredType,
+    #[prost(bool, tag = "11")]
+    pub returns_set: bool,
+    #[prost(enumeration = "DeclaredVolatility", tag = "12")]
+    pub declared_volatility: i32,
+    #[prost(bool, tag = "13")]
+    pub is_strict: bool,
+    #[prost(bool, tag = "14")]
+    pub is_security_definer: bool,
+    #[prost(bool, tag = "15")]
+    pub is_leakproof: bool,
+    #[prost(enumeration = "Parallel", tag = "16")]
+    pub parallel: i32,
+    #[prost(float, tag = "17")]
+    pub cost: f32,
+    /// 0 unless it returns a set.
+    #[prost(float, tag = "18")]
+    pub rows: f32,
+    /// Its SET clauses, in order.
+    #[prost(message, repeated, tag = "19")]
+    pub settings: Vec<StoredSetting>,
+    /// In every form the text to run. In the standard's forms that is statements with semicolons between them, and `RETURN x` has
+    /// become `SELECT x`.
+    #[prost(string, tag = "20")]
+    pub body: String,
+    #[prost(enumeration = "BodyForm", tag = "21")]
+    pub body_form: i32,
+    /// What the names in a body of the standard's forms mean. Its `sql` is empty.
+    #[prost(message, optional, tag = "22")]
+    pub body_names: Option<ViewDefinition>,
+}
+
+impl RoutineKind {
+    /// What messages call it.
+    pub fn name(self) -> &'static str {
+        match self {
+            RoutineKind::Function => "function",
+            RoutineKind::Procedure => "procedure",
+            RoutineKind::Aggregate => "aggregate",
+        }
+    }
+}
+
+impl Language {
+    pub const ALL: [Language; 4] = [Language::Internal, Language::Sql, Language::Plpgsql, Language::Wasm];
+
+    pub fn name(self) -> &'static str {
+        match self {
+            Language::Sql => "sql",
+            Language::Plpgsql => "plpgsql",
+            Language::Wasm => "wasm",
+            Language::Internal => "internal",
+        }
+    }
+
+    pub fn named(name: &str) -> Option<Language> {
+        Language::ALL.into_iter().find(|language| language.name() == name)
+    }
+}
+
+impl Mode {
+    pub fn is_input(self) -> bool {
+        matches!(self, Mode::In | Mode::InOut | Mode::Variadic)
+    }
+
+    pub fn is_output(self) -> bool {
+        matches!(self, Mode::Out | Mode::InOut | Mode::Table)
+    }
+}
+
+impl From<SqlType> for StoredType {
+    fn from(ty: SqlType) -> StoredType {
+        let typmod = if ty.domain.0 == 0 { -1 } else { ty.typmod };
+        StoredType { oid: ty.id.0, typmod, domain_oid: ty.domain.0 }
+    }
+}
+
+impl StoredType {
+    pub fn sql_type(self) -> SqlType {
+        SqlType::new(TypeId(self.oid), self.typmod).in_domain(TypeId(self.domain_oid))
+    }
+
+    /// The type as the catalog lists it: its domain, if it has one.
+    pub fn declared(self) -> TypeId {
+        self.sql_type().declared().id
+    }
+}
+
+impl Parameter {
+    pub fn sql_type(&self) -> SqlType {
+        self.ty.sql_type()
+    }
+}
+
+impl RoutineDescriptor {
+    /// The parameters for which a call has a value.
+    pub fn inputs(&self) -> impl Iterator<Item = &Parameter> {
+        self.parameters.iter().filter(|parameter| parameter.mode().is_input())
+    }
+
+    /// The parameters that make up its result.
+    pub fn outputs(&self) -> impl Iterator<Item = &Parameter> {
+        self.parameters.iter().filter(|parameter| parameter.mode().is_output())
+    }
+
+    /// The declared types of its inputs, which tell it from the others of its name.
+    pub fn signature(&self) -> Vec<TypeId> {
+        self.inputs().map(|parameter| parameter.ty.declared()).collect()
+    }
+
+    pub fn result_type(&self) -> SqlType {
+        self.result.sql_type()
+    }
+
+    pub fn volatility(&self) -> Volatility {
+        match self.declared_volatility() {
+            DeclaredVolatility::Volatile => Volatility::Volatile,
+            DeclaredVolatility::Stable => Volatility::Stable,
+            DeclaredVolatility::Immutable => Volatility::Immutable,
+        }
+    }
+
+    pub fn is_polymorphic(&self) -> bool {
+        self.inputs().any(|parameter| parameter.sql_type().id.is_polymorphic())
+    }
+
+    /// The defaults of its parameters, and what the names of its body mean.
+    pub fn definitions(&self) -> impl Iterator<Item = &ViewDefinition> {
+        self.parameters.iter().flat_map(|parameter| &parameter.default).chain(&self.body_names)
+    }
+
+    /// The types of the catalog that it needs. One may come several times.
+    pub fn named_types(&self) -> impl Iterator<Item = TypeId> {
+        let declared = self.parameters.iter().map(|parameter| parameter.ty).chain([self.result]);
+        let named = self.definitions().flat_map(|definition| definition.enum_ids().map(TypeId));
+        declared.map(StoredType::declared).chain(named).filter_map(TypeId::catalog_type)
+    }
+
+    /// The ids of all objects without which it cannot be, but for its schema and roles. One may come several times.
+    pub fn needed_ids(&self) -> impl Iterator<Item = u32> {
+        let relations = self.definitions().flat_map(ViewDefinition::relation_ids);
+        let routines = self.definitions().flat_map(ViewDefinition::routine_ids);
+        self.named_types().map(TypeId::descriptor_id).chain(relations).chain(routines)
+    }
+}
