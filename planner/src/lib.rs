@@ -21,6 +21,7 @@ pub mod parse;
 pub mod partitions;
 mod pins;
 pub mod plan;
+pub mod routine;
 pub mod row_check;
 pub mod row_query;
 pub mod policy;
@@ -30,6 +31,7 @@ pub mod scalar;
 pub mod statistics;
 pub mod steps;
 pub mod values;
+pub mod variables;
 pub mod view;
 pub mod wire;
 

@@ -69,8 +69,8 @@ impl Binder<'_> {
 
     /// JDBC passes the result of `{? = call f(?)}` as a parameter of type void, which is no argument.
     fn is_void_parameter(&self, e: &Expr) -> bool {
-        let ExprKind::Param(number) = e.kind else { return false };
-        let declared = (number as usize).checked_sub(1).and_then(|at| self.parameters.get(at));
+        let (ExprKind::Param(number), None) = (&e.kind, &self.variables) else { return false };
+        let declared = (*number as usize).checked_sub(1).and_then(|at| self.parameters.get(at));
         declared == Some(&Some(TypeId::VOID.plain()))
     }
 

@@ -49,6 +49,11 @@ impl Binder<'_> {
             Scalar::Const { value, .. } if value.is_null() => return Ok(Scalar::null(to)),
             Scalar::Row(fields) => (fields, None),
             Scalar::WholeRow { fields, witness, .. } => (fields, witness),
+            Scalar::Param { .. } => {
+                let types = self.row_type(&row).ok_or_else(refusal)?.types.into_iter().enumerate();
+                let fields = types.map(|(index, ty)| Scalar::Field { arg: Box::new(row.clone()), index, ty });
+                (fields.collect(), Some(Box::new(row.clone())))
+            }
             _ => return Err(refusal()),
         };
         let row_type = self.composite(to)?;

@@ -20,6 +20,7 @@ impl Binder<'_> {
         let at = e.at;
         match &e.kind {
             ExprKind::Column(parts) => self.column(parts, at),
+            ExprKind::Star(parts) if self.is_starred_variable(parts) => self.column(parts, at),
             ExprKind::Star(parts) if !parts.is_empty() => {
                 let table = self.starred_table(parts, at)?;
                 Ok(self.whole_row(&table))
@@ -35,6 +36,7 @@ impl Binder<'_> {
             }
             ExprKind::Null => Ok(Scalar::null(TypeId::UNKNOWN)),
             ExprKind::Bool(b) => Ok(Scalar::bool(*b)),
+            ExprKind::Param(n) if self.variables.is_some() => self.numbered_variable(*n, at),
             ExprKind::Param(n) => {
                 let index = *n as usize - 1;
                 match self.parameters.get(index) {
@@ -238,6 +240,7 @@ impl Binder<'_> {
         let at = item.at;
         let row = match &item.kind {
             ExprKind::Field { expr, name } if name == "*" => self.expr(expr)?,
+            ExprKind::Star(parts) if self.is_starred_variable(parts) => self.column(parts, at)?,
             ExprKind::Star(parts) if !parts.is_empty() && self.starred_table(parts, at).is_err() => {
                 match self.column(parts, at) {
                     Ok(column) if column.ty().id.is_row() => column,

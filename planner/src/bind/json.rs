@@ -262,6 +262,7 @@ impl Binder<'_> {
             Scalar::Column { index, .. } | Scalar::Placeholder { index, .. } => {
                 self.record_fields.get(index).cloned()
             }
+            Scalar::Param { index, .. } => self.variable_of(*index)?.fields.as_deref().cloned(),
             Scalar::Call { function, args, .. } => row_type_of(function.name, args),
             Scalar::WholeRow { row_type, .. } => Some((**row_type).clone()),
             Scalar::Row(fields) => Some(RowType::unnamed(types(fields))),

@@ -54,6 +54,7 @@ mod strings;
 pub mod system_columns;
 mod type_statements;
 mod types;
+pub mod variables;
 pub mod views;
 mod whole_row;
 
@@ -81,6 +82,8 @@ pub struct Binder<'a> {
     pub(crate) view: &'a dyn CatalogView,
     /// Types of parameters; `None`: not yet known.
     pub(crate) parameters: Vec<Option<SqlType>>,
+    /// Of a statement in the body of a routine.
+    pub(crate) variables: Option<Arc<crate::variables::Variables>>,
     next_id: usize,
     /// Innermost last.
     scopes: Vec<Scope>,
@@ -140,6 +143,7 @@ impl<'a> Binder<'a> {
         Binder {
             view,
             parameters,
+            variables: None,
             next_id: 1,
             scopes: vec![],
             ctes: vec![],

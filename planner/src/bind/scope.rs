@@ -106,6 +106,9 @@ impl Binder<'_> {
     }
 
     pub(super) fn column(&mut self, parts: &[String], at: usize) -> Result<Scalar> {
+        if let Some(variable) = self.variable(parts, at) {
+            return variable;
+        }
         let found = self.column_as_named(parts, at);
         match (&found, parts.split_last()) {
             (Err(e), Some((name, table)))

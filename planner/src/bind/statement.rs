@@ -49,8 +49,11 @@ pub(crate) fn unfinished<'a>(
         types.iter().map(|t| t.filter(|t| is_template || t.id.0 != 0 && t.id != TypeId::UNKNOWN)).collect();
     parameters.resize(parameters.len().max(statement.parameters as usize), None);
 
-    let binder =
-        || Binder { strings: is_template.then(Default::default), ..Binder::new(view, parameters.clone()) };
+    let binder = || Binder {
+        strings: is_template.then(Default::default),
+        variables: statement.variables.clone(),
+        ..Binder::new(view, parameters.clone())
+    };
     let bind_kind = |b: &mut Binder<'a>| match bind_as {
         BindAs::Cursor => b.cursor_query(statement),
         BindAs::Statement | BindAs::Template => b.statement(statement, types),

@@ -127,14 +127,11 @@ impl Binder<'_> {
     /// The columns that an item of a list stands for, if it is `table.*`.
     pub(super) fn spread(&mut self, item: &Expr) -> Result<Option<Vec<Scalar>>> {
         match &item.kind {
-            ExprKind::Star(parts) if !parts.is_empty() => {
+            ExprKind::Star(parts) if !parts.is_empty() && !self.is_starred_variable(parts) => {
                 let columns = self.starred_table(parts, item.at)?.columns;
                 Ok(Some(columns.iter().filter(|c| !c.hidden).map(|c| c.scalar()).collect()))
             }
-            ExprKind::Field { name, .. } if name == "*" => {
-                Ok(self.expanded(item)?.map(|fields| fields.into_iter().map(|(_, field)| field).collect()))
-            }
-            _ => Ok(None),
+            _ => Ok(self.expanded(item)?.map(|fields| fields.into_iter().map(|(_, field)| field).collect())),
         }
     }
 }

@@ -21,6 +21,8 @@ pub struct Statement {
     pub as_of: Option<Expr>,
     /// Clauses that are accepted without effect, worded for the client.
     pub warnings: Vec<String>,
+    /// Of a statement in the body of a routine. They also say what its `$n` mean.
+    pub variables: Option<Arc<crate::variables::Variables>>,
 }
 
 #[derive(Clone, Debug)]

@@ -16,7 +16,7 @@ pub enum Scroll {
 
 impl Scroll {
     /// Of a cursor that says neither SCROLL nor NO SCROLL. PostgreSQL lets a scan or a sort go back, unless it locks rows.
-    pub(super) fn unsaid(query: &Query) -> Scroll {
+    pub fn unsaid(query: &Query) -> Scroll {
         let is_scan = matches!(&query.body, SetExpr::Select(select)
             if matches!(select.from[..], [TableExpr::Table { .. } | TableExpr::Function { .. }]));
         let goes_back = query.locks.is_empty() && (is_scan || !query.order_by.is_empty());

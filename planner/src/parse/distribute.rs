@@ -169,6 +169,7 @@ impl Parser<'_> {
             parameters: self.parameters,
             as_of: None,
             warnings: Vec::new(),
+            variables: None,
         };
         Ok(StatementKind::Session(Box::new(Session::Citus(Box::new(CitusCall { function, label, query })))))
     }

@@ -17,7 +17,7 @@ mod grant;
 mod ignored;
 mod index;
 pub mod layout;
-pub(crate) mod lexer;
+pub mod lexer;
 mod lock_table;
 pub mod calls;
 pub mod collation;
@@ -105,6 +105,7 @@ fn parse_statements(text: &str) -> Result<Vec<Statement>> {
             parameters: p.parameters,
             as_of,
             warnings: std::mem::take(&mut p.warnings),
+            variables: None,
         });
     }
 }
@@ -128,13 +129,21 @@ pub fn parse_expr(text: &str) -> Result<ast::Expr> {
 /// # Errors
 /// As `parse`; `UndefinedObject` for a type that does not exist.
 pub fn parse_type(text: &str) -> Result<datum::SqlType> {
+    types::resolve_type(&parse_type_name(text)?)
+}
+
+/// As `parse_type`, and looks nothing up.
+///
+/// # Errors
+/// As `parse`.
+pub fn parse_type_name(text: &str) -> Result<ast::TypeName> {
     let tokens = lexer::tokenize(text)?;
     let mut p = Parser::new(text, tokens);
     let ty = p.type_name()?;
     if *p.peek() != Tok::End {
         return p.unexpected();
     }
-    types::resolve_type(&ty)
+    Ok(ty)
 }
 
 impl Parser<'_> {
@@ -173,6 +182,7 @@ impl Parser<'_> {
                 parameters: self.parameters,
                 as_of: None,
                 warnings: Vec::new(),
+                variables: None,
             });
             let (if_not_exists, column_names, with_data) = (false, vec![], true);
             let storage_parameters = Vec::new();

@@ -426,6 +426,7 @@ impl Parser<'_> {
             parameters: self.parameters,
             as_of,
             warnings: Vec::new(),
+            variables: None,
         })
     }
 }

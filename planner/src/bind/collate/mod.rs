@@ -76,6 +76,11 @@ impl Collations {
         }
     }
 
+    /// Notes that a variable declares a collation.
+    pub fn declare_for_variable(&mut self) {
+        self.is_used = true;
+    }
+
     /// Notes that the columns of a catalog table sort by bytes, whatever the database does.
     pub fn declare_bytes(&mut self, columns: &[Column]) {
         if self.is_used {
@@ -193,6 +198,12 @@ impl Binder<'_> {
 
         if let Some(oid) = self.collation_of_attribute(value) {
             return Ok(Derived::Implicit(oid));
+        }
+
+        if let Scalar::Param { index, .. } = value
+            && let Some(variable) = self.variable_of(*index).filter(|variable| variable.collation != 0)
+        {
+            return Ok(Derived::Implicit(variable.collation));
         }
 
         // What is cast to a domain loses its own collation.

@@ -3,7 +3,7 @@
 use super::{Derived, collate_clause, indeterminate, with_collate};
 use crate::bind::{Binder, error};
 use crate::error::{PlanError, PlanErrorKind, Result};
-use crate::parse::ast::{Expr, Query};
+use crate::parse::ast::{Expr, Statement, StatementKind};
 use crate::parse::collation::{Collate, rename_collations};
 use crate::parse::ddl::ObjectName;
 use crate::plan::Column;
@@ -44,10 +44,13 @@ pub fn find_collation(view: &dyn CatalogView, name: &ObjectName) -> Result<u32> 
 ///
 /// # Errors
 /// `IndeterminateCollation`; those of the query.
-pub fn column_collations(query: &Query, types: &[SqlType], view: &dyn CatalogView) -> Result<Vec<u32>> {
+pub fn column_collations(source: &Statement, types: &[SqlType], view: &dyn CatalogView) -> Result<Vec<u32>> {
+    let StatementKind::Query(query) = &source.kind else {
+        return Err(PlanError::internal("a table made from no query"));
+    };
     let mut binder = Binder::new(view, types.iter().copied().map(Some).collect());
-    binder.declared =
-        crate::bind::steps::Declared::of(&crate::parse::ast::StatementKind::Query(Box::new(query.clone())));
+    binder.variables = source.variables.clone();
+    binder.declared = crate::bind::steps::Declared::of(&source.kind);
     let columns = binder.query(query)?.columns;
     binder.stored_collations(&columns, "column")
 }

@@ -110,7 +110,7 @@ impl Session {
         if create.column_names.len() > plan.columns.len() {
             return Err(SqlError::new(SqlState::SYNTAX_ERROR, "too many column names were specified"));
         }
-        let collations = planner::bind::collate::column_collations(query, &plan.parameters, &**catalog)?;
+        let collations = planner::bind::collate::column_collations(statement, &plan.parameters, &**catalog)?;
         let mut columns = Vec::with_capacity(plan.columns.len());
         for (i, c) in plan.columns.iter().enumerate() {
             let name = create.column_names.get(i).cloned().unwrap_or_else(|| c.name.to_string());

@@ -56,6 +56,7 @@ impl Session {
                     parameters: 0,
                     as_of: None,
                     warnings: Vec::new(),
+                    variables: None,
                 });
                 let declared =
                     type_oids.iter().map(|oid| declared_type(*oid)).collect::<SqlResult<Vec<_>>>()?;

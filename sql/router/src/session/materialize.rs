@@ -36,6 +36,7 @@ fn inner(outer: &Bound, kind: StatementKind) -> Statement {
         parameters: 0,
         as_of: None,
         warnings: Vec::new(),
+        variables: None,
     }
 }
 
