@@ -15,6 +15,7 @@ mod traffic;
 mod clients;
 mod cluster_info;
 mod fragment_sender;
+mod languages;
 mod queries;
 mod programs;
 mod fragment_reader;
@@ -138,6 +139,7 @@ fn main() -> ExitCode {
     let background = runtime::background::use_threads(STACK_BYTES);
     runtime::beat::start(runtime::PhysicalClock::wall_ns(&runtime::SystemClock));
     proto::tls::install_provider();
+    languages::install();
     let cli = Cli::parse();
     let mut builder = tokio::runtime::Builder::new_multi_thread();
     let runtime = match builder.thread_stack_size(STACK_BYTES).enable_all().build() {

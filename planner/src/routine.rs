@@ -233,8 +233,14 @@ pub enum Want {
     /// Answered by `Opened`.
     Open(Open),
     /// Answered by `Rows`.
-    Fetch { cursor: Arc<str>, count: FetchCount, is_move: bool },
-    Close { cursor: Arc<str> },
+    Fetch {
+        cursor: Arc<str>,
+        count: FetchCount,
+        is_move: bool,
+    },
+    Close {
+        cursor: Arc<str>,
+    },
     /// Sets a checkpoint above the machine's others. A block with handlers asks for it before its first statement or cursor.
     Checkpoint,
     /// Forgets the machine's last checkpoint.
@@ -243,8 +249,12 @@ pub enum Want {
     /// which were opened since.
     Undo(usize),
     /// The host refuses these two unless `Invocation::may_commit` was set.
-    Commit { chain: bool },
-    Rollback { chain: bool },
+    Commit {
+        chain: bool,
+    },
+    Rollback {
+        chain: bool,
+    },
     Notice(Box<Report>),
     /// Loads what the catalog has lacked.
     Load,

@@ -16,6 +16,7 @@ pub const EDGES: &[(&str, &[&str])] = &[
     ("datum", &[]),
     ("catalog", &["kv", "datum"]),
     ("planner", &["kv", "datum", "catalog"]),
+    ("routines", &["datum", "catalog", "planner"]),
     ("exec", &["datum", "catalog", "planner", "runtime"]),
     ("tables", &["kv", "datum", "catalog", "planner", "runtime", "proto", "kv-client", "txn", "policies"]),
     (
@@ -49,6 +50,7 @@ pub const EDGES: &[(&str, &[&str])] = &[
             "datum",
             "catalog",
             "planner",
+            "routines",
             "exec",
             "runtime",
             "proto",
@@ -101,7 +103,7 @@ pub const LIGHT: &[&str] =
 pub const HEAVY: &[&str] = &["datafusion", "arrow", "kube", "wasmtime", "pgwire"];
 
 /// Pure crates: no clock, no randomness, no runtime.
-pub const PURE: &[&str] = &["kv", "datum", "catalog", "planner"];
+pub const PURE: &[&str] = &["kv", "datum", "catalog", "planner", "routines"];
 /// What a pure crate must not depend on.
 pub const IMPURE: &[&str] = &["tokio", "rand", "getrandom", "fjall", "tonic", "futures"];
 

@@ -1,0 +1,130 @@
+//! Looks at a whole body without running it: for CREATE, and to learn whether it needs a session.
+
+use crate::bind::{Bound, Evaluation, Layout, Shape, Surroundings, Typed};
+use crate::code::{Code, Op, Source};
+use crate::error::{Error, FEATURE_NOT_SUPPORTED, INVALID_FUNCTION_DEFINITION, Result};
+use crate::machine::{Compiled, refusal_in_sql, sql_result};
+use datum::record::RowType;
+use datum::{SqlType, TypeId};
+use planner::parse::ast::StatementKind;
+use planner::routine::{Definition, Kind, Level};
+use planner::{CatalogView, Scalar};
+
+/// The epoch in which a body runs without a session.
+const WITHOUT_SESSION: u64 = 0;
+
+/// # Errors
+/// PL/pgSQL cannot have such parameters, or such a result.
+pub fn check_signature(definition: &Definition) -> Result<()> {
+    let is_unusable =
+        |ty: SqlType| ty.id.category() == 'P' && ty.id != TypeId::RECORD && !ty.id.is_polymorphic();
+    let refusal = |verb: &str, ty: SqlType| {
+        Err(Error::new(FEATURE_NOT_SUPPORTED, format!("PL/pgSQL functions cannot {verb} type {ty}")))
+    };
+    if definition.kind == Kind::Trigger && !definition.parameters.is_empty() {
+        let hint = "The arguments of the trigger can be accessed through TG_NARGS and TG_ARGV instead.";
+        return Err(Error::new(
+            INVALID_FUNCTION_DEFINITION,
+            "trigger functions cannot have declared arguments",
+        )
+        .with_hint(hint));
+    }
+    if definition.kind != Kind::Trigger
+        && definition.result.id != TypeId::VOID
+        && is_unusable(definition.result)
+    {
+        return refusal("return", definition.result);
+    }
+    definition
+        .parameters
+        .iter()
+        .find(|own| is_unusable(own.ty))
+        .map_or(Ok(()), |own| refusal("accept", own.ty))
+}
+
+/// Binds the statements of a body in SQL, and compares the last with the result. With polymorphic types that waits for a call.
+///
+/// # Errors
+/// With a position in the body, if there is one.
+pub fn check_sql(code: &Code, layout: &Layout, catalog: &dyn CatalogView) -> Result<()> {
+    let definition = &code.definition;
+    if definition.parameters.iter().any(|parameter| parameter.ty.id.is_polymorphic()) {
+        return Ok(());
+    }
+
+    let mut columns = None;
+    for site in &code.sites {
+        // What such a statement needs may exist only when the body runs.
+        if matches!(site.statement.kind, StatementKind::Ddl(_) | StatementKind::Session(_))
+            || refusal_in_sql(&site.statement).is_some()
+        {
+            columns = None;
+            continue;
+        }
+        let typed =
+            Typed::of_site(site, code, layout, Surroundings { shapes: &layout.shapes, trigger: None });
+        let plan = planner::bind(&typed.sql.statement, catalog, &typed.sql.types)?;
+        let has_rows = !plan.columns.is_empty() || matches!(site.statement.kind, StatementKind::Query(_));
+        columns = has_rows.then(|| RowType::unnamed(plan.columns.iter().map(|column| column.ty).collect()));
+    }
+
+    if definition.result.id != TypeId::VOID {
+        sql_result(columns.as_ref(), &layout.result, definition.kind)?;
+    }
+    Ok(())
+}
+
+/// What an instruction does that takes a session, apart from its expressions.
+fn session_use(op: &Op) -> Option<&'static str> {
+    Some(match op {
+        Op::Run(Source::Dynamic { .. }, _) => "runs a statement by EXECUTE",
+        Op::EnterQuery(_) => "loops over a query",
+        Op::EnterCursor { .. } | Op::Open { .. } | Op::Fetch(_) | Op::Close(_) => "uses a cursor",
+        Op::Commit { .. } | Op::Rollback { .. } => "ends a transaction",
+        Op::Raise(raise) if raise.level != Level::Error => "sends a notice",
+        _ => return None,
+    })
+}
+
+/// See `Program::expressions`.
+pub fn expressions(program: &Compiled, catalog: &dyn CatalogView) -> Result<Vec<Scalar>, String> {
+    let Compiled { code, cache, describe } = program;
+    let unbound = |message: &str| format!("Its body does not bind: {message}.");
+    if code.definition.kind == Kind::Trigger {
+        return Err("It is the function of a trigger.".to_owned());
+    }
+    let layout =
+        Layout::resolve(code, catalog, *describe).map_err(|failure| unbound(&failure.report.message))?;
+    let bindings = cache.add(WITHOUT_SESSION, layout, code);
+    let layout = bindings.layout();
+
+    let (mut shapes, mut all) = (layout.shapes.clone(), Vec::<Scalar>::new());
+    for instruction in &code.instructions {
+        if let Some(what) = session_use(&instruction.op) {
+            return Err(format!("Its body {what}."));
+        }
+        let site = match instruction.op {
+            Op::Evaluate(site) | Op::Assign(_, site) | Op::Run(Source::Site(site), _) => site,
+            // The operand of CASE has just been evaluated.
+            Op::Set(variable) if layout.shapes[variable].ty.id == TypeId::UNKNOWN => {
+                shapes[variable] = Shape::plain(all.last().map_or(TypeId::TEXT.plain(), Scalar::ty));
+                continue;
+            }
+            _ => continue,
+        };
+
+        let around = Surroundings { shapes: &shapes, trigger: None };
+        let typed = bindings.typed(code, site, around);
+        if typed.open_variables().any(|variable| layout.is_row(variable)) {
+            return Err("Its body reads a variable of type record.".to_owned());
+        }
+        let evaluation = Evaluation::of(&typed, catalog)
+            .map_err(|error| unbound(&error.described(*describe).report.message))?;
+        let Evaluation::Simple { values, .. } = &evaluation else {
+            return Err(format!("Its body needs a session for \"{}\".", code.sites[site].statement.text));
+        };
+        all.extend(values.iter().cloned());
+        bindings.of_sites[site].find_or_add(|_| false, || Ok::<_, String>(Bound { typed, evaluation }))?;
+    }
+    Ok(all)
+}
