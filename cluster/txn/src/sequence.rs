@@ -72,6 +72,10 @@ impl Sequences {
         }
         self.read_at = self.read_at.map(|_| self.last);
     }
+    pub fn is_ignored(&self, sequence: u32) -> bool {
+        let at = self.ignored.partition_point(|range| range.last < sequence);
+        self.ignored.get(at).is_some_and(|range| range.first <= sequence)
+    }
     pub fn ignored(&self) -> &[SequenceRange] {
         &self.ignored
     }

@@ -100,7 +100,9 @@ pub(crate) struct State {
     pub scan_parts: usize,
     /// Whether all cells know the strengths below `Exclusive`.
     pub has_weak_locks: bool,
+    /// Of the innermost statement.
     pub statement_start: Savepoint,
+    pub nesting: crate::nesting::Nesting,
     /// Counts the statements.
     pub statement: u64,
     pub footprint: Footprint,
@@ -143,6 +145,7 @@ impl State {
             scan_parts: 0,
             has_weak_locks: false,
             statement_start: Savepoint { sequence: 0, layer: None, statement: 0, tasks: 0 },
+            nesting: Default::default(),
             statement: 0,
             footprint: Footprint::default(),
             stored: Default::default(),
@@ -200,6 +203,11 @@ impl State {
             has_record: false,
         }
     }
+    pub fn begin_nested(&mut self) {
+        self.sequences.step();
+        self.statement_start = self.sequences.savepoint();
+    }
+
     pub fn begin_statement(&mut self) {
         self.statement += 1;
         self.stored.of_statement = 0;

@@ -448,6 +448,9 @@ impl Transaction {
     /// Never called: reads see all that was written.
     pub fn begin_statement(&self) {
         let mut state = self.inner.state.lock();
+        if state.nesting.is_nested() {
+            return state.begin_nested();
+        }
         state.begin_statement();
         state.start_deadline();
         if self.is_weak() && !(self.isolation == Isolation::RepeatableRead && self.is_read_only()) {

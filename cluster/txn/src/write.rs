@@ -81,6 +81,9 @@ impl Coordinator {
         state.usable()?;
         let sequence = state.sequences.next();
         push(state, sequence);
+        if state.nesting.is_nested() {
+            state.nesting.note_write(key, &state.sequences);
+        }
         if let Some(weak) = &mut state.weak {
             weak.note_write(key, sequence);
         }

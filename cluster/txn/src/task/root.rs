@@ -110,6 +110,9 @@ impl State {
             let is_written =
                 key::domicile_of(&span.start).is_ok_and(|d| reply.written_domicile_ids.contains(&d.0));
             self.footprint.lock(span.clone(), is_written);
+            if is_written {
+                self.nesting.note_task(span);
+            }
         }
 
         if self.tasks.reads.len() < TASKS_TRACKED_MAX {

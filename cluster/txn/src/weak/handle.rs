@@ -1,6 +1,6 @@
 //! What a `Transaction` offers for the weaker levels. Under SERIALIZABLE none of it has any effect.
 
-use super::{Basis, Isolation, KeptSnapshot, Recheck, SnapshotView, WeakState};
+use super::{AsideSnapshot, Basis, Isolation, KeptSnapshot, Recheck, SnapshotView, WeakState};
 use crate::{Transaction, TxnError};
 use futures::future::BoxFuture;
 use kv::{Key, Timestamp};
@@ -116,14 +116,26 @@ impl Transaction {
         snapshot.failure.clone().map_or(Ok(()), Err)
     }
 
-    /// Fixes the open snapshot when its statement has ended, however it has.
+    /// Fixes the open snapshots when the client's statement has ended, however it has.
     pub fn fix_snapshot(&self) {
         if self.is_weak()
-            && let Some(snapshot) =
-                self.inner.state.lock().weak.as_mut().and_then(|weak| weak.snapshots.open())
+            && let Some(weak) = &mut self.inner.state.lock().weak
         {
-            snapshot.is_fixed = true;
+            weak.snapshots.fix_all();
         }
+    }
+
+    /// Under READ COMMITTED, lets the next query take a new snapshot. The open one can still move, or restart the client's statement.
+    pub fn set_snapshot_aside(&self) -> AsideSnapshot {
+        self.resume_snapshot(AsideSnapshot(0))
+    }
+
+    /// Undoes `set_snapshot_aside`, and sets aside the snapshot that has been taken since.
+    pub fn resume_snapshot(&self, aside: AsideSnapshot) -> AsideSnapshot {
+        if self.isolation != Isolation::ReadCommitted {
+            return aside;
+        }
+        AsideSnapshot(self.inner.state.lock().weak.as_mut().map_or(0, |weak| weak.snapshots.turn_to(aside.0)))
     }
 
     /// The timestamp of this handle's snapshot, if it has one.

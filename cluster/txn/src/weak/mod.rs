@@ -22,6 +22,7 @@ mod handle;
 
 pub use proofs::Recheck;
 pub(crate) use reading::Reads;
+pub use snapshot::AsideSnapshot;
 pub(crate) use snapshot::{KeptSnapshot, SnapshotView};
 
 use crate::state::READ_SPANS_BYTES_MAX;

@@ -39,11 +39,17 @@ pub(super) struct Snapshot {
     handles: usize,
 }
 
-/// The newest snapshot, and older ones that cursors keep. Only the newest can be open.
+/// The snapshot of a statement that waits for a routine.
+#[derive(Clone, Copy)]
+pub struct AsideSnapshot(pub(super) u64);
+
+/// The newest snapshot, and older ones that cursors and enclosing statements keep. Only the newest is open to a new query.
 #[derive(Default)]
 pub(super) struct Snapshots {
     all: BTreeMap<u64, Snapshot>,
+    /// 0: none.
     newest: u64,
+    taken: u64,
     /// The `since` of the last statement.
     since: Timestamp,
 }
@@ -55,6 +61,15 @@ impl Snapshots {
 
     pub fn open(&mut self) -> Option<&mut Snapshot> {
         self.newest().filter(|snapshot| !snapshot.is_fixed)
+    }
+
+    /// Makes another one the newest, and returns the number of the one that was.
+    pub fn turn_to(&mut self, number: u64) -> u64 {
+        std::mem::replace(&mut self.newest, number)
+    }
+
+    pub fn fix_all(&mut self) {
+        self.all.values_mut().for_each(|snapshot| snapshot.is_fixed = true);
     }
 
     /// The newest snapshot, if the last statement must not read it where it is.
@@ -70,7 +85,8 @@ impl Snapshots {
         }
 
         self.all.retain(|_, snapshot| snapshot.handles > 0);
-        self.newest += 1;
+        self.taken += 1;
+        self.newest = self.taken;
         let reads = SpanSet::new(READ_SPANS_BYTES_MAX);
         let snapshot = Snapshot { at, uncertainty_limit, is_fixed: false, failure: None, reads, handles: 0 };
         self.all.insert(self.newest, snapshot);
