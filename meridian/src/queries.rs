@@ -264,6 +264,14 @@ impl ScanSource for Rows {
         let Some(client) = &self.client else { return Ok(()) };
         Ok(tables::draws::take_for_rows(&client.query.catalog, &self.txn, calls, rows).await?)
     }
+    async fn answer(&self, wanted: planner::calls::Wanted) -> Result<Datum, BoxError> {
+        let host = self.client.as_ref().and_then(|client| tables::host::Host::of(&client.query.eval));
+        Ok(host
+            .ok_or_else(|| SqlError::internal("a query without a host calls a routine"))?
+            .answer(wanted)
+            .await?)
+    }
+
     fn may_spill(&self) -> Result<(), BoxError> {
         // A fragment that may not spill has no directory.
         let Some(Client { plan, rel, query, may_spill }) = &self.client else { return Ok(()) };

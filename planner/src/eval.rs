@@ -1,7 +1,11 @@
 //! Evaluates bound scalars over one row: the compiled road, constant folding and the router's small needs. Vectorised
 //! evaluation is exec's; a test runs every expression down both roads.
 
+pub mod calls;
+
 use crate::scalar::{RowComparison, Scalar};
+use calls::Answers;
+use datum::function::Volatility;
 use datum::value::reserve_call;
 use datum::{Datum, DatumError, EvalContext, SqlType, TypeId, budget};
 use std::cmp::Ordering;
@@ -13,6 +17,8 @@ pub struct Env<'a> {
     pub slots: &'a [Datum],
     /// Rows of enclosing `Apply` and lookup joins, the nearest first.
     pub outer: &'a [&'a [Datum]],
+    /// Present while an expression is evaluated that may wait for its session.
+    pub answers: Option<&'a Answers>,
     pub ctx: &'a EvalContext,
 }
 
@@ -30,7 +36,7 @@ pub static FAILS: datum::Function = datum::Function {
     optional: 0,
     result: TypeId::BOOL,
     strict: false,
-    volatility: datum::function::Volatility::Stable,
+    volatility: Volatility::Stable,
     eval: |_, _| Ok(Datum::Bool(false)),
     since: datum::Release::V0_9,
 };
@@ -46,7 +52,7 @@ pub fn eval(
     slots: &[Datum],
     ctx: &EvalContext,
 ) -> Result<Datum> {
-    budget::for_row(|| eval_in(scalar, row, &Env { params, slots, outer: &[], ctx }))
+    budget::for_row(|| eval_in(scalar, row, &Env { params, slots, outer: &[], answers: None, ctx }))
 }
 
 /// What stands in `IndexSpan::region` if it is computed. A row that its policy refuses is in no region. `None`: rows may lie in any.
@@ -111,7 +117,14 @@ pub fn eval_in(scalar: &Scalar, row: &[Datum], env: &Env<'_>) -> Result<Datum> {
             Err(error) if error.is_of_budget() => Err(error),
             tried => Ok(Datum::Bool(tried.is_err())),
         },
-        Scalar::Call { function, args, .. } => call(function.eval, scalar, function.strict, args, row, env),
+        Scalar::Call { function, args, .. } => {
+            let value = || call(function.eval, scalar, function.strict, args, row, env);
+            match env.answers {
+                Some(answers) if function.volatility != Volatility::Immutable => answers.once(scalar, &value),
+                _ => value(),
+            }
+        }
+        Scalar::Routine { callee, args, .. } => calls::answer(scalar, callee, args, row, env),
         Scalar::Operator { operator, args, .. } => {
             call(operator.eval, scalar, operator.strict, args, row, env)
         }

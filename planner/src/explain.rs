@@ -103,7 +103,9 @@ fn part(kind: &PlanKind, costs: Costs, hook: Hook<'_>) -> Node {
             node
         }
         PlanKind::Explain(e) => tree(&e.statement, costs, hook),
-        PlanKind::Empty | PlanKind::Ddl(_) | PlanKind::Session(_) => Node::new("Utility Statement"),
+        PlanKind::Empty | PlanKind::Call(_) | PlanKind::Ddl(_) | PlanKind::Session(_) => {
+            Node::new("Utility Statement")
+        }
     }
 }
 
@@ -118,7 +120,7 @@ fn write(operation: &str, table: &TableRef, source: Node) -> Node {
 
 /// The plan with regions in place of what they are computed from, where that is known without running it.
 pub fn with_regions(plan: &Plan, ctx: &EvalContext) -> Plan {
-    let (mut plan, env) = (plan.clone(), Env { params: &[], slots: &[], outer: &[], ctx });
+    let (mut plan, env) = (plan.clone(), Env { params: &[], slots: &[], outer: &[], answers: None, ctx });
     let held = plan.slots.iter_mut().map(|s| &mut s.rel).chain(plan.ctes.iter_mut().map(|c| &mut c.rel));
     for rel in held.chain(plan.steps.sources_mut()).chain(plan.kind.source_mut()) {
         for_each_rel_mut(rel, &mut |rel| {
@@ -375,7 +377,7 @@ fn set_call(c: &SetCall, inputs: &[String]) -> String {
     let args: Vec<String> = expression::written(&c.args).iter().map(|a| show(a, inputs)).collect();
     match c.function {
         SetFunction::Table(f) => format!("{}({})", f.name, list(&args)),
-        SetFunction::Scalar => list(&args),
+        SetFunction::Scalar | SetFunction::Routine => list(&args),
     }
 }
 

@@ -38,7 +38,7 @@ pub mod wire;
 pub use bind::{REGION_COLUMN, REGION_COLUMN_ELSEWHERE, REGION_TYPE, REGION_TYPE_ELSEWHERE, column_named};
 pub use bind::{bind, constant, execute_arguments};
 pub use error::{PlanError, PlanErrorKind, Result};
-pub use eval::{Env, computed_regions, eval, eval_in};
+pub use eval::{Env, calls, computed_regions, eval, eval_in};
 pub use explain::{explain, with_regions};
 pub use outline::outline;
 pub use parse::ddl;

@@ -127,6 +127,7 @@ pub fn of_plan(plan: &Plan) -> Vec<Requirement<'_>> {
         | PlanKind::Delete(_)
         | PlanKind::CopyFrom(_)
         | PlanKind::CopyTo(_)
+        | PlanKind::Call(_)
         | PlanKind::Explain(_) => plan.access.iter().map(Privileges).collect(),
         PlanKind::Session(command) => of_command(command),
         // The router asks `of_change` once it has locked the catalog.
@@ -148,6 +149,8 @@ fn of_command(command: &Session) -> Vec<Requirement<'_>> {
         | Session::Execute { .. }
         | Session::DeclareCursor { .. }
         | Session::Fetch { .. } => vec![],
+        // Each statement of a block has a proof of its own, and CALL becomes a plan of another kind.
+        Session::Do { .. } | Session::Call(..) => vec![],
         // Only the stored transaction knows its owner, so the router asks when it has read it.
         Session::CommitPrepared { .. } | Session::RollbackPrepared { .. } => vec![],
         // Only the stored job knows its owner, so the router asks when it has read the job.

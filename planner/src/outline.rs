@@ -35,7 +35,11 @@ impl Tree {
             PlanKind::Update(update) => (Some(("Update", &update.table)), &update.source),
             PlanKind::Delete(delete) => (Some(("Delete", &delete.table)), &delete.source),
             PlanKind::Explain(explain) => return self.plan(&explain.statement),
-            PlanKind::Empty | PlanKind::CopyFrom(_) | PlanKind::Ddl(_) | PlanKind::Session(_) => {
+            PlanKind::Empty
+            | PlanKind::CopyFrom(_)
+            | PlanKind::Call(_)
+            | PlanKind::Ddl(_)
+            | PlanKind::Session(_) => {
                 return Ok(());
             }
         };

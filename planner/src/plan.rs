@@ -16,6 +16,7 @@ pub use write::{
 };
 
 use crate::budget::step;
+use crate::callee::Callee;
 use crate::parse::ddl::{Ddl, Session};
 pub use crate::pins::{Key as VirtualKey, Pin, Pinned, Reach, Sought};
 use crate::row_check::RowCheck;
@@ -160,6 +161,12 @@ pub struct SetCall {
 }
 
 impl SetCall {
+    /// A routine in FROM, or a set-returning one in a select list. If `types` are not just its result, they are that row's fields.
+    pub fn of_routine(callee: Arc<Callee>, args: Vec<Scalar>, types: Vec<SqlType>) -> SetCall {
+        let call = Scalar::Routine { ty: callee.result, callee, args };
+        SetCall { function: SetFunction::Routine, args: vec![call], types }
+    }
+
     /// Its type in a select list, where several columns make a record.
     pub fn value_type(&self) -> SqlType {
         match self.types[..] {
@@ -175,6 +182,8 @@ pub enum SetFunction {
     Table(&'static TableFunction),
     /// An ordinary function in FROM: one row (its arguments may be any expression, `SetCall::args[0]`).
     Scalar,
+    /// `SetCall::args[0]` is a `Scalar::Routine`.
+    Routine,
 }
 
 #[derive(Clone)]
@@ -518,6 +527,7 @@ pub struct Plan {
     pub read_only: bool,
     /// May give another result when it is run again with the same snapshot and settings.
     pub volatile: bool,
+    pub calls: crate::calls::Calls,
     /// Looks at other sessions, or signals them.
     pub needs_backends: bool,
     pub lookups: Lookups,
@@ -542,9 +552,18 @@ pub enum PlanKind {
     Delete(Box<Delete>),
     CopyFrom(Box<CopyFrom>),
     CopyTo(Box<CopyTo>),
+    Call(Box<Procedure>),
     Explain(Box<Explain>),
     Ddl(Box<Ddl>),
     Session(Box<Session>),
+}
+
+/// CALL. Its outputs, if it has any, make one row.
+#[derive(Clone)]
+pub struct Procedure {
+    pub callee: Arc<Callee>,
+    /// Of its input parameters, over no row.
+    pub args: Vec<Scalar>,
 }
 
 #[derive(Clone)]

@@ -5,6 +5,7 @@
 //! the input row. Whoever executes a plan sees positions only.
 
 use crate::budget::step;
+use crate::callee::Callee;
 use crate::checked::Rules;
 use crate::plan::Rel;
 use datum::record::RowType;
@@ -44,6 +45,13 @@ pub enum Scalar {
         function: &'static Function,
         args: Vec<Scalar>,
         spread: bool,
+        ty: SqlType,
+    },
+    /// A call of a routine that runs in the client's session (`crate::calls`). That of a set-returning one stands only in a
+    /// `SetCall`, and its value is a record of the set's members.
+    Routine {
+        callee: Arc<Callee>,
+        args: Vec<Scalar>,
         ty: SqlType,
     },
     /// An operator with one (prefix) or two arguments; strict.
@@ -213,6 +221,9 @@ impl Clone for Scalar {
             S::Slot { index, ty } => S::Slot { index, ty },
             S::Call { function, ref args, spread, ty } => {
                 S::Call { function, args: args.clone(), spread, ty }
+            }
+            S::Routine { ref callee, ref args, ty } => {
+                S::Routine { callee: callee.clone(), args: args.clone(), ty }
             }
             S::Operator { operator, ref args, ty } => S::Operator { operator, args: args.clone(), ty },
             S::Cast { cast, ref arg, ty, explicit } => S::Cast { cast, arg: arg.clone(), ty, explicit },
@@ -389,6 +400,7 @@ impl Scalar {
             | Scalar::Param { ty, .. }
             | Scalar::Slot { ty, .. }
             | Scalar::Call { ty, .. }
+            | Scalar::Routine { ty, .. }
             | Scalar::Operator { ty, .. }
             | Scalar::Cast { ty, .. }
             | Scalar::Relabel { ty, .. }
@@ -451,6 +463,7 @@ impl Scalar {
             | Scalar::Operand { .. }
             | Scalar::Placeholder { .. } => {}
             Scalar::Call { args, .. }
+            | Scalar::Routine { args, .. }
             | Scalar::Operator { args, .. }
             | Scalar::And(args)
             | Scalar::Or(args)
@@ -506,6 +519,7 @@ impl Scalar {
             | Scalar::Operand { .. }
             | Scalar::Placeholder { .. } => {}
             Scalar::Call { args, .. }
+            | Scalar::Routine { args, .. }
             | Scalar::Operator { args, .. }
             | Scalar::And(args)
             | Scalar::Or(args)

@@ -84,6 +84,9 @@ fn scalar_form(a: &Scalar, b: &Scalar) -> bool {
         (S::Call { function: f, spread: x, .. }, S::Call { function: g, spread: y, .. }) => {
             ptr::eq(*f, *g) && x == y
         }
+        (S::Routine { callee: f, ty: t, .. }, S::Routine { callee: g, ty: u, .. }) => {
+            f.routine.id == g.routine.id && t == u
+        }
         (S::Operator { operator: f, .. }, S::Operator { operator: g, .. }) => ptr::eq(*f, *g),
         (S::IsNull { negated: x, .. }, S::IsNull { negated: y, .. })
         | (S::IsDistinct { negated: x, .. }, S::IsDistinct { negated: y, .. })

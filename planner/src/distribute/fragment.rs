@@ -105,6 +105,7 @@ impl Fragment {
             versions: Vec::new(),
             road: Road::DataFusion,
             failure: None,
+            calls: Default::default(),
             cursor_keys: Default::default(),
         }
     }

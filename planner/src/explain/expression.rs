@@ -36,6 +36,7 @@ pub fn show(e: &Scalar, row: &[String]) -> String {
             crate::bind::arrays::print(e, &|part| Some(s(part)), &|array| Some(s(array)))
                 .unwrap_or_else(|| format!("{}({})", function.name, all(written(args))))
         }
+        Scalar::Routine { callee, args, .. } => format!("{}({})", callee.descriptor().name, all(args)),
         Scalar::Operator { operator, args, .. } => match args.as_slice() {
             [l, r] => format!("({} {} {})", s(l), operator.name, s(r)),
             _ => format!("({} {})", operator.name, all(args)),

@@ -30,6 +30,7 @@ pub mod normal_form;
 mod parser;
 pub mod partitions;
 mod policy;
+mod procedure;
 mod query;
 pub mod range_type;
 pub mod redact;
@@ -216,7 +217,7 @@ impl Parser<'_> {
         if let Some(session) = self.session()? {
             return Ok(StatementKind::Session(Box::new(session)));
         }
-        const REFUSED: &[&str] = &["call", "do", "import", "security"];
+        const REFUSED: &[&str] = &["import", "security"];
         if let Some(word) = self.word().filter(|w| REFUSED.contains(w)) {
             return Err(PlanError::not_supported(word.to_uppercase()).at(at));
         }

@@ -17,6 +17,8 @@ impl Parser<'_> {
                 self.transaction_word();
                 Session::Begin(self.transaction_modes()?)
             }
+            "do" => self.block_of_code()?,
+            "call" => self.call_of_procedure()?,
             "start" => {
                 self.expect("transaction")?;
                 Session::Begin(self.transaction_modes()?)

@@ -1,6 +1,6 @@
 //! The plans of INSERT, UPDATE, DELETE and COPY.
 
-use super::{Column, Rel};
+use super::{Column, PlanKind, Rel};
 use crate::row_check::RowCheck;
 use crate::row_query::{ConflictQueries, RowQuery, ViewCheck};
 use crate::scalar::Scalar;
@@ -171,5 +171,43 @@ impl Default for CopyOptions {
             force_not_null: Vec::new(),
             force_null: Vec::new(),
         }
+    }
+}
+
+impl PlanKind {
+    /// The expressions that it evaluates beyond its source.
+    pub fn own_scalars(&self) -> Vec<&Scalar> {
+        let mut all: Vec<&Scalar> = self.row_checks().iter().filter_map(RowCheck::condition).collect();
+        let (mut checks, mut view_checks, mut returning) = (&[][..], &None, &None);
+        match self {
+            PlanKind::Insert(insert) => {
+                (checks, view_checks, returning) = (&insert.checks, &insert.view_checks, &insert.returning);
+                if let Some(OnConflict {
+                    action: ConflictAction::Update { assignments, filter },
+                    visible,
+                    ..
+                }) = &insert.on_conflict
+                {
+                    all.extend(assignments.iter().map(|(_, value)| value).chain(filter));
+                    all.extend(visible.iter().map(|check| &check.condition));
+                }
+            }
+            PlanKind::Update(update) => {
+                (checks, view_checks, returning) = (&update.checks, &update.view_checks, &update.returning);
+                all.extend(update.assignments.iter().map(|(_, value)| value));
+            }
+            PlanKind::Delete(delete) => returning = &delete.returning,
+            PlanKind::CopyFrom(copy) => {
+                checks = &copy.checks;
+                all.extend(copy.values.iter().chain(&copy.filter));
+            }
+            PlanKind::Call(procedure) => all.extend(&procedure.args),
+            _ => {}
+        }
+
+        all.extend(checks.iter().map(|check| &check.condition));
+        all.extend(view_checks.iter().flatten().map(|check| &check.condition));
+        all.extend(returning.iter().flat_map(|returning| &returning.exprs));
+        all
     }
 }

@@ -84,6 +84,7 @@ pub(crate) fn needs_no_session(scalar: &Scalar) -> bool {
         Scalar::Outer { .. }
         | Scalar::Param { .. }
         | Scalar::Slot { .. }
+        | Scalar::Routine { .. }
         | Scalar::Checked { .. }
         | Scalar::Row(_)
         | Scalar::WholeRow { .. }

@@ -4,6 +4,7 @@
 //! such calls to a filter above it, which takes one row at a time.
 
 use super::{for_each_rel_mut, node_scalars_mut, wrap};
+use crate::calls::Calls;
 use crate::plan::{JoinStrategy, Rel, RelKind};
 use crate::scalar::{Scalar, SubqueryKind};
 use datum::functions::advisory::scope_of;
@@ -30,6 +31,7 @@ fn calls(scalar: &Scalar, test: impl Fn(&'static Function) -> bool) -> bool {
 /// Whether an expression has an effect other than that of `nextval`. Any other part of its statement may notice that.
 pub fn acts(scalar: &Scalar) -> bool {
     calls(scalar, |function| scope_of(function).is_some() || ACTIONS.contains(&function.name))
+        || Calls::of(scalar) == Calls::Volatile
 }
 
 /// Whether the value of an expression depends on how many values were drawn before.

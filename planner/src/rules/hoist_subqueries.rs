@@ -23,9 +23,15 @@ pub struct Hoisting {
     absent: HashSet<usize>,
     /// Conditions beside the expressions that will be pushed into the input.
     conditions: Vec<Scalar>,
+    /// The expressions have no operator below them.
+    needs_slots: bool,
 }
 
 impl Hoisting {
+    pub fn for_slots() -> Hoisting {
+        Hoisting { needs_slots: true, ..Hoisting::default() }
+    }
+
     pub fn without(absent: HashSet<usize>) -> Hoisting {
         Hoisting { absent, ..Hoisting::default() }
     }
@@ -206,7 +212,9 @@ impl Rules<'_, '_> {
         // Several values at once do not fit a slot.
         let is_row = matches!(&kind, SubqueryKind::Quantified { right, .. }
             if right.len() != 1 || right[0].ty().id.array().is_none());
-        if !is_row && !is_correlated(&mut rel) {
+        // A slot is evaluated whatever its guard says, and a recursive routine would never end.
+        let must_wait = guard.is_some() && !state.needs_slots && super::lift_calls::tree_has_calls(&mut rel);
+        if !is_row && !must_wait && !is_correlated(&mut rel) {
             return self.slot(kind, rel, ty);
         }
 

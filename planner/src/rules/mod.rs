@@ -27,6 +27,7 @@ mod inline_ctes;
 mod joins;
 mod key_conditions;
 mod leakproof;
+mod lift_calls;
 mod limit_windows;
 mod look_up;
 mod look_up_ctids;
@@ -60,11 +61,12 @@ pub use probes::Probes;
 
 use crate::bind::Binder;
 use crate::budget::too_complex;
+use crate::calls::Calls;
 use crate::error::Result;
 use crate::partitions::AppendOrder;
 use crate::plan::*;
 use crate::program::Chain;
-use crate::row_check::RowCheck;
+use crate::row_check::{RowCheck, RowTest};
 use crate::row_query::ViewCheck;
 use crate::scalar::{Scalar, SubqueryKind};
 use crate::view::Methods;
@@ -237,9 +239,19 @@ fn wrap(rel: Rel, predicates: Vec<Scalar>) -> Rel {
 pub fn ids(rel: &Rel) -> HashSet<usize> {
     rel.columns.iter().map(|c| c.id).collect()
 }
-/// Whether evaluating twice, or not at all, may be noticed.
+/// Whether evaluating twice, or not at all, may be noticed. Any call in the session counts, since few operators can wait for one.
 pub fn is_volatile(s: &Scalar) -> bool {
+    varies(s, Calls::Stable)
+}
+
+/// As `is_volatile`, for a rule that only moves a whole condition, or drops an expression.
+fn is_declared_volatile(s: &Scalar) -> bool {
+    varies(s, Calls::Volatile)
+}
+
+fn varies(s: &Scalar, least: Calls) -> bool {
     s.any(&mut |s| match s {
+        Scalar::Routine { .. } | Scalar::Checked { .. } => Calls::of(s) >= least,
         Scalar::Call { function, .. } => function.volatility == Volatility::Volatile,
         Scalar::Operator { operator, .. } => operator.volatility == Volatility::Volatile,
         Scalar::Subquery(_) => true,
@@ -251,6 +263,7 @@ pub fn is_volatile(s: &Scalar) -> bool {
 pub fn calls_volatile(s: &Scalar) -> bool {
     s.any(&mut |s| match s {
         Scalar::Call { function, .. } => function.volatility == Volatility::Volatile,
+        Scalar::Routine { callee, .. } => callee.descriptor().volatility() == Volatility::Volatile,
         Scalar::Subquery(sub) => tree_calls_volatile(&mut sub.rel.clone()),
         _ => false,
     })
@@ -304,7 +317,7 @@ pub fn is_immutable(s: &Scalar) -> bool {
             let from = arg.ty().id;
             !by_cast(from, ty.id, datum::cast::find_cast(from, ty.id))
         }
-        Scalar::Subquery(_) => true,
+        Scalar::Routine { .. } | Scalar::Subquery(_) => true,
         _ => false,
     })
 }
@@ -342,6 +355,10 @@ impl Rules<'_, '_> {
         self.inline_ctes(&mut rel);
         skip_unread::skip_unread(&mut rel);
         for_each_scalar_mut(&mut rel, &mut effects::limit_exists);
+        let has_calls = lift_calls::tree_has_calls(&mut rel);
+        if has_calls {
+            for_each_rel_mut(&mut rel, &mut lift_calls::postpone_calls);
+        }
         postpone_subqueries::postpone_subqueries(&mut rel);
         postpone_locks::postpone_locks(&mut rel);
         for_each_scalar_mut(&mut rel, &mut |s| self.fold(s));
@@ -351,10 +368,16 @@ impl Rules<'_, '_> {
             // What stood in subqueries has not been folded, and estimates need its constants.
             for_each_scalar_mut(&mut rel, &mut fold);
         }
+        if has_calls {
+            self.settle_calls(&mut rel);
+        }
         if self.binder.has_policies {
             self.settle_operands(&mut rel);
         }
         rel = push_down_filter::push_down(rel, vec![]);
+        if has_calls {
+            self.free_joins_of_calls(&mut rel)?;
+        }
         self.look_up_ctids(&mut rel);
         if self.binder.has_policies {
             barriers::lift(&mut rel);
@@ -362,6 +385,9 @@ impl Rules<'_, '_> {
         self.limit_windows(&mut rel);
         self.read_ends(&mut rel)?;
         rel = self.choose(rel, wanted)?.plan;
+        if has_calls {
+            self.lift_calls(&mut rel)?;
+        }
         self.complete(&mut rel, wanted);
 
         // joins may have changed the order of the columns
@@ -450,6 +476,12 @@ fn run_kind(r: &mut Rules<'_, '_>, kind: &mut PlanKind) -> Result<Vec<Column>> {
             columns = d.returning.as_ref().map_or(vec![], |x| x.columns.clone());
         }
         PlanKind::CopyTo(c) => c.source = r.run(std::mem::replace(&mut c.source, empty()))?,
+        PlanKind::Call(procedure) => {
+            let fields = procedure.callee.fields.iter().flat_map(|row| row.names.iter().zip(&row.types));
+            columns = fields
+                .map(|(name, ty)| Column { id: 0, name: name.clone(), ty: *ty, source: None })
+                .collect();
+        }
         _ => {}
     }
     for condition in kind.row_checks_mut().iter_mut().filter_map(RowCheck::condition_mut) {
@@ -524,7 +556,7 @@ pub(crate) fn finish(
         slots.iter_mut().map(|s| &mut s.rel).chain(ctes.iter_mut().map(|c| &mut c.rel)).collect();
     steps.iter_mut().for_each(|step| step.cte = step.cte.and_then(|cte| numbers[cte]));
     trees.extend(steps.sources_mut().chain(kind.source_mut()));
-    let mut volatile = false;
+    let (mut volatile, mut calls) = (false, Calls::None);
     let mut locks = false;
     let mut needs_backends = false;
     let (mut lookups, mut scans) = (crate::plan::Lookups::default(), 0);
@@ -543,9 +575,15 @@ pub(crate) fn finish(
             needs_backends |= backends::are_needed_by(x);
             lookups::add(&mut lookups, x);
         });
-        for_each_scalar_mut(rel, &mut |s| volatile |= is_volatile(s));
+        for_each_scalar_mut(rel, &mut |s| {
+            if is_volatile(s) {
+                volatile |= is_declared_volatile(s);
+                calls = calls.max(Calls::of(s));
+            }
+        });
         number_columns::number_rel(rel, &mut Vec::new())?;
     }
+    calls = steps.kinds().chain([&kind]).map(own_calls).fold(calls, Calls::max);
     lookups::add_result(&mut lookups, &columns, scans);
     let reads = matches!(kind, PlanKind::Query(_) | PlanKind::CopyTo(_)) && steps.is_empty();
     let partitions = b.written_trees(steps.kinds().chain([&kind]))?;
@@ -559,6 +597,7 @@ pub(crate) fn finish(
         partitions,
         read_only: reads && !locks && !volatile,
         volatile,
+        calls,
         needs_backends,
         lookups,
         access: std::mem::take(&mut b.access),
@@ -577,6 +616,15 @@ pub(crate) fn finish(
     Ok(plan)
 }
 
+/// The calls of a statement beyond those in its trees.
+fn own_calls(kind: &PlanKind) -> Calls {
+    let of_queries = kind.row_checks().iter().filter_map(|check| match &check.test {
+        RowTest::Query { plan, .. } => Some(plan.calls),
+        RowTest::Condition(_) => None,
+    });
+    of_queries.fold(Calls::of_all(kind.own_scalars()), Calls::max)
+}
+
 /// Which executor runs it: key-value requests for what reads few keys, DataFusion for the rest.
 fn road(plan: &Plan) -> Road {
     let simple =
@@ -589,7 +637,11 @@ fn road(plan: &Plan) -> Road {
         PlanKind::Delete(d) => by(simple(&d.source)),
         PlanKind::CopyTo(c) => by(simple(&c.source)),
         PlanKind::CopyFrom(_) => Road::Compiled,
-        PlanKind::Empty | PlanKind::Explain(_) | PlanKind::Ddl(_) | PlanKind::Session(_) => Road::Router,
+        PlanKind::Empty
+        | PlanKind::Call(_)
+        | PlanKind::Explain(_)
+        | PlanKind::Ddl(_)
+        | PlanKind::Session(_) => Road::Router,
     }
 }
 

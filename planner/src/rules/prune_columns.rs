@@ -1,6 +1,6 @@
 //! Drops columns that nothing above names. Identities are unique, so one look at the whole tree tells which those are.
 
-use super::{for_each_rel_mut, is_volatile, node_scalars_mut, used};
+use super::{for_each_rel_mut, is_declared_volatile, node_scalars_mut, used};
 use crate::plan::*;
 use crate::scalar::Scalar;
 use std::collections::HashSet;
@@ -24,7 +24,7 @@ fn collect(rel: &mut Rel, needed: &mut HashSet<usize>) {
     if let RelKind::Project { exprs, .. } = &rel.kind {
         for (e, c) in exprs.iter().zip(&rel.columns) {
             // A volatile call may have effects, such as those of `nextval`.
-            if is_volatile(e) {
+            if is_declared_volatile(e) {
                 needed.insert(c.id);
             }
             // passing a column on is no use of it

@@ -5,7 +5,7 @@ use super::copies::{nodes, substitute};
 use super::equal_keys::is_decided_by;
 use super::postpone_locks::take_late;
 use super::split_or::{cannot_fail, factored};
-use super::{fold, ids, is_volatile, leakproof, used_by, wrap};
+use super::{fold, ids, is_declared_volatile, is_volatile, leakproof, used_by, wrap};
 use crate::eval::eval;
 use crate::plan::*;
 use crate::scalar::Scalar;
@@ -25,9 +25,9 @@ fn and(filter: &mut Option<Scalar>, more: Vec<Scalar>) {
 }
 /// Splits by whether the condition's columns, as far as they are of `all`, are all of `side`.
 fn take(predicates: &mut Vec<Scalar>, all: &HashSet<usize>, side: &HashSet<usize>) -> Vec<Scalar> {
-    let (mine, rest) = std::mem::take(predicates)
-        .into_iter()
-        .partition(|p| !is_volatile(p) && used_by(p).iter().all(|c| side.contains(c) || !all.contains(c)));
+    let (mine, rest) = std::mem::take(predicates).into_iter().partition(|p| {
+        !is_declared_volatile(p) && used_by(p).iter().all(|c| side.contains(c) || !all.contains(c))
+    });
     *predicates = rest;
     mine
 }
@@ -114,8 +114,8 @@ fn push_into(mut rel: Rel, mut predicates: Vec<Scalar>) -> Rel {
             let map: HashMap<usize, &Scalar> = rel.columns.iter().map(|c| c.id).zip(&exprs).collect();
             let (mut down, mut stay) = (vec![], vec![]);
             for mut p in predicates {
-                let blocked =
-                    is_volatile(&p) || used_by(&p).iter().any(|c| map.get(c).is_some_and(|e| is_volatile(e)));
+                let blocked = is_declared_volatile(&p)
+                    || used_by(&p).iter().any(|c| map.get(c).is_some_and(|e| is_volatile(e)));
                 if !blocked && substitute(&mut p, &map) {
                     down.push(p);
                 } else {

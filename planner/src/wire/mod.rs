@@ -182,6 +182,7 @@ fn take_settings(input: &mut Reader<'_>) -> Option<EvalContext> {
         statement_micros: input.signed()?,
         enums: Default::default(),
         session: None,
+        host: None,
         entropy: None,
     })
 }

@@ -143,7 +143,7 @@ fn cut_at(sql: &str, borders: &[i32]) -> Vec<Fragment> {
     let ranges = std::iter::once(index.clone()).chain(borders.iter().map(range));
     let ranges: Vec<_> = ranges.map(|range| (range, StoreId(1))).collect();
 
-    let env = Env { params: &[], slots: &[], outer: &[], ctx: &ctx };
+    let env = Env { params: &[], slots: &[], outer: &[], answers: None, ctx: &ctx };
     let fragment = |slice| {
         let (ctes, rel) = spread.stage.tree(top, &slice, &Vec::new(), &env).unwrap();
         Fragment {

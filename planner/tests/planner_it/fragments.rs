@@ -79,7 +79,7 @@ pub fn plan(sql: &str) -> Plan {
 /// The fragments of a query whose parameters and slots are 7.
 fn fragments(sql: &str, region: &str, database: &DatabaseDescriptor) -> Vec<Fragment> {
     let (plan, ctx, values) = (plan(sql), EvalContext::default(), [Datum::Int4(7), Datum::Int4(7)]);
-    let env = Env { params: &values, slots: &values, outer: &[], ctx: &ctx };
+    let env = Env { params: &values, slots: &values, outer: &[], answers: None, ctx: &ctx };
     let fragment = |(rel, part)| match part {
         Part::Site(site) => site.fragment(&plan, rel, &env),
         Part::Spread(_) => panic!("small tables are cut into slices: {sql}"),

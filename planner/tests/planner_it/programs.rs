@@ -20,7 +20,7 @@ fn program(sql: &str) -> Option<Program> {
     let PlanKind::Query(rel) = plan(sql).kind else { panic!("no query: {sql}") };
     let ctx = EvalContext::default();
     let mut program = topmost(&rel)?.program(10, ctx.clone())?;
-    let env = Env { params: &[Datum::Int4(7)], slots: &[], outer: &[], ctx: &ctx };
+    let env = Env { params: &[Datum::Int4(7)], slots: &[], outer: &[], answers: None, ctx: &ctx };
     program.scalars_mut().for_each(|scalar| with_values(scalar, &env));
     Some(program)
 }

@@ -139,6 +139,8 @@ pub struct EvalContext {
     pub enums: EnumTypes,
     /// Absent where nothing may depend on the session (folding of immutable expressions).
     pub session: Option<Arc<dyn SessionInfo>>,
+    /// Takes the statement's calls of routines to its session, if it may make any. Only the crate `tables` knows its type.
+    pub host: Option<Arc<dyn std::any::Any + Send + Sync>>,
     /// Gives 64 random bits where there is no session: a job may evaluate `random()`.
     pub entropy: Option<fn() -> u64>,
 }
@@ -157,6 +159,7 @@ impl Default for EvalContext {
             statement_micros: 0,
             enums: EnumTypes::default(),
             session: None,
+            host: None,
             entropy: None,
         }
     }

@@ -4,7 +4,7 @@
 use crate::TypeId;
 use crate::functions::advisory::{AdvisoryLock, Patience};
 
-/// What the caller should do: all of these are the client's to mend, except `SequenceEmpty`, `Sleep`, `LockWanted` and `UnknownEnumPlace`.
+/// What the caller should do: all of these are the client's to mend, except `SequenceEmpty`, `Sleep`, `LockWanted`, `Call` and `UnknownEnumPlace`.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DatumError {
     /// 22P02
@@ -208,6 +208,9 @@ pub enum DatumError {
     /// Not the client's, unless the statement cannot start over: ask for the lock and evaluate again.
     #[error("a new advisory lock cannot be taken after rows were sent or received, or at a commit")]
     LockWanted(AdvisoryLock, Patience),
+    /// Not the client's where a session serves the expression: run this routine and evaluate again.
+    #[error("function {0} needs a session, and cannot be called here")]
+    Call(std::sync::Arc<str>),
     /// Not the client's: a stored value's member is not in the catalog that the statement goes by; run it again by a newer one.
     #[error("a value of enum {0} is newer than the catalog that the statement goes by")]
     UnknownEnumPlace(TypeId),

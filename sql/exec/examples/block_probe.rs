@@ -95,7 +95,7 @@ impl Query {
 
     /// The state of the sum, encoded.
     fn by_rows(&self, codec: &IndexCodec, entries: &[Entry], ctx: &EvalContext) -> Vec<Vec<u8>> {
-        let env = Env { params: &[], slots: &[], outer: &[], ctx };
+        let env = Env { params: &[], slots: &[], outer: &[], answers: None, ctx };
         let wanted: Vec<bool> = (0..TYPES.len()).map(|at| self.reads(at)).collect();
         let (mut row, mut sum) = (vec![Datum::Null; TYPES.len()], (self.sum.create)(self.sum.args));
         for entry in entries {

@@ -42,7 +42,9 @@ async fn next_rows(
     outer: &mut Outer,
 ) -> Result<Vec<Row>, ExecError> {
     let (mut out, mut charge, mut out_bytes) = (Vec::new(), scope.charge("apply"), 0);
-    let end = outer.done_rows + outer.done_rows / 2;
+    // Nobody must notice a call for a row that was not fetched.
+    let is_singly = scope.run.plan.calls == planner::calls::Calls::Volatile;
+    let end = if is_singly { 0 } else { outer.done_rows + outer.done_rows / 2 };
     while out.is_empty()
         || out_bytes < scope.batch_bytes() && outer.done_rows < end && outer.waiting.len() > 0
     {
@@ -97,7 +99,7 @@ async fn one(
                 for sub in batch {
                     let both: Row = row.iter().cloned().chain(sub).collect();
                     if let Some(on) = on
-                        && scope.eval(on, &both)?.as_bool() != Some(true)
+                        && scope.eval_hosted(on, &both).await?.as_bool() != Some(true)
                     {
                         continue;
                     }
@@ -134,7 +136,7 @@ async fn one(
             'rows: while let Some(batch) = rows.try_next().await? {
                 for sub in batch {
                     let both: Row = row.iter().cloned().chain(sub).collect();
-                    match scope.eval(test, &both)?.as_bool() {
+                    match scope.eval_hosted(test, &both).await?.as_bool() {
                         Some(b) if b != *all => {
                             decided = true;
                             break 'rows;

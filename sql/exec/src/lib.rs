@@ -37,6 +37,7 @@ mod window;
 mod set;
 mod set_functions;
 mod singly;
+mod hosted;
 mod recursive;
 mod gather;
 mod fragment;

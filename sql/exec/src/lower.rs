@@ -34,6 +34,9 @@ fn lower_here(rel: &Rel, scope: &Scope) -> Result<Node, ExecError> {
 
 fn lower_operator(rel: &Rel, scope: &Scope) -> Result<Node, ExecError> {
     let (above, scope) = (scope, &singly::scope_below(rel, scope));
+    if let Some(node) = crate::hosted::try_lower(rel, above, scope) {
+        return node;
+    }
     let s = scope.clone();
     match &rel.kind {
         RelKind::Values(rows) => {

@@ -18,7 +18,7 @@ use std::vec::IntoIter;
 /// Lowers the top of a plan.
 pub(crate) fn lower_output(rel: &Rel, scope: &Scope) -> Result<Node, ExecError> {
     let RelKind::Project { input, exprs } = &rel.kind else { return scope.lower(rel) };
-    if exprs.iter().all(|expr| matches!(expr, Scalar::Column { .. })) {
+    if exprs.iter().all(|expr| matches!(expr, Scalar::Column { .. })) || scope.waits_for(exprs) {
         return scope.lower(rel);
     }
 

@@ -6,6 +6,7 @@ use datafusion_execution::TaskContext;
 use datafusion_execution::memory_pool::{MemoryConsumer, MemoryReservation};
 use datum::Datum;
 use futures::TryStreamExt;
+use planner::calls::{Answers, Calls, Evaluated};
 use planner::plan::{Pin, Plan, Rel};
 use planner::program::KeyFilter;
 use planner::{Env, Scalar, eval_in};
@@ -122,12 +123,35 @@ impl Scope {
             params: &self.run.ctx.params,
             slots: &self.run.slots,
             outer: &outer,
+            answers: None,
             ctx: &self.run.ctx.eval,
         })
     }
     pub fn eval(&self, scalar: &Scalar, row: &[Datum]) -> Result<Datum, ExecError> {
         Ok(self.with_env(|env| eval_in(scalar, row, env))?)
     }
+    /// Whether one of these expressions may wait for the session.
+    pub fn waits_for<'s>(&self, scalars: impl IntoIterator<Item = &'s Scalar>) -> bool {
+        self.run.ctx.eval.host.is_some() && Calls::of_all(scalars) != Calls::None
+    }
+
+    /// As `eval`, but waits for routines, sequences and locks if the statement has a host.
+    pub async fn eval_hosted(&self, scalar: &Scalar, row: &[Datum]) -> Result<Datum, ExecError> {
+        if self.run.ctx.eval.host.is_none() {
+            return self.eval(scalar, row);
+        }
+        let answers = Answers::default();
+        loop {
+            match self.with_env(|env| answers.evaluate(scalar, row, env))? {
+                Evaluated::Value(value) => return Ok(value),
+                Evaluated::Wants(wanted) => {
+                    let answer = self.run.ctx.source.answer(wanted).await;
+                    answers.give(answer.map_err(|error| ExecError::Source(error.into()))?);
+                }
+            }
+        }
+    }
+
     /// A batch ends with the row that brings it to so many bytes.
     pub fn batch_bytes(&self) -> usize {
         crate::widths::batch_bytes(self.run.ctx.memory_limit_bytes)

@@ -5,20 +5,26 @@ use crate::rows::{Filling, Row, RowStream, each};
 use crate::scope::Scope;
 use datum::{Datum, Record};
 use futures::{StreamExt, TryStreamExt, stream};
+use planner::Scalar;
 use planner::plan::{ProjectItem, SetCall, SetFunction};
 use std::sync::Arc;
 
 /// One call of a set-returning function that is being read.
 pub(crate) struct Opened {
     rows: Option<Box<dyn datum::table_functions::Rows>>,
-    once: Option<Row>,
+    /// Rows that are known at once.
+    known: std::vec::IntoIter<Row>,
     width: usize,
 }
 
 impl Opened {
     pub fn new(call: &SetCall, scope: &Scope, row: &[Datum]) -> Result<Opened, ExecError> {
         let args = call.args.iter().map(|a| scope.eval(a, row)).collect::<Result<Row, _>>()?;
-        let mut open = Opened { rows: None, once: None, width: call.types.len() };
+        Opened::with_arguments(call, scope, args)
+    }
+
+    pub fn with_arguments(call: &SetCall, scope: &Scope, args: Row) -> Result<Opened, ExecError> {
+        let mut open = Opened { rows: None, known: Default::default(), width: call.types.len() };
         match call.function {
             SetFunction::Table(f) => {
                 if !(f.strict && args.iter().any(Datum::is_null)) {
@@ -27,21 +33,23 @@ impl Opened {
                 }
             }
             SetFunction::Scalar => {
-                open.once = Some(match (args.into_iter().next(), open.width) {
+                let only = match (args.into_iter().next(), open.width) {
                     (Some(Datum::Record(r)), width) if width == r.len() && width != 1 => r.to_vec(),
                     (value, width) => {
                         let mut row = vec![Datum::Null; width];
                         row.iter_mut().zip(value).for_each(|(slot, v)| *slot = v);
                         row
                     }
-                });
+                };
+                open.known = vec![only].into_iter();
             }
+            SetFunction::Routine => open.known = rows_of_routine(call, args).into_iter(),
         }
         Ok(open)
     }
 
-    fn next(&mut self) -> Result<Option<Row>, ExecError> {
-        if let Some(row) = self.once.take() {
+    pub fn next(&mut self) -> Result<Option<Row>, ExecError> {
+        if let Some(row) = self.known.next() {
             return Ok(Some(row));
         }
         let next = match &mut self.rows {
@@ -53,6 +61,24 @@ impl Opened {
         }
         Ok(next)
     }
+}
+
+/// `args` holds what the routine has returned.
+fn rows_of_routine(call: &SetCall, args: Row) -> Vec<Row> {
+    let [Scalar::Routine { callee, ty, .. }] = &call.args[..] else { return Vec::new() };
+    let members = match (callee.descriptor().returns_set, args.first()) {
+        (false, _) => args,
+        (true, Some(Datum::Record(set))) => set.to_vec(),
+        (true, _) => Vec::new(),
+    };
+
+    let is_whole = matches!(call.types[..], [only] if only.id == ty.id);
+    let spread = |member| match member {
+        value if is_whole => vec![value],
+        Datum::Record(fields) if fields.len() == call.types.len() => fields.to_vec(),
+        _ => vec![Datum::Null; call.types.len()],
+    };
+    members.into_iter().map(spread).collect()
 }
 
 /// Rows of several calls side by side; shorter ones end in NULLs.
@@ -151,7 +177,7 @@ impl Expansion {
 }
 
 /// In a select list, a function's several columns make a record.
-fn as_value(call: &SetCall, mut row: Row) -> Datum {
+pub(crate) fn as_value(call: &SetCall, mut row: Row) -> Datum {
     match call.function {
         SetFunction::Table(f) if row.len() > 1 => {
             Datum::Record(Record::named(f.columns.iter().map(|(name, _)| Arc::from(*name)).collect(), row))

@@ -61,6 +61,14 @@ pub trait ScanSource: Send + Sync {
     async fn draw(&self, _calls: &[(&'static Function, u32)], _rows: usize) -> Result<(), BoxError> {
         Ok(())
     }
+    /// Gets from the session what an expression waits for. Only a source whose context has a host is asked.
+    ///
+    /// # Errors
+    /// As the source says.
+    async fn answer(&self, _wanted: planner::calls::Wanted) -> Result<Datum, BoxError> {
+        Err("this source has no session".into())
+    }
+
     /// Whether the rows of this query may be written to the local disk.
     ///
     /// # Errors

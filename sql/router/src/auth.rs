@@ -73,7 +73,7 @@ pub async fn open(services: &Arc<Services>, stream: Socket) -> Option<(Wire, Reg
             if error.code() == SqlState::TOO_MANY_CONNECTIONS {
                 services.metrics.connections_refused.inc();
             }
-            services.metrics.errors.with_label_values(&[error.code().0]).inc();
+            services.metrics.errors.with_label_values(&[error.code().label()]).inc();
             startup::refuse(wire, &error.with_severity(Severity::Fatal)).await;
             None
         }

@@ -118,6 +118,11 @@ fn stack_position() -> usize {
     std::ptr::from_ref(std::hint::black_box(&marker)).addr()
 }
 
+/// How deep the stack has grown since the present stretch of work began.
+pub fn stack_bytes() -> usize {
+    STACK.get().0.saturating_sub(stack_position())
+}
+
 /// Counts a deep stack as if it were allocated. Stacks grow downwards.
 fn count_stack() {
     let (base, counted_bytes) = STACK.get();

@@ -8,23 +8,48 @@ use kv::DomicileId;
 use planner::REGION_COLUMN;
 use std::fmt;
 
-/// A five-character SQLSTATE, as PostgreSQL's appendix A lists them.
+/// A five-character SQLSTATE. PostgreSQL's appendix A lists the usual ones, and a routine may raise any other.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
-pub struct SqlState(pub &'static str);
+pub struct SqlState([u8; 5]);
 
 macro_rules! states {
     ($($name:ident $code:literal;)*) => {
         impl SqlState {
-            $(pub const $name: SqlState = SqlState($code);)*
-            /// The state with this code, if this program knows it (a job stores codes as text).
-            pub fn from_code(code: &str) -> Option<SqlState> {
-                match code {
-                    $($code => Some(SqlState($code)),)*
-                    _ => None,
+            $(pub const $name: SqlState = SqlState::of_literal($code);)*
+            /// The code for metrics and traces, which need few distinct values: `other` if this program has no name for it.
+            pub fn label(self) -> &'static str {
+                match self {
+                    $(SqlState::$name => $code,)*
+                    _ => "other",
                 }
             }
         }
     };
+}
+
+impl SqlState {
+    const fn of_literal(code: &str) -> SqlState {
+        let code = code.as_bytes();
+        SqlState([code[0], code[1], code[2], code[3], code[4]])
+    }
+
+    /// `None`: it has other characters than digits and capital letters.
+    pub fn new(code: [u8; 5]) -> Option<SqlState> {
+        code.iter().all(|c| c.is_ascii_digit() || c.is_ascii_uppercase()).then_some(SqlState(code))
+    }
+
+    /// As `new`. A job stores codes as text.
+    pub fn from_code(code: &str) -> Option<SqlState> {
+        SqlState::new(code.as_bytes().try_into().ok()?)
+    }
+
+    pub fn bytes(self) -> [u8; 5] {
+        self.0
+    }
+
+    pub fn as_str(&self) -> &str {
+        std::str::from_utf8(&self.0).expect("a code has only digits and letters")
+    }
 }
 
 states! {
@@ -92,9 +117,11 @@ states! {
     IDLE_IN_TRANSACTION_SESSION_TIMEOUT "25P03";
     TRANSACTION_TIMEOUT "25P04";
     INVALID_SQL_STATEMENT_NAME "26000";
+    TRIGGERED_DATA_CHANGE_VIOLATION "27000";
     INVALID_AUTHORIZATION_SPECIFICATION "28000";
     INVALID_PASSWORD "28P01";
     DEPENDENT_OBJECTS_STILL_EXIST "2BP01";
+    INVALID_TRANSACTION_TERMINATION "2D000";
     INVALID_CURSOR_NAME "34000";
     EXTERNAL_ROUTINE_EXCEPTION "38000";
     EXTERNAL_ROUTINE_INVOCATION "39000";
@@ -136,6 +163,7 @@ states! {
     AMBIGUOUS_ALIAS "42P09";
     INVALID_COLUMN_REFERENCE "42P10";
     INVALID_COLUMN_DEFINITION "42611";
+    INVALID_CURSOR_DEFINITION "42P11";
     INVALID_SCHEMA_DEFINITION "42P15";
     INVALID_TABLE_DEFINITION "42P16";
     INVALID_OBJECT_DEFINITION "42P17";
@@ -160,18 +188,19 @@ states! {
     IDLE_SESSION_TIMEOUT "57P05";
     IO_ERROR "58030";
     UNDEFINED_FILE "58P01";
+    RAISE_EXCEPTION "P0001";
     INTERNAL_ERROR "XX000";
     DATA_CORRUPTED "XX001";
 }
 
 impl fmt::Debug for SqlState {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.0)
+        f.write_str(self.as_str())
     }
 }
 impl fmt::Display for SqlState {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.0)
+        f.write_str(self.as_str())
     }
 }
 
@@ -209,8 +238,10 @@ pub struct SqlErrorFields {
     pub message: String,
     pub detail: Option<String>,
     pub hint: Option<String>,
-    /// In characters from 1 into the statement's text.
+    /// In characters from 1 into `query`, or else into the statement's text.
     pub position: Option<usize>,
+    /// The text within a routine that has failed.
+    pub query: Option<String>,
     /// Where it happened ("COPY t, line 3, column x: ...").
     pub context: Option<String>,
     pub schema: Option<String>,
@@ -266,6 +297,7 @@ impl SqlError {
             detail: None,
             hint: None,
             position: None,
+            query: None,
             context: None,
             schema: None,
             schema_id: 0,
@@ -464,6 +496,7 @@ impl From<DatumError> for SqlError {
             DatumError::FeatureNotSupported(_) | DatumError::Sleep(_) | DatumError::LockWanted(..) => {
                 SqlState::FEATURE_NOT_SUPPORTED
             }
+            DatumError::Call(_) => SqlState::FEATURE_NOT_SUPPORTED,
             DatumError::InvalidArgumentForWidthBucket(_) => SqlState::INVALID_ARGUMENT_FOR_WIDTH_BUCKET,
             DatumError::InvalidArgumentForNtile(_) => SqlState::INVALID_ARGUMENT_FOR_NTILE,
             DatumError::InvalidArgumentForNthValue(_) => SqlState::INVALID_ARGUMENT_FOR_NTH_VALUE,
@@ -715,6 +748,6 @@ E::Cancelled => SqlError::new(SqlState::QUERY_CANCELED, text),
 
 impl runtime::trace::ErrorType for SqlError {
     fn error_type(&self) -> &'static str {
-        self.code().0
+        self.code().label()
     }
 }

@@ -232,6 +232,11 @@ impl Sequences {
         self.is_stream = true;
     }
 
+    /// Ends a statement within the running one. Its values stay taken, and the same `setval` must be done again.
+    pub fn end_nested(&mut self) {
+        self.set.clear();
+    }
+
     /// The size of the next block.
     fn next_count(&mut self, id: u32, sequence: &SequenceDescriptor) -> i64 {
         let wanted = self.wanted.get(&id).copied();

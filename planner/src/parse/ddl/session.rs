@@ -1,7 +1,7 @@
 //! Statements on the session: transactions, settings, prepared statements, cursors and jobs.
 
 use super::{ConstraintMode, ObjectName};
-use crate::parse::ast::{Expr, Statement, TypeName};
+use crate::parse::ast::{Call, Expr, Statement, TypeName};
 use crate::parse::distribute::{CitusCall, Split};
 use catalog::locks::LockMode;
 use datum::SqlType;
@@ -163,6 +163,13 @@ pub enum Session {
         channel: String,
         payload: Option<String>,
     },
+    /// DO.
+    Do {
+        language: Option<String>,
+        body: String,
+    },
+    /// CALL, with the position of the procedure's name.
+    Call(Box<Call>, usize),
     CheckTable {
         tables: Vec<ObjectName>,
     },

@@ -150,6 +150,9 @@ fn all_distinct(mut rows: Profile) -> Profile {
 }
 
 fn call_rows(call: &SetCall) -> f64 {
+    if let (SetFunction::Routine, [Scalar::Routine { callee, .. }]) = (call.function, &call.args[..]) {
+        return f64::from(callee.descriptor().rows).max(1.0);
+    }
     let SetFunction::Table(function) = call.function else { return 1.0 };
     let numbers: Option<Vec<f64>> =
         call.args.iter().map(|arg| Some(arg.as_const()?.as_i64()? as f64)).collect();

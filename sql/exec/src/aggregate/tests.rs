@@ -50,6 +50,7 @@ fn scope(params: &[Datum], memory_limit_bytes: usize, disk: DiskManagerMode) -> 
         versions: Vec::new(),
         road: Road::Router,
         failure: None,
+        calls: Default::default(),
         cursor_keys: Default::default(),
     };
     let ctx = ExecContext {

@@ -69,7 +69,7 @@ impl Prepared {
     }
 
     fn env(&self) -> Env<'_> {
-        Env { params: &[], slots: &[], outer: &[], ctx: &self.program.settings }
+        Env { params: &[], slots: &[], outer: &[], answers: None, ctx: &self.program.settings }
     }
 
     /// The rows of a block that pass all filters.

@@ -13,7 +13,7 @@ const SEEDS: u64 = 60;
 const SCALARS_OF_SEED: usize = 250;
 
 fn env<'a>(params: &'a [Datum], ctx: &'a EvalContext) -> Env<'a> {
-    Env { params, slots: &[], outer: &[], ctx }
+    Env { params, slots: &[], outer: &[], answers: None, ctx }
 }
 
 fn by_rows(scalar: &Scalar, rows: &[Row], env: &Env<'_>) -> Result<Vec<Datum>, ExecError> {

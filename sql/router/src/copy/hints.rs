@@ -36,7 +36,8 @@ pub struct Refusal<'a> {
 impl Refusal<'_> {
     /// Adds a hint to an error that the form of the data may have caused, unless it has one.
     pub fn explain(&self, mut error: SqlError) -> SqlError {
-        let is_of_data = error.code().0.starts_with("22") || error.code() == SqlState::NOT_NULL_VIOLATION;
+        let is_of_data =
+            error.code().as_str().starts_with("22") || error.code() == SqlState::NOT_NULL_VIOLATION;
         if is_of_data && self.decoder.options().format != CopyFormat::Binary {
             let hint = kind_of_file(self.decoder.start());
             error.0.hint = hint.or_else(|| error.0.hint.take()).or_else(|| self.cause(error.code()));

@@ -1,7 +1,6 @@
 //! An attempt at a statement that changes the schema.
 
 use super::run::{Bound, Mode, read_only};
-use super::transaction::Block;
 use super::{Session, materialize, planning};
 use crate::wire::Wire;
 use datum::SqlType;
@@ -30,15 +29,21 @@ impl Session {
             self.consider_deferring(std::slice::from_ref(&bound.prepared));
         }
         if let Ddl::Reindex(reindex) = ddl
-            && let Some(name) = reindex.standing_alone().filter(|_| self.txn.block == Block::Explicit)
+            && let Some(name) = reindex.standing_alone()
         {
-            let text = format!("{name} cannot run inside a transaction block");
-            return Err(SqlError::new(SqlState::ACTIVE_SQL_TRANSACTION, text));
+            self.stand_alone(name)?;
         }
+        if self.frames.is_nested() {
+            self.refuse_in_use(catalog, ddl)?;
+        }
+
         self.check_read_only_change(ddl)?;
 
         let emptied = Box::pin(self.use_ddl(ddl, catalog)).await?;
         let tag = self.carry_out(wire, catalog, ddl, (bound, types)).await?;
+        if self.frames.is_nested() {
+            Box::pin(self.refuse_changed_targets(catalog, &tag)).await?;
+        }
         emptied.into_iter().for_each(|id| self.update_at_commit(id, None));
         if mode.autocommit {
             Box::pin(self.commit()).await?;

@@ -35,7 +35,7 @@ impl Session {
         let is_own = self.ran.as_ref().is_none_or(|outer| {
             matches!(&outer.compiled.plan.kind, PlanKind::Session(command) if matches!(**command, Command::Execute { .. }))
         });
-        if is_own {
+        if is_own && !self.frames.is_nested() {
             self.ran = Some(planned.clone());
         }
         if let Some(watch) = self.watch.as_mut().filter(|_| planned.compiled.plan.kind.source().is_some()) {

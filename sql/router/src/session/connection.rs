@@ -21,6 +21,7 @@ use planner::parse::ast::StatementKind;
 use std::pin::pin;
 use std::sync::Arc;
 use tables::error::{Retry, SqlError, SqlResult, SqlState};
+use tables::rights::row_details::shown;
 use tokio::time::Instant;
 
 /// How often several statements are run together; each is tried again by itself, too.
@@ -178,20 +179,11 @@ impl Session {
     }
 
     fn report(&mut self, wire: &mut Wire, error: &SqlError) {
-        self.services.metrics.errors.with_label_values(&[error.code().0]).inc();
+        self.services.metrics.errors.with_label_values(&[error.code().label()]).inc();
         self.counters.count_error(error);
         self.traces.note_error(error);
         self.take_notices(wire);
-        let catalog = self.shared.catalog();
-        let mut named = error.clone();
-        if error.0.schema.is_none() && error.0.schema_id != 0 {
-            named.0.schema = catalog.snapshot.schema_name(error.0.schema_id);
-        }
-        named.0.message = catalog.name_types(&error.0.message).into_owned();
-        let is_hidden = catalog.hides(error.0.domicile, &self.services.options.region);
-        let detail = tables::rights::row_details::visible(&catalog, error).filter(|_| !is_hidden);
-        named.0.detail = detail.map(|d| catalog.name_types(&d).into_owned());
-        wire.error(&named);
+        wire.error(&shown(&self.shared.catalog(), error));
     }
     fn ready(&mut self, wire: &mut Wire) {
         self.take_notices(wire);
@@ -288,7 +280,13 @@ impl Session {
 
         // A schema change waits here for what its statement would wait for in PostgreSQL.
         let started = self.txn.schema.has_changes().then(tokio::time::Instant::now);
-        self.interrupts(wire, None, started).guard(pin!(self.commit())).await
+        let interrupts = self.interrupts(wire, None, started);
+        let committed = interrupts.guard(pin!(self.commit())).await;
+        if self.abandon_routines() {
+            committed
+        } else {
+            committed.map_err(|error| error.with_retry(Retry::Never))
+        }
     }
 
     async fn simple_query(&mut self, wire: &mut Wire, text: &str) -> SqlResult<()> {

@@ -14,6 +14,7 @@ use tables::compiled::foreign_key::{self, Changes, Links, Scope};
 use tables::compiled::table::TableCodec;
 use tables::compiled::unsettled::EntryList;
 use tables::error::{SqlError, SqlResult, SqlState};
+use tables::rights::row_details::shown;
 use txn::{Hold, TxnError};
 
 impl Session {
@@ -99,14 +100,16 @@ impl Session {
     /// of foreign keys write to others than the statement names.
     pub(super) fn name_conflict(&self, error: SqlError) -> SqlError {
         let Some(TxnError::ConditionFailed { tag, key }) = &error.0.txn else { return error };
-        let table =
-            kv::key::split_prefix(key).ok().and_then(|(_, id, ..)| self.shared.catalog().snapshot.table(id));
-        match table.map(|table| TableCodec::new(&table)) {
+        let Ok((_, table_id, ..)) = kv::key::split_prefix(key) else { return error };
+        let writer = self.frames.writer_of(table_id);
+        let table = writer.clone().unwrap_or_else(|| self.shared.catalog()).snapshot.table(table_id);
+        let violation = match table.map(|table| TableCodec::new(&table)) {
             Some(Ok(codec)) if *tag < foreign_key::REQUIRED_TAG_FIRST => {
                 codec.unique_violation(*tag, key, &self.eval_context())
             }
-            _ => error,
-        }
+            _ => return error,
+        };
+        writer.map_or(violation.clone(), |catalog| shown(&catalog, &violation))
     }
 
     /// Checks what was deferred until COMMIT.
@@ -189,7 +192,7 @@ impl Session {
 }
 
 /// The command's name, and the tables of which it changes more than a name.
-fn reshaped(catalog: &SessionCatalog, ddl: &Ddl) -> (&'static str, Vec<TableRef>) {
+pub(super) fn reshaped(catalog: &SessionCatalog, ddl: &Ddl) -> (&'static str, Vec<TableRef>) {
     let table = |name: &ObjectName| match catalog.relation(name.schema.as_deref(), &name.name) {
         Some(Relation::Table(table)) => Some(table),
         _ => None,

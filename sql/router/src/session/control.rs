@@ -204,7 +204,7 @@ impl Session {
                 tag("RESET")
             }
             Command::Reset { name: None } => {
-                self.shared.settings.lock().reset_all(&identity::KEYS);
+                self.shared.settings.lock().reset_all(&identity::KEPT);
                 self.settled();
                 tag("RESET")
             }
@@ -252,11 +252,12 @@ impl Session {
             }
             Command::Execute { name, arguments } => {
                 let prepared = self.find_prepared(name)?;
-                let ctx = self.eval_context();
                 let inner = prepared.plan(catalog)?;
                 self.keep_shape(name, &inner.fields)?;
                 self.count_execution(name);
-                let params = planning::execute_arguments(arguments, &inner.plan, name, catalog, &ctx)?;
+                let arguments =
+                    planner::execute_arguments(arguments, &inner.plan.parameters, name, &**catalog)?;
+                let params = self.evaluate_alone(&arguments, &compiled.plan).await?;
                 let bound = Bound { prepared, params: params.into(), formats: bound.formats.clone() };
                 // The inner statement's own attempts are within this one's.
                 self.execute_inner(wire, &bound, mode).await
@@ -294,13 +295,20 @@ impl Session {
             }
             Command::Discard(what) => self.discard(*what).await,
             Command::LockTable { tables, mode, patience } => {
-                self.need_block("LOCK TABLE")?;
+                if !self.frames.is_nested() {
+                    self.need_block("LOCK TABLE")?;
+                }
                 Box::pin(self.lock_tables(catalog, tables, *mode, *patience)).await?;
                 tag("LOCK TABLE")
             }
             Command::DropAbsent(statement) => self.drop_absent(catalog, statement).map(Some),
             Command::Unlisten { .. } => tag("UNLISTEN"),
             Command::Load { library } => super::auto_explain::load(library).and(tag("LOAD")),
+            Command::Do { language, body } => {
+                Box::pin(self.run_block(&bound.prepared.statement, (language.as_deref(), body), mode))
+                    .await?;
+                tag("DO")
+            }
             Command::Checkpoint => tag("CHECKPOINT"),
             Command::ShowJobs
             | Command::PauseJob { .. }
@@ -334,8 +342,9 @@ impl Session {
         if mode.describe {
             wire.row_description(fields, |at| writer.format(at));
         }
+        wire.keep_fields(fields);
         let ctx = self.eval_context();
-        rows.iter().try_for_each(|row| writer.write(&mut wire.out, &ctx, row))?;
+        rows.iter().try_for_each(|row| wire.row(&mut writer, &ctx, row))?;
         Ok(Verb::Fixed(tag.to_owned()).tag(0))
     }
 
@@ -562,6 +571,7 @@ impl Session {
                 self.prepared.clear();
                 self.portals.clear();
                 self.plans.clear();
+                self.programs.clear();
                 self.shared.sequences.lock().clear();
                 self.shared.locks.lock().counts.unlock_all();
                 self.shared.settings.lock().reset_all(&[]);
@@ -570,6 +580,7 @@ impl Session {
             }
             Discard::Plans => {
                 self.plans.clear();
+                self.programs.clear();
                 tag("DISCARD PLANS")
             }
             Discard::Sequences => {

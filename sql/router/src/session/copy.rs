@@ -198,7 +198,7 @@ impl Session {
                 }
             }
             rows += batch.len() as u64;
-            next = source.next().await?;
+            next = self.next_rows(&mut source).await?;
         }
         if binary {
             backend::copy_data(&mut wire.out, |out| {

@@ -47,6 +47,8 @@ impl Session {
 
     /// Begins a statement that consists of several others.
     pub(super) fn mark_steps(&mut self) -> (Savepoint, SchemaTransaction) {
+        // A guard that a routine in a later step sets would return to the middle of the statement.
+        self.guard_effects();
         (self.transaction().savepoint_keeping_locks(), self.txn.schema.clone())
     }
 

@@ -3,6 +3,7 @@
 
 use super::Session;
 use super::cursor_place::Place;
+use super::isolation::KEPT_BACK_BYTES;
 use super::prepared::{Choosing, Portal, PortalState, Prepared, Suspended, Verb};
 use super::run::{Bound, Mode};
 use super::source::Source;
@@ -126,7 +127,8 @@ impl Session {
             portal.view = None;
         }
         self.portals.insert(name.to_owned(), portal);
-        let count = result.map_err(|e| if was_ready { e } else { e.with_retry(Retry::Never) })?;
+        let count = result
+            .map_err(|e| if was_ready || self.frames.is_nested() { e } else { e.with_retry(Retry::Never) })?;
         Ok(format!("{} {count}", if is_move { "MOVE" } else { "FETCH" }))
     }
 
@@ -145,6 +147,8 @@ impl Session {
         let mut writer = RowWriter::new(&compiled.fields, formats);
         if mode.describe && !is_move {
             wire.row_description(&compiled.fields, |at| writer.format(at));
+        } else if !is_move {
+            wire.keep_fields(&compiled.fields);
         }
         if matches!(portal.state, PortalState::Ready) {
             let mut rest = self.open_cursor(catalog, portal).await?;
@@ -162,16 +166,21 @@ impl Session {
         rest.as_ref().map_or(Ok(()), |rest| rest.lacks.check())?;
 
         let (ctx, mut given) = (self.eval_context(), 0);
-        let mut walk = portal.place.begin(rest.as_deref_mut(), count, is_move).await?;
-        while let Some(row) = portal.place.step(rest.as_deref_mut(), &mut walk).await? {
-            given += 1;
-            if !is_move {
-                writer.write(&mut wire.out, &ctx, row)?;
+        let (host, place) = (rest.as_ref().and_then(|rest| rest.source.host()), &mut portal.place);
+        let walking = async {
+            let mut walk = place.begin(rest.as_deref_mut(), count, is_move).await?;
+            while let Some(row) = place.step(rest.as_deref_mut(), &mut walk).await? {
+                given += 1;
+                if !is_move {
+                    wire.row(&mut writer, &ctx, row)?;
+                }
+                if wire.out.len() >= crate::wire::OUTPUT_BYTES_FLUSH {
+                    wire.flush().await?;
+                }
             }
-            if wire.out.len() >= crate::wire::OUTPUT_BYTES_FLUSH {
-                wire.flush().await?;
-            }
-        }
+            Ok(())
+        };
+        self.serving(host.as_deref(), walking).await?;
 
         if let Some(watch) = rest.and_then(|rest| rest.watch.as_mut()) {
             watch.add(started.elapsed(), given);
@@ -198,7 +207,7 @@ impl Session {
         let guard = token.clone().drop_guard();
         let bound =
             Bound { prepared: portal.prepared.clone(), params: portal.params.clone(), formats: Vec::new() };
-        let ctx = self.eval_context();
+        let ctx = self.hosted(self.eval_context(), &compiled.plan);
         self.txn.opening = portal.view.clone();
         let mut source = self.open(compiled, rel, reader, &bound, catalog, &ctx, &token).await?;
         self.txn.opening = None;
@@ -247,15 +256,21 @@ impl Session {
     ///
     /// # Errors
     /// For the client, or for a retry.
-    pub(super) async fn first_rows(&self, source: &mut Source) -> SqlResult<RowBatch> {
-        let (mut rows, mut bytes) = (RowBatch::new(), 0);
+    pub(super) async fn first_rows(&mut self, source: &mut Source) -> SqlResult<RowBatch> {
+        // With a host it gets values and locks in place, and must call no routine for rows that nobody wants.
+        let is_lazy = source.host().is_some();
+        if self.frames.is_nested() {
+            return Ok(self.next_rows(source).await?.unwrap_or_default());
+        }
+
+        let (mut rows, mut bytes) = (RowBatch::new(), if is_lazy { KEPT_BACK_BYTES } else { 0 });
         loop {
-            let Some(batch) = source.next().await? else {
+            let Some(batch) = self.next_rows(source).await? else {
                 *source = Source::Rows(None);
                 break;
             };
-            let has_drawn =
-                self.shared.sequences.lock().has_drawn() || self.shared.locks.lock().counts.has_called();
+            let has_drawn = !is_lazy
+                && (self.shared.sequences.lock().has_drawn() || self.shared.locks.lock().counts.has_called());
             if rows.is_empty() && !has_drawn && !self.keeps_rows_back(0) {
                 return Ok(batch);
             }
@@ -305,7 +320,7 @@ impl Session {
             if let PortalState::Suspended(rest) = &mut portal.state {
                 let mut rows: RowBatch = std::mem::take(&mut rest.left).into_iter().rev().collect();
                 let mut bytes: usize = rows.iter().map(|r| row_bytes(r)).sum();
-                while let Some(batch) = rest.source.next().await? {
+                while let Some(batch) = self.next_rows(&mut rest.source).await? {
                     bytes += batch.iter().map(|r| row_bytes(r)).sum::<usize>();
                     if bytes > HELD_BYTES_MAX {
                         return Err(SqlError::new(

@@ -28,7 +28,7 @@ impl Session {
 
     /// An error may come from earlier statements that have run on an old catalog, so only a run under locks can confirm it.
     pub(super) fn doubt_if_deferred(&self, error: SqlError) -> SqlError {
-        let is_interruption = matches!(&error.code().0[..2], "57" | "08");
+        let is_interruption = matches!(&error.code().as_str()[..2], "57" | "08");
         if self.txn.schema.deferred_locks().is_none() || is_interruption {
             error
         } else {

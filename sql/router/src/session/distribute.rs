@@ -169,7 +169,7 @@ impl Session {
         let mut source = self.open(&allowed, rel, reader, &bound, &catalog, &ctx, &token).await?;
         let mut rows = Vec::new();
         while rows.len() <= rows_max
-            && let Some(batch) = source.next().await?
+            && let Some(batch) = self.next_rows(&mut source).await?
         {
             rows.extend(batch);
         }

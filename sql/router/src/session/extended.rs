@@ -19,7 +19,7 @@ use tables::error::{SqlError, SqlResult, SqlState, cancelled};
 use tables::rights::Allowed;
 
 /// Portals of one session at most.
-const PORTALS_MAX: usize = 1_000;
+pub(super) const PORTALS_MAX: usize = 1_000;
 
 impl Session {
     pub(super) async fn parse(
@@ -176,7 +176,12 @@ impl Session {
         Ok(())
     }
 
-    fn portal(&self, bound: Bound, compiled: Allowed<Arc<Compiled>>, state: PortalState) -> Portal {
+    pub(super) fn portal(
+        &self,
+        bound: Bound,
+        compiled: Allowed<Arc<Compiled>>,
+        state: PortalState,
+    ) -> Portal {
         let Bound { prepared, params, formats } = bound;
         let (catalog, savepoints) = (self.shared.catalog(), Some(self.savepoints_len()));
         Portal {

@@ -5,6 +5,7 @@
 
 use super::settings::{Saved, Settings};
 use super::shared::SessionShared;
+use catalog::descriptor::StoredSetting;
 use catalog::rights::Need;
 use std::sync::Arc;
 use tables::error::{SqlError, SqlResult, SqlState};
@@ -14,15 +15,20 @@ use tables::snapshot::CatalogSnapshot;
 const SESSION_AUTHORIZATION: &str = "session_authorization";
 const IS_SUPERUSER: &str = "is_superuser";
 const ROLE: &str = "role";
+const DEFINER: &str = "security-definer function";
 const NO_ROLE: &str = "none";
 // These are no parameters and have no dot, so no client can set them.
 const LOG_IN_ID: &str = "id of the log-in role";
 const SESSION_USER_ID: &str = "id of the session user";
 const CURRENT_USER_ID: &str = "id of the current user";
+/// Its value says where the session is, for a message.
 const IS_LENT: &str = "acts as an owner";
 
 /// The settings that make up the identity. RESET ALL leaves them alone.
 pub const KEYS: [&str; 5] = [SESSION_AUTHORIZATION, ROLE, IS_SUPERUSER, SESSION_USER_ID, CURRENT_USER_ID];
+
+/// What RESET ALL keeps.
+pub const KEPT: [&str; 6] = [KEYS[0], KEYS[1], KEYS[2], KEYS[3], KEYS[4], IS_LENT];
 
 /// New values of settings, by their keys.
 type Values = Vec<(&'static str, String)>;
@@ -38,7 +44,7 @@ impl AsOwner {
         let mut settings = shared.settings.lock();
         let before = settings.save();
         settings.set_checked(CURRENT_USER_ID, Some(owner.to_string()), true);
-        settings.set_checked(IS_LENT, Some("on".into()), true);
+        settings.set_checked(IS_LENT, Some("security-restricted operation".into()), true);
         AsOwner { shared: shared.clone(), before }
     }
 }
@@ -47,6 +53,47 @@ impl Drop for AsOwner {
     fn drop(&mut self) {
         self.shared.settings.lock().restore(&self.before);
     }
+}
+
+/// The settings of a routine that runs as `role`, if that is given, and has these SET clauses.
+///
+/// # Errors
+/// As `resolve`.
+pub(super) fn of_routine(
+    shared: &SessionShared,
+    role: Option<u32>,
+    clauses: &[StoredSetting],
+) -> SqlResult<Vec<(String, String)>> {
+    let mut values = Vec::new();
+    if let Some(role) = role {
+        values.push((CURRENT_USER_ID.to_owned(), role.to_string()));
+        values.push((IS_LENT.to_owned(), DEFINER.to_owned()));
+    }
+
+    for StoredSetting { name, value, .. } in clauses {
+        if !is_parameter(name) {
+            values.push((name.to_ascii_lowercase(), value.clone()));
+        } else if role.is_some() {
+            return Err(lent(name, DEFINER));
+        } else {
+            let snapshot = shared.catalog().snapshot.clone();
+            let own = resolve(&shared.settings.lock(), &snapshot, name, Some(std::slice::from_ref(value)))?;
+            values.extend(own.into_iter().map(|(key, value)| (key.to_owned(), value)));
+        }
+    }
+
+    // The last value of a key counts.
+    values.reverse();
+    values.sort_by(|a, b| a.0.cmp(&b.0));
+    values.dedup_by(|a, b| a.0 == b.0);
+    Ok(values)
+}
+
+fn lent(parameter: &str, place: &str) -> SqlError {
+    SqlError::new(
+        SqlState::INSUFFICIENT_PRIVILEGE,
+        format!("cannot set parameter \"{parameter}\" within {place}"),
+    )
 }
 
 /// Whether setting this parameter changes the identity.
@@ -82,9 +129,8 @@ pub fn resolve(
     parameter: &str,
     values: Option<&[String]>,
 ) -> SqlResult<Values> {
-    if settings.get(IS_LENT).is_some() {
-        let text = format!("cannot set parameter \"{parameter}\" within security-restricted operation");
-        return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, text));
+    if let Some(place) = settings.get(IS_LENT) {
+        return Err(lent(parameter, &place));
     }
     let name = match values {
         None => None,

@@ -80,6 +80,15 @@ impl CommitShield {
         self.cause.lock().clone().unwrap_or(error)
     }
 
+    /// A procedure has committed, and goes on.
+    ///
+    /// # Errors
+    /// It was interrupted meanwhile.
+    pub fn reopen(&self) -> SqlResult<()> {
+        self.reset();
+        self.cause.lock().clone().map_or(Ok(()), Err)
+    }
+
     /// Ends with the error for the client when the statement is interrupted.
     pub async fn interrupted(&self) -> SqlError {
         std::future::poll_fn(|cx| {
@@ -139,7 +148,7 @@ impl Interrupts {
 }
 
 impl SessionShared {
-    fn check_interrupts(&self) -> SqlResult<()> {
+    pub(super) fn check_interrupts(&self) -> SqlResult<()> {
         let is_asked = |demand| self.handle.upgrade().is_some_and(|handle| handle.signals.has(demand));
         if is_asked(Demand::Cancel) || is_asked(Demand::Terminate) {
             return Err(cancelled());

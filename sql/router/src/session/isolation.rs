@@ -20,7 +20,7 @@ pub(super) const CURRENT: &str = "transaction_isolation";
 pub(super) const DEFAULT: &str = "default_transaction_isolation";
 
 /// Memory of the rows that a query keeps back while an uncertain value may still restart it.
-const KEPT_BACK_BYTES: usize = 256 << 10;
+pub(super) const KEPT_BACK_BYTES: usize = 256 << 10;
 
 /// What the settings know of levels, besides their default.
 #[derive(Default)]
@@ -38,7 +38,7 @@ pub(super) struct Reading {
     /// When its last schema change has ended.
     pub altered_at: Timestamp,
     /// The running query takes all its locks before it gives out a row.
-    locks_first: bool,
+    pub locks_first: bool,
 }
 
 impl Settings {

@@ -95,7 +95,10 @@ impl Session {
         if self.txn.as_of.is_some() || self.txn.kept_catalog.is_some() {
             return false;
         }
-        if !shows_catalog(plan, catalog) && !truncates_unknown_table(plan, catalog) {
+        // A block binds some of its expressions without a plan.
+        let is_block =
+            matches!(&plan.kind, PlanKind::Session(command) if matches!(**command, Command::Do { .. }));
+        if !is_block && !shows_catalog(plan, catalog) && !truncates_unknown_table(plan, catalog) {
             return false;
         }
 
@@ -184,7 +187,7 @@ pub(super) fn look_ahead(plan: &Plan, catalog: &SessionCatalog) {
         PlanKind::CopyTo(copy) => needs_all |= copy.source.columns.iter().any(|c| names_relation(c.ty.id)),
         PlanKind::Explain(explain) => look_ahead(&explain.statement, catalog),
         PlanKind::Ddl(ddl) => schema::look_ahead(ddl, catalog),
-        PlanKind::Session(_) | PlanKind::Query(_) | PlanKind::Empty => {}
+        PlanKind::Session(_) | PlanKind::Call(_) | PlanKind::Query(_) | PlanKind::Empty => {}
     }
     if needs_all {
         snapshot.need(database);

@@ -35,6 +35,14 @@ struct Granted {
 /// The locks at the beginning of several statements that may be run again together.
 pub(super) struct Checkpoint(BTreeMap<Lock, Granted>);
 
+/// What a statement has of the counts while another one runs within it.
+pub(super) struct Nested {
+    pub counts: Checkpoint,
+    has_called: bool,
+    has_tried: bool,
+    replay: Option<Box<([u8; 32], StdRng)>>,
+}
+
 #[derive(Default)]
 pub(super) struct LockCounts {
     granted: BTreeMap<Lock, Granted>,
@@ -224,6 +232,35 @@ impl LockCounts {
             self.may_have_uncounted |=
                 granted.count.savepoints.take_if(|under| *under >= savepoints).is_some();
         }
+    }
+
+    pub fn begin_nested(&mut self) -> Nested {
+        Nested {
+            counts: self.checkpoint(),
+            has_called: std::mem::take(&mut self.has_called),
+            has_tried: !self.refused.is_empty(),
+            replay: self.replay.take(),
+        }
+    }
+
+    /// Forgets and returns the locks that the client's statement has taken and given back. Another attempt needs the others.
+    pub fn end_nested(&mut self, outer: Nested) -> Vec<(LockTag, Modes)> {
+        let has_called = self.has_called;
+        (self.has_called, self.replay) = (has_called || outer.has_called, outer.replay);
+        if !has_called {
+            return Vec::new();
+        }
+        if !outer.has_tried {
+            (self.refused, self.taken) = Default::default();
+        }
+
+        let none = Count::default();
+        let ended = self
+            .granted
+            .extract_if(.., |lock, own| own.count == none && self.before.get(lock) == Some(&none));
+        let ended: Vec<Lock> = ended.map(|(lock, _)| lock).collect();
+        self.before.retain(|lock, _| !ended.contains(lock));
+        ended.into_iter().map(|(tag, mode)| (tag, mode.bit())).collect()
     }
 
     pub fn checkpoint(&self) -> Checkpoint {

@@ -3,7 +3,7 @@
 //! Its locks hold for as long as its router's lease does. So it commits below the end of the lease, and ends when that has come.
 
 use super::Session;
-use super::lock_counts::{LOCKS_MAX, Lock, LockCounts};
+use super::lock_counts::{LOCKS_MAX, Lock, LockCounts, Nested};
 use super::shared::SessionShared;
 use crate::backends::Backend;
 use crate::signals::Demand;
@@ -201,6 +201,18 @@ impl Session {
         }
         if self.shared.locks.lock().counts.has_asked() {
             self.read_present().await;
+        }
+    }
+
+    /// As `settle_locks`, for a statement within a routine.
+    pub(super) async fn end_nested_locks(&mut self, outer: Nested) {
+        let releasing = {
+            let mut locks = self.shared.locks.lock();
+            let ended = locks.counts.end_nested(outer);
+            if ended.is_empty() { None } else { locks.locker().and_then(|locker| locker.release(ended)) }
+        };
+        if let Some(task) = releasing {
+            let _ = Box::pin(tokio::time::timeout(RELEASE_WAIT_MAX, task)).await;
         }
     }
 

@@ -10,6 +10,8 @@
 //! shortcut     what a plan needs checked only once for each catalog
 //! short        an attempt that goes by a shortcut
 //! write        INSERT, UPDATE and DELETE, once their source is open
+//! nested       routines, and the statements within them
+//! routine_notices  what they say, on its way to the client
 //! change       a statement that changes the schema
 //! analyze      EXPLAIN ANALYZE
 //! keys_read    how it words what was read
@@ -34,6 +36,7 @@
 //! cursor_place where a cursor stands, SCROLL
 //! portal_view  what a cursor sees of its own transaction
 //! loading      the parts of the catalog that a statement lacks
+//! recent_catalogs  the catalogs that the session goes back to
 //! dependencies when a cached plan still holds
 //! lock_counts  which advisory and table locks the session has
 //! locks        asks for them, and gives them up
@@ -87,6 +90,7 @@ mod lock_table;
 mod locks;
 mod long_read;
 mod materialize;
+mod nested;
 pub mod parameter;
 mod planning;
 mod portal_view;
@@ -94,7 +98,9 @@ mod portions;
 mod prepared;
 mod read_only;
 mod reading;
+mod recent_catalogs;
 mod rewrite;
+mod routine_notices;
 mod run;
 mod setting_row;
 pub mod settings;
@@ -172,6 +178,12 @@ pub struct Session {
     links: Option<Arc<Links>>,
     /// The catalog as this session sees it, while nothing changes.
     catalog: Option<(CatalogKey, Arc<SessionCatalog>)>,
+    /// Others that it has had lately. Routines go back and forth between identities.
+    recent_catalogs: Vec<(CatalogKey, Arc<SessionCatalog>)>,
+    /// How many it has made.
+    catalogs_made: u64,
+    frames: nested::Frames,
+    programs: nested::Programs,
     loading: loading::Loading,
     /// Alive while EXPLAIN ANALYZE runs its statement, or `auto_explain` analyses one.
     profile: std::sync::Weak<planner::explain::Profile>,
@@ -187,6 +199,8 @@ struct CatalogKey {
     snapshot: Arc<CatalogSnapshot>,
     settings_version: u64,
     statistics_version: statistics::StatisticsVersion,
+    /// Unique in the session.
+    number: u64,
 }
 
 /// Who logged in to which database, as authentication found it.
@@ -226,7 +240,7 @@ impl Session {
         let traces = traces::Traces::new(database.clone(), handle.pid as u64);
         let clock = services.db.clock().clone();
         let now = SessionShared::micros(clock.now().wall_ns);
-        let shared = Arc::new(SessionShared {
+        let shared = SessionShared::new(shared::SessionData {
             pid: handle.pid,
             handle: Arc::downgrade(&handle),
             deadline: Default::default(),
@@ -236,6 +250,7 @@ impl Session {
             activity: parking_lot::Mutex::new(activity::Activity::new(now)),
             sleeps: Default::default(),
             notices: Default::default(),
+            routine_notices: Default::default(),
             locks: Default::default(),
             others: Default::default(),
             shown_statistics: Default::default(),
@@ -282,6 +297,10 @@ impl Session {
             counters,
             links: None,
             catalog: None,
+            recent_catalogs: Vec::new(),
+            catalogs_made: 0,
+            frames: Default::default(),
+            programs: Default::default(),
             loading,
             profile: Default::default(),
             notices: Vec::new(),
@@ -302,7 +321,7 @@ impl Session {
     fn eval_context(&self) -> EvalContext {
         let settings = self.shared.settings.lock();
         let d = settings.derived();
-        let now = self.shared.clock_micros();
+        let now = if self.frames.is_nested() { self.statement_micros } else { self.shared.clock_micros() };
         EvalContext {
             time_zone: d.time_zone.clone(),
             date_style: d.date_style,
@@ -316,6 +335,7 @@ impl Session {
             statement_micros: now,
             enums: self.shared.catalog().snapshot.enums_of(self.database_id),
             session: Some(self.shared.clone()),
+            host: None,
         }
     }
     /// The catalog for the next statement: of the time that it reads at (`time`, or its transaction's), or of the transaction if
@@ -338,12 +358,10 @@ impl Session {
         };
         let settings_version = self.shared.settings.lock().version();
         let statistics_version = self.statistics_version();
-        if let Some((have, catalog)) = &self.catalog
-            && Arc::ptr_eq(&have.snapshot, &snapshot)
-            && have.settings_version == settings_version
-            && have.statistics_version == statistics_version
-        {
-            return Ok(catalog.clone());
+        let wanted =
+            CatalogKey { snapshot: snapshot.clone(), settings_version, statistics_version, number: 0 };
+        if let Some(catalog) = self.reuse_catalog(&wanted) {
+            return Ok(catalog);
         }
         if past.is_some() && snapshot.database_by_id(self.database_id).is_none() {
             let what = format!("database \"{}\" did not exist at that time", self.database);
@@ -389,8 +407,7 @@ impl Session {
             survey: Arc::new(move || surveyor.upgrade().map(|s| s.survey()).unwrap_or_default()),
             analysis: self.analysis_source(),
         });
-        *self.shared.catalog.lock() = catalog.clone();
-        self.catalog = Some((CatalogKey { snapshot, settings_version, statistics_version }, catalog.clone()));
+        self.keep_new_catalog(wanted, catalog.clone());
         Ok(catalog)
     }
     /// Plans a statement, for its `values` if these are known; `time`: when it reads, if it says so. What it names and is not there may have been made through
@@ -456,7 +473,9 @@ impl Session {
             tables::error::Severity::Warning => 1,
             _ => 2,
         };
-        if level >= least {
+        if level >= least && self.frames.is_nested() {
+            self.notice_nested(notice);
+        } else if level >= least {
             self.notices.push(notice);
         }
     }

@@ -512,7 +512,7 @@ mod tests {
 
     fn check(name: &str, value: &str) -> Result<String, &'static str> {
         let p = find(name).unwrap();
-        p.check(&[value.to_owned()], p.default).map_err(|e| e.code().0)
+        p.check(&[value.to_owned()], p.default).map_err(|e| e.code().label())
     }
 
     #[test]

@@ -18,7 +18,9 @@ pub struct PortalView {
 impl Session {
     /// The present moment, for a query. Other statements read when they are executed.
     pub(super) fn portal_view(&self, plan: &Arc<Plan>) -> Option<PortalView> {
-        self.fix_snapshot();
+        if !self.frames.is_nested() {
+            self.fix_snapshot();
+        }
         matches!(plan.kind, PlanKind::Query(_)).then(|| PortalView {
             declared: self.txn.txn.as_ref().map(|txn| txn.cursor().at_snapshot(kv::Timestamp::ZERO)),
             plan: plan.clone(),
@@ -28,7 +30,15 @@ impl Session {
 
     /// The handle with which the current statement reads `plan`.
     pub(super) fn reading_handle(&mut self, txn: Transaction, plan: &Plan) -> Transaction {
-        let Some(view) = self.txn.opening.clone() else { return self.with_snapshot(txn, plan, None) };
+        let Some(view) = self.txn.opening.clone() else {
+            if !self.frames.is_nested() && !self.needs_host(plan) {
+                return self.with_snapshot(txn, plan, None);
+            }
+            // Other statements will run while this one reads.
+            let shared = self.frames.shared_reading().cloned();
+            let handle = txn.open_cursor(Some(&shared.clone().unwrap_or_else(|| txn.cursor())));
+            return self.with_snapshot(handle, plan, shared.as_ref());
+        };
 
         // A schema change of this transaction may have written the rows or entries of this plan after that moment.
         let is_rewritten = self.txn.schema.has_changes()

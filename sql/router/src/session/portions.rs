@@ -12,6 +12,7 @@ use std::sync::Arc;
 use tables::compiled::Compiled;
 use tables::error::SqlResult;
 use tables::rights::Allowed;
+use tables::snapshot::Lacks;
 use tokio::time::Instant;
 
 impl Session {
@@ -26,27 +27,21 @@ impl Session {
         source: Source,
         verb: Verb,
     ) -> SqlResult<Finished> {
-        let fields = &compiled.fields;
-        let writer = RowWriter::new(fields, &bound.formats);
-        if mode.describe {
-            wire.row_description(fields, |at| writer.format(at));
+        let mut rest =
+            Box::new(Suspended::new(compiled, &bound.formats, source, verb, &self.loading.wanted.lacks));
+        if wire.is_for_routine() && !mode.discard {
+            if mode.rows_max != 0 {
+                return Ok(Finished::Suspended(rest));
+            }
+            wire.keep_fields(&compiled.fields);
+        } else if mode.describe {
+            wire.row_description(&compiled.fields, |at| rest.writer.format(at));
         }
-        let mut rest = Box::new(Suspended {
-            compiled: compiled.clone(),
-            source,
-            writer,
-            left: Vec::new(),
-            count: 0,
-            verb,
-            guard: None,
-            lacks: self.loading.wanted.lacks.clone(),
-            execution: None,
-            watch: None,
-        });
+
         rest.left = self.first_rows(&mut rest.source).await?;
         rest.left.reverse();
-        let wire = (!mode.discard).then_some(wire);
-        if !rest.give(wire, ctx, mode.rows_max).await? {
+        let (wire, host) = ((!mode.discard).then_some(wire), rest.source.host());
+        if !self.serving(host.as_deref(), rest.give(wire, ctx, mode.rows_max)).await? {
             return Ok(Finished::Suspended(rest));
         }
         if mode.autocommit {
@@ -72,10 +67,13 @@ impl Session {
         let ctx = self.eval_context();
         self.begin_statement();
         let started = Instant::now();
-        let done = self
-            .interrupts(wire, None, Some(started))
-            .guard(pin!(rest.give(Some(&mut *wire), &ctx, rows_max)))
-            .await;
+        let (interrupts, host) = (self.interrupts(wire, None, Some(started)), rest.source.host());
+        let giving = async {
+            let given = self.serving(host.as_deref(), rest.give(Some(&mut *wire), &ctx, rows_max)).await;
+            self.end_attempt(given).await
+        };
+        let done = interrupts.guard(pin!(giving)).await;
+        self.take_notices(wire);
         self.track_portion(&portal.prepared, started.elapsed(), rest, &done);
         match done {
             Ok(true) => {
@@ -97,6 +95,28 @@ impl Session {
 }
 
 impl Suspended {
+    /// Before its first row is read.
+    pub(super) fn new(
+        compiled: &Allowed<Arc<Compiled>>,
+        formats: &[i16],
+        source: Source,
+        verb: Verb,
+        lacks: &Lacks,
+    ) -> Suspended {
+        Suspended {
+            compiled: compiled.clone(),
+            source,
+            writer: RowWriter::new(&compiled.fields, formats),
+            left: Vec::new(),
+            count: 0,
+            verb,
+            guard: None,
+            lacks: lacks.clone(),
+            execution: None,
+            watch: None,
+        }
+    }
+
     /// Writes rows (passes over them without a `wire`), at most `rows_max` (0: all); says whether they are at their end.
     pub(super) async fn give(
         &mut self,
@@ -111,7 +131,7 @@ impl Suspended {
                 self.count += 1;
                 given += 1;
                 if let Some(wire) = &mut wire {
-                    self.writer.write(&mut wire.out, ctx, &row)?;
+                    wire.row(&mut self.writer, ctx, &row)?;
                     if wire.out.len() >= crate::wire::OUTPUT_BYTES_FLUSH {
                         wire.flush().await?;
                     }

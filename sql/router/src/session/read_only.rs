@@ -84,6 +84,7 @@ impl Session {
     /// # Errors
     /// 25006.
     pub(super) fn check_read_only(&self, plan: &Plan) -> SqlResult<()> {
+        self.check_volatility(plan)?;
         if !self.txn.read_only || plan.read_only {
             return Ok(());
         }

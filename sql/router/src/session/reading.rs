@@ -3,13 +3,14 @@
 use super::run::Bound;
 use super::source::Source;
 use super::{Session, slots};
-use datum::EvalContext;
+use datum::{Datum, EvalContext};
 use planner::plan::{Plan, PlanKind, Rel};
 use std::sync::Arc;
 use tables::SessionCatalog;
 use tables::compiled::pipeline::Cursor;
 use tables::compiled::{Compiled, Reader};
 use tables::error::SqlResult;
+use tables::host::Host;
 use tables::query::QueryContext;
 use tables::rights::Allowed;
 use tokio_util::sync::CancellationToken;
@@ -29,9 +30,13 @@ impl Session {
         super::loading::look_ahead_with(&compiled.plan, catalog, &bound.params)?;
         self.prepare_reading(&compiled.plan, catalog).await?;
         let txn = self.begin_reading(&compiled.plan, catalog);
+        self.show_reading(ctx, &txn);
         let query = self.query_context(bound, catalog, ctx, token);
         if let Some(profile) = &query.profile {
             profile.begin(&compiled.plan);
+        }
+        if ctx.host.is_some() || self.frames.is_nested() {
+            return Box::pin(self.open_beside_routines(compiled, (rel, reader), &query, &txn)).await;
         }
         match reader {
             Reader::Pipeline(p) => {
@@ -49,6 +54,49 @@ impl Session {
                 Ok(Source::Stream(parking_lot::Mutex::new(rows)))
             }
         }
+    }
+
+    async fn open_beside_routines(
+        &mut self,
+        compiled: &Compiled,
+        (rel, reader): (&Rel, &Reader),
+        query: &QueryContext,
+        txn: &txn::Transaction,
+    ) -> SqlResult<Source> {
+        let services = self.services.clone();
+        let slots = match reader {
+            Reader::Pipeline(_) => {
+                self.serving(Host::of(&query.eval), slots::evaluate(&services, compiled, query, txn)).await?
+            }
+            Reader::Runner => Arc::default(),
+        };
+        let reading = slots::Reading { services: &services, compiled, plan: &compiled.plan, query, txn };
+        self.open_apart(&reading, (rel, reader), &slots).await
+    }
+
+    /// A handle that sees none of the running statement's writes. Call it once its source is open, and before it writes.
+    pub(super) fn before_statement(&mut self, ctx: &EvalContext) -> txn::Transaction {
+        if let Some(reading) = Host::of(ctx).and_then(|host| host.caller.reading.get()) {
+            return reading.clone();
+        }
+        let txn = self.transaction().at_snapshot(self.txn.reading.since);
+        txn.open_cursor(Some(&txn.cursor()))
+    }
+
+    /// The slots for what a write does with each row. None that its open source has computed is computed again.
+    pub(super) async fn slots_of_write(
+        &mut self,
+        compiled: &Compiled,
+        source: &Source,
+        query: &QueryContext,
+    ) -> SqlResult<Arc<[Datum]>> {
+        if let Some(slots) = source.slots() {
+            return Ok(slots);
+        }
+        let (services, txn) = (self.services.clone(), self.before_statement(&query.eval));
+        let reading =
+            slots::Reading { services: &services, compiled, plan: &compiled.plan, query, txn: &txn };
+        self.serving(Host::of(&query.eval), reading.evaluate_for(&compiled.plan.kind)).await
     }
 
     /// Refuses what a read-only transaction may not do, registers the uses of a plan, and fetches what its computed tables show.

@@ -1,10 +1,10 @@
 //! One statement: planned, allowed, and tried until it succeeds or must fail.
 
+use super::Session;
 use super::prepared::{Choice, Prepared, Suspended, Verb};
 use super::source::Source;
 use super::transaction::Block;
 use super::write::WriteInput;
-use super::{Session, slots};
 use crate::wire::{Wire, WireError, backend};
 use datum::Datum;
 use futures::future::BoxFuture;
@@ -182,7 +182,8 @@ impl Session {
                 .interrupts(wire, Some(&bound.prepared.statement.kind), Some(timed_from))
                 .guard(pin!(self.run_attempts(wire, bound, mode)))
                 .await;
-            if !result.as_ref().is_err_and(super::waits::is_deadlock)
+            if !self.abandon_routines()
+                || !result.as_ref().is_err_and(super::waits::is_deadlock)
                 || attempts_left == 0
                 || wire.sent_since_mark()
             {
@@ -219,6 +220,7 @@ impl Session {
                 None => self.attempt_in_full(wire, bound, mode).await,
             };
             let attempted = self.budget.upheld().map_err(SqlError::from).and(attempted);
+            let attempted = self.end_attempt(attempted).await;
             self.loading.is_confirmed = false;
             if self.take_back_for_lacks(wire)? {
                 continue;
@@ -276,7 +278,7 @@ impl Session {
         }
     }
 
-    fn attempts_max(&self) -> u32 {
+    pub(super) fn attempts_max(&self) -> u32 {
         if self.isolation() == txn::Isolation::ReadCommitted {
             READ_COMMITTED_ATTEMPTS_MAX
         } else {
@@ -319,7 +321,7 @@ impl Session {
     }
 
     /// Takes back what an attempt wrote that ended for want of something outside of the database.
-    fn take_back_statement(&mut self) -> SqlResult<()> {
+    pub(super) fn take_back_statement(&mut self) -> SqlResult<()> {
         if let (Some(txn), Some(savepoint)) = (&self.txn.txn, self.txn.statement_start) {
             txn.rollback_to(savepoint)?;
         }
@@ -379,7 +381,7 @@ impl Session {
 
     /// An attempt at any statement. Its large state lies on the heap, away from the path of short statements.
     #[inline(never)]
-    fn attempt_in_full<'a>(
+    pub(super) fn attempt_in_full<'a>(
         &'a mut self,
         wire: &'a mut Wire,
         bound: &'a Bound,
@@ -417,7 +419,7 @@ impl Session {
         }
         self.note_choice(&bound.prepared, &choice);
         let (bound, compiled) = (&*bound.for_choice(&choice), choice.planned.compiled.clone());
-        let ctx = self.eval_context();
+        let ctx = self.hosted(self.eval_context(), &compiled.plan);
         let metrics = &self.services.metrics;
         metrics.statements.with_label_values(&[kind(&compiled.plan), road(&compiled)]).inc();
         let compiled = catalog.allow(compiled)?;
@@ -448,6 +450,9 @@ impl Session {
             (PlanKind::Session(command), _) => {
                 let done = self.control(wire, &catalog, command, bound, &compiled, mode).await?;
                 Ok(done.map_or(Finished::Written, Finished::tag))
+            }
+            (PlanKind::Call(procedure), _) => {
+                Box::pin(self.call_procedure(wire, (&compiled, procedure), bound, &ctx, mode)).await
             }
             (PlanKind::Ddl(ddl), _) => {
                 let types = &compiled.plan.parameters;
@@ -487,16 +492,16 @@ impl Session {
                         return Ok((source, Arc::default()));
                     }
                     let query = self.query_context(bound, &catalog, &ctx, token);
-                    let txn = self.transaction().at_snapshot(self.txn.reading.since);
-                    Ok((source, slots::evaluate(&self.services, &compiled, &query, &txn).await?))
+                    let slots = Box::pin(self.slots_of_write(&compiled, &source, &query)).await?;
+                    Ok((source, slots))
                 };
                 let (source, slots) = opened.await.map_err(|e| self.name_conflict(e))?;
                 let queries = write.asks_queries().then(|| {
-                    let txn = self.transaction().at_snapshot(self.txn.reading.since);
+                    let txn = self.before_statement(&ctx);
                     self.check_queries(
                         compiled.plan.clone(),
                         self.query_context(bound, &catalog, &ctx, token),
-                        txn.open_cursor(Some(&txn.cursor())),
+                        txn,
                     )
                 });
                 let input = WriteInput { write, source, slots, eval: ctx, queries };
@@ -510,12 +515,17 @@ impl Session {
     pub(super) fn forget_notices(&mut self) {
         self.notices.clear();
         self.shared.notices.lock().clear();
+        self.shared.routine_notices.take_back_to(0);
+    }
+
+    pub(super) fn take_notices_of_functions(&mut self) {
+        let of_functions = std::mem::take(&mut *self.shared.notices.lock());
+        of_functions.into_iter().for_each(|text| self.notice(SqlError::notice(text)));
     }
 
     pub(super) fn take_notices(&mut self, wire: &mut Wire) {
-        let of_functions = std::mem::take(&mut *self.shared.notices.lock());
-        of_functions.into_iter().for_each(|text| self.notice(SqlError::notice(text)));
-        for notice in self.notices.drain(..) {
+        self.take_notices_of_functions();
+        for notice in self.shared.routine_notices.take_all().chain(self.notices.drain(..)) {
             wire.error(&notice);
         }
     }
@@ -564,6 +574,7 @@ pub(super) fn kind(plan: &Plan) -> &'static str {
         PlanKind::Delete(_) => "delete",
         PlanKind::CopyFrom(_) | PlanKind::CopyTo(_) => "copy",
         PlanKind::Explain(_) => "explain",
+        PlanKind::Call(_) => "call",
         PlanKind::Ddl(_) => "ddl",
         PlanKind::Session(_) => "session",
     }

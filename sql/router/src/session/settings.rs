@@ -3,6 +3,8 @@
 //! Two layers over the defaults: `session` lives on after commit, `local` until the end of the transaction. Both are
 //! shared maps, so that a savepoint keeps a copy for the price of two counters.
 
+mod overlay;
+
 use super::auto_explain;
 use super::isolation::{self, Levels};
 use super::parameter::{self, Kind, PARAMETERS, Parameter};
@@ -70,8 +72,10 @@ pub struct Settings {
     pub(super) transaction_id: Option<i64>,
     /// Names of reported parameters that changed since the client was last told.
     changed: Vec<&'static str>,
-    /// Grows with each change that may make a cached plan wrong.
+    /// Another one after each change that may make a cached plan wrong. Only the same values get the same number again.
     version: u64,
+    versions: u64,
+    overlays: overlay::Overlays,
 }
 
 /// The values at one moment of a statement.
@@ -101,6 +105,8 @@ impl Settings {
             levels: Levels::default(),
             changed: Vec::new(),
             version: 0,
+            versions: 0,
+            overlays: Default::default(),
         };
         out.derive();
         out
@@ -273,8 +279,9 @@ impl Settings {
     pub fn rollback_to_savepoint(&mut self, depth: usize) {
         if let Some((session, local)) = self.savepoints.get(depth).cloned() {
             self.savepoints.truncate(depth + 1);
-            (self.session, self.local) = (session, local);
-            self.refresh_all();
+            if !(Arc::ptr_eq(&session, &self.session) && Arc::ptr_eq(&local, &self.local)) {
+                self.restore(&Saved { session, local });
+            }
         }
     }
     /// What `restore` goes back to.
@@ -300,6 +307,10 @@ impl Settings {
         }
     }
 
+    /// Exchanges what `take_back_calls` would go back to. A routine's values must not become its caller's.
+    pub fn replace_calls(&mut self, saved: Option<Saved>) -> Option<Saved> {
+        std::mem::replace(&mut self.before_calls, saved)
+    }
     /// What functions have set so far stays.
     pub fn keep_calls(&mut self) {
         self.before_calls = None;
@@ -338,15 +349,20 @@ impl Settings {
         let changed = PARAMETERS.iter().filter(|p| bears(p.name) && self.value_of(p) != p.default);
         changed.map(|p| format!("{} = '{}'", p.name, self.value_of(p))).collect()
     }
+    fn renumber(&mut self) {
+        self.versions += 1;
+        self.version = self.versions;
+    }
+
     fn refresh(&mut self, name: &str) {
-        self.version += 1;
+        self.renumber();
         if let Some(p) = parameter::find(name).filter(|p| p.reported && !self.changed.contains(&p.name)) {
             self.changed.push(p.name);
         }
         self.derive();
     }
     fn refresh_all(&mut self) {
-        self.version += 1;
+        self.renumber();
         self.changed = PARAMETERS
             .iter()
             .filter(|p| p.reported && !matches!(p.kind, Kind::Fixed | Kind::Only))

@@ -28,8 +28,27 @@ pub const POSTGRES_EPOCH_MICROS: i64 = 946_684_800_000_000;
 /// How many notices of functions wait for the end of a statement. Later ones are dropped.
 const NOTICES_MAX: usize = 1_000;
 
-/// See the module.
+/// See the module. All handles of a session share its data.
 pub struct SessionShared {
+    data: Arc<SessionData>,
+    pinned: Option<Pinned>,
+}
+
+/// A statement may compute while a routine runs under another identity. It must go on seeing its own.
+struct Pinned {
+    catalog: Arc<SessionCatalog>,
+    settings_depth: usize,
+}
+
+impl std::ops::Deref for SessionShared {
+    type Target = SessionData;
+
+    fn deref(&self) -> &SessionData {
+        &self.data
+    }
+}
+
+pub struct SessionData {
     pub pid: i32,
     pub(super) handle: Weak<crate::server::SessionHandle>,
     /// When `statement_timeout` ends the statement that runs.
@@ -43,6 +62,7 @@ pub struct SessionShared {
     pub sleeps: Mutex<Sleeps>,
     /// What functions have said, and the client has not heard yet.
     pub(super) notices: Mutex<Vec<String>>,
+    pub(super) routine_notices: super::routine_notices::RoutineNotices,
     pub(super) locks: Mutex<super::locks::Locks>,
     pub(super) others: Mutex<Others>,
     pub(super) shown_statistics: Mutex<Weak<tables::statistics::Analyses>>,
@@ -69,8 +89,18 @@ pub struct SessionShared {
 }
 
 impl SessionShared {
+    pub fn new(data: SessionData) -> Arc<SessionShared> {
+        Arc::new(SessionShared { data: Arc::new(data), pinned: None })
+    }
+
+    /// A handle that keeps this catalog, and does not see the SET clauses of routines that are called later.
+    pub(super) fn pinned(&self, catalog: Arc<SessionCatalog>) -> Arc<SessionShared> {
+        let pinned = Pinned { catalog, settings_depth: self.settings.lock().depth() };
+        Arc::new(SessionShared { data: self.data.clone(), pinned: Some(pinned) })
+    }
+
     pub fn catalog(&self) -> Arc<SessionCatalog> {
-        self.catalog.lock().clone()
+        self.pinned.as_ref().map_or_else(|| self.catalog.lock().clone(), |pinned| pinned.catalog.clone())
     }
     /// Microseconds since 2000-01-01 of a reading of the clock.
     pub fn micros(wall_ns: u64) -> i64 {
@@ -131,7 +161,8 @@ impl SessionShared {
 
 impl SessionInfo for SessionShared {
     fn setting(&self, name: &str) -> Option<String> {
-        self.settings.lock().get(name)
+        let depth = self.pinned.as_ref().map_or(usize::MAX, |pinned| pinned.settings_depth);
+        self.settings.lock().get_at(depth, name)
     }
     fn current_user(&self) -> String {
         self.catalog().user.to_string()

@@ -4,17 +4,19 @@ use super::Session;
 use super::prepared::Verb;
 use super::run::{Bound, Finished, Mode};
 use super::shortcut::{Shortcut, Work};
-use super::source::Source;
+use super::source::{Apart, Source};
 use super::write::WriteInput;
 use crate::wire::{Wire, frontend::format_at, row::write_only_row};
 use datum::{Datum, EvalContext};
+use planner::calls::Calls;
 use runtime::attended;
 use std::pin::pin;
 use std::sync::{Arc, atomic::Ordering};
 use tables::compiled::CompiledKind;
 use tables::compiled::eval::Env;
-use tables::compiled::pipeline::{Cursor, SingleRow};
+use tables::compiled::pipeline::{Cursor, Pipeline, SingleRow};
 use tables::error::SqlResult;
+use tables::host::Host;
 use txn::Transaction;
 
 impl Session {
@@ -35,6 +37,7 @@ impl Session {
         self.shared.read_only.store(self.txn.read_only, Ordering::Relaxed);
         self.check_read_only(&compiled.plan)?;
 
+        let may_wait = compiled.plan.calls != Calls::None && self.needs_host(&compiled.plan);
         let (source, eval) = match &shortcut.work {
             Work::Begin => {
                 self.begin_explicit();
@@ -46,18 +49,13 @@ impl Session {
             Work::Row(single) if is_query && mode.rows_max == 0 => {
                 return self.select_one(wire, bound, mode, shortcut, single).await;
             }
-            Work::Row(single) => {
-                let eval = self.eval_context_by(shortcut, self.statement_micros);
+            Work::Row(single) if !may_wait => {
+                let eval = self.hosted(self.eval_context_by(shortcut, self.statement_micros), &compiled.plan);
                 let row = self.read_one(shortcut, single, env(bound, &eval)).await?;
                 (Source::Rows(row.map(|row| vec![row])), eval)
             }
-            Work::Rows(pipeline) => {
-                let (eval, txn) =
-                    (self.eval_context_by(shortcut, self.statement_micros), self.open_short(shortcut).await?);
-                let cursor =
-                    Cursor::new(pipeline.clone(), bound.params.clone(), Arc::default(), eval.clone(), txn);
-                (Source::Cursor(Box::new(cursor)), eval)
-            }
+            Work::Row(single) => self.open_pipeline(shortcut, single.pipeline(), bound).await?,
+            Work::Rows(pipeline) => self.open_pipeline(shortcut, pipeline, bound).await?,
         };
 
         match &compiled.kind {
@@ -67,6 +65,37 @@ impl Session {
             }
             _ => self.give_rows(wire, compiled, bound, mode, &eval, source, Verb::Select).await,
         }
+    }
+
+    async fn open_pipeline(
+        &mut self,
+        shortcut: &Shortcut,
+        pipeline: &Arc<Pipeline>,
+        bound: &Bound,
+    ) -> SqlResult<(Source, EvalContext)> {
+        let eval =
+            self.hosted(self.eval_context_by(shortcut, self.statement_micros), &shortcut.compiled.plan);
+        let txn = self.open_short(shortcut, &eval).await?;
+        let open = |ctx| {
+            Source::Cursor(Box::new(Cursor::new(
+                pipeline.clone(),
+                bound.params.clone(),
+                Arc::default(),
+                ctx,
+                txn,
+            )))
+        };
+        let Some(of_statement) = Host::of(&eval).filter(|_| shortcut.compiled.plan.calls != Calls::None)
+        else {
+            return Ok((open(eval.clone()), eval));
+        };
+
+        let (host, lacks) = (Host::new(of_statement.caller.clone()), self.loading.wanted.lacks.clone());
+        let source = open(EvalContext { host: Some(host.clone()), ..eval.clone() });
+        Ok((
+            Source::Apart(Box::new(Apart { source, host: Some(host), own_lacks: Default::default(), lacks })),
+            eval,
+        ))
     }
 
     /// A query of one row at most, which goes straight into the output.
@@ -129,16 +158,18 @@ impl Session {
         single: &SingleRow,
         env: Env<'_>,
     ) -> SqlResult<Option<Vec<Datum>>> {
-        let txn = self.open_short(shortcut).await?;
+        let txn = self.open_short(shortcut, env.ctx).await?;
         attended(pin!(single.read(&txn, env))).await
     }
 
     /// Registers the uses, and gives the handle with which the statement reads.
-    async fn open_short(&mut self, shortcut: &Shortcut) -> SqlResult<Transaction> {
+    async fn open_short(&mut self, shortcut: &Shortcut, ctx: &EvalContext) -> SqlResult<Transaction> {
         let catalog = self.shared.catalog();
         self.enter(&shortcut.uses, &catalog.snapshot).await?;
         self.read_from(shortcut.since, &catalog.snapshot).await?;
-        Ok(self.begin_reading(&shortcut.compiled.plan, &catalog))
+        let txn = self.begin_reading(&shortcut.compiled.plan, &catalog);
+        self.show_reading(ctx, &txn);
+        Ok(txn)
     }
 }
 

@@ -89,7 +89,7 @@ impl Session {
     }
 
     /// Whether the next statement goes by the router's catalog as it is.
-    fn goes_by_newest_catalog(&self) -> bool {
+    pub(super) fn goes_by_newest_catalog(&self) -> bool {
         !self.txn.failed
             && self.txn.as_of.is_none()
             && !self.txn.schema.has_changes()
@@ -112,6 +112,7 @@ impl Session {
             || statement.kind.open_current_of().is_some()
             || plan.failure.is_some()
             || plan.needs_backends
+            || plan.calls.has_routines()
             || !plan.slots.is_empty()
             || !plan.steps.is_empty()
             || matches!(&compiled.kind, CompiledKind::Write { write, .. } if write.asks_queries())

@@ -4,7 +4,10 @@ use super::source::Source;
 use crate::server::Services;
 use datum::{Datum, TypeId};
 use futures::future::try_join_all;
-use planner::plan::{Plan, Rel, SlotKind};
+use planner::Scalar;
+use planner::calls::Calls;
+use planner::plan::{Plan, PlanKind, Rel, SlotKind};
+use planner::rules::for_each_scalar_mut;
 use std::ops::Range;
 use std::sync::Arc;
 use tables::compiled::pipeline::Cursor;
@@ -59,6 +62,32 @@ impl Reading<'_> {
         Ok(known)
     }
 
+    /// The values of the slots that a write reads beyond its source. Others may be NULL.
+    ///
+    /// # Errors
+    /// As `evaluate`.
+    pub async fn evaluate_for(&self, write: &PlanKind) -> SqlResult<Arc<[Datum]>> {
+        if self.plan.calls < Calls::Volatile {
+            return evaluate(self.services, self.compiled, self.query, self.txn).await;
+        }
+
+        // The query runner computes what it needs by itself, and a routine must not run twice.
+        let mut needed = vec![false; self.plan.slots.len()];
+        write.own_scalars().into_iter().for_each(|scalar| mark_slots(scalar, &mut needed));
+        for (at, slot) in self.plan.slots.iter().enumerate().rev() {
+            if needed[at] && matches!(self.compiled.slots[at].reader, Reader::Pipeline(_)) {
+                for_each_scalar_mut(&mut slot.rel.clone(), &mut |scalar| mark_slots(scalar, &mut needed));
+            }
+        }
+
+        let mut known: Arc<[Datum]> = Arc::default();
+        for (at, is_needed) in needed.into_iter().enumerate() {
+            let next = if is_needed { value(self, at, &known).await? } else { Datum::Null };
+            known = known.iter().cloned().chain([next]).collect();
+        }
+        Ok(known)
+    }
+
     /// The rows of a part of the plan.
     ///
     /// # Errors
@@ -78,6 +107,13 @@ impl Reading<'_> {
             )),
         })
     }
+}
+
+fn mark_slots(scalar: &Scalar, needed: &mut [bool]) {
+    if let Scalar::Slot { index, .. } = scalar {
+        needed[*index] = true;
+    }
+    scalar.children().into_iter().for_each(|child| mark_slots(child, needed));
 }
 
 async fn value(reading: &Reading<'_>, at: usize, known: &Arc<[Datum]>) -> SqlResult<Datum> {

@@ -1,10 +1,15 @@
 //! Where rows of a running statement come from.
 
+use datum::Datum;
 use futures::StreamExt;
+use futures::future::BoxFuture;
 use parking_lot::Mutex;
+use std::sync::Arc;
 use tables::compiled::pipeline::Cursor;
 use tables::error::{SqlError, SqlResult};
+use tables::host::Host;
 use tables::query::{RowBatch, RowStream};
+use tables::snapshot::Lacks;
 use tokio::task::JoinSet;
 
 /// Pulled batch by batch.
@@ -16,9 +21,53 @@ pub enum Source {
     Rows(Option<RowBatch>),
     /// All that was left of a cursor when its transaction ended.
     Held(RowBatch),
+    Apart(Box<Apart>),
+}
+
+/// A source that may compute while routines run. Read it by `Session::next_rows`, or else under `Session::serving`.
+pub struct Apart {
+    pub source: Source,
+    pub host: Option<Arc<Host>>,
+    /// What it has lacked of the catalog. That counts for the session's `lacks` only when its rows are taken.
+    pub own_lacks: Lacks,
+    pub lacks: Lacks,
+}
+
+impl Apart {
+    fn next(&mut self) -> BoxFuture<'_, SqlResult<Option<RowBatch>>> {
+        Box::pin(async move {
+            self.host.iter().for_each(|host| host.set_paused(false));
+            let rows = self.source.next().await;
+            self.host.iter().for_each(|host| host.set_paused(true));
+            self.own_lacks.pass_to(&self.lacks);
+            rows
+        })
+    }
 }
 
 impl Source {
+    pub fn host(&self) -> Option<Arc<Host>> {
+        if let Source::Apart(apart) = self { apart.host.clone() } else { None }
+    }
+
+    /// The values of all slots of its plan, if it knows them.
+    pub fn slots(&self) -> Option<Arc<[Datum]>> {
+        match self {
+            Source::Cursor(cursor) => Some(cursor.slots().clone()),
+            Source::Apart(apart) => apart.source.slots(),
+            _ => None,
+        }
+    }
+
+    /// See `Cursor::expect_all_rows`.
+    pub fn expect_all_rows(&mut self) {
+        match self {
+            Source::Cursor(cursor) => cursor.expect_all_rows(),
+            Source::Apart(apart) => apart.source.expect_all_rows(),
+            _ => {}
+        }
+    }
+
     /// As `next`, in a task that runs beside `work`. The error of `work` comes first, and ends the source.
     pub async fn next_beside(
         &mut self,
@@ -51,6 +100,7 @@ impl Source {
         match self {
             Source::Cursor(c) => c.next().await,
             Source::Stream(s) => Ok(s.get_mut().next().await.transpose()?),
+            Source::Apart(apart) => apart.next().await,
             Source::Held(rows) => Ok(Some(std::mem::take(rows)).filter(|r| !r.is_empty())),
             Source::Rows(rows) => Ok(rows.take().filter(|r| !r.is_empty())),
         }

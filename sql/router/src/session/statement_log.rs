@@ -149,7 +149,7 @@ impl Session {
         }
 
         let outcome = match error {
-            Some(error) => error.code().0,
+            Some(error) => error.code().label(),
             None if self.in_block() => "in transaction",
             None => "committed",
         };

@@ -103,7 +103,7 @@ impl Drop for StatementSpan {
                 span = span.with("db.response.returned_rows", rows);
             }
         }
-        if let Some(SqlState(code)) = self.error {
+        if let Some(code) = self.error.map(SqlState::label) {
             span = span.with("db.response.status_code", code).failed(code);
         }
         drop(span);

@@ -143,7 +143,7 @@ impl Session {
         let publishing = tokio::spawn(async move {
             if let Err(error) = exchange::publish(&services, database_id, at, updates).await {
                 tracing::warn!(
-                    code = error.code().0,
+                    code = %error.code(),
                     "the statistics of a committed transaction were not stored"
                 );
             }

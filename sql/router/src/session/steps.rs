@@ -20,6 +20,7 @@ use tables::compiled::modify::{Progress, Write};
 use tables::compiled::write::MovedEntries;
 use tables::compiled::{Compiled, CompiledKind};
 use tables::error::{Retry, SqlError, SqlResult};
+use tables::host::Host;
 use tables::query::{QueryContext, QueryError, RowBatch};
 use tables::rights::Allowed;
 use txn::Transaction;
@@ -85,6 +86,8 @@ impl Session {
         // A write reads when it is executed, not when its portal was bound.
         self.txn.opening = None;
         let txn = self.begin_reading(plan, &query.catalog);
+        let before_statement = txn.open_cursor(Some(&txn.cursor()));
+        self.show_reading(&query.eval, &before_statement);
         if let Some(profile) = &query.profile {
             profile.begin(plan);
         }
@@ -93,7 +96,7 @@ impl Session {
             compiled,
             plan: plan.clone(),
             query,
-            before_statement: txn.open_cursor(Some(&txn.cursor())),
+            before_statement,
             changed: ChangedRows::of(plan),
             scope: None,
             changes: Changes::default(),
@@ -172,8 +175,9 @@ impl Session {
         else {
             return Err(SqlError::internal("a step that neither reads nor writes"));
         };
+        let services = self.services.clone();
         let reading = slots::Reading {
-            services: &self.services,
+            services: &services,
             compiled: attempt.compiled,
             plan: &attempt.plan,
             query: &attempt.query,
@@ -182,8 +186,11 @@ impl Session {
         // The query runner evaluates the slots of its rows by itself.
         let needs_slots =
             matches!(reader, tables::compiled::Reader::Pipeline(_)) || planned.writes_by_slots();
-        let slots = if needs_slots { reading.evaluate_only(own_slots).await? } else { Arc::default() };
-        let mut source = reading.open(rel, reader, &slots).await?;
+        let slots = match needs_slots {
+            true => self.serving(Host::of(&attempt.query.eval), reading.evaluate_only(own_slots)).await?,
+            false => Arc::default(),
+        };
+        let mut source = self.open_apart(&reading, (rel, reader), &slots).await?;
 
         if let CompiledKind::Write { write, .. } = kind {
             let is_merged_update = attempt.changed.refuses_repeats && matches!(planned, PlanKind::Update(_));
@@ -199,7 +206,7 @@ impl Session {
             return Ok(outcome);
         }
         let mut outcome = Outcome::default();
-        while let Some(batch) = source.next().await? {
+        while let Some(batch) = self.next_rows(&mut source).await? {
             attempt.hold(&batch)?;
             outcome.rows.extend(batch);
         }
@@ -230,14 +237,12 @@ impl Session {
         let mut progress = Progress::new(changes);
         progress.changed = Some(std::mem::take(&mut attempt.changed));
         progress.moved = std::mem::take(&mut attempt.moved);
-        if let Source::Cursor(cursor) = &mut source {
-            cursor.expect_all_rows();
-        }
+        source.expect_all_rows();
 
         let mut rows = RowBatch::new();
-        while let Some(batch) = source.next().await? {
+        while let Some(batch) = self.next_rows(&mut source).await? {
             let held = rows.len();
-            write.run(&cx, batch, &mut progress, &mut rows).await?;
+            self.serving(Host::of(&cx.eval), write.run(&cx, batch, &mut progress, &mut rows)).await?;
             attempt.hold(&rows[held..])?;
             if let Some(scope) = &scope {
                 progress.changes.sift(scope).await?;

@@ -149,6 +149,6 @@ impl Traces {
 /// Covers what lies between an attempt that has failed with `error` and the next one.
 pub(super) fn retry(error: &SqlError, attempt: u32) -> Span {
     trace::span("retry")
-        .with("meridian.retry.cause", error.code().0)
+        .with("meridian.retry.cause", error.code().label())
         .with("meridian.retry.attempt", u64::from(attempt))
 }

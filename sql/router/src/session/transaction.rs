@@ -25,7 +25,7 @@ pub enum Block {
     Explicit,
 }
 
-/// What SAVEPOINT notes.
+/// What SAVEPOINT notes. The checkpoints of routines have an empty name.
 struct NamedSavepoint {
     name: String,
     writes: Savepoint,
@@ -45,6 +45,8 @@ pub struct TxnContext {
     savepoints: Vec<NamedSavepoint>,
     /// Before the first write of the statement that runs.
     pub statement_start: Option<Savepoint>,
+    /// The position among the savepoints of the running statement's guard (`nested::checkpoint`).
+    pub guard: Option<usize>,
     /// Of the portal that the statement opens.
     pub opening: Option<PortalView>,
     pub schema: SchemaTransaction,
@@ -116,6 +118,9 @@ impl Session {
             is_background: false,
         });
         let txn = txn.with_isolation(self.isolation());
+        if self.frames.is_nested() {
+            txn.set_nesting(self.frames.depth());
+        }
         self.shared.activity.lock().txn = txn.observer();
         self.txn.txn = Some(txn.clone());
         txn
@@ -318,6 +323,7 @@ impl Session {
     }
     /// A statement has failed: an explicit block waits for its end, anything else is rolled back.
     pub(super) async fn fail(&mut self) {
+        self.abandon_routines();
         match self.txn.block {
             Block::Explicit => {
                 self.txn.failed = true;
@@ -355,10 +361,14 @@ impl Session {
     }
 
     pub(super) fn savepoint(&mut self, name: String) {
-        let txn = self.transaction();
+        let writes = self.transaction().savepoint();
+        self.push_savepoint(name, writes);
+    }
+
+    pub(super) fn push_savepoint(&mut self, name: String, writes: Savepoint) {
         self.txn.savepoints.push(NamedSavepoint {
             name,
-            writes: txn.savepoint(),
+            writes,
             schema: self.txn.schema.clone(),
             drops_at_commit: self.txn.drop_at_commit.len(),
             statistics_updates: self.txn.statistics.updates.len(),
@@ -383,7 +393,11 @@ impl Session {
     /// # Errors
     /// 3B001.
     pub(super) fn release_savepoint(&mut self, name: &str) -> SqlResult<()> {
-        let at = self.find_savepoint(name)?;
+        self.release_from(self.find_savepoint(name)?)
+    }
+
+    /// Ends the savepoint at this position, and all later ones.
+    pub(super) fn release_from(&mut self, at: usize) -> SqlResult<()> {
         self.portals.values_mut().for_each(|p| p.savepoints = p.savepoints.min(Some(at)));
         let read_only = self.txn.savepoints[at].read_only;
         self.forget_savepoints(at);
@@ -401,8 +415,25 @@ impl Session {
     /// 3B001; 40001 if the transaction was aborted.
     pub(super) fn rollback_to_savepoint(&mut self, name: &str) -> SqlResult<()> {
         let at = self.find_savepoint(name)?;
-        let NamedSavepoint { writes: savepoint, read_only, .. } = self.txn.savepoints[at];
-        self.transaction().rollback_to(savepoint)?;
+        self.transaction().rollback_to(self.txn.savepoints[at].writes)?;
+        self.return_to_savepoint(at);
+        Ok(())
+    }
+
+    /// Rolls back to the savepoint at this position, and ends it.
+    ///
+    /// # Errors
+    /// 40001 if the transaction was aborted. The session is as it was at the savepoint all the same.
+    pub(super) fn undo_from(&mut self, at: usize) -> SqlResult<()> {
+        let undone = self.transaction().rollback_to(self.txn.savepoints[at].writes);
+        self.return_to_savepoint(at);
+        self.release_from(at)?;
+        Ok(undone?)
+    }
+
+    /// All of a rollback but that of the writes.
+    fn return_to_savepoint(&mut self, at: usize) {
+        let read_only = self.txn.savepoints[at].read_only;
         self.forget_savepoints(at + 1);
         self.txn.deferred.rollback_to_savepoint(at);
         self.roll_back_locks(at + 1);
@@ -414,7 +445,6 @@ impl Session {
         self.txn.statistics.updates.truncate(self.txn.savepoints[at].statistics_updates);
         self.txn.copied_drafts.clear();
         self.portals.retain(|_, p| p.savepoints <= Some(at));
-        Ok(())
     }
 
     /// What an error asks for before another attempt can be made, if that is allowed; does it.

@@ -38,6 +38,9 @@ impl Session {
         catalog: &SessionCatalog,
         statement: &Analyze,
     ) -> SqlResult<String> {
+        if statement.is_vacuum && self.frames.is_nested() {
+            self.stand_alone("VACUUM")?;
+        }
         if self.has_old_catalog() {
             let text = "cannot execute ANALYZE in a transaction that reads by the catalog of an earlier time";
             return Err(SqlError::new(SqlState::READ_ONLY_SQL_TRANSACTION, text)
@@ -215,10 +218,7 @@ impl Session {
     /// # Errors
     /// 25001 in a block, since no rollback would undo it.
     pub(super) async fn switch_autovacuum(&self, is_on: bool) -> SqlResult<String> {
-        if self.txn.block == super::transaction::Block::Explicit {
-            let text = "ALTER SYSTEM cannot run inside a transaction block";
-            return Err(SqlError::new(SqlState::ACTIVE_SQL_TRANSACTION, text));
-        }
+        self.stand_alone("ALTER SYSTEM")?;
         turn::set_switch(&self.services.db, is_on).await?;
         Ok("ALTER SYSTEM".to_owned())
     }

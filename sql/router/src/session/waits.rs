@@ -25,6 +25,15 @@ pub(super) struct Reporter {
 impl Reporter {
     /// Poll it after each poll of the statement: nothing wakes it when an attempt makes its first `Waiter`.
     pub async fn report_forever<T>(&mut self) -> T {
+        let (shared, sender) = (self.shared.clone(), self.notices.clone());
+        tokio::select! {
+            biased;
+            never = self.report_waits() => never,
+            never = shared.routine_notices.send_forever(sender) => never,
+        }
+    }
+
+    async fn report_waits<T>(&mut self) -> T {
         let change = self.of_change.take().map(|lease| (lease, Instant::now()));
         loop {
             let notice = match &change {

@@ -12,6 +12,7 @@ use tables::compiled::Compiled;
 use tables::compiled::modify::{Progress, Write, WriteContext};
 use tables::compiled::row_checks::CheckQueries;
 use tables::error::{Retry, SqlResult};
+use tables::host::Host;
 use tables::query::RowBatch;
 use tables::rights::Allowed;
 use tables::rights::row_details::with_given_values;
@@ -56,19 +57,18 @@ impl Session {
         let cx = self.write_context(eval, bound.params.clone(), slots, queries);
         let (scope, changes) = self.begin_write(&self.shared.catalog(), &write.codec.table, &cx.eval)?;
 
-        if let Source::Cursor(cursor) = &mut source {
-            cursor.expect_all_rows();
-        }
+        source.expect_all_rows();
 
         let (mut progress, mut returned) = (Progress::new(changes), RowBatch::new());
         let written: SqlResult<()> = async {
-            let mut next = source.next().await?;
+            let mut next = self.next_rows(&mut source).await?;
             while let Some(batch) = next {
                 batch.iter().try_for_each(|row| datum::value::Extent::of(row).reserve_encoding())?;
 
                 // Checks of foreign keys change what the statement's reads see, and a stream reads ahead by itself.
                 let reads_ahead = batch.len() >= READ_AHEAD_ROWS_MIN
                     && scope.is_none()
+                    && cx.eval.host.is_none()
                     && matches!(source, Source::Cursor(_));
                 let written = write.run(&cx, batch, &mut progress, &mut returned).map_err(|e| {
                     match write.is_through_view() {
@@ -81,11 +81,11 @@ impl Session {
                     continue;
                 }
 
-                written.await?;
+                self.serving(Host::of(&cx.eval), written).await?;
                 if let Some(scope) = &scope {
                     progress.changes.sift(scope).await?;
                 }
-                next = source.next().await?;
+                next = self.next_rows(&mut source).await?;
             }
             progress.moved.write(&cx.txn).await?;
             Ok(())
@@ -96,7 +96,10 @@ impl Session {
 
         crate::wire::row::check_encoding(&cx.eval, &compiled.fields, &bound.formats, &returned)?;
         let tag = write.tag(progress.count);
-        self.end_write(scope, progress.changes, mode).await?;
+        let is_plain = scope.is_none() && progress.changes.unsettled.is_empty();
+        if !(is_plain && self.leaves_conditions(write.codec.table.id)) {
+            self.end_write(scope, progress.changes, mode).await?;
+        }
         self.counters.count_write(&compiled.plan.kind, progress.count);
         self.count_changes(write.codec.table.id, progress.count);
         if !write.returns_rows() {

@@ -52,7 +52,7 @@ async fn analyse_due_tables(services: &Arc<Services>) {
         match attend_to(services, id).await {
             Ok(next) => pause = next,
             Err(error) => {
-                tracing::debug!(table = id, code = error.code().0, "the table is analysed later");
+                tracing::debug!(table = id, code = %error.code(), "the table is analysed later");
                 services.changes.postpone(id, now(services));
             }
         }

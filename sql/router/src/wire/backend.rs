@@ -117,11 +117,12 @@ pub fn error(out: &mut BytesMut, error: &SqlError) {
         };
         field(b'S', e.severity.text());
         field(b'V', e.severity.text());
-        field(b'C', e.code.0);
+        field(b'C', e.code.as_str());
         field(b'M', &e.message);
         let optional = [
             (b'D', &e.detail),
             (b'H', &e.hint),
+            (b'q', &e.query),
             (b'W', &e.context),
             (b's', &e.schema),
             (b't', &e.table),
@@ -130,7 +131,7 @@ pub fn error(out: &mut BytesMut, error: &SqlError) {
             (b'n', &e.constraint),
         ];
         if let Some(position) = e.position {
-            field(b'P', &position.to_string());
+            field(if e.query.is_some() { b'p' } else { b'P' }, &position.to_string());
         }
         for (kind, text) in optional {
             if let Some(text) = text {

@@ -11,7 +11,9 @@ pub mod keepalive;
 pub mod row;
 pub mod scram;
 mod stream;
+mod kept;
 pub mod socket;
+mod output;
 pub mod notices;
 pub mod startup;
 

@@ -12,6 +12,7 @@ use tables::error::SqlError;
 use tokio::io::AsyncWriteExt;
 
 /// Only the connection's own task may use it.
+#[derive(Clone)]
 pub struct NoticeSender {
     stream: Stream,
     encoding: Option<Encoding>,
@@ -26,8 +27,20 @@ impl Wire {
 impl NoticeSender {
     /// Cancel-safe.
     pub async fn send(&mut self, notice: &SqlError) {
+        self.send_all([notice.clone()]).await;
+    }
+
+    /// Whether the client has taken all so far. Otherwise what is sent is dropped.
+    pub fn has_room(&self) -> bool {
+        self.stream.has_room()
+    }
+
+    /// Cancel-safe.
+    pub async fn send_all(&mut self, notices: impl IntoIterator<Item = SqlError>) {
         let mut message = BytesMut::new();
-        convert::strings(&mut message, self.encoding, |out| backend::error(out, notice));
+        for notice in notices {
+            convert::strings(&mut message, self.encoding, |out| backend::error(out, &notice));
+        }
         self.stream.put_first(message);
 
         // The connection finds the same error after the statement.

@@ -44,6 +44,8 @@ pub struct Wire {
     pub out: BytesMut,
     /// The encoding that the client was last told of, unless it needs no conversion.
     pub encoding: Option<datum::encoding::Encoding>,
+    /// Present in the output of a statement within a routine, which reaches no client.
+    pub(super) kept: Option<super::kept::Kept>,
     /// How often output has left for the client.
     sendings: u64,
     mark: Mark,
@@ -61,11 +63,16 @@ pub struct Mark {
 
 impl Wire {
     pub fn new(socket: Socket) -> Wire {
+        Wire::with_buffers(socket, || BytesMut::with_capacity(8 << 10))
+    }
+
+    pub(super) fn with_buffers(socket: Socket, buffer: fn() -> BytesMut) -> Wire {
         Wire {
             stream: Stream::new(socket),
-            read: BytesMut::with_capacity(8 << 10),
-            out: BytesMut::with_capacity(8 << 10),
+            read: buffer(),
+            out: buffer(),
             encoding: None,
+            kept: None,
             sendings: 0,
             mark: Mark::default(),
             keepalive: None,

@@ -89,6 +89,12 @@ impl Stream {
         Arc::into_inner(self.0).map(|shared| shared.into_inner().socket)
     }
 
+    /// Whether `put_first` would keep a notice.
+    pub fn has_room(&self) -> bool {
+        let shared = self.0.lock();
+        !shared.is_amid_output && shared.notice.is_empty()
+    }
+
     /// Makes `notice` the next message that a write or flush sends. It is dropped if the client is behind with its reading.
     pub fn put_first(&self, notice: BytesMut) {
         let mut shared = self.0.lock();

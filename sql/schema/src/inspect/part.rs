@@ -123,7 +123,7 @@ impl Rule {
                             finding.checked -= 1;
                             finding.gap = Some(format!(
                                 "the condition fails with SQLSTATE {}",
-                                SqlError::from(error).code().0
+                                SqlError::from(error).code().as_str()
                             ));
                         }
                     }

@@ -127,6 +127,6 @@ async fn carry_out(db: &Db, order: Order) -> SqlResult<Answer> {
 /// Does a remote task in a cell. `None`: the task is of another kind.
 pub async fn serve(db: &Db, task: Bytes) -> Option<Bytes> {
     let order = Order::decode(task).ok().filter(|order| order.work.is_some())?;
-    let failed = |error: SqlError| Answer { failure: Some(error.code().0.to_owned()), ..Default::default() };
+    let failed = |error: SqlError| Answer { failure: Some(error.code().to_string()), ..Default::default() };
     Some(carry_out(db, order).await.unwrap_or_else(failed).encode_to_vec().into())
 }

@@ -66,7 +66,7 @@ impl AttachedJob {
         cx.spawn(async move {
             let _on_end = on_end;
             if let Err(error) = served.await {
-                tracing::warn!(job = id, code = error.code().0, "an attached job is left to be adopted");
+                tracing::warn!(job = id, code = %error.code(), "an attached job is left to be adopted");
             }
         });
         let mut attached = AttachedJob { cx: cx.clone(), id, rows_done: 0, released, ended };

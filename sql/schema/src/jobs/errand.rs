@@ -131,7 +131,7 @@ pub async fn run(
             Some(Err(error)) => {
                 errand.done = true;
                 (errand.error, errand.error_code) =
-                    (failure::without_values(error), error.code().0.to_owned());
+                    (failure::without_values(error), error.code().to_string());
             }
         }
     });

@@ -6,7 +6,7 @@ use txn::TxnError;
 
 /// Whether the error says nothing against the change itself.
 pub fn is_transient(error: &SqlError) -> bool {
-    matches!(&error.code().0[..2], "40" | "08" | "57" | "53")
+    matches!(&error.code().as_str()[..2], "40" | "08" | "57" | "53")
 }
 
 /// An error after which the worker reads its job's row again, and goes on from there.
@@ -42,7 +42,7 @@ pub fn recorded(code: &str, text: &str) -> SqlError {
 
 /// The message to record. Messages of class 22 name a value.
 pub fn without_values(error: &SqlError) -> String {
-    match error.code().0.starts_with("22") {
+    match error.code().as_str().starts_with("22") {
         true => "a stored row holds a value that does not fit".to_owned(),
         false => error.0.message.clone(),
     }

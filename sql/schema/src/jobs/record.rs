@@ -90,7 +90,7 @@ pub fn goes_forward(job: &Job) -> bool {
 pub fn fail(job: &mut Job, error: &SqlError) {
     if goes_forward(job) {
         job.set_state(JobState::Reverting);
-        (job.error, job.error_code) = (failure::without_values(error), error.code().0.to_owned());
+        (job.error, job.error_code) = (failure::without_values(error), error.code().to_string());
     }
 }
 

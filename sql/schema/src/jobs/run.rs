@@ -287,7 +287,7 @@ fn forget_positions(cx: &Arc<Context>, job: &Job) {
             if let Err(error) = pass::forget_position(&db, &part).await {
                 tracing::warn!(
                     job = part.job,
-                    code = error.code().0,
+                    code = %error.code(),
                     "the position of a pass is left behind"
                 );
             }

@@ -163,6 +163,6 @@ pub async fn serve(db: &Db, long_passes: &LongPasses, work: Bytes) -> Option<Byt
         let values = (order.values() == Destiny::Answer).then_some(values);
         Ok(Answer { counts: Some(counts), values, failure: None })
     };
-    let failed = |error: SqlError| Answer { failure: Some(error.code().0.to_owned()), ..Default::default() };
+    let failed = |error: SqlError| Answer { failure: Some(error.code().to_string()), ..Default::default() };
     Some(Box::pin(work).await.unwrap_or_else(failed).encode_to_vec().into())
 }

@@ -1,5 +1,7 @@
 //! Expressions of the compiled road: the planner's evaluator, without outer rows.
 
+use crate::error::SqlResult;
+use crate::host::Host;
 use datum::{Datum, DatumError, EvalContext};
 use planner::Scalar;
 
@@ -13,7 +15,7 @@ pub struct Env<'a> {
 
 impl<'a> Env<'a> {
     pub fn of_planner(self) -> planner::Env<'a> {
-        planner::Env { params: self.params, slots: self.slots, outer: &[], ctx: self.ctx }
+        planner::Env { params: self.params, slots: self.slots, outer: &[], answers: None, ctx: self.ctx }
     }
 }
 
@@ -38,6 +40,47 @@ pub fn passes(condition: Option<&Scalar>, row: &[Datum], env: Env<'_>) -> Result
         Some(c) => Ok(matches!(eval(c, row, env)?, Datum::Bool(true))),
         None => Ok(true),
     }
+}
+
+/// As `eval`, but waits for routines, sequences and locks if the statement has a host.
+///
+/// # Errors
+/// As `eval`.
+pub async fn eval_hosted(scalar: &Scalar, row: &[Datum], env: Env<'_>) -> SqlResult<Datum> {
+    match Host::of(env.ctx).filter(|_| !matches!(scalar, Scalar::Column { .. } | Scalar::Param { .. })) {
+        Some(host) => Box::pin(async move { host.evaluate(scalar, row, &env.of_planner()).await }).await,
+        None => Ok(eval(scalar, row, env)?),
+    }
+}
+
+/// `eval_hosted` of each expression, in their order.
+///
+/// # Errors
+/// As `eval`.
+pub async fn eval_all_hosted(scalars: &[Scalar], row: &[Datum], env: Env<'_>) -> SqlResult<Vec<Datum>> {
+    let mut values = Vec::with_capacity(scalars.len());
+    for scalar in scalars {
+        values.push(eval_hosted(scalar, row, env).await?);
+    }
+    Ok(values)
+}
+
+/// As `passes`, by `eval_hosted`.
+///
+/// # Errors
+/// As `eval`.
+pub async fn passes_hosted(condition: Option<&Scalar>, row: &[Datum], env: Env<'_>) -> SqlResult<bool> {
+    let parts = match condition {
+        Some(Scalar::And(parts)) if env.ctx.host.is_some() => &parts[..],
+        Some(whole) if env.ctx.host.is_some() => std::slice::from_ref(whole),
+        _ => return Ok(passes(condition, row, env)?),
+    };
+    for part in parts {
+        if !matches!(eval_hosted(part, row, env).await?, Datum::Bool(true)) {
+            return Ok(false);
+        }
+    }
+    Ok(true)
 }
 
 /// Whether an expression depends on nothing but its row, parameters and slots.

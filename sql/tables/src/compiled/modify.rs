@@ -1,11 +1,12 @@
 //! INSERT, UPDATE and DELETE, batch by batch: the source's rows come from this road or from the query runner, and memory
 //! holds one batch and the transaction's write buffer.
 
+mod hosted;
 mod leaf;
 mod route;
 
 use super::changed_rows::ChangedRows;
-use super::eval::{Env, eval, passes};
+use super::eval::{Env, eval_all_hosted, eval_hosted, passes_hosted};
 use super::exclusion::Checker;
 use super::foreign_key::Changes;
 use super::generate::compute;
@@ -116,7 +117,7 @@ impl Conflict {
     async fn check_visible(&self, cx: &WriteContext, existing: &[Datum]) -> SqlResult<()> {
         for ViewCheck { view, condition, query } in &self.visible {
             let row = cx.with_values(query.as_ref(), existing).await?;
-            if !passes(Some(condition), &row, cx.env())? {
+            if !passes_hosted(Some(condition), &row, cx.env()).await? {
                 let text = format!("conflicting row is not visible through view \"{view}\"");
                 return Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text));
             }
@@ -301,6 +302,9 @@ impl Write {
         returned: &'a mut RowBatch,
     ) -> BoxFuture<'a, SqlResult<()>> {
         Box::pin(async move {
+            if self.goes_row_by_row(cx) {
+                return Box::pin(self.run_singly(cx, batch, progress, returned)).await;
+            }
             match &self.routes {
                 Some(routes) => Box::pin(routes.run(self, cx, batch, progress, returned)).await,
                 None => self.write_batch(cx, batch, progress, returned).await,
@@ -325,7 +329,7 @@ impl Write {
                         self.judge(cx, CheckedRow::Proposed, &row).await?;
                     }
                     let full = self.spread(cx, &row);
-                    self.check(cx, checks, &row, &full)?;
+                    self.check(cx, checks, &row, &full).await?;
                     self.check_views(cx, &row, &full).await?;
                     self.codec
                         .insert_deferring(&cx.txn, &full, known_unique, Some(&mut progress.changes.unsettled))
@@ -354,22 +358,26 @@ impl Write {
                     let env = cx.env();
                     let mut new = row.clone();
                     for (at, value) in assignments {
-                        new[*at] = eval(value, &row, env)?;
+                        new[*at] = eval_hosted(value, &row, env).await?;
                     }
                     compute(&self.generated, std::slice::from_mut(&mut new), env)?;
                     if is_judged {
                         self.judge(cx, CheckedRow::Updated, &new).await?;
                     }
                     let (old_full, new_full) = (self.spread(cx, &row), self.spread(cx, &new));
-                    self.check(cx, checks, &new[..self.positions.len()], &new_full)?;
+                    self.check(cx, checks, &new[..self.positions.len()], &new_full).await?;
                     self.check_views(cx, &new, &new_full).await?;
                     let (moved, unsettled) = (&mut progress.moved, Some(&mut progress.changes.unsettled));
+                    cx.check_unchanged(&self.codec, &old_full, "updated")?;
                     self.codec.update_deferring(&cx.txn, &old_full, &new_full, moved, unsettled).await?;
                     rekeyed.note(&self.codec, &old_full, &new_full)?;
                     progress.changes.updated(&old_full, &new_full)?;
                     self.note_written(&new_full, progress)?;
                     self.codec.show_written(&new_full, &cx.eval);
                     progress.count += 1;
+                    if returning.is_some() && self.goes_row_by_row(cx) {
+                        Box::pin(progress.moved.write(&cx.txn)).await?;
+                    }
                     give(returning.as_ref(), &new, cx, returned).await?;
                 }
                 rekeyed.lock(&cx.txn).await
@@ -383,6 +391,7 @@ impl Write {
                         self.judge(cx, CheckedRow::Existing, &row).await?;
                     }
                     let full = self.spread(cx, &row);
+                    cx.check_unchanged(&self.codec, &full, "deleted")?;
                     self.codec.delete(&cx.txn, &full).await?;
                     progress.changes.deleted(&full)?;
                     progress.count += 1;
@@ -426,7 +435,16 @@ impl Write {
     fn is_in_place(&self) -> bool {
         self.positions.iter().copied().eq(0..self.codec.columns_len())
     }
-    fn check(&self, cx: &WriteContext, checks: &[Check], row: &[Datum], full: &[Datum]) -> SqlResult<()> {
+    async fn check(
+        &self,
+        cx: &WriteContext,
+        checks: &[Check],
+        row: &[Datum],
+        full: &[Datum],
+    ) -> SqlResult<()> {
+        if cx.eval.host.is_some() && !checks.is_empty() {
+            return Box::pin(self.check_hosted(cx, checks, row, full)).await;
+        }
         self.codec.check_row(checks, row, full, cx.env())
     }
     fn judge<'a>(
@@ -467,7 +485,7 @@ impl Write {
     async fn check_views(&self, cx: &WriteContext, row: &[Datum], full: &[Datum]) -> SqlResult<()> {
         for check in self.view_checks.as_deref().unwrap_or_default() {
             let row = cx.with_values(check.query.as_ref(), row).await?;
-            if !passes(Some(&check.condition), &row, cx.env())? {
+            if !passes_hosted(Some(&check.condition), &row, cx.env()).await? {
                 return Err(self.codec.check_option_violation(&check.view, full, &cx.eval));
             }
         }
@@ -506,7 +524,7 @@ impl Write {
             if is_judged {
                 self.judge(cx, CheckedRow::Proposed, row).await?;
             }
-            self.check(cx, checks, row, full)?;
+            self.check(cx, checks, row, full).await?;
         }
         // The keys of all rows are locked and read together.
         let keys = rows.iter().map(|row| self.arbiter_keys(conflict, row, known_unique));
@@ -536,7 +554,7 @@ impl Write {
                 }
                 conflict.check_visible(cx, &both[..self.positions.len()]).await?;
                 let tested = cx.with_values(conflict.queries.filter.as_ref(), &both).await?;
-                if !passes(filter.as_ref(), &tested, cx.env())? {
+                if !passes_hosted(filter.as_ref(), &tested, cx.env()).await? {
                     continue;
                 }
                 if progress.changed.is_some()
@@ -547,16 +565,17 @@ impl Write {
                 let mut new = both[..self.positions.len()].to_vec();
                 let given = cx.with_values(conflict.queries.assignments.as_ref(), &both).await?;
                 for (column, value) in assignments {
-                    new[*column] = eval(value, &given, cx.env())?;
+                    new[*column] = eval_hosted(value, &given, cx.env()).await?;
                 }
                 compute(&self.generated, std::slice::from_mut(&mut new), cx.env())?;
                 if is_judged {
                     self.judge(cx, CheckedRow::Updated, &new).await?;
                 }
                 let new_full = self.spread(cx, &new);
-                self.check(cx, checks, &new, &new_full)?;
+                self.check(cx, checks, &new, &new_full).await?;
                 self.check_views(cx, &new, &new_full).await?;
                 let (moved, unsettled) = (&mut progress.moved, Some(&mut progress.changes.unsettled));
+                cx.check_unchanged(&self.codec, &existing, "updated")?;
                 self.codec.update_deferring(&cx.txn, &existing, &new_full, moved, unsettled).await?;
                 moved.write(&cx.txn).await?;
                 rekeyed.note(&self.codec, &existing, &new_full)?;
@@ -787,7 +806,7 @@ async fn give(
 ) -> SqlResult<()> {
     if let Some(r) = returning {
         let row = cx.with_values(r.query.as_ref(), row).await?;
-        out.push(r.exprs.iter().map(|e| eval(e, &row, cx.env())).collect::<Result<Vec<_>, _>>()?);
+        out.push(eval_all_hosted(&r.exprs, &row, cx.env()).await?);
     }
     Ok(())
 }

@@ -2,6 +2,7 @@
 
 mod append;
 mod function;
+mod hosted;
 pub mod lookup;
 mod single;
 mod union;
@@ -9,7 +10,7 @@ mod union;
 pub use single::SingleRow;
 
 use super::entries::{Entries, Entry, PageOptions, get, get_first};
-use super::eval::{Env, eval, is_compilable, passes};
+use super::eval::{Env, eval, is_compilable, passes, passes_hosted};
 use super::postings::Postings;
 use super::skip_locked::{SEARCH, Search};
 use super::span;
@@ -23,6 +24,7 @@ use datum::{Datum, EvalContext};
 use kv::request::ColumnIds;
 use kv::{Bytes, Key};
 use planner::Scalar;
+use planner::calls::{Calls, has_calls};
 use planner::plan::{IndexSpan, Rel, RelKind, RowLock, SetCall, SetFunction};
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::sync::Arc;
@@ -36,6 +38,8 @@ pub struct Pipeline {
     source: Source,
     /// From the source upwards.
     stages: Vec<Stage>,
+    /// Of the stages and of VALUES.
+    calls: Calls,
     /// What runs instead if the index turns out to rule out no row.
     over_primary: Option<(Doubt, Arc<Pipeline>)>,
 }
@@ -72,6 +76,8 @@ struct ScanOp {
     /// Position in the descriptor of each fetched column.
     fetch: Vec<usize>,
     filter: Option<Scalar>,
+    /// The filter calls a routine.
+    has_calls: bool,
     output: Vec<usize>,
     limit: Option<Scalar>,
     first_rows: Option<u64>,
@@ -129,6 +135,7 @@ impl Pipeline {
             }
         };
         stages.reverse();
+        let calls = hosted::calls_of(&source, &stages);
 
         let mut over_primary = None;
         if let RelKind::Scan(scan) = &at.kind
@@ -137,12 +144,16 @@ impl Pipeline {
                 .or(scan.is_inverted().then_some(Doubt::Terms))
             && let Some(op) = ScanOp::compile(&scan.over_primary(), tables)?
         {
-            let whole =
-                Pipeline { source: Source::Scan(Box::new(op)), stages: stages.clone(), over_primary: None };
+            let whole = Pipeline {
+                source: Source::Scan(Box::new(op)),
+                stages: stages.clone(),
+                calls,
+                over_primary: None,
+            };
             over_primary = Some((doubt, Arc::new(whole)));
         }
 
-        let pipeline = Pipeline { source, stages, over_primary };
+        let pipeline = Pipeline { source, stages, calls, over_primary };
         Ok(pipeline.is_compilable().then_some(pipeline))
     }
     fn is_compilable(&self) -> bool {
@@ -155,7 +166,7 @@ impl Pipeline {
             && match &self.source {
                 Source::Values(rows) => rows.iter().flatten().all(is_compilable),
                 Source::Append(_) => true,
-                Source::Function(_, args) => args.iter().all(is_compilable),
+                Source::Function(_, args) => args.iter().all(|arg| is_compilable(arg) && !has_calls(arg)),
                 Source::Scan(s) => s.filter.iter().chain(&s.limit).all(is_compilable),
             }
     }
@@ -196,6 +207,7 @@ impl ScanOp {
             entry_wanted,
             fetch,
             filter: scan.filter.clone(),
+            has_calls: scan.filter.iter().any(has_calls),
             output: scan.output.clone(),
             limit: scan.limit.clone(),
             first_rows: scan.first_rows,
@@ -231,7 +243,7 @@ impl ScanOp {
     }
 
     /// The rows of the primary index that pass the filter. It may be volatile, so a version that has `passed` is not tested again.
-    fn admitted(
+    async fn admitted(
         &self,
         rows: Vec<Entry>,
         passed: &HashMap<Key, Bytes>,
@@ -240,7 +252,7 @@ impl ScanOp {
     ) -> SqlResult<Vec<Entry>> {
         let mut out = Vec::new();
         for row in rows {
-            if passed.get(&row.0) == Some(&row.1) || self.admits(&row, full, env)? {
+            if passed.get(&row.0) == Some(&row.1) || self.admits(&row, full, env).await? {
                 out.push(row);
             }
         }
@@ -248,9 +260,12 @@ impl ScanOp {
     }
 
     /// Whether a row of the primary index passes the filter. `full`: room for it.
-    fn admits(&self, (key, value): &Entry, full: &mut [Datum], env: Env<'_>) -> SqlResult<bool> {
+    async fn admits(&self, (key, value): &Entry, full: &mut [Datum], env: Env<'_>) -> SqlResult<bool> {
         self.codec.primary().decode(key, value, &self.wanted, full)?;
         let fetched: Vec<Datum> = self.fetch.iter().map(|p| full[*p].clone()).collect();
+        if self.has_calls {
+            return Box::pin(passes_hosted(self.filter.as_ref(), &fetched, env)).await;
+        }
         Ok(passes(self.filter.as_ref(), &fetched, env)?)
     }
 }
@@ -282,6 +297,8 @@ pub struct Cursor {
     unjoined: Vec<Key>,
     joined_keys_max: usize,
     progress: union::Progress,
+    /// Present if the stages wait for the session.
+    hosted: Option<hosted::Progress>,
 }
 
 enum State {
@@ -309,6 +326,7 @@ impl Cursor {
         txn: Transaction,
     ) -> Cursor {
         Cursor {
+            hosted: (ctx.host.is_some() && pipeline.calls != Calls::None).then(hosted::Progress::default),
             pipeline,
             params,
             slots,
@@ -337,6 +355,11 @@ impl Cursor {
     /// Tells that the caller takes all rows, so that they may be locked ahead.
     pub fn expect_all_rows(&mut self) {
         self.is_exhaustive = true;
+    }
+
+    /// The values of the plan's slots.
+    pub fn slots(&self) -> &Arc<[Datum]> {
+        &self.slots
     }
 
     /// The next rows; `None` at the end.
@@ -373,6 +396,12 @@ impl Cursor {
             let mut batch = RowBatch::new();
             self.batch_bytes = 0;
             let read = match &pipeline.source {
+                source
+                    if self.hosted.is_some()
+                        && (!self.waiting.is_empty() || matches!(source, Source::Values(_))) =>
+                {
+                    Box::pin(self.hosted_rows(&pipeline, &mut batch)).await
+                }
                 _ if !self.waiting.is_empty() => self.waiting_rows(&pipeline, &mut batch),
                 Source::Values(rows) => self.values(&pipeline, rows, &mut batch),
                 Source::Function(function, args) => {
@@ -509,7 +538,7 @@ impl Cursor {
         out: &mut RowBatch,
     ) -> SqlResult<Flow> {
         datum::budget::poll()?;
-        if self.batch_bytes >= BATCH_BYTES {
+        if self.batch_bytes >= BATCH_BYTES || self.hosted.is_some() {
             self.waiting.push_back(row);
             return Ok(Flow::Go);
         }
@@ -591,6 +620,10 @@ impl Cursor {
                 let granted = self.lock_admitted(op, primary_rows, lock, &of_rows, env).await?;
                 self.give(pipeline, op, &granted, None, env, out)
             }
+            None if op.has_calls => {
+                let passed = Box::pin(self.passing(op, primary_rows, env)).await?;
+                self.give(pipeline, op, &passed, None, env, out)
+            }
             None => self.give(pipeline, op, &primary_rows, op.filter.as_ref(), env, out),
         }
     }
@@ -612,7 +645,7 @@ impl Cursor {
             while ((granted.len() + chosen.len()) as u64) < self.scan_left
                 && let Some(row) = rest.next()
             {
-                if op.admits(&row, &mut full, env)? {
+                if op.admits(&row, &mut full, env).await? {
                     chosen.push(row);
                 }
             }
@@ -625,7 +658,7 @@ impl Cursor {
                 granted.append(&mut chosen);
             } else {
                 let newest = get(&self.txn, keys(), values, Some(lock)).await?;
-                granted.extend(op.admitted(newest, &chosen.into_iter().collect(), &mut full, env)?);
+                granted.extend(op.admitted(newest, &chosen.into_iter().collect(), &mut full, env).await?);
             }
         }
     }
@@ -663,7 +696,7 @@ impl Cursor {
                 true => get(&self.txn, candidates, &of_rows, Some(SEARCH)).await?,
                 false => page.entries,
             };
-            let rows = op.admitted(rows, &passed, &mut full, env)?;
+            let rows = op.admitted(rows, &passed, &mut full, env).await?;
             candidates = rows.iter().map(|row| row.0.clone()).collect();
             passed.extend(rows);
         }
@@ -681,7 +714,7 @@ impl Cursor {
                     .collect();
                 rows.retain(|row| still.contains(&row.0));
             }
-            granted.extend(op.admitted(rows, &passed, &mut full, env)?);
+            granted.extend(op.admitted(rows, &passed, &mut full, env).await?);
         }
         self.give(pipeline, op, &granted, None, env, out)
     }

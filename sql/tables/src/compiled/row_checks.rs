@@ -1,7 +1,7 @@
 //! Holds the rows of a write to the checks of row-security policies.
 
 use super::Compiled;
-use super::eval::{Env, passes};
+use super::eval::{Env, passes_hosted};
 use crate::error::{SqlError, SqlResult, SqlState};
 use datum::Datum;
 use futures::future::BoxFuture;
@@ -54,7 +54,7 @@ impl RowChecks {
         Box::pin(async move {
             for (check, query) in self.0.iter().filter(|(check, _)| check.row == which) {
                 let is_met = match (&check.test, query.as_ref().zip(queries)) {
-                    (RowTest::Condition(condition), _) => passes(Some(condition), row, env)?,
+                    (RowTest::Condition(condition), _) => passes_hosted(Some(condition), row, env).await?,
                     (RowTest::Query { plan, inputs }, Some((query, queries))) => {
                         let mut params = vec![Datum::Null; plan.parameters.len()];
                         inputs.iter().for_each(|at| params[*at] = row[*at].clone());

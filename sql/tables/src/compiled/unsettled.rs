@@ -42,6 +42,10 @@ pub struct EntryList {
 }
 
 impl Unsettled {
+    pub fn is_empty(&self) -> bool {
+        self.lists.is_empty()
+    }
+
     pub fn take(&mut self) -> Vec<EntryList> {
         std::mem::take(self).lists
     }

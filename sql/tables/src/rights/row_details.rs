@@ -18,8 +18,25 @@ const SHOWING_VALUES: [SqlState; 5] = [
     SqlState::WITH_CHECK_OPTION_VIOLATION,
 ];
 
+/// An error with the names of its types, and without the values that the catalog's role or its router's region may not see.
+pub fn shown(catalog: &SessionCatalog, error: &SqlError) -> SqlError {
+    let mut named = error.clone();
+    if error.0.schema.is_none() && error.0.schema_id != 0 {
+        named.0.schema = catalog.snapshot.schema_name(error.0.schema_id);
+    }
+    named.0.message = catalog.name_types(&error.0.message).into_owned();
+
+    let is_hidden = catalog.hides(error.0.domicile, &catalog.gateway_region);
+    let detail = visible(catalog, error).filter(|_| !is_hidden);
+    named.0.detail = detail.map(|detail| catalog.name_types(&detail).into_owned());
+    // Nobody further out may make another DETAIL of the row.
+    named.0.failing_row.clear();
+    named.0.schema_id = 0;
+    named
+}
+
 /// The DETAIL that the current role may see.
-pub fn visible<'e>(catalog: &SessionCatalog, error: &'e SqlError) -> Option<Cow<'e, str>> {
+fn visible<'e>(catalog: &SessionCatalog, error: &'e SqlError) -> Option<Cow<'e, str>> {
     let (snapshot, whole) = (&*catalog.snapshot, error.0.detail.as_deref().map(Cow::Borrowed));
     let name = error.0.table.as_deref().filter(|_| SHOWING_VALUES.contains(&error.code()));
     let entry = name.and_then(|name| snapshot.relation(catalog.database_id, error.0.schema_id, name));

@@ -55,6 +55,18 @@ impl Lacks {
         self.0.lock().fresh_ids.insert(id);
     }
 
+    /// Notes of their own, for a query that runs beside other statements of its session.
+    pub fn apart(&self) -> Lacks {
+        Lacks(Arc::new(Mutex::new(Notes {
+            lacks: BTreeSet::new(),
+            fresh_ids: self.0.lock().fresh_ids.clone(),
+        })))
+    }
+
+    pub fn pass_to(&self, other: &Lacks) {
+        self.take().into_iter().for_each(|lack| other.note(lack, None));
+    }
+
     pub fn is_empty(&self) -> bool {
         self.0.lock().lacks.is_empty()
     }
@@ -107,6 +119,15 @@ impl Wanted {
         self.parts.extend(lacks);
         self.parts.extend((self.loads == SINGLE_LOADS_MAX).then_some(Lack::Database(database)));
         Ok(true)
+    }
+
+    /// Begins a statement within this one. What is returned can take this one's place again.
+    pub fn set_aside(&mut self) -> Wanted {
+        Wanted {
+            lacks: self.lacks.clone(),
+            parts: std::mem::take(&mut self.parts),
+            loads: std::mem::take(&mut self.loads),
+        }
     }
 
     /// Begins the next statement.

@@ -90,7 +90,7 @@ impl CellPasses {
         };
         if let Err(error) = &worked {
             // The message could show a value.
-            tracing::info!(code = error.code().0, "the rest of a pass over rows is left to a router");
+            tracing::info!(code = %error.code(), "the rest of a pass over rows is left to a router");
         }
         Some(Report { is_done: worked.is_ok(), ..pass.report() })
     }

@@ -2,7 +2,7 @@
 
 use super::leaf::{Carried, Leaf, reads_any};
 use super::{Progress, Write, WriteContext, give};
-use crate::compiled::eval::eval;
+use crate::compiled::eval::{eval, eval_hosted};
 use crate::compiled::generate::compute;
 use crate::compiled::levels::no_partition;
 use crate::compiled::table::Tables;
@@ -243,7 +243,7 @@ impl<'a> Pass<'a> {
     async fn update(&mut self, from: usize, mut old: Vec<Datum>) -> SqlResult<()> {
         let mut new = old.clone();
         for (at, value) in &self.routes.moving {
-            new[*at] = eval(value, &old, self.cx.env())?;
+            new[*at] = eval_hosted(value, &old, self.cx.env()).await?;
         }
 
         let to = self.route(&new)?;
@@ -275,10 +275,11 @@ impl<'a> Pass<'a> {
         from.write.judge(cx, CheckedRow::Existing, old).await?;
         to.write.judge(cx, CheckedRow::Updated, &new).await?;
         let (old_full, new_full) = (from.write.spread(cx, old), to.write.spread(cx, &new));
-        to.write.check(cx, &to.checks, &new, &new_full)?;
+        to.write.check(cx, &to.checks, &new, &new_full).await?;
         to.write.check_views(cx, &new, &new_full).await?;
 
         changes.turn_to(&from.write.codec.table)?;
+        cx.check_unchanged(&from.write.codec, &old_full, "updated")?;
         from.write.codec.delete(&cx.txn, &old_full).await?;
         self.gone.push(from.write.codec.primary().encode_key(&old_full)?);
         changes.moved_away(self.named.codec.table.id, &old_full, (&to.write.codec.table, &new_full))?;

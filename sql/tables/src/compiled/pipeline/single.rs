@@ -115,6 +115,10 @@ impl SingleRow {
         self.row(value.map(|value| (key, value)), env)
     }
 
+    pub fn pipeline(&self) -> &Arc<Pipeline> {
+        &self.pipeline
+    }
+
     pub fn locks(&self) -> bool {
         matches!(&self.pipeline.source, Source::Scan(op) if op.lock.is_some())
     }

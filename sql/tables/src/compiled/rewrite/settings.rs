@@ -46,6 +46,7 @@ pub fn restore(settings: &StepSettings, enums: EnumTypes) -> EvalContext {
         statement_micros: settings.statement_micros,
         enums,
         session: None,
+        host: None,
         entropy: Some(rand::random::<u64>),
     }
 }

@@ -35,7 +35,7 @@ impl Failure {
     pub fn of(error: SqlError) -> Failure {
         let error = *error.0;
         Failure {
-            code: error.code.0.to_owned(),
+            code: error.code.to_string(),
             message: error.message,
             detail: error.detail,
             hint: error.hint,

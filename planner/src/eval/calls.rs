@@ -1,0 +1,193 @@
+//! Calls of routines that run in the client's session, and how an expression waits for them.
+//!
+//! The evaluator cannot wait. At a call without an answer it stops, and its caller gets the answer from the session and evaluates
+//! the expression for that row again. Built-in functions that are not immutable keep their first values too, so each runs once.
+//! CASE, AND and COALESCE thus stay lazy.
+//!
+//! `rules::lift_calls` leaves calls only where the executors evaluate in this way.
+
+use super::{Env, eval_in};
+use crate::callee::Callee;
+use crate::checked::Rules;
+use crate::scalar::Scalar;
+use datum::function::Volatility;
+use datum::functions::advisory::scope_of;
+use datum::{Datum, DatumError, Function};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+type Result<T> = std::result::Result<T, DatumError>;
+
+/// Beside the advisory locks.
+const WAITING: [&str; 5] = ["nextval", "setval", "pg_sleep", "pg_sleep_for", "pg_sleep_until"];
+
+/// What an expression or a plan asks of the session while it runs. Each includes those before it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Calls {
+    #[default]
+    None,
+    /// Built-in functions that may have to wait. Without a host their statement starts over instead.
+    Waiting,
+    Stable,
+    Volatile,
+}
+
+impl Calls {
+    /// Does not look into subqueries.
+    pub fn of(scalar: &Scalar) -> Calls {
+        let own = match scalar {
+            Scalar::Const { .. } | Scalar::Column { .. } | Scalar::Param { .. } => return Calls::None,
+            Scalar::Routine { callee, .. } if callee.descriptor().volatility() == Volatility::Volatile => {
+                return Calls::Volatile;
+            }
+            Scalar::Routine { .. } => Calls::Stable,
+            Scalar::Call { function, .. } if may_wait(function) => Calls::Waiting,
+            Scalar::Checked { rules, .. } => Calls::of_rules(rules),
+            _ => Calls::None,
+        };
+        own.max(Calls::of_all(scalar.children()))
+    }
+
+    pub fn of_all<'s>(scalars: impl IntoIterator<Item = &'s Scalar>) -> Calls {
+        scalars.into_iter().map(Calls::of).max().unwrap_or_default()
+    }
+
+    fn of_rules(rules: &Rules) -> Calls {
+        match rules {
+            Rules::Domain { parts, checks, .. } => {
+                let own = Calls::of_all(checks.iter().map(|(_, condition)| condition));
+                own.max(parts.as_deref().map_or(Calls::None, Calls::of_rules))
+            }
+            Rules::Elements(rules) | Rules::Bounds(rules) => Calls::of_rules(rules),
+            Rules::Fields(fields) => {
+                fields.iter().map(|(_, rules)| Calls::of_rules(rules)).max().unwrap_or_default()
+            }
+        }
+    }
+
+    pub fn has_routines(self) -> bool {
+        self >= Calls::Stable
+    }
+}
+
+fn may_wait(function: &'static Function) -> bool {
+    function.volatility == Volatility::Volatile
+        && (WAITING.contains(&function.name) || scope_of(function).is_some())
+}
+
+/// Whether an expression calls a routine in the session.
+pub fn has_calls(scalar: &Scalar) -> bool {
+    Calls::of(scalar).has_routines()
+}
+
+/// What an expression waits for.
+pub enum Wanted {
+    Call(Arc<Callee>, Vec<Datum>),
+    /// What `SequenceEmpty`, `Sleep` or `LockWanted` asks for.
+    Wait(DatumError),
+}
+
+pub enum Evaluated {
+    Value(Datum),
+    /// Pass the session's answer to `Answers::give`, and evaluate again.
+    Wants(Wanted),
+}
+
+/// The calls that one expression has made for one row.
+#[derive(Default)]
+pub struct Answers(Mutex<Log>);
+
+#[derive(Default)]
+struct Log {
+    /// In the order in which they ended, each with the address of its node. A domain's check may run several times.
+    given: Vec<(usize, Datum)>,
+    /// The first that the present evaluation has not passed.
+    next: usize,
+    /// The node whose value the next answer is.
+    open: Option<usize>,
+    call: Option<Wanted>,
+}
+
+fn site_of(node: &Scalar) -> usize {
+    std::ptr::from_ref(node).addr()
+}
+
+impl Answers {
+    fn log(&self) -> MutexGuard<'_, Log> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Always takes the same expression and row.
+    ///
+    /// # Errors
+    /// For the client.
+    pub fn evaluate(&self, scalar: &Scalar, row: &[Datum], env: &Env<'_>) -> Result<Evaluated> {
+        self.log().next = 0;
+        match eval_in(scalar, row, &Env { answers: Some(self), ..*env }) {
+            Ok(value) => Ok(Evaluated::Value(value)),
+            Err(
+                wait @ (DatumError::SequenceEmpty(_) | DatumError::Sleep(_) | DatumError::LockWanted(..)),
+            ) => Ok(Evaluated::Wants(Wanted::Wait(wait))),
+            Err(error) => self.log().call.take().map(Evaluated::Wants).ok_or(error),
+        }
+    }
+
+    /// The answer to a `Wait` is `Datum::Void`.
+    pub fn give(&self, answer: Datum) {
+        let mut log = self.log();
+        if let Some(site) = log.open.take() {
+            log.given.push((site, answer));
+        }
+    }
+
+    fn known(&self, node: &Scalar) -> Option<Datum> {
+        let mut log = self.log();
+        let at = log.next + log.given[log.next..].iter().position(|(site, _)| *site == site_of(node))?;
+        log.next = at + 1;
+        Some(log.given[at].1.clone())
+    }
+
+    /// The value that a built-in function has had, or else has now.
+    pub(crate) fn once(&self, node: &Scalar, compute: &dyn Fn() -> Result<Datum>) -> Result<Datum> {
+        if let Some(value) = self.known(node) {
+            return Ok(value);
+        }
+
+        let computed = compute();
+        let mut log = self.log();
+        match &computed {
+            Ok(value) => {
+                log.given.push((site_of(node), value.clone()));
+                log.next = log.given.len();
+            }
+            // A sleep is over once it was waited for. Other functions are called again.
+            Err(DatumError::Sleep(_)) if log.open.is_none() => log.open = Some(site_of(node)),
+            Err(_) => {}
+        }
+        computed
+    }
+}
+
+/// The value of the call `node`.
+pub(crate) fn answer(
+    node: &Scalar,
+    callee: &Arc<Callee>,
+    args: &[Scalar],
+    row: &[Datum],
+    env: &Env<'_>,
+) -> Result<Datum> {
+    if let Some(value) = env.answers.and_then(|answers| answers.known(node)) {
+        return Ok(value);
+    }
+
+    let args = args.iter().map(|arg| eval_in(arg, row, env)).collect::<Result<Vec<_>>>()?;
+    let routine = callee.descriptor();
+    if routine.is_strict && args.iter().any(Datum::is_null) {
+        return Ok(Datum::Null);
+    }
+
+    if let Some(answers) = env.answers {
+        let mut log = answers.log();
+        (log.open, log.call) = (Some(site_of(node)), Some(Wanted::Call(callee.clone(), args)));
+    }
+    Err(DatumError::Call(routine.name.as_str().into()))
+}

@@ -1,0 +1,108 @@
+//! The parsed bodies that a session keeps. Each holds the plans of its statements.
+
+use catalog::routine::{Language as Stored, Mode as StoredMode, RoutineKind};
+use datum::TypeId;
+use planner::callee::Callee;
+use planner::routine::{Definition, Kind, Language, Mode, Parameter, Program, Trigger};
+use std::collections::HashMap;
+use std::sync::Arc;
+use tables::SessionCatalog;
+use tables::error::{SqlError, SqlResult};
+
+/// Of one session, and the bytes of their bodies. With more, all are forgotten.
+const PROGRAMS_MAX: usize = 512;
+const BODY_BYTES_MAX: usize = 2 << 20;
+
+#[derive(Default)]
+pub struct Programs {
+    by_routine: HashMap<u32, Vec<Kept>>,
+    count: usize,
+    body_bytes: usize,
+}
+
+struct Kept {
+    callee: Arc<Callee>,
+    /// The id of the table and the name of the trigger that it serves.
+    trigger: Option<(u32, Arc<str>)>,
+    program: Arc<dyn Program>,
+}
+
+/// A version does not tell two replacements within one transaction apart.
+fn is_same(a: &Callee, b: &Callee) -> bool {
+    let (own, other) = (&a.routine.descriptor, &b.routine.descriptor);
+    (Arc::ptr_eq(own, other) || own == other)
+        && a.parameter_types == b.parameter_types
+        && a.result == b.result
+}
+
+impl Programs {
+    pub(super) fn find(&self, callee: &Callee, trigger: Option<&Trigger>) -> Option<Arc<dyn Program>> {
+        let trigger = trigger.map(|trigger| (trigger.table_id, &trigger.name));
+        let fits = |kept: &&Kept| {
+            kept.trigger.as_ref().map(|(id, name)| (*id, name)) == trigger && is_same(&kept.callee, callee)
+        };
+        Some(self.by_routine.get(&callee.routine.id)?.iter().find(fits)?.program.clone())
+    }
+
+    pub(super) fn keep(
+        &mut self,
+        callee: &Arc<Callee>,
+        trigger: Option<&Trigger>,
+        program: Arc<dyn Program>,
+    ) {
+        if self.count >= PROGRAMS_MAX || self.body_bytes > BODY_BYTES_MAX {
+            self.clear();
+        }
+        self.count += 1;
+        self.body_bytes += callee.descriptor().body.len();
+
+        let trigger = trigger.map(|trigger| (trigger.table_id, trigger.name.clone()));
+        let all = self.by_routine.entry(callee.routine.id).or_default();
+        all.retain(|kept| kept.callee.routine.version >= callee.routine.version);
+        all.push(Kept { callee: callee.clone(), trigger, program });
+    }
+
+    pub fn clear(&mut self) {
+        *self = Programs::default();
+    }
+}
+
+/// # Errors
+/// Its language has no machine.
+pub(super) fn definition(callee: &Callee, catalog: &SessionCatalog) -> SqlResult<Definition> {
+    let routine = callee.descriptor();
+    let language = match routine.language() {
+        Stored::Sql => Language::Sql,
+        Stored::Plpgsql => Language::PlPgSql,
+        other => {
+            return Err(SqlError::internal(format!("a session runs no routine in language {}", other.name())));
+        }
+    };
+    let kind = match routine.kind() {
+        RoutineKind::Procedure => Kind::Procedure,
+        _ if callee.result.id == TypeId::TRIGGER => Kind::Trigger,
+        _ => Kind::Function,
+    };
+
+    let parameters = routine.parameters.iter().zip(&callee.parameter_types).map(|(parameter, ty)| {
+        let mode = match parameter.mode() {
+            StoredMode::In | StoredMode::Variadic => Mode::In,
+            StoredMode::Out | StoredMode::Table => Mode::Out,
+            StoredMode::InOut => Mode::InOut,
+        };
+        Parameter { name: parameter.name.clone(), mode, ty: *ty }
+    });
+    let signature = catalog.virtuals.reg_out(catalog, TypeId::REGPROCEDURE.0, callee.routine.id);
+    Ok(Definition {
+        name: routine.name.clone(),
+        signature: signature.unwrap_or_else(|| routine.name.clone()),
+        language,
+        kind,
+        parameters: parameters.collect(),
+        result: callee.result,
+        returns_set: routine.returns_set,
+        has_polymorphic_result: routine.result_type().id.is_polymorphic(),
+        body: routine.body.as_str().into(),
+        names: routine.body_names.clone().map(Arc::new),
+    })
+}

@@ -1,0 +1,220 @@
+//! Serves the calls that a statement's expressions make (`tables::host`).
+
+use super::entry::Entry;
+use crate::session::Session;
+use crate::session::slots::Reading;
+use crate::session::source::{Apart, Source};
+use datum::{Datum, EvalContext};
+use futures::future::{BoxFuture, maybe_done};
+use planner::calls::Calls;
+use planner::routine::{Invocation, Returned};
+use planner::{Plan, PlanKind, Rel, Scalar};
+use std::future::poll_fn;
+use std::pin::{Pin, pin};
+use std::sync::Arc;
+use std::task::{Poll, ready};
+use std::time::Duration;
+use tables::SessionCatalog;
+use tables::compiled::Reader;
+use tables::compiled::eval::{Env, eval_all_hosted};
+use tables::error::{Retry, SqlError, SqlResult};
+use tables::host::{Ask, Caller, Host, Request};
+use tables::query::RowBatch;
+use tables::snapshot::Lacks;
+use txn::Transaction;
+
+/// It may be polled after its end.
+type Work<'w> = Pin<&'w mut (dyn Future<Output = ()> + Send + 'w)>;
+
+/// The primary indexes of the tables whose stored rows a plan changes, by the ids of table and index.
+fn changed_indexes(plan: &Plan) -> Vec<(u32, u32)> {
+    let changes =
+        |part: &&PlanKind| !matches!(part, PlanKind::Insert(insert) if insert.on_conflict.is_none());
+    let named = plan.parts().filter(changes).filter_map(PlanKind::written_table);
+    let tables = named.flat_map(|table| {
+        let leaves = plan.written_partitions(table.id).into_iter().flat_map(|tree| &tree.leaves);
+        leaves.map(|leaf| &leaf.table).chain([table])
+    });
+    tables.map(|table| (table.id, table.descriptor.primary.id)).collect()
+}
+
+fn may_call(catalog: &SessionCatalog, scalar: &Scalar) -> SqlResult<()> {
+    if let Scalar::Routine { callee, .. } = scalar {
+        catalog.need(callee.routine.id, catalog::descriptor::privilege::EXECUTE)?;
+    }
+    scalar.children().into_iter().try_for_each(|child| may_call(catalog, child))
+}
+
+fn noting(catalog: &SessionCatalog, lacks: &Lacks) -> Arc<SessionCatalog> {
+    Arc::new(SessionCatalog { snapshot: Arc::new(catalog.snapshot.noting(lacks)), ..catalog.clone() })
+}
+
+impl Session {
+    /// A nested statement does not start over for a sequence: the values that it gave back might be those of an enclosing one.
+    pub(in crate::session) fn needs_host(&self, plan: &Plan) -> bool {
+        plan.calls.has_routines() || plan.calls == Calls::Waiting && self.frames.is_nested()
+    }
+
+    /// The context in which a plan runs. Whoever awaits its evaluation must do so by `serving`.
+    pub(in crate::session) fn hosted(&mut self, mut ctx: EvalContext, plan: &Arc<Plan>) -> EvalContext {
+        if self.needs_host(plan) {
+            self.add_host(&mut ctx, plan);
+        }
+        ctx
+    }
+
+    /// The values of expressions that are no part of `plan`, their statement's.
+    pub(in crate::session) async fn evaluate_alone(
+        &mut self,
+        scalars: &[Scalar],
+        plan: &Arc<Plan>,
+    ) -> SqlResult<Vec<Datum>> {
+        let mut ctx = self.eval_context();
+        if Calls::of_all(scalars).has_routines() {
+            scalars.iter().try_for_each(|scalar| may_call(&self.shared.catalog(), scalar))?;
+            self.add_host(&mut ctx, plan);
+        }
+        let env = Env { ctx: &ctx, params: &[], slots: &[] };
+        Box::pin(self.serving(Host::of(&ctx), eval_all_hosted(scalars, &[], env))).await
+    }
+
+    fn add_host(&mut self, ctx: &mut EvalContext, plan: &Arc<Plan>) {
+        self.statement_micros = ctx.statement_micros;
+        let caller = Caller { plan: plan.clone(), reading: Default::default(), watch: Default::default() };
+        ctx.host = Some(Host::new(Arc::new(caller)));
+        ctx.session = Some(self.shared.pinned(self.shared.catalog()));
+    }
+
+    /// Tells a statement's host, if it has one, with which handle it reads. Call it before its first routine.
+    pub(in crate::session) fn show_reading(&self, ctx: &EvalContext, txn: &Transaction) {
+        let Some(Host { caller, .. }) = Host::of(ctx) else { return };
+        caller.reading.get_or_init(|| txn.clone());
+
+        let indexes = changed_indexes(&caller.plan);
+        if !indexes.is_empty() {
+            caller.watch.get_or_init(|| txn.watch_nested(indexes));
+        }
+    }
+
+    /// Awaits `work`, and runs the routines that it asks `host` for. If one of them fails, `work` is dropped.
+    pub(in crate::session) async fn serving<T: Send>(
+        &mut self,
+        host: Option<&Host>,
+        work: impl Future<Output = SqlResult<T>> + Send,
+    ) -> SqlResult<T> {
+        let mut work = pin!(maybe_done(work));
+        match host {
+            Some(host) => self.serve_until_done(host, work.as_mut()).await?,
+            None => work.as_mut().await,
+        }
+        work.take_output().expect("the work has ended")
+    }
+
+    fn serve_until_done<'a>(
+        &'a mut self,
+        host: &'a Host,
+        mut work: Work<'a>,
+    ) -> BoxFuture<'a, SqlResult<()>> {
+        Box::pin(async move {
+            loop {
+                let next = poll_fn(|cx| {
+                    host.forget_waker();
+                    loop {
+                        if work.as_mut().poll(cx).is_ready() {
+                            return Poll::Ready(None);
+                        }
+                        ready!(host.poll_request(cx));
+                        // Another task may have sent rows just before its request.
+                        if work.as_mut().poll(cx).is_ready() {
+                            return Poll::Ready(None);
+                        }
+                        if let Some(request) = host.take().filter(|request| !request.reply.is_canceled()) {
+                            return Poll::Ready(Some(request));
+                        }
+                    }
+                });
+                let Some(Request { ask, reply }) = next.await else { return Ok(()) };
+
+                // The work may hold a lock of the transaction, so it is polled meanwhile.
+                let mut answering = pin!(self.answer(host, ask));
+                let answer = poll_fn(|cx| {
+                    if let Poll::Ready(answer) = answering.as_mut().poll(cx) {
+                        return Poll::Ready(answer);
+                    }
+                    let _ = work.as_mut().poll(cx);
+                    Poll::Pending
+                });
+                let _ = reply.send(answer.await?);
+            }
+        })
+    }
+
+    async fn answer(&mut self, host: &Host, ask: Ask) -> SqlResult<Returned> {
+        match ask {
+            Ask::Call(callee, arguments) => {
+                let invocation =
+                    Invocation { arguments, columns: callee.fields.clone(), ..Invocation::default() };
+                self.run_routine(Entry { callee: &callee, invocation, role: None, caller: Some(host) }).await
+            }
+            Ask::Wait(cause) => Box::pin(self.wait_for(cause)).await.map(|()| Returned::Value(Datum::Void)),
+        }
+    }
+
+    /// Gets what a built-in function lacks.
+    pub(super) async fn wait_for(&mut self, cause: Retry) -> SqlResult<()> {
+        match cause {
+            Retry::Sequence(id) => self.fetch_block(id).await,
+            Retry::Sleep(micros) => {
+                tokio::time::sleep(Duration::from_micros(micros)).await;
+                Ok(())
+            }
+            Retry::Lock(lock, patience) => {
+                // With a guard the transaction is not begun anew.
+                self.guard_effects();
+                self.take_advisory(lock, patience).await
+            }
+            _ => Err(SqlError::internal(format!("nothing to wait for after {cause:?}"))),
+        }
+    }
+
+    /// The next rows of a source; `None` at its end.
+    pub(in crate::session) async fn next_rows(&mut self, source: &mut Source) -> SqlResult<Option<RowBatch>> {
+        match source.host() {
+            Some(host) => Box::pin(self.serving(Some(&host), source.next())).await,
+            None => source.next().await,
+        }
+    }
+
+    /// As `Reading::open`, for rows that may be computed while routines run. They get a host of their own, so that their calls
+    /// are served only while somebody waits for them.
+    pub(in crate::session) async fn open_apart(
+        &mut self,
+        reading: &Reading<'_>,
+        (rel, reader): (&Rel, &Reader),
+        slots: &Arc<[Datum]>,
+    ) -> SqlResult<Source> {
+        let of_statement = Host::of(&reading.query.eval);
+        let host = of_statement
+            .filter(|_| reading.plan.calls != Calls::None)
+            .map(|own| Host::new(own.caller.clone()));
+        let runs_ahead =
+            matches!(reader, Reader::Runner) && (of_statement.is_some() || self.frames.is_nested());
+        if host.is_none() && !runs_ahead {
+            return reading.open(rel, reader, slots).await;
+        }
+
+        let (mut query, lacks) = (reading.query.clone(), self.loading.wanted.lacks.clone());
+        query.eval.host = host.clone().map(|host| host as _);
+        let own_lacks = lacks.apart();
+        if runs_ahead {
+            query.catalog = noting(&query.catalog, &own_lacks);
+            query.eval.session = Some(self.shared.pinned(noting(&self.shared.catalog(), &own_lacks)));
+        }
+
+        let reading = Reading { query: &query, ..*reading };
+        let source = self.serving(host.as_deref(), reading.open(rel, reader, slots)).await;
+        own_lacks.pass_to(&lacks);
+        host.iter().for_each(|host| host.set_paused(true));
+        Ok(Source::Apart(Box::new(Apart { source: source?, host, own_lacks, lacks })))
+    }
+}

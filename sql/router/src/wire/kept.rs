@@ -1,0 +1,27 @@
+//! The rows of a statement within a routine, which stay values.
+
+use datum::Datum;
+use tables::compiled::Field;
+use tables::error::SqlResult;
+use tables::query::{QueryError, RowBatch};
+
+const KEPT_BYTES_MAX: usize = 256 << 20;
+
+#[derive(Default)]
+pub(super) struct Kept {
+    /// `None`: the statement returns no rows.
+    pub fields: Option<Vec<Field>>,
+    pub rows: RowBatch,
+    bytes: usize,
+}
+
+impl Kept {
+    pub fn push(&mut self, row: &[Datum]) -> SqlResult<()> {
+        self.bytes += datum::value::row_bytes(row);
+        if self.bytes > KEPT_BYTES_MAX {
+            return Err(QueryError::MemoryExceeded { limit_bytes: KEPT_BYTES_MAX }.into());
+        }
+        self.rows.push(row.to_vec());
+        Ok(())
+    }
+}

@@ -1,0 +1,75 @@
+//! Writes beside routines, which may read and write the same table.
+
+use super::{Progress, Write, WriteContext};
+use crate::compiled::eval::eval_hosted;
+use crate::compiled::table::TableCodec;
+use crate::error::{SqlError, SqlResult, SqlState};
+use crate::host::Host;
+use crate::query::RowBatch;
+use datum::Datum;
+use planner::calls::Calls;
+use planner::plan::Check;
+
+impl WriteContext {
+    /// Refuses a stored row that a routine has changed since the statement began. Its index entries are no longer those of `old`.
+    /// `verb`: what is to become of it.
+    ///
+    /// # Errors
+    /// 27000.
+    pub fn check_unchanged(&self, codec: &TableCodec, old: &[Datum], verb: &str) -> SqlResult<()> {
+        let watch = Host::of(&self.eval).and_then(|host| host.caller.watch.get());
+        let Some(watch) = watch.filter(|watch| !watch.is_quiet()) else { return Ok(()) };
+        if !watch.is_written(&codec.primary().encode_key(old)?) {
+            return Ok(());
+        }
+
+        let text = format!(
+            "tuple to be {verb} was already modified by an operation triggered by the current command"
+        );
+        Err(SqlError::new(SqlState::TRIGGERED_DATA_CHANGE_VIOLATION, text).with_hint(
+            "Consider using an AFTER trigger instead of a BEFORE trigger to propagate changes to other rows.",
+        ))
+    }
+}
+
+impl Write {
+    /// Whether code runs between two rows that must find the first one written.
+    pub fn goes_row_by_row(&self, cx: &WriteContext) -> bool {
+        Host::of(&cx.eval).is_some_and(|host| host.caller.plan.calls == Calls::Volatile)
+    }
+
+    /// As `run`, and completes each row before it looks at the next.
+    pub(super) async fn run_singly(
+        &self,
+        cx: &WriteContext,
+        batch: RowBatch,
+        progress: &mut Progress,
+        returned: &mut RowBatch,
+    ) -> SqlResult<()> {
+        for row in batch {
+            cx.txn.see_own_writes();
+            match &self.routes {
+                Some(routes) => Box::pin(routes.run(self, cx, vec![row], progress, returned)).await?,
+                None => self.write_batch(cx, vec![row], progress, returned).await?,
+            }
+            progress.moved.write(&cx.txn).await?;
+        }
+        Ok(())
+    }
+
+    pub(super) async fn check_hosted(
+        &self,
+        cx: &WriteContext,
+        checks: &[Check],
+        row: &[Datum],
+        full: &[Datum],
+    ) -> SqlResult<()> {
+        self.codec.check_row(&[], row, full, cx.env())?;
+        for check in checks {
+            if let Datum::Bool(false) = eval_hosted(&check.condition, row, cx.env()).await? {
+                return Err(self.codec.check_violation(&check.name, full, &cx.eval));
+            }
+        }
+        Ok(())
+    }
+}

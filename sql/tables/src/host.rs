@@ -1,0 +1,126 @@
+//! How a running statement asks its session to run a routine.
+//!
+//! Rows may be computed in other tasks, so a call is a message. The session serves the messages of a `Host` while it waits for the
+//! work that sends them, one at a time. If a routine fails, the session drops that work and reports the error itself.
+
+use crate::error::{Retry, SqlError, SqlResult, cancelled};
+use datum::{Datum, EvalContext};
+use futures::channel::oneshot;
+use parking_lot::Mutex;
+use planner::callee::Callee;
+use planner::calls::{Answers, Evaluated, Wanted};
+use planner::routine::Returned;
+use planner::{Env, Plan, Scalar};
+use std::collections::VecDeque;
+use std::sync::{Arc, OnceLock};
+use std::task::{Context, Poll, Waker};
+use txn::{Transaction, Watch};
+
+pub enum Ask {
+    Call(Arc<Callee>, Vec<Datum>),
+    /// Does in place what would otherwise precede another attempt: `Retry::Sequence`, `Sleep` or `Lock`.
+    Wait(Retry),
+}
+
+pub struct Request {
+    pub ask: Ask,
+    pub reply: oneshot::Sender<Returned>,
+}
+
+/// What routines need to know of the statement that calls them.
+pub struct Caller {
+    pub plan: Arc<Plan>,
+    /// The handle that it reads with. A STABLE routine sees the same.
+    pub reading: OnceLock<Transaction>,
+    /// Over the primary keys of the tables whose rows it changes.
+    pub watch: OnceLock<Watch>,
+}
+
+/// See the module.
+pub struct Host {
+    pub caller: Arc<Caller>,
+    queue: Mutex<Queue>,
+}
+
+#[derive(Default)]
+struct Queue {
+    /// Each sender waits for its reply, which bounds them.
+    requests: VecDeque<Request>,
+    session: Option<Waker>,
+    is_paused: bool,
+}
+
+impl Host {
+    pub fn new(caller: Arc<Caller>) -> Arc<Host> {
+        Arc::new(Host { caller, queue: Mutex::default() })
+    }
+
+    pub fn of(ctx: &EvalContext) -> Option<&Host> {
+        ctx.host.as_deref()?.downcast_ref()
+    }
+
+    /// # Errors
+    /// The session has given the statement up.
+    pub async fn ask(&self, ask: Ask) -> SqlResult<Returned> {
+        let (reply, answer) = oneshot::channel();
+        let session = {
+            let mut queue = self.queue.lock();
+            queue.requests.push_back(Request { ask, reply });
+            queue.session.take()
+        };
+        session.into_iter().for_each(Waker::wake);
+        answer.await.map_err(|_| cancelled())
+    }
+
+    /// What `Answers::give` takes.
+    ///
+    /// # Errors
+    /// As `ask`.
+    pub async fn answer(&self, wanted: Wanted) -> SqlResult<Datum> {
+        let ask = match wanted {
+            Wanted::Call(callee, arguments) => Ask::Call(callee, arguments),
+            Wanted::Wait(cause) => Ask::Wait(SqlError::from(cause).retry()),
+        };
+        Ok(match self.ask(ask).await? {
+            Returned::Value(value) => value,
+            Returned::Set(members) => Datum::Record(members.into()),
+        })
+    }
+
+    /// A query reads ahead, and no routine must run for rows that nobody has fetched. So its host is paused between fetches.
+    pub fn set_paused(&self, is_paused: bool) {
+        self.queue.lock().is_paused = is_paused;
+    }
+
+    /// Ready when `take` has a request.
+    pub fn poll_request(&self, cx: &Context<'_>) -> Poll<()> {
+        let mut queue = self.queue.lock();
+        if !queue.is_paused && !queue.requests.is_empty() {
+            return Poll::Ready(());
+        }
+        queue.session = Some(cx.waker().clone());
+        Poll::Pending
+    }
+
+    pub fn take(&self) -> Option<Request> {
+        let mut queue = self.queue.lock();
+        if queue.is_paused { None } else { queue.requests.pop_front() }
+    }
+
+    /// Keeps a request of the session's own task from waking it. That would poll all enclosing statements once more.
+    pub fn forget_waker(&self) {
+        self.queue.lock().session = None;
+    }
+
+    /// # Errors
+    /// For the client.
+    pub async fn evaluate(&self, scalar: &Scalar, row: &[Datum], env: &Env<'_>) -> SqlResult<Datum> {
+        let answers = Answers::default();
+        loop {
+            match answers.evaluate(scalar, row, env)? {
+                Evaluated::Value(value) => return Ok(value),
+                Evaluated::Wants(wanted) => answers.give(self.answer(wanted).await?),
+            }
+        }
+    }
+}
