@@ -40,6 +40,7 @@ mod leaks;
 mod long_read;
 mod memory;
 mod monitoring;
+mod nested;
 mod online;
 mod plan_cache;
 mod plans;

@@ -75,7 +75,10 @@ pub(super) fn definition(callee: &Callee, catalog: &SessionCatalog) -> SqlResult
         Stored::Sql => Language::Sql,
         Stored::Plpgsql => Language::PlPgSql,
         other => {
-            return Err(SqlError::internal(format!("a session runs no routine in language {}", other.name())));
+            return Err(SqlError::internal(format!(
+                "a session runs no routine in language {}",
+                other.name()
+            )));
         }
     };
     let kind = match routine.kind() {
