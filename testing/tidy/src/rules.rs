@@ -13,7 +13,8 @@ pub const EDGES: &[(&str, &[&str])] = &[
     ("meridian-policy", &[]),
     ("ready-made-policies", &["meridian-policy"]),
     ("my-policy", &["meridian-policy"]),
-    ("datum", &[]),
+    ("text-search", &[]),
+    ("datum", &["text-search"]),
     ("catalog", &["kv", "datum"]),
     ("planner", &["kv", "datum", "catalog"]),
     ("routines", &["datum", "catalog", "planner"]),
@@ -103,7 +104,7 @@ pub const LIGHT: &[&str] =
 pub const HEAVY: &[&str] = &["datafusion", "arrow", "kube", "wasmtime", "pgwire"];
 
 /// Pure crates: no clock, no randomness, no runtime.
-pub const PURE: &[&str] = &["kv", "datum", "catalog", "planner", "routines"];
+pub const PURE: &[&str] = &["kv", "text-search", "datum", "catalog", "planner", "routines"];
 /// What a pure crate must not depend on.
 pub const IMPURE: &[&str] = &["tokio", "rand", "getrandom", "fjall", "tonic", "futures"];
 
@@ -147,6 +148,7 @@ pub const OWNERS: &[(&str, &[&str])] = &[
     ("rustix::", &["cell/src/store"]),
     ("openraft::", &["cell/src/raft"]),
     ("datafusion", &["sql/exec/src"]),
+    ("frostem::", &["sql/text-search/src/language.rs"]),
     ("pgwire::", &["sql/router/src/wire"]),
     ("wasmtime::", &["wasm-policies/host"]),
     ("kube::", &["crds", "operator", "e2e-kind"]),
