@@ -15,6 +15,7 @@ use crate::parse::extension::AlterExtension;
 use crate::parse::partitions::PartitionAction;
 use crate::parse::reindex::Reindexed;
 use crate::parse::row_security::RowPolicyAction;
+use crate::parse::search::{SearchAction, SearchStatement};
 use crate::parse::statistics_object::StatisticsStatement;
 use crate::parse::type_statements::TypeStatement;
 use crate::parse::view::ViewStatement;
@@ -71,6 +72,8 @@ pub enum Requirement<'a> {
     OwnExtension(&'a str),
     /// To own the collation. Who drops it may own its schema instead.
     OwnCollation(&'a ObjectName, &'a CollationStatement),
+    /// To own the objects of text search that it names. Who drops them may own their schemas instead.
+    OwnSearchObjects(&'a SearchStatement),
     /// To own the object or its schema.
     Remove(Target<'a>),
     /// To be a member of the role, which could have created the object itself.
@@ -272,6 +275,11 @@ pub fn of_change(ddl: &Ddl) -> Vec<Requirement<'_>> {
             CollationStatement::Drop { names, .. } => {
                 names.iter().map(|name| OwnCollation(name, statement)).collect()
             }
+        },
+        Ddl::Search(statement) => match &statement.action {
+            SearchAction::Create(_) => statement.names.iter().map(Create).collect(),
+            SearchAction::SetSchema(to) => vec![OwnSearchObjects(statement), CreateIn(to)],
+            _ => vec![OwnSearchObjects(statement)],
         },
         Ddl::CreateExtension(create) => vec![CreateExtension(&create.name)],
         Ddl::AlterExtension { name, action: AlterExtension::SetSchema(to) } => {

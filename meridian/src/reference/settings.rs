@@ -44,6 +44,7 @@ fn values(parameter: &Parameter) -> String {
         Kind::Enum(names) => codes(names),
         Kind::Several(names) => format!("any of {}", codes(names)),
         Kind::Text => "text".to_owned(),
+        Kind::SearchConfiguration => "the name of a configuration".to_owned(),
         Kind::Path => "a list of names".to_owned(),
         Kind::DateStyle => "a style and an order".to_owned(),
         Kind::TimeZone => "a time zone".to_owned(),

@@ -59,6 +59,7 @@ mod pauses;
 mod printed_views;
 mod schema_changes;
 mod schema_waits;
+mod search;
 mod sequences;
 mod session_defaults;
 mod shortcuts;

@@ -19,7 +19,7 @@ LEFT_OUT = {
     # Columns are often called `path` or `line`, so these two count only where a type stands.
     "geometry": r"\b(point|lseg|box|circle|polygon)\b|::(path|line)\b|^create (temp )?table .*\w (path|line) ?[,)]",
     "XML": r"\bxml|_to_xml|\bxpath",
-    "text search": r"ts(vector|query)\b|\bts_\w+ ?\(|\btext search\b",
+    "dictionaries in files": r"\b(ispell|hunspell|synonym|thesaurus)",
 }
 # These commands of psql ask the server nothing, and are no statements.
 PSQL_ALONE = re.compile(r"\\(a|c|connect|echo|else|endif|getenv|if|pset|quit|set|t|unset|x)\b")

@@ -69,6 +69,8 @@ def read(file):
             data = file.resolve().parent.parent / named[1]
         elif data and (copy := re.search(r"^copy (\w+) from :'filename';", statement.text, re.I | re.M)):
             statements.append(Statement(f"\\copy {copy[1]} from '{data}'"))
+        elif copy := re.search(r"^\\copy (\w+) from '(data/.*)'", statement.text, re.M):
+            statements.append(Statement(f"\\copy {copy[1]} from '{file.resolve().parent.parent / copy[2]}'"))
         elif not statement.words.startswith("\\set echo"):
             statements.append(statement)
     return statements

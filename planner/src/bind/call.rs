@@ -141,6 +141,7 @@ impl Binder<'_> {
                     .map(|(i, (a, ty))| self.coerce(a, ty.plain(), CastContext::Implicit, arg_at(i)))
                     .collect::<Result<Vec<_>>>()?;
                 super::reg_names::for_function(name, &mut args);
+                self.open_query_argument(function.oid, &mut args, at)?;
                 self.check_hashed_table(name, &args)?;
                 self.pack_hashed_keys(name, &mut args, &actual, &mut spread);
                 let ty = signature.result.plain();
@@ -201,7 +202,7 @@ impl Binder<'_> {
         let (i, signature) = choose_overload(&overloads, &actual, false)
             .map_err(|ambiguous| no_function(name, &actual, ambiguous, at))?;
         let function = functions[i];
-        let args = args
+        let mut args = args
             .into_iter()
             .zip(&signature.args)
             .enumerate()
@@ -209,6 +210,7 @@ impl Binder<'_> {
                 self.coerce(a, ty.plain(), CastContext::Implicit, exprs.get(i).map_or(at, |e| e.at))
             })
             .collect::<Result<Vec<_>>>()?;
+        self.open_query_argument(function.oid, &mut args, at)?;
         self.check_search(name, &args.iter().collect::<Vec<_>>(), at)?;
         let types = if function.columns.is_empty() {
             vec![signature.result.plain()]

@@ -1,4 +1,4 @@
-//! The functions of extensions, which a call finds by their schema as it would find a table.
+//! The functions and operators of extensions, which a call finds by their schema as it would find a table.
 //!
 //! A stored expression names them without a schema, and finds them whatever the search path is. So its text outlives a new name of
 //! the schema, and another schema for the extension. The query of a view keeps the schema that was written, which counts only when the
@@ -6,8 +6,10 @@
 
 use super::Binder;
 use crate::error::{PlanError, PlanErrorKind, Result};
+use crate::parse::ast::OperatorName;
 use crate::parse::calls::rename_functions;
 use datum::extensions::{self, Extension};
+use datum::{Operator, TypeId};
 
 impl Binder<'_> {
     /// Whether a name means a function of an extension.
@@ -45,6 +47,61 @@ impl Binder<'_> {
             Some(schema) => schema == home,
             None => self.view.search_path().contains(&home),
         }))
+    }
+
+    /// The built-in operators that a name may mean with so many operands. Those of extensions all take strings.
+    pub(super) fn visible_operators(
+        &self,
+        name: &OperatorName,
+        left: Option<TypeId>,
+        right: TypeId,
+        at: usize,
+    ) -> Result<Vec<&'static Operator>> {
+        let schema = name.schema.as_deref();
+        let are_strings = left.into_iter().chain([right]).all(|ty| matches!(ty.category(), 'S' | 'X'));
+        let mut visible = Vec::new();
+        for operator in
+            datum::operators::by_name(&name.name).iter().filter(|own| own.left.is_some() == left.is_some())
+        {
+            let is_visible = match (operator.since > datum::Release::Earlier)
+                .then(|| extensions::of_operator(operator.oid))
+            {
+                Some(Some(_)) if !are_strings => false,
+                Some(Some(_)) if self.views.is_inside() || self.has_no_catalog() => true,
+                Some(Some(extension)) if self.is_stored => {
+                    self.view.extension_schema(extension.name).is_some()
+                }
+                Some(Some(extension)) => self.finds(extension, schema, at)?,
+                _ => schema.is_none_or(|schema| schema == "pg_catalog"),
+            };
+            visible.extend(is_visible.then_some(*operator));
+        }
+        Ok(visible)
+    }
+
+    /// Whether it binds the stored expressions of one table, without the rest of their database.
+    pub(super) fn has_no_catalog(&self) -> bool {
+        self.view.current_database().is_empty()
+    }
+
+    /// Lets a new view depend on the extension of an operator.
+    pub(super) fn note_operator(&self, operator: &Operator) {
+        if self.views.binds_definition()
+            && let Some(extension) = extensions::of_operator(operator.oid)
+        {
+            self.views.note_extension(extension.name);
+        }
+    }
+
+    /// `OPERATOR(schema.name)`, if the operator of this expression is an extension's and the search path does not find it.
+    pub(super) fn qualified_operator(&self, expr: &crate::Scalar) -> Option<String> {
+        let (crate::Scalar::Operator { operator, .. } | crate::Scalar::Quantified { operator, .. }) = expr
+        else {
+            return None;
+        };
+        let home = self.view.extension_schema(extensions::of_operator(operator.oid)?.name)?;
+        let schema = datum::functions::string_any::quote_ident(&home);
+        (!self.view.search_path().contains(&home)).then(|| format!("OPERATOR({schema}.{})", operator.name))
     }
 
     /// The schema of an extension's function, unless the search path finds the function.

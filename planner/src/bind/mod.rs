@@ -45,6 +45,7 @@ mod row_security;
 pub(crate) mod same;
 mod sample;
 mod scope;
+mod search;
 mod search_cycle;
 mod select;
 mod shown_default;

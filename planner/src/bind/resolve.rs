@@ -476,6 +476,9 @@ impl Binder<'_> {
             Scalar::Const { value: Datum::Text(text), .. } => {
                 let text = self.literal_of_today(to.id, text)?;
                 self.note_literal(&text, to, explicit);
+                if to.id.names_search_object() {
+                    return self.search_object(text, to, at);
+                }
                 // A written cast cuts strings silently, the input function does not.
                 let input_ty = if explicit { to.id.plain() } else { to };
                 let typmod = |s: Scalar| {
@@ -619,13 +622,7 @@ impl Binder<'_> {
         {
             return Ok(found);
         }
-        let all = if name.schema.as_deref().is_none_or(|s| s == "pg_catalog") {
-            datum::operators::by_name(&name.name)
-        } else {
-            &[]
-        };
-        let candidates: Vec<&'static Operator> =
-            all.iter().copied().filter(|o| o.left.is_some() == left.is_some()).collect();
+        let candidates = self.visible_operators(name, left, right, at)?;
         let exact =
             |l: Option<TypeId>, r: TypeId| candidates.iter().find(|o| o.left == l && o.right == r).copied();
         let concrete = |o: &'static Operator, actual: &[TypeId]| {
@@ -643,6 +640,7 @@ impl Binder<'_> {
             && !actual.iter().all(|t| *t == UNKNOWN)
             && let Some(out) = concrete(o, &actual)
         {
+            self.note_operator(o);
             return Ok(out);
         }
         let types: Vec<Vec<TypeId>> =
@@ -657,7 +655,9 @@ impl Binder<'_> {
                 .at(at)
         };
         match select_candidate(&types, &actual) {
-            Ok(i) => concrete(candidates[i], &actual).ok_or_else(undefined),
+            Ok(i) => {
+                concrete(candidates[i], &actual).ok_or_else(undefined).inspect(|(o, _)| self.note_operator(o))
+            }
             Err(true) => Err(PlanError::new(PlanErrorKind::AmbiguousFunction(format!(
                 "operator is not unique: {spelled}"
             )))

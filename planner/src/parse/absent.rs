@@ -16,7 +16,7 @@ pub enum Form {
 }
 
 /// The words after DROP, and what messages call the kind.
-const KINDS: [(&[&str], &str, Form); 16] = [
+const KINDS: [(&[&str], &str, Form); 14] = [
     (&["trigger"], "trigger", Form::OfTable),
     (&["rule"], "rule", Form::OfTable),
     (&["function"], "function", Form::Routine),
@@ -29,8 +29,6 @@ const KINDS: [(&[&str], &str, Form); 16] = [
     (&["publication"], "publication", Form::Named),
     (&["server"], "server", Form::Named),
     (&["subscription"], "subscription", Form::Named),
-    (&["text", "search", "configuration"], "text search configuration", Form::Named),
-    (&["text", "search", "dictionary"], "text search dictionary", Form::Named),
     (&["text", "search", "parser"], "text search parser", Form::Named),
     (&["text", "search", "template"], "text search template", Form::Named),
 ];

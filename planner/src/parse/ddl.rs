@@ -352,6 +352,7 @@ pub enum Ddl {
         is_on: bool,
     },
     Collation(CollationStatement),
+    Search(super::search::SearchStatement),
     CreateExtension(CreateExtension),
     AlterExtension {
         name: String,

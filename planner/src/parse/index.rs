@@ -8,6 +8,7 @@ use super::lexer::{Tok, Token};
 use super::parser::Parser;
 use crate::error::{PlanError, PlanErrorKind, Result};
 use catalog::index::Method;
+use datum::operator_class::gist::INVERTING_CLASSES;
 use datum::operator_class::{INVERTED_CLASSES, OperatorClass};
 
 /// 0A000, in PostgreSQL's words.
@@ -34,6 +35,9 @@ impl Parser<'_> {
     pub(super) fn index_column(&mut self, method: Method) -> Result<IndexColumnDef> {
         let (key, collate) = self.index_key()?;
         let operator_class = self.operator_class(method)?;
+        if let Some(class) = operator_class.filter(|_| self.is_punct('(')) {
+            self.paren_list(|p| p.class_option(class))?;
+        }
 
         let descending = self.eat("desc");
         if (descending || self.eat("asc")) && method != Method::Btree {
@@ -112,11 +116,32 @@ impl Parser<'_> {
                 .and_then(|ty| OperatorClass::by_name(&format!("{ty}_ops"))),
         };
         let is_built_in = name.schema.as_deref().is_none_or(|schema| schema == "pg_catalog");
-        class.filter(|class| is_built_in || class.is_of_btree_gist()).map(Some).ok_or_else(|| {
+        class.filter(|class| is_built_in || class.extension().is_some()).map(Some).ok_or_else(|| {
             let text =
                 format!("operator class \"{name}\" does not exist for access method \"{}\"", method.name());
             PlanError::new(PlanErrorKind::UndefinedObject(text))
         })
+    }
+
+    /// The length of GiST's signatures is checked and forgotten, since an inverted index has none.
+    fn class_option(&mut self, class: &OperatorClass) -> Result<()> {
+        let name = self.label()?;
+        let fault = match name.as_str() {
+            _ if !INVERTING_CLASSES.contains(&class.oid) => {
+                format!("operator class {} has no options", class.name)
+            }
+            "siglen" if !self.eat_op("=") => return self.unexpected(),
+            "siglen" => match if matches!(self.peek(), Tok::String(_)) {
+                self.string()?.parse().unwrap_or(0)
+            } else {
+                self.integer()?
+            } {
+                1..=2024 => return Ok(()),
+                length => format!("value {length} out of bounds for option \"siglen\""),
+            },
+            _ => format!("unrecognized parameter \"{name}\""),
+        };
+        Err(datum::DatumError::InvalidParameterValue(fault).into())
     }
 
     /// `[INCLUDE (column, ...)]` of CREATE INDEX.

@@ -100,6 +100,20 @@ pub fn with_object_names(sql: &str, name: impl Fn(TypeId, u32) -> Option<String>
     replaced(sql, string_literals(sql).into_iter().filter_map(named))
 }
 
+/// The OIDs of the configurations and dictionaries of text search that a kept text names.
+pub fn search_objects_in(sql: &str) -> Vec<u32> {
+    let mut oids = Vec::new();
+    let literals = if sql.contains("::") { string_literals(sql) } else { Vec::new() };
+    for literal in literals {
+        let Some(ty) = literal.reg_type.filter(|ty| ty.innermost().names_search_object()) else { continue };
+        with_elements(ty, &literal.text, |_, oid| {
+            oids.extend(oid.parse::<u32>());
+            None
+        });
+    }
+    oids
+}
+
 /// The row constructors of an expression, which was parsed from `sql`, in their order.
 pub fn rows_in_expression(sql: &str, expr: &Expr) -> Vec<RowConstructor> {
     rows_in(sql, Node::Expr(expr))

@@ -21,6 +21,7 @@ pub mod lexer;
 mod lock_table;
 pub mod calls;
 pub mod collation;
+pub mod search;
 pub mod extension;
 pub mod like;
 pub mod schema_elements;
@@ -204,6 +205,9 @@ impl Parser<'_> {
         }
         if let Some(split) = self.split_statement()? {
             return Ok(StatementKind::Session(Box::new(split)));
+        }
+        if let Some(statement) = self.search_statement()? {
+            return Ok(StatementKind::Ddl(Box::new(ddl::Ddl::Search(statement))));
         }
         if let Some(statement) = self.drop_absent()? {
             return Ok(StatementKind::Session(Box::new(ddl::Session::DropAbsent(Box::new(statement)))));

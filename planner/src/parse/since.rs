@@ -64,7 +64,11 @@ fn of_type(name: &TypeName) -> Release {
 }
 
 fn of_operator(name: &OperatorName, operands: usize) -> Release {
-    let overloads = datum::operators::by_name(&name.name).iter().map(|operator| {
+    // Those of extensions wait with their extensions.
+    let own = datum::operators::by_name(&name.name)
+        .iter()
+        .filter(|own| datum::extensions::of_operator(own.oid).is_none());
+    let overloads = own.map(|operator| {
         let args: Vec<TypeId> = operator.left.into_iter().chain([operator.right]).collect();
         Overload::new(&args, operator.since)
     });

@@ -134,8 +134,9 @@ fn resolve_scalar(name: &TypeName) -> Result<SqlType> {
         Some(info) => info,
         None => {
             return Err(match name.name.as_str() {
-                "line" | "lseg" | "box" | "path" | "polygon" | "circle" | "tsvector" | "tsquery"
-                | "hstore" => PlanError::not_supported(format!("type {}", name.name)),
+                "line" | "lseg" | "box" | "path" | "polygon" | "circle" | "hstore" => {
+                    PlanError::not_supported(format!("type {}", name.name))
+                }
                 _ => undefined(),
             });
         }

@@ -3,7 +3,7 @@
 use crate::eval::{Env, FAILS, eval_in};
 use crate::rules::is_volatile;
 use crate::scalar::Scalar;
-use datum::{Function, TypeId};
+use datum::{Datum, Function, TypeId};
 
 /// How deep the expressions of a program may nest.
 pub(crate) const DEPTH_MAX: usize = 48;
@@ -59,8 +59,8 @@ pub(crate) fn needs_no_session(scalar: &Scalar) -> bool {
         Scalar::Const { .. } | Scalar::Column { .. } => return true,
         Scalar::Call { function, .. } => is_self_contained(function),
         Scalar::CastViaText { ty, .. } => ty.id.catalog_type().is_none(),
-        Scalar::Operator { .. }
-        | Scalar::Cast { .. }
+        Scalar::Operator { operator, .. } => !datum::search::operator_reads_setting(operator),
+        Scalar::Cast { .. }
         | Scalar::Relabel { .. }
         | Scalar::CastArray { .. }
         | Scalar::Typmod { .. }
@@ -92,11 +92,24 @@ pub(crate) fn needs_no_session(scalar: &Scalar) -> bool {
         | Scalar::Subquery(_)
         | Scalar::Placeholder { .. } => false,
     };
-    let mut types = scalar.children().into_iter().chain([scalar]).map(|part| part.ty().id);
-    // Cells of release 0.6 do not know nested arrays, nor those of 0.8 the later types. Reading `xml` takes the session's `xmloption` too.
-    is_known
-        && !types
-            .any(|ty| may_print_names(ty) || ty.is_nested_array() || ty.since() > datum::Release::Earlier)
+    let is_call =
+        matches!(scalar, Scalar::Call { function, .. } if function.args.first() == Some(&TypeId::REGCONFIG));
+    let parts =
+        scalar.children().into_iter().filter(|child| !(is_call && is_predefined_configuration(child)));
+    is_known && parts.chain([scalar]).all(|part| is_known_to_cells(part.ty().id))
+}
+
+/// Cells of release 0.6 do not know nested arrays, nor those of 0.8 the later types. Reading `xml` takes the session's `xmloption` too.
+/// The types of text search are of use only with their functions, and a cell that lacks one leaves the work to the gateway.
+fn is_known_to_cells(ty: TypeId) -> bool {
+    matches!(ty, TypeId::TSVECTOR | TypeId::TSQUERY)
+        || !may_print_names(ty) && !ty.is_nested_array() && ty.since() == datum::Release::Earlier
+}
+
+fn is_predefined_configuration(scalar: &Scalar) -> bool {
+    let is_predefined = |oid: u32| datum::search::predefined().iter().any(|own| own.oid == oid);
+    scalar.ty().id == TypeId::REGCONFIG
+        && matches!(scalar.as_const(), Some(Datum::Oid(oid)) if is_predefined(*oid))
 }
 
 fn is_self_contained(function: &Function) -> bool {

@@ -181,29 +181,23 @@ fn search(
 ) -> Option<ColumnConstraint> {
     let Scalar::Operator { operator, args, .. } = test else { return None };
     let [left, right] = &args[..] else { return None };
-    let turned = match operator.name {
-        "@>" => Some("<@"),
-        "<@" => Some("@>"),
-        "&&" | "=" => Some(operator.name),
-        _ => None,
-    };
+    let turned = datum::inverted::commutator(operator.name);
 
     let mut readings =
         [(operator.name, left, right)].into_iter().chain(turned.map(|name| (name, right, left)));
     readings.find_map(|(operator, subject, operand)| {
         let serves = |at: &usize| {
             let class = index.columns[*at].inverted_class(&scan.table.descriptor);
-            same(unlabelled(&keys[*at]), unlabelled(subject))
-                && class.is_some_and(|class| class.serves(operator))
+            same(unlabelled(&keys[*at]), unlabelled(subject)) && class.serves(operator, operand.ty().id)
         };
         let key = (0..keys.len()).find(serves).filter(|_| independent(operand, &scan.fetch_ids))?;
         Some(ColumnConstraint::Search { condition, key, operator, operand: operand.clone() })
     })
 }
 
-/// An array without a relabelling that leaves the equality of its elements as it is.
+/// A value without a relabelling that leaves its equality as it is, or that of its elements.
 fn unlabelled(expr: &Scalar) -> &Scalar {
-    let is_text = |expr: &Scalar| matches!(expr.ty().id.element(), Some(TypeId::TEXT | TypeId::VARCHAR));
+    let is_text = |expr: &Scalar| matches!(expr.ty().id.innermost(), TypeId::TEXT | TypeId::VARCHAR);
     match expr {
         Scalar::Relabel { arg, ty } if ty.id == arg.ty().id || is_text(expr) && is_text(arg) => {
             unlabelled(arg)

@@ -175,6 +175,7 @@ fn take_settings(input: &mut Reader<'_>) -> Option<EvalContext> {
         date_style: input.choice(&DATE_STYLES)?,
         date_order: input.choice(&DATE_ORDERS)?,
         interval_style: input.choice(&INTERVAL_STYLES)?,
+        search_configuration: None,
         bytea_escape: input.flag()?,
         client_encoding: None,
         extra_float_digits: input.signed()?,

@@ -180,6 +180,8 @@ pub struct DatabaseDescriptor {
     pub extensions: Vec<crate::extension::InstalledExtension>,
     #[prost(message, repeated, tag = "430")]
     pub collations: Vec<crate::collation::CollationDescriptor>,
+    #[prost(message, repeated, tag = "640")]
+    pub search_objects: Vec<crate::search::SearchObject>,
     /// Its own collation; absent: text sorts by bytes.
     #[prost(message, optional, boxed, tag = "431")]
     pub locale: Option<Box<crate::collation::CollationDescriptor>>,

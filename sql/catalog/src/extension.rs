@@ -31,6 +31,7 @@ impl DatabaseDescriptor {
         DatabaseDescriptor {
             extensions: Vec::new(),
             collations: Vec::new(),
+            search_objects: Vec::new(),
             default_privileges: Vec::new(),
             language_grants: None,
             ..self.clone()
@@ -46,6 +47,7 @@ impl DatabaseDescriptor {
             self.collations.iter().flat_map(|collation| [collation.owner, collation.schema_id]);
         of_extensions
             .chain(of_collations)
+            .chain(self.search_objects.iter().flat_map(|own| [own.owner, own.schema_id]))
             .chain(of_privileges)
             .chain(self.language_grants.iter().flat_map(crate::descriptor::UsageGrants::grantees))
             .filter(|id| *id != crate::reserved::PG_CATALOG_OID)

@@ -5,7 +5,7 @@ use crate::foreign_key::Timing;
 use datum::operator_class::{OperatorClass, gist};
 use datum::{SqlType, TypeId, inverted};
 
-/// The access method that CREATE INDEX named. All but GIN are stored and read as btrees.
+/// The access method that CREATE INDEX named. All but GIN, and GiST for text search, are stored and read as btrees.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, prost::Enumeration)]
 #[repr(i32)]
 pub enum Method {
@@ -109,8 +109,16 @@ impl IndexColumn {
         })
     }
 
+    /// Its class as a key of a GIN, GiST or SP-GiST index.
+    pub fn listed_class(&self, table: &TableDescriptor, method: Method) -> Option<&'static OperatorClass> {
+        match method {
+            Method::Gin => inverted::Class::listed(self.sql_type(table).id, self.operator_class),
+            _ => self.tree_class(table, method),
+        }
+    }
+
     /// Its class as a key of an inverted index.
-    pub fn inverted_class(&self, table: &TableDescriptor) -> Option<inverted::Class> {
+    pub fn inverted_class(&self, table: &TableDescriptor) -> inverted::Class {
         inverted::Class::of(self.sql_type(table).id, self.operator_class)
     }
 }
@@ -118,7 +126,12 @@ impl IndexColumn {
 impl IndexDescriptor {
     /// Whether a row has an entry for each term of its keys.
     pub fn is_inverted(&self) -> bool {
-        self.method() == Method::Gin
+        match self.method() {
+            Method::Gist => {
+                self.columns.iter().any(|key| gist::INVERTING_CLASSES.contains(&key.operator_class))
+            }
+            method => method == Method::Gin,
+        }
     }
 
     /// Whether it takes more than a row's columns to tell its entries.

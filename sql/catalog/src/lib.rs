@@ -8,6 +8,7 @@ pub mod foreign_key;
 pub mod together;
 pub mod view;
 pub mod row_security;
+pub mod search;
 pub mod descriptor;
 pub mod routine;
 pub mod collation;

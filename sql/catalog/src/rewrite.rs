@@ -93,6 +93,9 @@ pub struct StepSettings {
     pub interval_style: u32,
     #[prost(bool, tag = "5")]
     pub bytea_escape: bool,
+    /// The OID of `default_text_search_config`.
+    #[prost(uint32, optional, tag = "640")]
+    pub search_configuration: Option<u32>,
     #[prost(sint32, tag = "6")]
     pub extra_float_digits: i32,
     /// `now()`, in microseconds since 2000-01-01 UTC.

@@ -42,7 +42,7 @@ impl TableDescriptor {
     }
 
     /// Those of its indexes, its partition key and its statistics objects.
-    fn key_expressions(&self) -> impl Iterator<Item = &String> {
+    pub fn key_expressions(&self) -> impl Iterator<Item = &String> {
         let of_partitioning = self.partitioning.iter().flat_map(|partitioning| &partitioning.keys);
         let of_statistics = self.statistics_objects().flat_map(|object| &object.keys);
         let of_keys = of_partitioning.chain(of_statistics).filter_map(|key| key.expression.as_ref());

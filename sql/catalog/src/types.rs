@@ -137,6 +137,7 @@ impl TableDescriptor {
         for UsedEnum { type_id, members, definition } in &self.enums {
             all.define(TypeId(*type_id), catalog_type(*type_id, members, definition.as_ref()));
         }
+        all.set_search_objects(crate::search::ready(&self.search_objects));
         all
     }
 

@@ -213,6 +213,12 @@ pub fn descriptor_features(kind: &DescriptorKind) -> Vec<Feature> {
         used.extend(
             (!database.collations.is_empty() || database.locale.is_some()).then_some(Feature::Collations),
         );
+        used.extend((!database.search_objects.is_empty()).then_some(Feature::Of0_9("text search")));
+        let mut extensions =
+            database.extensions.iter().filter_map(|own| datum::extensions::by_name(&own.name));
+        used.extend(
+            extensions.any(|own| own.since == Release::V0_9).then_some(Feature::Of0_9("this extension")),
+        );
         used.extend((!database.default_privileges.is_empty()).then_some(Feature::DefaultPrivileges));
     }
     if let DescriptorKind::Enum(ty) = kind {

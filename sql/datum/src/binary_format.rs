@@ -34,6 +34,9 @@ pub fn output_into(out: &mut Vec<u8>, datum: &Datum, ty: TypeId) {
             crate::packed::xml::write(&mut text, bytes);
             out.extend_from_slice(text.as_bytes());
         }
+        Datum::Packed(own @ (TypeId::TSVECTOR | TypeId::TSQUERY), b) => {
+            crate::packed::search::send(out, *own, b)
+        }
         Datum::Bytea(b) | Datum::Packed(_, b) => out.extend_from_slice(b),
         Datum::Time(v) | Datum::Money(v) => out.extend_from_slice(&v.to_be_bytes()),
         Datum::Timetz(time) => time.send_into(out),
@@ -202,6 +205,7 @@ pub fn input(ty: SqlType, body: &[u8], ctx: &EvalContext) -> Result<Datum, Datum
         TypeId::OID | TypeId::XID | TypeId::CID => Datum::Oid(u32::from_be_bytes(exact(id, body)?)),
         _ if id.is_reg() => Datum::Oid(u32::from_be_bytes(exact(id, body)?)),
         TypeId::XML => crate::packed::xml::parse(utf8(body)?, ctx)?,
+        TypeId::TSVECTOR | TypeId::TSQUERY => crate::packed::search::receive(id, body)?,
         _ if id.is_packed() => crate::packed::receive(id, body)?,
         _ if id.is_enum() => ctx.enums.get(id)?.value(utf8(body)?)?,
         _ if id.is_composite() => receive_row(id, body, ctx)?,

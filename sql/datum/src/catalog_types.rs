@@ -9,10 +9,13 @@
 //! ```
 //! So keys, columns of Arrow and the choice of an operator need no catalog. The numbers are stored.
 
+pub(crate) mod search_objects;
+
 use crate::range_types::RangeType;
 use crate::record::RowType;
 use crate::types::FIRST_CATALOG_TYPE;
 use crate::{Datum, DatumError, EnumType, SqlType, TypeId};
+use search_objects::{Mapped, Objects};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -125,12 +128,13 @@ pub enum CatalogType {
 /// Gives the row type of the table with an id.
 pub type TableRows = Arc<dyn Fn(u32) -> Option<RowType> + Send + Sync>;
 
-/// The types of a catalog, of all kinds. Cheap to clone.
+/// The types of a catalog, of all kinds, and its objects of text search. Cheap to clone.
 #[derive(Clone, Default)]
 pub struct EnumTypes {
     types: Arc<BTreeMap<u32, CatalogType>>,
     /// Tables are many and change often, so their row types are made on demand.
     tables: Option<TableRows>,
+    search: Option<Arc<Objects>>,
 }
 
 impl std::fmt::Debug for EnumTypes {
@@ -146,6 +150,23 @@ fn undefined(ty: TypeId) -> DatumError {
 impl EnumTypes {
     pub fn with_tables(self, tables: TableRows) -> EnumTypes {
         EnumTypes { tables: Some(tables), ..self }
+    }
+
+    /// Replaces the configurations and dictionaries that it has beside the predefined ones.
+    pub fn set_search_objects(&mut self, objects: Option<Objects>) {
+        self.search = objects.map(Arc::new);
+    }
+
+    pub fn has_search_objects(&self) -> bool {
+        self.search.is_some()
+    }
+
+    pub(crate) fn configuration(&self, oid: u32) -> Result<&Mapped, DatumError> {
+        search_objects::configuration(self.search.as_deref(), oid)
+    }
+
+    pub(crate) fn dictionary(&self, oid: u32) -> Result<&text_search::Dictionary, DatumError> {
+        search_objects::dictionary(self.search.as_deref(), oid)
     }
 
     /// # Errors

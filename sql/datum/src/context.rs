@@ -126,6 +126,8 @@ pub struct EvalContext {
     pub date_style: DateStyle,
     pub date_order: DateOrder,
     pub interval_style: IntervalStyle,
+    /// Where there is no session: what `default_text_search_config` has meant in the one that began the work.
+    pub search_configuration: Option<u32>,
     /// `bytea_output = escape`.
     pub bytea_escape: bool,
     pub extra_float_digits: i32,
@@ -152,6 +154,7 @@ impl Default for EvalContext {
             date_style: DateStyle::Iso,
             date_order: DateOrder::Mdy,
             interval_style: IntervalStyle::Postgres,
+            search_configuration: None,
             bytea_escape: false,
             extra_float_digits: 1,
             client_encoding: None,

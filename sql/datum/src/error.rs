@@ -145,6 +145,12 @@ pub enum DatumError {
     /// 42804
     #[error("{0}")]
     DatatypeMismatch(String),
+    /// 2200F
+    #[error("lexeme array may not contain empty strings")]
+    EmptyLexeme,
+    /// 42703
+    #[error("{0}")]
+    UndefinedColumn(String),
     /// 22004
     #[error("{0}")]
     NullValueNotAllowed(String),

@@ -1,15 +1,16 @@
-//! The operator classes of GIN: the *terms* under which an inverted index lists a value, and those that a condition asks for.
+//! The operator classes of inverted indexes: the *terms* under which such an index lists a value, and those that a condition asks for.
 //!
 //! A search may find more values than meet its condition, never fewer. The bytes of terms are on disk.
 
+mod groups;
+mod texts;
+
+pub use groups::{Group, Groups, Term, TermRange, any_of};
+
 use crate::jsonb::gin::{self, Search};
 use crate::operator_class::{INVERTED_CLASSES, OperatorClass};
-use crate::{Datum, TypeId, key};
-
-pub type Term = Vec<u8>;
-
-/// A value can meet a condition only if it has some term of each group. Without groups any value can.
-pub type Groups = Vec<Vec<Term>>;
+use crate::{Datum, DatumError, EvalContext, TypeId, key};
+use groups::all_of;
 
 /// The term of an array that has no element but NULL. No element has an empty key.
 const NO_ELEMENT: Term = Vec::new();
@@ -19,74 +20,142 @@ pub enum Class {
     /// `array_ops`, with the type of the elements.
     Array(TypeId),
     Jsonb(gin::Class),
+    /// Of `tsvector`.
+    Lexemes,
+    Trigrams,
+    /// The value is its only term, as with `btree_gin`. It has the type whose keys the terms are.
+    Scalar(TypeId),
 }
 
 impl Class {
-    /// The row of `pg_opclass` for a key of this type. `named`: an OID, or 0 for the default.
+    /// The class of GIN for a key of this type. `named`: an OID, or 0 for the default.
     pub fn listed(ty: TypeId, named: u32) -> Option<&'static OperatorClass> {
-        let is_meant = |class: &OperatorClass| if named == 0 { class.is_default } else { class.oid == named };
-        INVERTED_CLASSES.iter().find(|class| is_meant(class) && class.is_native_to(ty))
+        let is_meant = |class: &OperatorClass| match named {
+            0 => class.is_default && class.is_native_to(ty),
+            _ => class.oid == named && class.accepts(ty),
+        };
+        INVERTED_CLASSES.iter().find(|class| is_meant(class))
     }
 
-    /// As `listed`.
-    pub fn of(ty: TypeId, named: u32) -> Option<Class> {
-        match Class::listed(ty, named)?.name {
-            "jsonb_ops" => Some(Class::Jsonb(gin::Class::KeysAndValues)),
-            "jsonb_path_ops" => Some(Class::Jsonb(gin::Class::Paths)),
-            _ => ty.element().map(Class::Array),
+    /// As `listed`; `named` may also be a class of GiST.
+    pub fn of(ty: TypeId, named: u32) -> Class {
+        match (OperatorClass::by_oid(named).map(|class| class.name), ty.element()) {
+            (Some("jsonb_path_ops"), _) => Class::Jsonb(gin::Class::Paths),
+            (Some("gin_trgm_ops" | "gist_trgm_ops"), _) => Class::Trigrams,
+            (_, Some(element)) => Class::Array(element),
+            _ if ty == TypeId::JSONB => Class::Jsonb(gin::Class::KeysAndValues),
+            _ if ty == TypeId::TSVECTOR => Class::Lexemes,
+            _ => Class::Scalar(compared_as(ty)),
         }
     }
 
     /// In any order, perhaps with repetitions. NULL has none.
-    pub fn terms(self, value: &Datum) -> Vec<Term> {
-        match (self, value) {
+    ///
+    /// # Errors
+    /// Those of the statement's budget.
+    pub fn terms(self, value: &Datum) -> Result<Vec<Term>, DatumError> {
+        Ok(match (self, value) {
             (Class::Jsonb(class), Datum::Jsonb(document)) => class.keys(document),
             (_, Datum::Null) | (Class::Jsonb(_), _) => Vec::new(),
             (Class::Array(element), _) => {
                 let terms = element_terms(element, value);
                 if terms.is_empty() { vec![NO_ELEMENT] } else { terms }
             }
-        }
+            (Class::Lexemes, _) => texts::lexemes(value),
+            (Class::Trigrams, _) => texts::trigrams(value.as_str().unwrap_or_default())?,
+            (Class::Scalar(ty), _) => vec![scalar_term(ty, value)],
+        })
     }
 
-    /// Whether `search` knows an operator that has the indexed value on its left.
-    pub fn serves(self, operator: &str) -> bool {
+    /// Whether `search` knows an operator that has the indexed value on its left, and an operand of this type on its right.
+    pub fn serves(self, operator: &str, operand: TypeId) -> bool {
         match self {
             Class::Array(_) => matches!(operator, "@>" | "<@" | "&&" | "="),
             Class::Jsonb(class) => class.serves(operator),
+            Class::Lexemes => matches!(operator, "@@" | "@@@"),
+            Class::Trigrams => {
+                matches!(operator, "~~" | "~~*" | "=" | "%" | "%>" | "%>>") && operand == TypeId::TEXT
+            }
+            Class::Scalar(ty) => {
+                matches!(operator, "=" | "<" | "<=" | ">" | ">=") && compared_as(operand) == ty
+            }
         }
     }
 
-    /// What an indexed value must have for `value operator operand` to be true.
-    pub fn search(self, operator: &str, operand: &Datum) -> Groups {
-        match (self, operator) {
-            _ if operand.is_null() => vec![Vec::new()],
+    /// What an indexed value must have for `value operator operand` to be true. `ctx` has the thresholds of similarity.
+    ///
+    /// # Errors
+    /// Those of the statement's budget.
+    pub fn search(self, operator: &str, operand: &Datum, ctx: &EvalContext) -> Result<Groups, DatumError> {
+        Ok(match (self, operator) {
+            _ if operand.is_null() => vec![Group::any(Vec::new())],
             (Class::Array(element), "@>") => all_of(element_terms(element, operand)),
-            (Class::Array(element), "&&") => vec![element_terms(element, operand)],
+            (Class::Array(element), "&&") => vec![Group::any(element_terms(element, operand))],
             (Class::Array(element), "<@") => {
-                vec![[element_terms(element, operand), vec![NO_ELEMENT]].concat()]
+                vec![Group::any([element_terms(element, operand), vec![NO_ELEMENT]].concat())]
             }
-            (Class::Array(_), "=") => all_of(self.terms(operand)),
+            (Class::Array(_) | Class::Scalar(_), "=") => all_of(self.terms(operand)?),
             (Class::Array(_), _) => Vec::new(),
             (Class::Jsonb(class), _) => match class.search(operator, operand) {
                 Search::All(terms) => all_of(terms),
-                Search::Any(terms) => vec![terms],
+                Search::Any(terms) => vec![Group::any(terms)],
                 Search::Everything => Vec::new(),
             },
-        }
+            (Class::Lexemes, _) => texts::search_lexemes(operand)?,
+            (Class::Trigrams, _) => {
+                texts::search_trigrams(operator, operand.as_str().unwrap_or_default(), ctx)?
+            }
+            (Class::Scalar(ty), "<" | "<=") => vec![Group::between(Term::new(), scalar_term(ty, operand))],
+            (Class::Scalar(ty), _) => vec![Group::between(scalar_term(ty, operand), Term::new())],
+        })
     }
 }
 
-fn all_of(terms: Vec<Term>) -> Groups {
-    terms.into_iter().map(|term| vec![term]).collect()
+/// The operator that says the same with its operands exchanged, among those that some class serves.
+pub fn commutator(operator: &str) -> Option<&'static str> {
+    const PAIRS: [[&str; 2]; 10] = [
+        ["@>", "<@"],
+        ["&&", "&&"],
+        ["=", "="],
+        ["<", ">"],
+        ["<=", ">="],
+        ["@@", "@@"],
+        ["@@@", "@@@"],
+        ["%", "%"],
+        ["<%", "%>"],
+        ["<<%", "%>>"],
+    ];
+    PAIRS
+        .into_iter()
+        .flat_map(|[a, b]| [[a, b], [b, a]])
+        .find(|[own, _]| *own == operator)
+        .map(|[_, other]| other)
+}
+
+/// Types whose values compare with each other have the same terms.
+fn compared_as(ty: TypeId) -> TypeId {
+    match ty {
+        TypeId::INT2 | TypeId::INT4 => TypeId::INT8,
+        TypeId::VARCHAR => TypeId::TEXT,
+        TypeId::CIDR => TypeId::INET,
+        _ => ty,
+    }
+}
+
+fn term(ty: TypeId, value: &Datum) -> Term {
+    let mut term = Vec::new();
+    key::encode(&mut term, ty, value);
+    term
+}
+
+fn scalar_term(ty: TypeId, value: &Datum) -> Term {
+    match value.as_i64().filter(|_| ty == TypeId::INT8) {
+        Some(integer) => term(ty, &Datum::Int8(integer)),
+        None => term(ty, value),
+    }
 }
 
 fn element_terms(element: TypeId, array: &Datum) -> Vec<Term> {
     let Datum::Array(array) = array else { return Vec::new() };
-    let term = |value| {
-        let mut term = Vec::new();
-        key::encode(&mut term, element, value);
-        term
-    };
-    array.values.iter().filter(|value| !value.is_null()).map(term).collect()
+    array.values.iter().filter(|value| !value.is_null()).map(|value| term(element, value)).collect()
 }

@@ -53,6 +53,7 @@ pub use datetime::Timetz;
 pub use enums::{EnumType, EnumValue};
 pub use error::DatumError;
 pub use function::{Aggregate, Cast, CastContext, Function, Operator};
+pub use functions::search;
 pub use interval::Interval;
 pub use jsonb::Jsonb;
 pub use jsonpath::JsonPath;

@@ -6,6 +6,7 @@
 pub mod gist;
 
 use crate::TypeId as T;
+use std::ops::Range;
 
 /// One row of `pg_opclass`.
 #[derive(Debug, PartialEq, Eq)]
@@ -56,6 +57,8 @@ pub static CLASSES: &[OperatorClass] = &[
     default(10_067, "pg_lsn_ops", 3253, T::PG_LSN),
     default(10_050, "tid_ops", 2789, T::TID),
     default(10_053, "xid8_ops", 5067, T::XID8),
+    default(10_071, "tsvector_ops", 3626, T::TSVECTOR),
+    default(10_074, "tsquery_ops", 3683, T::TSQUERY),
     default(3127, "timestamptz_ops", 434, T::TIMESTAMPTZ),
     default(3128, "timestamp_ops", 434, T::TIMESTAMP),
     default(10_065, "uuid_ops", 2968, T::UUID),
@@ -69,11 +72,51 @@ pub static CLASSES: &[OperatorClass] = &[
     other(4219, "bpchar_pattern_ops", 2097, T::BPCHAR),
 ];
 
+/// PostgreSQL numbers the classes of extensions when they are created. Here they are fixed, because indexes store them.
+const OF_BTREE_GIST: Range<u32> = 14_100..14_200;
+const OF_BTREE_GIN: Range<u32> = 14_200..14_300;
+const OF_PG_TRGM: Range<u32> = 14_300..14_302;
+
+const fn of_btree_gin(number: u32, name: &'static str, input: T) -> OperatorClass {
+    default(OF_BTREE_GIN.start + number, name, OF_BTREE_GIN.start + number, input)
+}
+
 /// The classes of GIN (`inverted`). Each has a family of its own, with its name.
 pub static INVERTED_CLASSES: &[OperatorClass] = &[
     default(10_064, "array_ops", 2745, T::ANYARRAY),
     default(10_090, "jsonb_ops", 4036, T::JSONB),
     other(10_091, "jsonb_path_ops", 4037, T::JSONB),
+    default(10_073, "tsvector_ops", 3659, T::TSVECTOR),
+    other(OF_PG_TRGM.start, "gin_trgm_ops", OF_PG_TRGM.start, T::TEXT),
+    of_btree_gin(0, "int2_ops", T::INT2),
+    of_btree_gin(1, "int4_ops", T::INT4),
+    of_btree_gin(2, "int8_ops", T::INT8),
+    of_btree_gin(3, "float4_ops", T::FLOAT4),
+    of_btree_gin(4, "float8_ops", T::FLOAT8),
+    of_btree_gin(5, "money_ops", T::MONEY),
+    of_btree_gin(6, "oid_ops", T::OID),
+    of_btree_gin(7, "timestamp_ops", T::TIMESTAMP),
+    of_btree_gin(8, "timestamptz_ops", T::TIMESTAMPTZ),
+    of_btree_gin(9, "time_ops", T::TIME),
+    of_btree_gin(10, "timetz_ops", T::TIMETZ),
+    of_btree_gin(11, "date_ops", T::DATE),
+    of_btree_gin(12, "interval_ops", T::INTERVAL),
+    of_btree_gin(13, "macaddr_ops", T::MACADDR),
+    of_btree_gin(14, "inet_ops", T::INET),
+    of_btree_gin(15, "cidr_ops", T::CIDR),
+    of_btree_gin(16, "text_ops", T::TEXT),
+    of_btree_gin(17, "varchar_ops", T::VARCHAR),
+    of_btree_gin(18, "char_ops", T::CHAR),
+    of_btree_gin(19, "bytea_ops", T::BYTEA),
+    of_btree_gin(20, "bit_ops", T::BIT),
+    of_btree_gin(21, "varbit_ops", T::VARBIT),
+    of_btree_gin(22, "numeric_ops", T::NUMERIC),
+    of_btree_gin(23, "macaddr8_ops", T::MACADDR8),
+    of_btree_gin(24, "enum_ops", T::ANYENUM),
+    of_btree_gin(25, "uuid_ops", T::UUID),
+    of_btree_gin(26, "name_ops", T::NAME),
+    of_btree_gin(27, "bool_ops", T::BOOL),
+    of_btree_gin(28, "bpchar_ops", T::BPCHAR),
 ];
 
 /// The rows of `pg_opfamily`: OID and name.
@@ -106,6 +149,8 @@ pub static FAMILIES: &[(u32, &str)] = &[
     (3253, "pg_lsn_ops"),
     (3371, "macaddr8_ops"),
     (3522, "enum_ops"),
+    (3626, "tsvector_ops"),
+    (3683, "tsquery_ops"),
     (3901, "range_ops"),
     (4033, "jsonb_ops"),
     (4199, "multirange_ops"),
@@ -141,6 +186,12 @@ impl OperatorClass {
         CLASSES.iter().find(|class| class.is_default && class.is_native_to(ty))
     }
 
+    /// The extension without which it does not exist.
+    pub fn extension(&self) -> Option<&'static str> {
+        let all = [(OF_BTREE_GIST, "btree_gist"), (OF_BTREE_GIN, "btree_gin"), (OF_PG_TRGM, "pg_trgm")];
+        all.into_iter().find(|(oids, _)| oids.contains(&self.oid)).map(|(_, name)| name)
+    }
+
     /// Of a class of btree.
     pub fn family_name(&self) -> &'static str {
         FAMILIES.iter().find(|(oid, _)| *oid == self.family).map_or(self.name, |(_, name)| name)
@@ -154,6 +205,7 @@ impl OperatorClass {
     /// Whether a column of this type may name it. PostgreSQL also admits types that are stored as its input is.
     pub fn accepts(&self, ty: T) -> bool {
         self.is_native_to(ty)
+            || self.input == ty
             || matches!((input_type(ty), self.input), (T::TEXT, T::BPCHAR) | (T::INT4, T::OID))
     }
 }

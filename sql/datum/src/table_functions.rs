@@ -3,6 +3,7 @@
 //! Rows are made on demand, so that `generate_series` over a large range costs no memory.
 
 mod json;
+mod search;
 mod system;
 
 use crate::Release;
@@ -269,6 +270,7 @@ pub fn all() -> impl Iterator<Item = &'static TableFunction> {
     FUNCTIONS
         .iter()
         .chain(json::FUNCTIONS)
+        .chain(search::FUNCTIONS)
         .chain(system::FUNCTIONS)
         .chain(crate::extensions::pgcrypto::TABLE_FUNCTIONS)
 }

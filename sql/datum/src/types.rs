@@ -108,6 +108,14 @@ types! {
     XML_ARRAY 143 "_xml" "xml[]" -1 'A' false 0 142 since V0_9;
     POINT 600 "point" "point" 16 'G' false 1017 0 since V0_9;
     POINT_ARRAY 1017 "_point" "point[]" -1 'A' false 0 600 since V0_9;
+    TSVECTOR 3614 "tsvector" "tsvector" -1 'U' false 3643 0 since V0_9;
+    TSVECTOR_ARRAY 3643 "_tsvector" "tsvector[]" -1 'A' false 0 3614 since V0_9;
+    TSQUERY 3615 "tsquery" "tsquery" -1 'U' false 3645 0 since V0_9;
+    TSQUERY_ARRAY 3645 "_tsquery" "tsquery[]" -1 'A' false 0 3615 since V0_9;
+    REGCONFIG 3734 "regconfig" "regconfig" 4 'N' false 3735 0 since V0_9;
+    REGCONFIG_ARRAY 3735 "_regconfig" "regconfig[]" -1 'A' false 0 3734 since V0_9;
+    REGDICTIONARY 3769 "regdictionary" "regdictionary" 4 'N' false 3770 0 since V0_9;
+    REGDICTIONARY_ARRAY 3770 "_regdictionary" "regdictionary[]" -1 'A' false 0 3769 since V0_9;
     INT4RANGE 3904 "int4range" "int4range" -1 'R' false 3905 0;
     NUMRANGE 3906 "numrange" "numrange" -1 'R' false 3907 0;
     TSRANGE 3908 "tsrange" "tsrange" -1 'R' false 3909 0;
@@ -337,6 +345,8 @@ impl TypeId {
                 | TypeId::REGTYPE
                 | TypeId::REGROLE
                 | TypeId::REGNAMESPACE
+                | TypeId::REGCONFIG
+                | TypeId::REGDICTIONARY
         )
     }
     pub const fn plain(self) -> SqlType {

@@ -37,7 +37,7 @@ pub enum Datum {
     /// Cents.
     Money(i64),
     PgLsn(u64),
-    /// A value in its binary wire format: tid, xid8, the snapshots, point and xml.
+    /// A value as bytes: tid, xid8, the snapshots, point, xml, tsvector and tsquery.
     Packed(TypeId, Arc<[u8]>),
     Interval(Interval),
     Uuid([u8; 16]),

@@ -72,6 +72,8 @@ pub fn form(ty: TypeId) -> Form {
         | TypeId::REGOPER
         | TypeId::REGOPERATOR
         | TypeId::REGROLE
+        | TypeId::REGCONFIG
+        | TypeId::REGDICTIONARY
         | TypeId::REGNAMESPACE => Form::Oid,
         TypeId::UUID => Form::Uuid,
         _ if ty.is_enum() => Form::Enum,

@@ -81,6 +81,7 @@ states! {
     INVALID_PRECEDING_OR_FOLLOWING_SIZE "22013";
     INTERVAL_FIELD_OVERFLOW "22015";
     INVALID_USE_OF_ESCAPE_CHARACTER "2200C";
+    ZERO_LENGTH_CHARACTER_STRING "2200F";
     UNTRANSLATABLE_CHARACTER "22P05";
     GENERATED_ALWAYS "428C9";
     INVALID_RECURSION "42P19";
@@ -480,6 +481,8 @@ impl From<DatumError> for SqlError {
             DatumError::MalformedArray { .. } => SqlState::INVALID_TEXT_REPRESENTATION,
             DatumError::NotOneDimensional => SqlState::DATA_EXCEPTION,
             DatumError::StringDataLengthMismatch(_) => SqlState::STRING_DATA_LENGTH_MISMATCH,
+            DatumError::EmptyLexeme => SqlState::ZERO_LENGTH_CHARACTER_STRING,
+            DatumError::UndefinedColumn(_) => SqlState::UNDEFINED_COLUMN,
             DatumError::NullValueNotAllowed(_) => SqlState::NULL_VALUE_NOT_ALLOWED,
             DatumError::ProgramLimitExceeded(_) => SqlState::PROGRAM_LIMIT_EXCEEDED,
             DatumError::CannotCoerce { .. } => SqlState::CANNOT_COERCE,

@@ -28,6 +28,7 @@ pub mod activity;
 mod session_catalog;
 mod lookup;
 mod collations;
+mod search;
 mod extensions;
 pub mod defaults;
 pub mod rights;

@@ -18,8 +18,14 @@ pub struct StopWords(Option<&'static HashSet<&'static str>>);
 #[derive(Clone, Copy, Debug)]
 pub enum Dictionary {
     /// Gives the word in lower case; or, unless it `accepts`, leaves all but stop words to the next dictionary.
-    Simple { stop_words: StopWords, accepts: bool },
-    Snowball { language: &'static Language, stop_words: StopWords },
+    Simple {
+        stop_words: StopWords,
+        accepts: bool,
+    },
+    Snowball {
+        language: &'static Language,
+        stop_words: StopWords,
+    },
     Unaccent,
 }
 

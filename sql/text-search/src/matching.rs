@@ -33,13 +33,16 @@ struct Whole<'a> {
 impl Whole<'_> {
     /// A prefix can stand for very many entries. If the host objects, it does so again at the next node.
     fn entries(&self, operand: &Operand) -> impl Iterator<Item = crate::vector::Entry<'_>> {
-        operand.entries(self.vector).inspect(|entry| _ = self.host.spend(NODE_STEPS + entry.positions().len()))
+        operand
+            .entries(self.vector)
+            .inspect(|entry| _ = self.host.spend(NODE_STEPS + entry.positions().len()))
     }
 }
 
 impl Words for Whole<'_> {
     fn have(&self, operand: &Operand) -> bool {
-        self.entries(operand).any(|entry| entry.is_stripped() || entry.positions().any(|own| operand.admits(own.weight)))
+        self.entries(operand)
+            .any(|entry| entry.is_stripped() || entry.positions().any(|own| operand.admits(own.weight)))
     }
 
     fn positions(&self, operand: &Operand) -> Option<Vec<u32>> {
@@ -48,7 +51,9 @@ impl Words for Whole<'_> {
             if entry.is_stripped() {
                 return None;
             }
-            positions.extend(entry.positions().filter(|own| operand.admits(own.weight)).map(|own| u32::from(own.at)));
+            positions.extend(
+                entry.positions().filter(|own| operand.admits(own.weight)).map(|own| u32::from(own.at)),
+            );
         }
         positions.sort_unstable();
         positions.dedup();
@@ -63,7 +68,9 @@ pub(crate) fn holds(node: &Node, words: &dyn Words, host: &dyn Host) -> Result<b
         Node::Not(inner) => !holds(inner, words, host)?,
         Node::Pair(Operator::And, sides) => holds(&sides[0], words, host)? && holds(&sides[1], words, host)?,
         Node::Pair(Operator::Or, sides) => holds(&sides[0], words, host)? || holds(&sides[1], words, host)?,
-        Node::Pair(Operator::Phrase(_), _) => places(node, words, host)?.is_some_and(|places| !places.is_nowhere()),
+        Node::Pair(Operator::Phrase(_), _) => {
+            places(node, words, host)?.is_some_and(|places| !places.is_nowhere())
+        }
     })
 }
 
@@ -88,9 +95,13 @@ impl Places {
 fn places(node: &Node, words: &dyn Words, host: &dyn Host) -> Result<Option<Places>> {
     host.spend(NODE_STEPS)?;
     let (operator, [left, right]) = match node {
-        Node::Operand(operand) => return Ok(words.positions(operand).map(|ends| Places { ends, ..Places::default() })),
+        Node::Operand(operand) => {
+            return Ok(words.positions(operand).map(|ends| Places { ends, ..Places::default() }));
+        }
         Node::Not(inner) => {
-            return Ok(places(inner, words, host)?.map(|inner| Places { is_negated: !inner.is_negated, ..inner }));
+            return Ok(
+                places(inner, words, host)?.map(|inner| Places { is_negated: !inner.is_negated, ..inner })
+            );
         }
         Node::Pair(operator, sides) => (*operator, &**sides),
     };

@@ -2,7 +2,7 @@
 
 use super::selection::Selection;
 use super::{definition, extensions, gist, key_oids, names, row_security, usage_grants, user_types};
-use datum::operator_class::{CLASSES, FAMILIES, INVERTED_CLASSES};
+use datum::operator_class::{CLASSES, FAMILIES};
 use datum::{DatumError, TypeId};
 use tables::SessionCatalog;
 use tables::snapshot::default_oid;
@@ -32,6 +32,9 @@ pub fn object(
         "pg_authid" => catalog.snapshot.role_by_id(oid).map(|role| format!("role {}", role.name)),
         "pg_database" => catalog.snapshot.database_by_id(oid).map(|own| format!("database {}", own.name)),
         "pg_collation" => catalog.collation_by_oid(oid).map(|own| format!("collation {}", own.name)),
+        own @ ("pg_ts_config" | "pg_ts_dict" | "pg_ts_parser" | "pg_ts_template") => {
+            super::text_search::describe(catalog, own, oid)
+        }
         "pg_extension" => extensions::name(catalog, oid).map(|name| format!("extension {name}")),
         "pg_language" => usage_grants::language_name(oid).map(|name| format!("language {name}")),
         "pg_opclass" => gist::describe_class(catalog, oid).or_else(|| operator_class(oid)),
@@ -55,17 +58,13 @@ pub fn object(
 }
 
 fn operator_class(oid: u32) -> Option<String> {
-    let btree = CLASSES.iter().map(|class| (class, "btree"));
-    let mut all = btree.chain(INVERTED_CLASSES.iter().map(|class| (class, "gin")));
-    let (class, method) = all.find(|(class, _)| class.oid == oid)?;
-    Some(format!("operator class {} for access method {method}", class.name))
+    let class = CLASSES.iter().find(|class| class.oid == oid)?;
+    Some(format!("operator class {} for access method btree", class.name))
 }
 
 fn operator_family(oid: u32) -> Option<String> {
-    let btree = FAMILIES.iter().map(|&(family, name)| (family, name, "btree"));
-    let mut all = btree.chain(INVERTED_CLASSES.iter().map(|class| (class.family, class.name, "gin")));
-    let (_, name, method) = all.find(|(family, ..)| *family == oid)?;
-    Some(format!("operator family {name} for access method {method}"))
+    let (_, name) = FAMILIES.iter().find(|(family, _)| *family == oid)?;
+    Some(format!("operator family {name} for access method btree"))
 }
 
 fn relation(catalog: &SessionCatalog, oid: u32) -> Option<String> {

@@ -11,6 +11,7 @@ const PG_TYPE: u32 = 1247;
 const PG_PROC: u32 = 1255;
 const PG_LANGUAGE: u32 = 2612;
 const PG_NAMESPACE: u32 = 2615;
+const PG_OPERATOR: u32 = 2617;
 const PG_EXTENSION: u32 = 3079;
 
 /// The extension as the session's database has it, if it does.
@@ -62,6 +63,9 @@ pub fn pg_depend(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for (extension, e) in all(catalog) {
         for (oid, _) in extension.routines() {
             row!(rows, { classid: PG_PROC, objid: oid, refclassid: PG_EXTENSION, refobjid: e.oid, deptype: b'e' });
+        }
+        for own in extension.operators {
+            row!(rows, { classid: PG_OPERATOR, objid: own.oid, refclassid: PG_EXTENSION, refobjid: e.oid, deptype: b'e' });
         }
         for ty in extensions::citext::TYPES.iter().filter(|_| extension.name == extensions::citext::NAME) {
             row!(rows, { classid: PG_TYPE, objid: ty.id, refclassid: PG_EXTENSION, refobjid: e.oid, deptype: b'e' });

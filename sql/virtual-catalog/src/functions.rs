@@ -102,6 +102,9 @@ pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Result<
         "pg_function_is_visible" => routines::by_oid(first)
             .map_or(Datum::Null, |r| Datum::Bool(catalog.qualifier_of_function(r.name).is_none())),
         "pg_operator_is_visible" => visible(datum::operators::by_oid(first).is_some()),
+        _ if name.starts_with("pg_ts_") => {
+            super::text_search::is_visible(catalog, name, first).map_or(Datum::Null, Datum::Bool)
+        }
         "pg_conversion_is_visible" => visible(super::conversions::exists(first)),
         "pg_collation_is_visible" => catalog
             .collation_by_oid(first)
@@ -117,6 +120,7 @@ pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Result<
                 }))
             }
             Some("pg_collation") => text(catalog.collation_by_oid(first).and_then(|own| own.comment)),
+            Some(own) if own.starts_with("pg_ts_") => text(super::text_search::comment(catalog, own, first)),
             Some("pg_statistic_ext") => text(super::statistics_objects::comment(catalog, first)),
             Some("pg_extension") => text(super::extensions::comment(catalog, first)),
             Some("pg_constraint") => {
@@ -143,10 +147,6 @@ pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Result<
         | "pg_get_replica_identity_index"
         | "pg_relation_filepath"
         | "pg_relation_filenode"
-        | "pg_ts_config_is_visible"
-        | "pg_ts_dict_is_visible"
-        | "pg_ts_parser_is_visible"
-        | "pg_ts_template_is_visible"
         | "pg_sequence_last_value"
         | "pg_stat_get_backend_pid" => Datum::Null,
         "pg_relation_size" | "pg_table_size" | "pg_indexes_size" | "pg_total_relation_size" => {

@@ -1,12 +1,11 @@
-//! The operator classes of GiST and SP-GiST, and the operators of exclusion constraints.
+//! The operator classes of GIN, GiST and SP-GiST, and the operators of exclusion constraints.
 
 use super::definition::{Rows, oids, row};
 use catalog::index::Method;
 use catalog::reserved::{PG_CATALOG_OID, ROOT_ROLE_ID};
 use catalog::{IndexColumn, IndexDescriptor, TableDescriptor};
 use datum::Datum;
-use datum::operator_class::OperatorClass;
-use datum::operator_class::gist::BTREE_GIST;
+use datum::operator_class::{INVERTED_CLASSES, OperatorClass};
 use planner::bind::resolve::operator_of_type;
 use tables::SessionCatalog;
 
@@ -16,14 +15,14 @@ const PG_EXTENSION: u32 = 3079;
 
 /// The classes that the session's database has, each with its method and its schema.
 fn classes(catalog: &SessionCatalog) -> Vec<(Method, &'static OperatorClass, u32)> {
-    let database = catalog.snapshot.database_by_id(catalog.database_id);
-    let of_extension = database.and_then(|database| Some(database.extension(BTREE_GIST)?.schema_id));
-    let schema =
-        |class: &OperatorClass| if class.is_of_btree_gist() { of_extension } else { Some(PG_CATALOG_OID) };
-
-    let all = Method::ALL
-        .into_iter()
-        .flat_map(|method| method.tree_classes().iter().map(move |class| (method, class)));
+    let schema = |class: &OperatorClass| match class.extension() {
+        Some(name) => catalog.extension(name).map(|extension| extension.schema_id),
+        None => Some(PG_CATALOG_OID),
+    };
+    let of_method =
+        |method: Method| if method == Method::Gin { INVERTED_CLASSES } else { method.tree_classes() };
+    let all =
+        Method::ALL.into_iter().flat_map(|method| of_method(method).iter().map(move |class| (method, class)));
     all.filter_map(|(method, class)| Some((method, class, schema(class)?))).collect()
 }
 
@@ -57,11 +56,12 @@ pub fn describe_family(catalog: &SessionCatalog, oid: u32) -> Option<String> {
     Some(format!("operator family {} for access method {}", class.tree_family(), method.name()))
 }
 
-/// Makes the classes and families of btree_gist members of that extension, so that pg_dump leaves them to it.
+/// Makes the classes and families of extensions members of these, so that pg_dump leaves them out.
 pub fn pg_depend(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
-    let database = catalog.snapshot.database_by_id(catalog.database_id);
-    let Some(oid) = database.and_then(|database| Some(database.extension(BTREE_GIST)?.oid)) else { return };
-    for class in Method::Gist.tree_classes().iter().filter(|class| class.is_of_btree_gist()) {
+    for (_, class, _) in classes(catalog) {
+        let Some(oid) = class.extension().and_then(|name| Some(catalog.extension(name)?.oid)) else {
+            continue;
+        };
         for (relation, member) in [(PG_OPCLASS, class.oid), (PG_OPFAMILY, class.family)] {
             row!(rows, { classid: relation, objid: member, refclassid: PG_EXTENSION, refobjid: oid, deptype: b'e' });
         }

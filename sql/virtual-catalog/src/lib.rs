@@ -61,6 +61,7 @@ mod defaults;
 mod definition;
 mod describe;
 mod collations;
+mod text_search;
 mod extensions;
 mod keywords;
 mod foreign_keys;
@@ -282,7 +283,7 @@ fn pg_catalog(rows: &mut Rows<'_>, name: &str, catalog: &SessionCatalog) {
         "pg_timezone_abbrevs" => time_zones::pg_timezone_abbrevs(rows, catalog),
         "pg_enum" => types::pg_enum(rows, catalog),
         "pg_proc" => signatures::pg_proc(rows, catalog),
-        "pg_operator" => types::pg_operator(rows),
+        "pg_operator" => types::pg_operator(rows, catalog),
         "pg_cast" => types::pg_cast(rows),
         "pg_aggregate" => types::pg_aggregate(rows),
         "pg_am" => types::pg_am(rows),
@@ -290,6 +291,11 @@ fn pg_catalog(rows: &mut Rows<'_>, name: &str, catalog: &SessionCatalog) {
         "pg_statistic_ext" => statistics_objects::pg_statistic_ext(rows, catalog),
         "pg_range" => range_types::pg_range(rows, catalog),
         "pg_collation" => collations::pg_collation(rows, catalog),
+        "pg_ts_config" => text_search::pg_ts_config(rows, catalog),
+        "pg_ts_config_map" => text_search::pg_ts_config_map(rows, catalog),
+        "pg_ts_dict" => text_search::pg_ts_dict(rows, catalog),
+        "pg_ts_parser" => text_search::pg_ts_parser(rows),
+        "pg_ts_template" => text_search::pg_ts_template(rows, catalog),
         "pg_opclass" => {
             types::pg_opclass(rows);
             hash_classes::pg_opclass(rows);

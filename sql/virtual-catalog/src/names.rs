@@ -269,6 +269,11 @@ pub fn reg_in(catalog: &SessionCatalog, type_oid: u32, text: &str) -> Result<Opt
             [name] => Ok(catalog.snapshot.role(name).map(|(id, _)| id)),
             _ => Err(DatumError::InvalidParameterValue("invalid name syntax".to_owned())),
         },
+        kind @ (T::REGCONFIG | T::REGDICTIONARY) => match split_name(text)?.as_slice() {
+            [name] => Ok(catalog.search_object_named(kind, None, name)?.map(|own| own.oid)),
+            [schema, name] => Ok(catalog.search_object_named(kind, Some(schema), name)?.map(|own| own.oid)),
+            _ => Err(DatumError::InvalidParameterValue("invalid name syntax".to_owned())),
+        },
         T::REGNAMESPACE => match split_name(text)?.as_slice() {
             [name] => Ok(schema_oid(catalog, name)),
             _ => Err(DatumError::InvalidParameterValue("invalid name syntax".to_owned())),
@@ -308,6 +313,10 @@ pub fn reg_out(catalog: &SessionCatalog, type_oid: u32, oid: u32) -> Option<Stri
             format!("{}({left},{})", o.name, o.right)
         }),
         T::REGROLE => catalog.snapshot.role_by_id(oid).map(|r| quote_ident(&r.name)),
+        kind @ (T::REGCONFIG | T::REGDICTIONARY) => catalog
+            .search_object(oid)
+            .filter(|own| own.reg_type() == kind)
+            .map(|own| catalog.shown_search_object(&own)),
         T::REGNAMESPACE => catalog.snapshot.schema_name(oid).map(|s| quote_ident(&s)),
         _ => None,
     }

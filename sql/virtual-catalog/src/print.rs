@@ -7,6 +7,7 @@ use catalog::{ColumnDescriptor, ConstraintDescriptor, IndexDescriptor, TableDesc
 use datum::Datum;
 use datum::functions::string_any::quote_ident;
 use datum::operator_class::OperatorClass;
+use datum::operator_class::gist::INVERTING_CLASSES;
 use planner::bind::Style;
 use planner::bind::index::{shown, shown_key};
 use planner::parse::ast::ExprKind;
@@ -46,17 +47,30 @@ pub fn key_columns(
         (true, false) => " DESC",
         (true, true) => " DESC NULLS LAST",
     };
-    let class = |oid| OperatorClass::by_oid(oid).map_or_else(String::new, |class| format!(" {}", class.name));
     let columns = index.columns.iter();
     columns
         .map(|c| {
             catalog.qualify_functions(&shown_key(catalog, table, c, style))
                 + &super::collations::key_clause(table, c)
-                + &class(c.operator_class)
+                + &class_clause(catalog, c.operator_class)
                 + options(c.descending, c.nulls_reversed)
         })
         .collect()
 }
+
+/// What follows a key that names its operator class.
+fn class_clause(catalog: &SessionCatalog, oid: u32) -> String {
+    let is_implied = |class: &OperatorClass| class.is_default && INVERTING_CLASSES.contains(&oid);
+    let Some(class) = OperatorClass::by_oid(oid).filter(|class| !is_implied(class)) else {
+        return String::new();
+    };
+    let home = class.extension().and_then(|name| catalog.schema_of_extension(catalog.extension(name)?));
+    match home.filter(|home| !catalog.schemas(true).contains(home)) {
+        Some(home) => format!(" {}", qualified(&home, class.name)),
+        None => format!(" {}", class.name),
+    }
+}
+
 fn include(table: &TableDescriptor, index: &IndexDescriptor) -> String {
     let stored: Vec<String> = index.stored_column_ids.iter().map(|id| column_name(table, *id)).collect();
     if stored.is_empty() { String::new() } else { format!(" INCLUDE ({})", stored.join(", ")) }

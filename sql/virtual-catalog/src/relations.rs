@@ -9,7 +9,7 @@ use catalog::rights;
 use catalog::storage::{COMPRESSIONS, ColumnStorage, STRATEGIES, letter};
 use catalog::{ColumnDescriptor, IndexDescriptor, SequenceDescriptor, TableDescriptor, reserved};
 use datum::operator_class::OperatorClass;
-use datum::{Datum, SqlType, TypeId as T, inverted};
+use datum::{Datum, SqlType, TypeId as T};
 use planner::bind::{Style, index::shown};
 use std::collections::BTreeSet;
 use tables::SessionCatalog;
@@ -298,9 +298,8 @@ pub fn pg_index(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             let key_types = || index.columns.iter().map(|key| key.declared().sql_type(t).id);
             let [indexprs, indpred] = index_expressions(catalog, t, index, Style::Plain);
             let class = |(c, ty): (&catalog::IndexColumn, T)| match c.operator_class {
-                0 if index.is_inverted() => inverted::Class::listed(ty, 0).map_or(0, |class| class.oid),
-                0 if !index.method().tree_classes().is_empty() => {
-                    c.tree_class(t, index.method()).map_or(0, |class| class.oid)
+                0 if index.is_inverted() || !index.method().tree_classes().is_empty() => {
+                    c.listed_class(t, index.method()).map_or(0, |class| class.oid)
                 }
                 0 => OperatorClass::default_for(ty).map_or(0, |class| class.oid),
                 named => named,
@@ -399,6 +398,7 @@ pub fn pg_depend(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     super::user_types::pg_depend(rows, catalog);
     super::built_in::pg_depend(rows);
     super::collations::pg_depend(rows, catalog);
+    super::text_search::pg_depend(rows, catalog);
     for (id, s) in rows.selected.sequences(catalog) {
         let Some(t) = catalog.snapshot.table(s.owned_by_table) else { continue };
         let identity = t.descriptor.column(s.owned_by_column).is_some_and(|c| c.identity != 0);
@@ -503,6 +503,7 @@ pub fn pg_description(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     super::extensions::pg_description(rows, catalog);
     super::statistics_objects::pg_description(rows, catalog);
     super::collations::pg_description(rows, catalog);
+    super::text_search::pg_description(rows, catalog);
     for (id, t) in rows.selected.tables_and_views(catalog) {
         for (class, oid, text) in element_comments(t) {
             let oid = if class == PG_CONSTRAINT { key_oids::shown(t, oid) } else { oid };

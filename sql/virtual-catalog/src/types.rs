@@ -238,13 +238,20 @@ pub fn functions_of_operators_and_casts() -> impl Iterator<Item = u32> {
     of_operators.chain(cast::casts().iter().filter_map(|c| Some(cast_facts(c.from, c.to)?.1)))
 }
 
-pub fn pg_operator(rows: &mut Rows<'_>) {
+pub fn pg_operator(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     let known = |oid: u32| operators::by_oid(oid).map_or(0, |operator| operator.oid);
     for o in operators::all() {
         let OperatorFacts { oids: [code, commutator, negator, restrict, join], can_merge, can_hash } =
             operator_facts(o.oid);
+        // An operator of an extension has the OID of its function.
+        let (schema_id, code) =
+            match datum::extensions::of_operator(o.oid).map(|own| catalog.extension(own.name)) {
+                Some(Some(extension)) => (extension.schema_id, o.oid),
+                Some(None) => continue,
+                None => (PG_CATALOG_OID, code),
+            };
         row!(rows, {
-            oid: o.oid, oprname: o.name, oprnamespace: PG_CATALOG_OID, oprowner: ROOT_ROLE_ID,
+            oid: o.oid, oprname: o.name, oprnamespace: schema_id, oprowner: ROOT_ROLE_ID,
             oprkind: if o.left.is_some() { b'b' } else { b'l' }, oprcanmerge: can_merge, oprcanhash: can_hash,
             oprleft: o.left.map_or(0, |t| t.0), oprright: o.right, oprresult: o.result, oprcom: known(commutator),
             oprnegate: known(negator), oprcode: code, oprrest: restrict, oprjoin: join,
@@ -281,21 +288,17 @@ pub fn pg_am(rows: &mut Rows<'_>) {
     }
 }
 pub fn pg_opclass(rows: &mut Rows<'_>) {
-    let btree = operator_class::CLASSES.iter().map(|class| (Method::Btree, class));
-    let all = btree.chain(operator_class::INVERTED_CLASSES.iter().map(|class| (Method::Gin, class)));
-    for (method, &OperatorClass { oid, name, family, input, is_default }) in all {
+    for &OperatorClass { oid, name, family, input, is_default } in operator_class::CLASSES {
         row!(rows, {
-            oid: oid, opcmethod: method.oid(), opcname: name, opcnamespace: PG_CATALOG_OID, opcowner: ROOT_ROLE_ID,
+            oid: oid, opcmethod: Method::Btree.oid(), opcname: name, opcnamespace: PG_CATALOG_OID, opcowner: ROOT_ROLE_ID,
             opcfamily: family, opcintype: input, opcdefault: is_default,
         });
     }
 }
 pub fn pg_opfamily(rows: &mut Rows<'_>) {
-    let btree = operator_class::FAMILIES.iter().map(|&(oid, name)| (Method::Btree, oid, name));
-    let gin = operator_class::INVERTED_CLASSES.iter().map(|class| (Method::Gin, class.family, class.name));
-    for (method, oid, name) in btree.chain(gin) {
+    for &(oid, name) in operator_class::FAMILIES {
         row!(rows, {
-            oid: oid, opfmethod: method.oid(), opfname: name, opfnamespace: PG_CATALOG_OID, opfowner: ROOT_ROLE_ID,
+            oid: oid, opfmethod: Method::Btree.oid(), opfname: name, opfnamespace: PG_CATALOG_OID, opfowner: ROOT_ROLE_ID,
         });
     }
 }

@@ -87,6 +87,9 @@ pub struct TableDescriptor {
     /// The collations of CREATE COLLATION that it names, and the database's if that has a locale.
     #[prost(message, repeated, tag = "430")]
     pub collations: Vec<crate::collation::Rules>,
+    /// Copies of the database's own objects of text search that its expressions may need.
+    #[prost(message, repeated, tag = "640")]
+    pub search_objects: Vec<crate::search::SearchObject>,
     /// Another object has used its row type, and so may hold a copy of its columns.
     #[prost(bool, tag = "400")]
     pub lends_row_type: bool,

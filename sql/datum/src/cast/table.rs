@@ -69,6 +69,8 @@ pub(super) static CASTS: &[Cast] = casts! {
     INT2 NUMERIC Implicit Immutable to_numeric;
     INT2 OID Implicit Immutable to_oid;
     INT2 REGCLASS Implicit Immutable to_oid;
+    INT2 REGCONFIG Implicit Immutable to_oid;
+    INT2 REGDICTIONARY Implicit Immutable to_oid;
     INT2 REGNAMESPACE Implicit Immutable to_oid;
     INT2 REGOPER Implicit Immutable to_oid;
     INT2 REGOPERATOR Implicit Immutable to_oid;
@@ -87,6 +89,8 @@ pub(super) static CASTS: &[Cast] = casts! {
     INT4 NUMERIC Implicit Immutable to_numeric;
     INT4 OID Implicit Immutable to_oid;
     INT4 REGCLASS Implicit Immutable to_oid;
+    INT4 REGCONFIG Implicit Immutable to_oid;
+    INT4 REGDICTIONARY Implicit Immutable to_oid;
     INT4 REGNAMESPACE Implicit Immutable to_oid;
     INT4 REGOPER Implicit Immutable to_oid;
     INT4 REGOPERATOR Implicit Immutable to_oid;
@@ -104,6 +108,8 @@ pub(super) static CASTS: &[Cast] = casts! {
     INT8 NUMERIC Implicit Immutable to_numeric;
     INT8 OID Implicit Immutable to_oid;
     INT8 REGCLASS Implicit Immutable to_oid;
+    INT8 REGCONFIG Implicit Immutable to_oid;
+    INT8 REGDICTIONARY Implicit Immutable to_oid;
     INT8 REGNAMESPACE Implicit Immutable to_oid;
     INT8 REGOPER Implicit Immutable to_oid;
     INT8 REGOPERATOR Implicit Immutable to_oid;
@@ -139,6 +145,8 @@ pub(super) static CASTS: &[Cast] = casts! {
     OID INT4 Assignment Immutable oid_to_int4;
     OID INT8 Assignment Immutable oid_to_int8;
     OID REGCLASS Implicit Immutable same;
+    OID REGCONFIG Implicit Immutable same;
+    OID REGDICTIONARY Implicit Immutable same;
     OID REGNAMESPACE Implicit Immutable same;
     OID REGOPER Implicit Immutable same;
     OID REGOPERATOR Implicit Immutable same;
@@ -149,6 +157,12 @@ pub(super) static CASTS: &[Cast] = casts! {
     REGCLASS INT4 Assignment Immutable oid_to_int4;
     REGCLASS INT8 Assignment Immutable oid_to_int8;
     REGCLASS OID Implicit Immutable same;
+    REGCONFIG INT4 Assignment Immutable oid_to_int4;
+    REGCONFIG INT8 Assignment Immutable oid_to_int8;
+    REGCONFIG OID Implicit Immutable same;
+    REGDICTIONARY INT4 Assignment Immutable oid_to_int4;
+    REGDICTIONARY INT8 Assignment Immutable oid_to_int8;
+    REGDICTIONARY OID Implicit Immutable same;
     REGNAMESPACE INT4 Assignment Immutable oid_to_int4;
     REGNAMESPACE INT8 Assignment Immutable oid_to_int8;
     REGNAMESPACE OID Implicit Immutable same;

@@ -5,12 +5,14 @@ pub mod citext;
 pub mod citext_support;
 mod des_passwords;
 mod passwords;
+pub mod pg_trgm;
 mod pgp;
 pub(crate) mod pgcrypto;
+pub mod unaccent;
 pub(crate) mod uuid_ossp;
 
-use crate::Function;
 use crate::table_functions::TableFunction;
+use crate::{Function, Operator, Release};
 
 /// What CREATE EXTENSION can name.
 pub struct Extension {
@@ -23,6 +25,8 @@ pub struct Extension {
     pub table_functions: &'static [TableFunction],
     /// Functions of `pg_catalog` that may be called by the extension's schema too.
     pub aliases: &'static [&'static str],
+    pub operators: &'static [Operator],
+    pub since: Release,
 }
 
 impl Extension {
@@ -51,13 +55,27 @@ const fn extension(
     home: Home,
     comment: &'static str,
 ) -> Extension {
-    Extension { name, version, comment, home, functions: &[], table_functions: &[], aliases: &[] }
+    Extension {
+        name,
+        version,
+        comment,
+        home,
+        functions: &[],
+        table_functions: &[],
+        aliases: &[],
+        operators: &[],
+        since: Release::Earlier,
+    }
 }
 
 /// Every database of PostgreSQL has this extension, and dumps and tools ask for it. No routine can be written in its language.
 pub const PLPGSQL_OID: u32 = 13_004;
 
 pub static EXTENSIONS: &[Extension] = &[
+    Extension {
+        since: Release::V0_9,
+        ..extension("btree_gin", "1.3", Home::AnySchema, "the types of btree as keys of GIN indexes")
+    },
     extension("btree_gist", "1.7", Home::AnySchema, "the types of btree as keys of GiST indexes"),
     Extension {
         functions: citext_support::FUNCTIONS,
@@ -71,12 +89,33 @@ pub static EXTENSIONS: &[Extension] = &[
         "statistics of the statements that have run",
     ),
     Extension {
+        functions: pg_trgm::FUNCTIONS,
+        operators: pg_trgm::OPERATORS,
+        since: Release::V0_9,
+        ..extension(
+            pg_trgm::NAME,
+            "1.6",
+            Home::AnySchema,
+            "similarity of texts, and indexes for LIKE, by trigrams",
+        )
+    },
+    Extension {
         functions: pgcrypto::FUNCTIONS,
         table_functions: pgcrypto::TABLE_FUNCTIONS,
         aliases: &["gen_random_uuid"],
         ..extension("pgcrypto", "1.3", Home::AnySchema, "hashes, password hashes and ciphers")
     },
     extension("plpgsql", "1.0", Home::BuiltIn(PLPGSQL_OID), "PL/pgSQL procedural language"),
+    Extension {
+        functions: unaccent::FUNCTIONS,
+        since: Release::V0_9,
+        ..extension(
+            unaccent::NAME,
+            "1.1",
+            Home::AnySchema,
+            "a dictionary of text search that removes accents",
+        )
+    },
     Extension {
         functions: uuid_ossp::FUNCTIONS,
         ..extension("uuid-ossp", "1.1", Home::AnySchema, "UUIDs of versions 1, 3, 4 and 5")
@@ -90,6 +129,11 @@ pub fn by_name(name: &str) -> Option<&'static Extension> {
 /// The extension without which no function of this name exists.
 pub fn of_function(name: &str) -> Option<&'static Extension> {
     EXTENSIONS.iter().find(|extension| extension.routines().any(|(_, routine)| routine == name))
+}
+
+/// The extension without which the operator with this OID does not exist.
+pub fn of_operator(oid: u32) -> Option<&'static Extension> {
+    EXTENSIONS.iter().find(|extension| extension.operators.iter().any(|operator| operator.oid == oid))
 }
 
 /// The extension in whose schema a function of `pg_catalog` is found too.

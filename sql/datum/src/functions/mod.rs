@@ -32,6 +32,7 @@ pub mod partitions;
 pub mod pattern;
 pub mod range_values;
 pub mod sample;
+pub mod search;
 pub mod send;
 pub mod session;
 pub mod storage;
@@ -122,6 +123,10 @@ static CHAPTERS: &[&[Function]] = &[
     crate::packed::snapshot::FUNCTIONS,
     crate::packed::point::FUNCTIONS,
     network::FUNCTIONS,
+    search::values::FUNCTIONS,
+    search::texts::FUNCTIONS,
+    search::ranks::FUNCTIONS,
+    search::trigger::FUNCTIONS,
     uuid::FUNCTIONS,
     enums::FUNCTIONS,
     array::FUNCTIONS,
@@ -137,7 +142,9 @@ static CHAPTERS: &[&[Function]] = &[
     cluster::FUNCTIONS,
     send::FUNCTIONS,
     crate::extensions::citext_support::FUNCTIONS,
+    crate::extensions::pg_trgm::FUNCTIONS,
     crate::extensions::pgcrypto::FUNCTIONS,
+    crate::extensions::unaccent::FUNCTIONS,
     crate::extensions::uuid_ossp::FUNCTIONS,
 ];
 
@@ -155,6 +162,7 @@ pub fn asks_session(function: &Function) -> bool {
     function.volatility == Volatility::Volatile
         || asking.any(|other| other.name == function.name)
         || system::FUNCTIONS.iter().any(|other| other.oid == function.oid)
+        || search::reads_setting(function)
 }
 
 /// The overloads of a (lower-case) name; empty if there is none.

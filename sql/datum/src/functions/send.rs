@@ -43,6 +43,8 @@ pub static FUNCTIONS: &[Function] = &[
     f(3239, "pg_lsn_send", &[T::PG_LSN], T::BYTEA, send),
     f(2429, "point_send", &[T::POINT], T::BYTEA, send).since(Release::V0_9),
     fs(2899, "xml_send", &[T::XML], T::BYTEA, send).since(Release::V0_9),
+    f(3638, "tsvectorsend", &[T::TSVECTOR], T::BYTEA, send).since(Release::V0_9),
+    f(3640, "tsquerysend", &[T::TSQUERY], T::BYTEA, send).since(Release::V0_9),
     f(2439, "tidsend", &[T::TID], T::BYTEA, send),
     f(5083, "xid8send", &[T::XID8], T::BYTEA, send),
     f(2471, "time_send", &[T::TIME], T::BYTEA, send),

@@ -1,22 +1,23 @@
 //! The operator classes of GiST and SP-GiST. Such an index is stored as a btree, so a class only says which types the method takes,
-//! and which operators an exclusion constraint may name.
+//! and which operators an exclusion constraint may name. The classes of text search are the exception: they make an inverted index.
 
-use super::{OperatorClass, default, other};
+use super::{OF_BTREE_GIST, OF_PG_TRGM, OperatorClass, default, other};
 use crate::TypeId as T;
 
-/// The extension that gives GiST the types of btree.
-pub const BTREE_GIST: &str = "btree_gist";
-/// PostgreSQL numbers the classes of that extension when it is created. Here they are fixed, because indexes store them.
-const FIRST_OF_EXTENSION: u32 = 14_100;
+/// An index with a key of one of these classes is inverted. Such a key names its class even if that is the default.
+pub const INVERTING_CLASSES: [u32; 2] = [10_072, OF_PG_TRGM.start + 1];
 
 const fn of_extension(number: u32, name: &'static str, input: T) -> OperatorClass {
-    default(FIRST_OF_EXTENSION + number, name, FIRST_OF_EXTENSION + number, input)
+    default(OF_BTREE_GIST.start + number, name, OF_BTREE_GIST.start + number, input)
 }
 
 pub static GIST_CLASSES: &[OperatorClass] = &[
     other(10_017, "inet_ops", 3550, T::INET),
     default(10_078, "range_ops", 3919, T::ANYRANGE),
     default(10_082, "multirange_ops", 6158, T::ANYMULTIRANGE),
+    default(INVERTING_CLASSES[0], "tsvector_ops", 3655, T::TSVECTOR),
+    other(INVERTING_CLASSES[1], "gist_trgm_ops", INVERTING_CLASSES[1], T::TEXT),
+    default(10_075, "tsquery_ops", 3702, T::TSQUERY),
     of_extension(0, "gist_bool_ops", T::BOOL),
     of_extension(1, "gist_bpchar_ops", T::BPCHAR),
     of_extension(2, "gist_bytea_ops", T::BYTEA),
@@ -52,14 +53,9 @@ pub static SPGIST_CLASSES: &[OperatorClass] = &[
 ];
 
 impl OperatorClass {
-    /// Whether it exists only where `BTREE_GIST` does.
-    pub fn is_of_btree_gist(&self) -> bool {
-        self.name.starts_with("gist_")
-    }
-
-    /// Of a class of this module: the name of its family.
+    /// Of a class of this module or of GIN: the name of its family.
     pub fn tree_family(&self) -> &'static str {
-        if self.name == "inet_ops" { "network_ops" } else { self.name }
+        if self.name == "inet_ops" && self.extension().is_none() { "network_ops" } else { self.name }
     }
 
     /// Of a class of this module: the commutative operators of its family.
@@ -68,6 +64,7 @@ impl OperatorClass {
             "range_ops" | "multirange_ops" => &["=", "&&", "-|-"],
             "inet_ops" => &["=", "<>", "&&"],
             "text_ops" => &["="],
+            "tsvector_ops" | "tsquery_ops" | "gist_trgm_ops" => &[],
             _ => &["=", "<>"],
         }
     }

@@ -80,6 +80,8 @@ static CHAPTERS: &[&[Operator]] = &[
     &ordered::PG_LSN,
     &ordered::TID,
     &ordered::XID8,
+    &ordered::TSVECTOR,
+    &ordered::TSQUERY,
     crate::functions::time::OPERATORS,
     crate::functions::bits::OPERATORS,
     crate::functions::money::OPERATORS,
@@ -91,6 +93,9 @@ static CHAPTERS: &[&[Operator]] = &[
     crate::functions::json_path::OPERATORS,
     crate::functions::network::OPERATORS,
     crate::functions::system::OPERATORS,
+    crate::functions::search::values::OPERATORS,
+    crate::functions::search::texts::OPERATORS,
+    crate::extensions::pg_trgm::OPERATORS,
 ];
 
 /// All operators, for `pg_operator`.

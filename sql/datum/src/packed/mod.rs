@@ -1,8 +1,9 @@
-//! Types whose values are held in their binary wire format, because little is computed with them.
+//! Types whose values are held in their binary wire format, because little is computed with them. Those of `search` have a form of their own.
 //!
 //! Equal values have equal bytes, and bytes compare as their values do, if these have an order. So keys, rows and executors need to know none of these types.
 
 pub(crate) mod point;
+pub(crate) mod search;
 pub(crate) mod snapshot;
 pub(crate) mod tid;
 pub(crate) mod xid8;
@@ -35,7 +36,7 @@ fn codec(ty: T) -> Option<&'static Codec> {
 impl T {
     /// Whether its values are `Datum::Packed`.
     pub fn is_packed(self) -> bool {
-        matches!(self, T::POINT | T::XML) || codec(self).is_some()
+        matches!(self, T::POINT | T::XML | T::TSVECTOR | T::TSQUERY) || codec(self).is_some()
     }
 
     /// Whether it is such a type or an array of one. Release 0.6 has none of them.
@@ -52,13 +53,14 @@ pub(crate) fn parse(ty: T, text: &str, ctx: &EvalContext) -> Result<Datum, Datum
     let codec = match ty {
         T::POINT => return point::parse(text),
         T::XML => return xml::parse(text, ctx),
+        T::TSVECTOR | T::TSQUERY => return search::parse(ty, text, ctx),
         _ => codec_of_packed(ty)?,
     };
     let bytes = (codec.parse)(text).ok_or_else(|| DatumError::invalid_text(codec.name, text))?;
     Ok(Datum::Packed(ty, bytes.into()))
 }
 
-/// Storage reads its values so too, and therefore `xml` is not parsed here.
+/// Storage reads its values so too, and therefore `xml` is not parsed here, and the types of text search are packed already.
 pub(crate) fn receive(ty: T, body: &[u8]) -> Result<Datum, DatumError> {
     let malformed = || DatumError::InvalidBinaryRepresentation {
         type_name: ty.to_string(),
@@ -67,6 +69,7 @@ pub(crate) fn receive(ty: T, body: &[u8]) -> Result<Datum, DatumError> {
     let bytes = match ty {
         T::POINT => Point::unpack(body).map(|_| body.into()),
         T::XML => Some(body.into()),
+        T::TSVECTOR | T::TSQUERY => search::is_packed(ty, body).then(|| body.into()),
         _ => (codec_of_packed(ty)?.receive)(body).map(Into::into),
     };
     Ok(Datum::Packed(ty, bytes.ok_or_else(malformed)?))
@@ -77,6 +80,7 @@ pub(crate) fn write(out: &mut String, ty: T, bytes: &[u8], ctx: &EvalContext) {
     match ty {
         T::POINT => Point::unpack(bytes).into_iter().for_each(|point| point.write_into(out, ctx)),
         T::XML => xml::write(out, bytes),
+        T::TSVECTOR | T::TSQUERY => search::write(out, ty, bytes),
         _ => out.extend(codec(ty).and_then(|codec| (codec.text)(bytes))),
     }
 }

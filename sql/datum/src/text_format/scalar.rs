@@ -198,9 +198,11 @@ pub(super) fn parse_reg(ty: TypeId, text: &str, ctx: &EvalContext) -> Result<u32
     }
     let found = match &ctx.session {
         Some(session) => session.reg_in(ty.0, text)?,
+        None if ty.names_search_object() => crate::search::predefined_named(ty, text),
         None => None,
     };
     found.ok_or_else(|| match ty {
+        TypeId::REGCONFIG | TypeId::REGDICTIONARY => crate::search::undefined(ty, text),
         TypeId::REGCLASS => DatumError::UndefinedTable(text.to_string()),
         TypeId::REGTYPE => DatumError::UndefinedObject(format!("type \"{text}\" does not exist")),
         TypeId::REGROLE => DatumError::UndefinedObject(format!("role \"{text}\" does not exist")),

@@ -161,6 +161,14 @@ impl CatalogView for Recorder<'_> {
         self.ask(("qualify_sequence", None, name), |c, _, name| c.qualify_sequence(name), is_same_result)
     }
 
+    fn kept_name(&self, ty: TypeId, name: &str) -> Result<Option<String>, DatumError> {
+        self.ask(
+            ("kept_name", Some(ty.0.to_string().as_str()), name),
+            move |c, _, name| c.kept_name(ty, name),
+            is_same_result,
+        )
+    }
+
     fn extension_schema(&self, extension: &str) -> Option<String> {
         self.ask(("extension_schema", None, extension), |c, _, name| c.extension_schema(name), PartialEq::eq)
     }

@@ -327,6 +327,7 @@ impl Session {
             date_style: d.date_style,
             date_order: d.date_order,
             interval_style: d.interval_style,
+            search_configuration: None,
             bytea_escape: d.bytea_escape,
             client_encoding: d.client_encoding,
             extra_float_digits: d.extra_float_digits,

@@ -29,6 +29,8 @@ pub enum Kind {
     TimeZone,
     Encoding,
     Isolation,
+    /// The name of one. A predefined one gets its schema, and others are looked up when they are used.
+    SearchConfiguration,
     /// May be shown, not set.
     Fixed,
     /// May be set to its value only: the other is not supported.
@@ -70,6 +72,7 @@ const KIB: Kind = Kind::Int { min: 0, max: i32::MAX as i64, unit: Unit::Kib };
 const BLOCKS: Kind = Kind::Int { min: 0, max: i32::MAX as i64, unit: Unit::Blocks };
 const COUNT: Kind = Kind::Int { min: -1, max: i32::MAX as i64, unit: Unit::None };
 const COST: Kind = Kind::Real { min: 0.0, max: 1e300 };
+const SHARE: Kind = Kind::Real { min: 0.0, max: 1.0 };
 const LEVELS: Kind = Kind::Enum(&[
     "debug5", "debug4", "debug3", "debug2", "debug1", "log", "notice", "warning", "error", "fatal", "panic",
     "info", "debug",
@@ -108,7 +111,7 @@ parameters! {
     "default_statistics_target" = "100", Kind::Int { min: 1, max: 10_000, unit: Unit::None }, false, "Accepted; of no effect.";
     "default_table_access_method" = "heap", Kind::Text, false, "Accepted; of no effect.";
     "default_tablespace" = "", Kind::Text, false, "Accepted; of no effect.";
-    "default_text_search_config" = "pg_catalog.simple", Kind::Text, false, "Accepted; of no effect.";
+    "default_text_search_config" = "pg_catalog.english", Kind::SearchConfiguration, false, "Sets the configuration of the text search functions that name none.";
     "default_toast_compression" = "pglz", Kind::Text, false, "Accepted; of no effect.";
     "default_transaction_deferrable" = "off", Kind::Bool, false, "Sets the default deferrable status of new transactions.";
     "default_transaction_isolation" = "serializable", Kind::Isolation, false, "Sets the transaction isolation level of each new transaction.";
@@ -188,6 +191,9 @@ parameters! {
     "parallel_setup_cost" = "1000", COST, false, "Accepted; of no effect.";
     "parallel_tuple_cost" = "0.1", COST, false, "Accepted; of no effect.";
     "password_encryption" = "scram-sha-256", Kind::Only, false, "Chooses the algorithm for encrypting passwords.";
+    "pg_trgm.similarity_threshold" = "0.3", SHARE, false, "Sets the similarity from which the operator % holds.";
+    "pg_trgm.strict_word_similarity_threshold" = "0.5", SHARE, false, "Sets the similarity from which the operator <<% holds.";
+    "pg_trgm.word_similarity_threshold" = "0.6", SHARE, false, "Sets the similarity from which the operator <% holds.";
     "plan_cache_mode" = "auto", Kind::Enum(&["auto", "force_generic_plan", "force_custom_plan"]), false, "Says whether a statement with parameters is planned for their values.";
     "quote_all_identifiers" = "off", Kind::Bool, false, "When generating SQL fragments, quote all identifiers.";
     "random_page_cost" = "4", COST, false, "Accepted; of no effect.";
@@ -398,6 +404,16 @@ impl Parameter {
                 if is_known { Ok(list) } else { Err(invalid(self, &list)) }
             }
             Kind::Text => Ok(values.join(", ")),
+            Kind::SearchConfiguration => {
+                let name = one()?;
+                let is_bare = !name.contains('.')
+                    && datum::search::predefined_named(datum::TypeId::REGCONFIG, name).is_some();
+                Ok(if is_bare {
+                    format!("pg_catalog.{}", name.to_ascii_lowercase())
+                } else {
+                    name.to_owned()
+                })
+            }
             Kind::Path => Ok(values.iter().map(|v| quote_ident(v)).collect::<Vec<_>>().join(", ")),
             Kind::Encoding => {
                 let v = one()?;

@@ -213,6 +213,10 @@ fn is_audited(ddl: &Ddl) -> bool {
         | Ddl::DropSequence { .. }
         | Ddl::DropType { .. }
         | Ddl::Collation(planner::parse::collation::CollationStatement::Drop { .. })
+        | Ddl::Search(planner::parse::search::SearchStatement {
+            action: planner::parse::search::SearchAction::Drop { .. },
+            ..
+        })
         | Ddl::DropPolicyModules { .. }
         | Ddl::Truncate { .. } => true,
         _ => false,

@@ -152,6 +152,7 @@ fn edits<'a>(
         Ddl::CreateEnum { name, labels } => tagged("CREATE TYPE", enums::create_named(edit, name, labels)),
         Ddl::AlterType { name, action } => tagged("ALTER TYPE", enums::alter(edit, name, action)),
         Ddl::DropType { names, if_exists, cascade } => tagged("DROP TYPE", enums::drop_all(edit, names, *if_exists, *cascade)),
+        Ddl::Search(statement) => Box::pin(super::search::run(edit, statement)),
         Ddl::Collation(statement) => Box::pin(collation::run(edit, statement)),
 
         Ddl::CreateExtension(create) => tagged("CREATE EXTENSION", extension::create(edit, create)),

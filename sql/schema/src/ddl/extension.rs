@@ -6,7 +6,7 @@ use catalog::extension::InstalledExtension;
 use catalog::reserved::PG_CATALOG_OID;
 use catalog::rights::Dependents;
 use catalog::{DatabaseDescriptor, DescriptorKind, TableDescriptor};
-use datum::extensions::{self, Extension, Home, citext};
+use datum::extensions::{self, Extension, Home, citext, unaccent};
 use planner::parse::calls::calls_extension;
 use planner::parse::ddl::ObjectName;
 use planner::parse::extension::{AlterExtension, CreateExtension};
@@ -191,6 +191,7 @@ pub async fn release_schema(
         cascade_from_schema(edit, name, &format!("extension {}", extension.name), dependents)?;
     }
 
+    Box::pin(super::search::release_schema(edit, id, name, dependents)).await?;
     Box::pin(super::collation::release_schema(edit, id, name, dependents)).await?;
     drop_where(edit, |extension| extension.schema_id == id, dependents).await?;
     edit_database(edit, |database| database.default_privileges.retain(|set| set.schema_id != id)).await
@@ -229,6 +230,11 @@ async fn drop_one(edit: &mut Editor<'_>, name: &str, dependents: Dependents) -> 
         Box::pin(release_citext(edit, dependents)).await?;
     }
 
+    if name == unaccent::NAME {
+        Box::pin(super::search::release_unaccent(edit, dependents)).await?;
+    }
+    Box::pin(release_inverted(edit, name, dependents)).await?;
+
     let database_id = edit.session.database_id;
     let tables: Vec<(u32, Arc<TableDescriptor>)> =
         edit.snapshot().tables_and_views(database_id).map(|(id, table)| (id, table.clone())).collect();
@@ -253,6 +259,22 @@ async fn drop_one(edit: &mut Editor<'_>, name: &str, dependents: Dependents) -> 
         }
     }
     edit_database(edit, |database| database.extensions.retain(|extension| extension.name != name)).await
+}
+
+/// Drops the inverted indexes that have a class of an extension.
+async fn release_inverted(edit: &mut Editor<'_>, name: &str, dependents: Dependents) -> SqlResult<()> {
+    let ids: Vec<u32> =
+        edit.snapshot().tables_and_views(edit.session.database_id).map(|(id, _)| id).collect();
+    for id in ids {
+        let Some(table) = edit.snapshot().table(id).map(|table| table.descriptor) else { continue };
+        let inverted = table.indexes.iter().filter(|index| index.is_named() && index.is_inverted());
+        let needing = inverted.filter(|index| super::gist::needs_extension(&table, index, name));
+        let parts = needing
+            .map(|index| (super::users::Part::Index(index.id), format!("index {}", index.name)))
+            .collect();
+        super::users::release(edit, id, parts, &format!("extension {name}"), dependents).await?;
+    }
+    Ok(())
 }
 
 async fn release_citext(edit: &mut Editor<'_>, dependents: Dependents) -> SqlResult<()> {

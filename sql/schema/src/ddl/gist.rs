@@ -1,11 +1,11 @@
-//! The keys of GiST and SP-GiST indexes, and the operators of exclusion constraints.
+//! The keys of GIN, GiST and SP-GiST indexes, and the operators of exclusion constraints.
 
 use crate::editor::Editor;
 use catalog::exclusion::Comparison;
 use catalog::index::Method;
 use catalog::{Feature, IndexColumn, IndexDescriptor, TableDescriptor};
 use datum::operator_class::OperatorClass;
-use datum::operator_class::gist::BTREE_GIST;
+use datum::operator_class::gist::INVERTING_CLASSES;
 use planner::bind::resolve::operator_of_type;
 use planner::parse::ast::OperatorName;
 use tables::error::{SqlError, SqlResult, SqlState};
@@ -23,27 +23,44 @@ pub fn settle_class(
     key: &mut IndexColumn,
     method: Method,
 ) -> SqlResult<()> {
-    let Some(class) = key.tree_class(table, method) else { return Ok(()) };
-    edit.snapshot().cluster_version.require(Feature::RangeTypes)?;
-
-    if class.is_of_btree_gist() && edit.database()?.extension(BTREE_GIST).is_none() {
-        let text = match key.operator_class {
-            0 => format!("data type {} has no default operator class", key.sql_type(table).id),
-            _ => format!("operator class \"{}\" does not exist", class.name),
-        };
-        return Err(SqlError::new(SqlState::UNDEFINED_OBJECT, format!("{text} for access method \"gist\""))
-            .with_hint("Run CREATE EXTENSION btree_gist first."));
+    let Some(class) = key.listed_class(table, method) else { return Ok(()) };
+    if method != Method::Gin {
+        edit.snapshot().cluster_version.require(Feature::RangeTypes)?;
     }
-    if class.is_default && class.is_native_to(key.sql_type(table).id) {
+    require_extension(edit, table, key, method)?;
+
+    if INVERTING_CLASSES.contains(&class.oid) {
+        key.operator_class = class.oid;
+    } else if class.is_default && class.is_native_to(key.sql_type(table).id) {
         key.operator_class = 0;
     }
     Ok(())
 }
 
+/// # Errors
+/// 42704: the class of a key is of an extension that the database lacks.
+pub fn require_extension(
+    edit: &Editor<'_>,
+    table: &TableDescriptor,
+    key: &IndexColumn,
+    method: Method,
+) -> SqlResult<()> {
+    let Some(class) = key.listed_class(table, method) else { return Ok(()) };
+    let Some(extension) = class.extension().filter(|name| edit.catalog.extension(name).is_none()) else {
+        return Ok(());
+    };
+    let text = match key.operator_class {
+        0 => format!("data type {} has no default operator class", key.sql_type(table).id),
+        _ => format!("operator class \"{}\" does not exist", class.name),
+    };
+    Err(SqlError::new(SqlState::UNDEFINED_OBJECT, format!("{text} for access method \"{}\"", method.name()))
+        .with_hint(format!("Run CREATE EXTENSION {extension} first.")))
+}
+
 /// Whether an index cannot be without an extension.
 pub fn needs_extension(table: &TableDescriptor, index: &IndexDescriptor, extension: &str) -> bool {
-    let mut classes = index.columns.iter().filter_map(|key| key.tree_class(table, index.method()));
-    extension == BTREE_GIST && classes.any(OperatorClass::is_of_btree_gist)
+    let mut classes = index.columns.iter().filter_map(|key| key.listed_class(table, index.method()));
+    classes.any(|class| class.extension() == Some(extension))
 }
 
 /// What a key of an exclusion constraint stores of its operator.

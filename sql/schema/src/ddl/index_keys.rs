@@ -5,7 +5,7 @@ use crate::editor::Editor;
 use catalog::foreign_key::Timing;
 use catalog::index::{IndexExpression, Method};
 use catalog::{IndexColumn, IndexDescriptor, TableDescriptor};
-use datum::{TypeId, inverted};
+use datum::TypeId;
 use planner::bind::collate::index::{Serves, collation_of, stored};
 use planner::bind::index::{Place, check, define};
 use planner::bind::system_columns;
@@ -46,9 +46,7 @@ pub fn of_statement(
         }
 
         let ty = key.sql_type(table).id;
-        let is_default = |oid: &u32| inverted::Class::listed(ty, 0).is_some_and(|class| class.oid == *oid);
-        let named = operator_class::stored(column.operator_class, ty, version)?;
-        key.operator_class = Some(named).filter(|oid| !is_default(oid)).unwrap_or(0);
+        key.operator_class = operator_class::stored(column.operator_class, ty, version)?;
         check_type(table, &key, create.method)?;
         gist::settle_class(edit, table, &mut key, create.method)?;
         if let Some(operator) = &column.operator {
@@ -171,10 +169,11 @@ pub fn check_type(table: &TableDescriptor, key: &IndexColumn, method: Method) ->
 
     let has_order = ty.has_order() && ty.category() != 'X';
     let has_class = match method {
-        Method::Btree | Method::Hash => true,
+        Method::Btree => true,
+        Method::Hash | Method::Brin if matches!(ty, TypeId::TSVECTOR | TypeId::TSQUERY) => false,
+        Method::Hash => true,
         Method::Brin => !matches!(ty.category(), 'A' | 'B' | 'E') && ty != TypeId::JSONB,
-        Method::Gin => key.inverted_class(table).is_some(),
-        Method::Gist | Method::SpGist => key.tree_class(table, method).is_some(),
+        Method::Gin | Method::Gist | Method::SpGist => key.listed_class(table, method).is_some(),
     };
     if has_order && has_class {
         return gist::check_comparison(table, key, method);
@@ -231,9 +230,13 @@ pub fn follow_types(edit: &Editor<'_>, table: &mut TableDescriptor) -> SqlResult
     }
 
     // An index without a name has been dropped.
-    let mut named = table.all_indexes().filter(|index| index.is_named());
-    named
-        .try_for_each(|index| index.columns.iter().try_for_each(|key| check_type(table, key, index.method())))
+    for index in table.all_indexes().filter(|index| index.is_named()) {
+        for key in &index.columns {
+            check_type(table, key, index.method())?;
+            gist::require_extension(edit, table, key, index.method())?;
+        }
+    }
+    Ok(())
 }
 
 /// The names of an index's columns, of which its own name is made. A repeated one gets a number, which an expression keeps.

@@ -12,6 +12,7 @@ mod foreign_key;
 mod foreign_key_regions;
 mod schema;
 mod operator_class;
+mod search;
 mod gist;
 mod storage_parameters;
 mod storage;

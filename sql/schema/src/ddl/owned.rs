@@ -20,6 +20,11 @@ pub async fn reassign(edit: &mut Editor<'_>, names: &[String], to: &str) -> SqlR
     let (heir, _) = edit.role(to)?;
     extension::edit_database(edit, |database| {
         database.collations.iter_mut().filter(|c| roles.contains(&c.owner)).for_each(|c| c.owner = heir);
+        database
+            .search_objects
+            .iter_mut()
+            .filter(|own| roles.contains(&own.owner))
+            .for_each(|own| own.owner = heir);
         database.extensions.iter_mut().filter(|e| roles.contains(&e.owner)).for_each(|e| e.owner = heir);
     })
     .await?;
@@ -53,6 +58,7 @@ pub async fn drop_all(edit: &mut Editor<'_>, names: &[String], dependents: Depen
     for &id in &owned[..tables] {
         drop_one(edit, id, dependents).await?;
     }
+    Box::pin(super::search::drop_where(edit, |own| roles.contains(&own.owner), dependents)).await?;
     extension::drop_where(edit, |extension| roles.contains(&extension.owner), dependents).await?;
     Box::pin(super::collation::drop_where(edit, |collation| roles.contains(&collation.owner), dependents))
         .await?;

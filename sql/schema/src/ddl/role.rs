@@ -214,6 +214,12 @@ fn dependents(edit: &Editor<'_>, role: u32) -> Vec<String> {
         let collations = database.collations.iter().filter(|collation| collation.owner == role);
         let listed =
             listed.chain(collations.map(|collation| format!("owner of collation {}", collation.name)));
+        let of_search = database.search_objects.iter().filter(|own| own.owner == role);
+        let listed =
+            listed
+                .chain(of_search.map(|own| {
+                    format!("owner of {} {}", datum::search::kind_name(own.reg_type()), own.name)
+                }));
         let language =
             Object::language(database).has_grantee(role).then(|| "privileges for language sql".to_owned());
         for line in listed.chain(language).chain(sets.map(|_| "named in default privileges".to_owned())) {

@@ -4,9 +4,11 @@ use super::edit::Editor;
 use crate::rows::locks::{Fact, Lock};
 use catalog::collation::Rules;
 use catalog::descriptor::UsedEnum;
+use catalog::search::{SearchObject, needed_for};
 use catalog::{ColumnDescriptor, DescriptorKind, Feature, TableDescriptor};
 use datum::collation::{self, predefined};
 use datum::{TypeId, types};
+use planner::parse::literals::search_objects_in;
 use std::collections::{BTreeMap, BTreeSet};
 use tables::defaults;
 use tables::error::{SqlError, SqlResult, SqlState};
@@ -29,6 +31,7 @@ impl Editor<'_> {
             reconcile(self, id, &mut table)?;
             table.enums = self.used_enums(&table)?;
             table.collations = self.used_collations(&table)?;
+            table.search_objects = self.used_search_objects(&table);
             self.rely_on_relations(id, &table);
         }
         self.put(id, DescriptorKind::Table(table)).await
@@ -124,6 +127,25 @@ impl Editor<'_> {
             found.as_ref().map(Rules::of).ok_or_else(missing)
         };
         oids.into_iter().map(used).collect()
+    }
+
+    /// Copies of the objects of text search that a table's expressions name; of all, if one of its columns can name any.
+    pub fn used_search_objects(&self, table: &TableDescriptor) -> Vec<SearchObject> {
+        let all =
+            self.snapshot().database_by_id(table.database_id).map_or(&[][..], |own| &own.search_objects[..]);
+        if all.is_empty()
+            || table.columns.iter().any(|column| column.sql_type().id.innermost().names_search_object())
+        {
+            return all.iter().map(SearchObject::copy).collect();
+        }
+
+        let of_domains = table.enums.iter().flat_map(|used| &used.definition).flat_map(|own| &own.checks);
+        let texts = table
+            .row_expressions()
+            .chain(table.key_expressions())
+            .chain(of_domains.map(|check| &check.check_sql));
+        let named: Vec<u32> = texts.flat_map(|sql| search_objects_in(sql)).collect();
+        needed_for(all, &named).into_iter().map(SearchObject::copy).collect()
     }
 
     /// Keeps the relations that new expressions name, and their schemas, from being dropped or renamed.

@@ -140,6 +140,7 @@ fn concerns_dependents(before: &DescriptorKind, after: Option<&DescriptorKind>) 
             (&old.regions, &old.primary_region, old.restricted)
                 != (&new.regions, &new.primary_region, new.restricted)
                 || old.collations.iter().any(|collation| new.collation(collation.rules.oid).is_none())
+                || old.search_objects != new.search_objects
                 || old.extensions.iter().any(|extension| new.extension(&extension.name).is_none())
         }
         (Kind::Enum(old), Some(Kind::Enum(new))) => {

@@ -10,11 +10,12 @@
 use super::stored::{OneTable, enums};
 use crate::error::{SqlError, SqlResult};
 use catalog::row::IndexCodec;
-use catalog::{IndexDescriptor, TableDescriptor};
+use catalog::{IndexDescriptor, TableDescriptor, search};
 use datum::inverted::Term;
 use datum::{Datum, EvalContext};
 use planner::TableRef;
 use planner::bind::index::BoundIndex;
+use planner::parse::literals::search_objects_in;
 use std::sync::OnceLock;
 
 /// Room for the encoded entries of most rows.
@@ -124,7 +125,12 @@ impl Computation {
         }
         let table = &*self.table.descriptor;
         let bound = BoundIndex::new(&OneTable(&self.table), table, &self.index)?;
-        Ok(self.bound.get_or_init(|| (bound, EvalContext { enums: enums(table), ..EvalContext::default() })))
+
+        // Only the objects of text search that the index names are kept from changing.
+        let named: Vec<u32> = self.index.expressions().flat_map(|own| search_objects_in(&own.sql)).collect();
+        let mut enums = enums(table);
+        enums.set_search_objects(search::ready(search::needed_for(&table.search_objects, &named)));
+        Ok(self.bound.get_or_init(|| (bound, EvalContext { enums, ..EvalContext::default() })))
     }
 
     /// Gives `each` the row with the computed keys behind it, once for each entry.
@@ -149,7 +155,7 @@ impl Computation {
         for (at, key) in keys.iter().enumerate() {
             let class = inverted_class(&self.table.descriptor, &self.index, at)?;
             terms.extend(
-                class.terms(&with_room_for_terms(eval(key)?)?).iter().map(|term| stored_term(at, term)),
+                class.terms(&with_room_for_terms(eval(key)?)?)?.iter().map(|term| stored_term(at, term)),
             );
         }
         terms.sort_unstable();
@@ -169,7 +175,7 @@ pub(super) fn inverted_class(
     index: &IndexDescriptor,
     key: usize,
 ) -> SqlResult<datum::inverted::Class> {
-    let class = index.columns.get(key).and_then(|key| key.inverted_class(table));
+    let class = index.columns.get(key).map(|key| key.inverted_class(table));
     class.ok_or_else(|| SqlError::internal(format!("key {key} of index \"{}\" has no terms", index.name)))
 }
 

@@ -14,6 +14,7 @@ use planner::bind::views::locked_below;
 use planner::needs::{Requirement, Target};
 use planner::parse::collation::{AlterCollation, CollationStatement};
 use planner::parse::ddl::{GrantObject, ObjectName, TEMPORARY_SCHEMA};
+use planner::parse::search::{SearchAction, SearchStatement};
 
 use std::collections::BTreeSet;
 
@@ -68,6 +69,7 @@ impl<'a> Asking<'a> {
                 Ok(catalog.may(Need::Own(Object::owned("extension", name, extension.owner)))?)
             }),
             R::OwnCollation(name, statement) => self.own_collation(name, statement),
+            R::OwnSearchObjects(statement) => self.own_search_objects(statement),
             R::Remove(name) => self.if_found(name, Self::remove),
             R::GiveTo(name, heir) => self.if_found(name, |me, found| me.give(found, role(heir)?)),
             R::DisposeOf { role: old, heir } => self.dispose_of(role(old)?, heir.map(role).transpose()?),
@@ -184,6 +186,32 @@ impl<'a> Asking<'a> {
         }
     }
 
+    /// As `own_collation`.
+    fn own_search_objects(&self, statement: &SearchStatement) -> SqlResult<()> {
+        let catalog = self.catalog;
+        for found in
+            statement.names.iter().filter_map(|name| catalog.find_search_object(statement.kind, name).ok())
+        {
+            let object = Object::owned(datum::search::kind_name(statement.kind), &found.name, found.owner);
+            catalog.may(match (&statement.action, catalog.snapshot.schema_by_id(found.schema_id)) {
+                (SearchAction::Drop { .. }, Some(schema)) => Need::Drop(object, schema.owner),
+                _ => Need::Own(object),
+            })?;
+
+            match &statement.action {
+                _ if catalog.may(Need::Superuser).is_ok() => {}
+                SearchAction::Rename(_) => catalog.need(found.schema_id, CREATE)?,
+                SearchAction::Owner(heir) => {
+                    let (heir, _) = catalog.role_named(heir)?;
+                    catalog.may(Need::Become(heir))?;
+                    catalog.need_as(heir, found.schema_id, CREATE)?;
+                }
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+
     fn lock(&self, name: &ObjectName, mode: LockMode) -> SqlResult<()> {
         let privileges = match mode {
             LockMode::AccessShare => SELECT,
@@ -277,10 +305,10 @@ impl<'a> Asking<'a> {
                 self.give(found, heir)?;
             }
         }
-        heir.map_or(Ok(()), |heir| self.give_collations(role, heir))
+        heir.map_or(Ok(()), |heir| self.give_listed(role, heir))
     }
 
-    fn give_collations(&self, role: u32, heir: u32) -> SqlResult<()> {
+    fn give_listed(&self, role: u32, heir: u32) -> SqlResult<()> {
         let catalog = self.catalog;
         if role == heir || catalog.may(Need::Superuser).is_ok() {
             return Ok(());
@@ -288,6 +316,9 @@ impl<'a> Asking<'a> {
         let Some(database) = catalog.snapshot.database_by_id(catalog.database_id) else { return Ok(()) };
         for collation in database.collations.iter().filter(|collation| collation.owner == role) {
             catalog.need_as(heir, collation.schema_id, CREATE)?;
+        }
+        for object in database.search_objects.iter().filter(|object| object.owner == role) {
+            catalog.need_as(heir, object.schema_id, CREATE)?;
         }
         Ok(())
     }

@@ -129,13 +129,23 @@ impl CatalogSnapshot {
         {
             enums.types.remove(TypeId(id));
             enums.stamp = Arc::default();
-            if self.index.ids(Key::EnumsOf(ty.database_id)).next().is_none() {
+            if self.index.ids(Key::EnumsOf(ty.database_id)).next().is_none()
+                && !enums.types.has_search_objects()
+            {
                 self.enums.remove(&ty.database_id);
             }
         }
         if let Some(Object::Enum(ty)) = new.as_ref().map(|entry| &entry.object) {
             let enums = self.enums.entry(ty.database_id).or_default();
             enums.types.define(TypeId(id), ty.catalog_type(id));
+        }
+
+        let [old, new] = [&old, &new].map(|entry| match entry.as_ref().map(|entry| &entry.object) {
+            Some(Object::Database(database)) => &database.search_objects[..],
+            _ => &[],
+        });
+        if old != new {
+            self.enums.entry(id).or_default().types.set_search_objects(catalog::search::ready(new));
         }
     }
 

@@ -23,7 +23,8 @@ impl Options {
     /// `Syntax`, `InvalidParameter`, `NotAnInteger`.
     pub fn parse(text: &str) -> Result<Options> {
         let (mut start, mut stop, mut delimiter) = ("<b>".to_owned(), "</b>".to_owned(), " ... ".to_owned());
-        let (mut words_min, mut words_max, mut short_word, mut fragments, mut shows_all) = (15, 35, 3, 0, false);
+        let (mut words_min, mut words_max, mut short_word, mut fragments, mut shows_all) =
+            (15, 35, 3, 0, false);
         for (name, value) in pairs(text)? {
             let number = || value.trim().parse::<i32>().map_err(|_| Error::NotAnInteger(value.clone()));
             match name.to_ascii_lowercase().as_str() {
@@ -34,8 +35,15 @@ impl Options {
                 "startsel" => start = value,
                 "stopsel" => stop = value,
                 "fragmentdelimiter" => delimiter = value,
-                "highlightall" => shows_all = matches!(&*value.to_ascii_lowercase(), "1" | "on" | "true" | "t" | "y" | "yes"),
-                _ => return Err(Error::InvalidParameter(format!("unrecognized headline parameter: \"{name}\""))),
+                "highlightall" => {
+                    shows_all =
+                        matches!(&*value.to_ascii_lowercase(), "1" | "on" | "true" | "t" | "y" | "yes")
+                }
+                _ => {
+                    return Err(Error::InvalidParameter(format!(
+                        "unrecognized headline parameter: \"{name}\""
+                    )));
+                }
             }
         }
 
@@ -53,8 +61,18 @@ impl Options {
         }
 
         let [words_min, words_max, short_word_bytes, fragments_max] =
-            [words_min, words_max.max(1), short_word, fragments].map(|number| usize::try_from(number).unwrap_or(0));
-        Ok(Options { start, stop, delimiter, words_min, words_max, short_word_bytes, fragments_max, shows_all })
+            [words_min, words_max.max(1), short_word, fragments]
+                .map(|number| usize::try_from(number).unwrap_or(0));
+        Ok(Options {
+            start,
+            stop,
+            delimiter,
+            words_min,
+            words_max,
+            short_word_bytes,
+            fragments_max,
+            shows_all,
+        })
     }
 }
 

@@ -40,13 +40,15 @@ impl<'a> Page<'a> {
         let (operands, mut items, mut position) = (&stretch.operands, Vec::new(), 0);
         configuration.read(text, host, |reading| {
             position = (position + u32::from(reading.is_counted)).min(Position::LAST.into());
-            let item = Item { token: reading.token, position, operand: None, is_repetition: false, is_shown: false };
+            let item =
+                Item { token: reading.token, position, operand: None, is_repetition: false, is_shown: false };
             let Some(lexeme) = reading.lexeme else {
                 items.push(item);
                 return Ok(());
             };
 
-            let mut own = operands.iter().enumerate().filter(|(_, operand)| operand.stands_for(lexeme.as_bytes()));
+            let mut own =
+                operands.iter().enumerate().filter(|(_, operand)| operand.stands_for(lexeme.as_bytes()));
             items.push(Item { operand: own.next().map(|(number, _)| number), ..item });
             items.extend(own.map(|(number, _)| Item { operand: Some(number), is_repetition: true, ..item }));
             host.spend(operands.len())

@@ -40,7 +40,8 @@ struct Labels {
 /// The end of the first label, unless it begins as a number with an exponent.
 fn first_label(text: Text<'_>, start: usize) -> Option<usize> {
     let has_exponent = |end| text.byte(end) != b'.' && words::number(text, end).is_some();
-    text.skip_some(start, |c| c.is_ascii_alphanumeric()).filter(|_| !text.digits(start).is_some_and(has_exponent))
+    text.skip_some(start, |c| c.is_ascii_alphanumeric())
+        .filter(|_| !text.digits(start).is_some_and(has_exponent))
 }
 
 /// Those that follow the first one, which ends here.
@@ -89,7 +90,9 @@ impl Addresses {
                 end = Some(at);
             }
             state = match (state, byte) {
-                (Path::Name | Path::Tilde | Path::LeadingDot | Path::Dot | Path::TwoDots, b'/') => Path::Slash,
+                (Path::Name | Path::Tilde | Path::LeadingDot | Path::Dot | Path::TwoDots, b'/') => {
+                    Path::Slash
+                }
                 (Path::LeadingDot | Path::Dot, b'.') => Path::TwoDots,
                 (Path::LeadingDot | Path::TwoDots, _) => break,
                 (Path::Name, b'.') => Path::DotInName,

@@ -131,9 +131,13 @@ impl Tokens<'_> {
             b'/' => file(Path::Slash),
             _ if is_integer => None,
             b'.' => file(Path::DotInName),
-            b':' if script == Script::Ascii => text.0[end..].starts_with("://").then_some((Kind::Protocol, end + 3)),
+            b':' if script == Script::Ascii => {
+                text.0[end..].starts_with("://").then_some((Kind::Protocol, end + 3))
+            }
             // `address` has tried the words of ASCII.
-            b'@' => addresses::email(text, end).filter(|_| !text.0[start..end].is_ascii()).map(|end| (Kind::Email, end)),
+            b'@' => addresses::email(text, end)
+                .filter(|_| !text.0[start..end].is_ascii())
+                .map(|end| (Kind::Email, end)),
             _ => None,
         };
         longer.unwrap_or((if is_integer { Kind::Unsigned } else { script.word() }, end))

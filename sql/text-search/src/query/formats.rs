@@ -191,7 +191,11 @@ fn unpack(reader: &mut Reader<'_>, depth: usize) -> Result<Tree> {
     if reader.u8()? == 1 {
         let (_, lexeme) = (reader.u32()?, reader.text()?.to_owned());
         let last = *reader.0.split_off_last().ok_or(MALFORMED)?;
-        return Ok(Tree::operand(Operand { lexeme, is_prefix: last & PREFIX_BIT != 0, weights: last & WEIGHT_BITS }));
+        return Ok(Tree::operand(Operand {
+            lexeme,
+            is_prefix: last & PREFIX_BIT != 0,
+            weights: last & WEIGHT_BITS,
+        }));
     }
 
     let code = !reader.u8()?;

@@ -34,7 +34,12 @@ impl Query {
     }
 
     /// `plainto_tsquery` with `Operator::And`, and `phraseto_tsquery` with a phrase.
-    pub fn of_words(configuration: &Configuration, text: &str, operator: Operator, host: &dyn Host) -> Result<Query> {
+    pub fn of_words(
+        configuration: &Configuration,
+        text: &str,
+        operator: Operator,
+        host: &dyn Host,
+    ) -> Result<Query> {
         if text.is_empty() {
             return Ok(empty(text, host));
         }
@@ -84,7 +89,12 @@ fn finished(whole: Piece, host: &dyn Host) -> Query {
 }
 
 /// The lexemes of an operand's text, each with its weights and its prefix. Only stop words between them count.
-fn words(configuration: &Configuration, operand: &Operand, operator: Operator, host: &dyn Host) -> Result<Piece> {
+fn words(
+    configuration: &Configuration,
+    operand: &Operand,
+    operator: Operator,
+    host: &dyn Host,
+) -> Result<Piece> {
     let (mut whole, mut stop_words) = (None::<Piece>, 0);
     configuration.read(&operand.lexeme, host, |reading| {
         let Some(lexeme) = reading.lexeme else {
@@ -123,7 +133,10 @@ fn with_operators(text: &str, host: &dyn Host, piece_of: impl Fn(Operand) -> Res
                     piece = assembler.close(piece)?.ok_or_else(|| scanner.syntax_error())?;
                 }
                 if scanner.rest.is_empty() {
-                    return Ok(finished(assembler.finish(piece)?.ok_or_else(|| scanner.syntax_error())?, host));
+                    return Ok(finished(
+                        assembler.finish(piece)?.ok_or_else(|| scanner.syntax_error())?,
+                        host,
+                    ));
                 }
                 assembler.join(piece, operator(&mut scanner)?)?;
                 continue;

@@ -32,7 +32,8 @@ fn compare(a: &Term<'_>, b: &Term<'_>) -> Ordering {
         (Shape::Group(..), Shape::Operand(_)) => Ordering::Less,
         (Shape::Operand(_), Shape::Group(..)) => Ordering::Greater,
         (Shape::Group(a, of_a), Shape::Group(b, of_b)) => {
-            let distance = |operator| if let Some(Operator::Phrase(distance)) = operator { distance } else { 0 };
+            let distance =
+                |operator| if let Some(Operator::Phrase(distance)) = operator { distance } else { 0 };
             let members = || of_a.iter().zip(of_b).map(|(a, b)| compare(a, b)).find(|order| order.is_ne());
             Reverse((code(*a), of_a.len()))
                 .cmp(&Reverse((code(*b), of_b.len())))
@@ -51,7 +52,9 @@ impl<'q> Term<'q> {
         Term::of(match node {
             Node::Operand(operand) => Shape::Operand(operand),
             Node::Not(inner) => Shape::Group(None, vec![Term::plain(inner)]),
-            Node::Pair(operator, sides) => Shape::Group(Some(*operator), sides.iter().rev().map(Term::plain).collect()),
+            Node::Pair(operator, sides) => {
+                Shape::Group(Some(*operator), sides.iter().rev().map(Term::plain).collect())
+            }
         })
     }
 
@@ -69,7 +72,9 @@ impl<'q> Term<'q> {
         let mut waiting: Vec<Term<'q>> = members.drain(..).rev().collect();
         while let Some(mut member) = waiting.pop() {
             match member.shape {
-                Shape::Group(inner, own) if is_chain && inner == *operator => waiting.extend(own.into_iter().rev()),
+                Shape::Group(inner, own) if is_chain && inner == *operator => {
+                    waiting.extend(own.into_iter().rev())
+                }
                 _ => {
                     member.flatten();
                     members.push(member);
@@ -89,7 +94,9 @@ impl<'q> Term<'q> {
     fn query(&self) -> Result<Query> {
         match &self.shape {
             Shape::Operand(operand) => Ok(Query(Some(Tree::operand((*operand).clone())))),
-            Shape::Group(None, members) => members.first().map_or(Ok(Query(None)), |inner| inner.query()?.negated()),
+            Shape::Group(None, members) => {
+                members.first().map_or(Ok(Query(None)), |inner| inner.query()?.negated())
+            }
             Shape::Group(Some(operator), members) => {
                 // The first two make the innermost pair, and the others join it from the last on.
                 let (innermost, others) = members.split_at(members.len().min(2));
@@ -136,7 +143,8 @@ impl<'q> Rule<'q> {
     }
 
     fn replace_subset(&self, term: &mut Term<'q>) -> Result<()> {
-        let (Shape::Group(operator, members), Shape::Group(sought, wanted)) = (&mut term.shape, &self.target.shape)
+        let (Shape::Group(operator, members), Shape::Group(sought, wanted)) =
+            (&mut term.shape, &self.target.shape)
         else {
             return Ok(());
         };

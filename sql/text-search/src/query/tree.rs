@@ -70,7 +70,11 @@ impl Operator {
 
 impl Operand {
     pub(crate) fn stands_for(&self, lexeme: &[u8]) -> bool {
-        if self.is_prefix { lexeme.starts_with(self.lexeme.as_bytes()) } else { lexeme == self.lexeme.as_bytes() }
+        if self.is_prefix {
+            lexeme.starts_with(self.lexeme.as_bytes())
+        } else {
+            lexeme == self.lexeme.as_bytes()
+        }
     }
 
     pub(crate) fn admits(&self, weight: Weight) -> bool {
@@ -161,7 +165,8 @@ impl Query {
 
     /// Whether it has all lexemes of the other, whatever joins them.
     pub fn contains(&self, other: &Query) -> bool {
-        let own: std::collections::HashSet<&str> = self.operands().iter().map(|operand| &*operand.lexeme).collect();
+        let own: std::collections::HashSet<&str> =
+            self.operands().iter().map(|operand| &*operand.lexeme).collect();
         other.operands().iter().all(|operand| own.contains(&*operand.lexeme))
     }
 

@@ -26,7 +26,8 @@ type Word<'h, 'v> = &'h [Hit<'v>];
 pub fn by_covers(vector: Vector<'_>, query: &Query, scale: &Scale, host: &dyn Host) -> Result<f32> {
     let mut stretch = Stretch::new(query);
     let hits = hits(vector, &stretch, host)?;
-    let words: Vec<Word<'_, '_>> = hits.chunk_by(|a, b| (a.position, a.lexeme) == (b.position, b.lexeme)).collect();
+    let words: Vec<Word<'_, '_>> =
+        hits.chunk_by(|a, b| (a.position, a.lexeme) == (b.position, b.lexeme)).collect();
     if words.is_empty() {
         return Ok(0.0);
     }
@@ -35,7 +36,8 @@ pub fn by_covers(vector: Vector<'_>, query: &Query, scale: &Scale, host: &dyn Ho
     while let Some(end) = first_match(&mut stretch, &words, from..words.len(), host)? {
         let start = first_match(&mut stretch, &words, (from..=end).rev(), host)?.unwrap_or(from);
         let (first, last) = (words[start][0].position.at, words[end][0].position.at);
-        let lightness: f64 = words[start..=end].iter().map(|word| 1.0 / f64::from(scale.of(word[0].position.weight))).sum();
+        let lightness: f64 =
+            words[start..=end].iter().map(|word| 1.0 / f64::from(scale.of(word[0].position.weight))).sum();
 
         // Several words can have one position, and then those in between cannot be counted.
         let others = usize::from(last - first).checked_sub(end - start).unwrap_or((end - start) / 2);

@@ -69,7 +69,12 @@ fn by_occurrences(vector: Vector<'_>, operands: &[&Operand], scale: &Scale, host
 }
 
 /// Each pair of occurrences of two operands is a chance that the document fits. `None`: there is no pair.
-fn by_nearness(vector: Vector<'_>, operands: &[&Operand], scale: &Scale, host: &dyn Host) -> Result<Option<f32>> {
+fn by_nearness(
+    vector: Vector<'_>,
+    operands: &[&Operand],
+    scale: &Scale,
+    host: &dyn Host,
+) -> Result<Option<f32>> {
     let (mut rank, mut earlier) = (None::<f32>, Vec::<Entry<'_>>::new());
     for operand in operands {
         // Of a prefix, later operands meet only the last lexeme.
@@ -78,7 +83,8 @@ fn by_nearness(vector: Vector<'_>, operands: &[&Operand], scale: &Scale, host: &
             for other in &earlier {
                 host.spend(16 * (1 + entry.positions().len() * other.positions().len()))?;
                 for chance in chances(entry, *other, scale) {
-                    let either = |rank: f32| (1.0 - (1.0 - f64::from(rank)) * (1.0 - f64::from(chance))) as f32;
+                    let either =
+                        |rank: f32| (1.0 - (1.0 - f64::from(rank)) * (1.0 - f64::from(chance))) as f32;
                     rank = Some(rank.map_or(chance, either));
                 }
             }
@@ -94,7 +100,9 @@ fn chances(a: Entry<'_>, b: Entry<'_>, scale: &Scale) -> impl Iterator<Item = f3
     pairs.filter_map(move |(first, second)| {
         let nearness = match first.at.abs_diff(second.at) {
             0 if !a.is_stripped() && !b.is_stripped() => return None,
-            words @ 1..=NEAR_WORDS_MAX => (1.0 / (1.005 + 0.05 * (f64::from(words) / 1.5 - 2.0).exp())) as f32,
+            words @ 1..=NEAR_WORDS_MAX => {
+                (1.0 / (1.005 + 0.05 * (f64::from(words) / 1.5 - 2.0).exp())) as f32
+            }
             _ => 1e-30,
         };
         Some(f64::from(scale.of(first.weight) * scale.of(second.weight) * nearness).sqrt() as f32)

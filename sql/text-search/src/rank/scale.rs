@@ -28,7 +28,8 @@ impl Scale {
         if given.iter().any(|weight| *weight > 1.0) {
             return Err(Error::InvalidParameter("weight out of range".to_owned()));
         }
-        let weights = std::array::from_fn(|at| if given[at] >= 0.0 { given[at] } else { DEFAULT_WEIGHTS[at] });
+        let weights =
+            std::array::from_fn(|at| if given[at] >= 0.0 { given[at] } else { DEFAULT_WEIGHTS[at] });
         Ok(Scale { weights, normalization })
     }
 

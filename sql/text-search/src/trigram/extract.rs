@@ -80,7 +80,8 @@ pub fn of_text(text: &str, host: &dyn Host) -> Result<Vec<Trigram>> {
     /// A long text has few distinct trigrams, so they are sorted in pieces of at least so many.
     const PIECE_MIN: usize = 1 << 16;
 
-    let (mut window, mut trigrams, mut room) = (Window::new(), Vec::with_capacity(text.len().min(256) + 1), PIECE_MIN);
+    let (mut window, mut trigrams, mut room) =
+        (Window::new(), Vec::with_capacity(text.len().min(256) + 1), PIECE_MIN);
     for c in text.chars().chain([' ']) {
         trigrams.extend(window.push(c));
         if trigrams.len() == room {

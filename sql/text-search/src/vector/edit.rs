@@ -74,7 +74,8 @@ impl Vector<'_> {
             // Of the positions that fall on the last possible one, the earliest keeps its weight.
             let own = self.entries_from(entry.lexeme()).next().filter(|own| own.bytes == entry.bytes);
             let mut is_full = own.is_some_and(|own| own.positions().any(|own| own.at == Position::LAST));
-            let moved = entry.positions().map(|own| Position::new(u32::from(own.at) + u32::from(last), own.weight));
+            let moved =
+                entry.positions().map(|own| Position::new(u32::from(own.at) + u32::from(last), own.weight));
             let kept = moved.take_while(|own| !std::mem::replace(&mut is_full, own.at == Position::LAST));
             builder.add(entry.lexeme().to_owned(), kept)?;
         }

@@ -58,9 +58,11 @@ pub fn receive(bytes: &[u8]) -> Result<Vec<u8>> {
             return Err(Error::Malformed("a lexeme is empty or has too many positions"));
         }
 
-        let position = |bits: u16| Position { at: bits & Position::LAST, weight: Weight::ALL[usize::from(bits >> 14)] };
+        let position =
+            |bits: u16| Position { at: bits & Position::LAST, weight: Weight::ALL[usize::from(bits >> 14)] };
         let positions = (0..count).map(|_| reader.u16().map(position)).collect::<Result<Vec<_>>>()?;
-        if !positions.is_sorted_by(|a, b| a.at < b.at) || positions.first().is_some_and(|first| first.at == 0) {
+        if !positions.is_sorted_by(|a, b| a.at < b.at) || positions.first().is_some_and(|first| first.at == 0)
+        {
             return Err(Error::Malformed("position information is misordered"));
         }
         builder.add(lexeme.to_owned(), positions)?;
@@ -86,7 +88,11 @@ impl Vector<'_> {
         for entry in self.entries() {
             put_terminated(out, entry.bytes);
             out.extend((entry.positions().len() as u16).to_be_bytes());
-            out.extend(entry.positions().flat_map(|Position { at, weight }| (((weight as u16) << 14) | at).to_be_bytes()));
+            out.extend(
+                entry
+                    .positions()
+                    .flat_map(|Position { at, weight }| (((weight as u16) << 14) | at).to_be_bytes()),
+            );
         }
     }
 }

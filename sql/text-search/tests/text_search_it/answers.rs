@@ -64,16 +64,22 @@ pub fn answer(name: &str, args: &[&str]) -> Result<String> {
         "plain" => shown(Query::of_words(&english, args[0], Operator::And, &HOST)?),
         "phrase" => shown(Query::of_words(&english, args[0], Operator::Phrase(1), &HOST)?),
         "web" => shown(Query::of_web_search(&english, args[0], &HOST)?),
-        "querytree" => Some(shown(query(0)?.searchable()?)).filter(|text| !text.is_empty()).unwrap_or("T".into()),
+        "querytree" => {
+            Some(shown(query(0)?.searchable()?)).filter(|text| !text.is_empty()).unwrap_or("T".into())
+        }
         "rewrite" => shown(query(0)?.rewritten(&query(1)?, &query(2)?, &HOST)?),
         "match" => text_search::matches(view(&vector(0)?), &query(1)?, &HOST)?.to_string(),
         "rank" => bits(by_frequency(view(&vector(0)?), &query(1)?, &scale()?, &HOST)?),
         "rank_cd" => bits(by_covers(view(&vector(0)?), &query(1)?, &scale()?, &HOST)?),
         "headline" => headline(&english, args[0], &query(1)?, &Options::parse(args[2])?, &HOST)?,
-        "trigrams" => trigram::of_text(args[0], &HOST)?.iter().map(ToString::to_string).collect::<Vec<_>>().join("|"),
+        "trigrams" => {
+            trigram::of_text(args[0], &HOST)?.iter().map(ToString::to_string).collect::<Vec<_>>().join("|")
+        }
         "similarity" => bits(trigram::similarity(args[0], args[1], &HOST)?),
         "word_similarity" => bits(trigram::word_similarity(args[0], args[1], Bounds::Anywhere, &HOST)?),
-        "strict_word_similarity" => bits(trigram::word_similarity(args[0], args[1], Bounds::WholeWords, &HOST)?),
+        "strict_word_similarity" => {
+            bits(trigram::word_similarity(args[0], args[1], Bounds::WholeWords, &HOST)?)
+        }
         "unaccent" => text_search::unaccent(args[0]).into_owned(),
         _ => panic!("there is no call {name}"),
     })
@@ -87,7 +93,10 @@ fn each_call_gives_the_recorded_answer() {
         let [name, args @ .., expected] = &record[..] else { panic!("{record:?} is too short") };
         let given = answer(name, args).unwrap_or_else(|error| format!("ERROR: {error}"));
         if given != *expected {
-            wrong.entry(name).or_default().push(format!("{args:?}\n  expected {expected}\n  given    {given}\n"));
+            wrong
+                .entry(name)
+                .or_default()
+                .push(format!("{args:?}\n  expected {expected}\n  given    {given}\n"));
         }
     }
 

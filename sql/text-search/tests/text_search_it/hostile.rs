@@ -29,8 +29,10 @@ fn tokens_cover_their_text() {
     let mut random = Random(1);
     for _ in 0..20_000 {
         let text = random.text(ALPHABET, 24);
-        let is_whole = |kind| matches!(kind, Kind::Url | Kind::Compound | Kind::AsciiCompound | Kind::NumCompound);
-        let parts: String = tokens(&text).filter(|token| !is_whole(token.kind)).map(|token| token.text).collect();
+        let is_whole =
+            |kind| matches!(kind, Kind::Url | Kind::Compound | Kind::AsciiCompound | Kind::NumCompound);
+        let parts: String =
+            tokens(&text).filter(|token| !is_whole(token.kind)).map(|token| token.text).collect();
         assert_eq!(parts, text);
     }
 }
@@ -40,7 +42,9 @@ fn what_is_read_prints_as_a_text_that_reads_the_same() {
     let mut random = Random(2);
     for _ in 0..5_000 {
         let text = random.text(ALPHABET, 10);
-        for (call, ty) in [("vector", "vector"), ("to_tsvector", "vector"), ("query", "query"), ("web", "query")] {
+        for (call, ty) in
+            [("vector", "vector"), ("to_tsvector", "vector"), ("query", "query"), ("web", "query")]
+        {
             match answer(call, &[&text]) {
                 Ok(printed) => assert_eq!(answer(ty, &[&printed]), Ok(printed), "{call} of {text:?}"),
                 Err(error) => assert!(call == ty, "{call} of {text:?}: {error}"),
@@ -78,7 +82,16 @@ fn damaged_bytes_cause_no_panic() {
 #[test]
 fn no_stemmer_panics_on_any_script() {
     let mut random = Random(4);
-    for alphabet in ["aeinsgtdäéçıüő'", "αεισζωμντάς", "аеиновстьяё", "الةونيهمت", "ािेोंकरनत्", "கள்ுமதிைன", "אעןגטיװ", "աերնու"] {
+    for alphabet in [
+        "aeinsgtdäéçıüő'",
+        "αεισζωμντάς",
+        "аеиновстьяё",
+        "الةونيهمت",
+        "ािेोंकरनत्",
+        "கள்ுமதிைன",
+        "אעןגטיװ",
+        "աերնու",
+    ] {
         for language in &LANGUAGES {
             let dictionary = Dictionary::of_language(language);
             (0..300).for_each(|_| drop(dictionary.lexize(&random.text(alphabet, 9))));
@@ -99,7 +112,10 @@ fn a_query_is_refused_before_it_exhausts_the_stack() {
     let deep = || {
         assert_eq!(Query::parse(&("a&".repeat(9_000) + "a"), &Unlimited).unwrap().node_count(), 18_001);
         for piece in ["(", "!", "a&", "a<->("] {
-            assert!(matches!(Query::parse(&(piece.repeat(100_000) + "a"), &Unlimited), Err(Error::TooLarge(_))));
+            assert!(matches!(
+                Query::parse(&(piece.repeat(100_000) + "a"), &Unlimited),
+                Err(Error::TooLarge(_))
+            ));
         }
         let negations = [vec![0, 1, 0, 0], [2, 1].repeat(100_000)].concat();
         assert!(matches!(Query::receive(&negations), Err(Error::TooLarge(_))));
@@ -141,6 +157,9 @@ fn a_text_has_the_trigrams_of_each_pattern_that_it_matches() {
         };
         let pattern: String = text.chars().map(piece).collect();
         let own = trigram::of_text(&text, &Unlimited).unwrap();
-        assert!(trigram::of_like_pattern(&pattern).iter().all(|one| own.contains(one)), "{text:?} LIKE {pattern:?}");
+        assert!(
+            trigram::of_like_pattern(&pattern).iter().all(|one| own.contains(one)),
+            "{text:?} LIKE {pattern:?}"
+        );
     }
 }

@@ -9,11 +9,17 @@ use text_search::{Configuration, Dictionary, Language};
 
 /// As PostgreSQL's configuration of that name.
 fn english() -> Configuration {
-    let (mut english, stemmer) = (Configuration::default(), Dictionary::of_language(Language::named("english").unwrap()));
+    let (mut english, stemmer) =
+        (Configuration::default(), Dictionary::of_language(Language::named("english").unwrap()));
     for kind in Kind::ALL {
         match kind {
             Kind::Blank | Kind::Tag | Kind::Protocol | Kind::Entity => {}
-            Kind::AsciiWord | Kind::Word | Kind::AsciiPart | Kind::Part | Kind::AsciiCompound | Kind::Compound => {
+            Kind::AsciiWord
+            | Kind::Word
+            | Kind::AsciiPart
+            | Kind::Part
+            | Kind::AsciiCompound
+            | Kind::Compound => {
                 english.map(kind, stemmer);
             }
             _ => english.map(kind, Dictionary::SIMPLE),

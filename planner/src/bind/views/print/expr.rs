@@ -135,8 +135,9 @@ impl Printer<'_> {
                     right = format!("{right}::{}", self.binder.expr(array)?.ty());
                 }
                 let quantifier = if *all { "ALL" } else { "ANY" };
-                Ok(parentheses
-                    .around(format!("{left} {} {quantifier} ({right})", op.name), Shape::Quantified))
+                let qualified = self.binder.expr(e).map(|bound| self.binder.qualified_operator(&bound))?;
+                let op = qualified.as_deref().unwrap_or(&op.name);
+                Ok(parentheses.around(format!("{left} {op} {quantifier} ({right})"), Shape::Quantified))
             }
 
             ExprKind::QuantifiedQuery { expr, op, all, query, negated } => {
@@ -251,6 +252,8 @@ impl Printer<'_> {
     }
 
     fn binary(&mut self, e: &Expr, op: &str, left: &Expr, right: &Expr) -> Result<Text> {
+        let qualified = self.binder.expr(e).map(|bound| self.binder.qualified_operator(&bound))?;
+        let op = qualified.as_deref().unwrap_or(op);
         let (shape, right_shape) = match op {
             "*" | "/" | "%" => (Shape::Product, Shape::Closed),
             "+" | "-" => (Shape::Sum, Shape::Product),

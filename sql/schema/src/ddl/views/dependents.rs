@@ -9,6 +9,7 @@ use catalog::view::ViewDefinition;
 use datum::TypeId;
 use planner::TableRef;
 use planner::parse::ddl::AlterTable;
+use planner::parse::literals::search_objects_in;
 use tables::error::{SqlError, SqlResult, SqlState};
 use tables::snapshot::Object;
 
@@ -26,6 +27,7 @@ pub enum Going<'a> {
     },
     Extension(&'a str),
     Collation(u32),
+    SearchObject(u32),
 }
 
 /// A view, and the object that it needs as messages name it.
@@ -125,6 +127,18 @@ fn needing(edit: &Editor<'_>, going: Going<'_>) -> SqlResult<(Option<String>, Ve
             let what = format!("collation {}", edit.catalog.shown_collation(oid).unwrap_or_default());
             let views = edit.snapshot().views(edit.session.database_id);
             let users = views.filter(|(_, view)| view.collation(oid).is_some());
+            let found: Vec<Dependent> = users.map(|(id, _)| (id, what.clone())).collect();
+            (Some(what), found)
+        }
+        Going::SearchObject(oid) => {
+            let what = edit
+                .catalog
+                .search_object(oid)
+                .map(|own| edit.catalog.describe_search_object(&own))
+                .unwrap_or_default();
+            let views = edit.snapshot().views(edit.session.database_id);
+            let users =
+                views.filter(|(_, view)| holds(view, |view| search_objects_in(&view.sql).contains(&oid)));
             let found: Vec<Dependent> = users.map(|(id, _)| (id, what.clone())).collect();
             (Some(what), found)
         }

@@ -95,6 +95,9 @@ pub fn needing(edit: &Editor<'_>, going: Going<'_>, what: &str, views: &[u32]) -
         Going::Collation(oid) => among(edit, with_policies(edit), &on, &|query| {
             query.collations.iter().any(|named| named.oid == oid)
         }),
+        Going::SearchObject(oid) => among(edit, with_policies(edit), &on, &|query| {
+            planner::parse::literals::search_objects_in(&query.sql).contains(&oid)
+        }),
         Going::Extension(name) => {
             among(edit, with_policies(edit), &on, &|query| query.extensions.iter().any(|e| e == name))
         }

@@ -1,0 +1,38 @@
+//! Full-text search as SQL sees it. The crate `text_search` does the work.
+
+pub(crate) mod rows;
+mod names;
+pub(crate) mod values;
+pub(super) mod ranks;
+mod json_texts;
+pub(crate) mod texts;
+pub mod trigger;
+
+pub use crate::catalog_types::search_objects::{
+    Definition, Objects, PARSER, Predefined, Template, UNACCENT_DICTIONARY, predefined,
+};
+pub use names::{default_configuration, kind_name, predefined_named, undefined};
+pub use text_search::VERSION;
+pub use text_search::parser::Kind as TokenType;
+
+use crate::function::Volatility;
+use crate::{Function, Operator, TypeId as T};
+
+/// Whether it is a function of text search or of `pg_trgm` that asks the session for a setting.
+pub(super) fn reads_setting(function: &Function) -> bool {
+    let mut all = texts::FUNCTIONS.iter().chain(crate::extensions::pg_trgm::FUNCTIONS);
+    function.volatility == Volatility::Stable && all.any(|own| own.oid == function.oid)
+}
+
+/// The same of an operator.
+pub fn operator_reads_setting(operator: &Operator) -> bool {
+    let mut all = texts::OPERATORS.iter().chain(crate::extensions::pg_trgm::OPERATORS);
+    operator.volatility == Volatility::Stable && all.any(|own| own.oid == operator.oid)
+}
+
+impl T {
+    /// Whether it is `regconfig` or `regdictionary`.
+    pub fn names_search_object(self) -> bool {
+        matches!(self, T::REGCONFIG | T::REGDICTIONARY)
+    }
+}

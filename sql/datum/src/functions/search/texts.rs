@@ -1,0 +1,161 @@
+//! The functions that read texts by a configuration: the one that a call names first, else that of the session.
+
+use super::json_texts::{self, Parts};
+use super::names::default_configuration;
+use super::rows::{f, fs, ops};
+use super::values::matches;
+use crate::function::{Function, Operator};
+use crate::functions::args::{IntoDatum, Oid, eval, get};
+use crate::packed::search::{Caller, vector_of};
+use crate::{Datum, DatumError, EvalContext, TypeId as T, budget};
+use text_search::headline::{self, Options};
+use text_search::query::Operator as Joint;
+use text_search::{Configuration, Dictionary, Document, Outcome, Query};
+
+const C: T = T::REGCONFIG;
+const V: T = T::TSVECTOR;
+const Q: T = T::TSQUERY;
+
+/// The OID of a call's configuration, and its other arguments.
+pub(crate) fn split_configuration<'a>(
+    ctx: &EvalContext,
+    args: &'a [Datum],
+) -> Result<(u32, &'a [Datum]), DatumError> {
+    match args {
+        [Datum::Oid(oid), rest @ ..] => Ok((*oid, rest)),
+        _ => Ok((default_configuration(ctx)?, args)),
+    }
+}
+
+fn configured<'a>(
+    ctx: &'a EvalContext,
+    args: &'a [Datum],
+) -> Result<(&'a Configuration, &'a [Datum]), DatumError> {
+    let (oid, rest) = split_configuration(ctx, args)?;
+    Ok((&ctx.enums.configuration(oid)?.configuration, rest))
+}
+
+/// `[configuration,] document [, parts of JSON]`
+fn to_vector(ctx: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
+    let (configuration, args) = configured(ctx, args)?;
+    let (mut document, caller) = (Document::new(configuration), Caller(Some(ctx)));
+    match args {
+        [Datum::Text(text)] => document.add(text, &caller)?,
+        _ => {
+            let parts =
+                if let [_, Datum::Jsonb(filter)] = args { Parts::named(filter)? } else { Parts::STRINGS };
+            json_texts::for_each(get(args, 0)?, parts, |text| Ok(document.add_apart(text, &caller)?))?;
+        }
+    }
+    vector_of(document.finish())
+}
+
+fn query_by(
+    ctx: &EvalContext,
+    args: &[Datum],
+    read: impl FnOnce(&Configuration, &str, &Caller<'_>) -> text_search::Result<Query>,
+) -> Result<Datum, DatumError> {
+    let (configuration, args) = configured(ctx, args)?;
+    Ok(read(configuration, get(args, 0)?, &Caller(Some(ctx)))?.into_datum())
+}
+
+fn to_query(ctx: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
+    query_by(ctx, args, |by, text, caller| Query::normalized(by, text, caller))
+}
+
+fn plain_query(ctx: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
+    query_by(ctx, args, |by, text, caller| Query::of_words(by, text, Joint::And, caller))
+}
+
+fn phrase_query(ctx: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
+    query_by(ctx, args, |by, text, caller| Query::of_words(by, text, Joint::Phrase(1), caller))
+}
+
+fn web_query(ctx: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
+    query_by(ctx, args, |by, text, caller| Query::of_web_search(by, text, caller))
+}
+
+/// `[configuration,] document, query [, options]`
+fn headline(ctx: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
+    let (configuration, args) = configured(ctx, args)?;
+    let query: Query = get(args, 1)?;
+    let options = Options::parse(args.get(2).and_then(Datum::as_str).unwrap_or_default())?;
+    let of_text = |text: &str| {
+        let headline = headline::headline(configuration, text, &query, &options, &Caller(Some(ctx)))?;
+        budget::reserve_value(headline.len()).map(|()| headline)
+    };
+    match get::<&Datum>(args, 0)? {
+        Datum::Text(text) => of_text(text).map(Datum::text),
+        document => json_texts::with_strings(document, of_text),
+    }
+}
+
+/// `text @@ query`, where the query may be plain words.
+fn text_matches(ctx: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
+    let (document, sought) = args.split_at(args.len().min(1));
+    let query = if let [Datum::Text(_)] = sought {
+        plain_query(ctx, sought)?
+    } else {
+        get::<&Datum>(sought, 0)?.clone()
+    };
+    let both = [to_vector(ctx, document)?, query];
+    matches(get(&both, 0)?, &get(&both, 1)?).map(Datum::Bool)
+}
+
+/// NULL if the dictionary does not know the token, and an empty array for a stop word.
+pub(crate) fn lexize(dictionary: &Dictionary, token: &str) -> Result<Datum, DatumError> {
+    budget::reserve_value(token.len())?;
+    Ok(match dictionary.lexize(token) {
+        Outcome::Unknown => Datum::Null,
+        Outcome::StopWord => Datum::array(T::TEXT, Vec::new()),
+        Outcome::Lexeme(lexeme) | Outcome::Filtered(lexeme) => {
+            Datum::array(T::TEXT, vec![Datum::text(lexeme)])
+        }
+    })
+}
+
+pub(crate) static FUNCTIONS: &[Function] = &[
+    fs(3759, "get_current_ts_config", &[], C, eval!(ctx, || default_configuration(ctx).map(Oid))),
+    f(
+        3723,
+        "ts_lexize",
+        &[T::REGDICTIONARY, T::TEXT],
+        T::TEXT_ARRAY,
+        eval!(ctx, |dictionary: Oid, token: &str| lexize(ctx.enums.dictionary(dictionary.0)?, token)),
+    ),
+    f(3745, "to_tsvector", &[C, T::TEXT], V, to_vector),
+    f(4211, "to_tsvector", &[C, T::JSONB], V, to_vector),
+    f(4212, "to_tsvector", &[C, T::JSON], V, to_vector),
+    f(4214, "jsonb_to_tsvector", &[C, T::JSONB, T::JSONB], V, to_vector),
+    f(4216, "json_to_tsvector", &[C, T::JSON, T::JSONB], V, to_vector),
+    fs(3749, "to_tsvector", &[T::TEXT], V, to_vector),
+    fs(4209, "to_tsvector", &[T::JSONB], V, to_vector),
+    fs(4210, "to_tsvector", &[T::JSON], V, to_vector),
+    fs(4213, "jsonb_to_tsvector", &[T::JSONB, T::JSONB], V, to_vector),
+    fs(4215, "json_to_tsvector", &[T::JSON, T::JSONB], V, to_vector),
+    f(3746, "to_tsquery", &[C, T::TEXT], Q, to_query),
+    f(3747, "plainto_tsquery", &[C, T::TEXT], Q, plain_query),
+    f(5006, "phraseto_tsquery", &[C, T::TEXT], Q, phrase_query),
+    f(5007, "websearch_to_tsquery", &[C, T::TEXT], Q, web_query),
+    fs(3750, "to_tsquery", &[T::TEXT], Q, to_query),
+    fs(3751, "plainto_tsquery", &[T::TEXT], Q, plain_query),
+    fs(5001, "phraseto_tsquery", &[T::TEXT], Q, phrase_query),
+    fs(5009, "websearch_to_tsquery", &[T::TEXT], Q, web_query),
+    f(3743, "ts_headline", &[C, T::TEXT, Q, T::TEXT], T::TEXT, headline),
+    f(3744, "ts_headline", &[C, T::TEXT, Q], T::TEXT, headline),
+    f(4201, "ts_headline", &[C, T::JSONB, Q, T::TEXT], T::JSONB, headline),
+    f(4202, "ts_headline", &[C, T::JSONB, Q], T::JSONB, headline),
+    f(4205, "ts_headline", &[C, T::JSON, Q, T::TEXT], T::JSON, headline),
+    f(4206, "ts_headline", &[C, T::JSON, Q], T::JSON, headline),
+    fs(3754, "ts_headline", &[T::TEXT, Q, T::TEXT], T::TEXT, headline),
+    fs(3755, "ts_headline", &[T::TEXT, Q], T::TEXT, headline),
+    fs(4203, "ts_headline", &[T::JSONB, Q, T::TEXT], T::JSONB, headline),
+    fs(4204, "ts_headline", &[T::JSONB, Q], T::JSONB, headline),
+    fs(4207, "ts_headline", &[T::JSON, Q, T::TEXT], T::JSON, headline),
+    fs(4208, "ts_headline", &[T::JSON, Q], T::JSON, headline),
+    fs(3760, "ts_match_tt", &[T::TEXT, T::TEXT], T::BOOL, text_matches),
+    fs(3761, "ts_match_tq", &[T::TEXT, Q], T::BOOL, text_matches),
+];
+
+pub(crate) static OPERATORS: &[Operator] =
+    &[ops(3762, "@@", [T::TEXT, T::TEXT], text_matches), ops(3763, "@@", [T::TEXT, Q], text_matches)];
