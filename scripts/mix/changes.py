@@ -150,6 +150,7 @@ def check_constraint(draw: Draw, table: Table) -> list[str]:
 def foreign_key(draw: Draw, table: Table) -> list[str]:
     """Each table has one parent at most, and that is older: the outcome of several paths depends on the order of the actions."""
     need(not table.foreign_key and not table.needs_parent)
+    need(not (draw.schema.is_restricted and table.triggers))
     common = {"id", "tenant", "land", "region", "meridian_region"} & set(table.shown)
     parent, index = draw.one(
         (other, index)

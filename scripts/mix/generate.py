@@ -6,12 +6,13 @@ from copy import deepcopy
 from itertools import cycle, islice
 from random import Random
 
+from . import routines  # noqa: F401 (it adds its features)
 from .changes import change
 from .datatypes import DEFINITIONS
 from .draw import Draw, Features, need
 from .model import REGION_TYPE, Table
 from .queries import query, search, searchable
-from .script import HOMES, ROLE, THIRD_REGION, Unit, listed, ours, theirs
+from .script import HOMES, ROLE, SEVERAL_ROWS, THIRD_REGION, Unit, listed, ours, theirs
 from .tables import create_table, database, if_placement_allows
 from .views import view_kind
 from .writes import MUST_BE_SHOWN, draw_target, rows, whole, write
@@ -116,6 +117,19 @@ def two_phase_commit(draw: Draw, table: Table) -> list[str]:
     return ["begin", *lines, f"prepare transaction '{name}'", f"{draw.one(['commit', 'commit', 'rollback'])} prepared '{name}'"]
 
 
+@transaction(0.5)
+def notifying_write(draw: Draw, table: Table) -> list[str]:
+    """Nobody listens, but the commit has a further row, and lies at the present."""
+    return ["begin", *write.draw(draw, draw_target(draw, table)), "select pg_notify('mix', 'written')", "commit"]
+
+
+@transaction(1)
+def block_that_commits(draw: Draw, table: Table) -> list[str]:
+    """It rolls one deletion back and commits another, so that an interruption leaves all or nothing."""
+    first, second = (f"delete from {table.name} t where {draw.old_rows(table, 3).condition()}" for _ in range(2))
+    return [f"{SEVERAL_ROWS} do $$ begin {first}; rollback; {second}; commit; end $$"]
+
+
 @transaction(3)
 def as_bound_role(draw: Draw, table: Table) -> list[str]:
     need(table.has_row_security)
@@ -213,6 +227,8 @@ class Generator:
             if draw.schema.is_restricted:
                 self.copy_if_allowed(table)
 
+        for log in draw.schema.logs:
+            self.run([listed(["op", "id"], log)])
         for view in draw.schema.views:
             if view.kind == "materialized":
                 self.run([listed(view.columns, view.name), ours(f"check table {view.name}")])

@@ -147,6 +147,7 @@ class Table:
     required: list[str] = field(default_factory=list)
     indexes: list[Index] = field(default_factory=list)
     checks: list[str] = field(default_factory=list)
+    triggers: list[str] = field(default_factory=list)
     foreign_key: ForeignKey | None = None
     has_row_security: bool = False
     is_distributed: bool = False
@@ -207,6 +208,8 @@ class Schema:
     modules: list[str] = field(default_factory=list)
     tables: list[Table] = field(default_factory=list)
     views: list[View] = field(default_factory=list)
+    # Tables that only triggers write. Each has the columns `op` and `id`.
+    logs: list[str] = field(default_factory=list)
 
     def table(self, name: str) -> Table:
         return next(table for table in self.tables if table.name == name)

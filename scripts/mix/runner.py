@@ -41,6 +41,8 @@ CATALOG = [
     and relkind in ('r', 'p') and attnum > 0 and not attisdropped and attname <> 'meridian_region'""",
     "select distinct conname, convalidated from pg_constraint where conname ~ '^[a-z]\\d+(_pkey)?$'",
     "select polname from pg_policy",
+    "select proname from pg_proc p join pg_namespace n on n.oid = pronamespace where nspname = 'public' and proname ~ '^f\\d+$'",
+    "select distinct tgname, tgenabled from pg_trigger where tgname ~ '^r\\d+$'",
 ]
 DISTRIBUTED = "select table_name, citus_table_type from citus_tables order by 1"
 
