@@ -11,7 +11,7 @@ CARGO := scripts/cargo.sh
 
 .PHONY: help demo bin/meridian check test test-sql test-all sim sim-schema test-release test-dist test-root test-starvation test-queries \
 	test-mix test-work test-upgrade test-apps test-drivers test-regress accept e2e generate release dist bench bench-queries bench-schema bench-policies \
-	bench-foreign-keys fmt lint clean
+	bench-foreign-keys bench-code fmt lint clean
 
 help: ## lists the targets
 	@grep -hE '^[a-zA-Z/_-]+:.*##' Makefile | sed 's/:.*## /\t/' | expand -t 16
@@ -67,7 +67,7 @@ test-upgrade: bin/meridian ## rolls three cells and a router from the last and f
 	@scripts/test-upgrade.sh d11b12e
 	@scripts/test-upgrade.sh e9ab9c8
 
-test-apps: bin/meridian ## eight real applications on three processes; needs root, downloads 500 MB; ARGS="django quartz" for some
+test-apps: bin/meridian ## seventeen real applications on three processes; needs root, downloads gigabytes; ARGS="django quartz" for some
 	@scripts/test-apps.sh $(ARGS)
 
 test-drivers: $(if $(MERIDIAN),,bin/meridian) ## the suites of psycopg2, asyncpg, SQLAlchemy, pgx and Django beside PostgreSQL 15; ARGS=--help
@@ -99,6 +99,10 @@ bench-queries: ## TPC-H beside PostgreSQL 15, release build or MERIDIAN=binary; 
 bench-schema: ## schema changes beside PostgreSQL 15, release build; ARGS="--cases quick,far,crowded,index"
 	@scripts/release.sh
 	@MERIDIAN="$$(realpath $(TARGET_DIR))/release/meridian" scripts/bench-schema.sh $(ARGS)
+
+bench-code: ## functions, triggers, notifications and search beside PostgreSQL 15, release build or MERIDIAN=binary; ARGS="--cases loop"
+	@$(if $(MERIDIAN),,scripts/release.sh)
+	@MERIDIAN="$$(realpath $(or $(MERIDIAN),$(TARGET_DIR)/release/meridian))" scripts/bench-code.sh $(ARGS)
 
 bench-policies: ## what a shard key by a policy module costs, against the same table without; release build
 	@scripts/release.sh
