@@ -10,10 +10,9 @@ DEFINES = r"\b(create|alter|drop|comment on) (or replace )?"
 # Patterns over `Statement.words`, so neither comments nor strings match.
 LEFT_OUT = {
     "EXPLAIN": r"^explain\b",
-    "functions": rf"^(do|call)\b|{DEFINES}(function|procedure|routine|aggregate)\b",
-    "triggers": rf"{DEFINES}(constraint |event )?trigger\b",
+    "C": rf"\blanguage (c|internal)\b|{DEFINES}(operator (class|family)|text search (parser|template))\b",
+    "event triggers": rf"{DEFINES}event trigger\b",
     "rules": rf"{DEFINES}rule\b",
-    "operators": rf"{DEFINES}operator\b",
     "inheritance": r"\binherits ?\(|^alter table \S+ (no )?inherit\b",
     "large objects": r"\blo(_\w+|read|write) ?\(|\blarge object\b|\bpg_largeobject|\blo_compat_privileges\b|^\\lo_",
     # Columns are often called `path` or `line`, so these two count only where a type stands.
@@ -35,7 +34,7 @@ def needs(statements):
     # Debian does not ship the library of the tests' C functions. Their calls fail in PostgreSQL with and without their definitions.
     defined = (re.match(r"create function (\w+)", s.words) for s in statements if ":'regresslib'" in s.text)
     calls = "".join(rf"|\b{name[1]} ?\(" for name in defined if name)
-    patterns = dict(LEFT_OUT, functions=LEFT_OUT["functions"] + calls)
+    patterns = dict(LEFT_OUT, C=LEFT_OUT["C"] + calls)
     texts = (statement.words for statement in statements)
     return [next((what for what, pattern in patterns.items() if re.search(pattern, text)), None) for text in texts]
 
