@@ -25,6 +25,7 @@ pub struct Faults {
     trust_missing_records: AtomicBool,
     keep_dead_spans: AtomicBool,
     learn_beside_writes: AtomicBool,
+    changes_past_intents: AtomicBool,
 }
 
 impl Faults {
@@ -187,6 +188,15 @@ impl Faults {
 
     pub(crate) fn learn_beside_writes(&self) -> bool {
         self.learn_beside_writes.load(Ordering::Relaxed)
+    }
+
+    /// A request for changes takes its answer for final although an intent lies below.
+    pub fn set_changes_past_intents(&self, on: bool) {
+        self.changes_past_intents.store(on, Ordering::Relaxed);
+    }
+
+    pub(crate) fn changes_past_intents(&self) -> bool {
+        self.changes_past_intents.load(Ordering::Relaxed)
     }
 
     pub(crate) fn delete_below_presence(&self) -> bool {

@@ -14,6 +14,7 @@ pub mod collect;
 mod lookup;
 mod push_txn;
 mod read;
+mod changes;
 mod lock_rows;
 mod presence;
 mod stored_locks;
@@ -78,6 +79,8 @@ pub struct Input<'a> {
     pub reserves: &'a Reserves,
     pub faults: &'a Faults,
     pub info: &'a dyn Fn() -> RangeInfoReply,
+    /// No version that `reader` has in the range lies above it.
+    pub newest: &'a dyn Fn() -> Timestamp,
 }
 
 /// What becomes of locks when the effect is applied.
@@ -325,6 +328,7 @@ impl<'a> Evaluator<'a> {
         match request {
             Request::Get(r) => self.get(r),
             Request::Scan(r) => self.scan(r),
+            Request::Changes(r) => self.changes(r),
             Request::Presence(r) => self.presence(index, r),
             Request::Refresh(r) if self.input.header.lock_generation != 0 => self.hold_reads(r),
             Request::Refresh(r) => self.refresh(r),

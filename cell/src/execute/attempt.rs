@@ -173,6 +173,7 @@ impl Executor {
             reserves: self.concurrency.reserves(),
             faults: &self.faults,
             info: &|| self.replica.range_info(),
+            newest: &|| self.replica.newest_version(reader),
         })
     }
 

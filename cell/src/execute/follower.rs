@@ -2,7 +2,7 @@
 
 use super::{Executor, Passage, validate};
 use crate::evaluate::{self, Stop};
-use kv::{BatchReply, BatchRequest, KvError, Request};
+use kv::{BatchReply, BatchRequest, KvError, Request, Timestamp};
 
 impl Executor {
     /// Serves a batch that allows a follower read; `None`: it needs the lease.
@@ -14,6 +14,34 @@ impl Executor {
         let reply = self.follower_read(passage);
         self.replica.note_past_read(reply.is_some());
         reply
+    }
+
+    /// Serves the changes above `from` as far as they are closed here. It never asks for the lease, which would wake the range.
+    pub(super) fn closed_changes(
+        &self,
+        passage: &mut Passage,
+        from: Timestamp,
+    ) -> Result<BatchReply, KvError> {
+        let closed = self.replica.closed();
+        if passage.read_ts > from
+            && let Err(elsewhere) = self.replica.note_changes_read()
+            && closed <= from
+        {
+            return Err(elsewhere);
+        }
+        passage.read_ts = passage.read_ts.min(closed).max(from);
+
+        // As in `follower_read`, the snapshot comes after the closed timestamp and before the checks.
+        let snapshot = self.replica.snapshot();
+        let snapshot =
+            snapshot.ok_or_else(|| KvError::unavailable("the replica's rows are being replaced"))?;
+        validate::check_range(&passage.batch, &self.replica.descriptor())?;
+        self.check_collected(passage)?;
+
+        let evaluated =
+            self.with_input(passage, &*snapshot, None, |input| evaluate::evaluate(input, &passage.batch));
+        let evaluation = evaluated.map_err(stopped)?;
+        Ok(self.reply(passage, evaluation.replies, evaluation.write_ts, None))
     }
 
     fn describe_ranges(&self, passage: &Passage) -> Result<BatchReply, KvError> {

@@ -98,6 +98,11 @@ impl Executor {
             return Box::pin(self.administer(&passage, request)).await;
         }
         if passage.batch.header.follower_read
+            && let Some(from) = passage.batch.changes().map(|changes| changes.from)
+        {
+            return self.closed_changes(&mut passage, from);
+        }
+        if passage.batch.header.follower_read
             && let Some(reply) = self.serve_without_lease(&passage)
         {
             return reply;

@@ -95,6 +95,17 @@ pub trait RangeReplica: Send + Sync {
     /// A read of the past came that any replica may serve: it was `served` without the lease, or was not. While such reads
     /// come, timestamps go on being closed.
     fn note_past_read(&self, _served: bool) {}
+    /// Somebody follows the changes here, and wants timestamps closed without keeping the range awake.
+    ///
+    /// # Errors
+    /// `NotLeaseholder`: nothing has been closed for long, and the leader must be asked, for only it can change that.
+    fn note_changes_read(&self) -> Result<(), KvError> {
+        Ok(())
+    }
+    /// No version that `reader` has in this range lies above it.
+    fn newest_version(&self, _reader: &dyn StateReader) -> Timestamp {
+        Timestamp::MAX
+    }
     /// Versions below it may have been collected; reads below it are refused. Zero: none were.
     fn collected_below(&self) -> Timestamp;
     /// Whether writes are admitted now.

@@ -17,6 +17,8 @@ impl Executor {
         let looks = |request: &Request| match request {
             // What a transaction has read must be compared with all that came after.
             Request::Refresh(r) => Some(r.from.min(passage.read_ts)),
+            Request::Changes(r) if r.from >= passage.read_ts => None,
+            Request::Changes(r) if !r.is_copy() => Some(r.from),
             Request::Stage(r) => r.read_at.iter().copied().min(),
             // A transaction that is too old must be able to end, and what it has left to be resolved.
             Request::EndTxn(_)

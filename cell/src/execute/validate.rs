@@ -3,6 +3,7 @@
 use crate::{concurrency::latches::Access, prefixes};
 use kv::{
     BatchRequest, KEY_BYTES_MAX, KvError, RangeDescriptor, Request, Span, VALUE_BYTES_MAX, WIRE_VERSION,
+    changes::Changes,
     draw::{Draw, DrawKind},
     error::RangeMismatch,
     ingest::INGEST_BYTES_MAX,
@@ -55,6 +56,23 @@ pub fn validate(batch: &BatchRequest) -> Result<(), KvError> {
         if let Request::Draw(draw) = request {
             validate_draw(batch, draw)?;
         }
+        if let Request::Changes(changes) = request {
+            validate_changes(batch, changes)?;
+        }
+    }
+    Ok(())
+}
+
+fn validate_changes(batch: &BatchRequest, changes: &Changes) -> Result<(), KvError> {
+    let header = &batch.header;
+    if batch.requests.len() != 1 || header.txn.is_some() || batch.is_write() || header.timestamp.is_zero() {
+        return Err(KvError::invalid("changes are read alone, without a transaction and at a timestamp"));
+    }
+    if changes.span.start >= changes.span.end {
+        return Err(KvError::invalid("changes are read of a span that is neither a point nor empty"));
+    }
+    if changes.from > header.timestamp {
+        return Err(KvError::invalid(format!("changes from {} up to {}", changes.from, header.timestamp)));
     }
     Ok(())
 }
@@ -133,6 +151,7 @@ fn validate_request(request: &Request) -> Result<(), KvError> {
         Request::Increment(r) => (&r.key, None),
         Request::Draw(r) => (&r.key, None),
         Request::Scan(r) => (&r.span.start, Some(&r.span.end)),
+        Request::Changes(r) => (&r.span.start, Some(&r.span.end)),
         Request::Refresh(r) => (&r.span.start, Some(&r.span.end)),
         Request::ResolveIntent(r) => (&r.span.start, Some(&r.span.end)),
         Request::EndTxn(r) => (&r.record_key, None),
@@ -193,7 +212,7 @@ pub fn latch(request: &Request, range: &RangeDescriptor) -> Option<(Span, Access
     let access = match request {
         Request::Get(r) if r.lock == LockStrength::None as i32 => Access::Read,
         Request::Scan(r) if r.lock == LockStrength::None as i32 => Access::Read,
-        Request::Refresh(_) => Access::Read,
+        Request::Refresh(_) | Request::Changes(_) => Access::Read,
         // Also with a lock: every request that conflicts with KEY SHARE has a write latch.
         Request::Presence(_) => Access::Read,
         Request::Conclude(r) if r.step() == Step::Announce => return None,

@@ -19,6 +19,7 @@ pub mod collect;
 pub mod markers;
 pub mod resolve;
 pub mod scan;
+pub mod changes;
 pub mod stored_locks;
 pub mod walk;
 pub mod workspace;

@@ -32,6 +32,9 @@ impl Inner {
             }
         }
         let in_meta: Vec<bool> = batch.iter().map(|r| may_be_meta(&r.span().start)).collect();
+        if in_meta.contains(&true) && batch.changes().is_some() {
+            return Err(KvError::invalid("the changes of addressing rows are read within their domicile"));
+        }
         if in_meta.contains(&true) {
             // Addressing rows can be concealed, and what a program has made of them cannot.
             batch.header.program = None;

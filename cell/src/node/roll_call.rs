@@ -3,9 +3,9 @@
 //! A replica is called until every other one has confirmed it, and then once a minute. A difference wakes the range: a replica
 //! has missed entries, was never born, or was removed. After a restart a cell thus wakes only what has changed without it.
 //!
-//! Non-voters call every few seconds, because they must serve the recent past should the voters die with their region. If a
-//! majority of the voters still sleeps at the same entry, the next lease is applied later than now, and its holder writes nothing
-//! more than `CLOSED_LAG_NS` before that (`Replica::lease_applied`).
+//! Non-voters call every few seconds, because they must serve the recent past should the voters die with their region. So do voters
+//! whose changes somebody follows. If a majority of the voters still sleeps at the same entry, the next lease is applied later than
+//! now, and its holder writes nothing more than `CLOSED_LAG_NS` before that (`Replica::lease_applied`).
 
 use super::{Inner, quiet};
 use crate::{
@@ -63,7 +63,8 @@ mod answer {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Scope {
     Unconfirmed,
-    NonVoters,
+    /// See `serves_the_past`.
+    PastServers,
     All,
 }
 
@@ -90,7 +91,7 @@ pub(super) async fn run(cell: Weak<Inner>) {
             inner.call_roll(Scope::All).await;
         } else if has_callers && non_voters_called.elapsed() >= NON_VOTERS_EVERY {
             non_voters_called = Instant::now();
-            has_callers = inner.call_roll(Scope::NonVoters).await;
+            has_callers = inner.call_roll(Scope::PastServers).await;
         } else if has_new {
             inner.call_roll(Scope::Unconfirmed).await;
         }
@@ -124,7 +125,8 @@ impl Inner {
 
         self.wake_differing(&sleepers);
         if was_trusted && clock.check().is_ok() {
-            close_non_voters(&sleepers, began.saturating_sub_ns(CLOSED_LAG_NS + clock.max_offset_ns())).await;
+            let closed = began.saturating_sub_ns(CLOSED_LAG_NS + clock.max_offset_ns());
+            close_sleepers(&sleepers, self.config.store_id, closed).await;
         }
         !sleepers.is_empty()
     }
@@ -134,7 +136,7 @@ impl Inner {
         let (mut sleepers, mut by_store) = (Vec::new(), BTreeMap::<_, Vec<_>>::new());
         for replica in self.slots.read().values().map(|slot| &slot.replica) {
             let Some(at) = replica.asleep_at() else { continue };
-            let asks_all = scope == Scope::All || scope == Scope::NonVoters && !replica.votes();
+            let asks_all = scope == Scope::All || scope == Scope::PastServers && serves_the_past(replica);
 
             let mut is_called = false;
             for store in replica.descriptor().replicas.iter().map(|r| r.store()) {
@@ -200,10 +202,16 @@ impl Inner {
     }
 }
 
-async fn close_non_voters(sleepers: &[Sleeper], closed: Timestamp) {
-    let proven = sleepers
-        .iter()
-        .filter(|s| !s.replica.votes() && s.replica.is_majority(|store| s.same.contains(&store)));
+/// Whether a replica needs timestamps closed while it sleeps.
+fn serves_the_past(replica: &Replica) -> bool {
+    !replica.votes() || replica.has_changes_reader()
+}
+
+/// A voter on the `own` store counts for its majority: `close_asleep` does nothing unless it still sleeps.
+async fn close_sleepers(sleepers: &[Sleeper], own: StoreId, closed: Timestamp) {
+    let proven = sleepers.iter().filter(|s| {
+        serves_the_past(&s.replica) && s.replica.is_majority(|store| store == own || s.same.contains(&store))
+    });
     let closings: Vec<_> = proven.map(|s| s.replica.close_asleep(s.at, closed)).collect();
     join_all(closings).await;
 }

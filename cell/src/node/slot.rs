@@ -15,7 +15,7 @@ pub(crate) struct Slot {
 impl Slot {
     /// Evaluates a batch. A panic stops the replica.
     pub(super) async fn evaluate(&self, batch: BatchRequest) -> Result<BatchReply, KvError> {
-        if !(batch.header.follower_read && asks_only(&batch)) {
+        if !(batch.header.follower_read && (asks_only(&batch) || batch.changes().is_some())) {
             self.replica.note_need();
         }
         if is_bulk(&batch) {

@@ -37,7 +37,7 @@ impl Homes {
 fn shown(request: &Request, header: &Header) -> Option<Span> {
     let shows = match request {
         Request::Get(_) => header.shows_values(),
-        Request::Scan(_) => true,
+        Request::Scan(_) | Request::Changes(_) => true,
         _ => false,
     };
     shows.then(|| request.span())
@@ -115,6 +115,11 @@ impl Inner {
             match reply {
                 Reply::Get(read) => read.value.iter_mut().try_for_each(trim)?,
                 Reply::Scan(page) => page.rows.iter_mut().map(|row| &mut row.value).try_for_each(trim)?,
+                Reply::Changes(page) => {
+                    let mut values =
+                        page.versions.iter_mut().flat_map(|v| v.value.iter_mut().chain(&mut v.previous));
+                    values.try_for_each(trim)?;
+                }
                 _ => {}
             }
         }

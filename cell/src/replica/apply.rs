@@ -168,13 +168,14 @@ impl Applying {
         }
         crate::compress::expand_command(&mut c)
             .map_err(|e| ApplyError::Decode { index, why: e.to_string() })?;
-        let batch = decode_writes(index, &c.writes)?;
+        let (batch, newest) = decode_writes(index, &c.writes)?;
         invariants::command(&c, &self.descriptor).map_err(broken)?;
 
         self.applied.lease_index = c.lease_index;
         self.applied.closed.forward(c.closed);
         self.applied.bytes = self.applied.bytes.saturating_add_signed(c.bytes_delta);
         self.applied.collected_below.forward(c.collect_below.unwrap_or(Timestamp::ZERO));
+        self.note_newest(c.blocks.iter().map(|block| block.at).fold(newest, Timestamp::max));
         if !batch.is_empty() {
             run.batches.push(batch);
         }
@@ -187,11 +188,17 @@ impl Applying {
         run.effects.push(Effect::Decided(place, Fate::Applied));
         Ok(())
     }
+
+    fn note_newest(&mut self, written: Timestamp) {
+        self.applied.newest = self.applied.newest_under(&self.lease.lease).map(|newest| newest.max(written));
+    }
+
     fn lease_change(&mut self, change: LeaseChange, run: &mut Run) {
         let extension = change.lease.sequence == self.lease.lease.sequence;
         let read_summary =
             if extension { self.lease.read_summary } else { change.read_summary.unwrap_or(Timestamp::ZERO) };
         self.lease = LeaseState { lease: change.lease, read_summary };
+        self.note_newest(Timestamp::ZERO);
         state::put_lease(&mut run.local, self.descriptor.id(), &self.lease);
         run.effects.push(Effect::Lease(self.lease.clone()));
     }
@@ -216,6 +223,7 @@ impl Applying {
             right_bytes,
         );
         right.applied.collected_below = self.applied.collected_below;
+        right.applied.newest = self.applied.newest;
         self.describe(split.left.clone(), run);
         right.put(&mut run.local);
         run.effects.push(Effect::Split(Box::new((split, right))));
@@ -228,19 +236,25 @@ impl Applying {
     }
 }
 
-fn decode_writes(index: u64, bytes: &[u8]) -> Result<WriteBatch, ApplyError> {
-    let mut count = 0;
+/// The writes, and the timestamp of the newest version among them.
+fn decode_writes(index: u64, bytes: &[u8]) -> Result<(WriteBatch, Timestamp), ApplyError> {
+    let (mut count, mut newest) = (0, Timestamp::ZERO);
     for write in WriteIter::new(bytes) {
         let write = write.map_err(|e| ApplyError::Decode { index, why: e.to_string() })?;
         if matches!(write.keyspace, Keyspace::Local | Keyspace::Store) {
             return Err(ApplyError::Keyspace { index, keyspace: write.keyspace });
+        }
+        if write.keyspace == Keyspace::Versions
+            && let Ok((_, at)) = kv::mvcc::split_version_key(write.key)
+        {
+            newest.forward(at);
         }
         count += 1;
     }
 
     let mut batch = WriteBatch::default();
     batch.append_flat(bytes, count);
-    Ok(batch)
+    Ok((batch, newest))
 }
 
 #[cfg(test)]
@@ -366,6 +380,21 @@ mod tests {
         assert_eq!((born.lease.read_summary, born.applied.bytes, a.applied.bytes), (t(15), 400, 600));
         assert_eq!(born.applied.log_id(), log_id(1, 22, 10));
         assert_eq!(a.descriptor.span.end, "m");
+    }
+
+    #[test]
+    fn the_newest_version_is_bounded_by_the_first_lease_and_then_followed() {
+        let mut a = applying();
+        assert_eq!(a.applied.newest_under(&a.lease.lease), None);
+        give(&mut a, 11, command(0, 0, change(lease(1, 11, 10, 20), false))).unwrap();
+        give(&mut a, 12, command(1, 1, None)).unwrap();
+        let bound = a.applied.newest.unwrap();
+        assert!(bound > t(20));
+
+        let mut late = command(1, 2, None);
+        late.blocks.push(kv::block::BlockBuilder::default().finish(bound.next()));
+        give(&mut a, 13, late).unwrap();
+        assert_eq!(a.applied.newest, Some(bound.next()));
     }
 
     #[test]

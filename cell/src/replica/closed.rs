@@ -9,7 +9,7 @@
 
 use super::Replica;
 use crate::execute::Proposal;
-use kv::{Lease, ReplicaKind, Timestamp, timestamp::CLOSED_LAG_NS};
+use kv::{KvError, Lease, ReplicaKind, Timestamp, timestamp::CLOSED_LAG_NS};
 use std::{
     sync::{Arc, atomic::Ordering},
     time::Duration,
@@ -21,8 +21,12 @@ use tokio::time::Instant;
 /// in a GLOBAL domicile waits, together with the greatest offset between clocks.
 const REPLICATION_NS: u64 = 350_000_000;
 
-/// In a range with non-voters, the log closes the past at least up to so long ago.
+/// In a range with non-voters, or whose changes are followed, the log closes the past at least up to so long ago.
 const IDLE_CLOSED_LAG_NS: u64 = 10_000_000_000;
+/// A follower that is further behind concludes that its leader does not know of the reader of changes.
+const UNTOLD_CLOSED_LAG_NS: u64 = IDLE_CLOSED_LAG_NS + 1_000_000_000;
+/// A replica counts as followed for so long after a read of its changes.
+const FOLLOWED_FOR: Duration = Duration::from_secs(60);
 
 /// What the leaseholder has closed beside its commands, as far as this replica has heard.
 #[derive(Clone, Copy, Debug, Default)]
@@ -88,13 +92,36 @@ impl Replica {
         });
     }
 
-    /// Whether this replica leads an idle range whose non-voters have fallen behind. Should the voters die with their region,
-    /// non-voters serve only what was closed, and no write closes its own timestamp.
+    /// Whether this replica leads an idle range whose non-voters, or readers of changes, have fallen behind. Should the voters die
+    /// with their region, non-voters serve only what was closed, and no write closes its own timestamp.
     pub(crate) fn owes_closing(&self) -> bool {
         let now = self.shared.clock.now().to_timestamp();
         self.is_raft_leader()
             && self.applied().closed.add_ns(IDLE_CLOSED_LAG_NS) < now
-            && self.descriptor().replicas.iter().any(|replica| replica.is(ReplicaKind::NonVoter))
+            && (self.has_changes_reader()
+                || self.descriptor().replicas.iter().any(|replica| replica.is(ReplicaKind::NonVoter)))
+    }
+
+    /// Whether closed changes were read here lately. That keeps no range awake: the log closes the past while the range is awake,
+    /// and the roll call while it sleeps.
+    pub(crate) fn has_changes_reader(&self) -> bool {
+        self.changes_read.lock().is_some_and(|at| at.elapsed() < FOLLOWED_FOR)
+    }
+
+    /// See `RangeReplica::note_changes_read`.
+    pub(super) fn note_changes_read(&self) -> Result<(), KvError> {
+        let had_reader = self.has_changes_reader();
+        *self.changes_read.lock() = Some(Instant::now());
+        if !had_reader {
+            self.shared.has_new_sleepers.store(true, Ordering::Release);
+        }
+
+        let is_behind =
+            self.closed_up_to().add_ns(UNTOLD_CLOSED_LAG_NS) < self.shared.clock.now().to_timestamp();
+        if is_behind && !self.is_asleep() && !self.is_raft_leader() {
+            return Err(self.not_leaseholder());
+        }
+        Ok(())
     }
 
     /// Closes the past by an empty command, which outlasts restarts. Says whether it was applied.

@@ -278,6 +278,8 @@ pub struct Replica {
     used: AtomicBool,
     /// When somebody last read the past here, without a lease or in vain.
     past_read: Mutex<Option<tokio::time::Instant>>,
+    /// When closed changes were last read here.
+    changes_read: Mutex<Option<tokio::time::Instant>>,
     /// `node::closing` looks at the range.
     is_closing: AtomicBool,
     /// The range's domicile is GLOBAL: as leaseholder this replica closes the future.
@@ -365,6 +367,7 @@ impl Replica {
             proposals: Proposals::default(),
             used: AtomicBool::new(false),
             past_read: Mutex::default(),
+            changes_read: Mutex::default(),
             is_closing: AtomicBool::new(false),
             closes_future: AtomicBool::new(false),
             heard: Mutex::new(tokio::time::Instant::now()),

@@ -44,6 +44,12 @@ impl RangeReplica for Replica {
     fn note_past_read(&self, served: bool) {
         Replica::note_past_read(self, served);
     }
+    fn note_changes_read(&self) -> Result<(), KvError> {
+        Replica::note_changes_read(self)
+    }
+    fn newest_version(&self, reader: &dyn StateReader) -> Timestamp {
+        super::state::newest_version(reader, self.range_id).unwrap_or(Timestamp::MAX)
+    }
     fn collected_below(&self) -> Timestamp {
         self.applied().collected_below
     }

@@ -57,9 +57,20 @@ pub struct AppliedState {
     /// Reads below it are refused: versions that only they could see may be gone. Zero: none are.
     #[prost(message, required, tag = "7")]
     pub collected_below: Timestamp,
+    /// No version of the range lies above it. Absent until the first command that a release from 0.9 on applies.
+    #[prost(message, optional, tag = "900")]
+    pub newest: Option<Timestamp>,
 }
 
+/// Versions lie less than this above the end of the range's latest lease, by clock offsets and GLOBAL tables.
+const AHEAD_OF_LEASE_NS: u64 = 30_000_000_000;
+
 impl AppliedState {
+    /// `newest`, or else what the range's lease says of it. A range that never had one may have been made with any rows.
+    pub fn newest_under(&self, lease: &Lease) -> Option<Timestamp> {
+        self.newest.or((lease.sequence > 0).then(|| lease.expiration.add_ns(AHEAD_OF_LEASE_NS)))
+    }
+
     pub fn log_id(&self) -> LogId {
         raft::log_id(self.term, self.leader, self.index)
     }
@@ -272,6 +283,14 @@ impl LocalState {
         }
         Ok(out)
     }
+}
+
+/// No version of a range lies above it in `reader`. The applied state is written together with the deletion of an intent, so a
+/// snapshot shows either the intent or a bound for its version. `None`: it is not known.
+pub fn newest_version(reader: &dyn StateReader, range: RangeId) -> Option<Timestamp> {
+    let get = |tag| reader.get(Keyspace::Local, &row(range, tag)).ok().flatten();
+    let applied = AppliedState::decode(get(TAG_APPLIED)?).ok()?;
+    applied.newest.or_else(|| applied.newest_under(&LeaseState::decode(get(TAG_LEASE)?).ok()?.lease))
 }
 
 pub fn put_descriptor(batch: &mut WriteBatch, descriptor: &RangeDescriptor) {

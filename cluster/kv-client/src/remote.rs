@@ -123,6 +123,7 @@ fn class_of(batch: &BatchRequest, bytes: usize) -> Class {
             matches!(
                 request,
                 Request::Scan(_)
+                    | Request::Changes(_)
                     | Request::Task(Task { order: Some(TaskOrder::Read(_) | TaskOrder::Fetch(_)), .. })
             )
         });

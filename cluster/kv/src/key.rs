@@ -9,6 +9,7 @@
 //!   3 job     progress of jobs                12 cell        store id -> CellDescriptor
 //!   4 sequence  values                        13 .. 99       the catalog's (see catalog::reserved)
 //!   5 parked  what remote tasks leave for each other
+//!   6 notification  what NOTIFY has committed
 //! ```
 //! `meta` is the head of its domicile's span, so it is the head of the domicile's first range.
 //! Invariant: within one index no key is a proper prefix of another (every column is self-delimiting), so the versions
@@ -31,6 +32,7 @@ pub const TABLE_TXN: TableId = 2;
 pub const TABLE_JOB: TableId = 3;
 pub const TABLE_SEQUENCE: TableId = 4;
 pub const TABLE_PARKED: TableId = 5;
+pub const TABLE_NOTIFICATION: TableId = 6;
 pub const TABLE_ROOT: TableId = 10;
 pub const TABLE_DOMICILE: TableId = 11;
 pub const TABLE_CELL: TableId = 12;

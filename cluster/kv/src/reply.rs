@@ -2,6 +2,7 @@
 
 use crate::{
     Bytes, CellDescriptor, ClockTimestamp, Key, Lease, RangeDescriptor, Span, Timestamp, Txn,
+    changes::ChangesReply,
     draw::Drawn,
     staged::Vote,
     task::TaskReply,
@@ -33,7 +34,7 @@ pub struct BatchReply {
 /// One reply, as prost wants a oneof to be wrapped.
 #[derive(Clone, PartialEq, Eq, Hash, prost::Message)]
 pub struct ReplyUnion {
-    #[prost(oneof = "Reply", tags = "1,2,3,4,5,6,7,8,9,45,240,270")]
+    #[prost(oneof = "Reply", tags = "1,2,3,4,5,6,7,8,9,45,240,270,900")]
     pub reply: Option<Reply>,
 }
 
@@ -65,6 +66,8 @@ pub enum Reply {
     Vote(Vote),
     #[prost(message, tag = "270")]
     Drawn(Drawn),
+    #[prost(message, tag = "900")]
+    Changes(ChangesReply),
 }
 
 #[derive(Clone, PartialEq, Eq, Hash, prost::Message)]

@@ -2,6 +2,7 @@
 
 use crate::{
     Bytes, ClockTimestamp, Key, Span, Timestamp, Txn,
+    changes::Changes,
     descriptor::ReplicaChange,
     draw::Draw,
     mvcc::LockStrength,
@@ -155,7 +156,7 @@ pub struct BatchRequest {
 pub struct RequestUnion {
     #[prost(
         oneof = "Request",
-        tags = "1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,40,45,240,241,250,251,270"
+        tags = "1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,40,45,240,241,250,251,270,900"
     )]
     pub request: Option<Request>,
 }
@@ -217,6 +218,8 @@ pub enum Request {
     Conclude(Conclude),
     #[prost(message, tag = "270")]
     Draw(Draw),
+    #[prost(message, tag = "900")]
+    Changes(Changes),
 }
 
 /// Reads one key; with `lock`, locks it first (also if it is absent).
@@ -560,6 +563,7 @@ impl Request {
             Request::Get(r) => Span::point(r.key.clone()),
             Request::Presence(r) => Span::point(r.key.clone()),
             Request::Scan(r) => r.span.clone(),
+            Request::Changes(r) => r.span.clone(),
             Request::LockRows(r) => r.span.clone(),
             Request::WriteBlock(r) => r.span.clone(),
             Request::Put(r) => Span::point(r.key.clone()),
@@ -633,6 +637,7 @@ impl Request {
             | Request::AdminTransferLease(_)
             | Request::AdminChangeReplicas(_) => true,
             Request::Refresh(_)
+            | Request::Changes(_)
             | Request::Task(_)
             | Request::RegisterWait(_)
             | Request::RangeInfo(_)
@@ -651,6 +656,14 @@ impl BatchRequest {
     }
     pub fn is_write(&self) -> bool {
         self.header.lock_generation != 0 || self.iter().any(Request::is_write)
+    }
+
+    /// Its request, if that is one for changes.
+    pub fn changes(&self) -> Option<&Changes> {
+        match &self.requests[..] {
+            [RequestUnion { request: Some(Request::Changes(changes)) }] => Some(changes),
+            _ => None,
+        }
     }
 
     /// Whether it only resolves the intents of a large write.

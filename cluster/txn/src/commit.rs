@@ -68,11 +68,13 @@ impl Coordinator {
     async fn try_commit(self: &Arc<Self>) -> Result<CommitInfo, TxnError> {
         assert!(!self.state.lock().tasks.is_leaf(), "only the coordinator commits");
         self.check_absences().await?;
+        self.begin_dating();
         if self.state.lock().weak.is_some() {
             Box::pin(self.prepare_weak_commit()).await?;
         }
+        let dated_until = self.write_dated().await?;
         self.buffer_number().await?;
-        let locked_until = self.confirm_stored_locks().await?;
+        let limit = self.confirm_stored_locks().await?.into_iter().chain(dated_until).min();
 
         let (nothing_written, all_buffered, below) = {
             let state = self.state.lock();
@@ -85,7 +87,7 @@ impl Coordinator {
             return self.commit_reads(below).await;
         }
         if all_buffered {
-            let committed = match locked_until {
+            let committed = match limit {
                 None => self.commit_in_one_batch().await?,
                 Some(limit) => Box::pin(self.commit_in_one_batch_below(limit)).await?,
             };
@@ -125,6 +127,10 @@ impl Coordinator {
                 Box::pin(self.prove_before_decision()).await?;
             } else {
                 self.refresh_to_write_ts().await?;
+            }
+            if self.is_outdated() {
+                Box::pin(self.date_anew()).await?;
+                continue;
             }
             match self.decide().await {
                 Ok(info) => return Ok(info),

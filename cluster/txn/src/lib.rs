@@ -18,11 +18,13 @@
 //!   task               parts of the transaction that a cell of another region runs
 //!   heartbeat, alive   keep the records and the unreplicated locks alive
 //!   commit             chooses how to commit; two phases, and several domiciles
+//!   dated              rows whose keys tell when their transaction has committed
 //!   one_batch          a commit together with all its writes
 //!   release            an end that waits for its clean-up
 //!   staged             a commit over several ranges in one round
 //!   settle             a commit that is cut off: forbids it, or learns that it has happened
 //!   prepared           a transaction that leaves its coordinator before its commit
+//! changes              reads what has been committed between two timestamps
 //! history              holds the collection of old versions back for a long pass
 //! ```
 //! The server half (evaluation, lock table, records) is in `cell`; the two share no state but `kv`'s messages.
@@ -30,8 +32,10 @@
 
 mod alive;
 mod buffer;
+mod changes;
 mod commit;
 mod coordinator;
+mod dated;
 mod db;
 mod deferred;
 mod draw;
@@ -68,7 +72,9 @@ mod view;
 mod weak;
 mod write;
 
+pub use changes::{ChangesAt, ChangesOptions};
 pub use commit::CommitInfo;
+pub use dated::{DATED_WITHIN_NS, DatedRow};
 pub use db::{Db, DbOptions};
 pub use draw::{Counter, Taken};
 pub use error::{TxnError, TxnErrorKind};

@@ -116,7 +116,7 @@ impl Coordinator {
         Ok(None)
     }
 
-    /// One batch asks no record, so it must commit before a stored lock can be lost.
+    /// One batch asks no record, so it must commit before a stored lock can be lost. Nor can it date its rows anew.
     pub async fn commit_in_one_batch_below(
         self: &Arc<Self>,
         limit: Timestamp,
@@ -184,8 +184,9 @@ impl Coordinator {
         }
 
         let (now, state) = (self.services.clock.now(), self.state.lock());
-        batch.is_overtaken =
-            state.counter.is_some() || now.wall_ns.saturating_sub(state.read_ts.wall_ns) > OVERTAKEN_NS;
+        batch.is_overtaken = state.counter.is_some()
+            || state.dated.is_some()
+            || now.wall_ns.saturating_sub(state.read_ts.wall_ns) > OVERTAKEN_NS;
         Ok(())
     }
 

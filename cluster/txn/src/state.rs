@@ -72,6 +72,7 @@ pub(crate) struct State {
     /// The counter that numbers the commit, and the number once a range has given it.
     pub counter: Option<kv::Key>,
     pub number: Option<i64>,
+    pub dated: Option<Box<crate::dated::Dated>>,
     pub read_ts: Timestamp,
     pub write_ts: Timestamp,
     pub uncertainty_limit: Timestamp,
@@ -125,6 +126,7 @@ impl State {
             committed: None,
             counter: None,
             number: None,
+            dated: None,
             read_ts,
             write_ts: read_ts,
             uncertainty_limit,

@@ -180,6 +180,13 @@ impl Cluster {
     pub fn is_up(&self, host: Host) -> bool {
         self.life(host).is_some()
     }
+
+    /// Whether a replica of the key's range sleeps.
+    pub fn is_asleep(&self, key: &[u8]) -> bool {
+        let mut replicas = self.serving().into_iter().flat_map(|(_, cell)| cell.replicas());
+        replicas.any(|replica| replica.is_asleep() && replica.descriptor().contains(key))
+    }
+
     /// The present life of a cell, if it is up.
     pub fn life(&self, host: Host) -> Option<Life> {
         self.machines.lock()[&host].life.clone().filter(|l| !l.is_over())

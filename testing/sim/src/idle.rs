@@ -64,7 +64,7 @@ impl Idle {
         let visits = (0..COUNTERS).map(|number| async move {
             loop {
                 sleep(Duration::from_millis(self.cluster.draw(|r| r.random_range(PAUSE_MS)))).await;
-                let was_asleep = self.is_asleep(&counter_key(SELDOM, number));
+                let was_asleep = self.cluster.is_asleep(&counter_key(SELDOM, number));
                 let is_cell_down = !self.cluster.all_serve();
                 if self.count(number).await.is_ok() && was_asleep {
                     self.cluster.tally.count(if is_cell_down {
@@ -76,11 +76,6 @@ impl Idle {
             }
         });
         futures::join!(join_all(visits), self.leave_a_domicile());
-    }
-
-    fn is_asleep(&self, key: &Key) -> bool {
-        let mut replicas = self.cluster.serving().into_iter().flat_map(|(_, cell)| cell.replicas());
-        replicas.any(|replica| replica.is_asleep() && replica.descriptor().contains(key))
     }
 
     async fn count(&self, number: usize) -> Result<(), TxnError> {

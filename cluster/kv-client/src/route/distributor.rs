@@ -320,6 +320,11 @@ impl Distributor {
             return self.send_program(&call, &batch.header, kv::program::scan_of(&batch)?).await;
         }
 
+        if let Some(ask) = batch.changes() {
+            check_bounds(&ask.span)?;
+            return Box::pin(self.send_changes(&call, &batch.header, ask)).await;
+        }
+
         let header = batch.header;
         let requests = batch
             .requests

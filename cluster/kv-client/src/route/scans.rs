@@ -1,6 +1,6 @@
 //! Scans under one limit: one message for each range, one range after the other, until the limit is met.
 //! Scans are served in their own order, so a range gets several messages if they are not sorted.
-//! A scan with a program goes to its first range only.
+//! A scan with a program goes to its first range only, and so does a request for changes.
 
 use super::{
     distributor::{Distributor, Sent, Target, pieces_of},
@@ -9,6 +9,7 @@ use super::{
 };
 use kv::{
     BatchReply, Header, KvError, Reply, Request, Span,
+    changes::Changes,
     reply::{ReplyUnion, ScanReply},
     request::Scan,
 };
@@ -123,6 +124,30 @@ impl Distributor {
                 return Err(KvError::bug("a scan was not answered by rows"));
             };
             page.resume = split::resume_of(&scan.span, scan.reverse, page.resume.as_ref(), &part);
+            return Ok(BatchReply { range: None, lease: None, ..reply });
+        }
+    }
+
+    /// Lets one range answer a request for changes: each range is final up to a time of its own.
+    pub(super) async fn send_changes(
+        &self,
+        call: &Call,
+        header: &Header,
+        ask: &Changes,
+    ) -> Result<BatchReply, KvError> {
+        loop {
+            let (target, part) = self.first_part(call, &ask.span, false).await?;
+            let request = Request::Changes(Changes { span: part.clone(), ..ask.clone() });
+            let Sent::Reply(mut reply) =
+                self.send_to(call, &target, header, &[Piece { index: 0, request }]).await?
+            else {
+                continue;
+            };
+
+            let [ReplyUnion { reply: Some(Reply::Changes(page)) }] = &mut reply.replies[..] else {
+                return Err(KvError::bug("a request for changes was answered by something else"));
+            };
+            page.resume = split::resume_of(&ask.span, false, page.resume.as_ref(), &part);
             return Ok(BatchReply { range: None, lease: None, ..reply });
         }
     }

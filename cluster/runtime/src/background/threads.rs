@@ -69,7 +69,9 @@ pub enum Priority {
 impl Priority {
     /// Only the pages and blocks of a job are low. A large transaction is resolved in the background too, but readers wait for that.
     pub fn of_batch(batch: &BatchRequest) -> Priority {
-        let is_of_job = |request: &Request| request.is_plain_scan() || matches!(request, Request::Ingest(_));
+        let is_of_job = |request: &Request| {
+            request.is_plain_scan() || matches!(request, Request::Ingest(_) | Request::Changes(_))
+        };
         if batch.header.is_background && batch.iter().all(is_of_job) {
             Priority::Low
         } else {

@@ -51,6 +51,7 @@ fn name_of(request: &Request) -> &'static str {
     match request {
         Request::Get(_) => "Get",
         Request::Scan(_) => "Scan",
+        Request::Changes(_) => "Changes",
         Request::Presence(_) => "Presence",
         Request::Put(_) => "Put",
         Request::Delete(_) => "Delete",

@@ -522,6 +522,7 @@ impl Eval<'_> {
             }
             Request::Ingest(_)
             | Request::Collect(_)
+            | Request::Changes(_)
             | Request::Draw(_)
             | Request::Stage(_)
             | Request::Conclude(_)
