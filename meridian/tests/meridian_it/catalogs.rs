@@ -71,6 +71,6 @@ async fn what_is_absent_is_refused_by_name(client: &Client) {
     ] {
         refused(client, sql, "0A000", text).await;
     }
-    let listed = "select count(*) from pg_proc where proname in ('lo_create', 'pg_notify', 'to_ascii')";
+    let listed = "select count(*) from pg_proc where proname in ('lo_create', 'to_ascii')";
     assert_eq!(rows(client, listed).await, "0");
 }

@@ -280,6 +280,10 @@ static FUNCTIONS: &[TableFunction] = &[
         columns: &[("option_name", T::TEXT), ("option_value", T::TEXT)],
         ..t(2289, "pg_options_to_table", &[T::TEXT_ARRAY], T::RECORD, options_to_table)
     },
+    stable(t(3035, "pg_listening_channels", &[], T::TEXT, |ctx, _| {
+        system::ask(ctx, "pg_listening_channels", &[])
+    }))
+    .since(Release::V0_9),
     TableFunction {
         columns: &[("relid", T::REGCLASS)],
         ..stable(t(3425, "pg_partition_ancestors", &[T::REGCLASS], T::REGCLASS, |ctx, a| {

@@ -7,6 +7,7 @@
 //! auth      from a connection to a session
 //! session   statements, transactions, settings
 //! backends  the sessions of all routers: what they wait for, signals to them
+//! notifications  LISTEN and NOTIFY over all routers
 //! statistics  of tables: in memory, and renewed in the background
 //! history   the statements that have run, by fingerprint
 //! copy      COPY data in and out
@@ -21,6 +22,7 @@ pub mod backends;
 pub mod copy;
 mod history;
 pub mod metrics;
+pub mod notifications;
 pub mod server;
 pub mod session;
 mod signals;

@@ -88,6 +88,7 @@ pub struct Services {
     pub row_ids: Arc<RowIds>,
     pub(crate) analyses: Arc<crate::statistics::Cache>,
     pub(crate) changes: crate::statistics::Changes,
+    pub(crate) notifications: Arc<crate::notifications::hub::Hub>,
     pub admission: Admission,
     pub options: RouterOptions,
     /// Microseconds since 2000-01-01.
@@ -119,7 +120,7 @@ pub struct SessionHandle {
     pub user_id: u32,
     secret: Vec<u8>,
     endpoints: Option<Endpoints>,
-    pub(crate) signals: Signals,
+    pub(crate) signals: Arc<Signals>,
     /// Of its session, once it runs.
     shared: OnceLock<Weak<SessionShared>>,
 }
@@ -189,7 +190,7 @@ impl Services {
             user_id,
             secret,
             endpoints,
-            signals: Signals::default(),
+            signals: Arc::default(),
             shared: OnceLock::new(),
         });
         if self.stop.is_cancelled() {
@@ -314,6 +315,7 @@ impl Router {
                 row_ids,
                 analyses: Arc::default(),
                 changes: Default::default(),
+                notifications: Arc::default(),
                 admission: Admission::new(options.connections_max),
                 options,
                 started_micros,

@@ -16,6 +16,8 @@ pub enum Demand {
     Drain = 8,
     /// The router stops: end before the next message.
     Stop = 16,
+    /// Notifications wait for the client.
+    Deliver = 32,
 }
 
 #[derive(Default)]
@@ -30,11 +32,15 @@ impl Signals {
         self.session.wake();
     }
 
+    pub fn lower(&self, demand: Demand) {
+        self.raised.fetch_and(!(demand as u8), Ordering::SeqCst);
+    }
+
     pub fn has(&self, demand: Demand) -> bool {
         self.raised.load(Ordering::SeqCst) & demand as u8 != 0
     }
 
-    /// Forgets what was meant for earlier statements, as PostgreSQL does. The other demands stand for good.
+    /// Forgets what was meant for earlier statements, as PostgreSQL does. The other demands stand.
     pub fn begin_statement(&self) {
         self.raised.fetch_and(!(Demand::Cancel as u8 | Demand::Abort as u8), Ordering::SeqCst);
     }

@@ -619,7 +619,9 @@ pub static FUNCTIONS: &[Function] = &[
         catalog!("pg_index_column_has_property"),
     ),
     fv(2998, "pg_indexes_size", &[T::REGCLASS], T::INT8, catalog!("pg_indexes_size")),
-    nv(3036, "pg_notify", &[T::TEXT, T::TEXT], T::VOID, refused!("pg_notify")),
+    fv(3296, "pg_notification_queue_usage", &[], T::FLOAT8, catalog!("pg_notification_queue_usage"))
+        .since(crate::Release::V0_9),
+    nv(3036, "pg_notify", &[T::TEXT, T::TEXT], T::VOID, catalog!("pg_notify")),
     fs(2083, "pg_opclass_is_visible", &[T::OID], T::BOOL, catalog!("pg_opclass_is_visible")),
     fs(2082, "pg_operator_is_visible", &[T::OID], T::BOOL, catalog!("pg_operator_is_visible")),
     fs(3829, "pg_opfamily_is_visible", &[T::OID], T::BOOL, catalog!("pg_opfamily_is_visible")),

@@ -86,6 +86,11 @@ async fn answer(services: &Services, question: Question, via: &RelayCell) -> Ans
             }
         }
         Some(Wish::Analysed(news)) => crate::statistics::exchange::hear(services, &news.table_ids, news.at),
+        Some(Wish::Notified(news)) if services.db.clock().update(news.now).is_ok() => {
+            news.commits
+                .into_iter()
+                .for_each(|(database_id, at)| services.notifications.want(database_id, at));
+        }
         Some(Wish::Reset(reset)) if is_in_time => {
             for pattern in reset.patterns {
                 services.history.reset(pattern, SessionShared::micros(now_ns));

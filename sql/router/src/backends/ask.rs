@@ -1,6 +1,6 @@
 //! Asks other routers. A question goes to all cells, and each passes it to the routers that listen there.
 
-use super::message::{Analysed, Answer, Patterns, Question, Wish};
+use super::message::{Analysed, Answer, Notified, Patterns, Question, Wish};
 use super::{Backend, Signal, Survey};
 use crate::server::{PID_ROUTER_MASK, PID_SESSION_BITS, Services};
 use crate::session::shared::SessionShared;
@@ -84,6 +84,19 @@ pub async fn abort(services: &Services, victim: &Backend) {
 /// Tells all routers that tables have new statistics.
 pub async fn announce_statistics(services: &Services, table_ids: Vec<u32>, at: kv::Timestamp) {
     send(services, RelayAsk::default(), 0, Wish::Analysed(Analysed { table_ids, at })).count().await;
+}
+
+/// Tells the routers at one cell of the newest commit with notifications in each of some databases.
+pub async fn announce_notifications(
+    services: &Services,
+    store: kv::StoreId,
+    commits: BTreeMap<u32, kv::Timestamp>,
+) {
+    let Some(relays) = services.relays.get() else { return };
+    let wish = Wish::Notified(Notified { commits, now: services.db.clock().now() });
+    if let Err(error) = relays.relay(store, request(services, RelayAsk::default(), 0, wish)).await {
+        tracing::debug!(%store, %error, "the routers at a cell were not told of notifications");
+    }
 }
 
 /// Drops entries of `pg_stat_statements` in the other routers. Says how many cells and routers did not answer.

@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use prost::{Enumeration, Message, Oneof};
+use std::collections::BTreeMap;
 use tables::activity::Backend;
 use tables::activity::past::{Report, StatementKey};
 
@@ -20,7 +21,7 @@ pub(super) struct Question {
     /// Of the session that is to be cancelled or signalled.
     #[prost(int32, tag = 2)]
     pub pid: i32,
-    #[prost(oneof = "Wish", tags = "3, 4, 5, 110, 111, 120, 180")]
+    #[prost(oneof = "Wish", tags = "3, 4, 5, 110, 111, 120, 180, 900")]
     pub wish: Option<Wish>,
     /// The statements that the router has run. It stands beside the wish, so that a router that keeps none still answers that.
     #[prost(bool, tag = 121)]
@@ -49,6 +50,19 @@ pub(super) enum Wish {
     Reset(Patterns),
     #[prost(message, tag = 180)]
     Analysed(Analysed),
+    #[prost(message, tag = 900)]
+    Notified(Notified),
+}
+
+/// Notifications have committed. It names no channel and no payload, so it may cross any border.
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct Notified {
+    /// By the id of the database, the newest commit.
+    #[prost(btree_map = "uint32, message", tag = 1)]
+    pub commits: BTreeMap<u32, kv::Timestamp>,
+    /// The sender's clock, which has reached them.
+    #[prost(message, required, tag = 2)]
+    pub now: kv::ClockTimestamp,
 }
 
 /// Tables have new statistics, or none any more.

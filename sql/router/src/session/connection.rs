@@ -47,7 +47,8 @@ impl Session {
             let message = match self.receive(&mut wire).await {
                 Ok(m) => m,
                 Err(Some(error)) => {
-                    let error = self.shared.locks.lock().loss().unwrap_or(error);
+                    let error =
+                        self.listener_loss().or_else(|| self.shared.locks.lock().loss()).unwrap_or(error);
                     self.report(&mut wire, &error);
                     let _ = tokio::time::timeout(LAST_WORDS, wire.flush()).await;
                     break;
@@ -106,6 +107,7 @@ impl Session {
         self.shared.locks.lock().counts.unlock_all();
         self.settle_locks().await;
         self.counters.session_micros.add(self.now_micros().abs_diff(self.shared.started_micros));
+        self.end_listening(&mut wire).await;
         wire.shutdown().await;
         self.end_temporary().await;
     }
@@ -152,11 +154,21 @@ impl Session {
         let state = self.txn.state();
         let deadline = self.rest(wire, state);
         let ends = [Demand::Terminate, if state == TxnState::Idle { Demand::Drain } else { Demand::Stop }];
-        tokio::select! {
-            biased;
-            _ = signals.any(&ends) => Err(Some(terminated())),
-            () = until(deadline) => Err(Some(self.or_transaction_timeout(idle_too_long(state)))),
-            message = wire.next() => message.map_err(broken),
+        loop {
+            tokio::select! {
+                biased;
+                _ = signals.any(&ends) => return Err(Some(terminated())),
+                () = until(deadline) => return Err(Some(self.or_transaction_timeout(idle_too_long(state)))),
+                message = wire.next() => return message.map_err(broken),
+                _ = signals.any(&[Demand::Deliver]), if state == TxnState::Idle => {}
+            }
+
+            self.deliver(wire, OUTPUT_BYTES_FLUSH);
+            tokio::select! {
+                biased;
+                sent = wire.flush() => sent.map_err(|_| None)?,
+                _ = signals.any(&ends) => return Err(Some(terminated())),
+            }
         }
     }
 
@@ -187,6 +199,9 @@ impl Session {
     }
     fn ready(&mut self, wire: &mut Wire) {
         self.take_notices(wire);
+        if self.handle.signals.has(Demand::Deliver) && self.txn.state() == TxnState::Idle {
+            self.deliver(wire, usize::MAX);
+        }
         let mut settings = self.shared.settings.lock();
         wire.encoding = settings.derived().client_encoding;
         for (name, value) in settings.take_changed() {
@@ -312,7 +327,8 @@ impl Session {
         }
         // Several statements are one transaction, and are run again together while the client has seen nothing. Not if some leave
         // something in the session.
-        let changes_session = |p: &Arc<Prepared>| matches!(p.statement.kind, StatementKind::Session(_));
+        let changes_session =
+            |p: &Arc<Prepared>| matches!(&p.statement.kind, StatementKind::Session(s) if !is_notify(s));
         let may_repeat =
             prepared.len() > 1 && self.txn.block == Block::None && !prepared.iter().any(changes_session);
         if may_repeat {
@@ -391,6 +407,10 @@ fn has_no_parameters(statement: &planner::parse::Statement) -> SqlResult<()> {
         StatementKind::Session(s) if matches!(s.as_ref(), Prepare { .. }) => Ok(()),
         _ => planning::refuse_parameters(statement.parameters),
     }
+}
+
+fn is_notify(command: &planner::parse::ddl::Session) -> bool {
+    matches!(command, planner::parse::ddl::Session::Notify { .. })
 }
 
 fn is_set(prepared: &Prepared) -> bool {

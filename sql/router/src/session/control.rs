@@ -302,7 +302,14 @@ impl Session {
                 tag("LOCK TABLE")
             }
             Command::DropAbsent(statement) => self.drop_absent(catalog, statement).map(Some),
-            Command::Unlisten { .. } => tag("UNLISTEN"),
+            Command::Listen { channel } => Box::pin(self.listen(channel, mode)).await.and(tag("LISTEN")),
+            Command::Unlisten { channel } => {
+                Box::pin(self.unlisten(channel.as_deref(), mode)).await.and(tag("UNLISTEN"))
+            }
+            Command::Notify { channel, payload } => {
+                let payload = payload.as_deref().unwrap_or_default();
+                Box::pin(self.notify(channel, payload, mode)).await.and(tag("NOTIFY"))
+            }
             Command::Load { library } => super::auto_explain::load(library).and(tag("LOAD")),
             Command::Do { language, body } => {
                 Box::pin(self.run_block(&bound.prepared.statement, (language.as_deref(), body), mode))
@@ -324,7 +331,6 @@ impl Session {
                 }
                 Ok(Some(self.rows(wire, &compiled.fields, bound, mode, &outcome.rows, &outcome.tag)?))
             }
-            other => Err(SqlError::unsupported(format!("{} is not supported", name_of(other)))),
         }
     }
 
@@ -572,6 +578,7 @@ impl Session {
                 self.portals.clear();
                 self.plans.clear();
                 self.programs.clear();
+                *self.shared.listening.lock() = None;
                 self.shared.sequences.lock().clear();
                 self.shared.locks.lock().counts.unlock_all();
                 self.shared.settings.lock().reset_all(&[]);
@@ -606,12 +613,4 @@ fn no_prepared(name: &str) -> SqlError {
         SqlState::INVALID_SQL_STATEMENT_NAME,
         format!("prepared statement \"{name}\" does not exist"),
     )
-}
-
-fn name_of(command: &Command) -> &'static str {
-    match command {
-        Command::Listen { .. } => "LISTEN",
-        Command::Notify { .. } => "NOTIFY",
-        _ => "this command",
-    }
 }

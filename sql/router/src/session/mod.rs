@@ -35,6 +35,7 @@
 //! interrupt    cancel requests, time-outs, and what they do to a commit
 //! cursor_place where a cursor stands, SCROLL
 //! portal_view  what a cursor sees of its own transaction
+//! listen       LISTEN, UNLISTEN and NOTIFY
 //! loading      the parts of the catalog that a statement lacks
 //! recent_catalogs  the catalogs that the session goes back to
 //! dependencies when a cached plan still holds
@@ -84,6 +85,7 @@ pub mod identity;
 mod interrupt;
 mod isolation;
 mod keys_read;
+mod listen;
 mod loading;
 mod lock_counts;
 mod lock_table;
@@ -252,6 +254,8 @@ impl Session {
             notices: Default::default(),
             routine_notices: Default::default(),
             locks: Default::default(),
+            notifications: Default::default(),
+            listening: Default::default(),
             others: Default::default(),
             shown_statistics: Default::default(),
             own_statistics: Default::default(),

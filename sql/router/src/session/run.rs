@@ -126,6 +126,7 @@ impl Session {
             self.fix_snapshot(); // of a portal that was bound and not executed
         }
         self.shared.settings.lock().keep_calls();
+        self.shared.notifications.lock().begin_statement();
         let result = self.run_guarded(wire, bound, mode, timed_from).await;
         self.fix_snapshot();
 
@@ -210,6 +211,7 @@ impl Session {
         loop {
             self.loading.is_repeatable = true;
             self.shared.forget_waits();
+            self.shared.notifications.lock().begin_attempt();
             self.shared.locks.lock().begin_attempt()?;
             self.ran = None;
             let attempted = match self.shortcut(&bound.prepared, Some(&bound.params)) {

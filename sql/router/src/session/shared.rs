@@ -64,6 +64,8 @@ pub struct SessionData {
     pub(super) notices: Mutex<Vec<String>>,
     pub(super) routine_notices: super::routine_notices::RoutineNotices,
     pub(super) locks: Mutex<super::locks::Locks>,
+    pub(super) notifications: Mutex<crate::notifications::pending::Pending>,
+    pub(super) listening: Mutex<Option<super::listen::Listening>>,
     pub(super) others: Mutex<Others>,
     pub(super) shown_statistics: Mutex<Weak<tables::statistics::Analyses>>,
     /// What its transaction has found by ANALYZE, or has made void.
@@ -237,6 +239,11 @@ impl SessionInfo for SessionShared {
                 }
                 _ => Ok(Datum::Null),
             },
+            "pg_notify" => self.notify_by_function(args),
+            "pg_listening_channels" => Ok(self.listening_channels()),
+            "pg_notification_queue_usage" => {
+                Ok(Datum::Float8(self.services.upgrade().map_or(0.0, |s| s.notifications.usage())))
+            }
             "pg_cancel_backend" => self.signal(args, Signal::Cancel),
             "pg_terminate_backend" => self.signal(args, Signal::Terminate),
             "pg_stat_statements_reset" => self.reset_statements(args),

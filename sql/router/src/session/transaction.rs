@@ -32,6 +32,7 @@ struct NamedSavepoint {
     schema: SchemaTransaction,
     drops_at_commit: usize,
     statistics_updates: usize,
+    notifications: crate::notifications::pending::Mark,
     read_only: bool,
 }
 
@@ -173,12 +174,17 @@ impl Session {
         txn.iter().for_each(|txn| uses.bound(txn));
         let locker = self.shared.locks.lock().locker();
         txn.iter().zip(&locker).for_each(|(txn, locker)| txn.set_commit_below(locker.expiration()));
+        let mut notifying =
+            self.begin_notifying(|| txn.clone().filter(|txn| change.is_some() || txn.has_writes()));
         let interrupt = shield.interrupted().map(drop);
-        let result = match (&txn, change) {
+        let mut result = match (&txn, change) {
             (Some(txn), Some(change)) => Box::pin(change.commit(txn, interrupt)).await.map(Some),
             (Some(txn), None) => runtime::attended(pin!(txn.commit_unless(interrupt))).await.map(|_| None),
             (None, _) => Ok(None),
         };
+        if let Some(notifying) = &mut notifying {
+            result = Box::pin(self.end_notifying(notifying, txn.as_ref(), result)).await;
+        }
 
         // The uses go first: the jobs of a schema change would wait for them.
         if !matches!(result, Err(TxnError::Ambiguous { .. })) {
@@ -207,6 +213,10 @@ impl Session {
             if block == Block::Explicit { error.with_retry(Retry::Never) } else { error }
         })?;
         self.commit_statistics(statistics).await;
+        if let Some(notifying) = notifying {
+            self.settle_locks().await;
+            Box::pin(self.await_notifying(notifying)).await;
+        }
         if let Some(waiter) = waiter {
             self.catalog = None;
             // It has committed: whatever its jobs say, the statement is not run again.
@@ -227,6 +237,9 @@ impl Session {
     /// # Errors
     /// 40001. The transaction is still there to be rolled back.
     pub(super) async fn commit_sole(&mut self) -> SqlResult<()> {
+        if !self.shared.notifications.lock().is_empty() {
+            return Box::pin(self.commit()).await;
+        }
         self.loading.before_commit()?;
         if let Some(txn) = &self.txn.txn {
             self.txn.uses.bound(txn);
@@ -317,6 +330,7 @@ impl Session {
             txn.rollback().await;
         }
         self.shared.sequences.lock().forget_restarts();
+        self.shared.notifications.lock().take();
         self.shared.locks.lock().counts.roll_back_to(0);
         self.shared.settings.lock().end_transaction(false);
         Box::pin(context.schema.roll_back()).await;
@@ -372,6 +386,7 @@ impl Session {
             schema: self.txn.schema.clone(),
             drops_at_commit: self.txn.drop_at_commit.len(),
             statistics_updates: self.txn.statistics.updates.len(),
+            notifications: self.shared.notifications.lock().mark(),
             read_only: self.txn.read_only,
         });
         self.txn.deferred.push_savepoint();
@@ -443,6 +458,7 @@ impl Session {
         self.txn.schema.roll_back_to(&self.txn.savepoints[at].schema);
         self.txn.drop_at_commit.truncate(self.txn.savepoints[at].drops_at_commit);
         self.txn.statistics.updates.truncate(self.txn.savepoints[at].statistics_updates);
+        self.shared.notifications.lock().return_to(self.txn.savepoints[at].notifications);
         self.txn.copied_drafts.clear();
         self.portals.retain(|_, p| p.savepoints <= Some(at));
     }

@@ -140,6 +140,9 @@ impl Session {
         {
             return Some("has operated on temporary objects");
         }
+        if !self.shared.notifications.lock().is_empty() {
+            return Some("has executed LISTEN, UNLISTEN, or NOTIFY");
+        }
         if self.portals.values().any(|portal| portal.hold && !portal.is_held()) {
             return Some("has created a cursor WITH HOLD");
         }

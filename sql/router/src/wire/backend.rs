@@ -69,6 +69,16 @@ pub fn parameter_status(out: &mut BytesMut, name: &str, value: &str) {
         cstring(out, value);
     });
 }
+/// NotificationResponse. The texts are in the client's encoding, and have no zero byte.
+pub fn notification(out: &mut BytesMut, pid: i32, channel: &[u8], payload: &[u8]) {
+    message(out, b'A', |out| {
+        out.put_i32(pid);
+        for text in [channel, payload] {
+            out.put_slice(text);
+            out.put_u8(0);
+        }
+    });
+}
 pub fn parameter_description(out: &mut BytesMut, oids: impl ExactSizeIterator<Item = u32>) {
     message(out, b't', |out| {
         out.put_u16(oids.len() as u16);

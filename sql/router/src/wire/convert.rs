@@ -23,6 +23,19 @@ impl Wire {
         strings(&mut self.out, self.encoding, |out| backend::parameter_status(out, name, value));
     }
 
+    pub fn notification(&mut self, pid: i32, channel: &str, payload: &str) {
+        let (channel, payload) = (channel.as_bytes(), payload.as_bytes());
+        match self.encoding {
+            None => backend::notification(&mut self.out, pid, channel, payload),
+            Some(to) => backend::notification(
+                &mut self.out,
+                pid,
+                &to.encode_lossily(channel),
+                &to.encode_lossily(payload),
+            ),
+        }
+    }
+
     pub fn row_description(&mut self, fields: &[Field], format: impl Fn(usize) -> i16) {
         let start = self.out.len();
         backend::row_description(&mut self.out, fields, format);

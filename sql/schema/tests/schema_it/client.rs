@@ -2,8 +2,9 @@
 
 use router::Router;
 use sim::{cluster::Cluster, disk::Life};
-use std::sync::Arc;
-use tokio_postgres::{Config, NoTls, SimpleQueryMessage, SimpleQueryRow};
+use std::sync::{Arc, OnceLock};
+use tokio::sync::{Mutex, mpsc};
+use tokio_postgres::{AsyncMessage, Config, NoTls, SimpleQueryMessage, SimpleQueryRow};
 
 pub const PASSWORD: &str = "secret";
 const STREAM_BYTES: usize = 64 << 10;
@@ -37,6 +38,10 @@ pub struct Client {
     session: tokio_postgres::Client,
     cluster: Arc<Cluster>,
     name: String,
+    /// The payloads of its notifications.
+    heard: Mutex<mpsc::UnboundedReceiver<String>>,
+    /// The SQLSTATE with which the connection has ended.
+    last_words: Arc<OnceLock<String>>,
 }
 
 impl Client {
@@ -50,10 +55,36 @@ impl Client {
         life.run(router.serve_in_memory(far));
 
         let mut config = Config::new();
-        let (session, connection) =
+        let (session, mut connection) =
             config.user("root").password(PASSWORD).dbname("app").connect_raw(near, NoTls).await?;
-        tokio::spawn(connection);
-        Ok(Client { session, cluster, name })
+
+        let ((hear, heard), last_words) = (mpsc::unbounded_channel(), Arc::new(OnceLock::new()));
+        let end = last_words.clone();
+        tokio::spawn(async move {
+            while let Some(message) = std::future::poll_fn(|cx| connection.poll_message(cx)).await {
+                match message {
+                    Ok(AsyncMessage::Notification(said)) => drop(hear.send(said.payload().to_owned())),
+                    Ok(_) => {}
+                    Err(error) => return drop(end.set(Error::from(error).code)),
+                }
+            }
+        });
+        Ok(Client { session, cluster, name, heard: Mutex::new(heard), last_words })
+    }
+
+    /// Takes the payloads that have come so far.
+    pub fn heard(&self) -> Vec<String> {
+        let mut heard = self.heard.try_lock().unwrap();
+        std::iter::from_fn(|| heard.try_recv().ok()).collect()
+    }
+
+    /// `None`: the connection has ended.
+    pub async fn next_heard(&self) -> Option<String> {
+        self.heard.lock().await.recv().await
+    }
+
+    pub fn last_words(&self) -> Option<String> {
+        self.last_words.get().cloned()
     }
 
     pub fn is_closed(&self) -> bool {

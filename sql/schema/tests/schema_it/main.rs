@@ -31,3 +31,6 @@ mod races;
 mod prepared;
 mod large_tables;
 mod in_cell;
+mod changes_read;
+mod listening;
+mod listening_faults;

@@ -85,7 +85,11 @@ pub fn frees_locks(request: &Request) -> bool {
 }
 
 pub fn with_slow_requests(db: &Db, region: &str, is_slow: fn(&Request) -> bool, delay: Duration) -> Db {
-    with_sender(db, region, Arc::new(SlowRequests { sender: db.sender().clone(), is_slow, delay }))
+    with_sender(db, region, slowed(db.sender().clone(), is_slow, delay))
+}
+
+pub fn slowed(sender: Arc<dyn Sender>, is_slow: fn(&Request) -> bool, delay: Duration) -> Arc<dyn Sender> {
+    Arc::new(SlowRequests { sender, is_slow, delay })
 }
 
 pub type WrapSender = fn(Arc<dyn Sender>) -> Arc<dyn Sender>;
