@@ -316,6 +316,7 @@ impl Session {
                     .await?;
                 tag("DO")
             }
+            Command::Call(..) => Err(SqlError::internal("CALL has a plan of its own")),
             Command::Checkpoint => tag("CHECKPOINT"),
             Command::ShowJobs
             | Command::PauseJob { .. }

@@ -65,6 +65,7 @@ pub(super) struct Enclosing {
     sleeps: Sleeps,
     locks: NestedLocks,
     notices: u64,
+    notifications: crate::notifications::pending::Mark,
     endings: u64,
     lasting: u64,
 }
@@ -210,6 +211,7 @@ impl Session {
         self.take_back_statement()?;
         enclosing.output.take_kept();
         self.shared.routine_notices.take_back_to(enclosing.notices);
+        self.shared.notifications.lock().return_to(enclosing.notifications);
         self.shared.locks.lock().counts.return_to(&enclosing.locks.counts);
         self.shared.sleeps.lock().begin_attempt(!has_lacked && matches!(error.retry(), Retry::Sleep(_)));
         if has_lacked { Ok(()) } else { self.wait_for(error.retry()).await }
@@ -227,6 +229,7 @@ impl Session {
             sleeps: std::mem::take(&mut *self.shared.sleeps.lock()),
             locks: self.shared.locks.lock().counts.begin_nested(),
             notices: self.shared.routine_notices.count(),
+            notifications: self.shared.notifications.lock().mark(),
             endings,
             lasting,
         }
