@@ -1,11 +1,18 @@
 //! The routine that a bound call names, with the types that it has in this call.
 
-use crate::view::RoutineRef;
 use catalog::RoutineDescriptor;
 use catalog::routine::{Mode, RoutineKind};
 use datum::SqlType;
 use datum::record::RowType;
 use std::sync::Arc;
+
+/// A function, a procedure or an aggregate at one version.
+#[derive(Clone)]
+pub struct RoutineRef {
+    pub id: u32,
+    pub version: u64,
+    pub descriptor: Arc<RoutineDescriptor>,
+}
 
 /// A call has one argument for each input parameter, in their order and of their types: the binder has put named arguments in their
 /// places, filled in defaults, and packed variadic ones into an array.

@@ -99,6 +99,9 @@ pub enum PlanErrorKind {
     /// 42P17
     #[error("{0}")]
     InvalidObjectDefinition(String),
+    /// 42P13
+    #[error("{0}")]
+    InvalidFunctionDefinition(String),
     /// 42602
     #[error("{0}")]
     InvalidName(String),
@@ -153,6 +156,11 @@ impl PlanError {
         if self.0.position.is_none() && at > 0 {
             self.0.position = Some(at);
         }
+        self
+    }
+    /// For an error in a text that the client has not sent.
+    pub fn without_position(mut self) -> PlanError {
+        self.0.position = None;
         self
     }
     pub fn with_hint(mut self, hint: impl Into<String>) -> PlanError {

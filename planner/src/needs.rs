@@ -14,6 +14,7 @@ use crate::parse::distribute::{Colocation, Distribution};
 use crate::parse::extension::AlterExtension;
 use crate::parse::partitions::PartitionAction;
 use crate::parse::reindex::Reindexed;
+use crate::parse::routine::{AlterRoutine, CreateRoutine, RoutineName, RoutineOptions, RoutineStatement};
 use crate::parse::row_security::RowPolicyAction;
 use crate::parse::search::{SearchAction, SearchStatement};
 use crate::parse::statistics_object::StatisticsStatement;
@@ -38,6 +39,9 @@ pub enum Target<'a> {
     Schema(&'a str),
     Database(&'a str),
     PolicyModule(&'a str),
+    Routine(&'a RoutineName),
+    /// The routine whose place CREATE OR REPLACE takes.
+    Replaced(&'a CreateRoutine),
 }
 
 /// One thing that a statement requires. A bare string is the name of a role unless the variant says otherwise.
@@ -257,6 +261,7 @@ pub fn of_change(ddl: &Ddl) -> Vec<Requirement<'_>> {
         Ddl::AlterSequence { name, options, .. } => and(Own(Relation(name)), of_sequence(options)),
 
         Ddl::Type(statement) => of_type(statement),
+        Ddl::Routine(statement) => of_routine(statement),
         Ddl::CreateEnum { name, .. } => vec![Create(name)],
         Ddl::AlterType { name, action } => and(Own(Type(name)), of_type_action(action)),
         Ddl::DropType { names, .. } => names.iter().map(|name| Remove(Type(name))).collect(),
@@ -410,6 +415,30 @@ fn of_sequence(options: &SequenceOptions) -> Option<Requirement<'_>> {
     options.owned_by.as_ref()?.as_ref().map(|(table, _)| Own(Relation(table)))
 }
 
+fn of_routine(statement: &RoutineStatement) -> Vec<Requirement<'_>> {
+    fn of_options(options: &RoutineOptions) -> impl Iterator<Item = Requirement<'_>> {
+        let set = options.settings.iter().filter(|(_, value)| value.is_some());
+        set.map(|(name, _)| StoreParameter(name))
+    }
+
+    match statement {
+        RoutineStatement::Create(create) => {
+            let replaced = create.or_replace.then_some(Own(Replaced(create)));
+            and(Create(&create.name), of_options(&create.options).chain(replaced))
+        }
+        RoutineStatement::Alter { routine, action } => {
+            let further = match action {
+                AlterRoutine::Options(options) => of_options(options).collect(),
+                AlterRoutine::Rename(_) => vec![CreateBeside(Routine(routine))],
+                AlterRoutine::Owner(heir) => vec![GiveTo(Routine(routine), heir)],
+                AlterRoutine::SetSchema(to) => vec![CreateIn(to)],
+            };
+            and(Own(Routine(routine)), further)
+        }
+        RoutineStatement::Drop { routines, .. } => routines.iter().map(|name| Remove(Routine(name))).collect(),
+    }
+}
+
 fn of_type_action(action: &AlterType) -> Option<Requirement<'_>> {
     match action {
         AlterType::SetSchema { to } => Some(CreateIn(to)),
@@ -464,6 +493,7 @@ fn of_comment(object: &CommentObject) -> Requirement<'_> {
         CommentObject::Schema(name) => Own(Schema(name)),
         CommentObject::Database(name) => Own(Database(name)),
         CommentObject::PolicyModule(name) => Own(PolicyModule(name)),
+        CommentObject::Routine(name) => Own(Routine(name)),
         CommentObject::Role(name) => ManageRole(name),
         CommentObject::Extension(name) => OwnExtension(name),
     }

@@ -479,6 +479,7 @@ pub struct Access {
 pub enum AccessObject {
     Table(u32),
     Sequence(u32),
+    Routine(u32),
 }
 
 /// Which executor runs a plan.

@@ -1,9 +1,10 @@
 //! What the planner asks of the catalog. Synchronous: the router answers from the catalog that it holds in memory, at one
 //! version for the whole of a statement.
 
+pub use crate::callee::RoutineRef;
 use crate::plan::{Access, VirtualKey};
 use crate::statistics::TableStatistics;
-use catalog::{ColumnDescriptor, RoleDescriptor, RoutineDescriptor, SequenceDescriptor, TableDescriptor};
+use catalog::{ColumnDescriptor, RoleDescriptor, SequenceDescriptor, TableDescriptor};
 use datum::collation::{Collation, predefined};
 use datum::{EnumTypes, SqlType, TypeId};
 use std::sync::Arc;
@@ -14,14 +15,6 @@ pub struct TableRef {
     pub id: u32,
     pub version: u64,
     pub descriptor: Arc<TableDescriptor>,
-}
-
-/// A function, a procedure or an aggregate at one version.
-#[derive(Clone)]
-pub struct RoutineRef {
-    pub id: u32,
-    pub version: u64,
-    pub descriptor: Arc<RoutineDescriptor>,
 }
 
 /// A table that is computed: of pg_catalog, information_schema or meridian_catalog.

@@ -224,7 +224,8 @@ impl Binder<'_> {
         Ok(Scalar::Placeholder { index: id, ty: TypeId::INT4.plain() })
     }
 
-    pub(super) fn set_call_in_list(&mut self, name: &str, call: &Call, at: usize) -> Result<Scalar> {
+    /// Refuses a set-returning function where none may stand.
+    pub(super) fn admit_set(&mut self, at: usize) -> Result<()> {
         let state = self.state();
         if let Some(place) = state.no_sets {
             let what = format!("set-returning functions are not allowed in {place}");
@@ -234,6 +235,11 @@ impl Binder<'_> {
             let what = "aggregate function calls cannot contain set-returning function calls".to_string();
             return error(PlanErrorKind::FeatureNotSupported(what), at);
         }
+        Ok(())
+    }
+
+    pub(super) fn set_call_in_list(&mut self, name: &str, call: &Call, at: usize) -> Result<Scalar> {
+        self.admit_set(at)?;
         let set = if json::makes_rows(name) {
             self.recordset_in_list(name, call, at)?
         } else {

@@ -13,6 +13,9 @@ impl Binder<'_> {
         if let Some(ty) = self.constructed_type(&call.name) {
             return self.construct(ty, call, at);
         }
+        if let Some(value) = self.routine_call(call, at)? {
+            return Ok(value);
+        }
         let name = self.function_name(call, at)?;
         if call.args.iter().any(|a| a.name.is_some()) {
             let positional = in_position(&name, call, at)?;
@@ -68,7 +71,7 @@ impl Binder<'_> {
     }
 
     /// JDBC passes the result of `{? = call f(?)}` as a parameter of type void, which is no argument.
-    fn is_void_parameter(&self, e: &Expr) -> bool {
+    pub(super) fn is_void_parameter(&self, e: &Expr) -> bool {
         let (ExprKind::Param(number), None) = (&e.kind, &self.variables) else { return false };
         let declared = (*number as usize).checked_sub(1).and_then(|at| self.parameters.get(at));
         declared == Some(&Some(TypeId::VOID.plain()))

@@ -99,6 +99,9 @@ impl Binder<'_> {
         name: &str,
         at: usize,
     ) -> Option<Result<Scalar>> {
+        if let Some(value) = self.routine_of_row(name, |binder| binder.whole_row(table), at).transpose() {
+            return Some(value);
+        }
         let overloads: Vec<Overload> = datum::functions::by_name(name)
             .iter()
             .map(|f| Overload { args: f.args, variadic: f.variadic, optional: f.optional, result: f.result })

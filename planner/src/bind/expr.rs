@@ -218,6 +218,9 @@ impl Binder<'_> {
             self.meet_attributes(record.ty().id);
             return self.settle(field, at);
         }
+        if let Some(value) = self.routine_of_row(name, |_| record.clone(), at)? {
+            return Ok(value);
+        }
         let (ty, is_known) = (record.ty(), self.row_type(&record).is_some());
         self.scalar_call(name, vec![record], false, &[], at).map_err(|_| {
             let what = match ty.id {

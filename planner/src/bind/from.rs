@@ -370,6 +370,17 @@ impl Binder<'_> {
         let mut is_scalar = false;
         let mut todo = Vec::new();
         for item in items {
+            let label = alias.filter(|_| items.len() == 1).map(|alias| alias.name.as_str());
+            if let Some(own) = self.routine_in_from(item, label)? {
+                is_scalar = items.len() == 1 && !ordinality && own.is_scalar;
+                if calls.is_empty() {
+                    first_name = own.name;
+                }
+                columns.extend(own.columns);
+                calls.push(own.call);
+                continue;
+            }
+
             let mut name = String::from("function");
             let mut call = None;
             if let ExprKind::Call(c) = &item.expr.kind {

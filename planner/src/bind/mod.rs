@@ -40,6 +40,7 @@ mod records;
 mod recursive;
 mod residency;
 pub mod resolve;
+pub mod routines;
 mod row_query;
 mod row_security;
 pub(crate) mod same;

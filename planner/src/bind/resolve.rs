@@ -17,18 +17,7 @@ fn preferred(ty: TypeId) -> bool {
     ty.info().is_some_and(|i| i.preferred)
 }
 pub fn is_polymorphic(ty: TypeId) -> bool {
-    matches!(
-        ty,
-        TypeId::ANYELEMENT
-            | TypeId::ANYARRAY
-            | TypeId::ANYNONARRAY
-            | TypeId::ANYENUM
-            | TypeId::ANYRANGE
-            | TypeId::ANYMULTIRANGE
-            | TypeId::ANYCOMPATIBLE
-            | TypeId::ANYCOMPATIBLEARRAY
-            | TypeId::ANY
-    )
+    ty.is_polymorphic() || ty == TypeId::ANY
 }
 fn is_array_like(ty: TypeId) -> bool {
     ty.element().is_some()
@@ -89,10 +78,10 @@ pub fn can_coerce(from: TypeId, to: TypeId, context: CastContext) -> bool {
     }
     match to {
         TypeId::ANY | TypeId::ANYELEMENT | TypeId::ANYCOMPATIBLE => true,
-        TypeId::ANYNONARRAY => !is_array_like(from),
+        TypeId::ANYNONARRAY | TypeId::ANYCOMPATIBLENONARRAY => !is_array_like(from),
         TypeId::ANYENUM => from.is_enum(),
-        TypeId::ANYRANGE => from.is_range(),
-        TypeId::ANYMULTIRANGE => from.is_multirange(),
+        TypeId::ANYRANGE | TypeId::ANYCOMPATIBLERANGE => from.is_range(),
+        TypeId::ANYMULTIRANGE | TypeId::ANYCOMPATIBLEMULTIRANGE => from.is_multirange(),
         _ if from.is_row() && to.is_row() => from == TypeId::RECORD || to == TypeId::RECORD,
         TypeId::ANYARRAY | TypeId::ANYCOMPATIBLEARRAY => is_array_like(from),
         _ => find_path(from, to, context).is_some(),
@@ -101,11 +90,20 @@ pub fn can_coerce(from: TypeId, to: TypeId, context: CastContext) -> bool {
 
 /// Index of the best candidate; `Err(true)`: ambiguous, `Err(false)`: none fits.
 fn select_candidate(candidates: &[Vec<TypeId>], args: &[TypeId]) -> Result<usize, bool> {
-    let mut left: Vec<usize> = (0..candidates.len())
+    let left: Vec<usize> = (0..candidates.len())
         .filter(|i| args.iter().zip(&candidates[*i]).all(|(a, c)| can_coerce(*a, *c, CastContext::Implicit)))
         // polymorphic types must agree with each other, too
         .filter(|i| make_concrete(&candidates[*i], TypeId::VOID, args).is_some())
         .collect();
+    best_candidate(left, candidates, args)
+}
+
+/// As `select_candidate`, among those at the positions `left`, which can all take the arguments.
+pub(super) fn best_candidate(
+    mut left: Vec<usize>,
+    candidates: &[Vec<TypeId>],
+    args: &[TypeId],
+) -> Result<usize, bool> {
     let one = |left: &Vec<usize>| if left.len() == 1 { Some(left[0]) } else { None };
     if left.is_empty() {
         return Err(false);
@@ -210,7 +208,7 @@ pub struct Overload {
 
 impl Overload {
     /// Its argument types for a call with `n` arguments, if it takes as many.
-    fn expand(&self, n: usize, explicit_variadic: bool) -> Option<Vec<TypeId>> {
+    pub(super) fn expand(&self, n: usize, explicit_variadic: bool) -> Option<Vec<TypeId>> {
         if self.variadic && !explicit_variadic {
             let fixed = self.args.len().checked_sub(1)?;
             if n <= fixed {

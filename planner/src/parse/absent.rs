@@ -1,28 +1,21 @@
 //! DROP of the kinds of objects that cannot be created here, such as triggers. Migrations drop them "if they exist".
 
 use super::ddl::ObjectName;
-use super::lexer::Tok;
 use super::parser::Parser;
 use crate::error::Result;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Form {
+enum Form {
     /// `name ON table`
     OfTable,
-    /// `name [(arguments)], ...`
-    Routine,
     /// `name, ...`
     Named,
 }
 
 /// The words after DROP, and what messages call the kind.
-const KINDS: [(&[&str], &str, Form); 14] = [
+const KINDS: [(&[&str], &str, Form); 10] = [
     (&["trigger"], "trigger", Form::OfTable),
     (&["rule"], "rule", Form::OfTable),
-    (&["function"], "function", Form::Routine),
-    (&["procedure"], "procedure", Form::Routine),
-    (&["routine"], "routine", Form::Routine),
-    (&["aggregate"], "aggregate", Form::Routine),
     (&["conversion"], "conversion", Form::Named),
     (&["event", "trigger"], "event trigger", Form::Named),
     (&["foreign", "data", "wrapper"], "foreign-data wrapper", Form::Named),
@@ -38,10 +31,8 @@ pub struct DropAbsent {
     /// The command tag.
     pub tag: String,
     pub kind: &'static str,
-    pub form: Form,
     pub if_exists: bool,
-    /// Each with its arguments as they are written, in their parentheses.
-    pub objects: Vec<(ObjectName, Option<String>)>,
+    pub objects: Vec<ObjectName>,
     pub table: Option<ObjectName>,
 }
 
@@ -60,32 +51,12 @@ impl Parser<'_> {
             Form::OfTable => {
                 let name = self.object_name()?;
                 self.expect("on")?;
-                (vec![(name, None)], Some(self.object_name()?))
+                (vec![name], Some(self.object_name()?))
             }
-            Form::Routine => (self.comma_list(|p| Ok((p.object_name()?, p.written_arguments()?)))?, None),
-            Form::Named => (self.comma_list(|p| Ok((p.object_name()?, None)))?, None),
+            Form::Named => (self.object_names()?, None),
         };
         self.cascade();
         let tag = format!("DROP {}", words.join(" ").to_uppercase());
-        Ok(Some(DropAbsent { tag, kind, form, if_exists, objects, table }))
-    }
-
-    /// No routine has these arguments, whatever they are, so they are only passed over.
-    fn written_arguments(&mut self) -> Result<Option<String>> {
-        let start = self.start();
-        if !self.eat_punct('(') {
-            return Ok(None);
-        }
-        let mut depth = 1usize;
-        while depth > 0 {
-            match self.peek() {
-                Tok::Punct('(') => depth += 1,
-                Tok::Punct(')') => depth -= 1,
-                Tok::Punct(';') | Tok::End => return self.unexpected(),
-                _ => {}
-            }
-            self.pos += 1;
-        }
-        Ok(Some(self.text_since(start)))
+        Ok(Some(DropAbsent { tag, kind, if_exists, objects, table }))
     }
 }

@@ -11,6 +11,9 @@ impl Parser<'_> {
         if self.eat("table") {
             return self.alter_table();
         }
+        if let Some(word) = self.routine_word() {
+            return self.alter_routine(word);
+        }
         if let Some(kind) = self.view_kind() {
             return self.alter_view(kind);
         }

@@ -3,6 +3,7 @@
 
 mod session;
 mod table;
+pub(super) mod routine;
 
 pub use session::{Discard, FetchCount, IsolationLevel, Session, SetValue, TransactionModes};
 pub use table::{
@@ -250,6 +251,7 @@ pub enum Ddl {
         to: String,
     },
     Type(super::type_statements::TypeStatement),
+    Routine(Box<routine::RoutineStatement>),
     CreateEnum {
         name: ObjectName,
         labels: Vec<String>,
@@ -445,7 +447,7 @@ pub struct AlterDefaultPrivileges {
     pub grantees: Vec<String>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug)]
 pub enum GrantObject {
     Tables(Vec<ObjectName>),
     AllTablesInSchemas(Vec<String>),
@@ -456,9 +458,8 @@ pub enum GrantObject {
     Types(Vec<ObjectName>),
     Domains(Vec<ObjectName>),
     Languages(Vec<String>),
-    /// ALL FUNCTIONS and ALL ROUTINES.
-    AllFunctionsInSchemas(Vec<String>),
-    AllProceduresInSchemas(Vec<String>),
+    Routines(Vec<routine::RoutineName>),
+    AllRoutinesInSchemas(routine::RoutineWord, Vec<String>),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -469,7 +470,7 @@ pub enum OwnedObject {
     Database(String),
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug)]
 pub enum CommentObject {
     Table(ObjectName),
     View(catalog::view::ViewKind, ObjectName),
@@ -488,6 +489,7 @@ pub enum CommentObject {
     /// The table, and the name of its row-security policy.
     RowPolicy(ObjectName, String),
     PolicyModule(String),
+    Routine(routine::RoutineName),
 }
 
 /// COPY as written.

@@ -1,5 +1,6 @@
 //! GRANT and REVOKE.
 
+use super::ddl::routine::RoutineWord;
 use super::ddl::*;
 use super::lexer::Tok;
 use super::parser::Parser;
@@ -175,13 +176,13 @@ impl Parser<'_> {
         if self.eat_all(&["all", "sequences", "in", "schema"]) {
             return Ok(GrantObject::AllSequencesInSchemas(self.name_list()?));
         }
-        if self.eat_all(&["all", "functions", "in", "schema"])
-            || self.eat_all(&["all", "routines", "in", "schema"])
-        {
-            return Ok(GrantObject::AllFunctionsInSchemas(self.name_list()?));
-        }
-        if self.eat_all(&["all", "procedures", "in", "schema"]) {
-            return Ok(GrantObject::AllProceduresInSchemas(self.name_list()?));
+        for word in [RoutineWord::Function, RoutineWord::Procedure, RoutineWord::Routine] {
+            if self.eat_all(&["all", &format!("{}s", word.noun()), "in", "schema"]) {
+                return Ok(GrantObject::AllRoutinesInSchemas(word, self.name_list()?));
+            }
+            if self.eat_kind(word.noun()) {
+                return Ok(GrantObject::Routines(self.comma_list(|p| p.routine_name(word))?));
+            }
         }
         if self.eat_kind("type") {
             return Ok(GrantObject::Types(self.object_names()?));
@@ -204,7 +205,7 @@ impl Parser<'_> {
         if self.is_at(0, "large") && self.is_at(1, "object") {
             return Err(PlanError::not_supported("GRANT ON LARGE OBJECT").at(at));
         }
-        for kind in ["function", "procedure", "routine", "tablespace", "foreign", "parameter"] {
+        for kind in ["tablespace", "foreign", "parameter"] {
             if self.eat_kind(kind) {
                 return Err(PlanError::not_supported(format!("GRANT ON {}", kind.to_uppercase())).at(at));
             }

@@ -38,6 +38,7 @@ pub mod redact;
 mod region;
 pub mod reindex;
 mod role;
+pub mod routine;
 pub mod row_security;
 mod nodes;
 pub mod literals;

@@ -1,5 +1,6 @@
 //! CREATE, DROP, COMMENT and their kin; ALTER, tables and privileges have files of their own.
 
+use super::ddl::routine::RoutineWord;
 use super::ddl::*;
 use super::layout::KeyLayout;
 use super::lexer::Tok;
@@ -64,6 +65,9 @@ impl Parser<'_> {
     }
 
     fn create(&mut self, at: usize) -> Result<Ddl> {
+        if let Some(routine) = self.create_routine(at)? {
+            return Ok(routine);
+        }
         if let Some(view) = self.create_view()? {
             return Ok(view);
         }
@@ -211,8 +215,6 @@ impl Parser<'_> {
         const KNOWN: &[&str] = &[
             "or",
             "recursive",
-            "function",
-            "procedure",
             "trigger",
             "aggregate",
             "operator",
@@ -234,7 +236,6 @@ impl Parser<'_> {
             "default",
             "large",
             "system",
-            "routine",
             "user",
             "unlogged",
         ];
@@ -384,6 +385,9 @@ impl Parser<'_> {
     }
 
     fn drop(&mut self, at: usize) -> Result<Ddl> {
+        if let Some(word) = self.routine_word() {
+            return self.drop_routine(word);
+        }
         if let Some(kind) = self.view_kind() {
             return self.drop_view(kind);
         }
@@ -498,6 +502,10 @@ impl Parser<'_> {
             "sequence" => CommentObject::Sequence(self.object_name()?),
             "type" | "domain" => CommentObject::Type(self.object_name()?),
             "role" => CommentObject::Role(self.name()?),
+            "function" => CommentObject::Routine(self.routine_name(RoutineWord::Function)?),
+            "procedure" => CommentObject::Routine(self.routine_name(RoutineWord::Procedure)?),
+            "routine" => CommentObject::Routine(self.routine_name(RoutineWord::Routine)?),
+            "aggregate" => CommentObject::Routine(self.routine_name(RoutineWord::Aggregate)?),
             "policy" if !self.is_at(1, "on") && self.eat("module") => {
                 CommentObject::PolicyModule(self.name()?)
             }

@@ -11,11 +11,14 @@ mod locality;
 mod element;
 mod table;
 
+pub use crate::grant::{Grant, UsageGrants};
+pub use crate::setting::StoredSetting;
 pub use element::{ColumnDescriptor, Direction, ElementState, IndexColumn, IndexDescriptor};
 pub use locality::{Locality, LocalityKind, Partition};
 pub use table::{ConstraintDescriptor, TableDescriptor};
 
 use crate::policy::PolicyModuleDescriptor;
+use crate::routine::RoutineDescriptor;
 use datum::{EnumType, TypeId};
 use kv::{SurvivalGoal, Timestamp};
 use prost::Message;
@@ -34,7 +37,7 @@ pub struct Descriptor {
     /// Grows by one with each committed change.
     #[prost(uint64, tag = "3")]
     pub version: u64,
-    #[prost(oneof = "DescriptorKind", tags = "4,5,6,7,8,9,10,30")]
+    #[prost(oneof = "DescriptorKind", tags = "4,5,6,7,8,9,10,30,540")]
     pub kind: Option<DescriptorKind>,
     /// Unset if a release before 0.4 has stored it: see `legacy`.
     #[prost(bool, tag = "150")]
@@ -60,6 +63,8 @@ pub enum DescriptorKind {
     PolicyModule(PolicyModuleDescriptor),
     #[prost(message, tag = "30")]
     Cluster(ClusterDescriptor),
+    #[prost(message, tag = "540")]
+    Routine(RoutineDescriptor),
 }
 
 /// The cluster's version, stored under `reserved::CLUSTER_ID`.
@@ -69,48 +74,6 @@ pub struct ClusterDescriptor {
     pub major: u32,
     #[prost(uint32, tag = "2")]
     pub minor: u32,
-}
-
-/// One grant: what `grantee` may do with the object. Bits as in PostgreSQL's `acl.h`.
-#[derive(Clone, PartialEq, Eq, Message)]
-pub struct Grant {
-    /// Role id; 0: PUBLIC.
-    #[prost(uint32, tag = "1")]
-    pub grantee: u32,
-    #[prost(uint32, tag = "2")]
-    pub grantor: u32,
-    /// See [`privilege`].
-    #[prost(uint32, tag = "3")]
-    pub privileges: u32,
-    /// Those that the grantee may pass on.
-    #[prost(uint32, tag = "4")]
-    pub grant_options: u32,
-    /// In the owner's own entry: the privileges that it has revoked from itself.
-    #[prost(uint32, tag = "90")]
-    pub withheld: u32,
-    /// The column of a table that it is about; 0: the whole object.
-    #[prost(uint32, tag = "440")]
-    pub column_id: u32,
-}
-
-/// The grants on a type or a language. Without such a list, PUBLIC has USAGE.
-#[derive(Clone, PartialEq, Eq, Message)]
-pub struct UsageGrants {
-    #[prost(message, repeated, tag = "1")]
-    pub grants: Vec<Grant>,
-}
-
-/// A parameter with which new sessions begin.
-#[derive(Clone, PartialEq, Eq, Message)]
-pub struct StoredSetting {
-    /// Of a role's setting: the database in which it holds. 0: in all.
-    #[prost(uint32, tag = "1")]
-    pub database_id: u32,
-    #[prost(string, tag = "2")]
-    pub name: String,
-    /// As SHOW prints it.
-    #[prost(string, tag = "3")]
-    pub value: String,
 }
 
 /// Privilege bits, as PostgreSQL numbers them.
@@ -196,9 +159,12 @@ pub struct DatabaseDescriptor {
     /// The other parameters of its new sessions.
     #[prost(message, repeated, tag = "115")]
     pub settings: Vec<StoredSetting>,
-    /// Who may use the language `sql`, which is the only trusted one.
+    /// Who may use the language `sql`.
     #[prost(message, optional, tag = "116")]
     pub language_grants: Option<UsageGrants>,
+    /// The same for the other trusted languages, by name.
+    #[prost(btree_map = "string, message", tag = "540")]
+    pub other_language_grants: BTreeMap<String, UsageGrants>,
 }
 
 /// A region of a database: the domicile of rows that live there.
@@ -457,6 +423,7 @@ impl DescriptorKind {
             DescriptorKind::Role(d) => d.comment.as_ref(),
             DescriptorKind::Enum(d) => d.comment.as_ref(),
             DescriptorKind::PolicyModule(d) => d.comment.as_ref(),
+            DescriptorKind::Routine(d) => d.comment.as_ref(),
             DescriptorKind::Table(_) | DescriptorKind::Cluster(_) => None,
         }
     }

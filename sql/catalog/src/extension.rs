@@ -34,6 +34,7 @@ impl DatabaseDescriptor {
             search_objects: Vec::new(),
             default_privileges: Vec::new(),
             language_grants: None,
+            other_language_grants: Default::default(),
             ..self.clone()
         }
     }
@@ -45,11 +46,12 @@ impl DatabaseDescriptor {
         let of_privileges = self.default_privileges.iter().flat_map(|set| set.roles().chain([set.schema_id]));
         let of_collations =
             self.collations.iter().flat_map(|collation| [collation.owner, collation.schema_id]);
+        let of_languages = self.language_grants.iter().chain(self.other_language_grants.values());
         of_extensions
             .chain(of_collations)
             .chain(self.search_objects.iter().flat_map(|own| [own.owner, own.schema_id]))
             .chain(of_privileges)
-            .chain(self.language_grants.iter().flat_map(crate::descriptor::UsageGrants::grantees))
+            .chain(of_languages.flat_map(crate::descriptor::UsageGrants::grantees))
             .filter(|id| *id != crate::reserved::PG_CATALOG_OID)
     }
 }

@@ -5,7 +5,7 @@
 //! ```
 //! They follow from the descriptors, and exist from `Feature::IndependentChanges` on.
 
-use crate::DescriptorKind;
+use crate::{DescriptorKind, RoutineDescriptor};
 use kv::{DomicileId, Key, Span, encoding, key};
 use std::collections::BTreeSet;
 use std::fmt;
@@ -20,6 +20,7 @@ pub enum NameKind {
     Schema = 3,
     Type = 4,
     Module = 5,
+    Routine = 6,
     /// Tables, sequences and indexes. They come last, so that one span holds all else of a database.
     Relation = 100,
 }
@@ -58,6 +59,13 @@ impl Name {
         Name::new(database, NameKind::Type, schema, name)
     }
 
+    /// Overloads share a name, so the numbers of the types of the inputs follow it.
+    pub fn routine(routine: &RoutineDescriptor) -> Name {
+        let types: Vec<String> = routine.signature().iter().map(|ty| ty.0.to_string()).collect();
+        let name = format!("{}({})", routine.name, types.join(","));
+        Name { database: routine.database_id, kind: NameKind::Routine, schema: routine.schema_id, name }
+    }
+
     pub fn relation(database: u32, schema: u32, name: &str) -> Name {
         Name::new(database, NameKind::Relation, schema, name)
     }
@@ -77,6 +85,7 @@ impl fmt::Display for Name {
             NameKind::Schema => "schema",
             NameKind::Type => "type",
             NameKind::Module => "policy module",
+            NameKind::Routine => "routine",
             NameKind::Relation => "relation",
         };
         write!(f, "{kind} \"{}\"", self.name)
@@ -99,6 +108,7 @@ pub fn of(descriptor: &DescriptorKind) -> BTreeSet<Name> {
         Kind::Role(d) => Name::role(&d.name),
         Kind::Enum(d) => Name::of_type(d.database_id, d.schema_id, &d.name),
         Kind::PolicyModule(d) => Name::module(d.database_id, &d.name),
+        Kind::Routine(d) => Name::routine(d),
         Kind::Table(_) | Kind::Sequence(_) | Kind::Database(_) | Kind::Cluster(_) => return BTreeSet::new(),
     };
     BTreeSet::from([name])
@@ -125,6 +135,11 @@ pub fn database_span(database: u32) -> Span {
 /// The names in a database but those of its relations.
 pub fn span_without_relations(database: u32) -> Span {
     Span::new(prefix(&[database]), prefix(&[database, NameKind::Relation as u32]))
+}
+
+/// The names of the routines in all schemas of a database.
+pub fn routines_span(database: u32) -> Span {
+    Span::prefix(&prefix(&[database, NameKind::Routine as u32]))
 }
 
 /// The names of one kind in one scope.

@@ -64,6 +64,8 @@ pub const NAMESPACE_ROLES: u32 = 1;
 pub const NAMESPACE_TYPES: u32 = 2;
 /// The pseudo schema id under which names of policy modules are filed.
 pub const NAMESPACE_POLICIES: u32 = 3;
+/// The pseudo schema id under which names of routines are filed, whatever their schemas are.
+pub const NAMESPACE_ROUTINES: u32 = 4;
 pub fn id_counter_key() -> Key {
     key::system_row(TABLE_ID_COUNTER, 1)
 }

@@ -18,6 +18,7 @@ use crate::descriptor::{
     TableDescriptor, privilege,
 };
 use crate::reserved::ROOT_ROLE_ID;
+use crate::routine::RoutineDescriptor;
 use std::collections::BTreeSet;
 
 /// The grantee that stands for every role.
@@ -75,6 +76,7 @@ impl<'a> Object<'a> {
             DescriptorKind::Sequence(d) => Self::sequence(d),
             DescriptorKind::Enum(d) => Self::user_type(d),
             DescriptorKind::PolicyModule(d) => Self::owned("policy module", &d.name, d.owner),
+            DescriptorKind::Routine(d) => Self::routine(d),
             DescriptorKind::Role(_) | DescriptorKind::Cluster(_) => return None,
         })
     }
@@ -114,6 +116,14 @@ impl<'a> Object<'a> {
             privileges: privilege::TABLE_ALL,
             grants: &d.grants,
             ..Self::owned(d.kind_name(), &d.name, d.owner)
+        }
+    }
+
+    pub fn routine(d: &'a RoutineDescriptor) -> Self {
+        Object {
+            privileges: privilege::EXECUTE,
+            grants: &d.grants,
+            ..Self::owned(d.kind().name(), &d.name, d.owner)
         }
     }
 

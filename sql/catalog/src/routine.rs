@@ -6,7 +6,8 @@
 //! (`RETURN`, `BEGIN ATOMIC`) are kept like a view's query, with what their names meant. Only these and the signature depend on
 //! other objects.
 
-use crate::descriptor::{Grant, StoredSetting};
+use crate::grant::Grant;
+use crate::setting::StoredSetting;
 use crate::view::ViewDefinition;
 use datum::function::Volatility;
 use datum::{SqlType, TypeId};
@@ -155,6 +156,9 @@ pub struct RoutineDescriptor {
     /// What the names in a body of the standard's forms mean. Its `sql` is empty.
     #[prost(message, optional, tag = "22")]
     pub body_names: Option<ViewDefinition>,
+    /// By which such a body qualifies parameters: the name that the routine had then.
+    #[prost(string, tag = "23")]
+    pub body_label: String,
 }
 
 impl RoutineKind {
@@ -170,6 +174,8 @@ impl RoutineKind {
 
 impl Language {
     pub const ALL: [Language; 4] = [Language::Internal, Language::Sql, Language::Plpgsql, Language::Wasm];
+    /// Those in which users write routines.
+    pub const TRUSTED: [Language; 3] = [Language::Sql, Language::Plpgsql, Language::Wasm];
 
     pub fn name(self) -> &'static str {
         match self {
@@ -251,6 +257,12 @@ impl RoutineDescriptor {
         self.inputs().any(|parameter| parameter.sql_type().id.is_polymorphic())
     }
 
+    /// Whether it differs from another version in more than its owner, its grants and its comment.
+    pub fn runs_unlike(&self, other: &RoutineDescriptor) -> bool {
+        let (owner, grants, comment) = (self.owner, self.grants.clone(), self.comment.clone());
+        *self != RoutineDescriptor { owner, grants, comment, ..other.clone() }
+    }
+
     /// The defaults of its parameters, and what the names of its body mean.
     pub fn definitions(&self) -> impl Iterator<Item = &ViewDefinition> {
         self.parameters.iter().flat_map(|parameter| &parameter.default).chain(&self.body_names)
@@ -261,6 +273,12 @@ impl RoutineDescriptor {
         let declared = self.parameters.iter().map(|parameter| parameter.ty).chain([self.result]);
         let named = self.definitions().flat_map(|definition| definition.enum_ids().map(TypeId));
         declared.map(StoredType::declared).chain(named).filter_map(TypeId::catalog_type)
+    }
+
+    pub fn needs_extension(&self, name: &str) -> bool {
+        let mut declared = self.parameters.iter().map(|parameter| parameter.ty).chain([self.result]);
+        name == datum::extensions::citext::NAME && declared.any(|ty| ty.declared().is_of_citext())
+            || self.definitions().flat_map(|definition| &definition.extensions).any(|own| own == name)
     }
 
     /// The ids of all objects without which it cannot be, but for its schema and roles. One may come several times.

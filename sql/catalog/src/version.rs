@@ -130,6 +130,7 @@ pub enum Feature {
 impl Feature {
     /// The forms of deferrable indexes in which no key is a prefix of another.
     pub const MARKED_KEYS: Feature = Feature::Of0_9("this form of a deferrable key");
+    pub const ROUTINES: Feature = Feature::Of0_9("functions and procedures");
 
     /// The version that introduced the feature, and its name in "cannot use ...".
     fn definition(self) -> (ClusterVersion, &'static str) {
@@ -206,6 +207,7 @@ pub fn descriptor_features(kind: &DescriptorKind) -> Vec<Feature> {
         DescriptorKind::Table(table) => table_features(table),
         DescriptorKind::Enum(ty) if ty.definition.is_some() => vec![Feature::CompositeTypes],
         DescriptorKind::Role(role) if rights::has_admin_option(role) => vec![Feature::AdminOption],
+        DescriptorKind::Routine(_) => vec![Feature::ROUTINES],
         _ => Vec::new(),
     };
     if let DescriptorKind::Database(database) = kind {
@@ -220,6 +222,9 @@ pub fn descriptor_features(kind: &DescriptorKind) -> Vec<Feature> {
             extensions.any(|own| own.since == Release::V0_9).then_some(Feature::Of0_9("this extension")),
         );
         used.extend((!database.default_privileges.is_empty()).then_some(Feature::DefaultPrivileges));
+        if !database.other_language_grants.is_empty() {
+            used.push(Feature::Of0_9("privileges on this language"));
+        }
     }
     if let DescriptorKind::Enum(ty) = kind {
         let mut columns = ty.definition.iter().flat_map(|definition| &definition.columns);

@@ -189,7 +189,7 @@ async fn drop_schemas(
     let mut spans = Vec::new();
     for TemporarySchema { id, database_id, session } in schemas {
         spans.push(Span::point(Name::schema(*database_id, &session.schema_name()).key()));
-        spans.extend([NameKind::Type, NameKind::Relation].map(|kind| names::span(*database_id, kind, *id)));
+        spans.extend([NameKind::Type, NameKind::Routine, NameKind::Relation].map(|kind| names::span(*database_id, kind, *id)));
     }
     spans.sort_by(|a, b| a.start.cmp(&b.start));
 
@@ -198,7 +198,30 @@ async fn drop_schemas(
         after: dropped(&before),
         before: Some(before),
     };
-    Ok(rows::read_named(&txn, &spans).await?.into_iter().map(change).collect())
+    let mut going = rows::read_named(&txn, &spans).await?;
+    let users = routines_needing(&txn, schemas, &going).await?;
+    going.extend(users);
+    Ok(going.into_iter().map(change).collect())
+}
+
+/// The routines of other schemas with a temporary type in their signature. Nothing that stays may call them.
+async fn routines_needing(
+    txn: &Transaction,
+    schemas: &[&TemporarySchema],
+    going: &[Descriptor],
+) -> SqlResult<Vec<Descriptor>> {
+    let databases: BTreeSet<u32> = schemas.iter().map(|schema| schema.database_id).collect();
+    let spans: Vec<Span> = databases.into_iter().map(names::routines_span).collect();
+    let going: BTreeSet<u32> = going.iter().map(|descriptor| descriptor.id).collect();
+
+    let mut routines = rows::read_named(txn, &spans).await?;
+    routines.retain(|found| match &found.kind {
+        Some(DescriptorKind::Routine(routine)) => {
+            !going.contains(&found.id) && routine.needed_ids().any(|id| going.contains(&id))
+        }
+        _ => false,
+    });
+    Ok(routines)
 }
 
 /// What stays of an object until its rows are erased.

@@ -79,6 +79,7 @@ fn is_temporary(descriptor: &Descriptor, catalog: &CatalogSnapshot) -> bool {
         Some(DescriptorKind::Table(table)) => table.schema_id,
         Some(DescriptorKind::Sequence(sequence)) => sequence.schema_id,
         Some(DescriptorKind::Enum(ty)) => ty.schema_id,
+        Some(DescriptorKind::Routine(routine)) => routine.schema_id,
         _ => return false,
     };
     catalog.is_temporary(schema_id)

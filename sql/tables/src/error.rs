@@ -148,6 +148,9 @@ states! {
     INVALID_DATABASE_DEFINITION "42P12";
     DUPLICATE_ALIAS "42712";
     AMBIGUOUS_FUNCTION "42725";
+    DUPLICATE_FUNCTION "42723";
+    INVALID_FUNCTION_DEFINITION "42P13";
+    TOO_MANY_ARGUMENTS "54023";
     GROUPING_ERROR "42803";
     DATATYPE_MISMATCH "42804";
     WRONG_OBJECT_TYPE "42809";
@@ -381,6 +384,7 @@ impl SqlError {
             SqlState::UNDEFINED_TABLE,
             SqlState::UNDEFINED_COLUMN,
             SqlState::UNDEFINED_OBJECT,
+            SqlState::UNDEFINED_FUNCTION,
             SqlState::INVALID_SCHEMA_NAME,
         ]
         .contains(&self.code())
@@ -625,6 +629,7 @@ impl From<planner::PlanError> for SqlError {
             K::InvalidRecursion(_) => SqlState::INVALID_RECURSION,
             K::InvalidParameterValue(_) => SqlState::INVALID_PARAMETER_VALUE,
             K::InvalidObjectDefinition(_) => SqlState::INVALID_OBJECT_DEFINITION,
+            K::InvalidFunctionDefinition(_) => SqlState::INVALID_FUNCTION_DEFINITION,
             K::InvalidName(_) => SqlState::INVALID_NAME,
             K::StatementTooComplex(_) => SqlState::STATEMENT_TOO_COMPLEX,
             K::ProgramLimitExceeded(_) => SqlState::PROGRAM_LIMIT_EXCEEDED,

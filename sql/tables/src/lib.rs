@@ -27,6 +27,7 @@ pub mod statistics;
 pub mod activity;
 mod session_catalog;
 mod lookup;
+mod routine_names;
 mod collations;
 mod search;
 mod extensions;

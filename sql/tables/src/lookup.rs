@@ -18,7 +18,7 @@ impl SessionCatalog {
         })
     }
 
-    fn check_database(&self, name: &ObjectName) -> SqlResult<()> {
+    pub(crate) fn check_database(&self, name: &ObjectName) -> SqlResult<()> {
         match &name.database {
             Some(d) if **d != *self.database => Err(SqlError::unsupported(format!(
                 "cross-database references are not implemented: \"{name}\""

@@ -296,6 +296,12 @@ impl CatalogView for SessionCatalog {
             None => self.schemas(true).iter().find_map(|s| self.enum_in(s, name)),
         }
     }
+    fn routines(&self, schema: Option<&str>, name: &str) -> Vec<planner::RoutineRef> {
+        self.routines_in_sight(schema, name)
+    }
+    fn routine_by_id(&self, id: u32) -> Option<planner::RoutineRef> {
+        self.snapshot.routine(id).filter(|routine| routine.descriptor.database_id == self.database_id)
+    }
     fn sequence_of_default(&self, column: &catalog::ColumnDescriptor, name: &str) -> Option<u32> {
         defaults::sequence(self, column, name)
     }

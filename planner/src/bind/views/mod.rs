@@ -5,6 +5,7 @@
 //! read       a view in FROM becomes its query
 //! write      a write to a view becomes one to its table
 //! row_policy the expression of a row-security policy, which is kept like a view
+//! routine    the defaults of a routine's parameters and its body in the standard's form, which are kept so too
 //! refresh    the statements that fill a materialised view
 //! lock       what LOCK TABLE of a view locks
 //! print      a view's query as SQL, with the names of today
@@ -14,6 +15,7 @@ mod names;
 mod read;
 mod write;
 mod row_policy;
+mod routine;
 mod refresh;
 mod lock;
 mod print;

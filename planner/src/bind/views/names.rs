@@ -30,6 +30,7 @@ pub(super) struct Notes {
     collations: RefCell<Vec<NamedType>>,
     row_shapes: Vec<RowShape>,
     extensions: RefCell<BTreeSet<String>>,
+    routines: Vec<NamedType>,
 }
 
 /// The query of a new view.
@@ -40,8 +41,18 @@ pub struct Described {
     pub row_shapes: Vec<RowShape>,
     pub extensions: Vec<String>,
     pub collations: Vec<NamedType>,
+    pub routines: Vec<NamedType>,
     /// `ColumnDescriptor::collation_id` of each column.
     pub column_collations: Vec<u32>,
+}
+
+impl Described {
+    /// What the names mean, as a definition that has no text yet.
+    pub fn into_names(self) -> ViewDefinition {
+        let Described { columns: _, column_collations: _, sources, types, row_shapes, extensions, collations, routines } =
+            self;
+        ViewDefinition { sources, types, row_shapes, extensions, collations, routines, ..ViewDefinition::default() }
+    }
 }
 
 /// Binds the query of a new view, and notes what its names mean.
@@ -69,7 +80,7 @@ pub fn describe_policy(
     })
 }
 
-fn describe(
+pub(super) fn describe(
     catalog: &dyn CatalogView,
     bind: impl FnOnce(&mut Binder<'_>) -> Result<Vec<Column>>,
 ) -> Result<Described> {
@@ -77,7 +88,7 @@ fn describe(
     binder.views = Views { is_describing: true, notes: Some(Notes::default()), ..Views::default() };
     let columns = bind(&mut binder)?;
     let column_collations = binder.stored_collations(&columns, "view column")?;
-    let Notes { sources, types, row_shapes, extensions, collations, .. } =
+    let Notes { sources, types, row_shapes, extensions, collations, routines, .. } =
         binder.views.notes.unwrap_or_default();
     let extensions = extensions.into_inner().into_iter().collect();
     Ok(Described {
@@ -87,6 +98,7 @@ fn describe(
         row_shapes,
         extensions,
         collations: collations.into_inner(),
+        routines,
         column_collations,
     })
 }
@@ -168,6 +180,20 @@ impl Views {
             NamedType { oid, qualifier: name.schema.clone().unwrap_or_default(), name: name.name.clone() };
         if !notes.collations.borrow().contains(&named) {
             notes.collations.borrow_mut().push(named);
+        }
+    }
+
+    /// The ids of the routines that calls by this name mean in the view at hand.
+    pub fn routines_named(&self, schema: Option<&str>, name: &str) -> Vec<u32> {
+        let all = self.definition().into_iter().flat_map(|definition| &definition.routines);
+        all.filter(|own| own.name == name && own.qualifier == schema.unwrap_or_default()).map(|own| own.oid).collect()
+    }
+
+    pub fn note_routine(&mut self, schema: Option<&str>, name: &str, oid: u32) {
+        let Some(notes) = self.notes.as_mut().filter(|_| self.frames.is_empty()) else { return };
+        let named = NamedType { oid, qualifier: schema.unwrap_or_default().to_owned(), name: name.to_owned() };
+        if !notes.routines.contains(&named) {
+            notes.routines.push(named);
         }
     }
 

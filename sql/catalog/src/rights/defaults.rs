@@ -119,6 +119,9 @@ pub fn apply(database_id: u32, database: &DatabaseDescriptor, new: &mut Descript
         DescriptorKind::Schema(d) if d.database_id == database_id && d.temporary.is_none() => {
             (DefaultsFor::Schemas, d.owner, 0, &mut d.grants)
         }
+        DescriptorKind::Routine(d) if d.database_id == database_id => {
+            (DefaultsFor::Functions, d.owner, d.schema_id, &mut d.grants)
+        }
         DescriptorKind::Enum(d) if d.database_id == database_id => {
             if let Some(grants) = initial_grants(database, DefaultsFor::Types, d.owner, d.schema_id) {
                 d.usage_grants = UsageGrants::stored(d.owner, grants);

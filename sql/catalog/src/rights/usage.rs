@@ -4,6 +4,7 @@ use super::{Acl, Object, PUBLIC};
 use crate::descriptor::privilege::USAGE;
 use crate::descriptor::{DatabaseDescriptor, EnumDescriptor, Grant, UsageGrants};
 use crate::reserved::ROOT_ROLE_ID;
+use crate::routine::Language;
 
 /// It names no grantor, so `Acl::of` takes it for the owner's.
 static FOR_EVERYBODY: [Grant; 1] = [Grant {
@@ -26,9 +27,26 @@ impl<'a> Object<'a> {
         Self::usable("type", &d.name, d.owner, d.usage_grants.as_ref())
     }
 
-    /// The language `sql` in a database.
-    pub fn language(d: &'a DatabaseDescriptor) -> Self {
-        Self::usable("language", "sql", ROOT_ROLE_ID, d.language_grants.as_ref())
+    /// A trusted language in a database.
+    pub fn language(d: &'a DatabaseDescriptor, language: Language) -> Self {
+        Self::usable("language", language.name(), ROOT_ROLE_ID, d.grants_on_language(language))
+    }
+}
+
+impl DatabaseDescriptor {
+    pub fn grants_on_language(&self, language: Language) -> Option<&UsageGrants> {
+        match language {
+            Language::Sql => self.language_grants.as_ref(),
+            other => self.other_language_grants.get(other.name()),
+        }
+    }
+
+    pub fn set_grants_on_language(&mut self, language: Language, list: Option<UsageGrants>) {
+        match (language, list) {
+            (Language::Sql, list) => self.language_grants = list,
+            (other, Some(list)) => drop(self.other_language_grants.insert(other.name().to_owned(), list)),
+            (other, None) => drop(self.other_language_grants.remove(other.name())),
+        }
     }
 }
 

@@ -69,7 +69,7 @@ impl Session {
                 let schema = (name.as_str(), owner.as_deref());
                 Box::pin(self.create_schema_with(wire, catalog, schema, elements, text)).await
             }
-            Ddl::AlterRoleSet { .. } | Ddl::AlterDatabaseSet { .. } => {
+            Ddl::AlterRoleSet { .. } | Ddl::AlterDatabaseSet { .. } | Ddl::Routine(_) => {
                 let ddl = self.with_checked_setting(ddl)?;
                 Ok(Box::pin(self.ddl(catalog, text, &ddl)).await?.0)
             }

@@ -5,7 +5,7 @@
 
 use catalog::{ColumnDescriptor, RoleDescriptor};
 use datum::{DatumError, EnumTypes, TypeId};
-use planner::{CatalogView, Relation, TableRef};
+use planner::{CatalogView, Relation, RoutineRef, TableRef};
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -70,6 +70,10 @@ fn is_same_relation(old: &Option<Relation>, new: &Option<Relation>) -> bool {
         (None, None) => true,
         _ => false,
     }
+}
+
+fn is_same_routine(old: &RoutineRef, new: &RoutineRef) -> bool {
+    Arc::ptr_eq(&old.descriptor, &new.descriptor)
 }
 
 /// A statement that has failed leaves no plan, so errors need not be told apart.
@@ -149,6 +153,23 @@ impl CatalogView for Recorder<'_> {
 
     fn enum_named(&self, schema: Option<&str>, name: &str) -> Option<TypeId> {
         self.ask(("enum_named", schema, name), SessionCatalog::enum_named, PartialEq::eq)
+    }
+
+    fn routines(&self, schema: Option<&str>, name: &str) -> Vec<RoutineRef> {
+        self.ask(("routines", schema, name), SessionCatalog::routines, |old, new| {
+            old.len() == new.len() && old.iter().zip(new).all(|(old, new)| is_same_routine(old, new))
+        })
+    }
+
+    fn routine_by_id(&self, id: u32) -> Option<RoutineRef> {
+        self.ask(
+            ("routine_by_id", None, &id.to_string()),
+            move |c, _, _| c.routine_by_id(id),
+            |old, new| match (old, new) {
+                (Some(old), Some(new)) => is_same_routine(old, new),
+                _ => old.is_none() && new.is_none(),
+            },
+        )
     }
 
     fn sequence_of_default(&self, column: &ColumnDescriptor, name: &str) -> Option<u32> {

@@ -202,6 +202,7 @@ fn is_audited(ddl: &Ddl) -> bool {
         | Ddl::Grant { .. }
         | Ddl::Revoke { .. }
         | Ddl::RowPolicy(_)
+        | Ddl::Routine(_)
         | Ddl::Owner { .. }
         | Ddl::ReassignOwned { .. }
         | Ddl::DropOwned { .. }

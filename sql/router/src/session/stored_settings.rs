@@ -1,4 +1,4 @@
-//! The settings of roles and databases. A session checks a value before it is stored, and begins with those that concern it.
+//! The settings of roles, databases and routines. A session checks a value before it is stored, and begins with those that concern it.
 
 use super::settings::{self, Settings};
 use super::{Session, parameter};
@@ -44,29 +44,42 @@ impl<'a> StoredSettings<'a> {
 }
 
 impl Session {
-    /// An ALTER ROLE or ALTER DATABASE with the name and value of its parameter as SHOW prints them.
+    /// A statement that stores parameters, with their names and values as SHOW prints them.
     ///
     /// # Errors
     /// As SET.
     pub(super) fn with_checked_setting(&self, ddl: &Ddl) -> SqlResult<Ddl> {
         let mut checked = ddl.clone();
-        if let Ddl::AlterRoleSet { variable, value, .. } | Ddl::AlterDatabaseSet { variable, value, .. } =
-            &mut checked
-            && (value.is_some() || *variable != "all")
-        {
-            let known = parameter::find(variable);
-            *variable = checked_name(variable)?;
-            let text = match (&*value, known) {
-                (None | Some(SetValue::Default), _) => None,
-                (Some(SetValue::Values(values)), Some(known)) => Some(known.check(values, known.default)?),
-                (Some(SetValue::Values(values)), None) => Some(values.join(", ")),
-                (Some(SetValue::Current), _) => Some(
-                    self.shared.settings.lock().get(variable).ok_or_else(|| settings::unknown(variable))?,
-                ),
-            };
-            *value = Some(text.map_or(SetValue::Default, |text| SetValue::Values(vec![text])));
+        match &mut checked {
+            Ddl::AlterRoleSet { variable, value, .. } | Ddl::AlterDatabaseSet { variable, value, .. } => {
+                self.check_setting(variable, value)?;
+            }
+            Ddl::Routine(statement) => {
+                for (variable, value) in statement.options_mut().into_iter().flat_map(|own| &mut own.settings) {
+                    self.check_setting(variable, value)?;
+                }
+            }
+            _ => {}
         }
         Ok(checked)
+    }
+
+    fn check_setting(&self, variable: &mut String, value: &mut Option<SetValue>) -> SqlResult<()> {
+        if value.is_none() && *variable == "all" {
+            return Ok(());
+        }
+        let known = parameter::find(variable);
+        *variable = checked_name(variable)?;
+        let text = match (&*value, known) {
+            (None | Some(SetValue::Default), _) => None,
+            (Some(SetValue::Values(values)), Some(known)) => Some(known.check(values, known.default)?),
+            (Some(SetValue::Values(values)), None) => Some(values.join(", ")),
+            (Some(SetValue::Current), _) => {
+                Some(self.shared.settings.lock().get(variable).ok_or_else(|| settings::unknown(variable))?)
+            }
+        };
+        *value = Some(text.map_or(SetValue::Default, |text| SetValue::Values(vec![text])));
+        Ok(())
     }
 }
 

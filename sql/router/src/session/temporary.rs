@@ -4,6 +4,7 @@
 use super::Session;
 use super::transaction::Block;
 use planner::parse::ddl::{CreateTable, Ddl, ObjectName, OnCommit, TEMPORARY_SCHEMA};
+use planner::parse::routine::RoutineStatement;
 use planner::parse::type_statements::TypeStatement;
 use planner::parse::view::ViewStatement;
 use std::sync::Arc;
@@ -24,6 +25,10 @@ impl Session {
         let name = match ddl {
             Ddl::View(ViewStatement::Create(view)) => &view.name,
             Ddl::Type(TypeStatement::CreateRange(create)) => &create.name,
+            Ddl::Routine(statement) => match &**statement {
+                RoutineStatement::Create(create) => &create.name,
+                _ => return Ok(catalog.clone()),
+            },
             Ddl::CreateTable(CreateTable { name, .. })
             | Ddl::CreateEnum { name, .. }
             | Ddl::CreateSequence { name, .. }

@@ -159,7 +159,7 @@ impl Session {
 /// The objects that a plan names, and the tables that its foreign keys reach.
 pub(super) fn named_by(plan: &Plan, snapshot: &CatalogSnapshot) -> Vec<Use> {
     let accessed = plan.access.iter().map(|access| match access.object {
-        AccessObject::Table(id) | AccessObject::Sequence(id) => id,
+        AccessObject::Table(id) | AccessObject::Sequence(id) | AccessObject::Routine(id) => id,
     });
     let mut uses: Vec<_> = plan.versions.iter().map(|(id, _)| *id).chain(accessed).map(Use::read).collect();
     if !plan.read_only {

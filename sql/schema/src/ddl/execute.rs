@@ -3,7 +3,7 @@
 use super::{
     alter_statement, cascades, collation, comment, database, default_privileges, enums, extension,
     foreign_key_regions, grant, index, isolation, membership, owned, owner, partitions, policy, region,
-    reindex, role, row_security, schema, sequence, settings, statistics_object, storage, table, truncate,
+    reindex, role, routines, row_security, schema, sequence, settings, statistics_object, storage, table, truncate,
     types, views,
 };
 use crate::attached::{self, Effects};
@@ -41,6 +41,7 @@ pub async fn execute(
     let tag = edits(edit, domiciles, modules, ddl)?.await?;
     Box::pin(types::literals::settle_names(edit, &missing)).await?;
     Box::pin(types::follow(edit, &before)).await?;
+    Box::pin(routines::follow(edit)).await?;
 
     check(edit, ddl)?;
     attached::run_declared(edit, Effects::of(ddl)).await?;
@@ -149,6 +150,7 @@ fn edits<'a>(
             tagged("DROP SEQUENCE", sequence::drop_all(edit, names, *if_exists, Dependents::of(*cascade))),
 
         Ddl::Type(statement) => Box::pin(types::execute(edit, statement)),
+        Ddl::Routine(statement) => Box::pin(routines::execute(edit, statement)),
         Ddl::CreateEnum { name, labels } => tagged("CREATE TYPE", enums::create_named(edit, name, labels)),
         Ddl::AlterType { name, action } => tagged("ALTER TYPE", enums::alter(edit, name, action)),
         Ddl::DropType { names, if_exists, cascade } => tagged("DROP TYPE", enums::drop_all(edit, names, *if_exists, *cascade)),

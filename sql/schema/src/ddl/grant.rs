@@ -62,10 +62,21 @@ fn targets(edit: &Editor<'_>, on: &GrantObject) -> SqlResult<Vec<u32>> {
                 out.push(usage_grants::domain_named(edit, name)?);
             }
         }
+        GrantObject::Routines(names) => {
+            for name in names {
+                out.push(edit.catalog.find_routine(name)?.id);
+            }
+        }
+        GrantObject::AllRoutinesInSchemas(word, schemas) => {
+            for schema in schemas {
+                let (schema_id, _) = edit.schema(schema)?;
+                let all = edit.snapshot().routines(edit.session.database_id);
+                let inside = all.filter(|own| own.descriptor.schema_id == schema_id);
+                out.extend(inside.filter(|own| word.admits(own.descriptor.kind())).map(|own| own.id));
+            }
+        }
         // These have no descriptors.
-        GrantObject::Languages(_)
-        | GrantObject::AllFunctionsInSchemas(_)
-        | GrantObject::AllProceduresInSchemas(_) => {}
+        GrantObject::Languages(_) => {}
     }
     Ok(out)
 }
@@ -118,20 +129,22 @@ pub async fn change(
 
     match on {
         GrantObject::Languages(names) => {
-            names.iter().try_for_each(|name| usage_grants::check_language(name))?;
-            usage_grants::change_language(edit, privileges, &grantees, change).await
+            for name in names {
+                usage_grants::change_language(edit, name, privileges, &grantees, change).await?;
+            }
+            Ok(())
         }
-        GrantObject::AllFunctionsInSchemas(schemas) => {
-            bits(privileges, privilege::EXECUTE, "function")?;
+        GrantObject::AllRoutinesInSchemas(word, schemas) => {
+            bits(privileges, privilege::EXECUTE, word.noun())?;
             let takes_from_all = matches!(change, Change::Revoke(_)) && grantees.contains(&PUBLIC);
-            if takes_from_all { refuse_extensions(edit, schemas) } else { Ok(()) }
+            let means_functions = word.admits(catalog::routine::RoutineKind::Function);
+            if takes_from_all && means_functions { refuse_extensions(edit, schemas) } else { Ok(()) }
         }
-        GrantObject::AllProceduresInSchemas(_) => bits(privileges, privilege::EXECUTE, "procedure").map(drop),
         _ => Ok(()),
     }
 }
 
-/// The only functions in a schema are those of extensions, which every role may call.
+/// Every role may call the functions of extensions.
 fn refuse_extensions(edit: &Editor<'_>, schemas: &[String]) -> SqlResult<()> {
     let database = edit.database()?;
     for schema in schemas {

@@ -50,6 +50,7 @@ pub mod enums;
 mod types;
 pub use types::literals::{settle_earlier_domain, settle_earlier_table};
 mod views;
+mod routines;
 
 mod membership;
 mod role;

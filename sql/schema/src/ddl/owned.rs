@@ -48,14 +48,15 @@ pub async fn drop_all(edit: &mut Editor<'_>, names: &[String], dependents: Depen
         )
     });
     let tables = owned.partition_point(|id| edit.snapshot().table(*id).is_some());
-    // Types and tables may need each other.
-    let is_type = |id: &&u32| edit.snapshot().enum_by_id(**id).is_some();
+    // Types, routines and tables may need each other.
+    let is_mutual = |id: &&u32| edit.snapshot().enum_by_id(**id).is_some() || edit.snapshot().routine(**id).is_some();
     let going: Vec<u32> =
-        owned[..tables].iter().chain(owned[tables..].iter().filter(is_type)).copied().collect();
+        owned[..tables].iter().chain(owned[tables..].iter().filter(is_mutual)).copied().collect();
     views::release(edit, views::Going::Objects(&going), dependents).await?;
     references::release_tables(edit, &owned[..tables], dependents).await?;
     defaults::release(edit, Dropped::Relations(&going), dependents).await?;
-    for &id in &owned[..tables] {
+    let routines: Vec<u32> = going.iter().copied().filter(|id| edit.snapshot().routine(*id).is_some()).collect();
+    for &id in routines.iter().chain(&owned[..tables]) {
         drop_one(edit, id, dependents).await?;
     }
     Box::pin(super::search::drop_where(edit, |own| roles.contains(&own.owner), dependents)).await?;
@@ -99,7 +100,7 @@ async fn drop_one(edit: &mut Editor<'_>, id: u32, dependents: Dependents) -> Sql
     // The sequence of a column has gone with its table.
     let Some(entry) = edit.snapshot().entry(id).cloned() else { return Ok(()) };
     match entry.object {
-        Object::Table(_) => table::forget(edit, id).await,
+        Object::Table(_) | Object::Routine(_) => table::forget(edit, id).await,
         Object::Sequence(found) => {
             sequence::detach(edit, id, &found.name, dependents).await?;
             table::forget(edit, id).await

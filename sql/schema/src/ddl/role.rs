@@ -197,13 +197,17 @@ fn dependents(edit: &Editor<'_>, role: u32) -> Vec<String> {
         else {
             continue;
         };
+        let what = || match snapshot.routine(entry.id) {
+            Some(routine) => format!("function {}", edit.catalog.routine_signature(&routine)),
+            None => format!("{} {}", object.kind, object.name),
+        };
         match entry.database_id() {
             Some(id)
                 if super::owner::parts_of_database(snapshot, id).contains(&entry.id)
                     && object.owner == role => {}
             Some(id) if id != edit.session.database_id => *elsewhere.entry(id).or_default() += 1,
-            _ if object.owner == role => lines.push(format!("owner of {} {}", object.kind, object.name)),
-            _ => lines.push(format!("privileges for {} {}", object.kind, object.name)),
+            _ if object.owner == role => lines.push(format!("owner of {}", what())),
+            _ => lines.push(format!("privileges for {}", what())),
         }
     }
 
@@ -220,9 +224,10 @@ fn dependents(edit: &Editor<'_>, role: u32) -> Vec<String> {
                 .chain(of_search.map(|own| {
                     format!("owner of {} {}", datum::search::kind_name(own.reg_type()), own.name)
                 }));
-        let language =
-            Object::language(database).has_grantee(role).then(|| "privileges for language sql".to_owned());
-        for line in listed.chain(language).chain(sets.map(|_| "named in default privileges".to_owned())) {
+        let languages = catalog::routine::Language::TRUSTED.map(|language| Object::language(database, language));
+        let languages = languages.into_iter().filter(|language| language.has_grantee(role));
+        let languages = languages.map(|language| format!("privileges for language {}", language.name));
+        for line in listed.chain(languages).chain(sets.map(|_| "named in default privileges".to_owned())) {
             match id == edit.session.database_id {
                 true => lines.push(line),
                 false => *elsewhere.entry(id).or_default() += 1,

@@ -7,7 +7,6 @@ use crate::editor::Editor;
 use catalog::rights::Dependents;
 use catalog::{DescriptorKind, SchemaDescriptor, reserved};
 use tables::error::{SqlError, SqlResult, SqlState};
-use tables::snapshot::Object;
 
 pub async fn create(
     edit: &mut Editor<'_>,
@@ -57,10 +56,7 @@ pub async fn drop_all(
             }
             Err(e) => return Err(e),
         };
-        let is_inside =
-            |object: &Object| matches!(object, Object::Table(_) | Object::Sequence(_) | Object::Enum(_));
-        let ids: Vec<u32> =
-            edit.snapshot().in_schema(id).filter(|e| is_inside(&e.object)).map(|e| e.id).collect();
+        let ids: Vec<u32> = edit.snapshot().in_schema(id).map(|e| e.id).collect();
         let inside = named_contents(edit, &ids);
         if !inside.is_empty() && !cascade {
             let detail: Vec<String> =
@@ -144,6 +140,11 @@ pub async fn drop_temporary(edit: &mut Editor<'_>) -> SqlResult<()> {
 async fn drop_with_contents(edit: &mut Editor<'_>, id: u32) -> SqlResult<()> {
     let objects: Vec<u32> = edit.snapshot().in_schema(id).map(|e| e.id).collect();
     for object in objects {
+        // A routine of another schema may have a temporary type in its signature.
+        for routine in edit.snapshot().routines_needing(object) {
+            edit.cascade_to(routine.id);
+            table::forget(edit, routine.id).await?;
+        }
         table::forget(edit, object).await?;
     }
     edit.remove(id).await

@@ -34,7 +34,7 @@ impl<'a> Change<'a> {
     }
 
     /// Changes the entries for one database, or for all (0). RESET ALL leaves those that the current role may not set.
-    fn apply(&self, edit: &Editor<'_>, list: &mut Vec<StoredSetting>, database_id: u32) -> SqlResult<()> {
+    pub fn apply(&self, edit: &Editor<'_>, list: &mut Vec<StoredSetting>, database_id: u32) -> SqlResult<()> {
         let may_set = |name: &str| edit.snapshot().may_store(edit.session.role_id, name).is_ok();
         let is_meant = |old: &StoredSetting| {
             old.database_id == database_id && self.concerns(&old.name) && may_set(&old.name)

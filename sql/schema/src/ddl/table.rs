@@ -345,7 +345,7 @@ pub async fn forget(edit: &mut Editor<'_>, id: u32) -> SqlResult<()> {
         }
         Object::Sequence(_) if super::draft::keeps_sequence(edit, id) => Ok(()),
         Object::Sequence(_) => forget_sequence(edit, id).await,
-        Object::Schema(_) | Object::Enum(_) => edit.remove(id).await,
+        Object::Schema(_) | Object::Enum(_) | Object::Routine(_) => edit.remove(id).await,
         Object::PolicyModule(_) => super::policy::forget(edit, id).await,
         Object::Database(_) | Object::Role(_) => Ok(()),
     }

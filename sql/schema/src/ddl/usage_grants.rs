@@ -5,6 +5,7 @@ use super::{enums, grant};
 use crate::editor::Editor;
 use catalog::descriptor::UsageGrants;
 use catalog::rights::{Acl, Object};
+use catalog::routine::Language;
 use datum::TypeId;
 use datum::extensions::citext;
 use planner::CatalogView;
@@ -50,40 +51,42 @@ pub fn domain_named(edit: &Editor<'_>, name: &ObjectName) -> SqlResult<u32> {
     Ok(id)
 }
 
-/// Refuses every language but the trusted one.
-pub fn check_language(name: &str) -> SqlResult<()> {
-    match name {
-        "sql" => Ok(()),
-        "plpgsql" => Err(SqlError::unsupported("privileges on language \"plpgsql\" are not supported")
-            .with_hint("No routine can be written in it.")),
-        "c" | "internal" => {
+fn trusted_language(name: &str) -> SqlResult<Language> {
+    match Language::named(name).filter(|language| Language::TRUSTED.contains(language)) {
+        Some(language) => Ok(language),
+        None if matches!(name, "c" | "internal") => {
             Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, format!("language \"{name}\" is not trusted")))
         }
-        _ => Err(SqlError::new(SqlState::UNDEFINED_OBJECT, format!("language \"{name}\" does not exist"))),
+        None => Err(SqlError::new(SqlState::UNDEFINED_OBJECT, format!("language \"{name}\" does not exist"))),
     }
 }
 
-/// Grants or revokes on the trusted language.
+/// Grants or revokes on a language.
 pub async fn change_language(
     edit: &mut Editor<'_>,
+    name: &str,
     privileges: &[Privilege],
     grantees: &[u32],
     change: grant::Change,
 ) -> SqlResult<()> {
-    let database = edit.database()?;
-    let language = (edit.session.database_id, Object::language(&database));
-    let (acl, warnings) = grant::changed(edit, language, privileges, grantees, change)?;
+    let (database, language) = (edit.database()?, trusted_language(name)?);
+    let object = (edit.session.database_id, Object::language(&database, language));
+    let (acl, warnings) = grant::changed(edit, object, privileges, grantees, change)?;
     edit.outcome.notices.extend(warnings);
-    put_language(edit, acl).await
+    put_language(edit, language, acl).await
 }
 
-/// DROP OWNED: takes away what a role was granted on the language.
+/// DROP OWNED: takes away what a role was granted on the languages.
 pub async fn forget_role(edit: &mut Editor<'_>, role: u32) -> SqlResult<()> {
     let database = edit.database()?;
-    put_language(edit, Acl::of(Object::language(&database)).without(role)).await
+    for language in Language::TRUSTED {
+        put_language(edit, language, Acl::of(Object::language(&database, language)).without(role)).await?;
+    }
+    Ok(())
 }
 
-async fn put_language(edit: &mut Editor<'_>, acl: Acl) -> SqlResult<()> {
+async fn put_language(edit: &mut Editor<'_>, language: Language, acl: Acl) -> SqlResult<()> {
     let (owner, grants) = acl.into_parts();
-    edit_database(edit, |database| database.language_grants = UsageGrants::stored(owner, grants)).await
+    let list = UsageGrants::stored(owner, grants);
+    edit_database(edit, |database| database.set_grants_on_language(language, list)).await
 }

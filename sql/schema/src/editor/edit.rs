@@ -350,6 +350,7 @@ pub fn descriptor_of(entry: &Entry) -> Descriptor {
         Object::Role(d) => DescriptorKind::Role((**d).clone()),
         Object::Enum(d) => DescriptorKind::Enum((**d).clone()),
         Object::PolicyModule(m) => DescriptorKind::PolicyModule(m.descriptor.clone()),
+        Object::Routine(d) => DescriptorKind::Routine((**d).clone()),
     };
     Descriptor { version: entry.version, ..Descriptor::new(entry.id, kind) }
 }

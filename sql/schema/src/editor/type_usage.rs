@@ -1,8 +1,8 @@
-//! USAGE on types. A role needs it to give a type to a column, an attribute or a domain, whichever statement does so.
+//! USAGE on types. A role needs it to give a type to a column, an attribute, a domain or a routine, whichever statement does so.
 
 use catalog::descriptor::privilege::USAGE;
 use catalog::rights::{self, Need};
-use catalog::{ColumnDescriptor, DescriptorKind, EnumDescriptor, TableDescriptor};
+use catalog::{ColumnDescriptor, DescriptorKind, EnumDescriptor, RoutineDescriptor, TableDescriptor};
 use tables::SessionCatalog;
 use tables::error::SqlResult;
 use tables::snapshot::Object;
@@ -15,11 +15,13 @@ pub fn require(catalog: &SessionCatalog, id: u32, new: &DescriptorKind) -> SqlRe
     let after = match new {
         DescriptorKind::Table(table) => of_table(table),
         DescriptorKind::Enum(ty) => of_type(ty),
+        DescriptorKind::Routine(routine) => of_routine(routine),
         _ => return Ok(()),
     };
     let mut before = match catalog.snapshot.loaded(id).map(|entry| &entry.object) {
         Some(Object::Table(table)) => of_table(table),
         Some(Object::Enum(ty)) => of_type(ty),
+        Some(Object::Routine(routine)) => of_routine(routine),
         _ => Vec::new(),
     };
 
@@ -46,6 +48,11 @@ fn of_table(table: &TableDescriptor) -> Vec<u32> {
 
 fn of_type(ty: &EnumDescriptor) -> Vec<u32> {
     ty.definition.iter().flat_map(|definition| &definition.columns).filter_map(type_of).collect()
+}
+
+fn of_routine(routine: &RoutineDescriptor) -> Vec<u32> {
+    let declared = routine.parameters.iter().map(|parameter| parameter.ty).chain([routine.result]);
+    declared.filter_map(|ty| ty.declared().catalog_type()).map(datum::TypeId::descriptor_id).collect()
 }
 
 fn type_of(column: &ColumnDescriptor) -> Option<u32> {

@@ -311,6 +311,7 @@ impl<'a> Wait<'a> {
             Some(Object::Sequence(sequence)) => format!("sequence \"{}\"", sequence.name),
             Some(Object::Database(database)) => format!("database \"{}\"", database.name),
             Some(Object::PolicyModule(module)) => format!("policy module \"{}\"", module.descriptor.name),
+            Some(Object::Routine(routine)) => format!("{} \"{}\"", routine.kind().name(), routine.name),
             _ => format!("object {id}"),
         }
     }

@@ -44,6 +44,7 @@ pub fn impact(changes: &[DescriptorChange], catalog: &CatalogSnapshot) -> Impact
         let (is_unseen, database_id) = match before {
             Kind::Table(d) => (d.dropped || is_temporary(d.schema_id), d.database_id),
             Kind::Sequence(d) => (d.dropped || is_temporary(d.schema_id), d.database_id),
+            Kind::Routine(d) => (is_temporary(d.schema_id), d.database_id),
             Kind::Schema(d) => (d.temporary.is_some(), d.database_id),
             Kind::PolicyModule(d) => (false, d.database_id),
             Kind::Database(d) => (d.dropped, change.id),
@@ -115,6 +116,7 @@ fn conflict(before: &Kind, after: Option<&Kind>) -> Conflict {
                 ..old.clone()
             }
         }
+        (Kind::Routine(old), Some(Kind::Routine(new))) => !old.runs_unlike(new),
         // No stored row depends on these: a table has its own copy of its enum types.
         (Kind::Schema(_) | Kind::Role(_) | Kind::Enum(_) | Kind::Cluster(_), _) => true,
         _ => false,

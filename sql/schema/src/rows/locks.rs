@@ -146,6 +146,7 @@ fn concerns_dependents(before: &DescriptorKind, after: Option<&DescriptorKind>) 
         (Kind::Enum(old), Some(Kind::Enum(new))) => {
             old.members != new.members || old.definition != new.definition
         }
+        (Kind::Routine(old), Some(Kind::Routine(new))) => old.runs_unlike(new),
         // Defaults name a sequence with its schema.
         (Kind::Schema(_) | Kind::Sequence(_), Some(after)) => names::of(before) != names::of(after),
         _ => false,

@@ -15,7 +15,7 @@ pub fn living(descriptor: Option<&Descriptor>) -> Option<&DescriptorKind> {
     })
 }
 
-/// The databases, schemas, roles, types and modules without which an object cannot be, except those that nobody can drop.
+/// The databases, schemas, roles, types, routines and modules without which an object cannot be, except those that nobody can drop.
 pub fn needed_by(object: &DescriptorKind) -> BTreeSet<u32> {
     let mut ids = BTreeSet::new();
     let mut add = |guarded: rights::Object<'_>, holders: &[u32]| {
@@ -33,6 +33,7 @@ pub fn needed_by(object: &DescriptorKind) -> BTreeSet<u32> {
             let types = d.columns.iter().filter(|c| !c.is_leaving()).filter_map(|c| c.declared_type());
             ids.extend(types.map(TypeId::descriptor_id).chain([d.of_type]));
             ids.extend(tables::policy::all_uses(d).map(|used| used.module));
+            ids.extend(d.called_routine_ids());
             for policy in d.row_policies() {
                 ids.extend(policy.roles.iter().copied().chain(policy.other_relation_ids()));
                 ids.extend(
@@ -49,6 +50,10 @@ pub fn needed_by(object: &DescriptorKind) -> BTreeSet<u32> {
         DescriptorKind::Enum(d) => {
             add(rights::Object::user_type(d), &[d.database_id, d.schema_id]);
             ids.extend(d.definition.iter().flat_map(|own| own.named_types()).map(TypeId::descriptor_id));
+        }
+        DescriptorKind::Routine(d) => {
+            add(rights::Object::routine(d), &[d.database_id, d.schema_id]);
+            ids.extend(d.needed_ids());
         }
         DescriptorKind::PolicyModule(d) => ids.extend([d.database_id, d.owner]),
         DescriptorKind::Role(d) => ids.extend(d.member_of.iter().copied()),

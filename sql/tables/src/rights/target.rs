@@ -55,6 +55,8 @@ pub fn find<'a>(catalog: &'a SessionCatalog, target: Target<'a>) -> SqlResult<Op
         Target::Schema(name) => catalog.schema(name).ok().map(|(id, _)| id),
         Target::Database(name) => catalog.snapshot.database(name).map(|(id, _)| id),
         Target::PolicyModule(name) => catalog.policy_module(name),
+        Target::Routine(name) => catalog.find_routine(name).ok().map(|routine| routine.id),
+        Target::Replaced(create) => catalog.replaced_routine(create).map(|routine| routine.id),
     };
     Ok(id.and_then(|id| by_id(catalog, id)))
 }
@@ -70,8 +72,11 @@ pub fn granted<'a>(catalog: &'a SessionCatalog, on: &'a GrantObject) -> SqlResul
         GrantObject::Types(names) | GrantObject::Domains(names) => names.iter().map(Target::Type).collect(),
         // The database's descriptor lists these grants, and the editor asks for the grant options.
         GrantObject::Languages(_) => Vec::new(),
-        GrantObject::AllFunctionsInSchemas(schemas) | GrantObject::AllProceduresInSchemas(schemas) => {
-            return contents(catalog, schemas, |_| false);
+        GrantObject::Routines(names) => names.iter().map(Target::Routine).collect(),
+        GrantObject::AllRoutinesInSchemas(word, schemas) => {
+            let is_meant =
+                |e: &Entry| matches!(&e.object, snapshot::Object::Routine(own) if word.admits(own.kind()));
+            return contents(catalog, schemas, is_meant);
         }
         GrantObject::AllTablesInSchemas(schemas) => {
             return contents(catalog, schemas, |e| matches!(e.object, snapshot::Object::Table(_)));
@@ -86,7 +91,7 @@ pub fn granted<'a>(catalog: &'a SessionCatalog, on: &'a GrantObject) -> SqlResul
 fn contents<'a>(
     catalog: &'a SessionCatalog,
     schemas: &[String],
-    is_meant: fn(&Entry) -> bool,
+    is_meant: impl Fn(&Entry) -> bool,
 ) -> SqlResult<Vec<Found<'a>>> {
     let mut found = Vec::new();
     for name in schemas {

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! closed    only the database's own descriptor
-//! partial   its outline (schemas, types, policy modules), and some of its relations
+//! partial   its outline (schemas, types, routines, policy modules), and some of its relations
 //! whole     everything
 //! ```
 //! Only the gaps are recorded, so a database or schema that is put into a snapshot as a new one is whole.
@@ -191,6 +191,7 @@ impl CatalogSnapshot {
             DescriptorKind::Sequence(d) => Some(d.database_id),
             DescriptorKind::Enum(d) => Some(d.database_id),
             DescriptorKind::PolicyModule(d) => Some(d.database_id),
+            DescriptorKind::Routine(d) => Some(d.database_id),
             DescriptorKind::Database(_) | DescriptorKind::Role(_) | DescriptorKind::Cluster(_) => None,
         }
     }

@@ -2,7 +2,7 @@
 
 use crate::policy::PolicyModule;
 use catalog::{
-    DatabaseDescriptor, Descriptor, DescriptorKind, EnumDescriptor, RoleDescriptor, SchemaDescriptor,
+    DatabaseDescriptor, Descriptor, DescriptorKind, EnumDescriptor, RoleDescriptor, RoutineDescriptor, SchemaDescriptor,
     SequenceDescriptor, TableDescriptor, reserved, rights,
 };
 use kv::Timestamp;
@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 /// Where a name is filed: relations and indexes under (database, schema), schemas under (database, 0), databases under (0, 0), roles
-/// under (0, 1), types under (schema, 2), policy modules under (database, 3).
+/// under (0, 1), types under (schema, 2), policy modules under (database, 3), routines under (database, 4).
 pub(super) type Place = (u32, u32);
 
 /// One object of the catalog, by kind.
@@ -23,6 +23,7 @@ pub enum Object {
     Role(Arc<RoleDescriptor>),
     Enum(Arc<EnumDescriptor>),
     PolicyModule(Arc<PolicyModule>),
+    Routine(Arc<RoutineDescriptor>),
 }
 
 /// An object with its descriptor's version.
@@ -54,6 +55,7 @@ impl Entry {
             DescriptorKind::Role(d) => Object::Role(Arc::new(d)),
             DescriptorKind::Enum(d) => Object::Enum(Arc::new(d)),
             DescriptorKind::PolicyModule(d) => Object::PolicyModule(Arc::new(PolicyModule::new(d))),
+            DescriptorKind::Routine(d) => Object::Routine(Arc::new(d)),
             _ => return None,
         };
         Some(Entry { id: descriptor.id, version: descriptor.version, since, object, is_used: Arc::default() })
@@ -105,6 +107,7 @@ impl Entry {
             Object::Sequence(d) => Some(d.database_id),
             Object::Enum(d) => Some(d.database_id),
             Object::PolicyModule(m) => Some(m.descriptor.database_id),
+            Object::Routine(d) => Some(d.database_id),
             Object::Database(_) | Object::Role(_) => None,
         }
     }
@@ -115,6 +118,7 @@ impl Entry {
             Object::Table(d) => Some(d.schema_id),
             Object::Sequence(d) => Some(d.schema_id),
             Object::Enum(d) => Some(d.schema_id),
+            Object::Routine(d) => Some(d.schema_id),
             Object::Database(_) | Object::Schema(_) | Object::Role(_) | Object::PolicyModule(_) => None,
         }
     }
@@ -135,6 +139,7 @@ impl Entry {
             Object::PolicyModule(m) => {
                 Kind::PolicyModule(catalog::PolicyModuleDescriptor { owner, ..m.descriptor.clone() })
             }
+            Object::Routine(d) => Kind::Routine(RoutineDescriptor { owner, grants, ..(**d).clone() }),
             Object::Role(_) => return None,
         })
     }
@@ -148,6 +153,7 @@ impl Entry {
             Object::Sequence(d) => ((d.database_id, d.schema_id), &d.name),
             Object::Role(d) => ((0, reserved::NAMESPACE_ROLES), &d.name),
             Object::Enum(d) => ((d.schema_id, reserved::NAMESPACE_TYPES), &d.name),
+            Object::Routine(d) => ((d.database_id, reserved::NAMESPACE_ROUTINES), &d.name),
             Object::PolicyModule(m) => {
                 let d = &m.descriptor;
                 ((d.database_id, reserved::NAMESPACE_POLICIES), &d.name)

@@ -187,6 +187,7 @@ impl CatalogSnapshot {
             Object::Table(d) => rights::Object::table(d),
             Object::Sequence(d) => rights::Object::sequence(d),
             Object::Enum(d) => rights::Object::user_type(d),
+            Object::Routine(d) => rights::Object::routine(d),
             Object::PolicyModule(m) => {
                 rights::Object::owned("policy module", &m.descriptor.name, m.descriptor.owner)
             }

@@ -30,6 +30,9 @@ pub(super) enum Key {
     HasPart(u32),
     /// Tables that refer to this table or are its partitions, or whose column owns this sequence.
     Uses(u32),
+    RoutinesOf(u32),
+    /// The routines that cannot be without this object.
+    RoutineNeeds(u32),
 }
 
 #[derive(Clone, Default)]
@@ -79,6 +82,10 @@ fn keys(entry: &Entry) -> Vec<Key> {
         Object::PolicyModule(_) => keys.push(Key::Modules),
         Object::Schema(schema) => keys.push(Key::SchemasOf(schema.database_id)),
         Object::Enum(ty) => keys.push(Key::EnumsOf(ty.database_id)),
+        Object::Routine(routine) => {
+            keys.push(Key::RoutinesOf(routine.database_id));
+            keys.extend(routine.needed_ids().map(Key::RoutineNeeds));
+        }
         Object::Sequence(sequence) => keys.extend(Mention::of_sequence(sequence).map(Key::Has)),
         Object::Table(table) => {
             add_table_keys(&mut keys, table);

@@ -17,7 +17,7 @@ const LOADS_MAX: u32 = 32;
 /// A part of the catalog that can be loaded.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Lack {
-    /// The schemas, types and policy modules of a database.
+    /// The schemas, types, routines and policy modules of a database.
     Outline(u32),
     /// Everything in a database.
     Database(u32),

@@ -45,7 +45,7 @@ impl CatalogSnapshot {
         self.filed(Key::InDatabase(database))
     }
 
-    /// The tables, sequences and types of a schema.
+    /// The tables, sequences, types and routines of a schema.
     pub fn in_schema(&self, schema: u32) -> impl Iterator<Item = &Entry> {
         self.need_schema(schema);
         self.filed(Key::InSchema(schema))
@@ -118,7 +118,7 @@ impl CatalogSnapshot {
     }
 
     /// The ids of the objects with a mention.
-    fn mentioning(&self, database: u32, subject: Subject) -> Vec<u32> {
+    pub(super) fn mentioning(&self, database: u32, subject: Subject) -> Vec<u32> {
         let mention = Mention { database, subject };
         self.need_mention(mention.clone());
         self.index.ids(Key::Has(mention)).collect()

@@ -27,6 +27,8 @@ pub struct Mention {
 pub(super) enum Subject {
     /// A view or a row-security policy names this relation.
     InQuery(u32),
+    /// Some part of a table or a view calls this routine.
+    Calls(u32),
     /// A default, a check or a statistics object names a relation so. `schema` is empty if it names none.
     InExpression { schema: String, name: String },
     /// A sequence belongs to a column of this table.
@@ -83,6 +85,7 @@ impl Mention {
         subjects.extend(
             table.row_policies().iter().flat_map(|policy| policy.other_relation_ids()).map(Subject::InQuery),
         );
+        subjects.extend(table.called_routine_ids().into_iter().map(Subject::Calls));
 
         for sql in table.columns.iter().filter_map(|column| column.default_sql.as_ref()) {
             subjects.extend(Subject::in_expression(sql));
@@ -119,6 +122,7 @@ impl Mention {
             Subject::InExpression { schema, name } => (2, 0, vec![schema, name]),
             Subject::OwningTable(table) => (3, *table, Vec::new()),
             Subject::Constraint { schema, name } => (4, *schema, vec![name]),
+            Subject::Calls(routine) => (5, *routine, Vec::new()),
         };
 
         let mut out = key::index_prefix(DomicileId::SYSTEM, TABLE_NAMES, INDEX_MENTIONS);

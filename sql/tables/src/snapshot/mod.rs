@@ -9,6 +9,7 @@
 //! find       one object by name or id
 //! list       the objects of a database, of a schema, or that depend on another
 //! partitions partition trees, and the foreign keys that reach through them
+//! routines   by name, and what needs them or is needed by them
 //! search     relations by any of their names and parts, and those that use another
 //! ```
 
@@ -20,6 +21,7 @@ mod coverage;
 mod find;
 mod list;
 mod partitions;
+mod routines;
 mod search;
 
 #[cfg(test)]

@@ -70,7 +70,10 @@ fn with_key_words(call: &Call, args: &[Text], types: &[TypeId]) -> Option<String
 
 impl Printer<'_> {
     pub(super) fn call(&mut self, e: &Expr, call: &Call) -> Result<Text> {
-        let types = self.argument_types(e, call)?;
+        let (routine, types) = match self.binder.called_routine(call, e.at)? {
+            Some((routine, types)) => (Some(routine), types.iter().map(|ty| ty.id).collect()),
+            None => (None, self.argument_types(e, call)?),
+        };
         let mut args = Vec::new();
         for (at, arg) in call.args.iter().enumerate() {
             args.push(self.typed(&arg.expr, types.get(at).copied())?);
@@ -80,8 +83,10 @@ impl Printer<'_> {
             return Ok(Text::closed(sql));
         }
 
-        let name = call.name.last().map_or("", String::as_str);
+        let written = call.name.last().map_or("", String::as_str);
+        let name = routine.as_ref().map_or(written, |routine| routine.descriptor.name.as_str());
         match (name, call.args.first().map(|first| &first.expr), &mut args[..]) {
+            _ if routine.is_some() => {}
             ("extract", Some(Expr { kind: ExprKind::String(field), .. }), [_, value])
                 if !field.is_empty() && field.bytes().all(|byte| byte.is_ascii_alphabetic()) =>
             {
@@ -112,7 +117,11 @@ impl Printer<'_> {
         if let Some(ty) = self.binder.constructed_type(&call.name) {
             return Ok(Text::closed(format!("{ty}({})", list.join(", "))));
         }
-        let schema = match self.binder.qualifier_of_function(name) {
+        let home = match &routine {
+            Some(routine) => self.binder.qualifier_of_routine(routine),
+            None => self.binder.qualifier_of_function(name),
+        };
+        let schema = match home {
             Some(home) => quote_ident(&home) + ".",
             None if call.name[0] == "information_schema" => "information_schema.".to_owned(),
             None => String::new(),

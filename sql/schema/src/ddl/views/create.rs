@@ -63,10 +63,7 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateView) -> SqlResult<()>
 
 /// A query as it is stored, with what its names and literals mean now.
 pub fn definition_of(edit: &Editor<'_>, sql: &str, described: Described) -> SqlResult<ViewDefinition> {
-    let Described { columns: _, column_collations: _, sources, types, row_shapes, extensions, collations } =
-        described;
-    let mut definition =
-        ViewDefinition { sources, types, row_shapes, extensions, collations, ..ViewDefinition::default() };
+    let mut definition = described.into_names();
     let sql = settled(&edit.catalog, &edit.session.eval, sql, Site::Query(&definition))?;
     definition.sql = with_oids(edit, &sql, &mut definition.sources)?;
 

@@ -1,4 +1,4 @@
-//! The views that need an object: they refuse its drop or go with it, and keep the columns that they read from changing type.
+//! The views and routines that need an object: they refuse its drop or go with it, and keep the columns that they read from changing type.
 
 use super::row_policies;
 use crate::ddl::{row_security, table};
@@ -7,7 +7,7 @@ use catalog::TableDescriptor;
 use catalog::rights::Dependents;
 use catalog::view::ViewDefinition;
 use datum::TypeId;
-use planner::TableRef;
+use planner::{RoutineRef, TableRef};
 use planner::parse::ddl::AlterTable;
 use planner::parse::literals::search_objects_in;
 use tables::error::{SqlError, SqlResult, SqlState};
@@ -16,7 +16,7 @@ use tables::snapshot::Object;
 /// What a statement drops.
 #[derive(Clone, Copy)]
 pub enum Going<'a> {
-    /// Relations with the sequences of their columns, and types.
+    /// Relations with the sequences of their columns, types and routines.
     Objects(&'a [u32]),
     Column {
         table: u32,
@@ -30,7 +30,7 @@ pub enum Going<'a> {
     SearchObject(u32),
 }
 
-/// A view, and the object that it needs as messages name it.
+/// A view or a routine, and the object that it needs as messages name it.
 type Dependent = (u32, String);
 
 fn holds(table: &TableDescriptor, test: impl FnOnce(&ViewDefinition) -> bool) -> bool {
@@ -52,6 +52,7 @@ pub fn described(edit: &Editor<'_>, id: u32) -> String {
     let (kind, names) = match edit.snapshot().entry(id).map(|entry| &entry.object) {
         Some(Object::Table(table)) => (table.kind_name(), TypeId::REGCLASS),
         Some(Object::Enum(_)) => ("type", TypeId::REGTYPE),
+        Some(Object::Routine(_)) => ("function", TypeId::REGPROCEDURE),
         _ => ("sequence", TypeId::REGCLASS),
     };
     format!("{kind} {}", edit.catalog.virtuals.reg_out(&edit.catalog, names.0, id).unwrap_or_default())
@@ -90,16 +91,39 @@ fn needing_object(edit: &Editor<'_>, id: u32) -> Vec<Dependent> {
                 .collect()
         }
         Some(Object::Enum(_)) => naming_type(edit, TypeId(id)),
+        Some(Object::Routine(_)) => {
+            let calls_it = |view: &TableRef| holds(&view.descriptor, |view| view.routine_ids().any(|own| own == id));
+            catalog.tables_calling(id).into_iter().filter(calls_it).map(|view| view.id).collect()
+        }
         _ => Vec::new(),
     };
-    views.into_iter().map(|view| (view, described(edit, id))).chain(of_sequences).collect()
+    let views = views.into_iter().map(|view| (view, described(edit, id)));
+    views.chain(routines_needing(edit, id)).chain(of_sequences).collect()
+}
+
+fn routines_needing(edit: &Editor<'_>, id: u32) -> Vec<Dependent> {
+    let on = |routine: &RoutineRef| {
+        let declared = routine.descriptor.parameters.iter().map(|own| own.ty).chain([routine.descriptor.result]);
+        let is_it = |ty: &TypeId| ty.catalog_type().is_some_and(|own| own.descriptor_id() == id);
+        match declared.map(|ty| ty.declared()).find(is_it) {
+            Some(ty) => format!("type {}", edit.catalog.type_list(&[ty], "")),
+            None => described(edit, id),
+        }
+    };
+    edit.snapshot().routines_needing(id).iter().map(|routine| (routine.id, on(routine))).collect()
+}
+
+/// The routines with a default or a body in the standard's form that passes the test.
+fn routines_with(edit: &Editor<'_>, test: &dyn Fn(&ViewDefinition) -> bool) -> Vec<u32> {
+    let all = edit.snapshot().routines(edit.session.database_id);
+    all.filter(|routine| routine.descriptor.definitions().any(test)).map(|routine| routine.id).collect()
 }
 
 /// What goes, unless it is whole objects, and the views that need it themselves.
 fn needing(edit: &Editor<'_>, going: Going<'_>) -> SqlResult<(Option<String>, Vec<Dependent>)> {
     let those = |table: u32, what: &String, test: &dyn Fn(&ViewDefinition) -> bool| -> Vec<Dependent> {
         let views = views_of(edit, table).into_iter().filter(|view| holds(&view.descriptor, test));
-        views.map(|view| (view.id, what.clone())).collect()
+        views.map(|view| view.id).chain(routines_with(edit, test)).map(|id| (id, what.clone())).collect()
     };
     Ok(match going {
         Going::Objects(ids) => {
@@ -127,7 +151,8 @@ fn needing(edit: &Editor<'_>, going: Going<'_>) -> SqlResult<(Option<String>, Ve
             let what = format!("collation {}", edit.catalog.shown_collation(oid).unwrap_or_default());
             let views = edit.snapshot().views(edit.session.database_id);
             let users = views.filter(|(_, view)| view.collation(oid).is_some());
-            let found: Vec<Dependent> = users.map(|(id, _)| (id, what.clone())).collect();
+            let routines = routines_with(edit, &|query| query.collations.iter().any(|named| named.oid == oid));
+            let found: Vec<Dependent> = users.map(|(id, _)| id).chain(routines).map(|id| (id, what.clone())).collect();
             (Some(what), found)
         }
         Going::SearchObject(oid) => {
@@ -147,19 +172,21 @@ fn needing(edit: &Editor<'_>, going: Going<'_>) -> SqlResult<(Option<String>, Ve
             let views = edit.snapshot().views(edit.session.database_id);
             let callers =
                 views.filter(|(_, view)| holds(view, |view| view.extensions.iter().any(|e| e == name)));
-            let found: Vec<Dependent> = callers.map(|(id, _)| (id, what.clone())).collect();
+            let routines = edit.snapshot().routines(edit.session.database_id);
+            let routines = routines.filter(|routine| routine.descriptor.needs_extension(name)).map(|own| own.id);
+            let found: Vec<Dependent> = callers.map(|(id, _)| id).chain(routines).map(|id| (id, what.clone())).collect();
             (Some(what), found)
         }
     })
 }
 
-/// Drops, under CASCADE, the views and row-security policies that need what is about to go, whoever owns them.
+/// Drops, under CASCADE, the views, routines and row-security policies that need what is about to go, whoever owns them.
 ///
 /// # Errors
 /// 2BP01 without CASCADE.
 pub async fn release(edit: &mut Editor<'_>, going: Going<'_>, dependents: Dependents) -> SqlResult<()> {
     if let Going::Objects(ids) = going {
-        Box::pin(crate::ddl::types::release(edit, ids, dependents)).await?;
+        release_parts(edit, ids, dependents).await?;
     }
     let (what, mut pending) = needing(edit, going)?;
     let goes_anyway = |view: &u32| matches!(going, Going::Objects(ids) if ids.contains(view));
@@ -200,12 +227,17 @@ pub async fn release(edit: &mut Editor<'_>, going: Going<'_>, dependents: Depend
     for policy in policies {
         row_security::remove(edit, policy.table_id, policy.oid).await?;
     }
-    Box::pin(crate::ddl::types::release(edit, &views, dependents)).await?;
+    release_parts(edit, &views, dependents).await?;
     for (view, _) in found {
         edit.cascade_to(view);
         table::forget(edit, view).await?;
     }
     Ok(())
+}
+
+/// Drops, under CASCADE, the other parts of tables and types that need one of these objects.
+async fn release_parts(edit: &mut Editor<'_>, ids: &[u32], dependents: Dependents) -> SqlResult<()> {
+    Box::pin(crate::ddl::types::release(edit, ids, dependents)).await
 }
 
 /// # Errors
@@ -222,6 +254,10 @@ pub fn check_new_types(
         if let Some(policy) = row_policies::reading_column(edit, id, column.id, name).first() {
             return Err(SqlError::unsupported("cannot alter type of a column used in a policy definition")
                 .with_detail(format!("{} depends on column \"{name}\"", policy.name)));
+        }
+        if let Some(routine) = routines_with(edit, &|body| body.reads_column(id, column.id)).first() {
+            return Err(SqlError::unsupported("cannot alter type of a column used by a function or procedure")
+                .with_detail(format!("{} depends on column \"{name}\"", described(edit, *routine))));
         }
         let reads_it = |view: &TableRef| holds(&view.descriptor, |view| view.reads_column(id, column.id));
         if let Some(view) = views_of(edit, id).into_iter().find(reads_it) {

@@ -68,6 +68,10 @@ fn needing_object(edit: &Editor<'_>, id: u32) -> Vec<Needing> {
         }
         Some(Object::Sequence(_)) => among(edit, catalog.queries_naming_sequence(id), &on, &names_it),
         Some(Object::Enum(_)) => naming_type(id),
+        Some(Object::Routine(_)) => {
+            let callers = catalog.tables_calling(id).iter().map(|table| table.id).collect();
+            among(edit, callers, &on, &|query| query.routine_ids().any(|called| called == id))
+        }
         _ => Vec::new(),
     }
 }

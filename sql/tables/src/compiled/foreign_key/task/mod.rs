@@ -230,6 +230,7 @@ fn descriptors(catalog: &CatalogSnapshot, tables: &BTreeSet<u32>) -> Vec<Descrip
             Object::Table(table) => DescriptorKind::Table((**table).clone()),
             Object::Enum(ty) => DescriptorKind::Enum((**ty).clone()),
             Object::PolicyModule(module) => DescriptorKind::PolicyModule(module.descriptor.clone()),
+            Object::Routine(routine) => DescriptorKind::Routine((**routine).clone()),
             _ => return None,
         };
         Some(Descriptor::new(id, kind))

@@ -1,0 +1,12 @@
+//! The routines that the descriptor of a table or a view calls.
+
+use crate::descriptor::TableDescriptor;
+use crate::view::ViewDefinition;
+
+impl TableDescriptor {
+    /// The routines without which one of its parts cannot be. One may come several times.
+    pub fn called_routine_ids(&self) -> Vec<u32> {
+        let policies = self.row_policies().iter().flat_map(|policy| policy.expressions());
+        policies.chain(self.view.as_deref()).flat_map(ViewDefinition::routine_ids).collect()
+    }
+}

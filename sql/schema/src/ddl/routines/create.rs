@@ -1,0 +1,82 @@
+//! CREATE [OR REPLACE] FUNCTION and PROCEDURE.
+
+use super::{body, invalid, options, signature};
+use crate::ddl::types;
+use crate::editor::Editor;
+use catalog::descriptor::privilege::{EXECUTE, USAGE};
+use catalog::rights::{Acl, Need, Object};
+use catalog::routine::Language;
+use catalog::{DescriptorKind, Feature, RoutineDescriptor};
+use planner::parse::routine::CreateRoutine;
+use tables::error::{SqlError, SqlResult, SqlState};
+
+/// What PostgreSQL assumes of a routine that does not say.
+const DEFAULT_COST: f32 = 100.0;
+const DEFAULT_ROWS: f32 = 1000.0;
+
+pub async fn create(edit: &mut Editor<'_>, create: &CreateRoutine) -> SqlResult<()> {
+    edit.snapshot().cluster_version.require(Feature::ROUTINES)?;
+    let mut routine = RoutineDescriptor {
+        name: create.name.name.clone(),
+        database_id: edit.session.database_id,
+        schema_id: types::schema_for(edit, &create.name).await?,
+        kind: create.kind.into(),
+        language: language_of(edit, create)?.into(),
+        cost: DEFAULT_COST,
+        rows: if create.returns_set { DEFAULT_ROWS } else { 0.0 },
+        ..Default::default()
+    };
+    signature::declare(edit, create, &mut routine)?;
+    options::apply(edit, &create.options, &mut routine)?;
+    body::set(edit, create, &mut routine)?;
+
+    let id = store(edit, routine, create.or_replace).await?;
+    // The body may call its own routine.
+    body::check(edit, id, create)
+}
+
+/// Writes a routine that lacks only its owner and grants, and returns its id.
+pub async fn store(edit: &mut Editor<'_>, mut routine: RoutineDescriptor, or_replace: bool) -> SqlResult<u32> {
+    let id = match edit.catalog.routine_in(routine.schema_id, &routine.name, &routine.signature()) {
+        Some(old) if or_replace => {
+            signature::check_replacement(edit, &old, &routine)?;
+            let RoutineDescriptor { owner, grants, comment, .. } = &*old.descriptor;
+            (routine.owner, routine.grants, routine.comment) = (*owner, grants.clone(), comment.clone());
+            old.id
+        }
+        Some(_) => {
+            let text = format!("function \"{}\" already exists with same argument types", routine.name);
+            return Err(SqlError::new(SqlState::DUPLICATE_FUNCTION, text));
+        }
+        None => {
+            (routine.owner, routine.grants) = Acl::initial(edit.session.role_id, EXECUTE).into_parts();
+            edit.new_id().await?
+        }
+    };
+
+    // Migrations repeat their definitions, and a change would wait for the routine's callers.
+    if edit.snapshot().routine(id).is_none_or(|old| *old.descriptor != routine) {
+        edit.put(id, DescriptorKind::Routine(routine)).await?;
+    }
+    Ok(id)
+}
+
+fn language_of(edit: &Editor<'_>, create: &CreateRoutine) -> SqlResult<Language> {
+    let name = match (&create.language, &create.standard) {
+        (Some(name), _) => name.as_str(),
+        (None, Some(_)) => Language::Sql.name(),
+        (None, None) => return Err(invalid("no language specified")),
+    };
+    let language = match Language::named(name) {
+        Some(language @ (Language::Sql | Language::Plpgsql)) => language,
+        None if name != "c" => {
+            return Err(SqlError::new(SqlState::UNDEFINED_OBJECT, format!("language \"{name}\" does not exist")));
+        }
+        _ => {
+            return Err(SqlError::unsupported(format!("LANGUAGE {name} is not supported"))
+                .with_hint("Write the routine in SQL or PL/pgSQL."));
+        }
+    };
+    edit.catalog.may(Need::All(Object::language(&*edit.database()?, language), USAGE))?;
+    Ok(language)
+}

@@ -1,0 +1,53 @@
+//! What each statement ends with: routines and their callers must not outlive what they need.
+//!
+//! A temporary object goes with its session, also when the router has died and nobody can look for what depends on it. So only a
+//! signature may tie a routine of another schema to one, and nothing that outlives the session may call such a routine.
+
+use crate::editor::Editor;
+use catalog::TableDescriptor;
+use planner::RoutineRef;
+use tables::error::{SqlError, SqlResult};
+use tables::snapshot::{CatalogSnapshot, Entry, Object};
+
+pub async fn follow(edit: &mut Editor<'_>) -> SqlResult<()> {
+    for id in edit.touched.clone() {
+        match edit.snapshot().loaded(id).map(|entry| entry.object.clone()) {
+            Some(Object::Table(table)) => check_lifetimes(edit, table.schema_id, table.called_routine_ids())?,
+            Some(Object::Routine(routine)) => {
+                let named = routine.definitions().flat_map(|definition| {
+                    let types = definition.enum_ids().map(|ty| datum::TypeId(ty).descriptor_id());
+                    definition.relation_ids().chain(definition.routine_ids()).chain(types)
+                });
+                check_lifetimes(edit, routine.schema_id, named.filter(|other| *other != id).collect())?;
+                rely_on_tables(edit, routine.needed_ids().collect()).await?;
+            }
+            _ => {}
+        }
+    }
+    Ok(())
+}
+
+/// The temporary schema with which an object goes.
+fn session_of(catalog: &CatalogSnapshot, id: u32) -> Option<u32> {
+    let needed = catalog.routine(id).map_or_else(Vec::new, |RoutineRef { descriptor, .. }| descriptor.needed_ids().collect());
+    let mut schemas = needed.into_iter().chain([id]).filter_map(|id| catalog.entry(id).and_then(Entry::schema_id));
+    schemas.find(|schema| catalog.is_temporary(*schema))
+}
+
+fn check_lifetimes(edit: &Editor<'_>, user_schema_id: u32, named: Vec<u32>) -> SqlResult<()> {
+    let catalog = edit.snapshot();
+    let goes_first = |id: &u32| session_of(catalog, *id).is_some_and(|schema| schema != user_schema_id);
+    let Some(id) = named.into_iter().find(goes_first) else { return Ok(()) };
+    let what = crate::ddl::views::described(edit, id);
+    Err(SqlError::unsupported(format!("only temporary objects can use {what}, which goes with the session")))
+}
+
+/// A change of a table that lends its row type waits for the transactions that make it a new dependent.
+async fn rely_on_tables(edit: &mut Editor<'_>, ids: Vec<u32>) -> SqlResult<()> {
+    for id in ids {
+        if let Some(table) = edit.snapshot().table(id).filter(|table| !table.descriptor.lends_row_type) {
+            edit.put_table(id, TableDescriptor { lends_row_type: true, ..(*table.descriptor).clone() }).await?;
+        }
+    }
+    Ok(())
+}
