@@ -114,6 +114,37 @@ pub struct Definition {
 }
 
 impl Definition {
+    /// Of a routine in SQL or PL/pgSQL.
+    pub fn of(callee: &crate::callee::Callee, signature: String) -> Definition {
+        use catalog::routine as stored;
+
+        let routine = callee.descriptor();
+        let parameter = |(own, ty): (&stored::Parameter, &SqlType)| {
+            let mode = match own.mode() {
+                stored::Mode::In | stored::Mode::Variadic => Mode::In,
+                stored::Mode::Out | stored::Mode::Table => Mode::Out,
+                stored::Mode::InOut => Mode::InOut,
+            };
+            Parameter { name: own.name.clone(), mode, ty: *ty }
+        };
+        Definition {
+            name: if routine.body_names.is_some() { &routine.body_label } else { &routine.name }.clone(),
+            signature,
+            language: if routine.language() == stored::Language::Plpgsql { Language::PlPgSql } else { Language::Sql },
+            kind: match routine.kind() {
+                stored::RoutineKind::Procedure => Kind::Procedure,
+                _ if callee.result.id == datum::TypeId::TRIGGER => Kind::Trigger,
+                _ => Kind::Function,
+            },
+            parameters: routine.parameters.iter().zip(&callee.parameter_types).map(parameter).collect(),
+            result: callee.result,
+            returns_set: routine.returns_set,
+            has_polymorphic_result: routine.result_type().id.is_polymorphic(),
+            body: routine.body.as_str().into(),
+            names: routine.body_names.clone().map(Arc::new),
+        }
+    }
+
     /// Of DO.
     pub fn block(body: Arc<str>) -> Definition {
         Definition {

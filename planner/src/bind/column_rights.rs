@@ -69,6 +69,7 @@ impl Binder<'_> {
 
     /// Marks the columns as those of the relation that the statement writes.
     pub(super) fn mark_target(&mut self, relation: &TableRef, columns: &[ScopeColumn]) {
+        self.views.note_target(relation.id, columns);
         self.mark(
             relation,
             columns,

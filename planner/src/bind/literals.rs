@@ -40,6 +40,8 @@ pub enum Site<'a> {
     },
     /// What the names in the query of a view or of a row-security policy mean.
     Query(&'a ViewDefinition),
+    /// The body of this routine, in the standard's form.
+    Body(&'a catalog::RoutineDescriptor),
 }
 
 /// A type that the binder has given a literal. One literal can get several, as the left side of BETWEEN does.
@@ -108,6 +110,7 @@ impl Binder<'_> {
     fn bind_at(&mut self, sql: &str, site: Site<'_>) -> Result<()> {
         let (table, columns, ty) = match site {
             Site::Query(query) => return self.stored_query(query, sql),
+            Site::Body(routine) => return self.stored_body(routine, sql),
             Site::Default(column) => ("", &[][..], Some(column.sql_type())),
             Site::Row { table, columns, ty } => (table, columns, ty),
         };
@@ -239,7 +242,7 @@ impl<'a> Settler<'a> {
         }
 
         // With its type it keeps its value when a column gets another type. No column of a query can.
-        let needs_cast = !typed.is_explicit && ty.catalog_type().is_none() && !matches!(site, Site::Query(_));
+        let needs_cast = !typed.is_explicit && ty.catalog_type().is_none() && !matches!(site, Site::Query(_) | Site::Body(_));
         let new = quoted(&output(&value, ty, &EvalContext::default()));
         Ok(Some(if needs_cast { format!("{new}::{ty}") } else { new }))
     }

@@ -52,6 +52,7 @@ pub(crate) fn unfinished<'a>(
     let binder = || Binder {
         strings: is_template.then(Default::default),
         variables: statement.variables.clone(),
+        views: super::views::Views::of_statement(statement),
         ..Binder::new(view, parameters.clone())
     };
     let bind_kind = |b: &mut Binder<'a>| match bind_as {
@@ -147,7 +148,7 @@ pub fn constant(expr: &Expr, place: &'static str, view: &dyn CatalogView) -> Res
 }
 
 impl Binder<'_> {
-    fn statement(&mut self, s: &Statement, types: &[Option<SqlType>]) -> Result<PlanKind> {
+    pub(super) fn statement(&mut self, s: &Statement, types: &[Option<SqlType>]) -> Result<PlanKind> {
         self.declared = Declared::of(&s.kind);
         Ok(match &s.kind {
             StatementKind::Empty => PlanKind::Empty,

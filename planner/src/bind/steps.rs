@@ -68,7 +68,7 @@ fn returning(write: &PlanKind) -> Option<&Returning> {
 impl Binder<'_> {
     /// Binds the body of a common table expression. Its entry must be the next one in `ctes`.
     pub(super) fn common_table(&mut self, with: &With, cte: &CommonTable, reads_itself: bool) -> Result<Rel> {
-        let is_top = self.declared.top_at == Some(with.at) && !self.views.is_inside();
+        let is_top = self.declared.top_at == Some(with.at) && self.views.is_in_statement();
         let (SetExpr::Write(write), false) = (&cte.query.body, reads_itself) else {
             let rel = if reads_itself { self.recursive(cte)? } else { self.query(&cte.query)? };
             self.declared.parts.extend(is_top.then_some(Part::Query(self.ctes.len())));

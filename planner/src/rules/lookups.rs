@@ -6,7 +6,7 @@ use crate::plan::{Column, Lookups, ProjectItem, Rel, RelKind, SetCall, SetFuncti
 use crate::scalar::Scalar;
 use datum::{Datum, SqlType, TypeId};
 
-/// Functions that take a relation as an OID or as text.
+/// Functions that take a relation as an OID or as text, or show the relations that a routine names.
 const FUNCTIONS: &[&str] = &[
     "brin_desummarize_range",
     "brin_summarize_new_values",
@@ -21,6 +21,12 @@ const FUNCTIONS: &[&str] = &[
     "pg_column_is_updatable",
     "pg_describe_object",
     "pg_get_constraintdef",
+    "pg_get_function_arg_default",
+    "pg_get_function_arguments",
+    "pg_get_function_identity_arguments",
+    "pg_get_function_result",
+    "pg_get_function_sqlbody",
+    "pg_get_functiondef",
     "pg_get_indexdef",
     "pg_get_serial_sequence",
     "pg_get_viewdef",
@@ -61,6 +67,7 @@ pub(super) fn add_result(lookups: &mut Lookups, columns: &[Column], scans: usize
 
     lookups.prints_types |= columns.iter().any(|column| is_type(column.ty));
     lookups.by_rows |= lookups.prints_types && lookups.views.iter().any(|(_, name)| name == "pg_type");
+    lookups.by_rows |= columns.iter().any(|column| column.ty.id == TypeId::REGPROCEDURE);
 }
 
 /// Looks at this operator only, not at its inputs.

@@ -223,9 +223,23 @@ impl Parameter {
     pub fn sql_type(&self) -> SqlType {
         self.ty.sql_type()
     }
+
+    /// The type of the values that a variadic parameter collects.
+    pub fn collected_type(&self) -> SqlType {
+        let array = self.sql_type();
+        match array.id {
+            TypeId::ANYARRAY => TypeId::ANYELEMENT.plain(),
+            TypeId::ANYCOMPATIBLEARRAY => TypeId::ANYCOMPATIBLE.plain(),
+            _ => array.element().unwrap_or(array),
+        }
+    }
 }
 
 impl RoutineDescriptor {
+    /// What PostgreSQL assumes of a routine that does not say.
+    pub const DEFAULT_COST: f32 = 100.0;
+    pub const DEFAULT_ROWS: f32 = 1000.0;
+
     /// The parameters for which a call has a value.
     pub fn inputs(&self) -> impl Iterator<Item = &Parameter> {
         self.parameters.iter().filter(|parameter| parameter.mode().is_input())

@@ -23,7 +23,7 @@ fn of_entry(entry: &Entry) -> Option<(u32, &'static str, &str)> {
         Object::Enum(d) => (PG_TYPE, "pg_type", d.comment.as_deref()?),
         Object::Database(d) => (PG_DATABASE, "pg_database", d.comment.as_deref()?),
         Object::Role(d) => (PG_AUTHID, "pg_authid", d.comment.as_deref()?),
-        Object::Table(_) | Object::PolicyModule(_) => return None,
+        Object::Table(_) | Object::PolicyModule(_) | Object::Routine(_) => return None,
     };
     (!text.is_empty()).then_some((class, catalog, text))
 }

@@ -141,7 +141,7 @@ pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Result<
         | "pg_get_functiondef" => text(signatures::describe(catalog, name, first, arg_oid(args, 1))),
         "pg_get_viewdef" => views::pg_get_viewdef(catalog, args)?,
         "pg_get_ruledef" => views::pg_get_ruledef(catalog, first, args)?,
-        // Triggers and functions of users do not exist.
+        // Triggers do not exist, and no built-in function has a body in SQL.
         "pg_get_triggerdef"
         | "pg_get_function_sqlbody"
         | "pg_get_replica_identity_index"

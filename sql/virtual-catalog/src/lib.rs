@@ -18,6 +18,7 @@
 //! key_oids            the OIDs of constraints that have an index
 //! user_types          domains, composite types and the row types of tables
 //! signatures          parameters of routines, pg_proc
+//! own_routines        the routines of users, in all catalogs and as SQL text
 //! print               SQL text of indexes, constraints, access lists
 //! create_table        SHOW CREATE TABLE, with its locality
 //! plain_dump          tables with localities and hidden columns, as pg_dump gets them
@@ -74,6 +75,7 @@ mod key_oids;
 mod keys;
 mod locality;
 mod names;
+mod own_routines;
 mod partitions;
 pub mod plain_dump;
 mod print;
@@ -162,12 +164,14 @@ impl VirtualCatalog for Virtuals {
             }
             "pg_catalog" => {
                 let shown = plain_dump::shown(catalog, &rows.selected);
-                pg_catalog(&mut rows, name, &shown)
+                pg_catalog(&mut rows, name, &shown);
+                own_routines::pg_catalog(&mut rows, name, catalog);
             }
             "information_schema" => {
                 standard(&mut rows, name, catalog);
                 foreign_keys::standard(&mut rows, name, catalog);
                 user_types::standard(&mut rows, name, catalog);
+                own_routines::standard(&mut rows, name, catalog);
             }
             _ => match name {
                 "cells" => cluster::cells(&mut rows, self.cluster.cells().await?),
@@ -208,7 +212,7 @@ impl VirtualCatalog for Virtuals {
         names::reg_out(catalog, type_oid, oid)
     }
     fn function(&self, catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Result<Datum, DatumError> {
-        functions::function(catalog, name, args)
+        own_routines::function(catalog, name, args).unwrap_or_else(|| functions::function(catalog, name, args))
     }
 }
 

@@ -125,15 +125,33 @@ pub fn find_relation(catalog: &SessionCatalog, text: &str) -> Result<Option<u32>
     }
 }
 
-/// The last part of a name that may be in pg_catalog; `None`: it is in another schema.
-fn builtin_name(text: &str) -> Result<Option<String>, DatumError> {
+/// The OIDs and inputs of the routines that a name finds, built-in ones too.
+fn routines_named(catalog: &SessionCatalog, text: &str) -> Result<Vec<(u32, Vec<T>)>, DatumError> {
     let mut parts = split_name(text)?;
-    let name = parts.pop();
-    Ok(match parts.as_slice() {
-        [] => name,
-        [schema] if schema == "pg_catalog" => name,
-        _ => None,
-    })
+    let (name, schema) = (parts.pop().unwrap_or_default(), parts.pop());
+    schema.iter().try_for_each(|schema| catalog.use_schema(schema))?;
+
+    let own = catalog.routines(schema.as_deref(), &name).into_iter();
+    let own = own.filter(|routine| schema.is_some() || catalog.is_routine_visible(routine));
+    let mut found: Vec<_> = own.map(|routine| (routine.id, routine.descriptor.signature())).collect();
+    if schema.is_none_or(|schema| schema == "pg_catalog") && super::extensions::schema_of(catalog, &name).is_some() {
+        let hidden: Vec<Vec<T>> = found.iter().map(|(_, inputs)| inputs.clone()).collect();
+        found.extend(routines::by_name(&name).filter(|r| !hidden.contains(&r.args)).map(|r| (r.oid, r.args.clone())));
+    }
+    Ok(found)
+}
+
+/// What `regproc` or `regprocedure` shows of a routine that a user has defined.
+fn own_routine_name(catalog: &SessionCatalog, ty: T, oid: u32) -> Option<String> {
+    let routine = catalog.routine_by_id(oid)?;
+    if ty == T::REGPROCEDURE {
+        return Some(catalog.routine_signature(&routine));
+    }
+    let name = quote_ident(&routine.descriptor.name);
+    if matches!(routines_named(catalog, &name).as_deref(), Ok([(only, _)]) if *only == oid) {
+        return Some(name);
+    }
+    Some(print::qualified(&catalog.snapshot.schema_name(routine.descriptor.schema_id)?, &routine.descriptor.name))
 }
 fn find_type(catalog: &SessionCatalog, text: &str) -> Option<T> {
     let text = text.trim();
@@ -240,21 +258,14 @@ pub fn reg_in(catalog: &SessionCatalog, type_oid: u32, text: &str) -> Result<Opt
             }
             Ok(find_type(catalog, text).map(|t| t.0))
         }
-        T::REGPROC => match builtin_name(text)? {
-            Some(name) if super::extensions::schema_of(catalog, &name).is_some() => {
-                only(routines::by_name(&name).map(|r| r.oid), "function", &format!("\"{name}\""))
-            }
-            _ => Ok(None),
-        },
+        T::REGPROC => {
+            let named = routines_named(catalog, text)?;
+            only(named.into_iter().map(|(oid, _)| oid), "function", &format!("\"{}\"", text.trim()))
+        }
         T::REGPROCEDURE => {
             let Some((name, types)) = signature(catalog, text)? else { return Ok(None) };
-            let Some(name) = builtin_name(name)? else { return Ok(None) };
-            let same = |r: &&routines::Routine| {
-                r.args.len() == types.len() && r.args.iter().zip(&types).all(|(a, b)| Some(*a) == *b)
-            };
-            Ok(super::extensions::schema_of(catalog, &name)
-                .and(routines::by_name(&name).find(same))
-                .map(|r| r.oid))
+            let is_same = |inputs: &[T]| inputs.iter().copied().map(Some).eq(types.iter().copied());
+            Ok(routines_named(catalog, name)?.into_iter().find(|(_, inputs)| is_same(inputs)).map(|(oid, _)| oid))
         }
         T::REGOPER => only(operators::by_name(operator_name(text)).iter().map(|o| o.oid), "operator", text),
         T::REGOPERATOR => {
@@ -294,6 +305,7 @@ pub fn reg_out(catalog: &SessionCatalog, type_oid: u32, oid: u32) -> Option<Stri
             enum_name(catalog, T(oid))
         }
         T::REGTYPE => Some(T(oid).to_string()),
+        ty @ (T::REGPROC | T::REGPROCEDURE) if routines::by_oid(oid).is_none() => own_routine_name(catalog, ty, oid),
         T::REGPROC => routines::by_oid(oid).map(|r| {
             // An ambiguous name is told with its schema, as PostgreSQL does.
             let one = routines::by_name(r.name).nth(1).is_none();

@@ -151,8 +151,7 @@ pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Option<
         "pg_has_role" => role(catalog, args),
         "has_type_privilege" => usage(catalog, args, usage_grants::find_type),
         "has_language_privilege" => usage(catalog, args, usage_grants::find_language),
-        // Functions are the system's, for all to use.
-        "has_function_privilege" => everyone(catalog, args),
+        "has_function_privilege" => routine(catalog, args),
         "has_tablespace_privilege" | "has_server_privilege" | "has_foreign_data_wrapper_privilege" => {
             split(catalog, args, 2).map(|(role, _)| Datum::Bool(is_superuser(catalog, role)))
         }
@@ -189,8 +188,19 @@ fn initial_access_list(catalog: &SessionCatalog, args: &[Datum]) -> Result<Datum
     Ok(super::print::access_items(&catalog.snapshot, &entries))
 }
 
-fn everyone(catalog: &SessionCatalog, args: &[Datum]) -> Result<Datum, DatumError> {
-    split(catalog, args, 2).map(|_| Datum::Bool(true))
+fn routine(catalog: &SessionCatalog, args: &[Datum]) -> Result<Datum, DatumError> {
+    let (role, args) = split(catalog, args, 2)?;
+    let oid = match &args[0] {
+        Datum::Text(name) => names::reg_in(catalog, datum::TypeId::REGPROCEDURE.0, name)?
+            .ok_or_else(|| DatumError::UndefinedFunction(format!("function \"{name}\" does not exist")))?,
+        other => super::functions::oid(other),
+    };
+    let own = planner::CatalogView::routine_by_id(catalog, oid);
+    any(text(&args[1]), privilege::EXECUTE, |one| match &own {
+        Some(own) => Some(has_any(catalog, role, rights::Object::routine(&own.descriptor), one)),
+        // Built-in functions are for all to use.
+        None => super::routines::by_oid(oid).map(|_| !one.1 || is_superuser(catalog, role)),
+    })
 }
 
 fn usage<'a>(

@@ -5,6 +5,7 @@ use super::signatures::LANGUAGE_INTERNAL;
 use super::{functions, names, print};
 use catalog::reserved::ROOT_ROLE_ID;
 use catalog::rights::{Acl, Object, PUBLIC};
+use catalog::routine::Language;
 use datum::{Datum, DatumError, TypeId};
 use tables::SessionCatalog;
 
@@ -13,11 +14,19 @@ pub const LANGUAGE_PLPGSQL: u32 = 13_005;
 const LANGUAGES: [(u32, &str); 4] =
     [(LANGUAGE_INTERNAL, "internal"), (13, "c"), (LANGUAGE_SQL, "sql"), (LANGUAGE_PLPGSQL, "plpgsql")];
 
+pub fn language_oid(language: Language) -> u32 {
+    LANGUAGES.iter().find(|(_, name)| *name == language.name()).map_or(0, |(oid, _)| *oid)
+}
+
+fn trusted(name: &str) -> Option<Language> {
+    Language::named(name).filter(|language| Language::TRUSTED.contains(language))
+}
+
 pub fn language_name(oid: u32) -> Option<&'static str> {
     LANGUAGES.iter().find(|(known, _)| *known == oid).map(|(_, name)| *name)
 }
 
-fn access_list(catalog: &SessionCatalog, object: Object<'_>) -> Datum {
+pub fn access_list(catalog: &SessionCatalog, object: Object<'_>) -> Datum {
     let mut entries = Acl::of(object).into_listed(object.privileges);
     entries.sort_by_key(|entry| entry.grantee != PUBLIC);
     print::access_items(&catalog.snapshot, &entries)
@@ -31,13 +40,12 @@ pub fn fill_pg_type(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 }
 
 pub fn pg_language(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
-    let database =
-        catalog.snapshot.database_by_id(catalog.database_id).filter(|d| d.language_grants.is_some());
+    let database = catalog.snapshot.database_by_id(catalog.database_id);
     for (oid, name) in LANGUAGES {
-        let (is_sql, is_procedural) = (oid == LANGUAGE_SQL, oid == LANGUAGE_PLPGSQL);
-        let list = database.filter(|_| is_sql).map(|d| access_list(catalog, Object::language(d)));
+        let granted = database.zip(trusted(name)).filter(|(d, language)| d.grants_on_language(*language).is_some());
+        let list = granted.map(|(d, language)| access_list(catalog, Object::language(d, language)));
         row!(rows, {
-            oid: oid, lanname: name, lanowner: ROOT_ROLE_ID, lanispl: is_procedural, lanpltrusted: is_sql || is_procedural,
+            oid: oid, lanname: name, lanowner: ROOT_ROLE_ID, lanispl: oid == LANGUAGE_PLPGSQL, lanpltrusted: trusted(name).is_some(),
             lanacl: list,
         });
     }
@@ -76,8 +84,10 @@ pub fn find_language<'a>(
         },
         other => functions::oid(other),
     };
-    Ok(match oid {
-        LANGUAGE_SQL => catalog.snapshot.database_by_id(catalog.database_id).map(|d| Object::language(d)),
-        _ => language_name(oid).map(|_| built_in()),
+    Ok(match language_name(oid).map(trusted) {
+        Some(Some(language)) => {
+            catalog.snapshot.database_by_id(catalog.database_id).map(|d| Object::language(d, language))
+        }
+        other => other.map(|_| built_in()),
     })
 }

@@ -15,7 +15,7 @@ use planner::parse::stored::rename_relations;
 use std::collections::BTreeSet;
 use tables::SessionCatalog;
 
-const PG_REWRITE: u32 = 2618;
+pub const PG_REWRITE: u32 = 2618;
 const PG_TYPE: u32 = 1247;
 const RULE_NAME: &str = "_RETURN";
 

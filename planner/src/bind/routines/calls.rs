@@ -200,7 +200,7 @@ pub fn procedure_outputs(
     types: &[Option<SqlType>],
 ) -> Result<Vec<(String, Option<usize>)>> {
     let StatementKind::Session(session) = &statement.kind else { return Ok(Vec::new()) };
-    let Session::Call(call) = &**session else { return Ok(Vec::new()) };
+    let Session::Call(call, _) = &**session else { return Ok(Vec::new()) };
     let mut binder = Binder { variables: statement.variables.clone(), ..Binder::new(view, types.to_vec()) };
     let BoundCall { callee, written, .. } = binder.procedure_call(call, 0)?;
 

@@ -58,15 +58,6 @@ impl<'c> Notation<'c> {
     }
 }
 
-/// The type of the values that a variadic parameter collects.
-pub(super) fn variadic_element(array: SqlType) -> SqlType {
-    match array.id {
-        TypeId::ANYARRAY => TypeId::ANYELEMENT.plain(),
-        TypeId::ANYCOMPATIBLEARRAY => TypeId::ANYCOMPATIBLE.plain(),
-        _ => array.element().unwrap_or(array),
-    }
-}
-
 /// The built-in functions of all kinds that have this name.
 pub(super) fn built_in_overloads(name: &str) -> Vec<Overload> {
     let fixed = |args, optional, result| Overload { args, variadic: false, optional, result };
@@ -107,9 +98,9 @@ impl Candidate {
             return None;
         }
 
-        let type_of = |at: &usize| match parameters[*at].sql_type() {
-            array if is_spread && Some(*at) == last => variadic_element(array),
-            ty => ty,
+        let type_of = |at: &usize| match is_spread && Some(*at) == last {
+            true => parameters[*at].collected_type(),
+            false => parameters[*at].sql_type(),
         };
         let types = places.iter().map(type_of).collect();
         Some(Candidate { routine: Some(routine.clone()), types, places, is_spread, rank, has_twin: false })

@@ -22,7 +22,8 @@ mod print;
 
 pub use lock::locked_below;
 pub use names::{Described, check_query, describe_policy, describe_view, view_holds};
-pub use print::{Parentheses, print_policy, print_view};
+pub use print::{Parentheses, print_body, print_default, print_policy, print_view, spelled_out_body};
+pub use routine::{check_definitions, describe_body};
 pub use row_policy::policy_query;
 pub(super) use write::WriteTarget;
 pub use write::{updatable_columns, why_not_updatable};
@@ -44,6 +45,8 @@ const EXPANDED_MAX: usize = 2_000;
 pub(super) struct Views {
     /// The views whose queries are being bound, the outermost first.
     frames: Vec<Frame>,
+    /// The first frame is no view, but says what the names in the body of a routine mean.
+    has_body: bool,
     expanded: usize,
     /// Only names and types are wanted, so views in FROM stay closed.
     is_describing: bool,
@@ -69,6 +72,11 @@ fn role_of(view: &TableRef) -> Option<u32> {
 impl Views {
     pub fn is_inside(&self) -> bool {
         !self.frames.is_empty()
+    }
+
+    /// Whether the text at hand is the statement's own.
+    pub fn is_in_statement(&self) -> bool {
+        self.frames.len() == usize::from(self.has_body)
     }
 
     pub fn depth(&self) -> usize {

@@ -140,6 +140,24 @@ impl Views {
         }
     }
 
+    /// Notes the columns of a relation that the body of a new routine writes, so that `note_read` knows them.
+    pub fn note_target(&mut self, relation_id: u32, columns: &[ScopeColumn]) {
+        let Some(notes) = self.notes.as_mut().filter(|_| self.frames.is_empty()) else { return };
+        let Some(source) = notes.sources.iter().position(|source| source.id == relation_id) else { return };
+        for column in columns {
+            let known = notes.sources[source].columns.iter().position(|known| *known.name == *column.column.name);
+            notes.columns.extend(known.map(|known| (column.column.id, (source, known))));
+        }
+    }
+
+    /// Notes that such a body assigns to the columns of a relation that pass the test.
+    pub(super) fn note_written(&mut self, relation: &ObjectName, is_written: impl Fn(&SourceColumn) -> bool) {
+        let sources = self.notes.iter_mut().flat_map(|notes| &mut notes.sources);
+        for column in sources.filter(|source| is_named(source, relation)).flat_map(|source| &mut source.columns) {
+            column.is_read |= is_written(column);
+        }
+    }
+
     /// Notes that a grouped query names a column which only its table's primary key determines.
     pub fn note_dependent(&mut self, column: &Scalar) {
         if let (Some(notes), Scalar::Column { index, .. }) = (&mut self.notes, column)

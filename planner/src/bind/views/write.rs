@@ -243,6 +243,9 @@ impl Binder<'_> {
             PlanError::from(DatumError::ObjectNotInPrerequisiteState(what)).with_detail(reason)
         };
         let select = simple_select(parse_query(&definition(view)?.sql)?).map_err(refusal)?;
+        if let Some(what) = self.multiplying_routine(&select) {
+            return Err(refusal(format!("Views that return {what} are not automatically updatable.")));
+        }
         let [TableExpr::Table { name, .. }] = &select.from[..] else {
             return Err(refusal(NO_SINGLE_SOURCE.into()));
         };
@@ -252,6 +255,24 @@ impl Binder<'_> {
             _ => return Err(refusal(NO_SINGLE_SOURCE.into())),
         };
         Ok((Layer { view: view.clone(), select, shown_ids: Vec::new() }, below))
+    }
+
+    /// As `multiplying_call`, for the routines in the select list of the view at hand.
+    fn multiplying_routine(&self, select: &Select) -> Option<&'static str> {
+        let mut called = Vec::new();
+        for item in &select.items {
+            item.expr.walk(&mut |part| {
+                if let ExprKind::Call(call) = &part.kind
+                    && let Some((name, qualifiers)) = call.name.split_last()
+                {
+                    called.extend(self.views.routines_named(qualifiers.last().map(String::as_str), name));
+                }
+            });
+        }
+        called.into_iter().filter_map(|id| self.view.routine_by_id(id)).find_map(|routine| match routine.descriptor.kind() {
+            catalog::routine::RoutineKind::Aggregate => Some("aggregate functions"),
+            _ => routine.descriptor.returns_set.then_some("set-returning functions"),
+        })
     }
 
     /// What each view makes of a row of the table, the innermost first.

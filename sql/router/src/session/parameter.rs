@@ -2,6 +2,7 @@
 
 use planner::parse::ddl::IsolationLevel;
 use std::borrow::Cow;
+pub use tables::names::split_idents;
 use tables::error::{SqlError, SqlResult, SqlState};
 
 /// What values a parameter takes.
@@ -496,31 +497,6 @@ pub fn quote_ident(name: &str) -> Cow<'_, str> {
     }
 }
 
-/// Splits a list of identifiers, as in search_path.
-pub fn split_idents(text: &str) -> Vec<String> {
-    let mut out = Vec::new();
-    let mut chars = text.chars().peekable();
-    loop {
-        while chars.next_if(|c| c.is_whitespace() || *c == ',').is_some() {}
-        let Some(first) = chars.peek().copied() else { break };
-        let mut name = String::new();
-        if first == '"' {
-            chars.next();
-            while let Some(c) = chars.next() {
-                if c == '"' && chars.next_if_eq(&'"').is_none() {
-                    break;
-                }
-                name.push(c);
-            }
-        } else {
-            while let Some(c) = chars.next_if(|c| *c != ',' && !c.is_whitespace()) {
-                name.extend(c.to_lowercase());
-            }
-        }
-        out.push(name);
-    }
-    out
-}
 
 #[cfg(test)]
 mod tests {

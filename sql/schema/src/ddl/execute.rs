@@ -41,7 +41,7 @@ pub async fn execute(
     let tag = edits(edit, domiciles, modules, ddl)?.await?;
     Box::pin(types::literals::settle_names(edit, &missing)).await?;
     Box::pin(types::follow(edit, &before)).await?;
-    Box::pin(routines::follow(edit)).await?;
+    Box::pin(routines::follow(edit, &before)).await?;
 
     check(edit, ddl)?;
     attached::run_declared(edit, Effects::of(ddl)).await?;

@@ -69,7 +69,7 @@ impl Printer<'_> {
             ExprKind::Column(parts) if parts.last().is_some_and(|name| name == "tableoid") => {
                 self.table_oid(e, parts)
             }
-            ExprKind::Column(_) | ExprKind::Star(_) => {
+            ExprKind::Column(_) | ExprKind::Star(_) | ExprKind::Param(_) => {
                 let bound = self.binder.expr(e)?;
                 self.named(&bound)
             }
@@ -202,9 +202,7 @@ impl Printer<'_> {
                 Ok(parentheses
                     .around(format!("{} COLLATE {name}", self.expr(expr)?.operand()), Shape::Operator))
             }
-            ExprKind::Param(_) | ExprKind::Default => {
-                Err(PlanError::internal("an expression that no view can hold"))
-            }
+            ExprKind::Default => closed("DEFAULT".into()),
         }
     }
 

@@ -20,10 +20,10 @@ use std::collections::VecDeque;
 pub(super) type Labels = VecDeque<String>;
 
 /// A table, a view, a sequence or a common table expression, as it is called now.
-struct Called {
-    name: String,
+pub(super) struct Called {
+    pub name: String,
     /// With its schema, unless the name alone finds it.
-    sql: String,
+    pub sql: String,
 }
 
 fn oid(relation: &Relation) -> u32 {
@@ -65,7 +65,7 @@ impl Printer<'_> {
         Ok(())
     }
 
-    fn called(&mut self, written: &ObjectName) -> Result<Called> {
+    pub(super) fn called(&mut self, written: &ObjectName) -> Result<Called> {
         if written.schema.is_none() && self.binder.cte_names.iter().any(|(cte, _)| *cte == written.name) {
             return Ok(Called { name: written.name.clone(), sql: quote_ident(&written.name) });
         }
@@ -287,6 +287,9 @@ impl Printer<'_> {
                 }
                 Label { table, column, .. } => format!("{}.{}", quote_ident(table), quote_ident(column)),
             },
+            Scalar::Param { index, .. } => {
+                self.variables.get(*index).ok_or_else(unknown)?[usize::from(!self.taken.is_empty())].clone()
+            }
             Scalar::WholeRow { fields, .. } => match self.table_of_row(fields) {
                 Some(table) => format!("{}.*", quote_ident(table)),
                 None => {

@@ -13,8 +13,11 @@ mod layout;
 mod naming;
 mod from;
 mod query;
+mod write;
+mod routine;
 
 pub use text::Parentheses;
+pub use routine::{print_body, print_default, spelled_out_body};
 
 use super::{definition, row_policy};
 use crate::bind::Binder;
@@ -90,6 +93,8 @@ struct Printer<'a> {
     labels_using: bool,
     /// Such a column was printed by a bare name that a nearer column has too.
     has_captured_name: Cell<bool>,
+    /// What the text calls each parameter of a routine: where no table is in sight, and elsewhere.
+    variables: Vec<[String; 2]>,
 }
 
 impl<'a> Printer<'a> {
@@ -104,6 +109,7 @@ impl<'a> Printer<'a> {
             bare_scopes: 0,
             labels_using: false,
             has_captured_name: Cell::new(false),
+            variables: Vec::new(),
         }
     }
 

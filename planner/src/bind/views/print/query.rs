@@ -57,6 +57,9 @@ fn unwrapped(body: &SetExpr) -> &SetExpr {
 
 impl Printer<'_> {
     pub(super) fn query(&mut self, query: &Query, output: Output<'_>) -> Result<String> {
+        if let SetExpr::Write(write) = &query.body {
+            return self.write(write);
+        }
         if let (SetExpr::Query(inner), false) = (&query.body, has_clauses(query)) {
             return self.query(inner, output);
         }
@@ -84,12 +87,12 @@ impl Printer<'_> {
     }
 
     /// Begins a line of the query at hand.
-    fn clause(&self, text: &str) -> String {
+    pub(super) fn clause(&self, text: &str) -> String {
         line(self.indent - QUERY_INDENT) + text
     }
 
     /// The binder knows all its names, from position `first` on.
-    fn with(&mut self, with: &With, first: usize) -> Result<String> {
+    pub(super) fn with(&mut self, with: &With, first: usize) -> Result<String> {
         let (all, mut printed) = (self.binder.cte_names.clone(), Vec::new());
         for (at, cte) in with.ctes.iter().enumerate() {
             self.binder.cte_names = all[..if with.recursive { all.len() } else { first + at }].to_vec();
@@ -254,12 +257,7 @@ impl Printer<'_> {
         self.binder.selects.push(SelectState { named_windows, scope, ..SelectState::default() });
 
         let listed = self.with_fields(&select.items)?;
-        let mut targets = Targets::default();
-        for item in &listed {
-            targets.bound.extend(self.binder.targets(std::slice::from_ref(item), false)?);
-            let written = Some(&item.expr).filter(|e| !matches!(e.kind, ExprKind::Star(_)));
-            targets.written.resize(targets.bound.len(), written);
-        }
+        let targets = self.targets(&listed)?;
         let mut sql = match &select.distinct {
             None => " SELECT".to_owned(),
             Some(Distinct::All) => " SELECT DISTINCT".to_owned(),
@@ -279,6 +277,25 @@ impl Printer<'_> {
         self.binder.selects.pop();
         self.binder.scopes.pop();
         Ok(sql)
+    }
+
+    fn targets<'q>(&mut self, items: &'q [SelectItem]) -> Result<Targets<'q>> {
+        let mut targets = Targets::default();
+        for item in items {
+            targets.bound.extend(self.binder.targets(std::slice::from_ref(item), false)?);
+            let written = Some(&item.expr).filter(|e| !matches!(e.kind, ExprKind::Star(_)));
+            targets.written.resize(targets.bound.len(), written);
+        }
+        Ok(targets)
+    }
+
+    pub(super) fn returning(&mut self, items: &[SelectItem]) -> Result<String> {
+        if items.is_empty() {
+            return Ok(String::new());
+        }
+        let listed = self.with_fields(items)?;
+        let targets = self.targets(&listed)?;
+        Ok(self.clause("  RETURNING") + &self.select_list(&targets, Output::NAMED)?)
     }
 
     /// A select list with an item for each field of `(record).*`.

@@ -10,10 +10,6 @@ use catalog::{DescriptorKind, Feature, RoutineDescriptor};
 use planner::parse::routine::CreateRoutine;
 use tables::error::{SqlError, SqlResult, SqlState};
 
-/// What PostgreSQL assumes of a routine that does not say.
-const DEFAULT_COST: f32 = 100.0;
-const DEFAULT_ROWS: f32 = 1000.0;
-
 pub async fn create(edit: &mut Editor<'_>, create: &CreateRoutine) -> SqlResult<()> {
     edit.snapshot().cluster_version.require(Feature::ROUTINES)?;
     let mut routine = RoutineDescriptor {
@@ -22,8 +18,8 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateRoutine) -> SqlResult<
         schema_id: types::schema_for(edit, &create.name).await?,
         kind: create.kind.into(),
         language: language_of(edit, create)?.into(),
-        cost: DEFAULT_COST,
-        rows: if create.returns_set { DEFAULT_ROWS } else { 0.0 },
+        cost: RoutineDescriptor::DEFAULT_COST,
+        rows: if create.returns_set { RoutineDescriptor::DEFAULT_ROWS } else { 0.0 },
         ..Default::default()
     };
     signature::declare(edit, create, &mut routine)?;

@@ -6,11 +6,15 @@
 use crate::editor::Editor;
 use catalog::TableDescriptor;
 use planner::RoutineRef;
+use planner::bind::views::check_definitions;
+use tables::SessionCatalog;
 use tables::error::{SqlError, SqlResult};
 use tables::snapshot::{CatalogSnapshot, Entry, Object};
 
-pub async fn follow(edit: &mut Editor<'_>) -> SqlResult<()> {
+/// `before`: the catalog when the statement began.
+pub async fn follow(edit: &mut Editor<'_>, before: &SessionCatalog) -> SqlResult<()> {
     for id in edit.touched.clone() {
+        check_users(edit, before, id)?;
         match edit.snapshot().loaded(id).map(|entry| entry.object.clone()) {
             Some(Object::Table(table)) => check_lifetimes(edit, table.schema_id, table.called_routine_ids())?,
             Some(Object::Routine(routine)) => {
@@ -25,6 +29,17 @@ pub async fn follow(edit: &mut Editor<'_>) -> SqlResult<()> {
         }
     }
     Ok(())
+}
+
+/// Refuses a change of an object after which a default or a body in the standard's form would not bind any more.
+fn check_users(edit: &Editor<'_>, before: &SessionCatalog, id: u32) -> SqlResult<()> {
+    let is_broken = |user: &RoutineRef| {
+        check_definitions(&user.descriptor, &edit.catalog).is_err() && check_definitions(&user.descriptor, before).is_ok()
+    };
+    let Some(user) = edit.snapshot().routines_needing(id).into_iter().find(is_broken) else { return Ok(()) };
+    let [changed, user] = [id, user.id].map(|id| crate::ddl::views::described(edit, id));
+    Err(SqlError::unsupported(format!("cannot change {changed} in this way, because the definition of {user} names it"))
+        .with_hint("Drop the routine first, and create it again afterwards."))
 }
 
 /// The temporary schema with which an object goes.

@@ -104,7 +104,7 @@ fn columns_of(create: &CreateView, query: &[Column]) -> SqlResult<Vec<ColumnDesc
 }
 
 /// Puts OIDs into the `regclass` literals, and adds their relations to the sources.
-fn with_oids(edit: &Editor<'_>, sql: &str, sources: &mut Vec<Source>) -> SqlResult<String> {
+pub fn with_oids(edit: &Editor<'_>, sql: &str, sources: &mut Vec<Source>) -> SqlResult<String> {
     let mut failure = None;
     let sql = rename_relations(sql, |name| {
         let missing =

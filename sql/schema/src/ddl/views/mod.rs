@@ -17,7 +17,7 @@ mod alter;
 mod residency;
 
 pub use alter::alter_as_table;
-pub use create::definition_of;
+pub use create::{definition_of, with_oids};
 pub use dependents::{Going, check_new_types, described, release, views_of};
 pub use residency::check_copies;
 

@@ -1,0 +1,46 @@
+//! The routines that users define.
+//!
+//! ```text
+//! text      their parameters and definitions as SQL
+//! system    their rows in `pg_proc`, `pg_depend` and `pg_description`
+//! standard  their rows in `information_schema`
+//! ```
+
+mod text;
+mod system;
+mod standard;
+
+pub use standard::standard;
+pub use system::pg_catalog;
+
+use datum::{Datum, DatumError};
+use planner::CatalogView;
+use tables::SessionCatalog;
+use text::Listing;
+
+/// Answers a function over the catalog whose first argument is such a routine. `None`: it is about something else.
+pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Option<Result<Datum, DatumError>> {
+    let is_comment = name == "obj_description" && args.get(1).is_none_or(|of| of.as_str() == Some("pg_proc"));
+    if !(is_comment || name.starts_with("pg_get_function") || name == "pg_function_is_visible") {
+        return None;
+    }
+    let routine = catalog.routine_by_id(u32::try_from(args.first()?.as_i64()?).ok()?)?;
+    let own = &*routine.descriptor;
+
+    let text = match name {
+        "pg_function_is_visible" => return Some(Ok(Datum::Bool(catalog.is_routine_visible(&routine)))),
+        "obj_description" => Ok(own.comment.clone()),
+        "pg_get_function_arguments" => text::parameters(catalog, own, Listing::WithDefaults).map(Some),
+        "pg_get_function_identity_arguments" => text::parameters(catalog, own, Listing::Identity).map(Some),
+        "pg_get_function_result" => text::result(catalog, own),
+        "pg_get_function_arg_default" => {
+            let position = args.get(1).and_then(Datum::as_i64).and_then(|number| usize::try_from(number - 1).ok());
+            let parameter = position.and_then(|position| own.parameters.get(position));
+            parameter.map_or(Ok(None), |parameter| text::default(catalog, parameter))
+        }
+        "pg_get_function_sqlbody" => text::standard_body(catalog, own),
+        "pg_get_functiondef" => text::definition(catalog, own).map(Some),
+        _ => return None,
+    };
+    Some(text.map(|text| text.map_or(Datum::Null, Datum::text)))
+}
