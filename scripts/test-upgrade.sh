@@ -97,6 +97,9 @@ large_statements() { # CHANGER NAME
 
 # What the previous release would misread. Whatever this release adds to the catalog belongs into the first list.
 gated=(
+  "create function one() returns int return 1"
+  "create table portals (name refcursor)"
+  "revoke usage on language sql from public"
   "create table unchecked (parent int references parents); alter table unchecked disable trigger all"
   "create table hashed_stays (during daterange) partition by hash (during)"
   "create table letters (body xml)"

@@ -63,7 +63,7 @@ async fn what_is_absent_is_refused_by_name(client: &Client) {
         ("create table heir () inherits (watched)", "INHERITS"),
         ("alter table widened no inherit watched", "NO INHERIT"),
         ("drop function if exists lower(text)", "built in"),
-        ("create or replace function one() returns int return 1", "CREATE OR REPLACE FUNCTION"),
+        ("create function one() returns int language c as 'one'", "LANGUAGE c"),
         (
             "create constraint trigger t after insert on watched execute function f()",
             "CREATE CONSTRAINT TRIGGER",

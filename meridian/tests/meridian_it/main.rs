@@ -51,6 +51,7 @@ mod programs;
 mod regions;
 mod releases;
 mod residency;
+mod routine_definitions;
 mod row_locks;
 mod partitions;
 mod referenced_partitions;
