@@ -435,7 +435,9 @@ fn of_routine(statement: &RoutineStatement) -> Vec<Requirement<'_>> {
             };
             and(Own(Routine(routine)), further)
         }
-        RoutineStatement::Drop { routines, .. } => routines.iter().map(|name| Remove(Routine(name))).collect(),
+        RoutineStatement::Drop { routines, .. } => {
+            routines.iter().map(|name| Remove(Routine(name))).collect()
+        }
     }
 }
 

@@ -130,7 +130,11 @@ impl Definition {
         Definition {
             name: if routine.body_names.is_some() { &routine.body_label } else { &routine.name }.clone(),
             signature,
-            language: if routine.language() == stored::Language::Plpgsql { Language::PlPgSql } else { Language::Sql },
+            language: if routine.language() == stored::Language::Plpgsql {
+                Language::PlPgSql
+            } else {
+                Language::Sql
+            },
             kind: match routine.kind() {
                 stored::RoutineKind::Procedure => Kind::Procedure,
                 _ if callee.result.id == datum::TypeId::TRIGGER => Kind::Trigger,

@@ -55,7 +55,8 @@ async fn a_change_waits_for_open_callers(here: &Client, there: &Client) {
 
 async fn what_is_not_built_is_refused(client: &Client) {
     run(client, "create table marks (id int primary key, mark text)").await;
-    run(client, "create procedure mark() begin atomic insert into marks (id, mark) values (1, 'a'); end").await;
+    run(client, "create procedure mark() begin atomic insert into marks (id, mark) values (1, 'a'); end")
+        .await;
     run(client, "create function pg_temp.passing() returns int return 1").await;
 
     let merge = "merge into marks using (values (1)) v (n) on id = n when matched then delete";

@@ -25,7 +25,9 @@ impl NewAttributes<'_> {
     pub fn applied_to(&self, sql: &str, site: Site<'_>) -> String {
         let (rows, literals) = match site {
             // The literals of a query follow by `ViewDefinition::row_shapes`.
-            Site::Query(_) | Site::Body(_) => (parse_query(sql).map(|query| rows_in_query(sql, &query)), Vec::new()),
+            Site::Query(_) | Site::Body(_) => {
+                (parse_query(sql).map(|query| rows_in_query(sql, &query)), Vec::new())
+            }
             _ => (parse_expr(sql).map(|expr| rows_in_expression(sql, &expr)), self.literals(sql, site)),
         };
         let mut rows = rows.unwrap_or_default();

@@ -242,7 +242,9 @@ impl<'a> Settler<'a> {
         }
 
         // With its type it keeps its value when a column gets another type. No column of a query can.
-        let needs_cast = !typed.is_explicit && ty.catalog_type().is_none() && !matches!(site, Site::Query(_) | Site::Body(_));
+        let needs_cast = !typed.is_explicit
+            && ty.catalog_type().is_none()
+            && !matches!(site, Site::Query(_) | Site::Body(_));
         let new = quoted(&output(&value, ty, &EvalContext::default()));
         Ok(Some(if needs_cast { format!("{new}::{ty}") } else { new }))
     }

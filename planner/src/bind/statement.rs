@@ -204,7 +204,7 @@ impl Binder<'_> {
                             }
                         }
                     }
-                    Session::Call(_, at) => return Err(PlanError::not_supported("CALL").at(*at)),
+                    Session::Call(call, at) => return self.procedure(call, *at),
                     Session::DeclareCursor { query, .. } => self.parameters_of(query)?,
                     Session::Split(split) => {
                         split.query.iter().try_for_each(|query| self.parameters_of(query))?

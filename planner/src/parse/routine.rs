@@ -48,7 +48,7 @@ impl Parser<'_> {
         let name = self.function_name()?;
         let parameters = match word {
             RoutineWord::Aggregate => Some(self.aggregate_parameters()?),
-            _ if self.is_punct('(') => Some(self.parameter_list(Self::parameter)?),
+            _ if self.is_punct('(') => Some(self.routine_parameters(Self::parameter)?),
             _ => None,
         };
         Ok(RoutineName { word, name, parameters })
@@ -69,7 +69,10 @@ impl Parser<'_> {
         self.expect_punct(')').map(|()| parameters)
     }
 
-    fn parameter_list(&mut self, one: fn(&mut Self) -> Result<WrittenParameter>) -> Result<Vec<WrittenParameter>> {
+    fn routine_parameters(
+        &mut self,
+        one: fn(&mut Self) -> Result<WrittenParameter>,
+    ) -> Result<Vec<WrittenParameter>> {
         self.expect_punct('(')?;
         let parameters = if self.is_punct(')') { Vec::new() } else { self.comma_list(one)? };
         self.expect_punct(')').map(|()| parameters)
@@ -79,7 +82,8 @@ impl Parser<'_> {
         if self.eat_all(&["in", "out"]) {
             return Some(Mode::InOut);
         }
-        let all = [("in", Mode::In), ("out", Mode::Out), ("inout", Mode::InOut), ("variadic", Mode::Variadic)];
+        let all =
+            [("in", Mode::In), ("out", Mode::Out), ("inout", Mode::InOut), ("variadic", Mode::Variadic)];
         all.into_iter().find(|(word, _)| self.eat(word)).map(|(_, mode)| mode)
     }
 
@@ -97,7 +101,10 @@ impl Parser<'_> {
         // A word is the name unless a type ends with it.
         let first = self.pos;
         if let Ok(ty) = self.parameter_type()
-            && (self.is_punct(',') || self.is_punct(')') || self.is_op("=") || self.is_any(&["default", "order"]))
+            && (self.is_punct(',')
+                || self.is_punct(')')
+                || self.is_op("=")
+                || self.is_any(&["default", "order"]))
         {
             return Ok(WrittenParameter { name: String::new(), mode, ty, default: None });
         }
@@ -150,7 +157,7 @@ impl Parser<'_> {
             kind,
             or_replace,
             name: self.function_name()?,
-            parameters: self.parameter_list(Self::parameter_with_default)?,
+            parameters: self.routine_parameters(Self::parameter_with_default)?,
             returns: None,
             returns_set: false,
             language: None,
@@ -205,7 +212,9 @@ impl Parser<'_> {
                 create.options.of_function_at.get_or_insert(at);
             } else if self.is_any(&["window", "transform"]) {
                 let clause = self.label()?.to_uppercase();
-                return Err(PlanError::not_supported(format!("{clause} in the definition of a routine")).at(at));
+                return Err(
+                    PlanError::not_supported(format!("{clause} in the definition of a routine")).at(at)
+                );
             } else if !self.routine_option(&mut create.options)? {
                 create.quoted = quoted.unwrap_or_default();
                 return Ok(());
@@ -257,7 +266,9 @@ impl Parser<'_> {
                 "safe" => Parallel::Safe,
                 "restricted" => Parallel::Restricted,
                 "unsafe" => Parallel::Unsafe,
-                _ => return Err(syntax_error("parameter \"parallel\" must be SAFE, RESTRICTED, or UNSAFE", 0)),
+                _ => {
+                    return Err(syntax_error("parameter \"parallel\" must be SAFE, RESTRICTED, or UNSAFE", 0));
+                }
             };
             set_once(&mut options.parallel, parallel, at)?;
         } else if self.is("support") {
@@ -273,7 +284,8 @@ impl Parser<'_> {
         let Tok::Number(text) = self.peek().clone() else { return self.unexpected() };
         self.pos += 1;
         let number = text.parse::<f32>().ok().filter(|number| *number > 0.0 && !is_negative);
-        number.ok_or_else(|| PlanErrorKind::InvalidParameterValue(format!("{clause} must be positive")).into())
+        number
+            .ok_or_else(|| PlanErrorKind::InvalidParameterValue(format!("{clause} must be positive")).into())
     }
 
     /// SET also has its forms with key words here, such as SET TIME ZONE.
@@ -288,7 +300,10 @@ impl Parser<'_> {
 
     fn standard_body(&mut self) -> Result<Option<StandardBody>> {
         if self.is("return") {
-            return Ok(Some(StandardBody { form: BodyForm::Return, statements: vec![self.body_statement()?] }));
+            return Ok(Some(StandardBody {
+                form: BodyForm::Return,
+                statements: vec![self.body_statement()?],
+            }));
         }
         if !self.eat_all(&["begin", "atomic"]) {
             return Ok(None);
@@ -324,7 +339,10 @@ impl Parser<'_> {
         statement.refuse_as_of("the body of a routine")?;
         let is_query = matches!(
             statement.kind,
-            StatementKind::Query(_) | StatementKind::Insert(_) | StatementKind::Update(_) | StatementKind::Delete(_)
+            StatementKind::Query(_)
+                | StatementKind::Insert(_)
+                | StatementKind::Update(_)
+                | StatementKind::Delete(_)
         );
         if is_query {
             return Ok(statement);

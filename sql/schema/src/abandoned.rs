@@ -189,7 +189,10 @@ async fn drop_schemas(
     let mut spans = Vec::new();
     for TemporarySchema { id, database_id, session } in schemas {
         spans.push(Span::point(Name::schema(*database_id, &session.schema_name()).key()));
-        spans.extend([NameKind::Type, NameKind::Routine, NameKind::Relation].map(|kind| names::span(*database_id, kind, *id)));
+        spans.extend(
+            [NameKind::Type, NameKind::Routine, NameKind::Relation]
+                .map(|kind| names::span(*database_id, kind, *id)),
+        );
     }
     spans.sort_by(|a, b| a.start.cmp(&b.start));
 

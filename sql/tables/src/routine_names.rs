@@ -131,16 +131,26 @@ impl SessionCatalog {
             word.admits(RoutineKind::Procedure) && written.iter().all(|parameter| parameter.mode.is_none());
         let lists_all = |routine: &RoutineDescriptor| {
             word.admits(routine.kind())
-                && routine.parameters.iter().map(|parameter| parameter.ty.declared()).eq(types.iter().copied())
+                && routine
+                    .parameters
+                    .iter()
+                    .map(|parameter| parameter.ty.declared())
+                    .eq(types.iter().copied())
         };
-        found.retain(|own| own.descriptor.signature() == types || may_name_outputs && lists_all(&own.descriptor));
+        found.retain(|own| {
+            own.descriptor.signature() == types || may_name_outputs && lists_all(&own.descriptor)
+        });
         Ok(types)
     }
 
     fn missing_routine(&self, named: &RoutineName, types: Option<&[TypeId]>) -> SqlError {
         let name = &named.name;
-        if let Some(schema) = name.schema.as_deref().filter(|own| !self.schema_exists(self.real_schema(own))) {
-            return SqlError::new(SqlState::INVALID_SCHEMA_NAME, format!("schema \"{schema}\" does not exist"));
+        if let Some(schema) = name.schema.as_deref().filter(|own| !self.schema_exists(self.real_schema(own)))
+        {
+            return SqlError::new(
+                SqlState::INVALID_SCHEMA_NAME,
+                format!("schema \"{schema}\" does not exist"),
+            );
         }
         if self.names_built_in(name, types) {
             return SqlError::unsupported(format!("changing \"{name}\" is not supported: it is built in"));

@@ -212,7 +212,8 @@ impl VirtualCatalog for Virtuals {
         names::reg_out(catalog, type_oid, oid)
     }
     fn function(&self, catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Result<Datum, DatumError> {
-        own_routines::function(catalog, name, args).unwrap_or_else(|| functions::function(catalog, name, args))
+        own_routines::function(catalog, name, args)
+            .unwrap_or_else(|| functions::function(catalog, name, args))
     }
 }
 

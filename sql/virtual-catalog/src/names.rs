@@ -134,9 +134,13 @@ fn routines_named(catalog: &SessionCatalog, text: &str) -> Result<Vec<(u32, Vec<
     let own = catalog.routines(schema.as_deref(), &name).into_iter();
     let own = own.filter(|routine| schema.is_some() || catalog.is_routine_visible(routine));
     let mut found: Vec<_> = own.map(|routine| (routine.id, routine.descriptor.signature())).collect();
-    if schema.is_none_or(|schema| schema == "pg_catalog") && super::extensions::schema_of(catalog, &name).is_some() {
+    if schema.is_none_or(|schema| schema == "pg_catalog")
+        && super::extensions::schema_of(catalog, &name).is_some()
+    {
         let hidden: Vec<Vec<T>> = found.iter().map(|(_, inputs)| inputs.clone()).collect();
-        found.extend(routines::by_name(&name).filter(|r| !hidden.contains(&r.args)).map(|r| (r.oid, r.args.clone())));
+        found.extend(
+            routines::by_name(&name).filter(|r| !hidden.contains(&r.args)).map(|r| (r.oid, r.args.clone())),
+        );
     }
     Ok(found)
 }
@@ -151,7 +155,10 @@ fn own_routine_name(catalog: &SessionCatalog, ty: T, oid: u32) -> Option<String>
     if matches!(routines_named(catalog, &name).as_deref(), Ok([(only, _)]) if *only == oid) {
         return Some(name);
     }
-    Some(print::qualified(&catalog.snapshot.schema_name(routine.descriptor.schema_id)?, &routine.descriptor.name))
+    Some(print::qualified(
+        &catalog.snapshot.schema_name(routine.descriptor.schema_id)?,
+        &routine.descriptor.name,
+    ))
 }
 fn find_type(catalog: &SessionCatalog, text: &str) -> Option<T> {
     let text = text.trim();
@@ -265,7 +272,10 @@ pub fn reg_in(catalog: &SessionCatalog, type_oid: u32, text: &str) -> Result<Opt
         T::REGPROCEDURE => {
             let Some((name, types)) = signature(catalog, text)? else { return Ok(None) };
             let is_same = |inputs: &[T]| inputs.iter().copied().map(Some).eq(types.iter().copied());
-            Ok(routines_named(catalog, name)?.into_iter().find(|(_, inputs)| is_same(inputs)).map(|(oid, _)| oid))
+            Ok(routines_named(catalog, name)?
+                .into_iter()
+                .find(|(_, inputs)| is_same(inputs))
+                .map(|(oid, _)| oid))
         }
         T::REGOPER => only(operators::by_name(operator_name(text)).iter().map(|o| o.oid), "operator", text),
         T::REGOPERATOR => {
@@ -305,7 +315,9 @@ pub fn reg_out(catalog: &SessionCatalog, type_oid: u32, oid: u32) -> Option<Stri
             enum_name(catalog, T(oid))
         }
         T::REGTYPE => Some(T(oid).to_string()),
-        ty @ (T::REGPROC | T::REGPROCEDURE) if routines::by_oid(oid).is_none() => own_routine_name(catalog, ty, oid),
+        ty @ (T::REGPROC | T::REGPROCEDURE) if routines::by_oid(oid).is_none() => {
+            own_routine_name(catalog, ty, oid)
+        }
         T::REGPROC => routines::by_oid(oid).map(|r| {
             // An ambiguous name is told with its schema, as PostgreSQL does.
             let one = routines::by_name(r.name).nth(1).is_none();

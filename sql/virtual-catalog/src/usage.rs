@@ -39,7 +39,9 @@ pub fn pg_shdepend(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     selected.tables_and_views(catalog).for_each(|(id, table)| add(own, PG_CLASS, id, Object::table(table)));
     selected.sequences(catalog).for_each(|(id, sequence)| add(own, PG_CLASS, id, Object::sequence(sequence)));
     snapshot.enum_descriptors(own).for_each(|(id, ty)| add(own, PG_TYPE, id, Object::user_type(ty)));
-    snapshot.routines(own).for_each(|routine| add(own, PG_PROC, routine.id, Object::routine(&routine.descriptor)));
+    snapshot
+        .routines(own)
+        .for_each(|routine| add(own, PG_PROC, routine.id, Object::routine(&routine.descriptor)));
 
     for set in snapshot.database_by_id(own).iter().flat_map(|database| &database.default_privileges) {
         for role in set.roles().filter(|role| *role >= FIRST_USER_ID).collect::<BTreeSet<u32>>() {

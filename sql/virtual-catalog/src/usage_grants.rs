@@ -42,7 +42,8 @@ pub fn fill_pg_type(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 pub fn pg_language(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     let database = catalog.snapshot.database_by_id(catalog.database_id);
     for (oid, name) in LANGUAGES {
-        let granted = database.zip(trusted(name)).filter(|(d, language)| d.grants_on_language(*language).is_some());
+        let granted =
+            database.zip(trusted(name)).filter(|(d, language)| d.grants_on_language(*language).is_some());
         let list = granted.map(|(d, language)| access_list(catalog, Object::language(d, language)));
         row!(rows, {
             oid: oid, lanname: name, lanowner: ROOT_ROLE_ID, lanispl: oid == LANGUAGE_PLPGSQL, lanpltrusted: trusted(name).is_some(),

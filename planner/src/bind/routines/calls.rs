@@ -7,7 +7,7 @@ use crate::callee::Callee;
 use crate::error::{PlanError, PlanErrorKind, Result};
 use crate::parse::ast::{Call, Expr, ExprKind, FunctionItem, Statement, StatementKind};
 use crate::parse::ddl::Session;
-use crate::plan::{Column, SetCall};
+use crate::plan::{Column, PlanKind, Procedure, SetCall};
 use crate::scalar::Scalar;
 use crate::view::CatalogView;
 use datum::record::RowType;
@@ -48,7 +48,10 @@ fn check_call(call: &Call, callee: &Callee, at: usize) -> Result<()> {
         return error(PlanErrorKind::WrongObjectType(what), at);
     }
     if callee.result.id == TypeId::TRIGGER {
-        return error(PlanErrorKind::FeatureNotSupported("trigger functions can only be called as triggers".into()), 0);
+        return error(
+            PlanErrorKind::FeatureNotSupported("trigger functions can only be called as triggers".into()),
+            0,
+        );
     }
     Ok(())
 }
@@ -70,7 +73,9 @@ impl Binder<'_> {
                 check_call(call, &bound.callee, at)?;
                 self.value_of_routine(bound, at).map(Some)
             }
-            Resolved::BuiltIn(Some(args)) if is_only_scalar(name) && aggregate_clause(call, name).is_none() => {
+            Resolved::BuiltIn(Some(args))
+                if is_only_scalar(name) && aggregate_clause(call, name).is_none() =>
+            {
                 let name = self.function_name(call, at)?;
                 let written: Vec<&Expr> = call.args.iter().map(|argument| &argument.expr).collect();
                 self.scalar_call(&name, args, call.variadic, &written, at).map(Some)
@@ -95,7 +100,8 @@ impl Binder<'_> {
             return Ok(None);
         }
 
-        let (row, notation) = (row(self), Notation { names: vec![None], passes_array: false, calling: Calling::Function });
+        let (row, notation) =
+            (row(self), Notation { names: vec![None], passes_array: false, calling: Calling::Function });
         let Ok(chosen) = choose(self.candidates(&routines, (None, name), &notation), &[row.ty()]) else {
             return Ok(None);
         };
@@ -112,7 +118,12 @@ impl Binder<'_> {
     }
 
     /// The value of a routine that returns no set.
-    pub(in crate::bind) fn routine_value(&mut self, callee: Arc<Callee>, args: Vec<Scalar>, at: usize) -> Result<Scalar> {
+    pub(in crate::bind) fn routine_value(
+        &mut self,
+        callee: Arc<Callee>,
+        args: Vec<Scalar>,
+        at: usize,
+    ) -> Result<Scalar> {
         if self.is_stored {
             return Err(PlanError::not_supported("a routine in the definition of a table or a domain").at(at));
         }
@@ -145,12 +156,14 @@ impl Binder<'_> {
         let (names, types): (Vec<Arc<str>>, Vec<SqlType>) = match &row {
             Some(row) => (row.names.to_vec(), row.types.clone()),
             None => {
-                let output = callee.descriptor().outputs().map(|own| own.name.as_str()).find(|own| !own.is_empty());
+                let output =
+                    callee.descriptor().outputs().map(|own| own.name.as_str()).find(|own| !own.is_empty());
                 (vec![output.or(label).unwrap_or(&name).into()], vec![callee.result])
             }
         };
 
-        let column = |(name, ty): (Arc<str>, &SqlType)| Column { id: self.fresh(), name, ty: *ty, source: None };
+        let column =
+            |(name, ty): (Arc<str>, &SqlType)| Column { id: self.fresh(), name, ty: *ty, source: None };
         let columns = names.into_iter().zip(&types).map(column).collect();
         let call = SetCall::of_routine(Arc::new(callee), args, types);
         Ok(Some(FunctionRows { name, call, columns, is_scalar: row.is_none() }))
@@ -161,7 +174,9 @@ impl Binder<'_> {
         let (ty, defined) = (callee.result.id, self.defined_row_type(&item.column_types)?);
         let why = match (defined, &callee.fields) {
             (Some(_), Some(_)) => "redundant for a function with OUT parameters",
-            (Some(_), None) if ty.is_composite() => "redundant for a function returning a named composite type",
+            (Some(_), None) if ty.is_composite() => {
+                "redundant for a function returning a named composite type"
+            }
             (Some(defined), None) if ty == TypeId::RECORD => {
                 callee.fields = Some(Arc::new(defined));
                 return Ok(callee.fields.clone());
@@ -177,14 +192,23 @@ impl Binder<'_> {
         error(PlanErrorKind::SyntaxError(format!("a column definition list is {why}")), item.expr.at)
     }
 
-    /// The procedure of CALL, and its inputs.
-    pub(in crate::bind) fn procedure_call(&mut self, call: &Call, at: usize) -> Result<BoundCall> {
-        let Resolved::Own(bound) = self.resolve_call(call, Calling::Procedure, Some("CALL arguments"), at)? else {
+    /// CALL.
+    pub(in crate::bind) fn procedure(&mut self, call: &Call, at: usize) -> Result<PlanKind> {
+        let BoundCall { callee, args, .. } = self.procedure_call(call, at)?;
+        Ok(PlanKind::Call(Box::new(Procedure { callee: Arc::new(callee), args })))
+    }
+
+    fn procedure_call(&mut self, call: &Call, at: usize) -> Result<BoundCall> {
+        let Resolved::Own(bound) = self.resolve_call(call, Calling::Procedure, Some("CALL arguments"), at)?
+        else {
             return Err(PlanError::internal("a built-in procedure"));
         };
         check_call(call, &bound.callee, at)?;
         if bound.args.iter().any(Scalar::has_subquery) {
-            return error(PlanErrorKind::FeatureNotSupported("cannot use subquery in CALL argument".into()), at);
+            return error(
+                PlanErrorKind::FeatureNotSupported("cannot use subquery in CALL argument".into()),
+                at,
+            );
         }
         Ok(bound)
     }
@@ -200,9 +224,9 @@ pub fn procedure_outputs(
     types: &[Option<SqlType>],
 ) -> Result<Vec<(String, Option<usize>)>> {
     let StatementKind::Session(session) = &statement.kind else { return Ok(Vec::new()) };
-    let Session::Call(call, _) = &**session else { return Ok(Vec::new()) };
+    let Session::Call(call, at) = &**session else { return Ok(Vec::new()) };
     let mut binder = Binder { variables: statement.variables.clone(), ..Binder::new(view, types.to_vec()) };
-    let BoundCall { callee, written, .. } = binder.procedure_call(call, 0)?;
+    let BoundCall { callee, written, .. } = binder.procedure_call(call, *at)?;
 
     let outputs = callee.descriptor().parameters.iter().enumerate().filter(|(_, own)| own.mode().is_output());
     let argument = |place: usize| written.iter().position(|(own, _)| *own == place);

@@ -50,7 +50,11 @@ pub(in crate::bind) enum NoChoice {
 
 impl<'c> Notation<'c> {
     pub fn of(arguments: &[&'c Argument], passes_array: bool, calling: Calling) -> Notation<'c> {
-        Notation { names: arguments.iter().map(|argument| argument.name.as_deref()).collect(), passes_array, calling }
+        Notation {
+            names: arguments.iter().map(|argument| argument.name.as_deref()).collect(),
+            passes_array,
+            calling,
+        }
     }
 
     pub fn has_names(&self) -> bool {
@@ -73,11 +77,13 @@ pub(super) fn built_in_overloads(name: &str) -> Vec<Overload> {
 impl Candidate {
     pub fn of_routine(routine: &RoutineRef, notation: &Notation<'_>, rank: usize) -> Option<Candidate> {
         let parameters = &routine.descriptor.parameters;
-        let is_listed = |at: &usize| notation.calling == Calling::Procedure || parameters[*at].mode().is_input();
+        let is_listed =
+            |at: &usize| notation.calling == Calling::Procedure || parameters[*at].mode().is_input();
         let listed: Vec<usize> = (0..parameters.len()).filter(is_listed).collect();
         let (count, last) = (notation.names.len(), listed.last().copied());
 
-        let collects = !notation.passes_array && last.is_some_and(|at| parameters[at].mode() == Mode::Variadic);
+        let collects =
+            !notation.passes_array && last.is_some_and(|at| parameters[at].mode() == Mode::Variadic);
         if collects && notation.has_names() {
             return None;
         }
@@ -119,7 +125,8 @@ impl Candidate {
     }
 
     fn takes(&self, actual: &[SqlType]) -> bool {
-        let pairs: Vec<(TypeId, SqlType)> = self.types.iter().map(|ty| ty.id).zip(actual.iter().copied()).collect();
+        let pairs: Vec<(TypeId, SqlType)> =
+            self.types.iter().map(|ty| ty.id).zip(actual.iter().copied()).collect();
         pairs.iter().all(|(declared, actual)| can_coerce(actual.id, *declared, CastContext::Implicit))
             && Implied::of(&pairs).is_some()
     }
@@ -158,7 +165,8 @@ pub(in crate::bind) fn choose(all: Vec<Candidate>, actual: &[SqlType]) -> Result
             let bases = |types: &[SqlType]| types.iter().map(|ty| ty.id).collect::<Vec<_>>();
             let types: Vec<Vec<TypeId>> = all.iter().map(|candidate| bases(&candidate.types)).collect();
             let yields = |at: usize| {
-                all[at].has_domain() && (0..all.len()).any(|other| !all[other].has_domain() && types[other] == types[at])
+                all[at].has_domain()
+                    && (0..all.len()).any(|other| !all[other].has_domain() && types[other] == types[at])
             };
             let left = (0..all.len()).filter(|at| all[*at].takes(actual) && !yields(*at)).collect();
             best_candidate(left, &types, &bases(actual))

@@ -20,8 +20,12 @@ pub fn written_type(view: &dyn CatalogView, written: &WrittenType) -> Result<Sql
         WrittenType::Named(name) => binder.resolve_type(name)?,
         WrittenType::OfColumn { table, column } => {
             let found = match binder.relation(table)? {
-                Relation::Table(own) | Relation::View(own) => own.descriptor.column_by_name(column).map(|c| c.sql_type()),
-                Relation::Virtual(own) => own.columns.iter().find(|(name, _)| **name == **column).map(|(_, ty)| *ty),
+                Relation::Table(own) | Relation::View(own) => {
+                    own.descriptor.column_by_name(column).map(|c| c.sql_type())
+                }
+                Relation::Virtual(own) => {
+                    own.columns.iter().find(|(name, _)| **name == **column).map(|(_, ty)| *ty)
+                }
                 Relation::Sequence { .. } => None,
             };
             let missing = format!("column \"{column}\" of relation \"{}\" does not exist", table.name);
@@ -39,7 +43,10 @@ pub fn default_query(view: &dyn CatalogView, (expr, sql): &(Expr, String), ty: S
     let mut binder = Binder::new(view, Vec::new());
     let value = binder.plain_expr(expr, "DEFAULT expressions")?;
     if value.has_subquery() {
-        return error(PlanErrorKind::FeatureNotSupported("cannot use subquery in DEFAULT expression".into()), expr.at);
+        return error(
+            PlanErrorKind::FeatureNotSupported("cannot use subquery in DEFAULT expression".into()),
+            expr.at,
+        );
     }
     if !can_coerce(value.ty().id, ty.id, CastContext::Assignment) {
         let (wanted, found) = (ty.declared().id, value.ty().declared().id);
@@ -68,7 +75,8 @@ pub fn is_visible(view: &dyn CatalogView, routine: &RoutineRef) -> bool {
         let first = view.search_path().into_iter().find(|schema| *schema == home || schema == "pg_catalog");
         first.is_some_and(|first| first != home)
     };
-    let is_in_pg_catalog = datum::extensions::of_function(name).is_none() && is_built_in(name, Some(&signature));
+    let is_in_pg_catalog =
+        datum::extensions::of_function(name).is_none() && is_built_in(name, Some(&signature));
     first.is_some_and(|first| first.id == routine.id) && !(is_in_pg_catalog && hides_it())
 }
 

@@ -92,9 +92,13 @@ impl Implied {
         let range = || family.range.ok_or_else(|| unknown(&format!("{} ", declared.id)));
 
         Ok(match declared.id {
-            TypeId::ANYARRAY | TypeId::ANYCOMPATIBLEARRAY => family.array.or(element.array()).ok_or_else(|| {
-                PlanErrorKind::UndefinedObject(format!("could not find array type for data type {element}"))
-            })?,
+            TypeId::ANYARRAY | TypeId::ANYCOMPATIBLEARRAY => {
+                family.array.or(element.array()).ok_or_else(|| {
+                    PlanErrorKind::UndefinedObject(format!(
+                        "could not find array type for data type {element}"
+                    ))
+                })?
+            }
             TypeId::ANYRANGE | TypeId::ANYCOMPATIBLERANGE => range()?.range.plain(),
             TypeId::ANYMULTIRANGE | TypeId::ANYCOMPATIBLEMULTIRANGE => range()?.multirange.plain(),
             _ => element,

@@ -80,7 +80,12 @@ fn check_notation(arguments: &[&Argument], at: usize) -> Result<()> {
 
 impl Binder<'_> {
     /// The routines that a name may mean.
-    pub(super) fn routines_named(&self, schema: Option<&str>, name: &str, at: usize) -> Result<Vec<RoutineRef>> {
+    pub(super) fn routines_named(
+        &self,
+        schema: Option<&str>,
+        name: &str,
+        at: usize,
+    ) -> Result<Vec<RoutineRef>> {
         // A stored expression must keep its meaning when an overload comes.
         if schema == Some("pg_catalog") || self.is_stored && !built_in_overloads(name).is_empty() {
             return Ok(Vec::new());
@@ -129,7 +134,9 @@ impl Binder<'_> {
         };
         let mut all: Vec<Candidate> = routines.iter().filter_map(of_routine).collect();
         if let Some(rank) = self.rank_of_built_ins(schema, name).filter(|_| !notation.has_names()) {
-            all.extend(built_in_overloads(name).iter().filter_map(|own| Candidate::of_built_in(own, notation, rank)));
+            all.extend(
+                built_in_overloads(name).iter().filter_map(|own| Candidate::of_built_in(own, notation, rank)),
+            );
         }
         all
     }
@@ -148,7 +155,9 @@ impl Binder<'_> {
         let (schema, name) = match &call.name[..] {
             [name] => (None, name.as_str()),
             [schema, name] => (Some(schema.as_str()), name.as_str()),
-            [database, schema, name] if database == self.view.current_database() || self.views.is_inside() => {
+            [database, schema, name]
+                if database == self.view.current_database() || self.views.is_inside() =>
+            {
                 (Some(schema.as_str()), name.as_str())
             }
             _ => (Some(""), ""),
@@ -157,11 +166,13 @@ impl Binder<'_> {
         if routines.is_empty() && calling == Calling::Function {
             return Ok(Resolved::BuiltIn(None));
         }
-        if let Some(schema) = schema.filter(|schema| routines.is_empty() && !self.view.schema_exists(schema)) {
+        if let Some(schema) = schema.filter(|schema| routines.is_empty() && !self.view.schema_exists(schema))
+        {
             return error(PlanErrorKind::InvalidSchemaName(schema.to_owned()), at);
         }
 
-        let arguments: Vec<&Argument> = call.args.iter().filter(|own| !self.is_void_parameter(&own.expr)).collect();
+        let arguments: Vec<&Argument> =
+            call.args.iter().filter(|own| !self.is_void_parameter(&own.expr)).collect();
         check_notation(&arguments, at)?;
         let notation = Notation::of(&arguments, call.variadic, calling);
         let candidates = self.candidates(&routines, (schema, name), &notation);
@@ -188,7 +199,8 @@ impl Binder<'_> {
             Err(why) => return Err(no_choice(why, calling, &spelled(call, &notation, &values)).at(at)),
         };
 
-        let is_procedure = chosen.routine.as_ref().is_some_and(|own| own.descriptor.kind() == RoutineKind::Procedure);
+        let is_procedure =
+            chosen.routine.as_ref().is_some_and(|own| own.descriptor.kind() == RoutineKind::Procedure);
         if is_procedure != (calling == Calling::Procedure) {
             return Err(wrong_kind(calling, &spelled(call, &notation, &values)).at(at));
         }
@@ -216,15 +228,20 @@ impl Binder<'_> {
         let mut given: Vec<((usize, SqlType), (Scalar, usize))> = declared.zip(written).collect();
         for (place, parameter) in descriptor.parameters.iter().enumerate() {
             if let Some(default) = parameter.default.as_ref().filter(|_| !chosen.places.contains(&place)) {
-                given.push(((place, parameter.sql_type()), (self.default_of_parameter(routine.id, default)?, 0)));
+                given.push((
+                    (place, parameter.sql_type()),
+                    (self.default_of_parameter(routine.id, default)?, 0),
+                ));
             }
         }
 
-        let types: Vec<_> = given.iter().map(|((_, declared), (value, _))| (declared.id, value.ty())).collect();
+        let types: Vec<_> =
+            given.iter().map(|((_, declared), (value, _))| (declared.id, value.ty())).collect();
         let implied = Implied::of(&types).ok_or_else(|| {
             PlanErrorKind::DatatypeMismatch("arguments of polymorphic types are not all alike".to_owned())
         })?;
-        let parameter_types = descriptor.parameters.iter().map(|parameter| implied.concrete(parameter.sql_type()));
+        let parameter_types =
+            descriptor.parameters.iter().map(|parameter| implied.concrete(parameter.sql_type()));
         let parameter_types = parameter_types.collect::<Result<Vec<_>>>()?;
         let result = implied.concrete(descriptor.result_type())?;
         parameter_types.iter().chain([&result]).for_each(|ty| self.load_row_type(ty.id));
@@ -252,9 +269,15 @@ impl Binder<'_> {
     }
 
     /// The routine that a call means, if it means one, and the types of its written arguments.
-    pub(in crate::bind) fn called_routine(&mut self, call: &Call, at: usize) -> Result<Option<(RoutineRef, Vec<SqlType>)>> {
+    pub(in crate::bind) fn called_routine(
+        &mut self,
+        call: &Call,
+        at: usize,
+    ) -> Result<Option<(RoutineRef, Vec<SqlType>)>> {
         Ok(match self.resolve_call(call, Calling::Function, None, at)? {
-            Resolved::Own(bound) => Some((bound.callee.routine, bound.written.iter().map(|(_, ty)| *ty).collect())),
+            Resolved::Own(bound) => {
+                Some((bound.callee.routine, bound.written.iter().map(|(_, ty)| *ty).collect()))
+            }
             Resolved::BuiltIn(_) => None,
         })
     }

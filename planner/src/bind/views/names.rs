@@ -49,9 +49,25 @@ pub struct Described {
 impl Described {
     /// What the names mean, as a definition that has no text yet.
     pub fn into_names(self) -> ViewDefinition {
-        let Described { columns: _, column_collations: _, sources, types, row_shapes, extensions, collations, routines } =
-            self;
-        ViewDefinition { sources, types, row_shapes, extensions, collations, routines, ..ViewDefinition::default() }
+        let Described {
+            columns: _,
+            column_collations: _,
+            sources,
+            types,
+            row_shapes,
+            extensions,
+            collations,
+            routines,
+        } = self;
+        ViewDefinition {
+            sources,
+            types,
+            row_shapes,
+            extensions,
+            collations,
+            routines,
+            ..ViewDefinition::default()
+        }
     }
 }
 
@@ -145,7 +161,8 @@ impl Views {
         let Some(notes) = self.notes.as_mut().filter(|_| self.frames.is_empty()) else { return };
         let Some(source) = notes.sources.iter().position(|source| source.id == relation_id) else { return };
         for column in columns {
-            let known = notes.sources[source].columns.iter().position(|known| *known.name == *column.column.name);
+            let known =
+                notes.sources[source].columns.iter().position(|known| *known.name == *column.column.name);
             notes.columns.extend(known.map(|known| (column.column.id, (source, known))));
         }
     }
@@ -153,7 +170,9 @@ impl Views {
     /// Notes that such a body assigns to the columns of a relation that pass the test.
     pub(super) fn note_written(&mut self, relation: &ObjectName, is_written: impl Fn(&SourceColumn) -> bool) {
         let sources = self.notes.iter_mut().flat_map(|notes| &mut notes.sources);
-        for column in sources.filter(|source| is_named(source, relation)).flat_map(|source| &mut source.columns) {
+        for column in
+            sources.filter(|source| is_named(source, relation)).flat_map(|source| &mut source.columns)
+        {
             column.is_read |= is_written(column);
         }
     }
@@ -204,12 +223,15 @@ impl Views {
     /// The ids of the routines that calls by this name mean in the view at hand.
     pub fn routines_named(&self, schema: Option<&str>, name: &str) -> Vec<u32> {
         let all = self.definition().into_iter().flat_map(|definition| &definition.routines);
-        all.filter(|own| own.name == name && own.qualifier == schema.unwrap_or_default()).map(|own| own.oid).collect()
+        all.filter(|own| own.name == name && own.qualifier == schema.unwrap_or_default())
+            .map(|own| own.oid)
+            .collect()
     }
 
     pub fn note_routine(&mut self, schema: Option<&str>, name: &str, oid: u32) {
         let Some(notes) = self.notes.as_mut().filter(|_| self.frames.is_empty()) else { return };
-        let named = NamedType { oid, qualifier: schema.unwrap_or_default().to_owned(), name: name.to_owned() };
+        let named =
+            NamedType { oid, qualifier: schema.unwrap_or_default().to_owned(), name: name.to_owned() };
         if !notes.routines.contains(&named) {
             notes.routines.push(named);
         }

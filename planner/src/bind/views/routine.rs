@@ -46,7 +46,11 @@ pub(super) fn writes_of(statement: &Statement) -> Vec<Write> {
 ///
 /// # Errors
 /// For the client.
-pub fn describe_body(routine: &RoutineDescriptor, statements: &[Statement], catalog: &dyn CatalogView) -> Result<Described> {
+pub fn describe_body(
+    routine: &RoutineDescriptor,
+    statements: &[Statement],
+    catalog: &dyn CatalogView,
+) -> Result<Described> {
     describe(catalog, |binder| {
         binder.take_parameters(routine)?;
         for statement in statements {
@@ -77,14 +81,18 @@ impl Views {
     }
 
     pub(super) fn of_body(names: Option<&ViewDefinition>) -> Views {
-        let frames = Vec::from_iter(names.map(|names| Frame { view: as_view(0, names, None), alias: "".into() }));
+        let frames =
+            Vec::from_iter(names.map(|names| Frame { view: as_view(0, names, None), alias: "".into() }));
         Views { has_body: names.is_some(), frames, ..Views::default() }
     }
 }
 
 impl Binder<'_> {
     /// Makes variables of the inputs of a routine and of their fields. For each, returns the position of the input and the field.
-    pub(super) fn take_parameters(&mut self, routine: &RoutineDescriptor) -> Result<Vec<(usize, Option<Arc<str>>)>> {
+    pub(super) fn take_parameters(
+        &mut self,
+        routine: &RoutineDescriptor,
+    ) -> Result<Vec<(usize, Option<Arc<str>>)>> {
         let (mut named, mut meant) = (Vec::new(), Vec::new());
         for (position, input) in routine.inputs().enumerate() {
             let mut parts: Vec<(Option<Arc<str>>, SqlType)> = vec![(None, input.sql_type())];
@@ -107,7 +115,8 @@ impl Binder<'_> {
                 meant.push((position, field));
             }
         }
-        self.variables = Some(Arc::new(Variables { named, conflict: Conflict::UseColumn, ..Variables::default() }));
+        self.variables =
+            Some(Arc::new(Variables { named, conflict: Conflict::UseColumn, ..Variables::default() }));
         Ok(meant)
     }
 
@@ -135,7 +144,11 @@ impl Binder<'_> {
         Ok(())
     }
 
-    pub(in crate::bind) fn default_of_parameter(&mut self, routine_id: u32, default: &ViewDefinition) -> Result<Scalar> {
+    pub(in crate::bind) fn default_of_parameter(
+        &mut self,
+        routine_id: u32,
+        default: &ViewDefinition,
+    ) -> Result<Scalar> {
         let written = default_expression(default)?;
         // Notes go by positions in the statement's own text.
         let notes = self.literal_notes.take();

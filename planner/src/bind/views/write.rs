@@ -269,9 +269,11 @@ impl Binder<'_> {
                 }
             });
         }
-        called.into_iter().filter_map(|id| self.view.routine_by_id(id)).find_map(|routine| match routine.descriptor.kind() {
-            catalog::routine::RoutineKind::Aggregate => Some("aggregate functions"),
-            _ => routine.descriptor.returns_set.then_some("set-returning functions"),
+        called.into_iter().filter_map(|id| self.view.routine_by_id(id)).find_map(|routine| {
+            match routine.descriptor.kind() {
+                catalog::routine::RoutineKind::Aggregate => Some("aggregate functions"),
+                _ => routine.descriptor.returns_set.then_some("set-returning functions"),
+            }
         })
     }
 

@@ -17,7 +17,10 @@ pub enum RoutineWord {
 pub enum WrittenType {
     Named(TypeName),
     /// `table.column%TYPE`.
-    OfColumn { table: ObjectName, column: String },
+    OfColumn {
+        table: ObjectName,
+        column: String,
+    },
 }
 
 #[derive(Clone, Debug)]

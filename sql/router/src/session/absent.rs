@@ -33,11 +33,7 @@ impl Session {
 }
 
 /// The first thing that is missing of the schema, the table and the object.
-fn missing(
-    catalog: &SessionCatalog,
-    statement: &DropAbsent,
-    name: &ObjectName,
-) -> (SqlState, String) {
+fn missing(catalog: &SessionCatalog, statement: &DropAbsent, name: &ObjectName) -> (SqlState, String) {
     let (kind, schema) = (statement.kind, statement.table.as_ref().unwrap_or(name).schema.as_deref());
     if let Some(schema) = schema.filter(|schema| !catalog.schema_exists(schema)) {
         return (SqlState::INVALID_SCHEMA_NAME, format!("schema \"{schema}\" does not exist"));

@@ -2,8 +2,8 @@
 
 use planner::parse::ddl::IsolationLevel;
 use std::borrow::Cow;
-pub use tables::names::split_idents;
 use tables::error::{SqlError, SqlResult, SqlState};
+pub use tables::names::split_idents;
 
 /// What values a parameter takes.
 #[derive(Clone, Copy, Debug)]
@@ -496,7 +496,6 @@ pub fn quote_ident(name: &str) -> Cow<'_, str> {
         Cow::Owned(format!("\"{}\"", name.replace('"', "\"\"")))
     }
 }
-
 
 #[cfg(test)]
 mod tests {

@@ -55,7 +55,8 @@ impl Session {
                 self.check_setting(variable, value)?;
             }
             Ddl::Routine(statement) => {
-                for (variable, value) in statement.options_mut().into_iter().flat_map(|own| &mut own.settings) {
+                for (variable, value) in statement.options_mut().into_iter().flat_map(|own| &mut own.settings)
+                {
                     self.check_setting(variable, value)?;
                 }
             }

@@ -27,7 +27,9 @@ pub async fn comment(edit: &mut Editor<'_>, on: &CommentObject, text: Option<&st
         CommentObject::Database(name) => return on_database(edit, name, text).await,
         CommentObject::Schema(name) => return on_object(edit, edit.schema(name)?.0, text).await,
         CommentObject::Type(name) => return on_object(edit, enums::named(edit, name)?.0, text).await,
-        CommentObject::Routine(name) => return on_object(edit, edit.catalog.find_routine(name)?.id, text).await,
+        CommentObject::Routine(name) => {
+            return on_object(edit, edit.catalog.find_routine(name)?.id, text).await;
+        }
         CommentObject::Sequence(name) => {
             let (id, _) = edit.find_sequence(name)?.ok_or_else(|| undefined_table(name))?;
             return on_object(edit, id, text).await;

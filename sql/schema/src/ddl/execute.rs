@@ -3,8 +3,8 @@
 use super::{
     alter_statement, cascades, collation, comment, database, default_privileges, enums, extension,
     foreign_key_regions, grant, index, isolation, membership, owned, owner, partitions, policy, region,
-    reindex, role, routines, row_security, schema, sequence, settings, statistics_object, storage, table, truncate,
-    types, views,
+    reindex, role, routines, row_security, schema, sequence, settings, statistics_object, storage, table,
+    truncate, types, views,
 };
 use crate::attached::{self, Effects};
 use crate::editor::Editor;

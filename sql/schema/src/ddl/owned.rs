@@ -49,13 +49,15 @@ pub async fn drop_all(edit: &mut Editor<'_>, names: &[String], dependents: Depen
     });
     let tables = owned.partition_point(|id| edit.snapshot().table(*id).is_some());
     // Types, routines and tables may need each other.
-    let is_mutual = |id: &&u32| edit.snapshot().enum_by_id(**id).is_some() || edit.snapshot().routine(**id).is_some();
+    let is_mutual =
+        |id: &&u32| edit.snapshot().enum_by_id(**id).is_some() || edit.snapshot().routine(**id).is_some();
     let going: Vec<u32> =
         owned[..tables].iter().chain(owned[tables..].iter().filter(is_mutual)).copied().collect();
     views::release(edit, views::Going::Objects(&going), dependents).await?;
     references::release_tables(edit, &owned[..tables], dependents).await?;
     defaults::release(edit, Dropped::Relations(&going), dependents).await?;
-    let routines: Vec<u32> = going.iter().copied().filter(|id| edit.snapshot().routine(*id).is_some()).collect();
+    let routines: Vec<u32> =
+        going.iter().copied().filter(|id| edit.snapshot().routine(*id).is_some()).collect();
     for &id in routines.iter().chain(&owned[..tables]) {
         drop_one(edit, id, dependents).await?;
     }

@@ -224,7 +224,8 @@ fn dependents(edit: &Editor<'_>, role: u32) -> Vec<String> {
                 .chain(of_search.map(|own| {
                     format!("owner of {} {}", datum::search::kind_name(own.reg_type()), own.name)
                 }));
-        let languages = catalog::routine::Language::TRUSTED.map(|language| Object::language(database, language));
+        let languages =
+            catalog::routine::Language::TRUSTED.map(|language| Object::language(database, language));
         let languages = languages.into_iter().filter(|language| language.has_grantee(role));
         let languages = languages.map(|language| format!("privileges for language {}", language.name));
         for line in listed.chain(languages).chain(sets.map(|_| "named in default privileges".to_owned())) {

@@ -20,7 +20,8 @@ impl SessionCatalog {
 
     /// Requires what the binder has noted.
     pub(crate) fn need_access(&self, access: &Access) -> SqlResult<()> {
-        let (AccessObject::Table(id) | AccessObject::Sequence(id) | AccessObject::Routine(id)) = access.object;
+        let (AccessObject::Table(id) | AccessObject::Sequence(id) | AccessObject::Routine(id)) =
+            access.object;
         let role = access.role.unwrap_or(self.user_id);
         let listed = access.columns.iter().fold(0, |all, (privilege, _)| all | privilege);
         self.need_as(role, id, access.privileges & !listed)?;

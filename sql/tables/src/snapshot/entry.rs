@@ -2,8 +2,8 @@
 
 use crate::policy::PolicyModule;
 use catalog::{
-    DatabaseDescriptor, Descriptor, DescriptorKind, EnumDescriptor, RoleDescriptor, RoutineDescriptor, SchemaDescriptor,
-    SequenceDescriptor, TableDescriptor, reserved, rights,
+    DatabaseDescriptor, Descriptor, DescriptorKind, EnumDescriptor, RoleDescriptor, RoutineDescriptor,
+    SchemaDescriptor, SequenceDescriptor, TableDescriptor, reserved, rights,
 };
 use kv::Timestamp;
 use std::sync::Arc;

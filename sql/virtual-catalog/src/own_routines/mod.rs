@@ -34,7 +34,8 @@ pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Option<
         "pg_get_function_identity_arguments" => text::parameters(catalog, own, Listing::Identity).map(Some),
         "pg_get_function_result" => text::result(catalog, own),
         "pg_get_function_arg_default" => {
-            let position = args.get(1).and_then(Datum::as_i64).and_then(|number| usize::try_from(number - 1).ok());
+            let position =
+                args.get(1).and_then(Datum::as_i64).and_then(|number| usize::try_from(number - 1).ok());
             let parameter = position.and_then(|position| own.parameters.get(position));
             parameter.map_or(Ok(None), |parameter| text::default(catalog, parameter))
         }

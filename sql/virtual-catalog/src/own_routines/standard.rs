@@ -49,7 +49,9 @@ pub fn standard(rows: &mut Rows<'_>, view: &str, catalog: &SessionCatalog) {
     };
     for routine in catalog.snapshot.routines(catalog.database_id) {
         let specific = Specific::of(catalog, routine);
-        if specific.is_own || catalog.may(Need::Any(Object::routine(&specific.routine.descriptor), EXECUTE)).is_ok() {
+        if specific.is_own
+            || catalog.may(Need::Any(Object::routine(&specific.routine.descriptor), EXECUTE)).is_ok()
+        {
             add(rows, catalog, &specific);
         }
     }
@@ -122,7 +124,10 @@ fn owned_routines(catalog: &SessionCatalog, ids: impl Iterator<Item = u32>) -> V
 }
 
 fn routine_usage(rows: &mut Rows<'_>, catalog: &SessionCatalog, specific: &Specific) {
-    for called in owned_routines(catalog, specific.routine.descriptor.definitions().flat_map(ViewDefinition::routine_ids)) {
+    for called in owned_routines(
+        catalog,
+        specific.routine.descriptor.definitions().flat_map(ViewDefinition::routine_ids),
+    ) {
         row!(rows, {
             specific_catalog: &catalog.database, specific_schema: &specific.schema, specific_name: &specific.name,
             routine_catalog: &catalog.database, routine_schema: &called.schema, routine_name: &called.name,
@@ -144,8 +149,10 @@ fn view_usage(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 
 /// The relations that a routine names and the role owns.
 fn owned_relations<'c>(catalog: &'c SessionCatalog, specific: &Specific) -> Vec<&'c Entry> {
-    let ids: BTreeSet<u32> = specific.routine.descriptor.definitions().flat_map(ViewDefinition::relation_ids).collect();
-    let is_own = |id: &u32| catalog.snapshot.guarded(*id).is_some_and(|object| catalog.may(Need::Own(object)).is_ok());
+    let ids: BTreeSet<u32> =
+        specific.routine.descriptor.definitions().flat_map(ViewDefinition::relation_ids).collect();
+    let is_own =
+        |id: &u32| catalog.snapshot.guarded(*id).is_some_and(|object| catalog.may(Need::Own(object)).is_ok());
     ids.into_iter().filter(is_own).filter_map(|id| catalog.snapshot.entry(id)).collect()
 }
 
@@ -176,7 +183,10 @@ fn column_usage(rows: &mut Rows<'_>, catalog: &SessionCatalog, specific: &Specif
     let own = &specific.routine.descriptor;
     for entry in owned_relations(catalog, specific) {
         let snapshot::Object::Table(table) = &entry.object else { continue };
-        for column in table.visible_columns().filter(|column| own.definitions().any(|body| body.reads_column(entry.id, column.id))) {
+        for column in table
+            .visible_columns()
+            .filter(|column| own.definitions().any(|body| body.reads_column(entry.id, column.id)))
+        {
             row!(rows, {
                 specific_catalog: &catalog.database, specific_schema: &specific.schema, specific_name: &specific.name,
                 routine_catalog: &catalog.database, routine_schema: &specific.schema, routine_name: &own.name,

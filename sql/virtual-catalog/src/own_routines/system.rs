@@ -71,8 +71,9 @@ fn pg_proc(rows: &mut Rows<'_>, catalog: &SessionCatalog, routine: &RoutineRef) 
 
     let has_modes = all.iter().any(|parameter| parameter.mode() != Mode::In);
     let defaults = all.iter().filter(|parameter| parameter.default.is_some());
-    let defaults: Vec<String> =
-        defaults.map(|parameter| text::default(catalog, parameter).ok().flatten().unwrap_or_default()).collect();
+    let defaults: Vec<String> = defaults
+        .map(|parameter| text::default(catalog, parameter).ok().flatten().unwrap_or_default())
+        .collect();
     let is_quoted = own.body_form() == BodyForm::Quoted;
     let settings = own.settings.iter().map(|setting| format!("{}={}", setting.name, setting.value));
     let has_grants = Acl::of(Object::routine(own)) != Acl::initial(own.owner, EXECUTE);
@@ -107,13 +108,25 @@ fn pg_depend(rows: &mut Rows<'_>, catalog: &SessionCatalog, routine: &RoutineRef
     needed.extend((own.language() == Language::Plpgsql).then_some((PG_LANGUAGE, LANGUAGE_PLPGSQL, 0)));
     needed.extend(own.named_types().map(|ty| (PG_TYPE, ty.0, 0)));
     for definition in own.definitions() {
-        needed.extend(used_columns(definition).into_iter().map(|(relation, column)| (PG_CLASS, relation, column)));
+        needed.extend(
+            used_columns(definition).into_iter().map(|(relation, column)| (PG_CLASS, relation, column)),
+        );
         needed.extend(definition.routine_ids().map(|id| (PG_PROC, id, 0)));
         let collations = definition.collations.iter().map(|collation| collation.oid);
-        needed.extend(collations.filter(|oid| *oid >= catalog::reserved::FIRST_USER_ID).map(|oid| (PG_COLLATION, oid, 0)));
+        needed.extend(
+            collations
+                .filter(|oid| *oid >= catalog::reserved::FIRST_USER_ID)
+                .map(|oid| (PG_COLLATION, oid, 0)),
+        );
     }
-    let extensions = catalog.snapshot.database_by_id(own.database_id).into_iter().flat_map(|database| &database.extensions);
-    needed.extend(extensions.filter(|other| own.needs_extension(&other.name)).map(|other| (PG_EXTENSION, other.oid, 0)));
+    let extensions = catalog
+        .snapshot
+        .database_by_id(own.database_id)
+        .into_iter()
+        .flat_map(|database| &database.extensions);
+    needed.extend(
+        extensions.filter(|other| own.needs_extension(&other.name)).map(|other| (PG_EXTENSION, other.oid, 0)),
+    );
 
     for (class, id, column) in needed {
         row!(rows, {
@@ -130,7 +143,9 @@ fn callers(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
         calls.extend(view.routine_ids().map(|id| (PG_REWRITE, view.rule_oid, id)));
     }
     for (_, _, policy) in row_security::all(&rows.selected, catalog) {
-        calls.extend(policy.expressions().flat_map(|query| query.routine_ids()).map(|id| (PG_POLICY, policy.oid, id)));
+        calls.extend(
+            policy.expressions().flat_map(|query| query.routine_ids()).map(|id| (PG_POLICY, policy.oid, id)),
+        );
     }
     for (class, caller, id) in calls {
         row!(rows, { classid: class, objid: caller, refclassid: PG_PROC, refobjid: id, deptype: b'n' });

@@ -25,7 +25,10 @@ pub enum Listing {
     Columns,
 }
 
-fn shown(catalog: &SessionCatalog, printed: std::result::Result<Option<String>, PlanError>) -> Result<Option<String>> {
+fn shown(
+    catalog: &SessionCatalog,
+    printed: std::result::Result<Option<String>, PlanError>,
+) -> Result<Option<String>> {
     let broken = |error| DatumError::ObjectNotInPrerequisiteState(format!("cannot show a routine: {error}"));
     Ok(printed.map_err(broken)?.map(|sql| with_names(catalog, &sql)))
 }
@@ -40,7 +43,9 @@ pub fn standard_body(catalog: &SessionCatalog, routine: &RoutineDescriptor) -> R
 
 pub fn parameters(catalog: &SessionCatalog, routine: &RoutineDescriptor, listing: Listing) -> Result<String> {
     let mut printed = Vec::new();
-    for parameter in routine.parameters.iter().filter(|own| (own.mode() == Mode::Table) == (listing == Listing::Columns)) {
+    for parameter in
+        routine.parameters.iter().filter(|own| (own.mode() == Mode::Table) == (listing == Listing::Columns))
+    {
         let mode = match parameter.mode() {
             // A list without modes could mean the outputs of another procedure.
             Mode::In if routine.kind() == RoutineKind::Procedure => "IN ",
@@ -62,7 +67,10 @@ pub fn result(catalog: &SessionCatalog, routine: &RoutineDescriptor) -> Result<O
     if routine.kind() == RoutineKind::Procedure {
         return Ok(None);
     }
-    let (columns, ty) = (parameters(catalog, routine, Listing::Columns)?, catalog.type_list(&[routine.result.declared()], ""));
+    let (columns, ty) = (
+        parameters(catalog, routine, Listing::Columns)?,
+        catalog.type_list(&[routine.result.declared()], ""),
+    );
     Ok(Some(match columns.is_empty() {
         true if routine.returns_set => format!("SETOF {ty}"),
         true => ty,
@@ -101,7 +109,8 @@ fn options(routine: &RoutineDescriptor) -> String {
 }
 
 fn setting(StoredSetting { name, value, .. }: &StoredSetting) -> String {
-    let mut items = if LISTS_OF_NAMES.contains(&name.as_str()) { split_idents(value) } else { vec![value.clone()] };
+    let mut items =
+        if LISTS_OF_NAMES.contains(&name.as_str()) { split_idents(value) } else { vec![value.clone()] };
     items.extend(items.is_empty().then(String::new));
     let items: Vec<String> = items.iter().map(|item| quote_literal(item)).collect();
     format!(" SET {} TO {}\n", quote_ident(name), items.join(", "))

@@ -16,8 +16,8 @@ mod query;
 mod write;
 mod routine;
 
-pub use text::Parentheses;
 pub use routine::{print_body, print_default, spelled_out_body};
+pub use text::Parentheses;
 
 use super::{definition, row_policy};
 use crate::bind::Binder;

@@ -35,7 +35,8 @@ pub fn print_body(routine: &RoutineDescriptor, catalog: &dyn CatalogView) -> Res
         BodyForm::Quoted => return Ok(None),
         BodyForm::Return | BodyForm::Atomic => crate::parse(&routine.body)?,
     };
-    if let (BodyForm::Return, [Statement { kind: StatementKind::Query(query), .. }]) = (routine.body_form(), &statements[..])
+    if let (BodyForm::Return, [Statement { kind: StatementKind::Query(query), .. }]) =
+        (routine.body_form(), &statements[..])
         && let SetExpr::Select(select) = &query.body
         && let [value] = &select.items[..]
     {

@@ -30,8 +30,12 @@ impl Printer<'_> {
     pub(super) fn write(&mut self, write: &Write) -> Result<String> {
         let (with, table, alias, others, returning) = match write {
             Write::Insert(own) => (&own.with, &own.table, &own.alias, &[][..], &own.returning),
-            Write::Update(own) if own.current_of.is_none() => (&own.with, &own.table, &own.alias, &own.from[..], &own.returning),
-            Write::Delete(own) if own.current_of.is_none() => (&own.with, &own.table, &own.alias, &own.using[..], &own.returning),
+            Write::Update(own) if own.current_of.is_none() => {
+                (&own.with, &own.table, &own.alias, &own.from[..], &own.returning)
+            }
+            Write::Delete(own) if own.current_of.is_none() => {
+                (&own.with, &own.table, &own.alias, &own.using[..], &own.returning)
+            }
             _ => return Err(PlanError::not_supported("WHERE CURRENT OF in an unquoted SQL function body")),
         };
         let (ctes, taken) = (self.binder.cte_names.len(), self.taken.len());
@@ -45,7 +49,11 @@ impl Printer<'_> {
         let (_, mut scope) = self.items(&target, labels)?;
         self.binder.cte_names = outer;
         let separator = if matches!(write, Write::Insert(_)) { " AS " } else { " " };
-        let head = if label == called.name { called.sql } else { format!("{}{separator}{}", called.sql, quote_ident(&label)) };
+        let head = if label == called.name {
+            called.sql
+        } else {
+            format!("{}{separator}{}", called.sql, quote_ident(&label))
+        };
 
         with.iter().try_for_each(|with| self.binder.with(with))?;
         let mut labels = Labels::new();
@@ -59,15 +67,25 @@ impl Printer<'_> {
             sql += &format!(" INSERT INTO {head}{}", self.inserted(insert, &columns)?);
         }
         self.binder.scopes.push(scope);
-        self.binder.selects.push(SelectState { scope: self.binder.scopes.len() - 1, ..SelectState::default() });
+        self.binder
+            .selects
+            .push(SelectState { scope: self.binder.scopes.len() - 1, ..SelectState::default() });
         sql += &match write {
             Write::Insert(insert) => self.on_conflict(insert, &columns)?,
             Write::Update(update) => {
                 let set = self.assignments(&update.assignments, &columns)?;
-                format!(" UPDATE {head} SET {set}{}{}", self.listed_after("   FROM ", &others), self.filter(update.filter.as_ref())?)
+                format!(
+                    " UPDATE {head} SET {set}{}{}",
+                    self.listed_after("   FROM ", &others),
+                    self.filter(update.filter.as_ref())?
+                )
             }
             Write::Delete(delete) => {
-                format!(" DELETE FROM {head}{}{}", self.listed_after("   USING ", &others), self.filter(delete.filter.as_ref())?)
+                format!(
+                    " DELETE FROM {head}{}{}",
+                    self.listed_after("   USING ", &others),
+                    self.filter(delete.filter.as_ref())?
+                )
             }
         };
         sql += &self.returning(returning)?;
@@ -84,11 +102,19 @@ impl Printer<'_> {
         let (Relation::Table(table) | Relation::View(table)) = self.binder.relation(table)? else {
             return Ok(Vec::new());
         };
-        Ok(table.descriptor.visible_columns().map(|column| (column.name.clone(), column.sql_type())).collect())
+        Ok(table
+            .descriptor
+            .visible_columns()
+            .map(|column| (column.name.clone(), column.sql_type()))
+            .collect())
     }
 
     fn listed_after(&self, word: &str, items: &[String]) -> String {
-        if items.is_empty() { String::new() } else { self.clause(word) + &items.join(&format!(",{}", self.clause("    "))) }
+        if items.is_empty() {
+            String::new()
+        } else {
+            self.clause(word) + &items.join(&format!(",{}", self.clause("    ")))
+        }
     }
 
     fn filter(&mut self, condition: Option<&Expr>) -> Result<String> {
@@ -116,15 +142,20 @@ impl Printer<'_> {
                 Some(rows) => self.fields(&rows[0], &[])?.len(),
                 None => self.binder.query(source)?.columns.len(),
             };
-            (names, types) = columns.iter().take(width).map(|(name, ty)| (quote_ident(name), Some(*ty))).unzip();
+            (names, types) =
+                columns.iter().take(width).map(|(name, ty)| (quote_ident(name), Some(*ty))).unzip();
         }
-        let types: Vec<SqlType> = types.into_iter().map(|ty| ty.unwrap_or(datum::TypeId::UNKNOWN.plain())).collect();
+        let types: Vec<SqlType> =
+            types.into_iter().map(|ty| ty.unwrap_or(datum::TypeId::UNKNOWN.plain())).collect();
 
-        let overriding = insert.overriding.map_or("", |is| if is { " OVERRIDING SYSTEM VALUE" } else { " OVERRIDING USER VALUE" });
+        let overriding = insert
+            .overriding
+            .map_or("", |is| if is { " OVERRIDING SYSTEM VALUE" } else { " OVERRIDING USER VALUE" });
         let values = match rows {
             Some(rows) => {
                 let separator = if rows.len() == 1 { ", " } else { "," };
-                let rows = rows.iter().map(|row| Ok(format!("({})", self.fields(row, &types)?.join(separator))));
+                let rows =
+                    rows.iter().map(|row| Ok(format!("({})", self.fields(row, &types)?.join(separator))));
                 let rows = rows.collect::<Result<Vec<_>>>()?;
                 self.clause("  VALUES ") + &rows.join(", ")
             }
@@ -154,7 +185,11 @@ impl Printer<'_> {
             for (place, (name, _)) in assignment.columns.iter().enumerate() {
                 let part = assignment.parts.get(place).and_then(Option::as_ref);
                 names.push(self.assigned(name, part)?);
-                types.push(type_of(columns, name).filter(|_| part.is_none()).unwrap_or(datum::TypeId::UNKNOWN.plain()));
+                types.push(
+                    type_of(columns, name)
+                        .filter(|_| part.is_none())
+                        .unwrap_or(datum::TypeId::UNKNOWN.plain()),
+                );
             }
 
             match &assignment.value.kind {
@@ -175,7 +210,9 @@ impl Printer<'_> {
     }
 
     fn on_conflict(&mut self, insert: &Insert, columns: &Columns) -> Result<String> {
-        let Some(ConflictClause { target, update, .. }) = &insert.on_conflict else { return Ok(String::new()) };
+        let Some(ConflictClause { target, update, .. }) = &insert.on_conflict else {
+            return Ok(String::new());
+        };
         let mut sql = " ON CONFLICT".to_owned();
         match target {
             ConflictTarget::None => {}
@@ -186,7 +223,8 @@ impl Printer<'_> {
                 for (key, class) in keys {
                     let is_column = matches!(key.kind, ExprKind::Column(_));
                     let (key, class) = (self.expr(key)?.sql, class.map(|class| format!(" {}", class.name)));
-                    printed.push(if is_column { key } else { format!("({key})") } + &class.unwrap_or_default());
+                    printed
+                        .push(if is_column { key } else { format!("({key})") } + &class.unwrap_or_default());
                 }
                 sql += &format!("({}){}", printed.join(", "), self.filter(predicate.as_deref())?);
                 self.bare_scopes = outer;
@@ -195,13 +233,18 @@ impl Printer<'_> {
 
         let Some((assignments, condition)) = update else { return Ok(sql + " DO NOTHING") };
         let outer = std::mem::take(&mut self.binder.cte_names);
-        let (_, excluded) = self.items(&[item(&insert.table, Some("excluded"))], Labels::from(["excluded".to_owned()]))?;
+        let (_, excluded) =
+            self.items(&[item(&insert.table, Some("excluded"))], Labels::from(["excluded".to_owned()]))?;
         self.binder.cte_names = outer;
         let mut both: Scope = self.binder.scopes.last().cloned().unwrap_or_default();
         both.merge(excluded);
 
         self.binder.scopes.push(both);
-        sql += &format!(" DO UPDATE SET {}{}", self.assignments(assignments, columns)?, self.filter(condition.as_ref())?);
+        sql += &format!(
+            " DO UPDATE SET {}{}",
+            self.assignments(assignments, columns)?,
+            self.filter(condition.as_ref())?
+        );
         self.binder.scopes.pop();
         Ok(sql)
     }

@@ -1,9 +1,8 @@
 //! The parsed bodies that a session keeps. Each holds the plans of its statements.
 
-use catalog::routine::{Language as Stored, Mode as StoredMode, RoutineKind};
-use datum::TypeId;
+use catalog::routine::Language;
 use planner::callee::Callee;
-use planner::routine::{Definition, Kind, Language, Mode, Parameter, Program, Trigger};
+use planner::routine::{Definition, Program, Trigger};
 use std::collections::HashMap;
 use std::sync::Arc;
 use tables::SessionCatalog;
@@ -70,42 +69,10 @@ impl Programs {
 /// # Errors
 /// Its language has no machine.
 pub(super) fn definition(callee: &Callee, catalog: &SessionCatalog) -> SqlResult<Definition> {
-    let routine = callee.descriptor();
-    let language = match routine.language() {
-        Stored::Sql => Language::Sql,
-        Stored::Plpgsql => Language::PlPgSql,
-        other => {
-            return Err(SqlError::internal(format!(
-                "a session runs no routine in language {}",
-                other.name()
-            )));
+    match callee.descriptor().language() {
+        Language::Sql | Language::Plpgsql => {
+            Ok(Definition::of(callee, catalog.routine_signature(&callee.routine)))
         }
-    };
-    let kind = match routine.kind() {
-        RoutineKind::Procedure => Kind::Procedure,
-        _ if callee.result.id == TypeId::TRIGGER => Kind::Trigger,
-        _ => Kind::Function,
-    };
-
-    let parameters = routine.parameters.iter().zip(&callee.parameter_types).map(|(parameter, ty)| {
-        let mode = match parameter.mode() {
-            StoredMode::In | StoredMode::Variadic => Mode::In,
-            StoredMode::Out | StoredMode::Table => Mode::Out,
-            StoredMode::InOut => Mode::InOut,
-        };
-        Parameter { name: parameter.name.clone(), mode, ty: *ty }
-    });
-    let signature = catalog.virtuals.reg_out(catalog, TypeId::REGPROCEDURE.0, callee.routine.id);
-    Ok(Definition {
-        name: routine.name.clone(),
-        signature: signature.unwrap_or_else(|| routine.name.clone()),
-        language,
-        kind,
-        parameters: parameters.collect(),
-        result: callee.result,
-        returns_set: routine.returns_set,
-        has_polymorphic_result: routine.result_type().id.is_polymorphic(),
-        body: routine.body.as_str().into(),
-        names: routine.body_names.clone().map(Arc::new),
-    })
+        other => Err(SqlError::internal(format!("a session runs no routine in language {}", other.name()))),
+    }
 }

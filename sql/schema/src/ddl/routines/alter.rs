@@ -15,7 +15,9 @@ pub async fn alter(edit: &mut Editor<'_>, name: &RoutineName, action: &AlterRout
     let mut routine = (*old.descriptor).clone();
     match action {
         AlterRoutine::Owner(heir) => return owner::set_by_id(edit, old.id, heir).await,
-        AlterRoutine::Options(_) if routine.kind() == RoutineKind::Aggregate => return Err(is_aggregate(name)),
+        AlterRoutine::Options(_) if routine.kind() == RoutineKind::Aggregate => {
+            return Err(is_aggregate(name));
+        }
         AlterRoutine::Options(written) => options::apply(edit, written, &mut routine)?,
         AlterRoutine::Rename(to) => {
             routine.name.clone_from(to);
@@ -26,7 +28,10 @@ pub async fn alter(edit: &mut Editor<'_>, name: &RoutineName, action: &AlterRout
             if routine.schema_id == old.descriptor.schema_id {
                 return Ok(());
             }
-            if [routine.schema_id, old.descriptor.schema_id].iter().any(|id| edit.snapshot().is_temporary(*id)) {
+            if [routine.schema_id, old.descriptor.schema_id]
+                .iter()
+                .any(|id| edit.snapshot().is_temporary(*id))
+            {
                 return Err(SqlError::unsupported("cannot move objects into or out of temporary schemas"));
             }
             check_free(edit, &routine)?;

@@ -24,7 +24,10 @@ pub fn set(edit: &Editor<'_>, create: &CreateRoutine, routine: &mut RoutineDescr
         (_, Some(_)) => return Err(invalid("duplicate function body specified")),
         ([text], None) => routine.body.clone_from(text),
         (_, None) => {
-            return Err(invalid(format!("only one AS item needed for language \"{}\"", routine.language().name())));
+            return Err(invalid(format!(
+                "only one AS item needed for language \"{}\"",
+                routine.language().name()
+            )));
         }
     }
 
@@ -35,7 +38,11 @@ pub fn set(edit: &Editor<'_>, create: &CreateRoutine, routine: &mut RoutineDescr
     Ok(())
 }
 
-fn set_standard(edit: &Editor<'_>, standard: &StandardBody, routine: &mut RoutineDescriptor) -> SqlResult<()> {
+fn set_standard(
+    edit: &Editor<'_>,
+    standard: &StandardBody,
+    routine: &mut RoutineDescriptor,
+) -> SqlResult<()> {
     if routine.language() != Language::Sql {
         return Err(invalid("inline SQL function body only valid for language SQL"));
     }
@@ -45,7 +52,8 @@ fn set_standard(edit: &Editor<'_>, standard: &StandardBody, routine: &mut Routin
     let catalog = &edit.catalog;
     routine.set_body_form(standard.form);
     routine.body_label = routine.name.clone();
-    routine.body = standard.statements.iter().map(|statement| &*statement.text).collect::<Vec<_>>().join(";\n");
+    routine.body =
+        standard.statements.iter().map(|statement| &*statement.text).collect::<Vec<_>>().join(";\n");
     routine.body_names = Some(describe_body(routine, &standard.statements, catalog)?.into_names());
 
     if let Some(spelled) = spelled_out_body(routine, catalog)? {
@@ -63,7 +71,8 @@ fn set_standard(edit: &Editor<'_>, standard: &StandardBody, routine: &mut Routin
 pub fn check(edit: &mut Editor<'_>, id: u32, create: &CreateRoutine) -> SqlResult<()> {
     let session = edit.session.eval.session.clone();
     let of_session = |name: &str| session.as_ref()?.setting(name);
-    let Some(routine) = edit.snapshot().routine(id).filter(|_| of_session("check_function_bodies").as_deref() != Some("off"))
+    let Some(routine) =
+        edit.snapshot().routine(id).filter(|_| of_session("check_function_bodies").as_deref() != Some("off"))
     else {
         return Ok(());
     };
@@ -74,7 +83,8 @@ pub fn check(edit: &mut Editor<'_>, id: u32, create: &CreateRoutine) -> SqlResul
     };
     let mut catalog: SessionCatalog = edit.catalog.clone();
     if let Some(path) = own("search_path") {
-        let with_user = |schema: String| if schema == "$user" { edit.catalog.user.to_string() } else { schema };
+        let with_user =
+            |schema: String| if schema == "$user" { edit.catalog.user.to_string() } else { schema };
         catalog.search_path = split_idents(&path).into_iter().map(with_user).collect();
     }
 
@@ -82,7 +92,9 @@ pub fn check(edit: &mut Editor<'_>, id: u32, create: &CreateRoutine) -> SqlResul
     let statement = &edit.session.statement;
     match languages()?.check(&definition, &catalog, &|name| own(name).or_else(|| of_session(name))) {
         Ok(warnings) => {
-            let warning = |report: Report| reported(SqlError::warning(SqlState::WARNING, ""), report, statement, create.at);
+            let warning = |report: Report| {
+                reported(SqlError::warning(SqlState::WARNING, ""), report, statement, create.at)
+            };
             edit.outcome.notices.extend(warnings.into_iter().map(warning));
             Ok(())
         }
@@ -100,8 +112,9 @@ pub fn check(edit: &mut Editor<'_>, id: u32, create: &CreateRoutine) -> SqlResul
 fn reported(mut error: SqlError, mut report: Report, statement: &str, at: usize) -> SqlError {
     report.place_in(statement);
     let fields = &mut *error.0;
-    fields.code = std::str::from_utf8(&report.code).ok().and_then(SqlState::from_code).unwrap_or(fields.code);
-    fields.position = report.position.filter(|_| report.query.is_none()).map(|position| position + at - 1);
+    fields.code = SqlState::new(report.code).unwrap_or(fields.code);
+    let before = if report.query.is_some() { 0 } else { at - 1 };
+    (fields.position, fields.query) = (report.position.map(|position| position + before), report.query);
     (fields.message, fields.detail, fields.hint, fields.context) =
         (report.message, report.detail, report.hint, report.context);
     error

@@ -32,7 +32,11 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateRoutine) -> SqlResult<
 }
 
 /// Writes a routine that lacks only its owner and grants, and returns its id.
-pub async fn store(edit: &mut Editor<'_>, mut routine: RoutineDescriptor, or_replace: bool) -> SqlResult<u32> {
+pub async fn store(
+    edit: &mut Editor<'_>,
+    mut routine: RoutineDescriptor,
+    or_replace: bool,
+) -> SqlResult<u32> {
     let id = match edit.catalog.routine_in(routine.schema_id, &routine.name, &routine.signature()) {
         Some(old) if or_replace => {
             signature::check_replacement(edit, &old, &routine)?;
@@ -66,7 +70,10 @@ fn language_of(edit: &Editor<'_>, create: &CreateRoutine) -> SqlResult<Language>
     let language = match Language::named(name) {
         Some(language @ (Language::Sql | Language::Plpgsql)) => language,
         None if name != "c" => {
-            return Err(SqlError::new(SqlState::UNDEFINED_OBJECT, format!("language \"{name}\" does not exist")));
+            return Err(SqlError::new(
+                SqlState::UNDEFINED_OBJECT,
+                format!("language \"{name}\" does not exist"),
+            ));
         }
         _ => {
             return Err(SqlError::unsupported(format!("LANGUAGE {name} is not supported"))

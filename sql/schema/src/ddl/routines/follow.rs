@@ -34,18 +34,24 @@ pub async fn follow(edit: &mut Editor<'_>, before: &SessionCatalog) -> SqlResult
 /// Refuses a change of an object after which a default or a body in the standard's form would not bind any more.
 fn check_users(edit: &Editor<'_>, before: &SessionCatalog, id: u32) -> SqlResult<()> {
     let is_broken = |user: &RoutineRef| {
-        check_definitions(&user.descriptor, &edit.catalog).is_err() && check_definitions(&user.descriptor, before).is_ok()
+        check_definitions(&user.descriptor, &edit.catalog).is_err()
+            && check_definitions(&user.descriptor, before).is_ok()
     };
     let Some(user) = edit.snapshot().routines_needing(id).into_iter().find(is_broken) else { return Ok(()) };
     let [changed, user] = [id, user.id].map(|id| crate::ddl::views::described(edit, id));
-    Err(SqlError::unsupported(format!("cannot change {changed} in this way, because the definition of {user} names it"))
-        .with_hint("Drop the routine first, and create it again afterwards."))
+    Err(SqlError::unsupported(format!(
+        "cannot change {changed} in this way, because the definition of {user} names it"
+    ))
+    .with_hint("Drop the routine first, and create it again afterwards."))
 }
 
 /// The temporary schema with which an object goes.
 fn session_of(catalog: &CatalogSnapshot, id: u32) -> Option<u32> {
-    let needed = catalog.routine(id).map_or_else(Vec::new, |RoutineRef { descriptor, .. }| descriptor.needed_ids().collect());
-    let mut schemas = needed.into_iter().chain([id]).filter_map(|id| catalog.entry(id).and_then(Entry::schema_id));
+    let needed = catalog
+        .routine(id)
+        .map_or_else(Vec::new, |RoutineRef { descriptor, .. }| descriptor.needed_ids().collect());
+    let mut schemas =
+        needed.into_iter().chain([id]).filter_map(|id| catalog.entry(id).and_then(Entry::schema_id));
     schemas.find(|schema| catalog.is_temporary(*schema))
 }
 
@@ -61,7 +67,8 @@ fn check_lifetimes(edit: &Editor<'_>, user_schema_id: u32, named: Vec<u32>) -> S
 async fn rely_on_tables(edit: &mut Editor<'_>, ids: Vec<u32>) -> SqlResult<()> {
     for id in ids {
         if let Some(table) = edit.snapshot().table(id).filter(|table| !table.descriptor.lends_row_type) {
-            edit.put_table(id, TableDescriptor { lends_row_type: true, ..(*table.descriptor).clone() }).await?;
+            edit.put_table(id, TableDescriptor { lends_row_type: true, ..(*table.descriptor).clone() })
+                .await?;
         }
     }
     Ok(())

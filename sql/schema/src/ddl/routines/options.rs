@@ -14,7 +14,10 @@ pub fn apply(edit: &Editor<'_>, options: &RoutineOptions, routine: &mut RoutineD
         return Err(invalid("invalid attribute in procedure definition").with_position(at));
     }
     if options.is_leakproof == Some(true) && edit.catalog.may(Need::Superuser).is_err() {
-        return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, "only superuser can define a leakproof function"));
+        return Err(SqlError::new(
+            SqlState::INSUFFICIENT_PRIVILEGE,
+            "only superuser can define a leakproof function",
+        ));
     }
     if options.rows.is_some() && !routine.returns_set {
         let text = "ROWS is not applicable when function does not return a set";

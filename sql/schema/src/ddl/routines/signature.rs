@@ -15,7 +15,11 @@ use planner::{PlanErrorKind, RoutineRef};
 use tables::error::{SqlError, SqlResult, SqlState};
 
 /// Gives a routine its parameters and its result.
-pub fn declare(edit: &mut Editor<'_>, create: &CreateRoutine, routine: &mut RoutineDescriptor) -> SqlResult<()> {
+pub fn declare(
+    edit: &mut Editor<'_>,
+    create: &CreateRoutine,
+    routine: &mut RoutineDescriptor,
+) -> SqlResult<()> {
     if create.parameters.len() > planner::bind::COLUMNS_MAX
         || create.parameters.iter().filter(|parameter| parameter.mode().is_input()).count() > INPUTS_MAX
     {
@@ -56,13 +60,15 @@ fn parameter(edit: &mut Editor<'_>, written: &WrittenParameter) -> SqlResult<Par
         return Err(invalid("VARIADIC parameter must be an array"));
     }
 
-    let mut parameter = Parameter { name: written.name.clone(), mode: written.mode().into(), ty: ty.into(), default: None };
+    let mut parameter =
+        Parameter { name: written.name.clone(), mode: written.mode().into(), ty: ty.into(), default: None };
     if let Some(default) = &written.default {
         if !written.mode().is_input() {
             return Err(invalid("only input parameters can have default values"));
         }
         let sql = default_query(&edit.catalog, default, ty)?;
-        parameter.default = Some(definition_of(edit, &sql, describe_view(&parse_query(&sql)?, &edit.catalog)?)?);
+        parameter.default =
+            Some(definition_of(edit, &sql, describe_view(&parse_query(&sql)?, &edit.catalog)?)?);
     }
     Ok(parameter)
 }
@@ -75,14 +81,20 @@ fn check_place(kind: RoutineKind, earlier: &[Parameter], new: &Parameter) -> Sql
         return Err(invalid(format!("VARIADIC parameter must be the last {last}")));
     }
 
-    let shares_role = |other: Mode| other.is_input() && mode.is_input() || other.is_output() && mode.is_output();
-    if !new.name.is_empty() && earlier.iter().any(|other| other.name == new.name && shares_role(other.mode())) {
+    let shares_role =
+        |other: Mode| other.is_input() && mode.is_input() || other.is_output() && mode.is_output();
+    if !new.name.is_empty() && earlier.iter().any(|other| other.name == new.name && shares_role(other.mode()))
+    {
         return Err(invalid(format!("parameter name \"{}\" used more than once", new.name)));
     }
 
     match new.default.is_none() && earlier.iter().any(|other| other.default.is_some()) {
-        true if mode.is_input() => Err(invalid("input parameters after one with a default value must also have defaults")),
-        true if is_procedure => Err(invalid("procedure OUT parameters cannot appear after one with a default value")),
+        true if mode.is_input() => {
+            Err(invalid("input parameters after one with a default value must also have defaults"))
+        }
+        true if is_procedure => {
+            Err(invalid("procedure OUT parameters cannot appear after one with a default value"))
+        }
         _ => Ok(()),
     }
 }
@@ -96,9 +108,10 @@ fn result(edit: &mut Editor<'_>, create: &CreateRoutine, routine: &RoutineDescri
     };
     let written = create.returns.as_ref().map(|written| find_type(edit, written)).transpose()?;
     match (written, implied) {
-        (Some(written), Some(implied)) if written != implied => {
-            Err(invalid(format!("function result type must be {} because of OUT parameters", implied.declared().id)))
-        }
+        (Some(written), Some(implied)) if written != implied => Err(invalid(format!(
+            "function result type must be {} because of OUT parameters",
+            implied.declared().id
+        ))),
         (Some(ty), _) | (None, Some(ty)) => Ok(ty),
         (None, None) => Err(invalid("function result type must be specified")),
     }
@@ -112,7 +125,9 @@ fn check_polymorphism(routine: &RoutineDescriptor) -> SqlResult<()> {
     for result in [routine.result].into_iter().chain(outputs).map(|ty| ty.declared()) {
         let telling: &[TypeId] = match result {
             T::ANYRANGE | T::ANYMULTIRANGE => &[T::ANYRANGE, T::ANYMULTIRANGE],
-            T::ANYCOMPATIBLERANGE | T::ANYCOMPATIBLEMULTIRANGE => &[T::ANYCOMPATIBLERANGE, T::ANYCOMPATIBLEMULTIRANGE],
+            T::ANYCOMPATIBLERANGE | T::ANYCOMPATIBLEMULTIRANGE => {
+                &[T::ANYCOMPATIBLERANGE, T::ANYCOMPATIBLEMULTIRANGE]
+            }
             _ if result.is_of_compatible_family() => &[
                 T::ANYCOMPATIBLE,
                 T::ANYCOMPATIBLEARRAY,
@@ -129,8 +144,9 @@ fn check_polymorphism(routine: &RoutineDescriptor) -> SqlResult<()> {
             let mut names: Vec<String> = telling.iter().map(TypeId::to_string).collect();
             let (last, comma) = (names.pop().unwrap_or_default(), if telling.len() > 2 { "," } else { "" });
             let names = format!("{}{comma} or {last}", names.join(", "));
-            return Err(invalid("cannot determine result data type")
-                .with_detail(format!("A result of type {result} requires at least one input of type {names}.")));
+            return Err(invalid("cannot determine result data type").with_detail(format!(
+                "A result of type {result} requires at least one input of type {names}."
+            )));
         }
     }
     Ok(())
@@ -138,17 +154,26 @@ fn check_polymorphism(routine: &RoutineDescriptor) -> SqlResult<()> {
 
 /// Refuses the pseudo-types that the routine's language cannot handle.
 fn check_pseudo_types(routine: &RoutineDescriptor) -> SqlResult<()> {
-    let is_pseudo = |ty: &TypeId| matches!(ty.category(), 'P' | 'X') && !ty.is_polymorphic() && *ty != TypeId::RECORD_ARRAY;
-    let result = Some(routine.result.declared()).filter(is_pseudo).filter(|ty| ![TypeId::RECORD, TypeId::VOID].contains(ty));
+    let is_pseudo = |ty: &TypeId| {
+        matches!(ty.category(), 'P' | 'X') && !ty.is_polymorphic() && *ty != TypeId::RECORD_ARRAY
+    };
+    let result = Some(routine.result.declared())
+        .filter(is_pseudo)
+        .filter(|ty| ![TypeId::RECORD, TypeId::VOID].contains(ty));
     if result == Some(TypeId::EVENT_TRIGGER) {
         return Err(SqlError::unsupported("functions for event triggers are not supported"));
     }
 
     if routine.language() == Language::Plpgsql {
-        let mut declared = routine.parameters.iter().map(|parameter| parameter.ty.declared()).filter(is_pseudo);
+        let mut declared =
+            routine.parameters.iter().map(|parameter| parameter.ty.declared()).filter(is_pseudo);
         return match (result.filter(|ty| *ty != TypeId::TRIGGER), declared.find(|ty| *ty != TypeId::RECORD)) {
-            (Some(ty), _) => Err(SqlError::unsupported(format!("PL/pgSQL functions cannot return type {ty}"))),
-            (_, Some(ty)) => Err(SqlError::unsupported(format!("PL/pgSQL functions cannot accept type {ty}"))),
+            (Some(ty), _) => {
+                Err(SqlError::unsupported(format!("PL/pgSQL functions cannot return type {ty}")))
+            }
+            (_, Some(ty)) => {
+                Err(SqlError::unsupported(format!("PL/pgSQL functions cannot accept type {ty}")))
+            }
             (None, None) => Ok(()),
         };
     }

@@ -7,9 +7,9 @@ use catalog::TableDescriptor;
 use catalog::rights::Dependents;
 use catalog::view::ViewDefinition;
 use datum::TypeId;
-use planner::{RoutineRef, TableRef};
 use planner::parse::ddl::AlterTable;
 use planner::parse::literals::search_objects_in;
+use planner::{RoutineRef, TableRef};
 use tables::error::{SqlError, SqlResult, SqlState};
 use tables::snapshot::Object;
 
@@ -92,7 +92,8 @@ fn needing_object(edit: &Editor<'_>, id: u32) -> Vec<Dependent> {
         }
         Some(Object::Enum(_)) => naming_type(edit, TypeId(id)),
         Some(Object::Routine(_)) => {
-            let calls_it = |view: &TableRef| holds(&view.descriptor, |view| view.routine_ids().any(|own| own == id));
+            let calls_it =
+                |view: &TableRef| holds(&view.descriptor, |view| view.routine_ids().any(|own| own == id));
             catalog.tables_calling(id).into_iter().filter(calls_it).map(|view| view.id).collect()
         }
         _ => Vec::new(),
@@ -103,7 +104,8 @@ fn needing_object(edit: &Editor<'_>, id: u32) -> Vec<Dependent> {
 
 fn routines_needing(edit: &Editor<'_>, id: u32) -> Vec<Dependent> {
     let on = |routine: &RoutineRef| {
-        let declared = routine.descriptor.parameters.iter().map(|own| own.ty).chain([routine.descriptor.result]);
+        let declared =
+            routine.descriptor.parameters.iter().map(|own| own.ty).chain([routine.descriptor.result]);
         let is_it = |ty: &TypeId| ty.catalog_type().is_some_and(|own| own.descriptor_id() == id);
         match declared.map(|ty| ty.declared()).find(is_it) {
             Some(ty) => format!("type {}", edit.catalog.type_list(&[ty], "")),
@@ -151,8 +153,10 @@ fn needing(edit: &Editor<'_>, going: Going<'_>) -> SqlResult<(Option<String>, Ve
             let what = format!("collation {}", edit.catalog.shown_collation(oid).unwrap_or_default());
             let views = edit.snapshot().views(edit.session.database_id);
             let users = views.filter(|(_, view)| view.collation(oid).is_some());
-            let routines = routines_with(edit, &|query| query.collations.iter().any(|named| named.oid == oid));
-            let found: Vec<Dependent> = users.map(|(id, _)| id).chain(routines).map(|id| (id, what.clone())).collect();
+            let routines =
+                routines_with(edit, &|query| query.collations.iter().any(|named| named.oid == oid));
+            let found: Vec<Dependent> =
+                users.map(|(id, _)| id).chain(routines).map(|id| (id, what.clone())).collect();
             (Some(what), found)
         }
         Going::SearchObject(oid) => {
@@ -173,8 +177,10 @@ fn needing(edit: &Editor<'_>, going: Going<'_>) -> SqlResult<(Option<String>, Ve
             let callers =
                 views.filter(|(_, view)| holds(view, |view| view.extensions.iter().any(|e| e == name)));
             let routines = edit.snapshot().routines(edit.session.database_id);
-            let routines = routines.filter(|routine| routine.descriptor.needs_extension(name)).map(|own| own.id);
-            let found: Vec<Dependent> = callers.map(|(id, _)| id).chain(routines).map(|id| (id, what.clone())).collect();
+            let routines =
+                routines.filter(|routine| routine.descriptor.needs_extension(name)).map(|own| own.id);
+            let found: Vec<Dependent> =
+                callers.map(|(id, _)| id).chain(routines).map(|id| (id, what.clone())).collect();
             (Some(what), found)
         }
     })
@@ -256,8 +262,10 @@ pub fn check_new_types(
                 .with_detail(format!("{} depends on column \"{name}\"", policy.name)));
         }
         if let Some(routine) = routines_with(edit, &|body| body.reads_column(id, column.id)).first() {
-            return Err(SqlError::unsupported("cannot alter type of a column used by a function or procedure")
-                .with_detail(format!("{} depends on column \"{name}\"", described(edit, *routine))));
+            return Err(SqlError::unsupported(
+                "cannot alter type of a column used by a function or procedure",
+            )
+            .with_detail(format!("{} depends on column \"{name}\"", described(edit, *routine))));
         }
         let reads_it = |view: &TableRef| holds(&view.descriptor, |view| view.reads_column(id, column.id));
         if let Some(view) = views_of(edit, id).into_iter().find(reads_it) {
