@@ -74,6 +74,8 @@ const BLOCKS: Kind = Kind::Int { min: 0, max: i32::MAX as i64, unit: Unit::Block
 const COUNT: Kind = Kind::Int { min: -1, max: i32::MAX as i64, unit: Unit::None };
 const COST: Kind = Kind::Real { min: 0.0, max: 1e300 };
 const SHARE: Kind = Kind::Real { min: 0.0, max: 1.0 };
+const EXTRA_CHECKS: Kind =
+    Kind::Several(&["none", "all", "shadowed_variables", "strict_multi_assignment", "too_many_rows"]);
 const LEVELS: Kind = Kind::Enum(&[
     "debug5", "debug4", "debug3", "debug2", "debug1", "log", "notice", "warning", "error", "fatal", "panic",
     "info", "debug",
@@ -196,6 +198,11 @@ parameters! {
     "pg_trgm.strict_word_similarity_threshold" = "0.5", SHARE, false, "Sets the similarity from which the operator <<% holds.";
     "pg_trgm.word_similarity_threshold" = "0.6", SHARE, false, "Sets the similarity from which the operator <% holds.";
     "plan_cache_mode" = "auto", Kind::Enum(&["auto", "force_generic_plan", "force_custom_plan"]), false, "Says whether a statement with parameters is planned for their values.";
+    "plpgsql.check_asserts" = "on", Kind::Bool, false, "Lets ASSERT check its condition.";
+    "plpgsql.extra_errors" = "none", EXTRA_CHECKS, false, "Lists the further checks of PL/pgSQL that raise an error.";
+    "plpgsql.extra_warnings" = "none", EXTRA_CHECKS, false, "Lists the further checks of PL/pgSQL that warn.";
+    "plpgsql.print_strict_params" = "off", Kind::Bool, false, "Shows the parameters of a statement in the errors of INTO STRICT.";
+    "plpgsql.variable_conflict" = "error", Kind::Enum(&["error", "use_variable", "use_column"]), false, "Says what a name means that is both a variable and a column.";
     "quote_all_identifiers" = "off", Kind::Bool, false, "When generating SQL fragments, quote all identifiers.";
     "random_page_cost" = "4", COST, false, "Accepted; of no effect.";
     "restrict_nonsystem_relation_kind" = "", Kind::Several(&["view", "foreign-table"]), false, "Prohibits access to non-system relations of specified kinds.";

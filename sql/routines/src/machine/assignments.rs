@@ -172,6 +172,12 @@ impl Runner<'_> {
             }
             return Ok(());
         }
+
+        if let Some(field) = &target.field
+            && let Err(Stop::Error(error)) = self.field(target.variable, field)
+        {
+            return Err(self.located(error, &self.code.sites[site].shown));
+        }
         let value = self.evaluate_bound(site, &bound)?;
         self.store(target, value)
     }

@@ -80,6 +80,7 @@ impl<'a> Runner<'a> {
         }
 
         let result = self.rows_of_site(site, bound, Wanted::First(2), false)?;
+        let shown = &self.code.sites[site].shown;
         let types = result.columns.as_ref().map_or(&[][..], |columns| &columns.types);
         let value = match (types, &result.rows[..]) {
             (&[ty], [] | [_]) => Ok(Value {
@@ -87,12 +88,16 @@ impl<'a> Runner<'a> {
                 ty,
             }),
             ([_], _) => Err(Error::new(CARDINALITY_VIOLATION, "query returned more than one row")),
+            _ if shown.label == Some(Shown::ASSIGNMENT) => {
+                let message = format!("assignment source returned {} columns", types.len());
+                return Err(self.located(Error::new(SYNTAX_ERROR, message), shown));
+            }
             _ => Err(Error::new(SYNTAX_ERROR, format!("query returned {} columns", types.len()))),
         };
         self.state.received = Some(result);
         value.map_err(|error| {
             let mut failure = error.described(self.program.describe);
-            failure.report.add_context(&format!("query: {}", self.code.sites[site].shown.text));
+            failure.report.add_context(&format!("query: {}", shown.text));
             Error::from(failure).into()
         })
     }

@@ -7,7 +7,7 @@ use catalog::rights::{Need, Object};
 use datum::{Datum, DatumError};
 
 /// PostgreSQL reserves more parameters, which have no effect here.
-pub const SUPERUSER_PARAMETERS: [&str; 16] = [
+pub const SUPERUSER_PARAMETERS: [&str; 17] = [
     "auto_explain.log_analyze",
     "auto_explain.log_buffers",
     "auto_explain.log_format",
@@ -22,6 +22,7 @@ pub const SUPERUSER_PARAMETERS: [&str; 16] = [
     "auto_explain.sample_rate",
     "log_min_duration_statement",
     "log_statement",
+    "plpgsql.variable_conflict",
     "session_preload_libraries",
     "session_replication_role",
 ];
