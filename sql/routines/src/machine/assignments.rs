@@ -10,7 +10,8 @@ use crate::code::{Meaning, SiteId, TargetId, TriggerValue, VariableId};
 use crate::error::{DATATYPE_MISMATCH, Error, FEATURE_NOT_SUPPORTED, NULL_VALUE_NOT_ALLOWED};
 use crate::parse::Strictness;
 use datum::record::RowType;
-use datum::{Array, Datum, Record, SqlType, TypeId};
+use datum::value::Extent;
+use datum::{Array, Datum, DatumError, Record, SqlType, TypeId, budget};
 use planner::Scalar;
 use planner::bind::variables::Selector;
 use planner::routine::{Firing, Kind, Level, Mode, Report};
@@ -31,6 +32,17 @@ fn appended(scalar: &Scalar, variable: VariableId) -> Option<&Scalar> {
         [Scalar::Slot { index, .. }, element] if *index == variable => Some(element),
         _ => None,
     }
+}
+
+/// Measuring the whole array would take as long as copying it. So that is done only if it would be too large with all its elements
+/// as large as this one.
+fn set_in_place(array: &mut Arc<Array>, subscripts: &[i32], element: Datum) -> Result<(), DatumError> {
+    let own = element.extent();
+    if budget::limit_value(own.repeated(array.values.len() + 1).encoded_bytes()).is_err() {
+        budget::limit_value(Extent::of(&array.values).plus(own).encoded_bytes())?;
+    }
+    budget::spend(own.payload_bytes)?;
+    Arc::make_mut(array).set(subscripts, element)
 }
 
 fn of_trigger(value: TriggerValue, firing: &Firing) -> Datum {
@@ -167,8 +179,8 @@ impl Runner<'_> {
             let element = self.value_of(element, site)?;
             if let Datum::Array(array) = &mut self.state.values[target.variable] {
                 let end = i64::from(array.lower_bound) + array.values.len() as i64;
-                let end = i32::try_from(end).map_err(|_| datum::DatumError::out_of_range("integer"))?;
-                Arc::make_mut(array).set(&[end], element)?;
+                let end = i32::try_from(end).map_err(|_| DatumError::out_of_range("integer"))?;
+                set_in_place(array, &[end], element)?;
             }
             return Ok(());
         }
@@ -229,7 +241,7 @@ impl Runner<'_> {
         }
         let new = self.convert(self.top(), element)?;
         if let Datum::Array(array) = &mut self.state.values[target.variable] {
-            Arc::make_mut(array).set(&subscripts, new)?;
+            set_in_place(array, &subscripts, new)?;
         }
         Ok(true)
     }

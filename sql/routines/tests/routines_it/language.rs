@@ -79,6 +79,12 @@ fn an_array_is_filled_in_linear_time() {
 }
 
 #[test]
+fn an_array_cannot_outgrow_the_limit_by_sharing_one_value() {
+    let body = "declare a text[]; t text := repeat('x', 1000000); begin for i in 1..300 loop a[i] := t; end loop; end";
+    assert!(Fake::default().run(start(body)).unwrap_err().message.contains("exceeds the limit"));
+}
+
+#[test]
 fn a_body_says_why_it_needs_a_session() {
     let expressions = |body: &str| compile(function(body)).expressions(&Empty).map(|all| all.len());
     assert_eq!(expressions("begin case n when 1 then raise 'no'; else return n + 1; end case; end"), Ok(3));
