@@ -90,6 +90,7 @@ pub fn give_variables(statement: &mut Statement, variables: &Arc<Variables>, par
         StatementKind::Session(session) => match &mut **session {
             Session::DeclareCursor { query, .. } => give(query),
             Session::Citus(call) => give(&mut call.query),
+            Session::Call(..) => true,
             _ => false,
         },
         _ => false,

@@ -1,11 +1,12 @@
 //! Looks at a whole body without running it: for CREATE, and to learn whether it needs a session.
 
-use crate::bind::{Bound, Evaluation, Layout, Shape, Surroundings, Typed};
+use crate::bind::{Bindings, Bound, Cast, Conversion, Evaluation, Layout, Shape, Surroundings, Typed};
 use crate::code::{Code, Op, Source};
 use crate::error::{Error, FEATURE_NOT_SUPPORTED, INVALID_FUNCTION_DEFINITION, Result};
 use crate::machine::{Compiled, refusal_in_sql, sql_result};
 use datum::record::RowType;
 use datum::{SqlType, TypeId};
+use planner::bind::variables::fields_of;
 use planner::parse::ast::StatementKind;
 use planner::routine::{Definition, Kind, Level};
 use planner::{CatalogView, Scalar};
@@ -126,5 +127,35 @@ pub fn expressions(program: &Compiled, catalog: &dyn CatalogView) -> Result<Vec<
         all.extend(values.iter().cloned());
         bindings.of_sites[site].find_or_add(|_| false, || Ok::<_, String>(Bound { typed, evaluation }))?;
     }
+
+    let checks = domain_checks(&bindings, catalog)
+        .map_err(|error| unbound(&error.described(*describe).report.message))?;
+    all.extend(checks.ok_or("Its body uses a domain whose constraint needs a session.")?);
     Ok(all)
+}
+
+/// Binds the checks of the domains that variables, their fields and the result have. `None`: one needs a session.
+fn domain_checks(bindings: &Bindings, catalog: &dyn CatalogView) -> Result<Option<Vec<Scalar>>> {
+    let layout = bindings.layout();
+    let mut pending: Vec<SqlType> =
+        layout.shapes.iter().chain([&layout.result]).map(|shape| shape.ty).collect();
+    let (mut seen, mut checks) = (Vec::new(), Vec::new());
+    while let Some(to) = pending.pop() {
+        if seen.contains(&to) {
+            continue;
+        }
+        seen.push(to);
+        pending.extend(to.element());
+        if to.id.is_composite() {
+            pending.extend(&fields_of(to, catalog)?.types);
+        }
+        if to.domain.0 != 0 {
+            let conversion = bindings
+                .conversions
+                .find_or_add(|_| false, || Conversion::between(to.base(), to, catalog))?;
+            let Cast::Simple(check) = &conversion.cast else { return Ok(None) };
+            checks.push(check.clone());
+        }
+    }
+    Ok(Some(checks))
 }

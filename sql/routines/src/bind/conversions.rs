@@ -1,30 +1,46 @@
 //! How a value of one type is assigned to another, and to a part of a variable.
 
-use crate::error::Result;
+use crate::error::{Error, Result};
 use datum::SqlType;
 use datum::record::RowType;
 use planner::bind::variables::{Selector, conversion, fields_of, part_assignment};
+use planner::calls::has_calls;
+use planner::routine::Sql;
 use planner::{CatalogView, Scalar};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
+/// A value gets a domain's base type by one conversion, and is checked by another.
 pub struct Conversion {
     pub from: SqlType,
     pub to: SqlType,
-    /// If both are rows: the fields of `to`. The machine assigns these one by one, before `cast`.
-    pub fields: Option<Arc<RowType>>,
+    pub cast: Cast,
+}
+
+pub enum Cast {
+    /// From a row to another, with these fields. The machine assigns them one by one.
+    Fields(Arc<RowType>),
     /// Over the value as its parameter.
-    pub cast: Option<Scalar>,
+    Simple(Scalar),
+    /// A constraint of the domain, or the cast itself, calls a routine that needs the session.
+    Statement(Arc<Sql>),
 }
 
 impl Conversion {
     /// # Errors
     /// A type is gone.
     pub fn between(from: SqlType, to: SqlType, catalog: &dyn CatalogView) -> Result<Conversion> {
-        if !from.id.is_row() || !to.id.is_composite() {
-            return Ok(Conversion { from, to, fields: None, cast: Some(conversion(from, to, catalog)?) });
+        if from.id.is_row() && to.id.is_composite() && to.domain.0 == 0 {
+            return Ok(Conversion { from, to, cast: Cast::Fields(fields_of(to, catalog)?) });
         }
-        let cast = (to.domain.0 != 0).then(|| conversion(to.base(), to, catalog)).transpose()?;
-        Ok(Conversion { from, to, fields: Some(fields_of(to, catalog)?), cast })
+        let scalar = conversion(from, to, catalog)?;
+        if !has_calls(&scalar) {
+            return Ok(Conversion { from, to, cast: Cast::Simple(scalar) });
+        }
+
+        let parsed = planner::parse(&format!("SELECT $1::{to}"))?.pop();
+        let statement = Arc::new(parsed.ok_or_else(|| Error::internal("a cast without a text"))?);
+        let sql = Sql { statement, types: vec![Some(from)], kept: OnceLock::new() };
+        Ok(Conversion { from, to, cast: Cast::Statement(Arc::new(sql)) })
     }
 }
 

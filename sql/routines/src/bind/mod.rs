@@ -20,7 +20,7 @@ mod bindings;
 
 pub use bindings::{Bindings, Bound, Cache};
 pub use chain::Kept;
-pub use conversions::{Conversion, PartAssignment};
+pub use conversions::{Cast, Conversion, PartAssignment};
 pub use dynamic::Script;
 pub use layout::{Layout, Shape, check_assignable};
 pub use simple::{Evaluation, Output};

@@ -4,6 +4,9 @@ use super::sites::{Parameter, Typed};
 use crate::error::Result;
 use datum::record::RowType;
 use datum::{Function, SqlType, TypeId};
+use planner::bind::routines::procedure_outputs;
+use planner::parse::ast::{Call, ExprKind, StatementKind};
+use planner::parse::ddl::Session;
 use planner::{CatalogView, Scalar};
 use std::sync::Arc;
 
@@ -53,6 +56,15 @@ impl Evaluation {
     /// # Errors
     /// Those of binding.
     pub fn of(typed: &Typed, catalog: &dyn CatalogView) -> Result<Evaluation> {
+        if let StatementKind::Session(session) = &typed.sql.statement.kind
+            && let Session::Call(call, _) = &**session
+        {
+            let outputs = procedure_outputs(&typed.sql.statement, catalog, &typed.sql.types)?;
+            return Ok(Evaluation::Call {
+                outputs: outputs.into_iter().map(|own| output(call, own)).collect(),
+            });
+        }
+
         let Some(list) = select_list(typed, catalog)? else { return Ok(Evaluation::Statement) };
         if list.iter().any(|(_, value)| value.any(&mut needs_statement)) {
             return Ok(Evaluation::Calling);
@@ -62,6 +74,19 @@ impl Evaluation {
         let columns = RowType::anonymous(names.into(), values.iter().map(Scalar::ty).collect());
         Ok(Evaluation::Simple { columns: Arc::new(columns), values })
     }
+}
+
+fn output(call: &Call, (name, place): (String, Option<usize>)) -> Output {
+    let argument = place.and_then(|place| match &call.args.get(place)?.expr.kind {
+        ExprKind::Column(name) => Some(name.clone()),
+        ExprKind::Param(number) => Some(vec![format!("${number}")]),
+        _ => None,
+    });
+    let parameter = match place {
+        Some(place) if name.is_empty() => (place + 1).to_string(),
+        _ => format!("\"{name}\""),
+    };
+    Output { parameter, argument }
 }
 
 /// The named values of a select list, with the variables as its slots.

@@ -149,7 +149,7 @@ impl Runner<'_> {
             Awaited::Statement(shown) | Awaited::Cursor(shown, _) => shown.locate(&mut failure.report),
             // The error stems from before the block, whose handlers must not see it.
             Awaited::Checkpoint(depth) => self.state.controls.truncate(depth),
-            Awaited::Other => {}
+            Awaited::Cast | Awaited::Other => {}
         }
         failure.into()
     }

@@ -6,6 +6,7 @@ use crate::code::{Code, Shown};
 use crate::error::{Describe, Error, Result};
 use datum::Datum;
 use planner::routine::{Host, Invocation, Report, Trigger, Want};
+use std::cell::Cell;
 use std::sync::Arc;
 
 /// A body with all that its runs share.
@@ -23,6 +24,8 @@ pub struct Runner<'a> {
     pub call: &'a Invocation,
     pub host: Host<'a>,
     pub state: &'a mut State,
+    /// How many of `State::casts` the instruction at hand has taken in this run of it.
+    pub casts_used: Cell<usize>,
 }
 
 impl<'a> Runner<'a> {

@@ -6,7 +6,7 @@ use crate::error::Error;
 use datum::record::RowType;
 use datum::{Array, Datum, DatumError, SqlType, TypeId};
 use planner::PlanError;
-use planner::routine::{Failure, Report, Returned, Rows, Want};
+use planner::routine::{Failure, Report, Returned, Rows, Run, Want};
 use std::collections::VecDeque;
 use std::sync::Arc;
 
@@ -72,6 +72,7 @@ pub enum Awaited {
     #[default]
     Other,
     Statement(Shown),
+    Cast,
     /// For the control at this depth.
     Checkpoint(usize),
     Cursor(Shown, Option<Arc<str>>),
@@ -92,6 +93,8 @@ pub struct State {
     /// Answers for the instruction at hand.
     pub received: Option<Rows>,
     pub opened: Option<Arc<str>>,
+    /// The values of those of its casts that have taken a statement, in their order.
+    pub casts: Vec<Datum>,
     /// The text of the EXECUTE at hand, and how many of its statements have run.
     pub script: Option<(Arc<Script>, usize)>,
     /// Of the last statement.
@@ -109,6 +112,8 @@ pub struct State {
 pub enum Stop {
     /// The instruction runs again after the answer.
     Retry(Box<Want>),
+    /// As `Retry`, for a statement whose value goes to `State::casts`.
+    Cast(Box<Run>),
     /// The instruction is done.
     After(Box<Want>),
     Done(Box<Returned>),

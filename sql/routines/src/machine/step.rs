@@ -8,6 +8,7 @@ use crate::code::Op;
 use crate::error::Error;
 use datum::{Datum, TypeId};
 use planner::routine::{Answer, Host, Invocation, Machine, Step, Want};
+use std::cell::Cell;
 use std::sync::Arc;
 
 /// A machine pauses after so many instructions.
@@ -64,6 +65,7 @@ impl Machine for Running {
             call: &self.call,
             host,
             state: &mut self.state,
+            casts_used: Cell::new(0),
         }
         .step(answer)
     }
@@ -75,7 +77,7 @@ impl Machine for Running {
             Awaited::Statement(shown) | Awaited::Cursor(shown, _) => {
                 shown.line().map(|line| format!("{line}\n{own}")).unwrap_or(own)
             }
-            Awaited::Checkpoint(_) | Awaited::Other => own,
+            Awaited::Cast | Awaited::Checkpoint(_) | Awaited::Other => own,
         }
     }
 
@@ -86,20 +88,30 @@ impl Machine for Running {
 
 impl Runner<'_> {
     fn step(mut self, answer: Answer) -> Step {
-        let mut refusal = None;
+        let mut pending = None;
         match answer {
             Answer::Done => {}
+            Answer::Rows(rows) if matches!(self.state.awaited, Awaited::Cast) => {
+                self.state.casts.push(rows.rows.into_iter().flatten().next().unwrap_or(Datum::Null));
+            }
             Answer::Rows(rows) => self.state.received = Some(rows),
             Answer::Opened(name) => self.state.opened = Some(name),
-            Answer::Failed(failure) => refusal = Some(Stop::Error(self.refused(failure))),
+            Answer::Failed(failure) => pending = Some(Stop::Error(self.refused(failure))),
         }
         self.state.awaited = Awaited::Other;
 
         loop {
-            let failure = match refusal.take().unwrap_or_else(|| self.advance()) {
+            let failure = match pending.take().unwrap_or_else(|| self.advance()) {
                 Stop::Retry(want) => {
                     self.state.next = self.state.current;
                     return Step::Want(*want);
+                }
+                Stop::Cast(run) => {
+                    pending = Some(self.guard().err().unwrap_or_else(|| {
+                        self.state.awaited = Awaited::Cast;
+                        Stop::Retry(Box::new(Want::Run(*run)))
+                    }));
+                    continue;
                 }
                 Stop::After(want) => return Step::Want(*want),
                 Stop::Done(returned) => return Step::Done(*returned),
@@ -122,6 +134,8 @@ impl Runner<'_> {
 
     fn forget_answers(&mut self) {
         (self.state.received, self.state.script) = (None, None);
+        self.state.casts.clear();
+        self.casts_used.set(0);
     }
 
     /// Runs instructions until one stops the machine.
@@ -142,7 +156,7 @@ impl Runner<'_> {
             if let Err(stop) = self.execute(&instructions[self.state.current].op) {
                 return stop;
             }
-            if self.state.received.is_some() || self.state.script.is_some() {
+            if self.state.received.is_some() || self.state.script.is_some() || !self.state.casts.is_empty() {
                 self.forget_answers();
             }
         }

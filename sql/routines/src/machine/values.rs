@@ -2,13 +2,13 @@
 
 use super::runner::Runner;
 use super::state::{Flow, Stop, Value, fail};
-use crate::bind::{Bound, Conversion, Evaluation, Kept};
+use crate::bind::{Bound, Cast, Conversion, Evaluation, Kept};
 use crate::code::{Shown, SiteId};
 use crate::error::{CARDINALITY_VIOLATION, DATATYPE_MISMATCH, Error, Result, SYNTAX_ERROR};
 use datum::record::RowType;
 use datum::{Datum, Record, SqlType, TypeId};
 use planner::Scalar;
-use planner::routine::Wanted;
+use planner::routine::{Run, Wanted};
 use std::sync::Arc;
 
 /// The fields of a row value. One that does not know their types tells them by its values.
@@ -110,26 +110,38 @@ impl<'a> Runner<'a> {
         if asks_nothing || value.ty == to { Ok(value.datum) } else { self.cast(value, to) }
     }
 
-    fn cast(&self, Value { mut datum, ty }: Value, to: SqlType) -> Flow<Datum> {
-        let from = match ty.id {
-            _ if datum.is_null() => to.base(),
-            TypeId::UNKNOWN => TypeId::TEXT.plain(),
-            id if id.is_row() && to.id == TypeId::RECORD => return Ok(datum),
+    fn cast(&self, value: Value, to: SqlType) -> Flow<Datum> {
+        let (from, datum) = match value.ty.id {
+            _ if to.domain.0 != 0 => (to.base(), self.convert(value, to.base())?),
+            TypeId::UNKNOWN => (TypeId::TEXT.plain(), value.datum),
+            id if id.is_row() && to.id == TypeId::RECORD => return Ok(value.datum),
             _ if to.id == TypeId::RECORD => {
                 return fail(DATATYPE_MISMATCH, "cannot assign non-composite value to a record variable");
             }
-            _ => ty,
+            _ => (value.ty, value.datum),
         };
         let bind = || self.answered(Conversion::between(from, to, self.host.catalog));
         let conversion =
             self.bindings.conversions.find_or_add(|own| own.from == from && own.to == to, bind)?;
 
-        if let (Some(row_type), Datum::Record(record)) = (&conversion.fields, &datum) {
-            datum = self.row_of(row_type, &fields_of(record))?;
+        match (&conversion.cast, datum) {
+            (Cast::Fields(row_type), Datum::Record(record)) => self.row_of(row_type, &fields_of(&record)),
+            (Cast::Fields(_), null) => Ok(null),
+            (Cast::Simple(cast), datum) => {
+                let converted = planner::eval(cast, &[], &[datum], &[], self.host.eval);
+                self.named_in(&[from, to], converted.map_err(Error::from))
+            }
+            (Cast::Statement(sql), datum) => {
+                let known = self.state.casts.get(self.casts_used.replace(self.casts_used.get() + 1));
+                let run = || Run {
+                    sql: sql.clone(),
+                    params: vec![datum],
+                    rows: Wanted::First(1),
+                    may_commit: false,
+                };
+                known.cloned().ok_or_else(|| Stop::Cast(Box::new(run())))
+            }
         }
-        let Some(cast) = &conversion.cast else { return Ok(datum) };
-        let converted = planner::eval(cast, &[], &[datum], &[], self.host.eval).map_err(Error::from);
-        self.named_in(&[from, to], converted)
     }
 
     /// A row from values in the order of its fields. Missing ones are NULL, and further ones are left out.
