@@ -282,6 +282,12 @@ impl RoutineDescriptor {
         self.parameters.iter().flat_map(|parameter| &parameter.default).chain(&self.body_names)
     }
 
+    /// The texts of those definitions. Their literals name objects by OID.
+    pub fn bound_texts(&self) -> impl Iterator<Item = &str> {
+        let defaults = self.parameters.iter().flat_map(|parameter| &parameter.default);
+        defaults.map(|default| default.sql.as_str()).chain(self.body_names.is_some().then_some(self.body.as_str()))
+    }
+
     /// The types of the catalog that it needs. One may come several times.
     pub fn named_types(&self) -> impl Iterator<Item = TypeId> {
         let declared = self.parameters.iter().map(|parameter| parameter.ty).chain([self.result]);

@@ -11,6 +11,7 @@ use planner::parse::literals::{quoted, search_objects_in};
 use tables::SessionCatalog;
 use tables::snapshot::default_oid;
 
+const PG_PROC: u32 = 1255;
 const PG_CLASS: u32 = 1259;
 const PG_ATTRDEF: u32 = 2604;
 const PG_CONSTRAINT: u32 = 2606;
@@ -158,6 +159,16 @@ pub fn pg_depend(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     }
     if !own.is_empty() {
         depend_tables(rows, catalog, own);
+        depend_routines(rows, catalog, own);
+    }
+}
+
+fn depend_routines(rows: &mut Rows<'_>, catalog: &SessionCatalog, own: &[SearchObject]) {
+    for routine in catalog.snapshot.routines(catalog.database_id) {
+        let named: Vec<u32> = routine.descriptor.bound_texts().flat_map(search_objects_in).collect();
+        for object in own.iter().filter(|object| named.contains(&object.oid)) {
+            row!(rows, { classid: PG_PROC, objid: routine.id, refclassid: class_of(object), refobjid: object.oid, deptype: b'n' });
+        }
     }
 }
 

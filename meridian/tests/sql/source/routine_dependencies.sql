@@ -39,6 +39,9 @@ BEGIN; DROP VIEW shown; DROP POLICY even ON notes; DROP FUNCTION lib.times, draw
 DROP SCHEMA lib CASCADE
 SELECT oid::regprocedure FROM pg_proc WHERE pronamespace = 'public'::regnamespace
 SELECT count(*) FROM pg_policy
+CREATE TEXT SEARCH CONFIGURATION own_words (COPY = simple); CREATE FUNCTION words(text) RETURNS tsvector RETURN to_tsvector('own_words', $1)
+DROP TEXT SEARCH CONFIGURATION own_words
+DROP TEXT SEARCH CONFIGURATION own_words CASCADE; SELECT to_regproc('words')
 -- Rights
 CREATE ROLE routine_maker; CREATE ROLE routine_user; CREATE SCHEMA made AUTHORIZATION routine_maker; GRANT USAGE ON SCHEMA made TO routine_user
 SET ROLE routine_maker; CREATE FUNCTION made.open() RETURNS int RETURN 1; CREATE FUNCTION made.closed() RETURNS int RETURN 2; CREATE PROCEDURE made.run() BEGIN ATOMIC END; REVOKE ALL ON ROUTINE made.closed, made.run FROM PUBLIC

@@ -168,7 +168,11 @@ fn needing(edit: &Editor<'_>, going: Going<'_>) -> SqlResult<(Option<String>, Ve
             let views = edit.snapshot().views(edit.session.database_id);
             let users =
                 views.filter(|(_, view)| holds(view, |view| search_objects_in(&view.sql).contains(&oid)));
-            let found: Vec<Dependent> = users.map(|(id, _)| (id, what.clone())).collect();
+            let routines = edit.snapshot().routines(edit.session.database_id).filter(|routine| {
+                routine.descriptor.bound_texts().any(|sql| search_objects_in(sql).contains(&oid))
+            });
+            let users = users.map(|(id, _)| id).chain(routines.map(|routine| routine.id));
+            let found: Vec<Dependent> = users.map(|id| (id, what.clone())).collect();
             (Some(what), found)
         }
         Going::Extension(name) => {
