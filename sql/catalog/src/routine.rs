@@ -285,7 +285,9 @@ impl RoutineDescriptor {
     /// The texts of those definitions. Their literals name objects by OID.
     pub fn bound_texts(&self) -> impl Iterator<Item = &str> {
         let defaults = self.parameters.iter().flat_map(|parameter| &parameter.default);
-        defaults.map(|default| default.sql.as_str()).chain(self.body_names.is_some().then_some(self.body.as_str()))
+        defaults
+            .map(|default| default.sql.as_str())
+            .chain(self.body_names.is_some().then_some(self.body.as_str()))
     }
 
     /// The types of the catalog that it needs. One may come several times.
