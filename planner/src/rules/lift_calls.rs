@@ -68,6 +68,23 @@ fn split_off_calls(filter: &mut Option<Scalar>) -> Vec<Scalar> {
     rest
 }
 
+/// LIMIT, OFFSET and the bounds of frames, which see no row of their operator.
+fn counts_of(rel: &mut Rel) -> Vec<&mut Scalar> {
+    match &mut rel.kind {
+        RelKind::Limit { limit, offset, .. } => limit.iter_mut().chain(offset).collect(),
+        RelKind::Window(window) => {
+            let bounds =
+                window.calls.iter_mut().flat_map(|call| [&mut call.frame.start, &mut call.frame.end]);
+            let offsets = bounds.filter_map(|bound| match bound {
+                FrameBound::Preceding(offset) | FrameBound::Following(offset) => Some(offset),
+                _ => None,
+            });
+            offsets.collect()
+        }
+        _ => Vec::new(),
+    }
+}
+
 impl Rules<'_, '_> {
     fn new_column(&mut self, ty: SqlType) -> Column {
         Column { id: self.binder.fresh(), name: "call".into(), ty, source: None }
@@ -89,20 +106,22 @@ impl Rules<'_, '_> {
         match &mut rel.kind {
             RelKind::Filter { predicate, .. } => self.settle_condition(predicate),
             RelKind::Join(join) => join.residual.iter_mut().for_each(|on| self.settle_condition(on)),
-            RelKind::Limit { limit, offset, .. } => {
-                limit.iter_mut().chain(offset).for_each(|count| self.settle_value(count, &[]));
-            }
             RelKind::Sort { fetch, .. } => drop(fetch.take_if(|count| has_calls(count))),
-            RelKind::Window(window) => {
-                for bound in
-                    window.calls.iter_mut().flat_map(|call| [&mut call.frame.start, &mut call.frame.end])
-                {
-                    if let FrameBound::Preceding(offset) | FrameBound::Following(offset) = bound {
-                        self.settle_value(offset, &[]);
-                    }
-                }
-            }
             _ => {}
+        }
+
+        let mut first = Vec::new();
+        for count in counts_of(rel) {
+            self.settle_value(count, &[]);
+            self.name_value(count, &mut first);
+        }
+        // What no slot can hold is computed in one row, for which the operator runs as a subplan.
+        if !first.is_empty() {
+            let (input, subplan) = (Rel::one_row().project(Vec::new(), first), take(rel));
+            let (own, all) = (subplan.columns.clone(), [&input.columns[..], &subplan.columns].concat());
+            let apply =
+                Apply { input, subplan, kind: ApplyKind::Lateral { left: false, on: None }, guard: None };
+            *rel = Rel::new(RelKind::Apply(Box::new(apply)), all).project(own, Vec::new());
         }
     }
 
