@@ -99,7 +99,7 @@ large_statements() { # CHANGER NAME
 gated=(
   "create function one() returns int return 1"
   "create table portals (name refcursor)"
-  "revoke usage on language sql from public"
+  "revoke usage on language plpgsql from public"
   "create table unchecked (parent int references parents); alter table unchecked disable trigger all"
   "create table hashed_stays (during daterange) partition by hash (during)"
   "create table letters (body xml)"
