@@ -257,9 +257,13 @@ async fn queue_story(world: &World, seed: u64) {
         _ = working => panic!("the producers do not end"),
     }
 
-    let added = judge.lines("SELECT id FROM added ORDER BY id").await;
-    assert!(added.len() > 10, "only {} jobs were added", added.len());
-    assert_eq!(judge.lines("SELECT id FROM done ORDER BY id").await, added);
+    let mut added = judge.lines("SELECT id FROM added LIMIT 1000").await;
+    let mut done = judge.lines("SELECT id FROM done LIMIT 1000").await;
+    assert!((10..1_000).contains(&added.len()), "{} jobs were added", added.len());
+
+    added.sort();
+    done.sort();
+    assert_eq!(done, added);
 }
 
 #[test]
