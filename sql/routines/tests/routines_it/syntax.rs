@@ -52,7 +52,7 @@ fn deep_nesting_is_refused() {
     assert_eq!(message, "statements nest deeper than 500 levels");
 }
 
-const SAMPLE: &str = "<< b >> declare a int [ ] := '{1,2}' ; r record ; t n %type ; k refcursor ; m alias for $1 ;
+const SAMPLE: &str = "<< b >> declare a int [ ] := '{1,2}' ; r record ; t n %type ; k refcursor ; w text ; m alias for $1 ;
     c scroll cursor ( p int ) for select p from x ; begin
     << l >> for i in reverse 3 .. 1 by 1 loop continue l when i = 2 ; a [ i ] := i ; end loop l ;
     for r in c ( p := 1 ) loop exit ; end loop ; foreach t in array a loop null ; end loop ;
@@ -60,8 +60,8 @@ const SAMPLE: &str = "<< b >> declare a int [ ] := '{1,2}' ; r record ; t n %typ
     open k for select 1 from x ; fetch next from k into t ; move forward 2 in k ; close k ;
     case t when 1 , 2 then perform 1 ; else assert t > 0 , 'no' ; end case ;
     begin select 1 into strict t from x ; exception when others or sqlstate '22012' then
-    get stacked diagnostics r . a = returned_sqlstate ; raise notice '%' , t using hint = 'h' ; end ;
-    while n > 0 loop n := n - 1 ; end loop ; if m = 0 then commit ; elsif true then raise ; end if ; return a [ 1 : 2 ] ; end b";
+    get stacked diagnostics w = returned_sqlstate ; raise notice '%' , t using hint = 'h' ; end ;
+    while n > 0 loop n := n - 1 ; end loop ; if m = 0 then commit ; elsif false then raise ; end if ; return a [ 1 : 2 ] ; end b";
 
 /// Words of a body are dropped, doubled and exchanged. What still parses is run.
 #[test]
