@@ -1,7 +1,7 @@
 //! Looks at a whole body without running it: for CREATE, and to learn whether it needs a session.
 
 use crate::bind::{Bindings, Bound, Cast, Conversion, Evaluation, Layout, Shape, Surroundings, Typed};
-use crate::code::{Code, Op, Source};
+use crate::code::{Code, Item, Op, Source};
 use crate::error::{Error, FEATURE_NOT_SUPPORTED, INVALID_FUNCTION_DEFINITION, Result};
 use crate::machine::{Compiled, refusal_in_sql, sql_result};
 use datum::record::RowType;
@@ -82,6 +82,7 @@ fn session_use(op: &Op) -> Option<&'static str> {
         Op::EnterQuery(_) => "loops over a query",
         Op::EnterCursor { .. } | Op::Open { .. } | Op::Fetch(_) | Op::Close(_) => "uses a cursor",
         Op::Commit { .. } | Op::Rollback { .. } => "ends a transaction",
+        Op::PushDiagnostic(Item::Context | Item::ErrorContext) => "asks who has called it",
         Op::Raise(raise) if raise.level != Level::Error => "sends a notice",
         _ => return None,
     })
