@@ -18,7 +18,7 @@ use std::sync::Arc;
 
 impl Binder<'_> {
     /// The texts of views, policies and tables see no variables.
-    fn visible_variables(&self) -> Option<&Arc<Variables>> {
+    pub(super) fn visible_variables(&self) -> Option<&Arc<Variables>> {
         self.variables.as_ref().filter(|_| !self.is_stored && self.views.is_in_statement())
     }
 

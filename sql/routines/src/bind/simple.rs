@@ -127,11 +127,15 @@ fn needs_statement(part: &Scalar) -> bool {
     let may_wait = |function: &Function| {
         datum::functions::asks_session(function) && !ANSWERED_AT_ONCE.contains(&function.name)
     };
+    let has_name = |own: &Scalar| {
+        let ty = own.ty().id.innermost();
+        ty.is_reg() && !(ty.names_search_object() && own.as_const().is_some())
+    };
     match part {
         Scalar::Call { function, .. } if may_wait(function) => true,
         Scalar::Routine { .. } => true,
         Scalar::Checked { .. } if planner::calls::has_calls(part) => true,
         Scalar::Const { .. } | Scalar::Slot { .. } => false,
-        _ => part.children().into_iter().chain([part]).any(|own| own.ty().id.innermost().is_reg()),
+        _ => part.children().into_iter().chain([part]).any(has_name),
     }
 }
