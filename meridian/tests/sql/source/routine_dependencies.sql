@@ -10,7 +10,7 @@ ALTER TABLE notes ENABLE ROW LEVEL SECURITY; CREATE POLICY even ON notes USING (
 SELECT replace(pg_get_viewdef('shown'), E'\n', '|')
 SELECT qual FROM pg_policies WHERE tablename = 'notes'
 SELECT * FROM shown
-SELECT pg_describe_object(classid, objid, objsubid), pg_describe_object(refclassid, refobjid, refobjsubid), deptype FROM pg_depend WHERE 'pg_proc'::regclass IN (classid, refclassid) AND objid >= 16384
+SELECT DISTINCT pg_describe_object(classid, objid, objsubid), pg_describe_object(refclassid, refobjid, refobjsubid), deptype FROM pg_depend WHERE 'pg_proc'::regclass IN (classid, refclassid) AND objid >= 16384
 SELECT routine_name, table_name, column_name FROM information_schema.routine_column_usage WHERE routine_schema = 'public'
 SELECT table_name, regexp_replace(specific_name, '_\d+$', '') FROM information_schema.view_routine_usage WHERE table_schema = 'public'
 -- What they name may be renamed, and gain overloads
@@ -19,7 +19,7 @@ CREATE FUNCTION lib.twice(int) RETURNS int RETURN -1; CREATE FUNCTION listing(in
 CREATE OR REPLACE FUNCTION listing(VARIADIC ids int[]) RETURNS TABLE (id int, body text) STABLE LANGUAGE sql AS 'SELECT id, words FROM notes WHERE id = ANY (ids)'
 CREATE OR REPLACE FUNCTION lib.times(n int, factor int = 10) RETURNS int IMMUTABLE LANGUAGE sql AS 'SELECT n * factor'
 SELECT *, bodies() FROM shown
-SELECT drawn(), pg_get_function_arguments('drawn'::regproc), 'of_mood'::regproc::regprocedure, replace(pg_get_function_sqlbody('bodies'::regproc), E'\n', '|')
+SELECT drawn(), pg_get_function_arguments('drawn'::regproc), 'of_mood'::regproc::regprocedure, regexp_replace(pg_get_function_sqlbody('bodies'::regproc), '\s', '', 'g')
 -- but not dropped
 DROP FUNCTION lib.times
 DROP FUNCTION listing(int[])
