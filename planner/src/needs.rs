@@ -12,11 +12,11 @@ use crate::parse::ddl::{
 };
 use crate::parse::distribute::{Colocation, Distribution};
 use crate::parse::extension::AlterExtension;
+use crate::parse::ddl::search::{SearchAction, SearchStatement};
 use crate::parse::partitions::PartitionAction;
 use crate::parse::reindex::Reindexed;
 use crate::parse::routine::{AlterRoutine, CreateRoutine, RoutineName, RoutineOptions, RoutineStatement};
 use crate::parse::row_security::RowPolicyAction;
-use crate::parse::search::{SearchAction, SearchStatement};
 use crate::parse::statistics_object::StatisticsStatement;
 use crate::parse::type_statements::TypeStatement;
 use crate::parse::view::ViewStatement;

@@ -1,6 +1,7 @@
 //! Statements that the router carries out itself: schema changes, roles and grants, transactions and session settings.
 //! Names are checked for form only; the router looks them up inside its own transaction.
 
+pub mod search;
 mod session;
 mod table;
 pub(super) mod routine;
@@ -354,7 +355,7 @@ pub enum Ddl {
         is_on: bool,
     },
     Collation(CollationStatement),
-    Search(super::search::SearchStatement),
+    Search(search::SearchStatement),
     CreateExtension(CreateExtension),
     AlterExtension {
         name: String,

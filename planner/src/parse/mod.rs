@@ -21,7 +21,6 @@ pub mod lexer;
 mod lock_table;
 pub mod calls;
 pub mod collation;
-pub mod search;
 pub mod extension;
 pub mod like;
 pub mod schema_elements;

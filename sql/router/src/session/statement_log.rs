@@ -214,10 +214,7 @@ fn is_audited(ddl: &Ddl) -> bool {
         | Ddl::DropSequence { .. }
         | Ddl::DropType { .. }
         | Ddl::Collation(planner::parse::collation::CollationStatement::Drop { .. })
-        | Ddl::Search(planner::parse::search::SearchStatement {
-            action: planner::parse::search::SearchAction::Drop { .. },
-            ..
-        })
+        | Ddl::Search(planner::parse::ddl::search::SearchStatement { action: planner::parse::ddl::search::SearchAction::Drop { .. }, .. })
         | Ddl::DropPolicyModules { .. }
         | Ddl::Truncate { .. } => true,
         _ => false,

@@ -191,7 +191,7 @@ pub async fn release_schema(
         cascade_from_schema(edit, name, &format!("extension {}", extension.name), dependents)?;
     }
 
-    Box::pin(super::search::release_schema(edit, id, name, dependents)).await?;
+    Box::pin(super::users::search::release_schema(edit, id, name, dependents)).await?;
     Box::pin(super::collation::release_schema(edit, id, name, dependents)).await?;
     drop_where(edit, |extension| extension.schema_id == id, dependents).await?;
     edit_database(edit, |database| database.default_privileges.retain(|set| set.schema_id != id)).await
@@ -231,7 +231,7 @@ async fn drop_one(edit: &mut Editor<'_>, name: &str, dependents: Dependents) -> 
     }
 
     if name == unaccent::NAME {
-        Box::pin(super::search::release_unaccent(edit, dependents)).await?;
+        Box::pin(super::users::search::release_unaccent(edit, dependents)).await?;
     }
     Box::pin(release_inverted(edit, name, dependents)).await?;
 

@@ -61,7 +61,7 @@ pub async fn drop_all(edit: &mut Editor<'_>, names: &[String], dependents: Depen
     for &id in routines.iter().chain(&owned[..tables]) {
         drop_one(edit, id, dependents).await?;
     }
-    Box::pin(super::search::drop_where(edit, |own| roles.contains(&own.owner), dependents)).await?;
+    Box::pin(super::users::search::drop_where(edit, |own| roles.contains(&own.owner), dependents)).await?;
     extension::drop_where(edit, |extension| roles.contains(&extension.owner), dependents).await?;
     Box::pin(super::collation::drop_where(edit, |collation| roles.contains(&collation.owner), dependents))
         .await?;

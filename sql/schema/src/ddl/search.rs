@@ -3,21 +3,18 @@
 //!
 //! An index must find its old entries again, so what it names cannot change while it exists.
 
-use super::extension::{cascade_from_schema, edit_database, is_needed};
-use super::users::{self, Uses};
-use super::views::{self, Going};
-use crate::editor::{Editor, rewrite_must_rest};
-use catalog::TableDescriptor;
+use super::users::search::{drop_one, edit_objects, partition_expressions};
+use crate::editor::Editor;
 use catalog::index::IndexExpression;
 use catalog::rights::Dependents;
 use catalog::search::{DictionaryOption, Mapping, SearchObject, needed_for};
 use datum::TypeId;
 use datum::extensions::unaccent;
-use datum::search::{Definition, PARSER, Template, TokenType, UNACCENT_DICTIONARY, kind_name};
+use datum::search::{Definition, PARSER, Template, TokenType, kind_name};
 use planner::CatalogView;
 use planner::parse::ddl::ObjectName;
 use planner::parse::literals::search_objects_in;
-use planner::parse::search::{SearchAction, SearchOption, SearchStatement};
+use planner::parse::ddl::search::{SearchAction, SearchOption, SearchStatement};
 use tables::error::{SqlError, SqlResult, SqlState};
 
 /// PostgreSQL's templates that read their words from files of the server.
@@ -32,9 +29,7 @@ pub async fn run(edit: &mut Editor<'_>, statement: &SearchStatement) -> SqlResul
             (SearchAction::Drop { if_exists: true, .. }, Err(error)) if error.is_undefined() => {
                 edit.notice(format!("{}, skipping", error.0.message));
             }
-            (SearchAction::Drop { cascade, .. }, found) => {
-                drop_one(edit, &found?, Dependents::of(*cascade)).await?
-            }
+            (SearchAction::Drop { cascade, .. }, found) => drop_one(edit, &found?, Dependents::of(*cascade)).await?,
             (_, found) => alter(edit, found?, action).await?,
         }
     }
@@ -74,12 +69,7 @@ fn is_taken(edit: &Editor<'_>, new: &SearchObject) -> bool {
     namesakes.iter().any(|own| (own.schema_id, own.reg_type()) == (new.schema_id, new.reg_type()))
 }
 
-async fn create(
-    edit: &mut Editor<'_>,
-    kind: TypeId,
-    name: &ObjectName,
-    options: &[SearchOption],
-) -> SqlResult<()> {
+async fn create(edit: &mut Editor<'_>, kind: TypeId, name: &ObjectName, options: &[SearchOption]) -> SqlResult<()> {
     let schema_id = schema_for(edit, name)?;
     if let Some(bare) = options.iter().find(|option| option.value.is_empty()) {
         return Err(syntax_error(format!("{} requires a parameter", bare.name)));
@@ -92,10 +82,7 @@ async fn create(
     let (oid, owner) = (edit.new_id().await?, edit.session.role_id);
     let new = SearchObject { oid, name: name.name.clone(), schema_id, owner, ..model };
     if is_taken(edit, &new) {
-        return Err(duplicate(
-            constraint,
-            format!("The {} \"{}\" already exists.", kind_name(kind), new.name),
-        ));
+        return Err(duplicate(constraint, format!("The {} \"{}\" already exists.", kind_name(kind), new.name)));
     }
     edit_objects(edit, |objects| objects.push(new)).await
 }
@@ -106,25 +93,17 @@ fn configuration(edit: &Editor<'_>, options: &[SearchOption]) -> SqlResult<Searc
         let name = option.object_name();
         match option.name.as_str() {
             "copy" => source = Some(edit.catalog.find_search_object(TypeId::REGCONFIG, &name)?),
-            "parser"
-                if name.name == PARSER.1 && name.schema.as_deref().is_none_or(|own| own == "pg_catalog") =>
-            {
+            "parser" if name.name == PARSER.1 && name.schema.as_deref().is_none_or(|own| own == "pg_catalog") => {
                 has_parser = true;
             }
             "parser" => return Err(undefined(format!("text search parser \"{name}\" does not exist"))),
-            other => {
-                return Err(syntax_error(format!(
-                    "text search configuration parameter \"{other}\" not recognized"
-                )));
-            }
+            other => return Err(syntax_error(format!("text search configuration parameter \"{other}\" not recognized"))),
         }
     }
 
     match (has_parser, source) {
         (true, Some(_)) => Err(syntax_error("cannot specify both PARSER and COPY options")),
-        (false, None) => {
-            Err(SqlError::new(SqlState::INVALID_OBJECT_DEFINITION, "text search parser is required"))
-        }
+        (false, None) => Err(SqlError::new(SqlState::INVALID_OBJECT_DEFINITION, "text search parser is required")),
         (_, source) => Ok(source.unwrap_or_default().copy()),
     }
 }
@@ -133,11 +112,7 @@ fn dictionary(edit: &Editor<'_>, options: &[SearchOption]) -> SqlResult<SearchOb
     let (templates, own): (Vec<_>, Vec<_>) = options.iter().partition(|option| option.name == "template");
     let missing = || SqlError::new(SqlState::INVALID_OBJECT_DEFINITION, "text search template is required");
     let template = find_template(edit, &templates.last().ok_or_else(missing)?.object_name())?;
-    let made = SearchObject {
-        template: template as u32,
-        options: own.into_iter().map(stored).collect(),
-        ..Default::default()
-    };
+    let made = SearchObject { template: template as u32, options: own.into_iter().map(stored).collect(), ..Default::default() };
     check_options(&made).map(|()| made)
 }
 
@@ -152,8 +127,7 @@ fn check_options(object: &SearchObject) -> SqlResult<()> {
 
 fn find_template(edit: &Editor<'_>, name: &ObjectName) -> SqlResult<Template> {
     if TEMPLATES_OF_FILES.contains(&name.name.as_str()) {
-        let text =
-            format!("text search template \"{name}\" is not supported, because it reads files of the server");
+        let text = format!("text search template \"{name}\" is not supported, because it reads files of the server");
         return Err(SqlError::unsupported(text));
     }
     let is_found = |template: &Template| {
@@ -174,13 +148,7 @@ async fn alter(edit: &mut Editor<'_>, old: SearchObject, action: &SearchAction) 
         SearchAction::Rename(to) => new.name.clone_from(to),
         SearchAction::Owner(role) => new.owner = edit.role(role)?.0,
         SearchAction::SetSchema(to) => {
-            let name = ObjectName {
-                database: None,
-                schema: Some(to.clone()),
-                name: old.name.clone(),
-                at: 0,
-                only: false,
-            };
+            let name = ObjectName { database: None, schema: Some(to.clone()), name: old.name.clone(), at: 0, only: false };
             new.schema_id = schema_for(edit, &name)?;
         }
         SearchAction::Comment(text) => new.comment.clone_from(text),
@@ -200,30 +168,19 @@ async fn alter(edit: &mut Editor<'_>, old: SearchObject, action: &SearchAction) 
         return Err(SqlError::new(SqlState::DUPLICATE_OBJECT, text));
     }
     if new != old && old.is_predefined() {
-        let text =
-            format!("changing the predefined {} is not supported", edit.catalog.describe_search_object(&old));
+        let text = format!("changing the predefined {} is not supported", edit.catalog.describe_search_object(&old));
         return Err(SqlError::unsupported(text).with_hint("Create one of your own, and change that."));
     }
     if new.copy() != old.copy() {
         must_have_no_keys(edit, &old)?;
     }
-    edit_objects(edit, |objects| {
-        objects.iter_mut().filter(|own| own.oid == old.oid).for_each(|own| *own = new.clone())
-    })
-    .await
+    edit_objects(edit, |objects| objects.iter_mut().filter(|own| own.oid == old.oid).for_each(|own| *own = new.clone())).await
 }
 
-fn change_mappings(
-    edit: &mut Editor<'_>,
-    mappings: &mut Vec<Mapping>,
-    action: &SearchAction,
-) -> SqlResult<()> {
-    let oid = |name: &ObjectName| {
-        edit.catalog.find_search_object(TypeId::REGDICTIONARY, name).map(|found| found.oid)
-    };
+fn change_mappings(edit: &mut Editor<'_>, mappings: &mut Vec<Mapping>, action: &SearchAction) -> SqlResult<()> {
+    let oid = |name: &ObjectName| edit.catalog.find_search_object(TypeId::REGDICTIONARY, name).map(|found| found.oid);
     match action {
-        SearchAction::AddMapping { token_types, dictionaries }
-        | SearchAction::AlterMapping { token_types, dictionaries } => {
+        SearchAction::AddMapping { token_types, dictionaries } | SearchAction::AlterMapping { token_types, dictionaries } => {
             let kinds = find_token_types(token_types)?;
             let oids = dictionaries.iter().map(oid).collect::<Result<Vec<_>, _>>()?;
             for kind in kinds {
@@ -237,12 +194,8 @@ fn change_mappings(
         }
         SearchAction::ReplaceInMapping { token_types, old, new } => {
             let (kinds, old, new) = (find_token_types(token_types)?, oid(old)?, oid(new)?);
-            let is_named =
-                |own: &Mapping| kinds.is_empty() || kinds.iter().any(|kind| *kind as u32 == own.token_type);
-            mappings
-                .iter_mut()
-                .filter(|own| own.dictionary == old && is_named(own))
-                .for_each(|own| own.dictionary = new);
+            let is_named = |own: &Mapping| kinds.is_empty() || kinds.iter().any(|kind| *kind as u32 == own.token_type);
+            mappings.iter_mut().filter(|own| own.dictionary == old && is_named(own)).for_each(|own| own.dictionary = new);
         }
         SearchAction::DropMapping { token_types, if_exists } => {
             for kind in find_token_types(token_types)? {
@@ -268,9 +221,7 @@ fn remove_mappings(mappings: &mut Vec<Mapping>, kind: TokenType) -> bool {
 fn find_token_types(names: &[String]) -> SqlResult<Vec<TokenType>> {
     let mut kinds = Vec::new();
     for name in names {
-        let missing = || {
-            SqlError::new(SqlState::INVALID_PARAMETER_VALUE, format!("token type \"{name}\" does not exist"))
-        };
+        let missing = || SqlError::new(SqlState::INVALID_PARAMETER_VALUE, format!("token type \"{name}\" does not exist"));
         let kind = TokenType::named(name).ok_or_else(missing)?;
         kinds.extend(Some(kind).filter(|kind| !kinds.contains(kind)));
     }
@@ -280,145 +231,16 @@ fn find_token_types(names: &[String]) -> SqlResult<Vec<TokenType>> {
 /// Refuses to change what the keys of an index or of partitions are computed with.
 fn must_have_no_keys(edit: &Editor<'_>, object: &SearchObject) -> SqlResult<()> {
     let all = edit.catalog.own_search_objects();
-    let uses = |key: &IndexExpression| {
-        needed_for(all, &search_objects_in(&key.sql)).iter().any(|own| own.oid == object.oid)
-    };
+    let uses = |key: &IndexExpression| needed_for(all, &search_objects_in(&key.sql)).iter().any(|own| own.oid == object.oid);
     for (_, table) in edit.snapshot().tables_and_views(edit.session.database_id) {
         let index = table.all_indexes().find(|index| index.is_named() && index.expressions().any(uses));
         let user = match index {
             Some(index) => format!("index {}", index.name),
-            None if partition_expressions(table).any(uses) => {
-                format!("the partition key of table {}", table.name)
-            }
+            None if partition_expressions(table).any(uses) => format!("the partition key of table {}", table.name),
             None => continue,
         };
-        let text = format!(
-            "changing {} is not supported while {user} uses it",
-            edit.catalog.describe_search_object(object)
-        );
+        let text = format!("changing {} is not supported while {user} uses it", edit.catalog.describe_search_object(object));
         return Err(SqlError::unsupported(text).with_hint("Drop that first, and create it again afterwards."));
     }
     Ok(())
-}
-
-fn partition_expressions(table: &TableDescriptor) -> impl Iterator<Item = &IndexExpression> {
-    table.partition_keys().iter().filter_map(|key| key.expression.as_ref())
-}
-
-/// Changes the database's list, and the copies in its tables.
-async fn edit_objects(edit: &mut Editor<'_>, change: impl FnOnce(&mut Vec<SearchObject>)) -> SqlResult<()> {
-    edit_database(edit, |database| change(&mut database.search_objects)).await?;
-
-    let tables = edit.snapshot().tables_and_views(edit.session.database_id);
-    let outdated = tables.filter(|(_, table)| edit.used_search_objects(table) != table.search_objects);
-    for id in outdated.map(|(id, _)| id).collect::<Vec<_>>() {
-        let table = edit.table_to_edit(id)?;
-        rewrite_must_rest(&table)?;
-        edit.put_table(id, table).await?;
-    }
-    Ok(())
-}
-
-async fn drop_one(edit: &mut Editor<'_>, object: &SearchObject, dependents: Dependents) -> SqlResult<()> {
-    let what = edit.catalog.describe_search_object(object);
-    if object.is_predefined() {
-        let reason = match object.oid {
-            UNACCENT_DICTIONARY => "extension unaccent requires it",
-            _ => "it is required by the database system",
-        };
-        return Err(SqlError::new(
-            SqlState::DEPENDENT_OBJECTS_STILL_EXIST,
-            format!("cannot drop {what} because {reason}"),
-        ));
-    }
-    release(edit, object.oid, &what, dependents).await?;
-    edit_objects(edit, |objects| objects.retain(|own| own.oid != object.oid)).await
-}
-
-/// Drops what uses an object, because `what` goes.
-async fn release(edit: &mut Editor<'_>, oid: u32, what: &str, dependents: Dependents) -> SqlResult<()> {
-    drop_users(edit, |own| own.asks(oid), what, dependents).await?;
-    views::release(edit, Going::SearchObject(oid), dependents).await?;
-
-    let names_it = |sql: &str| search_objects_in(sql).contains(&oid);
-    for (_, ty) in edit.snapshot().enum_descriptors(edit.session.database_id) {
-        if catalog::DescriptorKind::Enum((**ty).clone())
-            .stored_expressions()
-            .into_iter()
-            .any(|sql| names_it(sql))
-        {
-            return Err(is_needed(what, format!("type {} depends on {what}", ty.name))
-                .with_hint("Drop that type first."));
-        }
-    }
-
-    let uses = Uses { text: &names_it, column: &|_| false, key: &|_| false };
-    let ids: Vec<u32> =
-        edit.snapshot().tables_and_views(edit.session.database_id).map(|(id, _)| id).collect();
-    for id in ids {
-        let Some(table) = edit.snapshot().table(id).map(|table| table.descriptor) else { continue };
-        if partition_expressions(&table).any(|key| names_it(&key.sql)) {
-            return Err(is_needed(what, format!("table {} depends on {what}", table.name))
-                .with_hint("Drop that table first."));
-        }
-        users::release(edit, id, uses.in_table(&table), what, dependents).await?;
-    }
-    Ok(())
-}
-
-/// Drops the database's own objects that need `what`.
-async fn drop_users(
-    edit: &mut Editor<'_>,
-    needs: impl Fn(&SearchObject) -> bool,
-    what: &str,
-    dependents: Dependents,
-) -> SqlResult<()> {
-    while let Some(user) = edit.catalog.own_search_objects().iter().find(|own| needs(own)).cloned() {
-        let named = edit.catalog.describe_search_object(&user);
-        if dependents == Dependents::Restrict {
-            return Err(is_needed(what, format!("{named} depends on {what}")));
-        }
-        edit.notice(format!("drop cascades to {named}"));
-        Box::pin(drop_one(edit, &user, dependents)).await?;
-    }
-    Ok(())
-}
-
-/// Drops what needs the dictionary or the template of the extension unaccent.
-pub async fn release_unaccent(edit: &mut Editor<'_>, dependents: Dependents) -> SqlResult<()> {
-    let what = "extension unaccent";
-    drop_users(edit, |own| own.template == Template::Unaccent as u32, what, dependents).await?;
-    release(edit, UNACCENT_DICTIONARY, what, dependents).await
-}
-
-/// Drops the objects for which `goes` holds, because their schema or owner does. Configurations go before their dictionaries.
-pub async fn drop_where(
-    edit: &mut Editor<'_>,
-    goes: impl Fn(&SearchObject) -> bool,
-    dependents: Dependents,
-) -> SqlResult<()> {
-    let mut going: Vec<SearchObject> =
-        edit.catalog.own_search_objects().iter().filter(|own| goes(own)).cloned().collect();
-    going.sort_by_key(|own| own.template);
-    for object in going {
-        drop_one(edit, &object, dependents).await?;
-    }
-    Ok(())
-}
-
-/// Drops the objects of a schema that is about to go.
-///
-/// # Errors
-/// 2BP01: it has one, and the statement does not say CASCADE.
-pub async fn release_schema(
-    edit: &mut Editor<'_>,
-    id: u32,
-    name: &str,
-    dependents: Dependents,
-) -> SqlResult<()> {
-    for own in edit.database()?.search_objects.iter().filter(|own| own.schema_id == id) {
-        let what = edit.catalog.describe_search_object(own);
-        cascade_from_schema(edit, name, &what, dependents)?;
-    }
-    drop_where(edit, |own| own.schema_id == id, dependents).await
 }

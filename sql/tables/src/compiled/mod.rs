@@ -17,7 +17,6 @@ pub mod row_entries;
 pub mod row_ids;
 pub mod modify;
 pub mod pipeline;
-mod term_ranges;
 mod postings;
 pub mod program;
 pub mod rewrite;

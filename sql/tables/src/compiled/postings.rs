@@ -4,18 +4,20 @@
 //! memory does not grow with their length. A list skips ahead to the first row that every group may still have. The list of a
 //! common term is only asked for the rows of the rarest group. A range of terms becomes the lists of those that the index has.
 
+mod term_ranges;
+
 use super::entries::{Entry, get};
 use super::eval::{Env, eval};
 use super::row_entries::{inverted_class, stored_term, with_room_for_terms};
 use super::skip_locked::SEARCH;
 use super::table::{IndexEntry, TableCodec};
-use super::term_ranges::{Allowance, Beginning, Sweep, terms_in};
 use crate::error::SqlResult;
 use datum::inverted::{Class, Group, Groups, TermRange, any_of};
 use datum::{Datum, TypeId};
 use kv::{Key, Span};
 use planner::plan::{ColumnConstraint, IndexSpan};
 use std::collections::{BTreeMap, VecDeque};
+use term_ranges::{Allowance, Beginning, Sweep, terms_in};
 use txn::{ScanOptions, Transaction};
 
 /// So many groups get a first page, and the second number of the rarest are read on. The others are left to the filter.

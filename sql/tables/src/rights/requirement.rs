@@ -14,7 +14,7 @@ use planner::bind::views::locked_below;
 use planner::needs::{Requirement, Target};
 use planner::parse::collation::{AlterCollation, CollationStatement};
 use planner::parse::ddl::{GrantObject, ObjectName, TEMPORARY_SCHEMA};
-use planner::parse::search::{SearchAction, SearchStatement};
+use planner::parse::ddl::search::{SearchAction, SearchStatement};
 
 use std::collections::BTreeSet;
 

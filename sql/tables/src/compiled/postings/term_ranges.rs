@@ -3,7 +3,7 @@
 //! The entries of a range are sorted by term first. So they are either read straight through, or taken apart into one list for
 //! each term, which can be merged with other lists.
 
-use super::entries::Entry;
+use crate::compiled::entries::Entry;
 use crate::error::{SqlError, SqlResult};
 use datum::TypeId;
 use kv::{Key, Span};

@@ -1,10 +1,10 @@
 //! CREATE, ALTER, DROP and COMMENT ON TEXT SEARCH CONFIGURATION and DICTIONARY.
 
-use super::collation::Collate;
-use super::ddl::ObjectName;
-use super::lexer::Tok;
-use super::parser::Parser;
+use super::ObjectName;
 use crate::error::Result;
+use crate::parse::collation::Collate;
+use crate::parse::lexer::Tok;
+use crate::parse::parser::Parser;
 use datum::TypeId;
 
 #[derive(Clone, Debug)]
@@ -64,7 +64,7 @@ impl SearchOption {
 
 impl Parser<'_> {
     /// Takes such a statement, if one follows.
-    pub(super) fn search_statement(&mut self) -> Result<Option<SearchStatement>> {
+    pub(in crate::parse) fn search_statement(&mut self) -> Result<Option<SearchStatement>> {
         let verb_words = if self.are(&["comment", "on"]) { 2 } else { 1 };
         let is_about = |kind: &str| {
             ["text", "search", kind].iter().zip(verb_words..).all(|(word, at)| self.is_at(at, word))
