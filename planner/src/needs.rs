@@ -6,13 +6,13 @@
 #![deny(clippy::wildcard_enum_match_arm)]
 
 use crate::parse::collation::{AlterCollation, CollationStatement};
+use crate::parse::ddl::search::{SearchAction, SearchStatement};
 use crate::parse::ddl::{
     AlterTable, AlterType, CommentObject, Ddl, GrantObject, ObjectName, OwnedObject, RoleOptions,
     SequenceOptions, Session, TableConstraint,
 };
 use crate::parse::distribute::{Colocation, Distribution};
 use crate::parse::extension::AlterExtension;
-use crate::parse::ddl::search::{SearchAction, SearchStatement};
 use crate::parse::partitions::PartitionAction;
 use crate::parse::reindex::Reindexed;
 use crate::parse::routine::{AlterRoutine, CreateRoutine, RoutineName, RoutineOptions, RoutineStatement};

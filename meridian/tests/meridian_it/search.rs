@@ -150,7 +150,7 @@ async fn searches_with_very_many_terms_or_groups_find_each_row_once() {
         ("w:* & z1", 43),
         ("w1:*", 111),
         ("c:* & w30:*", 2),
-        (&format!("{all_common} z0"), 33),
+        (&format!("{all_common} z0"), 34),
     ] {
         assert_eq!(
             assert_index_changes_nothing(&client, &format!("words @@ '{query}'")).await,

@@ -214,7 +214,10 @@ fn is_audited(ddl: &Ddl) -> bool {
         | Ddl::DropSequence { .. }
         | Ddl::DropType { .. }
         | Ddl::Collation(planner::parse::collation::CollationStatement::Drop { .. })
-        | Ddl::Search(planner::parse::ddl::search::SearchStatement { action: planner::parse::ddl::search::SearchAction::Drop { .. }, .. })
+        | Ddl::Search(planner::parse::ddl::search::SearchStatement {
+            action: planner::parse::ddl::search::SearchAction::Drop { .. },
+            ..
+        })
         | Ddl::DropPolicyModules { .. }
         | Ddl::Truncate { .. } => true,
         _ => false,

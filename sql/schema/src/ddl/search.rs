@@ -13,8 +13,8 @@ use datum::extensions::unaccent;
 use datum::search::{Definition, PARSER, Template, TokenType, kind_name};
 use planner::CatalogView;
 use planner::parse::ddl::ObjectName;
-use planner::parse::literals::search_objects_in;
 use planner::parse::ddl::search::{SearchAction, SearchOption, SearchStatement};
+use planner::parse::literals::search_objects_in;
 use tables::error::{SqlError, SqlResult, SqlState};
 
 /// PostgreSQL's templates that read their words from files of the server.
@@ -29,7 +29,9 @@ pub async fn run(edit: &mut Editor<'_>, statement: &SearchStatement) -> SqlResul
             (SearchAction::Drop { if_exists: true, .. }, Err(error)) if error.is_undefined() => {
                 edit.notice(format!("{}, skipping", error.0.message));
             }
-            (SearchAction::Drop { cascade, .. }, found) => drop_one(edit, &found?, Dependents::of(*cascade)).await?,
+            (SearchAction::Drop { cascade, .. }, found) => {
+                drop_one(edit, &found?, Dependents::of(*cascade)).await?
+            }
             (_, found) => alter(edit, found?, action).await?,
         }
     }
@@ -69,7 +71,12 @@ fn is_taken(edit: &Editor<'_>, new: &SearchObject) -> bool {
     namesakes.iter().any(|own| (own.schema_id, own.reg_type()) == (new.schema_id, new.reg_type()))
 }
 
-async fn create(edit: &mut Editor<'_>, kind: TypeId, name: &ObjectName, options: &[SearchOption]) -> SqlResult<()> {
+async fn create(
+    edit: &mut Editor<'_>,
+    kind: TypeId,
+    name: &ObjectName,
+    options: &[SearchOption],
+) -> SqlResult<()> {
     let schema_id = schema_for(edit, name)?;
     if let Some(bare) = options.iter().find(|option| option.value.is_empty()) {
         return Err(syntax_error(format!("{} requires a parameter", bare.name)));
@@ -82,7 +89,10 @@ async fn create(edit: &mut Editor<'_>, kind: TypeId, name: &ObjectName, options:
     let (oid, owner) = (edit.new_id().await?, edit.session.role_id);
     let new = SearchObject { oid, name: name.name.clone(), schema_id, owner, ..model };
     if is_taken(edit, &new) {
-        return Err(duplicate(constraint, format!("The {} \"{}\" already exists.", kind_name(kind), new.name)));
+        return Err(duplicate(
+            constraint,
+            format!("The {} \"{}\" already exists.", kind_name(kind), new.name),
+        ));
     }
     edit_objects(edit, |objects| objects.push(new)).await
 }
@@ -93,17 +103,25 @@ fn configuration(edit: &Editor<'_>, options: &[SearchOption]) -> SqlResult<Searc
         let name = option.object_name();
         match option.name.as_str() {
             "copy" => source = Some(edit.catalog.find_search_object(TypeId::REGCONFIG, &name)?),
-            "parser" if name.name == PARSER.1 && name.schema.as_deref().is_none_or(|own| own == "pg_catalog") => {
+            "parser"
+                if name.name == PARSER.1 && name.schema.as_deref().is_none_or(|own| own == "pg_catalog") =>
+            {
                 has_parser = true;
             }
             "parser" => return Err(undefined(format!("text search parser \"{name}\" does not exist"))),
-            other => return Err(syntax_error(format!("text search configuration parameter \"{other}\" not recognized"))),
+            other => {
+                return Err(syntax_error(format!(
+                    "text search configuration parameter \"{other}\" not recognized"
+                )));
+            }
         }
     }
 
     match (has_parser, source) {
         (true, Some(_)) => Err(syntax_error("cannot specify both PARSER and COPY options")),
-        (false, None) => Err(SqlError::new(SqlState::INVALID_OBJECT_DEFINITION, "text search parser is required")),
+        (false, None) => {
+            Err(SqlError::new(SqlState::INVALID_OBJECT_DEFINITION, "text search parser is required"))
+        }
         (_, source) => Ok(source.unwrap_or_default().copy()),
     }
 }
@@ -112,7 +130,11 @@ fn dictionary(edit: &Editor<'_>, options: &[SearchOption]) -> SqlResult<SearchOb
     let (templates, own): (Vec<_>, Vec<_>) = options.iter().partition(|option| option.name == "template");
     let missing = || SqlError::new(SqlState::INVALID_OBJECT_DEFINITION, "text search template is required");
     let template = find_template(edit, &templates.last().ok_or_else(missing)?.object_name())?;
-    let made = SearchObject { template: template as u32, options: own.into_iter().map(stored).collect(), ..Default::default() };
+    let made = SearchObject {
+        template: template as u32,
+        options: own.into_iter().map(stored).collect(),
+        ..Default::default()
+    };
     check_options(&made).map(|()| made)
 }
 
@@ -127,7 +149,8 @@ fn check_options(object: &SearchObject) -> SqlResult<()> {
 
 fn find_template(edit: &Editor<'_>, name: &ObjectName) -> SqlResult<Template> {
     if TEMPLATES_OF_FILES.contains(&name.name.as_str()) {
-        let text = format!("text search template \"{name}\" is not supported, because it reads files of the server");
+        let text =
+            format!("text search template \"{name}\" is not supported, because it reads files of the server");
         return Err(SqlError::unsupported(text));
     }
     let is_found = |template: &Template| {
@@ -148,7 +171,13 @@ async fn alter(edit: &mut Editor<'_>, old: SearchObject, action: &SearchAction) 
         SearchAction::Rename(to) => new.name.clone_from(to),
         SearchAction::Owner(role) => new.owner = edit.role(role)?.0,
         SearchAction::SetSchema(to) => {
-            let name = ObjectName { database: None, schema: Some(to.clone()), name: old.name.clone(), at: 0, only: false };
+            let name = ObjectName {
+                database: None,
+                schema: Some(to.clone()),
+                name: old.name.clone(),
+                at: 0,
+                only: false,
+            };
             new.schema_id = schema_for(edit, &name)?;
         }
         SearchAction::Comment(text) => new.comment.clone_from(text),
@@ -168,19 +197,30 @@ async fn alter(edit: &mut Editor<'_>, old: SearchObject, action: &SearchAction) 
         return Err(SqlError::new(SqlState::DUPLICATE_OBJECT, text));
     }
     if new != old && old.is_predefined() {
-        let text = format!("changing the predefined {} is not supported", edit.catalog.describe_search_object(&old));
+        let text =
+            format!("changing the predefined {} is not supported", edit.catalog.describe_search_object(&old));
         return Err(SqlError::unsupported(text).with_hint("Create one of your own, and change that."));
     }
     if new.copy() != old.copy() {
         must_have_no_keys(edit, &old)?;
     }
-    edit_objects(edit, |objects| objects.iter_mut().filter(|own| own.oid == old.oid).for_each(|own| *own = new.clone())).await
+    edit_objects(edit, |objects| {
+        objects.iter_mut().filter(|own| own.oid == old.oid).for_each(|own| *own = new.clone())
+    })
+    .await
 }
 
-fn change_mappings(edit: &mut Editor<'_>, mappings: &mut Vec<Mapping>, action: &SearchAction) -> SqlResult<()> {
-    let oid = |name: &ObjectName| edit.catalog.find_search_object(TypeId::REGDICTIONARY, name).map(|found| found.oid);
+fn change_mappings(
+    edit: &mut Editor<'_>,
+    mappings: &mut Vec<Mapping>,
+    action: &SearchAction,
+) -> SqlResult<()> {
+    let oid = |name: &ObjectName| {
+        edit.catalog.find_search_object(TypeId::REGDICTIONARY, name).map(|found| found.oid)
+    };
     match action {
-        SearchAction::AddMapping { token_types, dictionaries } | SearchAction::AlterMapping { token_types, dictionaries } => {
+        SearchAction::AddMapping { token_types, dictionaries }
+        | SearchAction::AlterMapping { token_types, dictionaries } => {
             let kinds = find_token_types(token_types)?;
             let oids = dictionaries.iter().map(oid).collect::<Result<Vec<_>, _>>()?;
             for kind in kinds {
@@ -194,8 +234,12 @@ fn change_mappings(edit: &mut Editor<'_>, mappings: &mut Vec<Mapping>, action: &
         }
         SearchAction::ReplaceInMapping { token_types, old, new } => {
             let (kinds, old, new) = (find_token_types(token_types)?, oid(old)?, oid(new)?);
-            let is_named = |own: &Mapping| kinds.is_empty() || kinds.iter().any(|kind| *kind as u32 == own.token_type);
-            mappings.iter_mut().filter(|own| own.dictionary == old && is_named(own)).for_each(|own| own.dictionary = new);
+            let is_named =
+                |own: &Mapping| kinds.is_empty() || kinds.iter().any(|kind| *kind as u32 == own.token_type);
+            mappings
+                .iter_mut()
+                .filter(|own| own.dictionary == old && is_named(own))
+                .for_each(|own| own.dictionary = new);
         }
         SearchAction::DropMapping { token_types, if_exists } => {
             for kind in find_token_types(token_types)? {
@@ -221,7 +265,9 @@ fn remove_mappings(mappings: &mut Vec<Mapping>, kind: TokenType) -> bool {
 fn find_token_types(names: &[String]) -> SqlResult<Vec<TokenType>> {
     let mut kinds = Vec::new();
     for name in names {
-        let missing = || SqlError::new(SqlState::INVALID_PARAMETER_VALUE, format!("token type \"{name}\" does not exist"));
+        let missing = || {
+            SqlError::new(SqlState::INVALID_PARAMETER_VALUE, format!("token type \"{name}\" does not exist"))
+        };
         let kind = TokenType::named(name).ok_or_else(missing)?;
         kinds.extend(Some(kind).filter(|kind| !kinds.contains(kind)));
     }
@@ -231,15 +277,22 @@ fn find_token_types(names: &[String]) -> SqlResult<Vec<TokenType>> {
 /// Refuses to change what the keys of an index or of partitions are computed with.
 fn must_have_no_keys(edit: &Editor<'_>, object: &SearchObject) -> SqlResult<()> {
     let all = edit.catalog.own_search_objects();
-    let uses = |key: &IndexExpression| needed_for(all, &search_objects_in(&key.sql)).iter().any(|own| own.oid == object.oid);
+    let uses = |key: &IndexExpression| {
+        needed_for(all, &search_objects_in(&key.sql)).iter().any(|own| own.oid == object.oid)
+    };
     for (_, table) in edit.snapshot().tables_and_views(edit.session.database_id) {
         let index = table.all_indexes().find(|index| index.is_named() && index.expressions().any(uses));
         let user = match index {
             Some(index) => format!("index {}", index.name),
-            None if partition_expressions(table).any(uses) => format!("the partition key of table {}", table.name),
+            None if partition_expressions(table).any(uses) => {
+                format!("the partition key of table {}", table.name)
+            }
             None => continue,
         };
-        let text = format!("changing {} is not supported while {user} uses it", edit.catalog.describe_search_object(object));
+        let text = format!(
+            "changing {} is not supported while {user} uses it",
+            edit.catalog.describe_search_object(object)
+        );
         return Err(SqlError::unsupported(text).with_hint("Drop that first, and create it again afterwards."));
     }
     Ok(())

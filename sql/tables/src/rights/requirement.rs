@@ -13,8 +13,8 @@ use datum::extensions::{self, Home};
 use planner::bind::views::locked_below;
 use planner::needs::{Requirement, Target};
 use planner::parse::collation::{AlterCollation, CollationStatement};
-use planner::parse::ddl::{GrantObject, ObjectName, TEMPORARY_SCHEMA};
 use planner::parse::ddl::search::{SearchAction, SearchStatement};
+use planner::parse::ddl::{GrantObject, ObjectName, TEMPORARY_SCHEMA};
 
 use std::collections::BTreeSet;
 

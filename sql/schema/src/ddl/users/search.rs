@@ -17,7 +17,10 @@ pub fn partition_expressions(table: &TableDescriptor) -> impl Iterator<Item = &I
 }
 
 /// Changes the database's list, and the copies in its tables.
-pub async fn edit_objects(edit: &mut Editor<'_>, change: impl FnOnce(&mut Vec<SearchObject>)) -> SqlResult<()> {
+pub async fn edit_objects(
+    edit: &mut Editor<'_>,
+    change: impl FnOnce(&mut Vec<SearchObject>),
+) -> SqlResult<()> {
     edit_database(edit, |database| change(&mut database.search_objects)).await?;
 
     let tables = edit.snapshot().tables_and_views(edit.session.database_id);
@@ -37,7 +40,10 @@ pub async fn drop_one(edit: &mut Editor<'_>, object: &SearchObject, dependents: 
             UNACCENT_DICTIONARY => "extension unaccent requires it",
             _ => "it is required by the database system",
         };
-        return Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, format!("cannot drop {what} because {reason}")));
+        return Err(SqlError::new(
+            SqlState::DEPENDENT_OBJECTS_STILL_EXIST,
+            format!("cannot drop {what} because {reason}"),
+        ));
     }
     release(edit, object.oid, &what, dependents).await?;
     edit_objects(edit, |objects| objects.retain(|own| own.oid != object.oid)).await
@@ -50,17 +56,24 @@ async fn release(edit: &mut Editor<'_>, oid: u32, what: &str, dependents: Depend
 
     let names_it = |sql: &str| search_objects_in(sql).contains(&oid);
     for (_, ty) in edit.snapshot().enum_descriptors(edit.session.database_id) {
-        if catalog::DescriptorKind::Enum((**ty).clone()).stored_expressions().into_iter().any(|sql| names_it(sql)) {
-            return Err(is_needed(what, format!("type {} depends on {what}", ty.name)).with_hint("Drop that type first."));
+        if catalog::DescriptorKind::Enum((**ty).clone())
+            .stored_expressions()
+            .into_iter()
+            .any(|sql| names_it(sql))
+        {
+            return Err(is_needed(what, format!("type {} depends on {what}", ty.name))
+                .with_hint("Drop that type first."));
         }
     }
 
     let uses = Uses { text: &names_it, column: &|_| false, key: &|_| false };
-    let ids: Vec<u32> = edit.snapshot().tables_and_views(edit.session.database_id).map(|(id, _)| id).collect();
+    let ids: Vec<u32> =
+        edit.snapshot().tables_and_views(edit.session.database_id).map(|(id, _)| id).collect();
     for id in ids {
         let Some(table) = edit.snapshot().table(id).map(|table| table.descriptor) else { continue };
         if partition_expressions(&table).any(|key| names_it(&key.sql)) {
-            return Err(is_needed(what, format!("table {} depends on {what}", table.name)).with_hint("Drop that table first."));
+            return Err(is_needed(what, format!("table {} depends on {what}", table.name))
+                .with_hint("Drop that table first."));
         }
         super::release(edit, id, uses.in_table(&table), what, dependents).await?;
     }
@@ -93,8 +106,13 @@ pub async fn release_unaccent(edit: &mut Editor<'_>, dependents: Dependents) -> 
 }
 
 /// Drops the objects for which `goes` holds, because their schema or owner does. Configurations go before their dictionaries.
-pub async fn drop_where(edit: &mut Editor<'_>, goes: impl Fn(&SearchObject) -> bool, dependents: Dependents) -> SqlResult<()> {
-    let mut going: Vec<SearchObject> = edit.catalog.own_search_objects().iter().filter(|own| goes(own)).cloned().collect();
+pub async fn drop_where(
+    edit: &mut Editor<'_>,
+    goes: impl Fn(&SearchObject) -> bool,
+    dependents: Dependents,
+) -> SqlResult<()> {
+    let mut going: Vec<SearchObject> =
+        edit.catalog.own_search_objects().iter().filter(|own| goes(own)).cloned().collect();
     going.sort_by_key(|own| own.template);
     for object in going {
         drop_one(edit, &object, dependents).await?;
@@ -106,7 +124,12 @@ pub async fn drop_where(edit: &mut Editor<'_>, goes: impl Fn(&SearchObject) -> b
 ///
 /// # Errors
 /// 2BP01: it has one, and the statement does not say CASCADE.
-pub async fn release_schema(edit: &mut Editor<'_>, id: u32, name: &str, dependents: Dependents) -> SqlResult<()> {
+pub async fn release_schema(
+    edit: &mut Editor<'_>,
+    id: u32,
+    name: &str,
+    dependents: Dependents,
+) -> SqlResult<()> {
     for own in edit.database()?.search_objects.iter().filter(|own| own.schema_id == id) {
         let what = edit.catalog.describe_search_object(own);
         cascade_from_schema(edit, name, &what, dependents)?;
