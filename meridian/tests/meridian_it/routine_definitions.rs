@@ -69,7 +69,7 @@ async fn what_is_not_built_is_refused(client: &Client) {
         ("alter function lower(text) stable", "built in"),
         ("revoke execute on function lower(text) from public", "built in"),
         (&format!("create procedure p() begin atomic {merge}; end"), "MERGE"),
-        ("alter table marks rename mark to grade", "procedure mark()"),
+        ("alter table marks rename mark to grade", "function mark()"),
         ("create view lasting as select pg_temp.passing()", "goes with the session"),
         ("create function f() returns int return pg_temp.passing()", "goes with the session"),
     ] {
@@ -80,10 +80,14 @@ async fn what_is_not_built_is_refused(client: &Client) {
     refused(client, &long, "54000", "body").await;
 }
 
-/// What a shell's command prints, with `$0` as the server's address up to the name of the database.
+fn url_of(demo: &Demo, database: &str) -> String {
+    demo.url.replace("/app?", &format!("/{database}?"))
+}
+
+/// What a shell's command prints. It finds the databases at `$original` and `$restored`.
 fn shell(demo: &Demo, command: &str) -> String {
-    let (server, _) = demo.url.rsplit_once('/').expect("the address names a database");
-    let done = Command::new("sh").args(["-c", command, server]).output().expect("a shell starts");
+    let urls = ["original", "restored"].map(|database| (database, url_of(demo, database)));
+    let done = Command::new("sh").args(["-c", command]).envs(urls).output().expect("a shell starts");
     assert!(done.status.success(), "{command}: {}", String::from_utf8_lossy(&done.stderr));
     String::from_utf8_lossy(&done.stdout).into_owned()
 }
@@ -92,8 +96,7 @@ async fn a_dump_restores_to_itself(demo: &Demo, client: &Client) {
     for sql in ["create database original", "create database restored", "create role caller"] {
         run(client, sql).await;
     }
-    let (server, _) = demo.url.rsplit_once('/').expect("the address names a database");
-    let original = connect(&format!("{server}/original")).await.expect("a connection");
+    let original = connect(&url_of(demo, "original")).await.expect("a connection");
 
     // By their names alone, each would be restored before what it needs.
     let definitions = "create schema z; create type z.mood as enum ('sad', 'glad');
@@ -110,11 +113,11 @@ async fn a_dump_restores_to_itself(demo: &Demo, client: &Client) {
         revoke all on function counted from public; grant execute on function counted to caller";
     run(&original, definitions).await;
 
-    let dump = |database: &str| format!(r#"pg_dump "$0/{database}" | grep -v 'restrict '"#);
-    shell(demo, &format!(r#"{} | psql "$0/restored" -Xq -v ON_ERROR_STOP=1"#, dump("original")));
+    let dump = |database: &str| format!(r#"pg_dump "${database}" | grep -v 'restrict '"#);
+    shell(demo, &format!(r#"{} | psql "$restored" -Xq -v ON_ERROR_STOP=1"#, dump("original")));
     assert_eq!(shell(demo, &dump("restored")), shell(demo, &dump("original")));
 
-    let asked = r#"psql "$0/restored" -XAt -c 'call add_day(2, null)' -c 'table a_view' -c '\df add_day' -c '\sf z.best'"#;
+    let asked = r#"psql "$restored" -XAt -c 'call add_day(2, null)' -c 'table a_view' -c '\df add_day' -c '\sf z.best'"#;
     let expected = "1\n1|2|glad\npublic|add_day||IN n integer, OUT total bigint|proc\n\
         CREATE OR REPLACE FUNCTION z.best()\n RETURNS z.mood\n LANGUAGE sql\n IMMUTABLE\nRETURN 'glad'::z.mood\n";
     assert_eq!(shell(demo, asked), expected);

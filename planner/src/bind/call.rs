@@ -85,7 +85,7 @@ impl Binder<'_> {
             [name] => Ok(name.clone()),
             [schema, name] if schema == "pg_catalog" => Ok(name.clone()),
             [schema, name] if schema == "information_schema" && name.starts_with("_pg_") => Ok(name.clone()),
-            [schema, _] if !self.view.schema_exists(schema) => {
+            [schema, _] if self.lacks_schema(schema) => {
                 error(PlanErrorKind::InvalidSchemaName(schema.clone()), at)
             }
             parts => {

@@ -6,6 +6,7 @@ use crate::bind::{Binder, error};
 use crate::callee::{Callee, RoutineRef};
 use crate::error::{PlanError, PlanErrorKind, Result};
 use crate::parse::ast::{Argument, Call};
+use crate::parse::ddl::TEMPORARY_SCHEMA;
 use crate::plan::AccessObject;
 use crate::scalar::Scalar;
 use catalog::descriptor::privilege::EXECUTE;
@@ -101,6 +102,11 @@ impl Binder<'_> {
         Ok(found)
     }
 
+    /// Whether a call names a schema that does not exist. Every session has `pg_temp`.
+    pub(in crate::bind) fn lacks_schema(&self, schema: &str) -> bool {
+        schema != TEMPORARY_SCHEMA && !self.view.schema_exists(schema)
+    }
+
     /// The position of a schema in the search path. A definition has noted only the routines that have won.
     fn rank_of(&self, schema: &str) -> Option<usize> {
         match self.views.is_inside() {
@@ -166,8 +172,7 @@ impl Binder<'_> {
         if routines.is_empty() && calling == Calling::Function {
             return Ok(Resolved::BuiltIn(None));
         }
-        if let Some(schema) = schema.filter(|schema| routines.is_empty() && !self.view.schema_exists(schema))
-        {
+        if let Some(schema) = schema.filter(|schema| routines.is_empty() && self.lacks_schema(schema)) {
             return error(PlanErrorKind::InvalidSchemaName(schema.to_owned()), at);
         }
 
