@@ -17,7 +17,7 @@ use futures::future::BoxFuture;
 use planner::parse::Statement;
 use planner::parse::ddl::IsolationLevel;
 use planner::plan::Procedure;
-use planner::routine::{Answer, Definition, Invocation, Machine, Returned, Rows, languages};
+use planner::routine::{Answer, Definition, Invocation, Machine, Report, Returned, Rows, languages};
 use std::sync::Arc;
 use tables::compiled::Compiled;
 use tables::compiled::eval::{Env, eval_all_hosted};
@@ -45,6 +45,19 @@ fn check_language(name: &str) -> SqlResult<()> {
     }
 }
 
+/// An error in the text of a block points into its DO.
+fn placed_in(statement: &Statement, body: &str, mut error: SqlError) -> SqlError {
+    let fields = &mut *error.0;
+    if fields.query.as_deref() == Some(body) {
+        let mut report =
+            Report { position: fields.position, query: fields.query.take(), ..Report::default() };
+        report.place_in(&statement.text);
+        let offset = if report.query.is_none() { statement.offset } else { 0 };
+        (fields.position, fields.query) = (report.position.map(|at| at + offset), report.query);
+    }
+    error
+}
+
 impl Session {
     /// DO.
     ///
@@ -61,18 +74,13 @@ impl Session {
             let setting = |name: &str| self.shared.settings.lock().get(name);
             languages()?.compile(Definition::block(body.into()), &setting)
         };
-        let program = compiled.map_err(|mut failure| {
-            failure.report.place_in(&statement.text);
-            if failure.report.query.is_none() {
-                failure.report.position = failure.report.position.map(|at| at + statement.offset);
-            }
-            reports::of_failure(failure)
-        })?;
+        let placed = |error| placed_in(statement, body, error);
+        let program = compiled.map_err(reports::of_failure).map_err(placed)?;
 
         let may_commit = self.may_lend_commit(mode);
         self.enter_frame(Manner { may_commit, ..Manner::default() })?;
         let machine = program.start(Invocation { may_commit, ..Invocation::default() });
-        let done = self.run_machine(machine, Answer::Done).await;
+        let done = self.run_machine(machine, Answer::Done).await.map_err(placed);
         let done = self.end_frame(done).await;
         self.complete_procedure(done, mode).await.map(drop)
     }
