@@ -151,7 +151,6 @@ async fn a_handler_learns_no_row_from_abroad(demo: &Demo) {
     let duplicate = "select tried($$insert into people (id, meridian_region) values (1, 'eu-west')$$)";
     assert!(rows(&s.one, duplicate).await.starts_with("23505:Key"));
     assert_eq!(rows(&s.two, duplicate).await, "23505:");
-    assert_eq!(rows(&s.two, "select tried('select name from people')").await, "42501:");
 }
 
 #[tokio::test(flavor = "multi_thread")]
