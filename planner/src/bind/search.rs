@@ -43,7 +43,11 @@ impl Binder<'_> {
             _ if STATISTICS.contains(&function_oid) => 0,
             _ => return Ok(()),
         };
-        let Some(Datum::Text(written)) = args[place].as_const().cloned() else { return Ok(()) };
+        // The refusal also keeps statements that differ in this text from sharing a plan.
+        let varying = || PlanError::not_supported("the text of a query that is not a string constant").at(at);
+        let Datum::Text(written) = args[place].as_const().cloned().ok_or_else(varying)? else {
+            return Ok(());
+        };
         let sql = written.trim_end().trim_end_matches(';');
         let moved = |mut error: PlanError| {
             error.0.position = None;

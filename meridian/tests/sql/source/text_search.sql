@@ -25,7 +25,7 @@ SELECT to_tsvector('english', 'The Fat Rats ate 1.5 foo-bars at <b>www.example.c
 SELECT to_tsvector('german', 'Die Häuser der Städte'), to_tsvector('russian', 'Большие города and cities'), to_tsvector('french', 'Les chevaux mangeaient')
 SELECT to_tsquery('english', 'The & Fat:* & ''supernovae stars'':A'), plainto_tsquery('english', 'The Fat & Rats:C'), phraseto_tsquery('english', 'The Cat and Rats'), websearch_to_tsquery('english', '"sad cat" or "fat rat" -dogs')
 SELECT 'fat cats' @@ 'cat', 'fat cats'::text @@ 'fat & !cat'::tsquery, 'a b'::tsvector @@@ 'a', 'a'::tsquery @@ 'a b'::tsvector
-SELECT set_config('default_text_search_config', 'simple', false), get_current_ts_config(), to_tsvector('The Rats'), to_tsquery('Rats')
+SELECT set_config('default_text_search_config', 'simple', true), get_current_ts_config(), to_tsvector('The Rats'), to_tsquery('Rats')
 SELECT to_tsvector('english', '{"a": "The Fat Rats", "b": [1, "cats", true]}'::jsonb), to_tsvector('english', '{"z": "rats", "a": "cats"}'::json)
 SELECT jsonb_to_tsvector('english', '{"keys": "Rats", "b": [1.50, true]}', '["key", "numeric", "boolean"]'), json_to_tsvector('english', '{"b": "cats", "a": 1}', '"all"')
 SELECT jsonb_to_tsvector('{}', '["keys"]')
@@ -48,7 +48,7 @@ CREATE INDEX by_body ON documents USING gist (to_tsvector('simple', body) tsvect
 SELECT indexdef FROM pg_indexes WHERE indexname = 'by_words'
 CREATE INDEX ON documents USING gin (to_tsvector(body))
 CREATE INDEX ON documents USING hash (words)
-SELECT q, count(id), sum(id) FROM unnest('{cat,cat:*,cat:*D,fat <-> rat,cat & !rat,!cat,dog | word1:*,dog | !rat,w:* & fat,""}'::tsquery[]) q LEFT JOIN documents ON words @@ q GROUP BY q
+SELECT q::text, count(id), sum(id) FROM unnest('{cat,cat:*,cat:*D,fat <-> rat,cat & !rat,!cat,dog | word1:*,dog | !rat,w:* & fat,""}'::tsquery[]) q LEFT JOIN documents ON words @@ q GROUP BY 1
 SELECT count(*), sum(id) FROM documents WHERE to_tsvector('simple', body) @@ websearch_to_tsquery('simple', '"rats are" or word7')
 SELECT id, ts_rank(words, q) FROM documents, to_tsquery('english', 'cats | catalog') q WHERE q @@ words ORDER BY 2 DESC, id LIMIT 4
 UPDATE documents SET body = 'wolves' WHERE words @@ 'word2:*'

@@ -9,7 +9,7 @@ CREATE EXTENSION pg_trgm
 CREATE EXTENSION btree_gin SCHEMA kit
 SELECT show_trgm('Cat, é!'), similarity('word', 'two words'), word_similarity('word', 'two words'), strict_word_similarity('word', 'two words'), show_limit(), 7 % '4'
 SELECT a % b, a <% b, b %> a, a <<% b, b %>> a, a <-> b, a <<-> b, b <->> a, a <<<-> b, b <->>> a FROM (VALUES ('word', 'two words'), ('word', 'sword fish'), ('', 'a')) t (a, b)
-SELECT set_limit(0.9), 'word' % 'words', current_setting('pg_trgm.similarity_threshold')
+SELECT set_limit(0.9), 'word' % 'words', current_setting('pg_trgm.similarity_threshold'), set_limit(0.3)
 CREATE INDEX by_name ON people USING gin (team, name gin_trgm_ops, born)
 CREATE INDEX by_lower ON people USING gist (lower(name) gist_trgm_ops)
 CREATE INDEX ON people USING gin (team gin_trgm_ops)
