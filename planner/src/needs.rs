@@ -18,6 +18,7 @@ use crate::parse::reindex::Reindexed;
 use crate::parse::routine::{AlterRoutine, CreateRoutine, RoutineName, RoutineOptions, RoutineStatement};
 use crate::parse::row_security::RowPolicyAction;
 use crate::parse::statistics_object::StatisticsStatement;
+use crate::parse::triggers::TriggerAction;
 use crate::parse::type_statements::TypeStatement;
 use crate::parse::view::ViewStatement;
 use crate::plan::{Access, Plan, PlanKind};
@@ -51,6 +52,8 @@ pub enum Requirement<'a> {
     Privileges(&'a Access),
     /// SELECT.
     Read(&'a ObjectName),
+    /// TRIGGER.
+    AddTrigger(&'a ObjectName),
     /// One of the privileges that let a role lock the table in this mode.
     Lock(&'a ObjectName, LockMode),
     /// TRUNCATE, under CASCADE also on the tables that refer to it.
@@ -244,6 +247,12 @@ pub fn of_change(ddl: &Ddl) -> Vec<Requirement<'_>> {
             vec![OwnRelation(&statement.table)]
         }
         Ddl::RowPolicy(statement) => vec![Own(Relation(&statement.table))],
+        Ddl::Trigger(statement) => vec![match statement.action {
+            // The editor asks for the function, and for the other tables that get the trigger or are named by it.
+            TriggerAction::Create(_) => AddTrigger(&statement.table),
+            TriggerAction::Rename { .. } => Own(Relation(&statement.table)),
+            TriggerAction::Drop { .. } => OwnRelation(&statement.table),
+        }],
         Ddl::CreateIndex(index) => vec![Own(Relation(&index.table)), CreateBeside(Relation(&index.table))],
         Ddl::DropIndex { names, .. } => names.iter().map(|name| Remove(Index(name))).collect(),
         Ddl::AlterIndex { name, .. } => vec![Own(Relation(name))],
@@ -488,6 +497,7 @@ fn of_comment(object: &CommentObject) -> Requirement<'_> {
         | CommentObject::Constraint(name, _)
         | CommentObject::RowPolicy(name, _)
         | CommentObject::Sequence(name) => Own(Relation(name)),
+        CommentObject::Trigger(name, _) => OwnRelation(name),
         CommentObject::Column(name, _) => Own(WithColumns(name)),
         CommentObject::Index(name) => Own(Index(name)),
         CommentObject::Type(name) | CommentObject::DomainConstraint(name, _) => Own(Type(name)),

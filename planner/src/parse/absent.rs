@@ -1,4 +1,4 @@
-//! DROP of the kinds of objects that cannot be created here, such as triggers. Migrations drop them "if they exist".
+//! DROP of the kinds of objects that cannot be created here, such as rules. Migrations drop them "if they exist".
 
 use super::ddl::ObjectName;
 use super::parser::Parser;
@@ -13,8 +13,7 @@ enum Form {
 }
 
 /// The words after DROP, and what messages call the kind.
-const KINDS: [(&[&str], &str, Form); 10] = [
-    (&["trigger"], "trigger", Form::OfTable),
+const KINDS: &[(&[&str], &str, Form)] = &[
     (&["rule"], "rule", Form::OfTable),
     (&["conversion"], "conversion", Form::Named),
     (&["event", "trigger"], "event trigger", Form::Named),
@@ -41,7 +40,7 @@ impl Parser<'_> {
     pub(super) fn drop_absent(&mut self) -> Result<Option<DropAbsent>> {
         let follows =
             |words: &[&str]| self.is("drop") && words.iter().zip(1..).all(|(word, at)| self.is_at(at, word));
-        let Some((words, kind, form)) = KINDS.into_iter().find(|(words, ..)| follows(words)) else {
+        let Some((words, kind, form)) = KINDS.iter().copied().find(|(words, ..)| follows(words)) else {
             return Ok(None);
         };
         self.pos += 1 + words.len();

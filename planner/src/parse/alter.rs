@@ -99,6 +99,9 @@ impl Parser<'_> {
         if self.eat_all(&["default", "privileges"]) {
             return self.alter_default_privileges();
         }
+        if self.eat("trigger") {
+            return self.alter_trigger();
+        }
         if self.eat_row_policy() {
             return self.alter_row_policy();
         }

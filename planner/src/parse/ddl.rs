@@ -214,6 +214,7 @@ pub enum Ddl {
     View(super::view::ViewStatement),
     Statistics(super::statistics_object::StatisticsStatement),
     RowPolicy(Box<super::row_security::RowPolicyStatement>),
+    Trigger(Box<super::triggers::TriggerStatement>),
     CreateIndex(CreateIndex),
     DropIndex {
         names: Vec<ObjectName>,
@@ -489,6 +490,7 @@ pub enum CommentObject {
     Role(String),
     /// The table, and the name of its row-security policy.
     RowPolicy(ObjectName, String),
+    Trigger(ObjectName, String),
     PolicyModule(String),
     Routine(routine::RoutineName),
 }

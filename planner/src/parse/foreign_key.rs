@@ -158,13 +158,16 @@ impl Parser<'_> {
     /// What follows ALTER CONSTRAINT.
     pub(super) fn alter_constraint(&mut self) -> Result<AlterTable> {
         let name = self.name()?;
+        Ok(AlterTable::AlterConstraint { name, timing: self.timing_of("FOREIGN KEY")? })
+    }
+
+    /// The attributes of a `kind` of constraint that can only be deferred.
+    pub(super) fn timing_of(&mut self, kind: &str) -> Result<Timing> {
         let at = self.at();
         match self.attributes()? {
-            Attributes { not_valid: true, .. } => Err(cannot_be_marked("FOREIGN KEY", "NOT VALID").at(at)),
-            Attributes { not_inherited: true, .. } => {
-                Err(cannot_be_marked("FOREIGN KEY", "NO INHERIT").at(at))
-            }
-            Attributes { timing, .. } => Ok(AlterTable::AlterConstraint { name, timing }),
+            Attributes { not_valid: true, .. } => Err(cannot_be_marked(kind, "NOT VALID").at(at)),
+            Attributes { not_inherited: true, .. } => Err(cannot_be_marked(kind, "NO INHERIT").at(at)),
+            Attributes { timing, .. } => Ok(timing),
         }
     }
 

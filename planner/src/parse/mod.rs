@@ -56,7 +56,7 @@ pub mod statistics_object;
 pub mod storage;
 pub mod stored;
 mod table;
-mod triggers;
+pub mod triggers;
 pub mod type_statements;
 pub mod types;
 mod unsupported;

@@ -48,14 +48,14 @@ impl Parser<'_> {
         (!self.is_at(1, "module") || self.is_at(2, "on")) && self.eat("policy")
     }
 
-    fn policy_on_table(&mut self) -> Result<(String, ObjectName)> {
+    pub(super) fn name_on_table(&mut self) -> Result<(String, ObjectName)> {
         let name = self.name()?;
         self.expect("on")?;
         Ok((name, self.object_name()?))
     }
 
     pub(super) fn create_row_policy(&mut self) -> Result<Ddl> {
-        let (name, table) = self.policy_on_table()?;
+        let (name, table) = self.name_on_table()?;
         let is_restrictive = self.eat("as") && self.is_restrictive()?;
         let command = if self.eat("for") { self.policy_command()? } else { Command::All };
         let clauses = self.policy_clauses()?;
@@ -63,7 +63,7 @@ impl Parser<'_> {
     }
 
     pub(super) fn alter_row_policy(&mut self) -> Result<Ddl> {
-        let (name, table) = self.policy_on_table()?;
+        let (name, table) = self.name_on_table()?;
         let action = match self.eat_all(&["rename", "to"]) {
             true => RowPolicyAction::Rename { to: self.name()? },
             false => RowPolicyAction::Alter(self.policy_clauses()?),
@@ -73,7 +73,7 @@ impl Parser<'_> {
 
     pub(super) fn drop_row_policy(&mut self) -> Result<Ddl> {
         let if_exists = self.eat_if_exists();
-        let (name, table) = self.policy_on_table()?;
+        let (name, table) = self.name_on_table()?;
         // Nothing depends on a policy.
         self.cascade();
         Ok(statement(name, table, RowPolicyAction::Drop { if_exists }))
@@ -103,12 +103,12 @@ impl Parser<'_> {
 
     fn policy_clauses(&mut self) -> Result<Clauses> {
         let roles = if self.eat("to") { self.comma_list(Self::role)? } else { Vec::new() };
-        let using = self.eat("using").then(|| self.policy_expression()).transpose()?;
-        let check = self.eat_all(&["with", "check"]).then(|| self.policy_expression()).transpose()?;
+        let using = self.eat("using").then(|| self.parenthesized_condition()).transpose()?;
+        let check = self.eat_all(&["with", "check"]).then(|| self.parenthesized_condition()).transpose()?;
         Ok(Clauses { roles, using, check })
     }
 
-    fn policy_expression(&mut self) -> Result<WrittenExpr> {
+    pub(super) fn parenthesized_condition(&mut self) -> Result<WrittenExpr> {
         self.expect_punct('(')?;
         let start = self.start();
         let expr = Box::new(self.expr()?);

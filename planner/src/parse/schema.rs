@@ -156,6 +156,9 @@ impl Parser<'_> {
             let options = self.role_options(&[])?;
             return Ok(Ddl::CreateRole { name, user, if_not_exists, options });
         }
+        if let Some(trigger) = self.create_trigger()? {
+            return Ok(trigger);
+        }
         if self.eat_row_policy() {
             return self.create_row_policy();
         }
@@ -210,7 +213,7 @@ impl Parser<'_> {
         }
         Err(self.refuse("CREATE", at))
     }
-    /// `CREATE TRIGGER is not supported` and the like; a syntax error for what PostgreSQL does not know either.
+    /// `CREATE RULE is not supported` and the like; a syntax error for what PostgreSQL does not know either.
     pub(super) fn refuse(&self, verb: &str, at: usize) -> PlanError {
         const KNOWN: &[&str] = &[
             "or",
@@ -434,6 +437,9 @@ impl Parser<'_> {
         if self.eat_all(&["owned", "by"]) {
             return Ok(Ddl::DropOwned { roles: self.comma_list(Self::role)?, cascade: self.cascade() });
         }
+        if self.eat("trigger") {
+            return self.drop_trigger();
+        }
         if self.eat_row_policy() {
             return self.drop_row_policy();
         }
@@ -509,11 +515,8 @@ impl Parser<'_> {
             "policy" if !self.is_at(1, "on") && self.eat("module") => {
                 CommentObject::PolicyModule(self.name()?)
             }
-            "policy" => {
-                let name = self.name()?;
-                self.expect("on")?;
-                CommentObject::RowPolicy(self.object_name()?, name)
-            }
+            "policy" => self.name_on_table().map(|(name, table)| CommentObject::RowPolicy(table, name))?,
+            "trigger" => self.name_on_table().map(|(name, table)| CommentObject::Trigger(table, name))?,
             _ => {
                 self.pos -= 1;
                 return Err(self.refuse("COMMENT ON", self.at()));

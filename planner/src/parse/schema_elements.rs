@@ -30,7 +30,8 @@ fn rank_and_name(element: &Statement) -> Option<(u8, Option<&ObjectName>)> {
         Ddl::CreateTable(table) => (1, Some(&table.name)),
         Ddl::View(ViewStatement::Create(view)) => (2, Some(&view.name)),
         Ddl::CreateIndex(index) => (3, Some(&index.table)),
-        Ddl::Grant { .. } => (4, None),
+        Ddl::Trigger(trigger) => (4, Some(&trigger.table)),
+        Ddl::Grant { .. } => (5, None),
         _ => return None,
     })
 }
@@ -50,7 +51,7 @@ pub fn check_schema(elements: &[Statement], schema: &str) -> Result<()> {
 }
 
 impl Parser<'_> {
-    /// In the order in which they must run: sequences, tables, views, indexes, grants.
+    /// In the order in which they must run: sequences, tables, views, indexes, triggers, grants.
     pub(super) fn schema_elements(&mut self) -> Result<Vec<Statement>> {
         let mut elements = Vec::new();
         while self.is_any(&["create", "grant"]) {

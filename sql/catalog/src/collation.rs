@@ -148,7 +148,7 @@ impl TableDescriptor {
             .view
             .as_deref()
             .into_iter()
-            .chain(self.row_policies().iter().flat_map(|policy| policy.expressions()));
+            .chain(self.kept_conditions());
         let of_view = queries.flat_map(|view| &view.collations).map(|named| named.oid);
         let converted = self.conversions().map(|assignment| &assignment.column);
         let columns = self.columns.iter().chain(converted).map(|column| column.collation_id);

@@ -9,6 +9,7 @@ pub mod together;
 pub mod view;
 pub mod row_security;
 pub mod search;
+pub mod trigger;
 mod grant;
 mod setting;
 pub mod routine;

@@ -24,12 +24,10 @@ impl DescriptorKind {
         }
     }
 
-    /// That of a view, or those of a table's row-security policies.
+    /// That of a view, or those of a table's row-security policies and triggers.
     pub fn stored_queries(&self) -> Vec<&String> {
         let DescriptorKind::Table(table) = self else { return Vec::new() };
-        let policies = table.row_security.iter().flat_map(|security| &security.policies);
-        let queries = policies.flat_map(|policy| policy.expressions()).chain(table.view.as_deref());
-        queries.map(|query| &query.sql).collect()
+        table.kept_conditions().chain(table.view.as_deref()).map(|query| &query.sql).collect()
     }
 }
 

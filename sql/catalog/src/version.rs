@@ -301,6 +301,7 @@ fn table_features(table: &TableDescriptor) -> Vec<Feature> {
     if table.has_references() {
         used.push(Feature::ForeignKeys);
     }
+    used.extend((!table.triggers.is_empty()).then_some(Feature::Of0_9("triggers")));
     if !table.disabled_foreign_keys.is_empty() {
         used.push(Feature::Of0_9("DISABLE TRIGGER ALL"));
     }

@@ -85,6 +85,7 @@ pub fn create_statements(catalog: &SessionCatalog, table: &TableDescriptor) -> S
     }
     out.extend(super::partitions::attach_statement(catalog, &name, table));
     out.extend(super::row_security::statements(catalog, table, &name));
+    out.extend(super::triggers::statements(catalog, table, &name));
     for comment in &table.comments {
         let on = match table.column(comment.column_id) {
             Some(column) => format!("COLUMN {name}.{}", quote_ident(&column.name)),

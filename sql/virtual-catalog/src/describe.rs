@@ -45,6 +45,8 @@ pub fn object(
             .tables_and_views(catalog)
             .find(|(_, table)| table.view.as_ref().is_some_and(|view| view.rule_oid == oid))
             .and_then(|(id, _)| Some(format!("rule _RETURN on {}", relation(catalog, id)?))),
+        "pg_trigger" => super::triggers::by_oid(catalog, oid)
+            .and_then(|(id, _, own)| Some(format!("trigger {} on {}", own.name, relation(catalog, id)?))),
         "pg_policy" => row_security::all(&Selection::of_part(catalog, oid), catalog)
             .find(|(.., policy)| policy.oid == oid)
             .and_then(|(id, _, policy)| {

@@ -122,6 +122,9 @@ pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Result<
             Some("pg_collation") => text(catalog.collation_by_oid(first).and_then(|own| own.comment)),
             Some(own) if own.starts_with("pg_ts_") => text(super::text_search::comment(catalog, own, first)),
             Some("pg_statistic_ext") => text(super::statistics_objects::comment(catalog, first)),
+            Some("pg_trigger") => {
+                text(super::triggers::by_oid(catalog, first).and_then(|(.., own)| own.comment.clone()))
+            }
             Some("pg_extension") => text(super::extensions::comment(catalog, first)),
             Some("pg_constraint") => {
                 let of_domain = super::comments::of_part(catalog, relations::PG_CONSTRAINT, first, 0);
@@ -141,9 +144,10 @@ pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Result<
         | "pg_get_functiondef" => text(signatures::describe(catalog, name, first, arg_oid(args, 1))),
         "pg_get_viewdef" => views::pg_get_viewdef(catalog, args)?,
         "pg_get_ruledef" => views::pg_get_ruledef(catalog, first, args)?,
-        // Triggers do not exist, and no built-in function has a body in SQL.
-        "pg_get_triggerdef"
-        | "pg_get_function_sqlbody"
+        "pg_get_triggerdef" => {
+            text(super::triggers::definition(catalog, first, views::asked_parentheses(args)))
+        }
+        "pg_get_function_sqlbody"
         | "pg_get_replica_identity_index"
         | "pg_relation_filepath"
         | "pg_relation_filenode"
@@ -160,9 +164,13 @@ pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Result<
         | "pg_stat_get_tuples_inserted" => Datum::Int8(0),
         "pg_tablespace_location" => Datum::text(""),
         "pg_relation_is_publishable" => Datum::Bool(false),
-        "pg_relation_is_updatable" => Datum::Int4(views::possible_writes(catalog, first)),
+        "pg_relation_is_updatable" => {
+            let by_triggers = if arg_bool(args, 1) { views::writes_by_triggers(catalog, first) } else { 0 };
+            Datum::Int4(views::possible_writes(catalog, first) | by_triggers)
+        }
         "pg_column_is_updatable" => Datum::Bool(
-            views::assignable_columns(catalog, first).is_some_and(|ids| ids.contains(&arg_oid(args, 1))),
+            views::assignable_columns(catalog, first).is_some_and(|ids| ids.contains(&arg_oid(args, 1)))
+                || arg_bool(args, 2) && views::writes_by_triggers(catalog, first) & 0b1_0100 == 0b1_0100,
         ),
         "pg_index_column_has_property" => index_property(catalog, first, arg_oid(args, 1), arg_text(args, 2)),
         "pg_describe_object" => {
@@ -242,7 +250,8 @@ fn constraint_definition(catalog: &SessionCatalog, oid: u32, pretty: bool) -> Op
     }
     let table = catalog.snapshot.table_of_element(oid)?.descriptor;
     let Some(check) = table.declared_checks().find(|c| c.oid == oid) else {
-        return foreign_keys::definition_by_oid(catalog, oid);
+        let of_trigger = super::triggers::constraint_definition(&table, oid);
+        return of_trigger.or_else(|| foreign_keys::definition_by_oid(catalog, oid));
     };
     Some(catalog.qualify_functions(&catalog.name_types(&print::check_constraint(check, pretty))))
 }

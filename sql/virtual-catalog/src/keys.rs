@@ -75,6 +75,7 @@ fn of_pg_catalog(table: &str) -> &'static [(&'static str, Lead)] {
         "pg_sequence" => &[("seqrelid", Holder)],
         "pg_shdepend" => &[("objid", Part)],
         "pg_statistic_ext" => &[("oid", Part), ("stxrelid", Holder), ("stxnamespace", Schema)],
+        "pg_trigger" => &[("oid", Part), ("tgrelid", Holder)],
         "pg_type" => &[
             ("oid", Type),
             ("typarray", Type),
@@ -137,6 +138,9 @@ fn of_standard(view: &str) -> &'static [(&'static str, Lead)] {
         }
         "view_column_usage" | "view_table_usage" => {
             &[("table_name", NamedName), ("view_name", Name), ("view_schema", Schema)]
+        }
+        "triggers" | "triggered_update_columns" => {
+            &[("event_object_table", Name), ("event_object_schema", Schema), ("trigger_schema", Schema)]
         }
         "sequences" => &[("sequence_name", Name), ("sequence_schema", Schema)],
         "element_types" | "usage_privileges" | "role_usage_grants" => {

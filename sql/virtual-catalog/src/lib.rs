@@ -41,6 +41,7 @@
 //! access_lists        aclexplode, makeaclitem
 //! comments            on objects other than tables and their parts
 //! row_security        row-security policies
+//! triggers            triggers
 //! privileges          has_*_privilege
 //! index_upkeep        gin_clean_pending_list and its kin
 //! usage_grants        privileges on types and languages
@@ -48,7 +49,7 @@
 //! ```
 //!
 //! A table that is in `tables.txt` and that nothing fills has no rows: what it would show does not exist in Meridian
-//! (triggers, publications, ...).
+//! (event triggers, publications, ...).
 
 mod access_lists;
 mod audience;
@@ -87,6 +88,7 @@ mod relations;
 mod roles;
 mod routines;
 mod row_security;
+mod triggers;
 mod search;
 mod selection;
 mod sequences;
@@ -225,6 +227,7 @@ fn pg_catalog(rows: &mut Rows<'_>, name: &str, catalog: &SessionCatalog) {
         "pg_constraint" => {
             relations::pg_constraint(rows, catalog);
             foreign_keys::pg_constraint(rows, catalog);
+            triggers::pg_constraint(rows, catalog);
         }
         "pg_inherits" => partitions::pg_inherits(rows, catalog),
         "pg_partitioned_table" => partitions::pg_partitioned_table(rows, catalog),
@@ -238,15 +241,20 @@ fn pg_catalog(rows: &mut Rows<'_>, name: &str, catalog: &SessionCatalog) {
             views::pg_depend(rows, catalog);
             usage::pg_depend(rows, catalog);
             row_security::pg_depend(rows, catalog);
+            triggers::pg_depend(rows, catalog);
         }
         "pg_shdepend" => usage::pg_shdepend(rows, catalog),
         "pg_statio_all_sequences" | "pg_statio_user_sequences" => usage::pg_statio_sequences(rows, catalog),
-        "pg_description" => relations::pg_description(rows, catalog),
+        "pg_description" => {
+            relations::pg_description(rows, catalog);
+            triggers::pg_description(rows, catalog);
+        }
         "pg_shdescription" => comments::pg_shdescription(rows, catalog),
         "pg_tables" => relations::pg_tables(rows, catalog),
         "pg_views" => views::pg_views(rows, catalog),
         "pg_matviews" => views::pg_matviews(rows, catalog),
         "pg_rewrite" => views::pg_rewrite(rows, catalog),
+        "pg_trigger" => triggers::pg_trigger(rows, catalog),
         "pg_policy" => row_security::pg_policy(rows, catalog),
         "pg_policies" => row_security::pg_policies(rows, catalog),
         "pg_indexes" => relations::pg_indexes(rows, catalog),
@@ -321,6 +329,8 @@ fn standard(rows: &mut Rows<'_>, name: &str, catalog: &SessionCatalog) {
         "tables" => information_schema::tables(rows, catalog),
         "columns" => information_schema::columns(rows, catalog),
         "views" => views::views(rows, catalog),
+        "triggers" => triggers::triggers(rows, catalog),
+        "triggered_update_columns" => triggers::triggered_update_columns(rows, catalog),
         "view_table_usage" => views::view_table_usage(rows, catalog),
         "view_column_usage" => views::view_column_usage(rows, catalog),
         "collations" => collations::collations(rows, catalog),

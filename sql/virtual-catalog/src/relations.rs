@@ -57,7 +57,7 @@ pub fn pg_class(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             relispopulated: t.view.as_ref().is_none_or(|view| view.is_populated || t.is_plain_view()),
             relreplident: storage::replica_identity(t),
             relhasrules: t.view.is_some(), reloptions: storage::table_options(t), relrowsecurity: t.secures_rows(), relforcerowsecurity: t.forces_row_security(),
-            relhastriggers: t.has_references(),
+            relhastriggers: t.has_references() || !t.triggers.is_empty(),
             relacl: print::access_list(snapshot, rights::Object::table(t)),
         });
         for index in shown_indexes(t) {
@@ -528,7 +528,7 @@ pub fn pg_tables(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for (_, t) in rows.selected.tables(catalog).filter(|(_, t)| t.view.is_none()) {
         row!(rows, {
             schemaname: catalog.snapshot.schema_name(t.schema_id), tablename: &t.name, tableowner: owner(catalog, t.owner),
-            hasindexes: shown_indexes(t).next().is_some(), hasrules: false, hastriggers: t.has_references(),
+            hasindexes: shown_indexes(t).next().is_some(), hasrules: false, hastriggers: t.has_references() || !t.triggers.is_empty(),
             rowsecurity: t.secures_rows(),
         });
     }

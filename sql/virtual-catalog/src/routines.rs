@@ -124,11 +124,18 @@ pub fn all() -> &'static [Routine] {
             volatility: Volatility::Stable,
             ..Routine::scalar()
         });
+        let of_triggers = catalog::trigger::BuiltIn::ALL.into_iter().map(|function| Routine {
+            oid: function as u32,
+            name: function.name(),
+            result: T::TRIGGER,
+            volatility: Volatility::Volatile,
+            ..Routine::scalar()
+        });
         let wanted: HashSet<u32> = super::types::functions_of_operators_and_casts().collect();
         let named = include_str!("procs.txt").lines().filter_map(|line| named_routine(line, &wanted));
 
         let mut oids: HashSet<u32> = all.iter().map(|routine| routine.oid).collect();
-        all.extend(bound.chain(named).filter(|routine| oids.insert(routine.oid)));
+        all.extend(bound.chain(of_triggers).chain(named).filter(|routine| oids.insert(routine.oid)));
         all
     })
 }

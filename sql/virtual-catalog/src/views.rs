@@ -8,6 +8,7 @@ use super::relations::{PG_CLASS, PG_CONSTRAINT, shown_indexes};
 use super::selection::Selection;
 use catalog::TableDescriptor;
 use catalog::rights::{Need, Object};
+use catalog::trigger::{Moment, Operation};
 use catalog::view::{CheckOption, ViewDefinition, ViewKind};
 use datum::{Datum, DatumError};
 use planner::bind::views::{Parentheses, print_view, updatable_columns};
@@ -109,7 +110,7 @@ pub fn pg_get_viewdef(catalog: &SessionCatalog, args: &[Datum]) -> Result<Datum,
     Ok(definition(catalog, id, asked_parentheses(args))?.map_or(Datum::Null, Datum::text))
 }
 
-fn asked_parentheses(args: &[Datum]) -> Parentheses {
+pub fn asked_parentheses(args: &[Datum]) -> Parentheses {
     let is_pretty = args.get(1).is_some_and(|pretty| pretty.as_bool() != Some(false));
     if is_pretty { Parentheses::WhereNeeded } else { Parentheses::Always }
 }
@@ -158,6 +159,14 @@ pub fn is_writable(catalog: &SessionCatalog, id: u32) -> bool {
 pub fn possible_writes(catalog: &SessionCatalog, id: u32) -> i32 {
     i32::from(is_writable(catalog, id)) * 0b1100
         + i32::from(assignable_columns(catalog, id).is_some()) * 0b1_0000
+}
+
+/// As `possible_writes`, for the INSTEAD OF triggers of a view.
+pub fn writes_by_triggers(catalog: &SessionCatalog, id: u32) -> i32 {
+    let Some(view) = catalog.snapshot.table(id) else { return 0 };
+    let bits = [(Operation::Update, 0b100), (Operation::Insert, 0b1000), (Operation::Delete, 0b1_0000)];
+    let served = bits.into_iter().filter(|(operation, _)| view.descriptor.has_row_trigger(Moment::InsteadOf, *operation));
+    served.map(|(_, bit)| bit).sum()
 }
 
 pub fn pg_views(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
@@ -242,12 +251,14 @@ pub fn views(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for (id, table, view) in of_kind(rows, catalog, ViewKind::Plain).filter(|(id, ..)| is_seen(catalog, *id))
     {
         let is_writable = yes(is_writable(catalog, id));
+        let by_trigger = |operation| yes(table.has_row_trigger(Moment::InsteadOf, operation));
         row!(rows, {
             table_catalog: &catalog.database, table_schema: catalog.snapshot.schema_name(table.schema_id),
             table_name: &table.name,
             view_definition: owns(catalog, table).then(|| listed_definition(catalog, id)).flatten(),
             check_option: check_option(view).to_uppercase(), is_updatable: is_writable, is_insertable_into: is_writable,
-            is_trigger_updatable: yes(false), is_trigger_deletable: yes(false), is_trigger_insertable_into: yes(false),
+            is_trigger_updatable: by_trigger(Operation::Update), is_trigger_deletable: by_trigger(Operation::Delete),
+            is_trigger_insertable_into: by_trigger(Operation::Insert),
         });
     }
 }

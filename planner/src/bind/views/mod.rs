@@ -6,6 +6,7 @@
 //! write      a write to a view becomes one to its table
 //! row_policy the expression of a row-security policy, which is kept like a view
 //! routine    the defaults of a routine's parameters and its body in the standard's form, which are kept so too
+//! trigger    the condition of a trigger, which is kept so too
 //! refresh    the statements that fill a materialised view
 //! lock       what LOCK TABLE of a view locks
 //! print      a view's query as SQL, with the names of today
@@ -16,15 +17,17 @@ mod read;
 mod write;
 mod row_policy;
 mod routine;
+mod trigger;
 mod refresh;
 mod lock;
 mod print;
 
 pub use lock::locked_below;
 pub use names::{Described, check_query, describe_policy, describe_view, view_holds};
-pub use print::{Parentheses, print_body, print_default, print_policy, print_view, spelled_out_body};
+pub use print::{Parentheses, print_body, print_condition, print_default, print_policy, print_view, spelled_out_body};
 pub use routine::{check_definitions, describe_body};
 pub use row_policy::policy_query;
+pub use trigger::{BoundCondition, bind_condition, condition_query, describe_condition};
 pub(super) use write::WriteTarget;
 pub use write::{updatable_columns, why_not_updatable};
 

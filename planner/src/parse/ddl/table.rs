@@ -290,8 +290,10 @@ pub struct IndexColumnDef {
 /// What ENABLE or DISABLE TRIGGER does, and to which triggers.
 #[derive(Clone, Debug, PartialEq)]
 pub struct TriggerSwitch {
-    pub enables: bool,
+    pub enabled: catalog::trigger::Enabled,
     pub triggers: Triggers,
+    /// The statement has named a table above this one, and so means only the copies of that table's triggers.
+    pub is_inherited: bool,
 }
 
 #[derive(Clone, Debug, PartialEq)]

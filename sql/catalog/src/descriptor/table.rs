@@ -3,6 +3,7 @@
 use super::{ColumnDescriptor, Comment, Grant, IndexColumn, IndexDescriptor, Locality, UsedEnum};
 use crate::foreign_key::ForeignKey;
 use crate::policy::ResidencyChange;
+use crate::trigger::{self, Level, Moment, Operation, Trigger};
 use crate::view::{ViewDefinition, ViewKind};
 use kv::DomicileId;
 use prost::Message;
@@ -135,6 +136,12 @@ pub struct TableDescriptor {
     pub used_by_row_policies: Vec<u32>,
     #[prost(message, repeated, tag = "140")]
     pub scaffolds: Vec<crate::scaffold::Scaffold>,
+    /// Sorted by name, which is the order in which they fire.
+    #[prost(message, repeated, tag = "930")]
+    pub triggers: Vec<Trigger>,
+    /// The other tables whose triggers name it. One that no longer does may stay listed.
+    #[prost(uint32, repeated, tag = "931")]
+    pub used_by_triggers: Vec<u32>,
 }
 
 impl TableDescriptor {
@@ -171,6 +178,7 @@ impl TableDescriptor {
         keys.chain(self.declared_checks().map(|check| (&check.name, check.oid)))
             .chain(self.foreign_keys.iter().map(|key| (&key.name, key.oid)))
             .chain(derived.map(|key| (&key.name, key.oid)))
+            .chain(self.trigger_constraints().map(|constraint| (&constraint.name, constraint.oid)))
     }
 
     /// The primary index to whose key the entries of `index` refer.
@@ -215,6 +223,25 @@ impl TableDescriptor {
     /// What messages call it.
     pub fn kind_name(&self) -> &'static str {
         self.view_kind().map_or("table", ViewKind::name)
+    }
+}
+
+/// Triggers.
+impl TableDescriptor {
+    /// Whether it has a row trigger of this kind, enabled or not.
+    pub fn has_row_trigger(&self, moment: Moment, operation: Operation) -> bool {
+        self.triggers.iter().any(|trigger| trigger.is(moment, Level::Row, operation))
+    }
+
+    pub fn trigger_constraints(&self) -> impl Iterator<Item = &trigger::Constraint> {
+        self.triggers.iter().filter_map(|trigger| trigger.constraint.as_ref())
+    }
+
+    /// The expressions of its row-security policies and triggers, which are kept like views.
+    pub fn kept_conditions(&self) -> impl Iterator<Item = &ViewDefinition> {
+        let policies = self.row_security.iter().flat_map(|security| &security.policies);
+        let of_triggers = self.triggers.iter().filter_map(|trigger| trigger.condition.as_ref());
+        policies.flat_map(|policy| policy.expressions()).chain(of_triggers)
     }
 }
 

@@ -44,8 +44,7 @@ fn missing(catalog: &SessionCatalog, statement: &DropAbsent, name: &ObjectName) 
             (SqlState::UNDEFINED_TABLE, format!("relation \"{table}\" does not exist"))
         }
         Some(table) => {
-            let holder = if kind == "trigger" && !statement.if_exists { "table" } else { "relation" };
-            (SqlState::UNDEFINED_OBJECT, format!("{kind} \"{name}\" for {holder} \"{table}\" does not exist"))
+            (SqlState::UNDEFINED_OBJECT, format!("{kind} \"{name}\" for relation \"{table}\" does not exist"))
         }
         None => (SqlState::UNDEFINED_OBJECT, format!("{kind} \"{name}\" does not exist")),
     }

@@ -203,6 +203,7 @@ fn is_audited(ddl: &Ddl) -> bool {
         | Ddl::Revoke { .. }
         | Ddl::RowPolicy(_)
         | Ddl::Routine(_)
+        | Ddl::Trigger(_)
         | Ddl::Owner { .. }
         | Ddl::ReassignOwned { .. }
         | Ddl::DropOwned { .. }

@@ -108,7 +108,7 @@ async fn apply(edit: &mut Editor<'_>, id: u32, mut table: TableDescriptor, actio
             row_security::switch(&mut table, *switch);
             edit.put_table(id, table).await
         }
-        A::Triggers(switch) => triggers::switch(edit, id, table, switch).await,
+        A::Triggers(switch) => triggers::switch::switch(edit, id, table, switch).await,
         A::Storage(action) => {
             storage::alter_table(edit, &mut table, action)?;
             edit.put_table(id, table).await

@@ -255,8 +255,9 @@ pub async fn rename(
     if let Some(attribute) = super::types::Attribute::of_column(id, &table, from) {
         let followers = attribute.followers(edit, to)?;
         Box::pin(followers.put(edit)).await?;
-        // Its own policies may read its rows out of another table.
-        table.row_security = edit.table_to_edit(id)?.row_security;
+        // Its own policies and triggers may read its rows as values of their type.
+        let followed = edit.table_to_edit(id)?;
+        (table.row_security, table.triggers) = (followed.row_security, followed.triggers);
     }
     edit.put_table(id, table).await
 }

@@ -70,6 +70,12 @@ pub async fn drop_one(
         let text = format!("cannot drop inherited constraint \"{name}\" of relation \"{}\"", table.name);
         return Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, text));
     }
+    if let Some(trigger) = table.triggers.iter().find(|t| t.constraint.as_ref().is_some_and(|c| c.name == name)) {
+        let (on, trigger) = (views::described(edit, id), &trigger.name);
+        let text = format!("cannot drop constraint {name} on {on} because trigger {trigger} on {on} requires it");
+        return Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, text)
+            .with_hint(format!("You can drop trigger {trigger} on {on} instead.")));
+    }
 
     let index = table.all_indexes().find(|index| index.constraint && index.name == name);
     if let Some(index) = index {
@@ -151,7 +157,8 @@ pub async fn rename(
         std::iter::once(&mut key.name).chain(key.derived.iter_mut().map(|derived| &mut derived.name))
     }));
     let indexes = std::iter::once(&mut table.primary).chain(&mut table.indexes).filter(|i| i.constraint);
-    let found = names.chain(indexes.map(|i| &mut i.name)).find(|n| *n == from);
+    let of_triggers = table.triggers.iter_mut().filter_map(|t| t.constraint.as_mut()).map(|c| &mut c.name);
+    let found = names.chain(indexes.map(|i| &mut i.name)).chain(of_triggers).find(|n| *n == from);
 
     match found {
         Some(name) => *name = to.to_owned(),

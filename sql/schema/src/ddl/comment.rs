@@ -1,6 +1,6 @@
 //! COMMENT ON. Each comment lies in the descriptor of its object.
 
-use super::{enums, role, row_security, views};
+use super::{enums, role, row_security, triggers, views};
 use crate::editor::{Editor, descriptor_of, undefined_table};
 use catalog::{DescriptorKind, EnumDescriptor, TableDescriptor, descriptor::Comment};
 use planner::CatalogView;
@@ -24,6 +24,9 @@ pub async fn comment(edit: &mut Editor<'_>, on: &CommentObject, text: Option<&st
         CommentObject::Statistics(name) => return super::statistics_object::comment(edit, name, text).await,
         CommentObject::Extension(name) => return super::extension::comment(edit, name, text).await,
         CommentObject::RowPolicy(table, name) => return on_row_policy(edit, table, name, text).await,
+        CommentObject::Trigger(table, name) => {
+            return triggers::statement::comment(edit, table, name, text).await;
+        }
         CommentObject::Database(name) => return on_database(edit, name, text).await,
         CommentObject::Schema(name) => return on_object(edit, edit.schema(name)?.0, text).await,
         CommentObject::Type(name) => return on_object(edit, enums::named(edit, name)?.0, text).await,

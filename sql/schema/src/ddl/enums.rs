@@ -206,10 +206,10 @@ async fn rename_value(edit: &mut Editor<'_>, id: u32, from: &str, to: &str) -> S
     Ok(())
 }
 
-/// Puts a new label into views and row-security policies. Any of them may compare a column with it without naming the type.
+/// Puts a new label into views, row-security policies and triggers. Any of them may compare a column with it without naming the type.
 async fn relabel_queries(edit: &mut Editor<'_>, renamed: &Renamed<'_>) -> SqlResult<()> {
     let all = edit.snapshot().tables_and_views(edit.session.database_id);
-    let holders = all.filter(|(_, table)| table.view.is_some() || !table.row_policies().is_empty());
+    let holders = all.filter(|(_, table)| table.view.is_some() || table.kept_conditions().next().is_some());
     for (id, old) in holders.map(|(id, table)| (id, table.clone())).collect::<Vec<_>>() {
         let mut table = (*old).clone();
         texts::queries_of(&mut table, &mut |sql, place| renamed.apply(edit, sql, &place))?;

@@ -4,7 +4,7 @@ use super::{
     alter_statement, cascades, collation, comment, database, default_privileges, enums, extension,
     foreign_key_regions, grant, index, isolation, membership, owned, owner, partitions, policy, region,
     reindex, role, routines, row_security, schema, sequence, settings, statistics_object, storage, table,
-    truncate, types, views,
+    triggers, truncate, types, views,
 };
 use crate::attached::{self, Effects};
 use crate::editor::Editor;
@@ -127,6 +127,7 @@ fn edits<'a>(
             tagged("DROP TABLE", table::drop_all(edit, names, *if_exists, Dependents::of(*cascade))),
         Ddl::View(statement) => Box::pin(views::execute(edit, statement)),
         Ddl::RowPolicy(statement) => Box::pin(row_security::execute(edit, statement)),
+        Ddl::Trigger(statement) => Box::pin(triggers::statement::execute(edit, statement)),
         Ddl::Statistics(statement) => Box::pin(statistics_object::execute(edit, statement)),
 
         Ddl::CreateIndex(create) => tagged("CREATE INDEX", partitions::create_index(edit, create)),

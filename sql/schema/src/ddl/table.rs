@@ -336,6 +336,7 @@ pub async fn forget(edit: &mut Editor<'_>, id: u32) -> SqlResult<()> {
                 forget_sequence(edit, column.owned_sequence).await?;
             }
             references::detach(edit, id).await?;
+            Box::pin(super::triggers::store::follow_drop(edit, id, &t)).await?;
             edit.put_table(id, TableDescriptor { dropped: true, ..edit.table_to_edit(id)? }).await?;
             if t.is_in_partition_tree() {
                 Box::pin(super::partitions::forget(edit, id, t)).await

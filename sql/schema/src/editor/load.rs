@@ -33,6 +33,7 @@ pub fn look_ahead(ddl: &Ddl, catalog: &SessionCatalog) {
         }
         Ddl::AlterTable { name, .. } => name,
         Ddl::CreateIndex(create) => &create.table,
+        Ddl::Trigger(statement) => &statement.table,
         Ddl::Cluster(Some(cluster)) => &cluster.table,
         _ => return,
     };

@@ -60,13 +60,7 @@ impl Editor<'_> {
         ids.extend(table.columns.iter().filter_map(ColumnDescriptor::declared_type).map(|ty| ty.0));
         ids.extend(Some(table.of_type).filter(|id| *id != 0));
         ids.extend(table.view.iter().flat_map(|view| view.enum_ids()));
-        ids.extend(
-            table
-                .row_policies()
-                .iter()
-                .flat_map(|policy| policy.expressions())
-                .flat_map(|query| query.enum_ids()),
-        );
+        ids.extend(table.kept_conditions().flat_map(|query| query.enum_ids()));
         if let Some(rewrite) = &table.rewrite {
             ids.extend(table.enums.iter().map(|used| used.type_id));
             ids.extend(rewrite.assignments().flat_map(|a| types::marked(&a.sql)).map(|t| t.0));

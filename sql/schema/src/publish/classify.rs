@@ -132,6 +132,8 @@ fn table_conflict(old: &TableDescriptor, new: &TableDescriptor) -> Conflict {
         table.forget_storage_options();
         table.used_by_views.clear();
         table.used_by_row_policies.clear();
+        table.used_by_triggers.clear();
+        table.triggers.iter_mut().for_each(|trigger| trigger.comment = None);
         // The place of a member never changes, and a reader that meets an unknown one loads the catalog.
         table.enums.retain(|used| used.definition.is_some());
         table.lends_row_type = false;
@@ -146,6 +148,7 @@ fn table_conflict(old: &TableDescriptor, new: &TableDescriptor) -> Conflict {
         table.indexes.retain(|index| old.indexes.iter().any(|was| was.id == index.id && was.is_public()));
         (table.checks, table.job_ids, table.next_index_id, table.next_column_id) = Default::default();
         (table.foreign_keys, table.referenced_by, table.disabled_foreign_keys) = Default::default();
+        table.triggers.clear();
         table.partition_of.iter_mut().for_each(|of| of.referenced_above.clear());
         // Only writers check the constraints of a domain.
         table.enums.retain(|used| !datum::TypeId(used.type_id).is_domain());
@@ -173,6 +176,7 @@ mod tests {
             Conflict::Writers
         );
         assert_eq!(of(|t| t.checks.push(Default::default())), Conflict::Writers);
+        assert_eq!(of(|t| t.triggers.push(Default::default())), Conflict::Writers);
         assert_eq!(of(|t| drop(t.indexes[0].retire())), Conflict::All);
         assert_eq!(of(|t| t.columns.push(Default::default())), Conflict::All);
         assert_eq!(of(|t| t.dropped = true), Conflict::All);

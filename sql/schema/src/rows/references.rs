@@ -43,6 +43,10 @@ pub fn needed_by(object: &DescriptorKind) -> BTreeSet<u32> {
                         .map(|id| TypeId(id).descriptor_id()),
                 );
             }
+            for trigger in &d.triggers {
+                let types = trigger.condition.iter().flat_map(|query| query.enum_ids());
+                ids.extend(trigger.routine_ids().chain(types.map(|id| TypeId(id).descriptor_id())));
+            }
             for view in d.view.iter() {
                 ids.extend(view.relation_ids().chain(view.enum_ids().map(|id| TypeId(id).descriptor_id())));
             }

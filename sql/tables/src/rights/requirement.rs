@@ -5,7 +5,7 @@ use super::target::{self, Found};
 use crate::SessionCatalog;
 use crate::error::{SqlError, SqlResult, SqlState};
 use catalog::descriptor::privilege::{
-    CREATE, DELETE, INSERT, REFERENCES, SELECT, TEMPORARY, TRUNCATE, UPDATE,
+    CREATE, DELETE, INSERT, REFERENCES, SELECT, TEMPORARY, TRIGGER, TRUNCATE, UPDATE,
 };
 use catalog::locks::LockMode;
 use catalog::rights::{ANY_COLUMN, Acl, Dependents, Need, Object};
@@ -51,6 +51,7 @@ impl<'a> Asking<'a> {
         match requirement {
             R::Privileges(access) => catalog.need_access(access),
             R::Read(name) => on(catalog.find_relation(name)?.map(|(_, id)| id), SELECT),
+            R::AddTrigger(name) => on(catalog.find_relation(name)?.map(|(_, id)| id), TRIGGER),
             R::Lock(name, mode) => self.lock(name, mode),
             R::Truncate(name, children) => self.truncate(name, children),
             R::RestartIdentity(name, children) => self.restart_identity(name, children),

@@ -26,7 +26,7 @@ pub(super) enum Key {
     Has(Mention),
     /// Relations of a database that have this name, or an index or a constraint with it.
     Called(u32, Arc<str>),
-    /// The table or view with a default, a rule, a row-security policy or a statistics object of this OID.
+    /// The table or view with a default, a rule, a row-security policy, a trigger or a statistics object of this OID.
     HasPart(u32),
     /// Tables that refer to this table or are its partitions, or whose column owns this sequence.
     Uses(u32),
@@ -115,9 +115,11 @@ fn add_search_keys(keys: &mut Vec<Key>, id: u32, table: &TableDescriptor) {
     keys.extend(computed.map(|column| Key::HasPart(default_oid(id, column.id))));
     keys.extend(table.view.iter().map(|view| Key::HasPart(view.rule_oid)));
     keys.extend(table.row_policies().iter().map(|policy| Key::HasPart(policy.oid)));
+    keys.extend(table.triggers.iter().map(|trigger| Key::HasPart(trigger.oid)));
     keys.extend(table.statistics_objects().map(|object| Key::HasPart(object.oid)));
 
     keys.extend(table.parent_id().map(Key::Uses));
+    keys.extend(table.triggers.iter().flat_map(|trigger| trigger.other_relation_ids()).map(Key::Uses));
     keys.extend(
         table.columns.iter().map(|column| column.owned_sequence).filter(|id| *id != 0).map(Key::Uses),
     );

@@ -19,10 +19,10 @@ mod routine;
 pub use routine::{print_body, print_default, spelled_out_body};
 pub use text::Parentheses;
 
-use super::{definition, row_policy};
+use super::{definition, row_policy, trigger};
 use crate::bind::Binder;
 use crate::error::Result;
-use crate::parse::ast::TableExpr;
+use crate::parse::ast::{Expr, TableExpr};
 use crate::parse::view::parse_query;
 use crate::view::{CatalogView, TableRef};
 use catalog::view::ViewDefinition;
@@ -54,13 +54,22 @@ pub fn print_policy(expression: &ViewDefinition, catalog: &dyn CatalogView) -> R
 
     print(&view, catalog, Parentheses::Always, |printer| {
         printer.bare_scopes = 1;
-        let mut labels = from::Labels::new();
-        printer.label(&from[0], &mut labels)?;
-        let (_, scope) = printer.items(&from, labels)?;
-        printer.binder.scopes.push(scope);
-        printer.binder.selects.push(Default::default());
-        Ok(printer.literal_or_expr(&written, Some(datum::TypeId::BOOL))?.sql)
+        printer.condition_over(&from, &written)
     })
+}
+
+/// The condition of a trigger, as `pg_get_triggerdef` prints it.
+///
+/// # Errors
+/// It does not bind any more.
+pub fn print_condition(
+    condition: &ViewDefinition,
+    catalog: &dyn CatalogView,
+    parentheses: Parentheses,
+) -> Result<String> {
+    let view = row_policy::as_view(0, condition, None);
+    let (from, written) = trigger::parts(&view)?;
+    print(&view, catalog, parentheses, |printer| printer.condition_over(&from, &written))
 }
 
 /// Prints as PostgreSQL does, and once more with a label for each USING if a bare name in that text would mean another column.
@@ -111,6 +120,15 @@ impl<'a> Printer<'a> {
             has_captured_name: Cell::new(false),
             variables: Vec::new(),
         }
+    }
+
+    fn condition_over(&mut self, from: &[TableExpr], condition: &Expr) -> Result<String> {
+        let mut labels = from::Labels::new();
+        from.iter().try_for_each(|item| self.label(item, &mut labels))?;
+        let (_, scope) = self.items(from, labels)?;
+        self.binder.scopes.push(scope);
+        self.binder.selects.push(Default::default());
+        Ok(self.literal_or_expr(condition, Some(datum::TypeId::BOOL))?.sql)
     }
 
     fn is_bare(&self) -> bool {

@@ -156,12 +156,12 @@ fn of_partition(
             (*name, *if_exists) = (own_name(name)?, true);
         }
         AlterTable::AlterConstraint { name, .. } => *name = own_name(name)?,
+        AlterTable::Triggers(switch) => switch.is_inherited = true,
         AlterTable::RenameConstraint { from, .. } => is_check(from).then_some(())?,
         AlterTable::Storage(StorageAction::Column(
             _,
             ColumnOption::Statistics(_) | ColumnOption::Strategy(_),
         ))
-        | AlterTable::Triggers(_)
         | AlterTable::AlterColumnType { .. }
         | AlterTable::SetDefault { .. }
         | AlterTable::DropDefault { .. }

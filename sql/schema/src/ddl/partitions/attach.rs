@@ -3,7 +3,7 @@
 use super::bound::{self, Rows};
 use super::{inherit, invalid_object, lock_subtree, member_ids, mismatch, subtree, table, wrong_type};
 use crate::ddl::defaults::{self, Dropped};
-use crate::ddl::{index, referenced, views};
+use crate::ddl::{index, referenced, triggers, views};
 use crate::editor::{Editor, undefined_table};
 use catalog::partitioning::{
     BOUND_CHECK, Bound, LEVELS_MAX, PartitionOf, UPDATED_BOUND_CHECK, is_bound_check,
@@ -193,6 +193,7 @@ pub(super) async fn join(edit: &mut Editor<'_>, parent_id: u32, id: u32, bound: 
     if own.is_partitioned() {
         Box::pin(inherit::pass_down(edit, id, own)).await?;
     }
+    Box::pin(triggers::store::follow_attach(edit, &parent, id)).await?;
     bound::renew_checks(edit, id, Rows::Unknown(BOUND_CHECK)).await?;
     let Some(default_id) = default_id else { return Ok(()) };
     bound::renew_checks(edit, default_id, Rows::Unknown(UPDATED_BOUND_CHECK)).await
@@ -252,6 +253,7 @@ async fn detach(edit: &mut Editor<'_>, parent_id: u32, id: u32, action: &Partiti
     if before.is_partitioned() {
         Box::pin(inherit::pass_down(edit, id, before)).await?;
     }
+    Box::pin(triggers::store::follow_detach(edit, id)).await?;
     bound::renew_checks(edit, id, Rows::Fit).await?;
     leave(edit, parent_id, id).await?;
 

@@ -136,6 +136,10 @@ fn described(table: &TableDescriptor, part: &Part) -> String {
             let policy = table.row_policies().iter().find(|policy| policy.oid == *oid);
             format!("policy {} on {own}", policy.map_or("", |policy| &policy.name))
         }
+        Part::Trigger(oid) => {
+            let trigger = table.triggers.iter().find(|trigger| trigger.oid == *oid);
+            format!("trigger {} on {own}", trigger.map_or("", |trigger| &trigger.name))
+        }
         Part::Whole | Part::Rewrite => own,
     }
 }

@@ -2,7 +2,7 @@
 
 use super::shown;
 use super::texts::Part;
-use crate::ddl::{alter_statement, enums, index, row_security, statistics_object, table};
+use crate::ddl::{alter_statement, enums, index, row_security, statistics_object, table, triggers};
 use crate::editor::{Editor, rewrite_must_rest};
 use catalog::rights::Dependents;
 use catalog::{DescriptorKind, EnumDescriptor, TableDescriptor};
@@ -163,7 +163,7 @@ async fn drop_of_type(edit: &mut Editor<'_>, id: u32, mut ty: EnumDescriptor, pa
         }
         Part::Default(_) => definition.columns.iter_mut().for_each(|column| column.default_sql = None),
         Part::Check(name) => definition.checks.retain(|check| check.name != name),
-        Part::Whole | Part::Index(_) | Part::Statistics(_) | Part::Policy(_) | Part::Rewrite => {
+        Part::Whole | Part::Index(_) | Part::Statistics(_) | Part::Policy(_) | Part::Trigger(_) | Part::Rewrite => {
             return enums::drop_one(edit, id, Dependents::Cascade).await;
         }
     }
@@ -177,6 +177,7 @@ async fn drop_of_table(edit: &mut Editor<'_>, id: u32, own: TableDescriptor, par
         Part::Whole => return table::drop_by_ids(edit, &[id], Dependents::Cascade).await,
         Part::Statistics(oid) => return statistics_object::remove(edit, id, oid).await,
         Part::Policy(oid) => return row_security::remove(edit, id, oid).await,
+        Part::Trigger(oid) => return triggers::store::remove(edit, id, oid).await,
         Part::Rewrite => return rewrite_must_rest(&own),
         Part::Index(index_id) if own.index(index_id).is_some() => {
             return index::remove(edit, id, own, index_id).await;

@@ -314,9 +314,8 @@ fn is_used(edit: &Editor<'_>, ty: TypeId) -> bool {
 fn binds(edit: &Editor<'_>, relation: &TableRef) -> bool {
     let table = &relation.descriptor;
     let has_indexes = table.indexes.iter().all(|index| BoundIndex::new(&edit.catalog, table, index).is_ok());
-    let mut policies = table.row_policies().iter().flat_map(|policy| policy.expressions());
     has_indexes
-        && policies.all(|query| check_query(query, &edit.catalog).is_ok())
+        && table.kept_conditions().all(|query| check_query(query, &edit.catalog).is_ok())
         && if table.view.is_some() {
             view_holds(relation, &edit.catalog)
         } else {

@@ -22,9 +22,10 @@ pub enum Part {
     Default(String),
     Check(String),
     Index(u32),
-    /// A statistics object or a row-security policy, by its OID.
+    /// A statistics object, a row-security policy or a trigger, by its OID.
     Statistics(u32),
     Policy(u32),
+    Trigger(u32),
     Rewrite,
 }
 
@@ -74,7 +75,7 @@ pub fn of_table(catalog: &CatalogSnapshot, table: &mut TableDescriptor, visit: V
     queries_of(table, visit)
 }
 
-/// As `of_table`, for the query of a view and those of row-security policies.
+/// As `of_table`, for the query of a view and those of row-security policies and triggers.
 pub fn queries_of(table: &mut TableDescriptor, visit: Visit<'_>) -> SqlResult<()> {
     let mut visit_query = |query: &mut ViewDefinition, part: Part| {
         let stored = query.clone();
@@ -88,6 +89,10 @@ pub fn queries_of(table: &mut TableDescriptor, visit: Visit<'_>) -> SqlResult<()
         for query in policy.using.iter_mut().chain(&mut policy.check) {
             visit_query(query, Part::Policy(policy.oid))?;
         }
+    }
+    for trigger in &mut table.triggers {
+        let oid = trigger.oid;
+        trigger.condition.iter_mut().try_for_each(|query| visit_query(query, Part::Trigger(oid)))?;
     }
     Ok(())
 }

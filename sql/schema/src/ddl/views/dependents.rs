@@ -1,7 +1,7 @@
 //! The views and routines that need an object: they refuse its drop or go with it, and keep the columns that they read from changing type.
 
-use super::row_policies;
-use crate::ddl::{row_security, table};
+use super::row_policies::{self, Kind};
+use crate::ddl::{row_security, table, triggers};
 use crate::editor::Editor;
 use catalog::TableDescriptor;
 use catalog::rights::Dependents;
@@ -235,7 +235,10 @@ pub async fn release(edit: &mut Editor<'_>, going: Going<'_>, dependents: Depend
 
     edit.notice_cascade(&named.into_iter().map(|(name, _)| name).collect::<Vec<_>>());
     for policy in policies {
-        row_security::remove(edit, policy.table_id, policy.oid).await?;
+        match policy.kind {
+            Kind::Policy => row_security::remove(edit, policy.table_id, policy.oid).await?,
+            Kind::Trigger => triggers::store::remove(edit, policy.table_id, policy.oid).await?,
+        }
     }
     release_parts(edit, &views, dependents).await?;
     for (view, _) in found {
@@ -251,7 +254,7 @@ async fn release_parts(edit: &mut Editor<'_>, ids: &[u32], dependents: Dependent
 }
 
 /// # Errors
-/// 0A000: an action changes the type of a column that a view or a row-security policy reads.
+/// 0A000: an action changes the type of a column that a view, a row-security policy or a trigger reads.
 pub fn check_new_types(
     edit: &Editor<'_>,
     id: u32,
@@ -262,7 +265,8 @@ pub fn check_new_types(
         let AlterTable::AlterColumnType { name, .. } = action else { continue };
         let Some(column) = table.column_by_name(name) else { continue };
         if let Some(policy) = row_policies::reading_column(edit, id, column.id, name).first() {
-            return Err(SqlError::unsupported("cannot alter type of a column used in a policy definition")
+            let kind = if policy.kind == Kind::Policy { "policy" } else { "trigger" };
+            return Err(SqlError::unsupported(format!("cannot alter type of a column used in a {kind} definition"))
                 .with_detail(format!("{} depends on column \"{name}\"", policy.name)));
         }
         if let Some(routine) = routines_with(edit, &|body| body.reads_column(id, column.id)).first() {

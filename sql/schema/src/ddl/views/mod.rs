@@ -3,7 +3,7 @@
 //! ```text
 //! create       CREATE, and the lists by which a table knows its views
 //! dependents   what a drop or another type of a column does to the views that need the object
-//! row_policies the same for row-security policies, whose expressions are kept like views
+//! row_policies the same for row-security policies and triggers, whose expressions are kept like views
 //! alter        ALTER, and the part of REFRESH that concerns the catalog
 //! residency    which rows a materialised view may copy
 //! ```

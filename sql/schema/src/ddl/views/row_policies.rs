@@ -1,21 +1,39 @@
-//! Finds the row-security policies that need an object. `dependents` treats them like views.
+//! Finds the row-security policies and triggers that need an object. `dependents` treats them like views.
 
 use super::dependents::{Going, described};
 use crate::editor::Editor;
+use catalog::trigger::Trigger;
 use catalog::view::ViewDefinition;
 use tables::snapshot::Object;
 
-/// A policy that needs something.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Kind {
+    Policy,
+    Trigger,
+}
+
+/// A policy or a trigger that needs something.
 pub struct Needing {
+    pub kind: Kind,
     pub table_id: u32,
     pub oid: u32,
-    /// The policy, as messages name it.
+    /// As messages name it.
     pub name: String,
     /// What it needs.
     pub on: String,
 }
 
-/// The policies of these tables with an expression that passes the test.
+fn of_trigger(edit: &Editor<'_>, table_id: u32, trigger: &Trigger, on: String) -> Needing {
+    let name = format!("trigger {} on {}", trigger.name, described(edit, table_id));
+    Needing { kind: Kind::Trigger, table_id, oid: trigger.oid, name, on }
+}
+
+/// The copies in partitions go with their parent's.
+fn own_triggers(table: &catalog::TableDescriptor) -> impl Iterator<Item = &Trigger> {
+    table.triggers.iter().filter(|trigger| !trigger.is_inherited())
+}
+
+/// The policies and triggers of these tables with an expression that passes the test.
 fn among(
     edit: &Editor<'_>,
     table_ids: Vec<u32>,
@@ -26,21 +44,23 @@ fn among(
     for table in table_ids.into_iter().filter_map(|id| edit.snapshot().table(id)) {
         for policy in table.descriptor.row_policies().iter().filter(|policy| policy.expressions().any(test)) {
             let name = format!("policy {} on {}", policy.name, described(edit, table.id));
-            found.push(Needing { table_id: table.id, oid: policy.oid, name, on: on() });
+            found.push(Needing { kind: Kind::Policy, table_id: table.id, oid: policy.oid, name, on: on() });
         }
+        let triggers = own_triggers(&table.descriptor).filter(|trigger| trigger.condition.iter().any(test));
+        found.extend(triggers.map(|trigger| of_trigger(edit, table.id, trigger, on())));
     }
     found
 }
 
-/// The tables whose policies may name a table or a view.
+/// The tables whose policies or triggers may name a table or a view.
 fn users_of(edit: &Editor<'_>, id: u32) -> Vec<u32> {
-    let listed = edit.snapshot().table(id).map(|table| table.descriptor.used_by_row_policies.clone());
+    let listed = edit.snapshot().table(id).map(|table| [&table.descriptor.used_by_row_policies[..], &table.descriptor.used_by_triggers].concat());
     listed.into_iter().flatten().chain([id]).collect()
 }
 
 fn with_policies(edit: &Editor<'_>) -> Vec<u32> {
-    let tables = edit.snapshot().tables(edit.session.database_id);
-    tables.filter(|(_, table)| !table.row_policies().is_empty()).map(|(id, _)| id).collect()
+    let tables = edit.snapshot().tables_and_views(edit.session.database_id);
+    tables.filter(|(_, table)| table.kept_conditions().next().is_some()).map(|(id, _)| id).collect()
 }
 
 fn needing_object(edit: &Editor<'_>, id: u32) -> Vec<Needing> {
@@ -77,10 +97,16 @@ fn needing_object(edit: &Editor<'_>, id: u32) -> Vec<Needing> {
 }
 
 pub fn reading_column(edit: &Editor<'_>, table: u32, column: u32, what: &str) -> Vec<Needing> {
-    among(edit, users_of(edit, table), &|| what.to_owned(), &|query| query.reads_column(table, column))
+    let mut found =
+        among(edit, users_of(edit, table), &|| what.to_owned(), &|query| query.reads_column(table, column));
+    if let Some(own) = edit.snapshot().table(table) {
+        let listing = own_triggers(&own.descriptor).filter(|trigger| trigger.column_ids.contains(&column));
+        found.extend(listing.map(|trigger| of_trigger(edit, table, trigger, what.to_owned())));
+    }
+    found
 }
 
-/// The policies that need what goes, or one of the views that go with it. `what` names a part of a table, or an extension.
+/// Those that need what goes, or one of the views that go with it. `what` names a part of a table, or an extension.
 pub fn needing(edit: &Editor<'_>, going: Going<'_>, what: &str, views: &[u32]) -> Vec<Needing> {
     let on = || what.to_owned();
     let mut all = match going {
@@ -109,7 +135,7 @@ pub fn needing(edit: &Editor<'_>, going: Going<'_>, what: &str, views: &[u32]) -
     all.extend(views.iter().flat_map(|view| needing_object(edit, *view)));
 
     let mut seen = std::collections::BTreeSet::new();
-    let goes_anyway = |table: &u32| matches!(going, Going::Objects(ids) if ids.contains(table));
+    let goes_anyway = |table: &u32| views.contains(table) || matches!(going, Going::Objects(ids) if ids.contains(table));
     all.retain(|policy| !goes_anyway(&policy.table_id) && seen.insert(policy.oid));
     all
 }

@@ -1,31 +1,44 @@
-//! ENABLE and DISABLE TRIGGER. PostgreSQL keeps foreign keys by triggers, and a table has no others here.
+//! ENABLE and DISABLE TRIGGER. PostgreSQL keeps foreign keys by triggers, so ALL means those too.
 
+use super::store;
 use crate::editor::Editor;
 use catalog::TableDescriptor;
 use catalog::rights::Need;
+use catalog::trigger::Enabled;
 use planner::parse::ddl::{TriggerSwitch, Triggers};
 use tables::error::{SqlError, SqlResult, SqlState};
 
-/// Turns the foreign keys that the table has now, as a child or as a parent, off or on for its writers.
-///
 /// # Errors
-/// 42704 for a trigger's name; 42501 unless the role is a superuser, or the table has no foreign keys.
+/// 42704 for a trigger's name; 42501 for the foreign keys, unless the role is a superuser.
 pub async fn switch(
     edit: &mut Editor<'_>,
     id: u32,
     mut table: TableDescriptor,
     switch: &TriggerSwitch,
 ) -> SqlResult<()> {
+    let before = table.clone();
     match &switch.triggers {
-        Triggers::All => {}
-        Triggers::User => return Ok(()),
-        Triggers::Named(name) => {
-            let text = format!("trigger \"{name}\" for table \"{}\" does not exist", table.name);
-            return Err(SqlError::new(SqlState::UNDEFINED_OBJECT, text));
-        }
+        Triggers::All => table.disabled_foreign_keys = disabled_foreign_keys(edit, id, &table, switch.enabled)?,
+        Triggers::Named(name) if !switch.is_inherited => drop(store::named(&table, name)?),
+        Triggers::Named(_) | Triggers::User => {}
     }
 
-    let keys = foreign_keys_of(edit, id, &table);
+    for trigger in table.triggers.iter_mut().filter(|trigger| trigger.is_inherited() || !switch.is_inherited) {
+        if !matches!(&switch.triggers, Triggers::Named(name) if *name != trigger.name) {
+            trigger.set_enabled(switch.enabled);
+        }
+    }
+    if table == before { Ok(()) } else { edit.put_table(id, table).await }
+}
+
+/// All or none of the foreign keys that the table has now, as a child or as a parent.
+fn disabled_foreign_keys(
+    edit: &Editor<'_>,
+    id: u32,
+    table: &TableDescriptor,
+    enabled: Enabled,
+) -> SqlResult<Vec<u32>> {
+    let keys = foreign_keys_of(edit, id, table);
     if let Some((_, name)) = keys.first()
         && edit.catalog.may(Need::Superuser).is_err()
     {
@@ -33,13 +46,7 @@ pub async fn switch(
         return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, text)
             .with_hint("Only a superuser may turn foreign keys off or on."));
     }
-
-    let disabled: Vec<u32> = keys.iter().filter(|_| !switch.enables).map(|(oid, _)| *oid).collect();
-    if disabled == table.disabled_foreign_keys {
-        return Ok(());
-    }
-    table.disabled_foreign_keys = disabled;
-    edit.put_table(id, table).await
+    Ok(keys.iter().filter(|_| enabled == Enabled::Never).map(|(oid, _)| *oid).collect())
 }
 
 /// The OIDs and names of the table's own foreign keys, and of those that refer to it or to a table above it. Ascending.
