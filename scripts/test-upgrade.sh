@@ -103,6 +103,7 @@ gated=(
   "create table unchecked (parent int references parents); alter table unchecked disable trigger all"
   "create table hashed_stays (during daterange) partition by hash (during)"
   "create table letters (body xml)"
+  "create trigger unchanged before update on parents for each row execute function suppress_redundant_updates_trigger()"
   "create view distances as select point(id, id) <-> point(0, 0) as far from parents"
 )
 [ "$from" != 0.1 ] || gated+=(

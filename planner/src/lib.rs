@@ -30,6 +30,7 @@ pub mod rules;
 pub mod scalar;
 pub mod statistics;
 pub mod steps;
+pub mod triggers;
 pub mod values;
 pub mod variables;
 pub mod view;

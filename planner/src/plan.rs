@@ -529,6 +529,8 @@ pub struct Plan {
     /// May give another result when it is run again with the same snapshot and settings.
     pub volatile: bool,
     pub calls: crate::calls::Calls,
+    /// A table or view that it writes has triggers for what it does.
+    pub fires_triggers: bool,
     /// Looks at other sessions, or signals them.
     pub needs_backends: bool,
     pub lookups: Lookups,

@@ -64,10 +64,7 @@ async fn what_is_absent_is_refused_by_name(client: &Client) {
         ("alter table widened no inherit watched", "NO INHERIT"),
         ("drop function if exists lower(text)", "built in"),
         ("create function one() returns int language c as 'one'", "LANGUAGE c"),
-        (
-            "create constraint trigger t after insert on watched execute function f()",
-            "CREATE CONSTRAINT TRIGGER",
-        ),
+        ("create event trigger e on sql_drop execute function f()", "CREATE EVENT TRIGGER"),
     ] {
         refused(client, sql, "0A000", text).await;
     }

@@ -96,6 +96,13 @@ impl Cluster {
         drop(child.wait());
     }
 
+    /// Starts a cell again that `kill_cell` has killed.
+    pub fn start_cell(&mut self, name: &str) {
+        let at = self.cells.iter().position(|cell| cell.name == name && cell.child.is_none());
+        let at = at.expect("a cell that does not run");
+        self.cells[at].child = Some(self.launch(&self.cells[at], &self.join()));
+    }
+
     fn kill(&mut self) {
         for child in self.cells.iter_mut().filter_map(|cell| cell.child.as_mut()) {
             drop(child.kill());
@@ -130,11 +137,15 @@ impl Cluster {
     fn join(&self) -> String {
         self.cells.iter().map(|cell| address(cell.ports[0])).collect::<Vec<_>>().join(",")
     }
+    /// Of the router of a region.
+    pub fn url(&self, region: &str, database: &str) -> String {
+        let cell = self.cells.iter().find(|cell| cell.region == region).expect("a region");
+        format!("postgresql://root:{PASSWORD}@{}/{database}?sslmode=require", address(cell.ports[1]))
+    }
     /// To the router of a region, as soon as it serves the database.
     pub async fn connect(&self, region: &str, database: &str) -> Client {
         let cell = self.cells.iter().find(|cell| cell.region == region).expect("a region");
-        let url =
-            format!("postgresql://root:{PASSWORD}@{}/{database}?sslmode=require", address(cell.ports[1]));
+        let url = self.url(region, database);
         let mut last_error = None;
         let connected = async {
             loop {

@@ -430,6 +430,46 @@ async fn foreign_keys_take_nothing_out_of_a_restricted_region() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_audit_trigger_stores_nothing_outside_of_a_restricted_region() {
+    let place = Place::create().await;
+    let root = place.cluster.connect("eu-west", "app").await;
+    becomes_true(&root, "select count(*) = 9 from meridian_catalog.cells where state = 'live'").await;
+    run(&root, r#"create database vault primary region "eu-west" regions "us-east" placement restricted"#)
+        .await;
+    let (home, abroad) = (place.connect("us-east").await, place.connect("eu-west").await);
+    let markers = Markers::new("us-east");
+
+    let tables = "create table plans (id int primary key) locality global; insert into plans values (1);
+        create table users (mark text, plan int references plans on delete cascade, n int) locality regional by row;
+        create table audit (change text) locality regional by row; create table central (change text);
+        create function audit() returns trigger language plpgsql as $$ begin
+            execute format('insert into %I values ($1)', tg_argv[0]) using coalesce(new, old)::text; return null;
+        end $$;
+        create trigger audit after insert or update or delete on users for each row execute function audit('audit')";
+    run(&home, tables).await;
+    let users: Vec<String> = markers.all[..100].iter().map(|mark| format!("('{mark}', 1)")).collect();
+    run(&home, &format!("insert into users values {}", users.join(", "))).await;
+
+    refused(&abroad, "delete from plans", "0A000", "users").await;
+    run(
+        &home,
+        "create trigger central after update of n on users for each row execute function audit('central')",
+    )
+    .await;
+    refused(&home, "update users set n = 1", "42501", "central").await;
+    let found = place.outside(&markers);
+    assert!(found.is_empty(), "rows of us-east are outside: {found:#?}");
+
+    // The client's own statement takes the rows to its router, and no further.
+    run(&abroad, "update users set plan = 1").await;
+    assert_eq!(rows(&home, "select count(*) from audit where meridian_region = 'us-east'").await, "200");
+    let mut stored = Found::new();
+    look_into_files(&markers, &place.dir.path().join("data"), Some("us-east"), &mut stored);
+    look_into_files(&markers, &place.dir.path().join("logs"), None, &mut stored);
+    assert!(stored.is_empty(), "rows of us-east are stored outside: {stored:#?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn fragments_and_their_exchanges_take_nothing_out_of_a_restricted_region() {
     let place = Place::create().await;
     let root = place.cluster.connect("eu-west", "app").await;

@@ -72,6 +72,7 @@ mod text;
 mod together;
 mod tpcc;
 mod traces;
+mod triggers;
 mod turns;
 mod two_phase;
 mod user_types;

@@ -9,6 +9,7 @@ use crate::plan::*;
 use crate::scalar::Scalar;
 use crate::view::{Relation, TableRef};
 use catalog::descriptor::privilege;
+use catalog::trigger::{Moment, Operation};
 
 impl Binder<'_> {
     pub(super) fn copy(&mut self, s: &CopyStatement) -> Result<PlanKind> {
@@ -71,7 +72,12 @@ impl Binder<'_> {
         let CopySource::Table { name, columns: list } = &s.source else {
             return error(PlanErrorKind::SyntaxError("COPY FROM needs a table".into()), s.at);
         };
-        let table = self.target_table(name, "copy to")?;
+        let table = match self.relation(name)? {
+            Relation::View(view) if view.descriptor.has_row_trigger(Moment::InsteadOf, Operation::Insert) => {
+                self.write_target(name, "insert into")?.table
+            }
+            _ => self.target_table(name, "copy to")?,
+        };
         let columns = written(&table);
         let mut input = Vec::new();
         let index = |id: u32| columns.iter().position(|c| c.id == id);

@@ -521,6 +521,26 @@ impl Binder<'_> {
         rel.columns = out;
         (rel, scope)
     }
+
+    /// As `target_scan`, or the rows of a view for its INSTEAD OF triggers. Nothing locks those.
+    fn changed_rows(
+        &mut self,
+        table: &TableRef,
+        alias: &str,
+        columns: &[ColumnDescriptor],
+        strength: LockStrength,
+    ) -> Result<(Rel, Scope)> {
+        if !table.descriptor.is_plain_view() {
+            return Ok(self.target_scan(table, alias, columns, strength));
+        }
+
+        let (rows, shown) = self.rows_of(table, alias)?;
+        let (scope, _) = self.row_scope(table, alias, columns);
+        self.mark_target(table, &scope.columns);
+        let own = scope.columns.iter().map(|own| own.column.clone());
+        Ok((rows.project(Vec::new(), own.zip(shown.iter().map(ScopeColumn::scalar)).collect()), scope))
+    }
+
     fn with_from(
         &mut self,
         target: Rel,
@@ -560,7 +580,7 @@ impl Binder<'_> {
         let columns = written(&table);
         let alias = s.alias.clone().unwrap_or_else(|| s.table.name.clone());
         // Only the values tell whether a key changes: the executor then asks for the stronger lock.
-        let (target, scope) = self.target_scan(&table, &alias, &columns, LockStrength::NoKeyUpdate);
+        let (target, scope) = self.changed_rows(&table, &alias, &columns, LockStrength::NoKeyUpdate)?;
         let (target, scope) = self.target_rows(&into, target, scope)?;
         let target = self.at_cursor(s.current_of.as_ref(), &into, target)?;
         let (mut rel, scope) = self.with_from(target, scope, &s.from, s.at)?;
@@ -602,7 +622,7 @@ impl Binder<'_> {
         }
         let mut generated = self.generated(&table, &columns)?;
         let assigned: Vec<usize> = assignments.iter().map(|(i, _)| *i).collect();
-        retain_changed(&mut generated, &columns, &assigned);
+        retain_changed(&mut generated, (&table, &columns), &assigned);
         let checks = self.checks(&table, &columns)?;
         let returning = self.returning(&s.returning, scope, &ids)?;
         self.cte_names.truncate(named);
@@ -633,7 +653,7 @@ impl Binder<'_> {
         self.need_on_target(&into, privilege::DELETE, std::iter::empty());
         let columns = written(&table);
         let alias = s.alias.clone().unwrap_or_else(|| s.table.name.clone());
-        let (target, scope) = self.target_scan(&table, &alias, &columns, LockStrength::Exclusive);
+        let (target, scope) = self.changed_rows(&table, &alias, &columns, LockStrength::Exclusive)?;
         let (target, scope) = self.target_rows(&into, target, scope)?;
         let target = self.at_cursor(s.current_of.as_ref(), &into, target)?;
         let (mut rel, scope) = self.with_from(target, scope, &s.using, s.at)?;

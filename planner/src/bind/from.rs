@@ -193,8 +193,35 @@ impl Binder<'_> {
         if self.views.binds_definition() {
             return self.source_of_view(name, alias, at);
         }
+        if let Some(rows) = self.transition_parameter(name) {
+            return self.transition_scan(rows, name, alias, at);
+        }
         let relation = self.relation(name)?;
         self.relation_scan(relation, name, alias, at)
+    }
+
+    /// The array that holds the rows of a trigger's transition table, if the name is that of one.
+    pub(super) fn transition_parameter(&self, name: &ObjectName) -> Option<Scalar> {
+        let tables = &self.visible_variables().filter(|_| name.schema.is_none())?.tables;
+        let (_, index) = tables.iter().find(|(own, _)| *own == name.name)?;
+        Some(Scalar::Param { index: *index, ty: (*self.parameters.get(*index)?)? })
+    }
+
+    fn transition_scan(
+        &mut self,
+        rows: Scalar,
+        name: &ObjectName,
+        alias: Option<&Alias>,
+        at: usize,
+    ) -> Result<(Rel, Scope)> {
+        let call = self.set_call("unnest", vec![rows], &[], at)?;
+        let row = self.function_column(&name.name, call.types[0]);
+        let todo = [(row.id, Finish::Open)];
+        let rows = Rel::new(RelKind::TableFunction { calls: vec![call], ordinality: false }, vec![row]);
+
+        let rel = self.finish_functions(rows, &todo)?;
+        let scope = alias_scope(&rel.columns, alias, &name.name, at)?;
+        Ok((rel, scope))
     }
 
     pub(super) fn relation_scan(

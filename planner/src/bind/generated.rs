@@ -13,6 +13,7 @@ use crate::rules::{is_immutable, number_scalar};
 use crate::scalar::Scalar;
 use crate::view::{Relation, TableRef};
 use catalog::ColumnDescriptor;
+use catalog::trigger::{Moment, Operation};
 use datum::{CastContext, SqlType};
 use std::sync::Arc;
 
@@ -204,12 +205,15 @@ fn refusal(table: &str, columns: &[NamedColumn], e: &Expr) -> Option<PlanError> 
     }
 }
 
-/// Leaves out what an UPDATE that assigns to `assigned` (positions in `columns`) cannot change.
+/// Leaves out what an UPDATE that assigns to `assigned` (positions in `columns`) cannot change. A trigger can change anything.
 pub(super) fn retain_changed(
     generated: &mut Vec<Generated>,
-    columns: &[ColumnDescriptor],
+    (table, columns): (&TableRef, &[ColumnDescriptor]),
     assigned: &[usize],
 ) {
+    if table.descriptor.has_row_trigger(Moment::Before, Operation::Update) {
+        return;
+    }
     generated.retain(|g| {
         // A column on its way in may still be empty.
         assigned.contains(&g.column)

@@ -208,7 +208,7 @@ impl Binder<'_> {
         let mut generated = self.generated(table, columns)?;
         let assigned: Vec<usize> = assignments.iter().map(|(at, _)| *at).collect();
         self.need_columns(None, table, privilege::UPDATE, assigned.iter().map(|at| columns[*at].id));
-        super::generated::retain_changed(&mut generated, columns, &assigned);
+        super::generated::retain_changed(&mut generated, (table, columns), &assigned);
 
         Ok(PlanKind::Update(Box::new(Update {
             table: table.clone(),

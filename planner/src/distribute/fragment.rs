@@ -99,6 +99,7 @@ impl Fragment {
             partitions: Vec::new(),
             read_only: true,
             volatile: false,
+            fires_triggers: false,
             needs_backends: false,
             lookups: Lookups::default(),
             access: Vec::new(),

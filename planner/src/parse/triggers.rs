@@ -69,7 +69,8 @@ impl Parser<'_> {
         }
 
         let name = self.name()?;
-        let moment = if is_constraint { self.expect("after").map(|()| Moment::After)? } else { self.moment()? };
+        let moment =
+            if is_constraint { self.expect("after").map(|()| Moment::After)? } else { self.moment()? };
         let (operations, columns) = self.trigger_operations()?;
         self.expect("on")?;
         let table = self.object_name()?;
@@ -192,7 +193,8 @@ impl Parser<'_> {
         let function = self.object_name()?;
 
         self.expect_punct('(')?;
-        let arguments = if self.is_punct(')') { Vec::new() } else { self.comma_list(Self::trigger_argument)? };
+        let arguments =
+            if self.is_punct(')') { Vec::new() } else { self.comma_list(Self::trigger_argument)? };
         self.expect_punct(')')?;
         Ok((function, arguments))
     }

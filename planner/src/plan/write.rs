@@ -121,6 +121,16 @@ pub struct CopyFrom {
     pub options: CopyOptions,
 }
 
+impl CopyFrom {
+    /// Columns that the data does not give and whose defaults are unique over all regions.
+    pub fn made_unique(&self) -> Vec<u32> {
+        let is_made = |id: &u32| self.table.descriptor.column(*id).is_some_and(|c| c.makes_unique_values());
+        let ids =
+            self.columns.iter().enumerate().filter(|(at, _)| !self.input.contains(at)).map(|(_, id)| *id);
+        ids.filter(is_made).collect()
+    }
+}
+
 /// `COPY t TO STDOUT`, `COPY (query) TO STDOUT`.
 #[derive(Clone)]
 pub struct CopyTo {

@@ -587,6 +587,8 @@ pub(crate) fn finish(
     lookups::add_result(&mut lookups, &columns, scans);
     let reads = matches!(kind, PlanKind::Query(_) | PlanKind::CopyTo(_)) && steps.is_empty();
     let partitions = b.written_trees(steps.kinds().chain([&kind]))?;
+    let fires_triggers =
+        steps.kinds().chain([&kind]).any(|part| crate::triggers::are_fired_by(part, &partitions));
     let mut plan = Plan {
         kind,
         columns,
@@ -598,6 +600,7 @@ pub(crate) fn finish(
         read_only: reads && !locks && !volatile,
         volatile,
         calls,
+        fires_triggers,
         needs_backends,
         lookups,
         access: std::mem::take(&mut b.access),

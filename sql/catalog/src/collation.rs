@@ -144,11 +144,7 @@ impl TableDescriptor {
     /// The collations that its columns, keys, expressions and query name.
     pub fn named_collations(&self) -> BTreeSet<u32> {
         let keys = self.all_indexes().flat_map(|index| &index.columns).map(|key| key.collation_id);
-        let queries = self
-            .view
-            .as_deref()
-            .into_iter()
-            .chain(self.kept_conditions());
+        let queries = self.view.as_deref().into_iter().chain(self.kept_conditions());
         let of_view = queries.flat_map(|view| &view.collations).map(|named| named.oid);
         let converted = self.conversions().map(|assignment| &assignment.column);
         let columns = self.columns.iter().chain(converted).map(|column| column.collation_id);

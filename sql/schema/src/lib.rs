@@ -48,6 +48,7 @@ pub use abandoned::{TemporarySchemas, sweep_temporary};
 pub use attached::wait_for_holder;
 pub use cell_tasks::CellTasks;
 pub use change::DescriptorChange;
+pub use ddl::truncate::tables_of as truncated_tables;
 pub use ddl::{check_by_row, column_position};
 pub use domiciles::used_domiciles;
 pub use earlier_literals::settle_earlier_literals;

@@ -3,13 +3,14 @@
 //! Rows may be computed in other tasks, so a call is a message. The session serves the messages of a `Host` while it waits for the
 //! work that sends them, one at a time. If a routine fails, the session drops that work and reports the error itself.
 
-use crate::error::{Retry, SqlError, SqlResult, cancelled};
+use crate::error::{Retry, SqlError, SqlResult, SqlState, cancelled};
+use crate::origin::Origin;
 use datum::{Datum, EvalContext};
 use futures::channel::oneshot;
 use parking_lot::Mutex;
 use planner::callee::Callee;
 use planner::calls::{Answers, Evaluated, Wanted};
-use planner::routine::Returned;
+use planner::routine::{Firing, Returned};
 use planner::{Env, Plan, Scalar};
 use std::collections::VecDeque;
 use std::sync::{Arc, OnceLock};
@@ -18,8 +19,28 @@ use txn::{Transaction, Watch};
 
 pub enum Ask {
     Call(Arc<Callee>, Vec<Datum>),
+    Trigger(Box<TriggerCall>),
     /// Does in place what would otherwise precede another attempt: `Retry::Sequence`, `Sleep` or `Lock`.
     Wait(Retry),
+}
+
+/// One firing of one trigger.
+pub struct TriggerCall {
+    pub callee: Arc<Callee>,
+    pub firing: Firing,
+    /// Of its rows.
+    pub origin: Option<Arc<Origin>>,
+    /// The role as which it runs, if that need not be the current one.
+    pub role_id: Option<u32>,
+}
+
+/// 27000: a routine has changed a row that its statement was about to change. `verb`: what was to become of it.
+pub fn already_modified(verb: &str) -> SqlError {
+    let text =
+        format!("tuple to be {verb} was already modified by an operation triggered by the current command");
+    SqlError::new(SqlState::TRIGGERED_DATA_CHANGE_VIOLATION, text).with_hint(
+        "Consider using an AFTER trigger instead of a BEFORE trigger to propagate changes to other rows.",
+    )
 }
 
 pub struct Request {

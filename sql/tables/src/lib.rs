@@ -5,6 +5,7 @@
 //! policy           policies in WebAssembly: loading modules, asking them
 //! snapshot         descriptors in memory
 //! residency        where a value that was read from a table may be stored
+//! origin           the same for the values that a trigger is given
 //! sequence         counters, and the blocks of them that sessions cache
 //! statistics       what ANALYZE has found, and where its values may go
 //! activity         what sessions show of themselves
@@ -22,6 +23,7 @@ pub mod names;
 pub mod policy;
 pub mod snapshot;
 pub mod residency;
+pub mod origin;
 pub mod sequence;
 pub mod statistics;
 pub mod activity;

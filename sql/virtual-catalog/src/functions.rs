@@ -177,7 +177,6 @@ pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Result<
             text(super::describe::object(catalog, first, arg_oid(args, 1), arg_oid(args, 2))?)
         }
         "pg_blocking_pids" => super::backends::pg_blocking_pids(catalog, args),
-        "pg_trigger_depth" => Datum::Int4(0),
         _ => return Err(DatumError::FeatureNotSupported(format!("function {name} is not supported"))),
     })
 }

@@ -80,7 +80,9 @@ fn statement(
 
     if let Some(constraint) = &trigger.constraint {
         let other = Some(constraint.other_table_id).filter(|id| *id != 0);
-        words.extend(other.and_then(|id| names::relation_name(catalog, id)).map(|name| format!("FROM {name}")));
+        words.extend(
+            other.and_then(|id| names::relation_name(catalog, id)).map(|name| format!("FROM {name}")),
+        );
         words.push(timing_clause(constraint.timing()).to_owned());
     }
     words.extend(trigger.has_transition_tables().then(|| "REFERENCING".to_owned()));
@@ -191,7 +193,11 @@ pub fn pg_depend(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 
         let named = table.columns.iter().filter(|column| trigger.names_column(column.id));
         named.for_each(|column| depend(PG_CLASS, id, column.id, b'n'));
-        trigger.condition.iter().flat_map(|query| query.enum_ids()).for_each(|ty| depend(PG_TYPE, ty, 0, b'n'));
+        trigger
+            .condition
+            .iter()
+            .flat_map(|query| query.enum_ids())
+            .for_each(|ty| depend(PG_TYPE, ty, 0, b'n'));
         if let Some(constraint) = &trigger.constraint {
             row!(rows, {
                 classid: PG_CONSTRAINT, objid: constraint.oid, refclassid: PG_TRIGGER, refobjid: trigger.oid, deptype: b'i',
@@ -215,12 +221,15 @@ fn is_seen(catalog: &SessionCatalog, table: &TableDescriptor, column_id: u32) ->
 
 /// `information_schema.triggers`: a row for each operation but TRUNCATE.
 pub fn triggers(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
-    for (_, table, trigger) in all(&rows.selected, catalog).filter(|(_, own, _)| is_seen(catalog, own, ANY_COLUMN)) {
+    for (_, table, trigger) in
+        all(&rows.selected, catalog).filter(|(_, own, _)| is_seen(catalog, own, ANY_COLUMN))
+    {
         let schema = catalog.snapshot.schema_name(table.schema_id);
         let is_owner = catalog.may(Need::Own(Object::table(table))).is_ok();
 
         for operation in trigger.each_operation().filter(|operation| *operation != Operation::Truncate) {
-            let alike = table.triggers.iter().filter(|other| other.is(trigger.moment(), trigger.level(), operation));
+            let alike =
+                table.triggers.iter().filter(|other| other.is(trigger.moment(), trigger.level(), operation));
             row!(rows, {
                 trigger_catalog: &catalog.database, trigger_schema: schema.as_ref(), trigger_name: &trigger.name,
                 event_manipulation: operation.keyword(), event_object_catalog: &catalog.database,

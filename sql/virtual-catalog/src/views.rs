@@ -165,7 +165,9 @@ pub fn possible_writes(catalog: &SessionCatalog, id: u32) -> i32 {
 pub fn writes_by_triggers(catalog: &SessionCatalog, id: u32) -> i32 {
     let Some(view) = catalog.snapshot.table(id) else { return 0 };
     let bits = [(Operation::Update, 0b100), (Operation::Insert, 0b1000), (Operation::Delete, 0b1_0000)];
-    let served = bits.into_iter().filter(|(operation, _)| view.descriptor.has_row_trigger(Moment::InsteadOf, *operation));
+    let served = bits
+        .into_iter()
+        .filter(|(operation, _)| view.descriptor.has_row_trigger(Moment::InsteadOf, *operation));
     served.map(|(_, bit)| bit).sum()
 }
 

@@ -24,7 +24,9 @@ mod print;
 
 pub use lock::locked_below;
 pub use names::{Described, check_query, describe_policy, describe_view, view_holds};
-pub use print::{Parentheses, print_body, print_condition, print_default, print_policy, print_view, spelled_out_body};
+pub use print::{
+    Parentheses, print_body, print_condition, print_default, print_policy, print_view, spelled_out_body,
+};
 pub use routine::{check_definitions, describe_body};
 pub use row_policy::policy_query;
 pub use trigger::{BoundCondition, bind_condition, condition_query, describe_condition};

@@ -2,7 +2,7 @@
 //!
 //! The statement is bound as one to the table, with three changes. The columns that it assigns get the table's names. Its
 //! expressions see the view's columns, as expressions over the table's row. The conditions of the views choose the rows to change,
-//! and under CHECK OPTION they judge the new ones.
+//! and under CHECK OPTION they judge the new ones. A view with an INSTEAD OF trigger for the statement stands in for the table.
 
 use super::{check_nesting, definition, role_of};
 use crate::bind::query::filter;
@@ -20,6 +20,7 @@ use crate::scalar::Scalar;
 use crate::view::{CatalogView, Relation, TableRef};
 use catalog::ColumnDescriptor;
 use catalog::descriptor::privilege;
+use catalog::trigger::{Moment, Operation};
 use catalog::view::CheckOption;
 use datum::DatumError;
 use std::borrow::Cow;
@@ -120,6 +121,17 @@ fn multiplying_call(expr: &Expr) -> Option<&'static str> {
     }
 }
 
+/// Whether triggers take the rows of the statement that `verb` stands for.
+fn is_served_by_triggers(view: &TableRef, verb: &str) -> bool {
+    let operation = match verb {
+        "insert into" => Operation::Insert,
+        "update" => Operation::Update,
+        "delete from" => Operation::Delete,
+        _ => return false,
+    };
+    view.descriptor.has_row_trigger(Moment::InsteadOf, operation)
+}
+
 fn computed_column(verb: &str, column: &str, view: &str) -> PlanError {
     let what = format!("cannot {verb} column \"{column}\" of view \"{view}\"");
     PlanError::new(PlanErrorKind::FeatureNotSupported(what))
@@ -132,7 +144,7 @@ impl WriteTarget {
     }
 
     pub fn is_view(&self) -> bool {
-        !self.layers.is_empty()
+        !self.layers.is_empty() || self.table.descriptor.is_plain_view()
     }
 
     /// The role whose rights count on the table; `None`: the current one.
@@ -196,6 +208,10 @@ impl Binder<'_> {
     /// `verb` completes "cannot ... view".
     pub(in crate::bind) fn write_target(&mut self, name: &ObjectName, verb: &str) -> Result<WriteTarget> {
         self.reads.has_read_target = false;
+        if self.transition_parameter(name).is_some() {
+            let what = format!("relation \"{}\" cannot be the target of a modifying statement", name.name);
+            return error(PlanErrorKind::FeatureNotSupported(what), 0);
+        }
         match self.relation(name)? {
             Relation::View(view) => self.view_target(&view, verb),
             _ => self.target_table(name, verb).map(WriteTarget::of_table),
@@ -205,7 +221,7 @@ impl Binder<'_> {
     fn view_target(&mut self, view: &TableRef, verb: &str) -> Result<WriteTarget> {
         self.check_unrestricted(view)?;
         let (mut layers, mut below) = (Vec::<Layer>::new(), view.clone());
-        while below.descriptor.is_plain_view() {
+        while below.descriptor.is_plain_view() && !is_served_by_triggers(&below, verb) {
             check_nesting(&below, layers.iter().map(|layer| &layer.view))?;
             self.uses(below.id, below.version);
             let (layer, next) = self.in_view(&below, "", |binder| binder.layer(&below, verb))?;

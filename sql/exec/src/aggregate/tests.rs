@@ -44,6 +44,7 @@ fn scope(params: &[Datum], memory_limit_bytes: usize, disk: DiskManagerMode) -> 
         ctes: Vec::new(),
         read_only: true,
         volatile: false,
+        fires_triggers: false,
         needs_backends: false,
         lookups: Default::default(),
         access: Vec::new(),

@@ -4,13 +4,14 @@ use super::run::{Bound, Mode, read_only};
 use super::{Session, materialize, planning};
 use crate::wire::Wire;
 use datum::SqlType;
+use planner::Plan;
 use planner::parse::ddl::Ddl;
 use std::sync::Arc;
 use tables::SessionCatalog;
 use tables::error::{SqlError, SqlResult, SqlState};
 
 impl Session {
-    /// Gives the statement's tag. `types`: of the parameters.
+    /// Gives the statement's tag.
     ///
     /// # Errors
     /// For the client, or for a retry.
@@ -19,7 +20,7 @@ impl Session {
         wire: &mut Wire,
         catalog: &Arc<SessionCatalog>,
         ddl: &Ddl,
-        (bound, types): (&Bound, &[SqlType]),
+        (bound, plan): (&Bound, &Arc<Plan>),
         mode: Mode,
     ) -> SqlResult<String> {
         for warning in &bound.prepared.statement.warnings {
@@ -35,16 +36,26 @@ impl Session {
         }
         if self.frames.is_nested() {
             self.refuse_in_use(catalog, ddl)?;
+            let origin = self.shared.within().confined().filter(|_| !matches!(ddl, Ddl::Truncate { .. }));
+            origin.map_or(Ok(()), |origin| origin.check_schema_change())?;
         }
 
         self.check_read_only_change(ddl)?;
 
         let emptied = Box::pin(self.use_ddl(ddl, catalog)).await?;
-        let tag = self.carry_out(wire, catalog, ddl, (bound, types)).await?;
+        let truncated = self.truncated_with_triggers(catalog, ddl, &emptied)?;
+        let mut fired = None;
+        if !truncated.is_empty() {
+            fired = Some(Box::pin(self.before_truncate(&truncated, plan)).await?);
+        }
+        let tag = self.carry_out(wire, catalog, ddl, (bound, &plan.parameters)).await?;
         if self.frames.is_nested() {
             Box::pin(self.refuse_changed_targets(catalog, &tag)).await?;
         }
         emptied.into_iter().for_each(|id| self.update_at_commit(id, None));
+        if let Some((firing, ctx)) = fired {
+            Box::pin(self.after_truncate(&truncated, &firing, &ctx)).await?;
+        }
         if mode.autocommit {
             Box::pin(self.commit()).await?;
         }

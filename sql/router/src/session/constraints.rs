@@ -6,11 +6,11 @@ use super::transaction::Block;
 use catalog::foreign_key::Timing;
 use datum::EvalContext;
 use planner::parse::ddl::{AlterTable, ConstraintMode, Ddl, ObjectName};
-use planner::{CatalogView, Relation, TableRef};
+use planner::{CatalogView, Plan, Relation, TableRef};
 use std::sync::Arc;
 use tables::SessionCatalog;
 use tables::compiled::exclusion::Commit;
-use tables::compiled::foreign_key::{self, Changes, Links, Scope};
+use tables::compiled::foreign_key::{self, Changes, Due, Links, Scope};
 use tables::compiled::table::TableCodec;
 use tables::compiled::unsettled::EntryList;
 use tables::error::{SqlError, SqlResult, SqlState};
@@ -50,18 +50,27 @@ impl Session {
         Scope { links, txn: self.transaction().for_checks(), eval, role_id: catalog.user_id }
     }
 
-    /// Sees that the constraints of a statement's rows hold, and commits if the statement is a transaction by itself.
+    /// Sees that the constraints of a statement's rows hold, fires its AFTER triggers, and commits if it is a transaction by itself.
     ///
     /// # Errors
     /// 23503, 23505; as `commit`.
     pub(super) async fn end_write(
         &mut self,
+        statement: (&Arc<Plan>, &EvalContext),
         scope: Option<Scope>,
         mut changes: Changes,
         mode: Mode,
     ) -> SqlResult<()> {
         self.loading.wanted.lacks.check()?;
         changes.partition_rows.iter().for_each(|(id, rows)| self.count_changes(*id, *rows));
+        if changes.has_queued()
+            || scope.as_ref().is_some_and(|scope| changes.may_act_on_triggers(&scope.links))
+        {
+            let ended = Box::pin(self.end_fired_write(statement, scope, changes, mode)).await;
+            return ended.map_err(|error| self.name_conflict(error));
+        }
+
+        changes.firing = None;
         let unsettled = changes.unsettled.take();
         if !unsettled.is_empty() {
             Box::pin(self.settle(unsettled, mode)).await.map_err(|error| self.name_conflict(error))?;
@@ -79,7 +88,7 @@ impl Session {
     }
 
     /// Checks the deferrable unique and the exclusion constraints of a statement, or leaves them to the transaction.
-    async fn settle(&mut self, lists: Vec<EntryList>, mode: Mode) -> SqlResult<()> {
+    pub(super) async fn settle(&mut self, lists: Vec<EntryList>, mode: Mode) -> SqlResult<()> {
         let (txn, ctx) = (self.transaction().for_checks(), self.eval_context());
         if mode.autocommit {
             self.txn.deferred.set_all(ConstraintMode::Immediate);
@@ -164,6 +173,9 @@ impl Session {
         }
         if mode == ConstraintMode::Deferred || !self.txn.deferred.is_pending() {
             return Ok(());
+        }
+        if self.txn.deferred.has_events() {
+            Box::pin(self.fire_deferred(Due::Immediate)).await?;
         }
 
         self.use_deferred_tables(&catalog.snapshot).await?;
@@ -265,10 +277,15 @@ fn deferrable_named(
         }
         let unique =
             tables().flat_map(|table| &table.indexes).filter(|i| i.name == *name && i.is_deferrable());
+        let of_triggers =
+            tables().flat_map(|table| &table.triggers).filter_map(|own| own.constraint.as_ref());
+        let of_triggers =
+            of_triggers.filter(|own| own.name == *name && own.timing() != Timing::NotDeferrable);
         let oids: Vec<u32> = keys
             .filter(|k| k.name == *name && k.timing() != Timing::NotDeferrable)
             .map(|k| k.oid)
             .chain(unique.map(|index| index.oid))
+            .chain(of_triggers.map(|own| own.oid))
             .collect();
 
         if oids.len() < count && mode == ConstraintMode::Deferred {
@@ -293,6 +310,11 @@ fn with_inherited(catalog: &SessionCatalog, table_ids: &[u32], oids: Vec<u32>) -
         for (own, above) in table.descriptor.partition_of.iter().flat_map(|of| &of.inherited) {
             if all.contains(above) {
                 all.insert(*own);
+            }
+        }
+        for own in table.descriptor.triggers.iter().filter_map(|trigger| trigger.constraint.as_ref()) {
+            if all.contains(&own.parent_oid) {
+                all.insert(own.oid);
             }
         }
     }

@@ -13,13 +13,14 @@ use datum::{Datum, DatumError, EvalContext, SqlType, TypeId};
 use planner::plan::{CopyFormat, CopyFrom, CopyTo, PlanKind};
 use std::sync::Arc;
 use tables::SessionCatalog;
-use tables::compiled::eval::{Env, eval, passes};
+use tables::compiled::eval::{Env, eval, eval_all_hosted, passes, passes_hosted};
 use tables::compiled::foreign_key::{Changes, Scope};
 use tables::compiled::generate::{asks_policies, compute};
 use tables::compiled::modify::{Progress, Write, WriteContext};
 use tables::compiled::table::TableCodec;
 use tables::compiled::{Compiled, CompiledKind, Reader};
 use tables::error::{Retry, SqlError, SqlResult, SqlState};
+use tables::host::Host;
 use tables::rights::Allowed;
 use tokio_util::sync::CancellationToken;
 use txn::Transaction;
@@ -62,6 +63,10 @@ impl Session {
         let binary = plan.options.format == CopyFormat::Binary;
         // Once the client sends rows, the statement cannot be planned again.
         self.use_tables(&compiled.plan, &catalog.snapshot).await?;
+        if let Some(firing) = self.firing_of(&compiled.plan) {
+            let partitions = compiled.plan.partitions.iter().flat_map(|tree| tree.tables());
+            partitions.chain([&plan.table]).try_for_each(|table| firing.prepare(table))?;
+        }
         backend::copy_response(&mut wire.out, true, binary, columns.len());
         wire.flush().await?;
         let mut input = Input::default();
@@ -74,6 +79,8 @@ impl Session {
             txn.begin_statement();
             txn.expect_stream();
             let (scope, mut changes) = self.begin_write(catalog, &codec.table, ctx)?;
+            changes.firing = self.firing_of(&compiled.plan);
+            let notices = self.shared.routine_notices.count();
             let routed = routed
                 .as_deref()
                 .map(|write| (write, self.write_context(ctx.clone(), Arc::default(), Arc::default(), None)));
@@ -89,7 +96,7 @@ impl Session {
                 plan,
                 codec: codec.clone(),
                 positions,
-                known_unique: codec.indexes_over(&made_unique(plan)),
+                known_unique: codec.indexes_over(&plan.made_unique()),
                 columns: &columns,
                 ctx,
                 txn,
@@ -103,10 +110,10 @@ impl Session {
             };
             let copied = job.run(wire, &mut input).await;
             let ended = match copied {
-                Ok(rows) => self.end_write(scope, changes, mode).await.map(|()| rows),
+                Ok(rows) => self.end_write((&compiled.plan, ctx), scope, changes, mode).await.map(|()| rows),
                 Err(e) => Err(e),
             };
-            match ended {
+            match self.end_attempt(ended).await {
                 Ok(rows) => {
                     remarks.into_iter().for_each(|remark| self.notice(remark));
                     break rows;
@@ -114,6 +121,7 @@ impl Session {
                 Err(e)
                     if attempt < ATTEMPTS_MAX && matches!(e.retry(), Retry::Restart(_)) && input.rewind() =>
                 {
+                    self.shared.routine_notices.take_back_to(notices);
                     self.recover(e, true).await?;
                     self.services.metrics.retries.inc();
                 }
@@ -297,17 +305,15 @@ impl Input {
     }
 }
 
-/// Columns that the data does not give and whose defaults are unique over all regions.
-fn made_unique(plan: &CopyFrom) -> Vec<u32> {
-    let is_made = |id: &u32| plan.table.descriptor.column(*id).is_some_and(|c| c.makes_unique_values());
-    let ids = plan.columns.iter().enumerate().filter(|(at, _)| !plan.input.contains(at)).map(|(_, id)| *id);
-    ids.filter(is_made).collect()
-}
-
 fn at_line(e: SqlError, table: &TableCodec, line: u64) -> SqlError {
-    match e.0.context {
-        Some(_) => e,
-        None => e.with_context(format!("COPY {}, line {line}", table.descriptor().name)),
+    let own = format!("COPY {}, line {line}", table.descriptor().name);
+    match &e.0.context {
+        Some(said) if said.lines().any(|said| said.starts_with("COPY ")) => e,
+        Some(of_routine) => {
+            let both = format!("{of_routine}\n{own}");
+            e.with_context(both)
+        }
+        None => e.with_context(own),
     }
 }
 
@@ -318,11 +324,11 @@ const ASKED_TOGETHER: usize = 500;
 const ASKED_BYTES_MAX: usize = 1 << 20;
 
 struct CopyJob<'a> {
-    session: &'a Session,
+    session: &'a mut Session,
     plan: &'a CopyFrom,
     codec: Arc<TableCodec>,
     positions: &'a [usize],
-    /// It takes the rows if the table is partitioned.
+    /// It takes the rows if the table is partitioned, or routines run.
     routed: Option<(&'a Write, WriteContext)>,
     /// Indexes over columns that the data does not give and whose defaults are unique.
     known_unique: Vec<usize>,
@@ -354,6 +360,11 @@ struct CopyJob<'a> {
 impl CopyJob<'_> {
     /// Writes all rows of the input, and says how many there were.
     async fn run(mut self, wire: &mut Wire, input: &mut Input) -> SqlResult<u64> {
+        let fired = self.routed.as_ref().map(|(write, _)| *write).zip(self.changes.firing.clone());
+        if let Some((write, firing)) = &fired {
+            Box::pin(self.session.before_writes(&[*write], firing, self.ctx)).await?;
+        }
+
         let names = self.columns.iter().map(|c| c.0.clone()).collect();
         let mut decoder = Decoder::new(self.plan.options.clone(), names);
         let mut record = Record::default();
@@ -385,6 +396,9 @@ impl CopyJob<'_> {
             converted.map_err(|e| line(e.into(), decoder.line + 1))?;
             if piece.is_none() {
                 self.write_pending().await?;
+                if let Some((write, firing)) = &fired {
+                    Box::pin(self.session.after_writes(&[*write], firing, self.ctx)).await?;
+                }
                 self.remarks.extend(notices::of_first_line(&decoder));
                 return Ok(self.rows);
             }
@@ -435,8 +449,12 @@ impl CopyJob<'_> {
             self.input.push(value);
         }
 
-        let mut row = std::mem::take(&mut self.values);
         self.session.shared.sequences.lock().begin_row();
+        if self.ctx.host.is_some() {
+            return Box::pin(self.row_beside_routines()).await;
+        }
+
+        let mut row = std::mem::take(&mut self.values);
         loop {
             match self.evaluate(&mut row) {
                 Ok(()) => break,
@@ -451,7 +469,7 @@ impl CopyJob<'_> {
             self.values = row;
             return Ok(());
         }
-        if self.plan.generated.is_empty() {
+        if self.plan.generated.is_empty() || self.routed.is_some() {
             self.write(&mut row).await?;
             self.values = row;
             return Ok(());
@@ -465,6 +483,22 @@ impl CopyJob<'_> {
         }
         Box::pin(self.write_pending()).await
     }
+
+    /// The rest of `row`, for a statement whose expressions or triggers call routines.
+    async fn row_beside_routines(&mut self) -> SqlResult<()> {
+        let (plan, input, env) = (self.plan, &self.input, Env { ctx: self.ctx, params: &[], slots: &[] });
+        let evaluated = async {
+            let row = eval_all_hosted(&plan.values, input, env).await?;
+            let is_kept = passes_hosted(plan.filter.as_ref(), &row, env).await?;
+            Ok::<_, SqlError>(is_kept.then_some(row))
+        };
+        let row = self.session.serving(Host::of(env.ctx), evaluated).await?;
+        match row {
+            Some(row) => self.route(row).await,
+            None => Ok(()),
+        }
+    }
+
     async fn write_pending(&mut self) -> SqlResult<()> {
         self.pending_bytes = 0;
         let (lines, mut rows): (Vec<u64>, Vec<Vec<Datum>>) =
@@ -520,11 +554,12 @@ impl CopyJob<'_> {
     }
 
     async fn route(&mut self, row: Vec<Datum>) -> SqlResult<()> {
-        let (Some((write, cx)), Some(scope)) = (&self.routed, self.scope) else {
-            return Err(SqlError::internal("COPY into a partitioned table has no routes"));
+        let Some((write, cx)) = &self.routed else {
+            return Err(SqlError::internal("COPY has no write for its rows"));
         };
-        let mut progress = Progress::new(std::mem::take(self.changes));
-        let written = write.run(cx, vec![row], &mut progress, &mut Vec::new()).await;
+        let (mut progress, mut returned) = (Progress::new(std::mem::take(self.changes)), Vec::new());
+        let written = write.run(cx, vec![row], &mut progress, &mut returned);
+        let written = self.session.serving(Host::of(self.ctx), written).await;
         *self.changes = progress.changes;
         written.map_err(|error| match error.0.txn {
             // A conflict is of some buffered row, not of this line.
@@ -535,8 +570,11 @@ impl CopyJob<'_> {
             None => error,
         })?;
 
-        self.rows += 1;
-        if self.rows.is_multiple_of(SIFTED_TOGETHER) { self.changes.sift(scope).await } else { Ok(()) }
+        self.rows += progress.count;
+        match self.scope.filter(|_| self.rows.is_multiple_of(SIFTED_TOGETHER)) {
+            Some(scope) => self.changes.sift(scope).await,
+            None => Ok(()),
+        }
     }
 
     fn evaluate(&self, row: &mut Vec<Datum>) -> Result<(), DatumError> {

@@ -12,6 +12,7 @@
 //! write        INSERT, UPDATE and DELETE, once their source is open
 //! nested       routines, and the statements within them
 //! routine_notices  what they say, on its way to the client
+//! triggers     runs their functions; what fires when a statement or a transaction ends
 //! change       a statement that changes the schema
 //! analyze      EXPLAIN ANALYZE
 //! keys_read    how it words what was read
@@ -123,6 +124,7 @@ mod traces;
 mod tracking;
 mod transaction;
 mod transaction_timeout;
+mod triggers;
 mod two_phase;
 mod uses;
 mod vacuum;
@@ -178,6 +180,8 @@ pub struct Session {
     counters: Arc<tables::activity::statistics::DatabaseCounters>,
     /// The foreign keys of the catalog by which the last write with some went.
     links: Option<Arc<Links>>,
+    /// Those of the last catalogs, the newest first.
+    triggers: Vec<Arc<tables::compiled::triggers::Triggers>>,
     /// The catalog as this session sees it, while nothing changes.
     catalog: Option<(CatalogKey, Arc<SessionCatalog>)>,
     /// Others that it has had lately. Routines go back and forth between identities.
@@ -253,6 +257,7 @@ impl Session {
             sleeps: Default::default(),
             notices: Default::default(),
             routine_notices: Default::default(),
+            within: Default::default(),
             locks: Default::default(),
             notifications: Default::default(),
             listening: Default::default(),
@@ -300,6 +305,7 @@ impl Session {
             first_message: None,
             counters,
             links: None,
+            triggers: Vec::new(),
             catalog: None,
             recent_catalogs: Vec::new(),
             catalogs_made: 0,

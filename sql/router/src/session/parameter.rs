@@ -187,6 +187,7 @@ parameters! {
     "max_stack_depth" = "2MB", KIB, false, "Accepted; of no effect.";
     "meridian.exchanges" = "cost", Kind::Enum(&["cost", "off", "broadcast", "shuffle"]), false, "Says when a join or an aggregate runs in several cells at once.";
     "meridian.fragments" = "on", Kind::Bool, false, "Lets parts of a query run in the region that holds their rows.";
+    "meridian.may_export" = "off", Kind::Bool, false, "In the SET clause of a trigger's function: lets it store values outside the region of its rows.";
     "meridian.plain_dump" = "off", Kind::Bool, false, "Lets pg_dump write tables without their localities and policies.";
     "meridian.query_memory" = "256MB", Kind::Int { min: 1024, max: i32::MAX as i64, unit: Unit::Kib }, false, "Sets the memory that the sorts, joins and groups of one query may hold together.";
     "meridian.region_round_trip" = "50ms", Kind::Int { min: 1, max: 10_000, unit: Unit::Ms }, false, "Sets the planner's estimate of a round trip to another region.";
@@ -215,7 +216,7 @@ parameters! {
     "server_version_num" = "150008", Kind::Fixed, false, "Shows the server version as an integer.";
     "session_authorization" = "", Kind::Fixed, true, "Sets the session user name.";
     "session_preload_libraries" = "", Kind::Several(super::auto_explain::LIBRARIES), false, "Accepted; of no effect.";
-    "session_replication_role" = "origin", Kind::Enum(&["origin", "replica", "local"]), false, "With replica, the session's writes do not keep foreign keys.";
+    "session_replication_role" = "origin", Kind::Enum(&["origin", "replica", "local"]), false, "With replica, the session's writes do not keep foreign keys, and fire only triggers that are enabled for it.";
     "shared_buffers" = "128MB", Kind::Fixed, false, "Sets the number of shared memory buffers used by the server.";
     "ssl" = "on", Kind::Fixed, false, "Enables SSL connections.";
     "standard_conforming_strings" = "on", Kind::Only, true, "Causes '...' strings to treat backslashes literally.";

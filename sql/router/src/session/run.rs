@@ -457,8 +457,7 @@ impl Session {
                 Box::pin(self.call_procedure(wire, (&compiled, procedure), bound, &ctx, mode)).await
             }
             (PlanKind::Ddl(ddl), _) => {
-                let types = &compiled.plan.parameters;
-                Box::pin(self.change_schema(wire, &catalog, ddl, (bound, types), mode))
+                Box::pin(self.change_schema(wire, &catalog, ddl, (bound, &compiled.plan), mode))
                     .await
                     .map(Finished::tag)
             }

@@ -19,6 +19,7 @@ use tables::activity::Encryption;
 use tables::activity::listing::{CursorRow, Listing, StatementRow};
 use tables::compiled::row_ids::RowIds;
 use tables::error::{SqlResult, SqlState};
+use tables::origin::Origin;
 use tables::rights::{Allowed, SequenceId};
 use tables::sequence::Sequences;
 
@@ -38,6 +39,22 @@ pub struct SessionShared {
 struct Pinned {
     catalog: Arc<SessionCatalog>,
     settings_depth: usize,
+    within: Within,
+}
+
+/// The triggers within which a statement runs.
+#[derive(Clone, Default)]
+pub(super) struct Within {
+    pub depth: i32,
+    /// Of their rows.
+    pub origin: Option<Arc<Origin>>,
+}
+
+impl Within {
+    /// The origin, if it forbids anything.
+    pub fn confined(self) -> Option<Arc<Origin>> {
+        self.origin.filter(|origin| origin.confinement.is_some())
+    }
 }
 
 impl std::ops::Deref for SessionShared {
@@ -63,6 +80,7 @@ pub struct SessionData {
     /// What functions have said, and the client has not heard yet.
     pub(super) notices: Mutex<Vec<String>>,
     pub(super) routine_notices: super::routine_notices::RoutineNotices,
+    pub(super) within: Mutex<Within>,
     pub(super) locks: Mutex<super::locks::Locks>,
     pub(super) notifications: Mutex<crate::notifications::pending::Pending>,
     pub(super) listening: Mutex<Option<super::listen::Listening>>,
@@ -97,8 +115,12 @@ impl SessionShared {
 
     /// A handle that keeps this catalog, and does not see the SET clauses of routines that are called later.
     pub(super) fn pinned(&self, catalog: Arc<SessionCatalog>) -> Arc<SessionShared> {
-        let pinned = Pinned { catalog, settings_depth: self.settings.lock().depth() };
+        let pinned = Pinned { catalog, settings_depth: self.settings.lock().depth(), within: self.within() };
         Arc::new(SessionShared { data: self.data.clone(), pinned: Some(pinned) })
+    }
+
+    pub(super) fn within(&self) -> Within {
+        self.pinned.as_ref().map_or_else(|| self.within.lock().clone(), |pinned| pinned.within.clone())
     }
 
     pub fn catalog(&self) -> Arc<SessionCatalog> {
@@ -267,6 +289,7 @@ impl SessionInfo for SessionShared {
             "txid_current_if_assigned" => {
                 Ok(self.settings.lock().transaction_id.map_or(Datum::Null, Datum::Int8))
             }
+            "pg_trigger_depth" => Ok(Datum::Int4(self.within().depth)),
             "current_query" => Ok(Datum::Text(self.activity.lock().query.clone())),
             "pg_postmaster_start_time" | "pg_conf_load_time" => {
                 Ok(self.services.upgrade().map_or(Datum::Null, |s| Datum::Timestamptz(s.started_micros)))
@@ -321,6 +344,9 @@ impl SessionInfo for SessionShared {
     }
 
     fn gateway_region(&self) -> String {
+        if let Some(region) = self.within().origin.as_ref().and_then(|origin| origin.region()) {
+            return region.to_owned();
+        }
         self.services.upgrade().map_or_else(String::new, |s| s.options.region.clone())
     }
     fn unique_row_id(&self) -> i64 {

@@ -113,6 +113,7 @@ impl Session {
             || plan.failure.is_some()
             || plan.needs_backends
             || plan.calls.has_routines()
+            || plan.fires_triggers && planner::triggers::precede_statement(&plan.kind)
             || !plan.slots.is_empty()
             || !plan.steps.is_empty()
             || matches!(&compiled.kind, CompiledKind::Write { write, .. } if write.asks_queries())

@@ -17,6 +17,7 @@ use std::sync::Arc;
 use tables::compiled::changed_rows::ChangedRows;
 use tables::compiled::foreign_key::{Changes, Scope};
 use tables::compiled::modify::{Progress, Write};
+use tables::compiled::triggers::Firing;
 use tables::compiled::write::MovedEntries;
 use tables::compiled::{Compiled, CompiledKind};
 use tables::error::{Retry, SqlError, SqlResult};
@@ -36,6 +37,7 @@ struct Attempt<'a> {
     /// For the foreign keys, once a step has written a table that has some.
     scope: Option<Scope>,
     changes: Changes,
+    firing: Option<Arc<Firing>>,
     /// What the updates of MERGE have moved. One of them may take a key that a later one gives up.
     moved: MovedEntries,
     held_bytes: usize,
@@ -100,6 +102,7 @@ impl Session {
             changed: ChangedRows::of(plan),
             scope: None,
             changes: Changes::default(),
+            firing: self.firing_of(plan),
             moved: MovedEntries::default(),
             held_bytes: 0,
         };
@@ -109,12 +112,12 @@ impl Session {
         drop(attempt);
         if let PlanKind::CopyTo(copy) = &plan.kind {
             super::copy::check_encoding(copy, &outcome.rows, &eval)?;
-            self.end_write(scope, changes, mode).await?;
+            self.end_write((plan, &eval), scope, changes, mode).await?;
             let sent = self.copy_out(wire, copy, Source::Rows(Some(outcome.rows)), &eval).await;
             return sent.map(Finished::tag).map_err(|error| error.with_retry(Retry::Never));
         }
         crate::wire::row::check_encoding(&eval, &compiled.fields, &bound.formats, &outcome.rows)?;
-        self.end_write(scope, changes, mode).await?;
+        self.end_write((plan, &eval), scope, changes, mode).await?;
 
         let verb = match &compiled.kind {
             CompiledKind::Write { .. } if plan.steps.first_action.is_some() => {
@@ -137,6 +140,14 @@ impl Session {
         let Compiled { plan, kind, steps: kinds, .. } = attempt.compiled;
         let (before, after) = kinds.split_at(plan.steps.before.len());
 
+        // The actions of MERGE are one statement to its triggers.
+        let actions = plan.steps.first_action.map_or(&[][..], |first| &before[first..]).iter().chain([kind]);
+        let actions: Vec<&Write> = actions.filter_map(CompiledKind::write).collect();
+        let of_merge = attempt.firing.clone().filter(|_| plan.steps.first_action.is_some());
+        if let Some(firing) = &of_merge {
+            self.before_writes(&actions, firing, &attempt.query.eval).await?;
+        }
+
         let mut merged = 0;
         for (at, (Step { kind: planned, cte, slots, .. }, kind)) in
             plan.steps.before.iter().zip(before).enumerate()
@@ -153,6 +164,9 @@ impl Session {
         let own = self.step(attempt, &plan.kind, kind, plan.steps.own_slots.clone()).await?;
         attempt.changed.refuses_repeats = false;
         self.write_moved(attempt).await?;
+        if let Some(firing) = &of_merge {
+            self.after_writes(&actions, firing, &attempt.query.eval).await?;
+        }
         for (step, kind) in plan.steps.after.iter().zip(after) {
             self.step(attempt, &step.kind, kind, step.slots.clone()).await?;
         }
@@ -235,6 +249,11 @@ impl Session {
         let cx = self.write_context(eval, params, slots, queries);
         let (scope, changes) = self.begin_write(&attempt.query.catalog, &write.codec.table, &cx.eval)?;
         let mut progress = Progress::new(changes);
+        progress.changes.firing.clone_from(&attempt.firing);
+        let of_its_own = attempt.firing.clone().filter(|_| !attempt.changed.refuses_repeats);
+        if let Some(firing) = &of_its_own {
+            self.before_writes(&[write], firing, &cx.eval).await?;
+        }
         progress.changed = Some(std::mem::take(&mut attempt.changed));
         progress.moved = std::mem::take(&mut attempt.moved);
         source.expect_all_rows();
@@ -247,6 +266,10 @@ impl Session {
             if let Some(scope) = &scope {
                 progress.changes.sift(scope).await?;
             }
+        }
+
+        if let Some(firing) = &of_its_own {
+            self.after_writes(&[write], firing, &cx.eval).await?;
         }
 
         attempt.moved = progress.moved;

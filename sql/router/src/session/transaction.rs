@@ -263,11 +263,19 @@ impl Session {
     /// The reads and writes that were left for the end of the transaction.
     async fn prepare_commit(&mut self) -> SqlResult<Option<Prepared>> {
         let no_retry = |error: SqlError| error.with_retry(Retry::Never);
+        let is_explicit = self.txn.block == Block::Explicit;
+        let final_in_block = |error: SqlError| if is_explicit { no_retry(error) } else { error };
         if self.portals.values().any(|p| p.hold && !p.is_held()) {
             Box::pin(self.hold_cursors()).await.map_err(no_retry)?;
         }
+        if self.txn.deferred.has_events() {
+            Box::pin(self.fire_before_commit()).await.map_err(final_in_block)?;
+        }
         if self.txn.deferred.is_pending() {
-            Box::pin(self.check_deferred()).await.map_err(no_retry)?;
+            // A statement that commits by itself has left these checks to it only for the sake of its triggers.
+            let may_repeat = self.frames.are_used();
+            let checked = Box::pin(self.check_deferred()).await;
+            checked.map_err(|error| if may_repeat { final_in_block(error) } else { no_retry(error) })?;
         }
         self.loading.wanted.lacks.check()?;
         if self.shared.sequences.lock().has_restarts() {

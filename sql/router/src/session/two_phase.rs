@@ -61,6 +61,9 @@ impl Session {
 
     /// All that may wait for others.
     async fn hold_for_prepare(&mut self, name: &str) -> SqlResult<()> {
+        if self.txn.deferred.has_events() {
+            Box::pin(self.fire_before_commit()).await?;
+        }
         // The end of a block is planned by the catalog and the role of the statement before.
         let catalog = Box::pin(self.load_catalog(None)).await?;
         catalog.snapshot.cluster_version.require(Feature::PreparedTransactions)?;

@@ -38,7 +38,7 @@ impl Session {
         queries: Option<Arc<dyn CheckQueries>>,
     ) -> WriteContext {
         let (txn, row_ids) = (self.transaction().for_checks(), self.services.row_ids.clone());
-        WriteContext { eval, params, slots, txn, row_ids, queries }
+        WriteContext { eval, params, slots, txn, row_ids, queries, confined: self.shared.within().confined() }
     }
 
     /// Writes the rows, checks their constraints, and commits if the statement is a transaction by itself.
@@ -55,12 +55,17 @@ impl Session {
     ) -> SqlResult<Finished> {
         let WriteInput { write, mut source, slots, eval, queries } = input;
         let cx = self.write_context(eval, bound.params.clone(), slots, queries);
-        let (scope, changes) = self.begin_write(&self.shared.catalog(), &write.codec.table, &cx.eval)?;
+        let (scope, mut changes) = self.begin_write(&self.shared.catalog(), &write.codec.table, &cx.eval)?;
+        let firing = self.firing_of(&compiled.plan);
+        changes.firing.clone_from(&firing);
 
         source.expect_all_rows();
 
         let (mut progress, mut returned) = (Progress::new(changes), RowBatch::new());
         let written: SqlResult<()> = async {
+            if let Some(firing) = &firing {
+                Box::pin(self.before_writes(&[write], firing, &cx.eval)).await?;
+            }
             let mut next = self.next_rows(&mut source).await?;
             while let Some(batch) = next {
                 batch.iter().try_for_each(|row| datum::value::Extent::of(row).reserve_encoding())?;
@@ -88,6 +93,9 @@ impl Session {
                 next = self.next_rows(&mut source).await?;
             }
             progress.moved.write(&cx.txn).await?;
+            if let Some(firing) = &firing {
+                Box::pin(self.after_writes(&[write], firing, &cx.eval)).await?;
+            }
             Ok(())
         }
         .await;
@@ -96,9 +104,10 @@ impl Session {
 
         crate::wire::row::check_encoding(&cx.eval, &compiled.fields, &bound.formats, &returned)?;
         let tag = write.tag(progress.count);
-        let is_plain = scope.is_none() && progress.changes.unsettled.is_empty();
+        let is_plain =
+            scope.is_none() && progress.changes.unsettled.is_empty() && !progress.changes.has_queued();
         if !(is_plain && self.leaves_conditions(write.codec.table.id)) {
-            self.end_write(scope, progress.changes, mode).await?;
+            self.end_write((&compiled.plan, &cx.eval), scope, progress.changes, mode).await?;
         }
         self.counters.count_write(&compiled.plan.kind, progress.count);
         self.count_changes(write.codec.table.id, progress.count);

@@ -70,9 +70,12 @@ pub async fn drop_one(
         let text = format!("cannot drop inherited constraint \"{name}\" of relation \"{}\"", table.name);
         return Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, text));
     }
-    if let Some(trigger) = table.triggers.iter().find(|t| t.constraint.as_ref().is_some_and(|c| c.name == name)) {
+    if let Some(trigger) =
+        table.triggers.iter().find(|t| t.constraint.as_ref().is_some_and(|c| c.name == name))
+    {
         let (on, trigger) = (views::described(edit, id), &trigger.name);
-        let text = format!("cannot drop constraint {name} on {on} because trigger {trigger} on {on} requires it");
+        let text =
+            format!("cannot drop constraint {name} on {on} because trigger {trigger} on {on} requires it");
         return Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, text)
             .with_hint(format!("You can drop trigger {trigger} on {on} instead.")));
     }

@@ -30,7 +30,7 @@ pub async fn is_switched_on(db: &Db) -> SqlResult<bool> {
     Ok(db.get(switch_key()).await?.as_deref() != Some(OFF))
 }
 
-/// A table and the version of its descriptor as they were at `at`, unless it is temporary.
+/// A table and the version of its descriptor as they were at `at`, unless it is temporary or a view.
 pub async fn lasting_table(db: &Db, id: u32, at: Timestamp) -> SqlResult<Option<(TableDescriptor, u64)>> {
     let reader = db.begin(TxnOptions { name: "analyze".to_owned(), start: Some(at), ..Default::default() });
     let Some((table, version)) = table_of(id, reader.get(reserved::descriptor_key(id)).await?) else {
@@ -39,7 +39,7 @@ pub async fn lasting_table(db: &Db, id: u32, at: Timestamp) -> SqlResult<Option<
 
     let schema = kind_of(table.schema_id, reader.get(reserved::descriptor_key(table.schema_id)).await?);
     let is_lasting = matches!(schema, Some(DescriptorKind::Schema(schema)) if schema.temporary.is_none());
-    Ok(is_lasting.then_some((table, version)))
+    Ok((is_lasting && !table.is_plain_view()).then_some((table, version)))
 }
 
 /// Runs `work` in the turn. `None`: another router has it, or the pause after the last run is not over.

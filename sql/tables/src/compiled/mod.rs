@@ -26,6 +26,7 @@ pub mod stored;
 pub mod table;
 pub mod row_locks;
 mod travel;
+pub mod triggers;
 pub mod unsettled;
 pub mod write;
 pub mod fitting;
@@ -79,7 +80,7 @@ pub enum CompiledKind {
     CopyFrom {
         codec: Arc<TableCodec>,
         positions: Vec<usize>,
-        /// It takes the rows if the table is partitioned.
+        /// It takes the rows if the table is partitioned, or routines run.
         routed: Option<Box<Write>>,
     },
     CopyTo(Reader),
@@ -111,6 +112,10 @@ impl Compiled {
 }
 
 impl CompiledKind {
+    pub fn write(&self) -> Option<&Write> {
+        if let CompiledKind::Write { write, .. } = self { Some(write) } else { None }
+    }
+
     fn new(plan: &Plan, kind: &PlanKind, tables: &mut Tables) -> SqlResult<CompiledKind> {
         Ok(match kind {
             PlanKind::Query(rel) => CompiledKind::Query(reader(plan, rel, tables)?),

@@ -4,6 +4,9 @@
 mod hosted;
 mod leaf;
 mod route;
+mod triggered;
+
+pub use triggered::{begin_statement, end_statement};
 
 use super::changed_rows::ChangedRows;
 use super::eval::{Env, eval_all_hosted, eval_hosted, passes_hosted};
@@ -17,8 +20,10 @@ use super::table::{TableCodec, Tables};
 use super::travel::Travel;
 use super::write::MovedEntries;
 use crate::error::{SqlError, SqlResult, SqlState};
+use crate::origin::Origin;
 use crate::query::RowBatch;
 use catalog::descriptor::ElementState;
+use catalog::trigger::Operation;
 use datum::{Datum, EvalContext};
 use futures::future::BoxFuture;
 use kv::{Key, mvcc::LockStrength, request::WaitPolicy};
@@ -28,6 +33,7 @@ use planner::row_query::{ConflictQueries, RowQuery, ViewCheck};
 use std::borrow::Cow;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
+use triggered::Fired;
 use txn::{Transaction, Values};
 
 /// What a write runs with.
@@ -41,6 +47,8 @@ pub struct WriteContext {
     pub row_ids: Arc<RowIds>,
     /// Present if the write `asks_queries`.
     pub queries: Option<Arc<dyn CheckQueries>>,
+    /// Present within a trigger whose rows may not leave their region.
+    pub confined: Option<Arc<Origin>>,
 }
 
 impl WriteContext {
@@ -82,6 +90,10 @@ pub struct Write {
     routes: Option<Box<route::Routes>>,
     /// Present if the table is a partition of the one whose rows the plan has.
     own_columns: Option<Box<leaf::OwnColumns>>,
+    /// The table whose rows the plan has.
+    named_id: u32,
+    /// Triggers may run before it writes a row.
+    is_preceded: bool,
 }
 
 enum Kind {
@@ -131,6 +143,15 @@ struct Settled<'a> {
     checks: &'a [Check],
     conflict: &'a Conflict,
     known_unique: &'a [usize],
+    fired: Option<&'a Fired<'a>>,
+}
+
+/// A row of an update that has passed its BEFORE triggers.
+struct RowUpdate<'a> {
+    old: &'a [Datum],
+    new: Vec<Datum>,
+    fired: Option<&'a Fired<'a>>,
+    rekeyed: &'a mut Rekeyed,
 }
 
 /// The keys at which a new row may conflict, each with the number of its arbiter.
@@ -234,6 +255,8 @@ impl Write {
             travel: plan.on_conflict.as_ref().and_then(|_| Travel::of(&codec, &[(0, &codec.column_ids())])),
             routes: None,
             own_columns: None,
+            named_id: plan.table.id,
+            is_preceded: false,
             codec,
         })
     }
@@ -255,6 +278,8 @@ impl Write {
             travel: None,
             routes: None,
             own_columns: None,
+            named_id: plan.table.id,
+            is_preceded: false,
             codec,
         })
     }
@@ -272,6 +297,8 @@ impl Write {
             travel: None,
             routes: None,
             own_columns: None,
+            named_id: plan.table.id,
+            is_preceded: false,
             codec,
         })
     }
@@ -302,6 +329,9 @@ impl Write {
         returned: &'a mut RowBatch,
     ) -> BoxFuture<'a, SqlResult<()>> {
         Box::pin(async move {
+            if self.codec.descriptor().is_plain_view() {
+                return Box::pin(self.run_instead(cx, batch, progress, returned)).await;
+            }
             if self.goes_row_by_row(cx) {
                 return Box::pin(self.run_singly(cx, batch, progress, returned)).await;
             }
@@ -315,14 +345,22 @@ impl Write {
     async fn write_batch(
         &self,
         cx: &WriteContext,
-        batch: RowBatch,
+        mut batch: RowBatch,
         progress: &mut Progress,
         returned: &mut RowBatch,
     ) -> SqlResult<()> {
-        let is_judged = !self.row_checks.is_empty();
+        let (is_judged, fired) = (!self.row_checks.is_empty(), self.fired(cx, progress));
+        let known_unique: &[usize] = match (&self.kind, &fired) {
+            (Kind::Insert { known_unique, .. }, None) => known_unique,
+            (Kind::Insert { known_unique, .. }, Some(fired)) => {
+                let keeps_keys = Box::pin(fired.before_inserts(&mut batch)).await?;
+                if keeps_keys { known_unique.as_slice() } else { &[] }
+            }
+            _ => &[],
+        };
+
         match &self.kind {
-            Kind::Insert { checks, conflict: None, returning, known_unique } => {
-                let mut batch = batch;
+            Kind::Insert { checks, conflict: None, returning, .. } => {
                 compute(&self.generated, &mut batch, cx.env())?;
                 for row in batch {
                     if is_judged {
@@ -337,16 +375,19 @@ impl Write {
                     progress.changes.inserted(&full)?;
                     self.note_written(&full, progress)?;
                     self.codec.show_written(&full, &cx.eval);
+                    if let Some(fired) = &fired {
+                        Box::pin(fired.after(Operation::Insert, [None, Some(&full)])).await?;
+                    }
                     progress.count += 1;
                     give(returning.as_ref(), &self.gather(&full), cx, returned).await?;
                 }
                 Ok(())
             }
-            Kind::Insert { checks, conflict: Some(conflict), returning, known_unique } => {
-                let settled = Settled { checks, conflict, known_unique };
+            Kind::Insert { checks, conflict: Some(conflict), returning, .. } => {
+                let settled = Settled { checks, conflict, known_unique, fired: fired.as_ref() };
                 self.insert_or(cx, batch, settled, returning.as_ref(), progress, returned).await
             }
-            Kind::Update { assignments, checks, returning } => {
+            Kind::Update { assignments, .. } => {
                 let mut rekeyed = Rekeyed::default();
                 for row in batch {
                     if !self.is_first(&row, progress)? {
@@ -355,30 +396,17 @@ impl Write {
                     if is_judged {
                         self.judge(cx, CheckedRow::Existing, &row).await?;
                     }
-                    let env = cx.env();
                     let mut new = row.clone();
                     for (at, value) in assignments {
-                        new[*at] = eval_hosted(value, &row, env).await?;
+                        new[*at] = eval_hosted(value, &row, cx.env()).await?;
                     }
-                    compute(&self.generated, std::slice::from_mut(&mut new), env)?;
-                    if is_judged {
-                        self.judge(cx, CheckedRow::Updated, &new).await?;
+                    if let Some(fired) = &fired
+                        && !Box::pin(fired.before_update(&row, &mut new)).await?
+                    {
+                        continue;
                     }
-                    let (old_full, new_full) = (self.spread(cx, &row), self.spread(cx, &new));
-                    self.check(cx, checks, &new[..self.positions.len()], &new_full).await?;
-                    self.check_views(cx, &new, &new_full).await?;
-                    let (moved, unsettled) = (&mut progress.moved, Some(&mut progress.changes.unsettled));
-                    cx.check_unchanged(&self.codec, &old_full, "updated")?;
-                    self.codec.update_deferring(&cx.txn, &old_full, &new_full, moved, unsettled).await?;
-                    rekeyed.note(&self.codec, &old_full, &new_full)?;
-                    progress.changes.updated(&old_full, &new_full)?;
-                    self.note_written(&new_full, progress)?;
-                    self.codec.show_written(&new_full, &cx.eval);
-                    progress.count += 1;
-                    if returning.is_some() && self.goes_row_by_row(cx) {
-                        Box::pin(progress.moved.write(&cx.txn)).await?;
-                    }
-                    give(returning.as_ref(), &new, cx, returned).await?;
+                    let update = RowUpdate { old: &row, new, fired: fired.as_ref(), rekeyed: &mut rekeyed };
+                    self.update_row(cx, update, progress, returned).await?;
                 }
                 rekeyed.lock(&cx.txn).await
             }
@@ -391,15 +419,59 @@ impl Write {
                         self.judge(cx, CheckedRow::Existing, &row).await?;
                     }
                     let full = self.spread(cx, &row);
+                    if let Some(fired) = &fired
+                        && !Box::pin(fired.before_delete(&full)).await?
+                    {
+                        continue;
+                    }
                     cx.check_unchanged(&self.codec, &full, "deleted")?;
                     self.codec.delete(&cx.txn, &full).await?;
                     progress.changes.deleted(&full)?;
+                    if let Some(fired) = &fired {
+                        Box::pin(fired.after(Operation::Delete, [Some(&full), None])).await?;
+                    }
                     progress.count += 1;
                     give(returning.as_ref(), &row, cx, returned).await?;
                 }
                 Ok(())
             }
         }
+    }
+
+    async fn update_row(
+        &self,
+        cx: &WriteContext,
+        RowUpdate { old, mut new, fired, rekeyed }: RowUpdate<'_>,
+        progress: &mut Progress,
+        returned: &mut RowBatch,
+    ) -> SqlResult<()> {
+        let Kind::Update { checks, returning, .. } = &self.kind else {
+            return Err(SqlError::internal("a row is updated by another kind of write"));
+        };
+        compute(&self.generated, std::slice::from_mut(&mut new), cx.env())?;
+        if !self.row_checks.is_empty() {
+            self.judge(cx, CheckedRow::Updated, &new).await?;
+        }
+        let (old_full, new_full) = (self.spread(cx, old), self.spread(cx, &new));
+        self.check(cx, checks, &new[..self.positions.len()], &new_full).await?;
+        self.check_views(cx, &new, &new_full).await?;
+
+        let (moved, unsettled) = (&mut progress.moved, Some(&mut progress.changes.unsettled));
+        cx.check_unchanged(&self.codec, &old_full, "updated")?;
+        self.codec.update_deferring(&cx.txn, &old_full, &new_full, moved, unsettled).await?;
+        rekeyed.note(&self.codec, &old_full, &new_full)?;
+        progress.changes.updated(&old_full, &new_full)?;
+        self.note_written(&new_full, progress)?;
+        self.codec.show_written(&new_full, &cx.eval);
+        if let Some(fired) = fired {
+            Box::pin(fired.after(Operation::Update, [Some(&old_full), Some(&new_full)])).await?;
+        }
+
+        progress.count += 1;
+        if returning.is_some() && self.goes_row_by_row(cx) {
+            Box::pin(progress.moved.write(&cx.txn)).await?;
+        }
+        give(returning.as_ref(), &new, cx, returned).await
     }
 
     /// From the plan's row to the descriptor's positions; a missing row id is made.
@@ -443,9 +515,11 @@ impl Write {
         full: &[Datum],
     ) -> SqlResult<()> {
         if cx.eval.host.is_some() && !checks.is_empty() {
-            return Box::pin(self.check_hosted(cx, checks, row, full)).await;
+            Box::pin(self.check_hosted(cx, checks, row, full)).await?;
+        } else {
+            self.codec.check_row(checks, row, full, cx.env())?;
         }
-        self.codec.check_row(checks, row, full, cx.env())
+        cx.confined.as_ref().map_or(Ok(()), |origin| self.check_origin(origin, full))
     }
     fn judge<'a>(
         &'a self,
@@ -511,7 +585,7 @@ impl Write {
         &self,
         cx: &WriteContext,
         mut batch: RowBatch,
-        Settled { checks, conflict, known_unique }: Settled<'_>,
+        Settled { checks, conflict, known_unique, fired }: Settled<'_>,
         returning: Option<&Returning>,
         progress: &mut Progress,
         returned: &mut RowBatch,
@@ -567,6 +641,11 @@ impl Write {
                 for (column, value) in assignments {
                     new[*column] = eval_hosted(value, &given, cx.env()).await?;
                 }
+                if let Some(fired) = fired
+                    && !Box::pin(fired.before_update(&both, &mut new)).await?
+                {
+                    continue;
+                }
                 compute(&self.generated, std::slice::from_mut(&mut new), cx.env())?;
                 if is_judged {
                     self.judge(cx, CheckedRow::Updated, &new).await?;
@@ -583,6 +662,9 @@ impl Write {
                 progress.changes.updated(&existing, &new_full)?;
                 self.note_written(&new_full, progress)?;
                 self.codec.show_written(&new_full, &cx.eval);
+                if let Some(fired) = fired {
+                    Box::pin(fired.after(Operation::Update, [Some(&existing), Some(&new_full)])).await?;
+                }
                 progress.count += 1;
                 give(returning, &Outcome::Updated.behind(&new, returning), cx, returned).await?;
                 continue;
@@ -600,6 +682,9 @@ impl Write {
             self.note_written(full, progress)?;
             self.codec.show_written(full, &cx.eval);
             progress.seen.extend(mine.iter().map(|k| k.1.clone()));
+            if let Some(fired) = fired {
+                Box::pin(fired.after(Operation::Insert, [None, Some(full)])).await?;
+            }
             progress.count += 1;
             give(returning, &Outcome::Inserted.behind(&self.gather(full), returning), cx, returned).await?;
         }

@@ -97,6 +97,11 @@ impl Session {
         true
     }
 
+    /// Notes that the client's statement goes on to its routines before it has checked its unique keys.
+    pub(in crate::session) fn leave_conditions(&mut self) {
+        self.frames.history().has_open_conditions = true;
+    }
+
     /// Checks what nested writes have left.
     pub(super) async fn check_open_conditions(&mut self) -> SqlResult<()> {
         let is_due = std::mem::take(&mut self.frames.history().has_open_conditions);

@@ -27,5 +27,6 @@ mod limits;
 mod cursors;
 mod procedure;
 
+pub(super) use entry::Entry;
 pub(super) use frames::Frames;
 pub(super) use programs::Programs;

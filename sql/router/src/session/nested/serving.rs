@@ -52,7 +52,9 @@ fn noting(catalog: &SessionCatalog, lacks: &Lacks) -> Arc<SessionCatalog> {
 impl Session {
     /// A nested statement does not start over for a sequence: the values that it gave back might be those of an enclosing one.
     pub(in crate::session) fn needs_host(&self, plan: &Plan) -> bool {
-        plan.calls.has_routines() || plan.calls == Calls::Waiting && self.frames.is_nested()
+        plan.calls.has_routines()
+            || plan.fires_triggers
+            || plan.calls == Calls::Waiting && self.frames.is_nested()
     }
 
     /// The context in which a plan runs. Whoever awaits its evaluation must do so by `serving`.
@@ -78,7 +80,7 @@ impl Session {
         Box::pin(self.serving(Host::of(&ctx), eval_all_hosted(scalars, &[], env))).await
     }
 
-    fn add_host(&mut self, ctx: &mut EvalContext, plan: &Arc<Plan>) {
+    pub(in crate::session) fn add_host(&mut self, ctx: &mut EvalContext, plan: &Arc<Plan>) {
         self.statement_micros = ctx.statement_micros;
         let caller = Caller { plan: plan.clone(), reading: Default::default(), watch: Default::default() };
         ctx.host = Some(Host::new(Arc::new(caller)));
@@ -156,6 +158,7 @@ impl Session {
                     Invocation { arguments, columns: callee.fields.clone(), ..Invocation::default() };
                 self.run_routine(Entry { callee: &callee, invocation, role: None, caller: Some(host) }).await
             }
+            Ask::Trigger(call) => self.fire(*call, Some(host)).await,
             Ask::Wait(cause) => Box::pin(self.wait_for(cause)).await.map(|()| Returned::Value(Datum::Void)),
         }
     }

@@ -82,7 +82,12 @@ fn constraint(edit: &Editor<'_>, name: &str, clauses: &ConstraintClauses) -> Sql
         (other_table_id, _) = edit.find_relation(from)?.ok_or_else(|| undefined_table(from))?;
         edit.catalog.need(other_table_id, privilege::TRIGGER)?;
     }
-    Ok(Constraint { name: name.to_owned(), timing: clauses.timing as i32, other_table_id, ..Default::default() })
+    Ok(Constraint {
+        name: name.to_owned(),
+        timing: clauses.timing as i32,
+        other_table_id,
+        ..Default::default()
+    })
 }
 
 fn check_kind(create: &CreateTrigger) -> SqlResult<()> {
@@ -94,7 +99,9 @@ fn check_kind(create: &CreateTrigger) -> SqlResult<()> {
         (Moment::InsteadOf, _) if create.condition.is_some() => {
             "INSTEAD OF triggers cannot have WHEN conditions"
         }
-        (Moment::InsteadOf, _) if !create.columns.is_empty() => "INSTEAD OF triggers cannot have column lists",
+        (Moment::InsteadOf, _) if !create.columns.is_empty() => {
+            "INSTEAD OF triggers cannot have column lists"
+        }
         _ => return Ok(()),
     };
     Err(SqlError::unsupported(refusal))
@@ -163,7 +170,9 @@ fn function(edit: &Editor<'_>, name: &ObjectName) -> SqlResult<u32> {
     };
     edit.catalog.need(routine.id, privilege::EXECUTE)?;
 
-    if routine.descriptor.kind() != RoutineKind::Function || routine.descriptor.result_type().id != TypeId::TRIGGER {
+    if routine.descriptor.kind() != RoutineKind::Function
+        || routine.descriptor.result_type().id != TypeId::TRIGGER
+    {
         return Err(invalid(format!("function {name} must return type trigger")));
     }
     Ok(routine.id)

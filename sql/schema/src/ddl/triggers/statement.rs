@@ -46,8 +46,11 @@ fn holder(edit: &Editor<'_>, name: &ObjectName) -> SqlResult<TableRef> {
             return Err(undefined_table(name));
         }
     };
-    Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, format!("relation \"{}\" cannot have triggers", name.name))
-        .with_detail(format!("This operation is not supported for {kind}.")))
+    Err(SqlError::new(
+        SqlState::WRONG_OBJECT_TYPE,
+        format!("relation \"{}\" cannot have triggers", name.name),
+    )
+    .with_detail(format!("This operation is not supported for {kind}.")))
 }
 
 /// As `holder`, for a statement that only the owner may make.
@@ -106,7 +109,9 @@ fn parent_of(edit: &Editor<'_>, partition: &TableDescriptor) -> Option<TableRef>
 fn absence(edit: &Editor<'_>, name: &str, table: &ObjectName) -> Option<String> {
     let schema = table.schema.as_deref();
     match edit.catalog.relation(schema, &table.name) {
-        Some(Relation::Table(own) | Relation::View(own)) if store::named(&own.descriptor, name).is_ok() => None,
+        Some(Relation::Table(own) | Relation::View(own)) if store::named(&own.descriptor, name).is_ok() => {
+            None
+        }
         Some(_) => Some(format!("trigger \"{name}\" for relation \"{table}\"")),
         None => Some(match schema.filter(|schema| !edit.catalog.schema_exists(schema)) {
             Some(schema) => format!("schema \"{schema}\""),
@@ -119,7 +124,8 @@ async fn drop_one(edit: &mut Editor<'_>, name: &str, table_name: &ObjectName) ->
     let table = owned(edit, table_name)?;
     let trigger = store::named(&table.descriptor, name)?;
     if let Some(parent) = parent_of(edit, &table.descriptor).filter(|_| trigger.is_inherited()) {
-        let [own, above] = [table.id, parent.id].map(|id| format!("trigger {name} on {}", views::described(edit, id)));
+        let [own, above] =
+            [table.id, parent.id].map(|id| format!("trigger {name} on {}", views::described(edit, id)));
         let text = format!("cannot drop {own} because {above} requires it");
         return Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, text)
             .with_hint(format!("You can drop {above} instead.")));

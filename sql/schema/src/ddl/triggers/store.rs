@@ -68,8 +68,10 @@ pub async fn add(edit: &mut Editor<'_>, id: u32, trigger: Trigger, namesake: Nam
 
         if let Some(constraint) = &mut trigger.constraint {
             if table.constraints().any(|(name, _)| *name == constraint.name) {
-                let text =
-                    format!("constraint \"{}\" for relation \"{}\" already exists", constraint.name, table.name);
+                let text = format!(
+                    "constraint \"{}\" for relation \"{}\" already exists",
+                    constraint.name, table.name
+                );
                 return Err(SqlError::new(SqlState::DUPLICATE_OBJECT, text));
             }
             constraint.oid = edit.new_id().await?;
@@ -84,10 +86,17 @@ pub async fn add(edit: &mut Editor<'_>, id: u32, trigger: Trigger, namesake: Nam
     Ok(())
 }
 
-fn check_replaceable(table: &TableDescriptor, old: &Trigger, new: &Trigger, namesake: Namesake) -> SqlResult<()> {
+fn check_replaceable(
+    table: &TableDescriptor,
+    old: &Trigger,
+    new: &Trigger,
+    namesake: Namesake,
+) -> SqlResult<()> {
     let why = match namesake {
         Namesake::Refuses => "already exists",
-        Namesake::IsReplaced if old.is_inherited() && !new.is_inherited() => "is an internal or a child trigger",
+        Namesake::IsReplaced if old.is_inherited() && !new.is_inherited() => {
+            "is an internal or a child trigger"
+        }
         Namesake::IsReplaced if old.constraint.is_some() => "is a constraint trigger",
         Namesake::IsReplaced => return Ok(()),
     };
@@ -102,7 +111,10 @@ fn copy_for(trigger: &Trigger, parent: &TableDescriptor, id: u32, partition: &Ta
     for source in condition.iter_mut().filter_map(|condition| condition.sources.first_mut()) {
         source.id = id;
         source.columns.retain(|column| !column.hidden || own_id(column.id).is_some());
-        source.columns.iter_mut().for_each(|column| column.id = own_id(column.id).unwrap_or(DROPPED_COLUMN_ID));
+        source
+            .columns
+            .iter_mut()
+            .for_each(|column| column.id = own_id(column.id).unwrap_or(DROPPED_COLUMN_ID));
     }
 
     Trigger {
@@ -126,7 +138,9 @@ pub fn with_copies(edit: &Editor<'_>, id: u32, oid: u32) -> Vec<(u32, Trigger)> 
     let (mut pending, mut found) = (Vec::from_iter(of_table(id, &|trigger| trigger.oid == oid)), Vec::new());
     while let Some((table, trigger)) = pending.pop() {
         let members = table.descriptor.members().iter();
-        pending.extend(members.filter_map(|member| of_table(member.table_id, &|own| own.parent_oid == trigger.oid)));
+        pending.extend(
+            members.filter_map(|member| of_table(member.table_id, &|own| own.parent_oid == trigger.oid)),
+        );
         found.push((table.id, trigger));
     }
     found
@@ -148,7 +162,8 @@ pub async fn remove(edit: &mut Editor<'_>, id: u32, oid: u32) -> SqlResult<()> {
 /// 42710; 0A000: it has a trigger that no partition may have.
 pub async fn follow_attach(edit: &mut Editor<'_>, parent: &TableDescriptor, id: u32) -> SqlResult<()> {
     let own = edit.table_to_edit(id)?;
-    if let Some(trigger) = own.triggers.iter().find(|t| t.level() == Level::Row && t.has_transition_tables()) {
+    if let Some(trigger) = own.triggers.iter().find(|t| t.level() == Level::Row && t.has_transition_tables())
+    {
         let text =
             format!("trigger \"{}\" prevents table \"{}\" from becoming a partition", trigger.name, own.name);
         return Err(SqlError::unsupported(text)
@@ -171,7 +186,8 @@ pub async fn follow_detach(edit: &mut Editor<'_>, id: u32) -> SqlResult<()> {
 
 /// Drops the constraint triggers that name a dropped table in FROM.
 pub async fn follow_drop(edit: &mut Editor<'_>, id: u32, dropped: &TableDescriptor) -> SqlResult<()> {
-    let names_it = |trigger: &&Trigger| trigger.constraint.as_ref().is_some_and(|own| own.other_table_id == id);
+    let names_it =
+        |trigger: &&Trigger| trigger.constraint.as_ref().is_some_and(|own| own.other_table_id == id);
     for user_id in &dropped.used_by_triggers {
         let Some(user) = edit.snapshot().table(*user_id) else { continue };
         for trigger in user.descriptor.triggers.iter().filter(names_it) {

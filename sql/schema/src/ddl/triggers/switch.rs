@@ -18,12 +18,15 @@ pub async fn switch(
 ) -> SqlResult<()> {
     let before = table.clone();
     match &switch.triggers {
-        Triggers::All => table.disabled_foreign_keys = disabled_foreign_keys(edit, id, &table, switch.enabled)?,
+        Triggers::All => {
+            table.disabled_foreign_keys = disabled_foreign_keys(edit, id, &table, switch.enabled)?
+        }
         Triggers::Named(name) if !switch.is_inherited => drop(store::named(&table, name)?),
         Triggers::Named(_) | Triggers::User => {}
     }
 
-    for trigger in table.triggers.iter_mut().filter(|trigger| trigger.is_inherited() || !switch.is_inherited) {
+    for trigger in table.triggers.iter_mut().filter(|trigger| trigger.is_inherited() || !switch.is_inherited)
+    {
         if !matches!(&switch.triggers, Triggers::Named(name) if *name != trigger.name) {
             trigger.set_enabled(switch.enabled);
         }

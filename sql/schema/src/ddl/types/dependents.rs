@@ -163,7 +163,12 @@ async fn drop_of_type(edit: &mut Editor<'_>, id: u32, mut ty: EnumDescriptor, pa
         }
         Part::Default(_) => definition.columns.iter_mut().for_each(|column| column.default_sql = None),
         Part::Check(name) => definition.checks.retain(|check| check.name != name),
-        Part::Whole | Part::Index(_) | Part::Statistics(_) | Part::Policy(_) | Part::Trigger(_) | Part::Rewrite => {
+        Part::Whole
+        | Part::Index(_)
+        | Part::Statistics(_)
+        | Part::Policy(_)
+        | Part::Trigger(_)
+        | Part::Rewrite => {
             return enums::drop_one(edit, id, Dependents::Cascade).await;
         }
     }

@@ -266,8 +266,10 @@ pub fn check_new_types(
         let Some(column) = table.column_by_name(name) else { continue };
         if let Some(policy) = row_policies::reading_column(edit, id, column.id, name).first() {
             let kind = if policy.kind == Kind::Policy { "policy" } else { "trigger" };
-            return Err(SqlError::unsupported(format!("cannot alter type of a column used in a {kind} definition"))
-                .with_detail(format!("{} depends on column \"{name}\"", policy.name)));
+            return Err(SqlError::unsupported(format!(
+                "cannot alter type of a column used in a {kind} definition"
+            ))
+            .with_detail(format!("{} depends on column \"{name}\"", policy.name)));
         }
         if let Some(routine) = routines_with(edit, &|body| body.reads_column(id, column.id)).first() {
             return Err(SqlError::unsupported(

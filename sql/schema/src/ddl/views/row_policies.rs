@@ -54,7 +54,9 @@ fn among(
 
 /// The tables whose policies or triggers may name a table or a view.
 fn users_of(edit: &Editor<'_>, id: u32) -> Vec<u32> {
-    let listed = edit.snapshot().table(id).map(|table| [&table.descriptor.used_by_row_policies[..], &table.descriptor.used_by_triggers].concat());
+    let listed = edit.snapshot().table(id).map(|table| {
+        [&table.descriptor.used_by_row_policies[..], &table.descriptor.used_by_triggers].concat()
+    });
     listed.into_iter().flatten().chain([id]).collect()
 }
 
@@ -89,8 +91,14 @@ fn needing_object(edit: &Editor<'_>, id: u32) -> Vec<Needing> {
         Some(Object::Sequence(_)) => among(edit, catalog.queries_naming_sequence(id), &on, &names_it),
         Some(Object::Enum(_)) => naming_type(id),
         Some(Object::Routine(_)) => {
-            let callers = catalog.tables_calling(id).iter().map(|table| table.id).collect();
-            among(edit, callers, &on, &|query| query.routine_ids().any(|called| called == id))
+            let callers = catalog.tables_calling(id);
+            let ids = callers.iter().map(|table| table.id).collect();
+            let mut found = among(edit, ids, &on, &|query| query.routine_ids().any(|called| called == id));
+            for table in &callers {
+                let firing = own_triggers(&table.descriptor).filter(|trigger| trigger.routine_id == id);
+                found.extend(firing.map(|trigger| of_trigger(edit, table.id, trigger, on())));
+            }
+            found
         }
         _ => Vec::new(),
     }
@@ -135,7 +143,8 @@ pub fn needing(edit: &Editor<'_>, going: Going<'_>, what: &str, views: &[u32]) -
     all.extend(views.iter().flat_map(|view| needing_object(edit, *view)));
 
     let mut seen = std::collections::BTreeSet::new();
-    let goes_anyway = |table: &u32| views.contains(table) || matches!(going, Going::Objects(ids) if ids.contains(table));
+    let goes_anyway =
+        |table: &u32| views.contains(table) || matches!(going, Going::Objects(ids) if ids.contains(table));
     all.retain(|policy| !goes_anyway(&policy.table_id) && seen.insert(policy.oid));
     all
 }

@@ -4,6 +4,7 @@ use super::end::End;
 use super::keys::KeyList;
 use super::link::{Link, Links, Scope, Side};
 use super::parents::{self, Batch};
+use crate::compiled::triggers::Firing;
 use crate::compiled::unsettled::Unsettled;
 use crate::error::{SqlError, SqlResult};
 use catalog::foreign_key::Action;
@@ -92,6 +93,8 @@ pub struct Changes {
     partitions: Option<Box<Partitions>>,
     /// How many rows of each partition were written, by its id.
     pub partition_rows: BTreeMap<u32, u64>,
+    /// Present in a client's statement that may fire triggers.
+    pub firing: Option<Arc<Firing>>,
 }
 
 struct Partitions {
@@ -348,7 +351,8 @@ impl Changes {
     /// Adds what another step of the same statement has done. No further row may be noted afterwards.
     pub fn absorb(&mut self, mut other: Changes) {
         other.join_partitions();
-        let Changes { written, removed, mut unsettled, partition_rows, .. } = other;
+        let Changes { written, removed, mut unsettled, partition_rows, firing, .. } = other;
+        self.firing = self.firing.take().or(firing);
         partition_rows.into_iter().for_each(|(id, rows)| *self.partition_rows.entry(id).or_default() += rows);
         self.written.extend(written);
         self.removed.extend(removed);
@@ -361,6 +365,25 @@ impl Changes {
             && self.removed.iter().all(|removals| removals.keys.is_empty())
             && self.partitions.iter().flat_map(|all| all.parked.values()).all(Changes::is_empty)
             && self.partitions.iter().all(|all| all.moved.is_empty())
+    }
+
+    /// Whether AFTER triggers wait for the end of the statement.
+    pub fn has_queued(&self) -> bool {
+        self.firing.as_ref().is_some_and(|firing| firing.has_queued())
+    }
+
+    /// Whether an action that follows from them may reach a table with triggers.
+    pub fn may_act_on_triggers(&self, links: &Links) -> bool {
+        let acts = |list: &Removals| {
+            !list.keys.is_empty()
+                && !matches!(list.event.action(&list.link), Action::NoAction | Action::Restrict)
+                && links.reaches_triggers(&list.link.child.codec.table)
+        };
+        self.removed.iter().any(acts)
+            || self.partitions.as_ref().is_some_and(|all| {
+                all.moved.values().any(acts)
+                    || all.parked.values().any(|lists| lists.may_act_on_triggers(links))
+            })
     }
 
     /// All its lists, in an order that depends only on the descriptors.

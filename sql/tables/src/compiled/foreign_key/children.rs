@@ -1,18 +1,22 @@
 //! The children of keys in one domicile: whether there is one, and the actions that delete or update them page by page.
 
-use super::changes::Event;
+use super::changes::{Changes, Event};
 use super::end::Search;
+use super::fired::Fired;
 use super::keys::KeyValues;
 use super::link::{Link, Scope, Side};
-use super::updates::{Effects, Updates, may_move};
+use super::updates::{Arrivals, Effects, Updates, may_move};
 use crate::compiled::row_locks::Rekeyed;
+use crate::compiled::table::TableCodec;
 use crate::compiled::write::MovedEntries;
 use crate::error::SqlResult;
+use catalog::trigger::{Moment, Operation};
 use datum::Datum;
 use kv::mvcc::LockStrength;
 use kv::request::WaitPolicy;
 use kv::{DomicileId, Key};
 use std::collections::HashMap;
+use std::sync::Arc;
 use txn::Values;
 
 /// A search that gives exactly the children of some keys.
@@ -79,9 +83,12 @@ pub async fn act_in(
     keys: &[KeyValues],
     effects: &mut Effects,
 ) -> SqlResult<()> {
-    let (codec, txn, Effects { changes, arrivals }) = (&link.child.codec, &scope.txn, effects);
+    let (codec, txn, Effects { changes, arrivals, fired }) = (&link.child.codec, &scope.txn, effects);
     let mut updates = if event.deletes(link) { None } else { Some(Updates::of(scope, link, event)?) };
-    let mut arrivals = arrivals.as_mut().filter(|_| may_move(scope, link, event));
+    let is_preceded = fired.as_ref().is_some_and(Fired::comes_before_rows);
+    let is_rerouted =
+        is_preceded && updates.as_ref().is_some_and(|own| own.declared.descriptor.is_partitioned());
+    let mut arrivals = arrivals.as_mut().filter(|_| is_rerouted || may_move(scope, link, event));
     let strength = if event.deletes(link) { LockStrength::Exclusive } else { LockStrength::NoKeyUpdate };
     let all = vec![true; codec.columns_len()];
 
@@ -94,33 +101,93 @@ pub async fn act_in(
         let mut rekeyed = Rekeyed::default();
 
         for ((row, number), stored) in rows.iter().zip(numbers).zip(locked) {
+            fired.iter().try_for_each(|fired| fired.check_unchanged(row))?;
             let Some(value) = stored.value else { continue };
             let mut old = vec![Datum::Null; all.len()];
             codec.primary().decode(row, &value, &all, &mut old)?;
-            let Some(updates) = &mut updates else {
+            let mut new = updates.as_mut().map(|updates| updates.follow(&keys[number], &old)).transpose()?;
+
+            if let Some(fired) = fired.as_ref().filter(|_| is_preceded) {
+                moved.write(txn).await?;
+                if !Box::pin(fired.before(scope, &old, new.as_deref_mut())).await? {
+                    // The child stays, and must have a parent.
+                    changes.followed(link, &old, &old)?;
+                    continue;
+                }
+                fired.check_unchanged(row)?;
+            }
+
+            if let Some((updates, new)) = updates.as_mut().zip(new.as_mut()) {
+                let destination = if arrivals.is_some() { updates.moved(new)? } else { None };
+                if let Some((to, arrivals)) = destination.zip(arrivals.as_deref_mut()) {
+                    let leaving = Move { scope, link, fired: fired.as_ref(), row, old: &old };
+                    Box::pin(leaving.run(to, updates, changes, arrivals)).await?;
+                    rekeyed.note_gone(row.clone());
+                    continue;
+                }
+                updates.own.complete(new, &scope.links.catalog, &scope.eval)?;
+                codec.update_among(txn, &old, new, &mut moved).await?;
+                rekeyed.note(codec, &old, new)?;
+                codec.show_written(new, &scope.eval);
+                changes.followed(link, &old, new)?;
+            } else {
                 codec.delete(txn, &old).await?;
                 changes.deleted(&old)?;
-                continue;
-            };
-
-            let mut new = updates.follow(&keys[number], &old)?;
-            let destination = if arrivals.is_some() { updates.moved(&new)? } else { None };
-            if let Some(((to, new), arrivals)) = destination.zip(arrivals.as_deref_mut()) {
-                codec.delete(txn, &old).await?;
-                rekeyed.note_gone(row.clone());
-                to.show_written(&new, &scope.eval);
-                changes.followed_to(updates.declared.id, (&codec.table, &old), (&to.table, &new))?;
-                arrivals.push(txn, to, new).await?;
-            } else {
-                updates.own.complete(&mut new, &scope.links.catalog, &scope.eval)?;
-                codec.update_among(txn, &old, &new, &mut moved).await?;
-                rekeyed.note(codec, &old, &new)?;
-                codec.show_written(&new, &scope.eval);
-                changes.followed(link, &old, &new)?;
+            }
+            if let Some(fired) = fired {
+                Box::pin(fired.after(scope, &old, new.as_deref())).await?;
             }
         }
         rekeyed.lock(txn).await?;
         changes.sift(scope).await?;
     }
     moved.write(txn).await
+}
+
+/// A child that an action takes out of its partition.
+struct Move<'a> {
+    scope: &'a Scope,
+    link: &'a Link,
+    fired: Option<&'a Fired>,
+    row: &'a Key,
+    old: &'a [Datum],
+}
+
+impl Move<'_> {
+    /// `to` and `new`: as `Updates::moved` gives them.
+    async fn run(
+        self,
+        (to, mut new): (Arc<TableCodec>, Vec<Datum>),
+        updates: &mut Updates<'_>,
+        changes: &mut Changes,
+        arrivals: &mut Arrivals,
+    ) -> SqlResult<()> {
+        let Move { scope, link, fired, row, old } = self;
+        let (from, txn) = (&link.child.codec, &scope.txn);
+        if let Some(fired) = fired {
+            if !fired.before_leaving(scope, old).await? {
+                return changes.followed(link, old, old);
+            }
+            fired.check_unchanged(row)?;
+        }
+        from.delete(txn, old).await?;
+
+        if let Some(fired) = fired
+            && !fired.before_arriving(scope, &to, &mut new).await?
+        {
+            changes.deleted(old)?;
+            return fired.after_move(scope, old, None).await;
+        }
+        updates.rules_of(&to.table)?.complete(&mut new, &scope.links.catalog, &scope.eval)?;
+        to.show_written(&new, &scope.eval);
+        changes.followed_to(updates.declared.id, (&from.table, old), (&to.table, &new))?;
+
+        let Some(fired) = fired else { return arrivals.push(txn, to, new).await };
+        fired.after_move(scope, old, Some((&to.table, &new))).await?;
+        // The triggers of the next row must find this one.
+        let is_awaited =
+            fired.comes_before_rows() || to.descriptor().has_row_trigger(Moment::Before, Operation::Insert);
+        arrivals.push(txn, to, new).await?;
+        if is_awaited { arrivals.write(txn).await } else { Ok(()) }
+    }
 }

@@ -1,4 +1,4 @@
-//! Suspect keys and unsettled entries of a transaction that wait for COMMIT or SET CONSTRAINTS, and which constraints are deferred.
+//! Suspect keys, unsettled entries and trigger events of a transaction that wait for COMMIT or SET CONSTRAINTS, and which constraints are deferred.
 //!
 //! A rollback to a savepoint forgets the keys that came since. It also brings back those that were checked since, because the
 //! parents that were found may be rolled back.
@@ -7,14 +7,18 @@ use super::changes::Suspects;
 use super::link::{Scope, Side};
 use super::verify::{Written, verify};
 use crate::compiled::exclusion::Commit;
+use crate::compiled::triggers::{self, Queue as EventQueue, Triggers};
 use crate::compiled::unsettled::{EntryList, Unsettled, Waiting, WaitingMark};
 use crate::error::{SqlError, SqlResult, SqlState};
+use crate::host::TriggerCall;
 use catalog::ForeignKey;
 use catalog::foreign_key::Timing;
+use catalog::trigger::Constraint;
 use datum::{EvalContext, SqlType, TypeId};
 use futures::future::BoxFuture;
 use planner::parse::ddl::ConstraintMode;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use txn::{Hold, Transaction};
 
 #[derive(Default)]
@@ -24,7 +28,16 @@ pub struct Deferred {
     queues: Vec<Queue>,
     /// Of deferrable unique constraints.
     entries: Waiting,
+    events: triggers::Waiting,
     savepoints: Vec<Mark>,
+}
+
+/// Which of the waiting triggers fire.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Due {
+    Immediate,
+    /// The transaction ends.
+    All,
 }
 
 /// What SET CONSTRAINTS has said.
@@ -47,6 +60,7 @@ struct Mark {
     /// Of each queue: `checked`, and the end of its keys.
     positions: Vec<(usize, usize)>,
     entries: WaitingMark,
+    events: triggers::WaitingMark,
 }
 
 impl Modes {
@@ -102,7 +116,36 @@ impl Deferred {
     }
 
     pub fn is_pending(&self) -> bool {
-        self.queues.iter().any(Queue::is_pending) || self.entries.lists().next().is_some()
+        self.queues.iter().any(Queue::is_pending)
+            || self.entries.lists().next().is_some()
+            || self.has_events()
+    }
+
+    /// Whether triggers wait.
+    pub fn has_events(&self) -> bool {
+        self.events.is_pending()
+    }
+
+    /// Takes the events of deferred constraints out of a statement's queue. They will fire as this role.
+    ///
+    /// # Errors
+    /// 53200.
+    pub fn take_events(&mut self, queue: &mut EventQueue, role_id: u32, bytes_max: usize) -> SqlResult<()> {
+        let is_deferred = |constraint: &Constraint| self.modes.defers(constraint.oid, constraint.timing());
+        self.events.take_from(queue, is_deferred, role_id, bytes_max)
+    }
+
+    /// As `triggers::Waiting::next_call`.
+    pub fn next_call(
+        &mut self,
+        next: &mut usize,
+        due: Due,
+        triggers: &Arc<Triggers>,
+    ) -> SqlResult<Option<TriggerCall>> {
+        let is_due = |constraint: &Constraint| {
+            due == Due::All || !self.modes.defers(constraint.oid, constraint.timing())
+        };
+        self.events.next_call(next, is_due, triggers)
     }
 
     /// Whether changes of this table's rows wait for a check.
@@ -110,6 +153,7 @@ impl Deferred {
         let table = |suspects: &Suspects| suspects.link.end(suspects.side).codec.table.id;
         self.queues.iter().any(|queue| queue.is_pending() && table(&queue.suspects) == table_id)
             || self.entries.lists().any(|list| list.table.id == table_id)
+            || self.events.is_pending_on(table_id)
     }
 
     /// Ends a statement's part in deferrable unique constraints: settles its entries, or keeps them if they are deferred.
@@ -207,7 +251,12 @@ impl Deferred {
 
     pub fn push_savepoint(&mut self) {
         let positions = self.queues.iter().map(|queue| (queue.checked, queue.suspects.keys.end())).collect();
-        self.savepoints.push(Mark { modes: self.modes.clone(), positions, entries: self.entries.mark() });
+        self.savepoints.push(Mark {
+            modes: self.modes.clone(),
+            positions,
+            entries: self.entries.mark(),
+            events: self.events.mark(),
+        });
     }
 
     /// Forgets the savepoint with this number, and those after it.
@@ -215,6 +264,9 @@ impl Deferred {
         self.savepoints.truncate(from);
         let latest = self.latest_mark();
         self.entries.join_since(latest);
+        if self.savepoints.is_empty() {
+            self.events.forget_fired();
+        }
     }
 
     /// Goes back to the savepoint with this number, which stays.
@@ -223,6 +275,7 @@ impl Deferred {
         let mark = &self.savepoints[at];
         self.modes = mark.modes.clone();
         self.entries.roll_back(mark.entries);
+        self.events.roll_back(mark.events);
         self.queues.truncate(mark.positions.len());
         for (queue, (checked, end)) in self.queues.iter_mut().zip(&mark.positions) {
             queue.checked = *checked;

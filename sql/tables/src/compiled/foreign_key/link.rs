@@ -4,6 +4,7 @@ use super::compare;
 use super::end::End;
 use super::keys::KeyValues;
 use crate::compiled::levels::Levels;
+use crate::compiled::rewrite::references::Reach;
 use crate::compiled::stored::of_table;
 use crate::compiled::table::{TableCodec, Tables, show};
 use crate::error::{SqlError, SqlResult, SqlState};
@@ -46,6 +47,8 @@ pub struct Links {
     /// By OID, and by the id of a partition of the parent, or 0.
     prepared: Mutex<(HashMap<(u32, u32), Arc<Link>>, Tables)>,
     pub(super) levels: Levels,
+    /// The answers of `reaches_triggers`, by the id of the table.
+    reaching: Mutex<HashMap<u32, bool>>,
 }
 
 /// What checks and actions run with.
@@ -60,7 +63,32 @@ pub struct Scope {
 
 impl Links {
     pub fn new(catalog: Arc<CatalogSnapshot>) -> Arc<Links> {
-        Arc::new(Links { catalog, prepared: Mutex::default(), levels: Levels::default() })
+        Arc::new(Links {
+            catalog,
+            prepared: Mutex::default(),
+            levels: Levels::default(),
+            reaching: Mutex::default(),
+        })
+    }
+
+    /// Whether a table has triggers, or one that the actions of its children reach.
+    pub(super) fn reaches_triggers(&self, table: &TableRef) -> bool {
+        if let Some(known) = self.reaching.lock().get(&table.id) {
+            return *known;
+        }
+
+        // An action on a partition counts as a statement on a table above it, and may move rows to any other.
+        let mut reach = Reach::default();
+        reach.change(&self.catalog, table);
+        let has_triggers = |table: TableRef| {
+            let above = |below: &TableRef| self.catalog.table(below.descriptor.parent_id()?);
+            std::iter::successors(Some(table), above).any(|table| !table.descriptor.triggers.is_empty())
+        };
+        let reaches = reach.written.iter().filter_map(|id| self.catalog.table(*id)).any(has_triggers);
+        if self.catalog.check_answered().is_ok() {
+            self.reaching.lock().insert(table.id, reaches);
+        }
+        reaches
     }
 
     /// `None`: the constraint is gone, or a job has taken back a column that came with it, or has yet to give one its type.

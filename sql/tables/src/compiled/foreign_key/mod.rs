@@ -8,6 +8,7 @@
 //! task        sends work on rows of another region there
 //! parents     which keys have no parent
 //! changes     what a pass over one table has done to keys
+//! fired       the triggers of a child table during an action
 //! rules       what a table asks of a row that an action writes
 //! updates     the rows that actions make of children, and their moves to other partitions
 //! children    finds, deletes and updates the children of keys
@@ -31,6 +32,7 @@ mod link;
 mod task;
 mod parents;
 mod changes;
+mod fired;
 mod rules;
 mod updates;
 mod children;
@@ -44,9 +46,11 @@ mod serve;
 
 pub use changes::Changes;
 pub use compare::are_comparable;
-pub use deferred::Deferred;
+pub use deferred::{Deferred, Due};
 pub use detach::verify_detach;
 pub use link::{Link, Links, Scope};
 pub use serve::ForeignKeyTasks;
-pub use statement::{REQUIRED_TAG_FIRST, Required, end_statement, end_transaction};
+pub use statement::{
+    Acted, REQUIRED_TAG_FIRST, Required, check_statement, end_statement, end_transaction, run_actions,
+};
 pub use verify::{count_orphans, verify_rows, verify_table};

@@ -2,7 +2,8 @@
 
 use super::changes::{Changes, Event};
 use super::children;
-use super::keys::KeyValues;
+use super::fired::Fired;
+use super::keys::{KeyList, KeyValues};
 use super::link::{Link, Scope, Side};
 use super::task::{self, Answer, Task, Work};
 use super::updates::{Effects, may_move};
@@ -40,19 +41,31 @@ pub async fn act(
     keys: &[KeyValues],
     effects: &mut Effects,
 ) -> SqlResult<()> {
-    // A task moves no row to another partition, so this process fetches such rows if they may travel.
-    let fetches =
-        effects.arrivals.is_some() && may_move(scope, link, event) && !task::is_confined(scope, link);
+    // A task moves no row to another partition and fires no trigger, so this process fetches such rows if they may travel.
+    let is_fired = effects.fired.as_ref().is_some_and(Fired::reads_rows);
+    let is_wanted_here = is_fired || effects.arrivals.is_some() && may_move(scope, link, event);
+    let fetches = is_wanted_here && !task::is_confined(scope, link);
 
     for domicile in link.child.domiciles() {
         if task::is_needed(scope, link, domicile) && !fetches {
             let task = Task { link, domicile, work: work_of(event), side: Side::Parent };
+            if let Some(fired) = effects.fired.as_ref().filter(|_| is_fired) {
+                refuse_fired(scope, Task { work: Work::FindChild, ..task }, keys, fired).await?;
+                continue;
+            }
             take_over(task.send_keys(scope, keys).await?, &mut effects.changes)?;
         } else {
             children::act_in(scope, link, domicile, event, keys, effects).await?;
         }
     }
     Ok(())
+}
+
+/// Fails if the keys have a child where the task looks.
+async fn refuse_fired(scope: &Scope, task: Task<'_>, keys: &[KeyValues], fired: &Fired) -> SqlResult<()> {
+    let old_keys: Vec<KeyValues> = keys.iter().map(|key| key[..task.link.width()].to_vec()).collect();
+    let has_child = !task.send_keys(scope, &old_keys).await?.numbers.is_empty();
+    if has_child { Err(fired.refusal(task.link)) } else { Ok(()) }
 }
 
 /// As `act`, for keys that an earlier task has parked.
@@ -64,10 +77,21 @@ pub async fn act_on_parked(
     link: &Link,
     event: Event,
     tickets: &[Ticket],
-    changes: &mut Changes,
+    effects: &mut Effects,
 ) -> SqlResult<()> {
-    let answers = task::send_parked(scope, link, work_of(event), Side::Parent, tickets).await?;
-    answers.into_iter().try_for_each(|answer| take_over(answer, changes))
+    let Some(fired) = effects.fired.as_ref().filter(|fired| !tickets.is_empty() && fired.reads_rows()) else {
+        let answers = task::send_parked(scope, link, work_of(event), Side::Parent, tickets).await?;
+        return answers.into_iter().try_for_each(|answer| take_over(answer, &mut effects.changes));
+    };
+    if task::is_confined(scope, link) {
+        return Err(fired.refusal(link));
+    }
+
+    for ticket in tickets {
+        let (keys, _) = KeyList::unpack_all(event.width(link), &scope.txn.parked(*ticket).await?)?;
+        act(scope, link, event, &keys, effects).await?;
+    }
+    Ok(())
 }
 
 fn work_of(event: Event) -> Work {

@@ -135,7 +135,7 @@ impl Serving<'_> {
         let Serving { scope, link, order, domicile } = *self;
         let keys = self.keys(event.width(link)).await?;
         let changes = Changes::of_enabled(&scope.links, &link.child.codec.table)?;
-        let mut effects = Effects { changes, arrivals: None };
+        let mut effects = Effects { changes, arrivals: None, fired: None };
         children::act_in(scope, link, domicile, event, &keys.sent, &mut effects).await?;
         regions::act(scope, link, event, &keys.parked, &mut effects).await?;
         let mut changes = effects.changes;

@@ -5,6 +5,7 @@
 
 use super::changes::{Changes, Event, Removals, Suspects};
 use super::deferred::Deferred;
+use super::fired::Fired;
 use super::keys::{KeyList, KeyValues};
 use super::link::{Link, Scope, Side};
 use super::parents::Batch;
@@ -14,6 +15,7 @@ use super::task::{self, Work};
 use super::updates::{Arrivals, Effects};
 use super::verify::{Written, refuse_children, verify};
 use crate::compiled::exclusion::Commit;
+use crate::compiled::triggers::Firing;
 use crate::error::{SqlError, SqlResult};
 use catalog::foreign_key::Action;
 use std::borrow::Cow;
@@ -31,7 +33,18 @@ pub const REQUIRED_TAG_FIRST: u64 = 1 << 32;
 /// # Errors
 /// 23503, or what an action violates; as reads and writes of the transaction.
 pub async fn end_statement(scope: &Scope, changes: Changes, deferred: &mut Deferred) -> SqlResult<()> {
-    let (suspects, written) = run_actions(scope, changes, Commit::Later).await?;
+    check_statement(scope, run_actions(scope, changes, Commit::Later).await?, deferred).await
+}
+
+/// The second half of `end_statement`.
+///
+/// # Errors
+/// As `end_statement`.
+pub async fn check_statement(
+    scope: &Scope,
+    Acted { suspects, written }: Acted,
+    deferred: &mut Deferred,
+) -> SqlResult<()> {
     let (later, now): (Vec<_>, Vec<_>) =
         suspects.into_iter().partition(|s| deferred.is_deferred(&s.link.key));
 
@@ -48,7 +61,7 @@ pub async fn end_statement(scope: &Scope, changes: Changes, deferred: &mut Defer
 /// # Errors
 /// As `end_statement`.
 pub async fn end_transaction(scope: &Scope, changes: Changes) -> SqlResult<Required> {
-    let (suspects, written) = run_actions(scope, changes, Commit::Next).await?;
+    let Acted { suspects, written } = run_actions(scope, changes, Commit::Next).await?;
 
     let (mut required, mut rest) = (Required::default(), Vec::new());
     for list in suspects {
@@ -60,8 +73,18 @@ pub async fn end_transaction(scope: &Scope, changes: Changes) -> SqlResult<Requi
     Ok(required)
 }
 
-/// Runs all actions that follow from the changes, and gives the keys that are left to check.
-async fn run_actions(scope: &Scope, changes: Changes, commit: Commit) -> SqlResult<(Vec<Suspects>, Written)> {
+/// The keys that are left to check when all actions have run.
+pub struct Acted {
+    suspects: Vec<Suspects>,
+    written: Written,
+}
+
+/// Runs all actions that follow from the changes.
+///
+/// # Errors
+/// As `end_statement`; what a trigger raises.
+pub async fn run_actions(scope: &Scope, mut changes: Changes, commit: Commit) -> SqlResult<Acted> {
+    let firing = changes.firing.take();
     let (mut suspects, removals) = changes.into_work();
     let mut queue = VecDeque::from(passes(scope, removals));
     let mut written = Written::StillThere;
@@ -83,7 +106,8 @@ async fn run_actions(scope: &Scope, changes: Changes, commit: Commit) -> SqlResu
             Action::Restrict => restrict(scope, &pass).await?,
             Action::Cascade | Action::SetNull | Action::SetDefault => {
                 written = Written::MayHaveGone;
-                (more_suspects, more_removals) = Box::pin(act(scope, event, &pass)).await?.into_work();
+                (more_suspects, more_removals) =
+                    Box::pin(act(scope, event, &pass, firing.as_ref())).await?.into_work();
             }
         }
 
@@ -97,7 +121,7 @@ async fn run_actions(scope: &Scope, changes: Changes, commit: Commit) -> SqlResu
 
     scope.txn.see_own_writes();
     suspects.sort_by_key(|list| list.side);
-    Ok((suspects, written))
+    Ok(Acted { suspects, written })
 }
 
 /// Groups the lists by their declared constraint and their event. No group is empty.
@@ -147,23 +171,45 @@ async fn restrict(scope: &Scope, pass: &[Removals]) -> SqlResult<()> {
 }
 
 /// One pass over the child table, or over its partitions.
-async fn act(scope: &Scope, event: Event, pass: &[Removals]) -> SqlResult<Changes> {
+async fn act(
+    scope: &Scope,
+    event: Event,
+    pass: &[Removals],
+    firing: Option<&Arc<Firing>>,
+) -> SqlResult<Changes> {
+    // The statements of a trigger move the transaction's read point, and the pass must not meet its own writes.
+    let fixed = firing.map(|_| Scope { txn: scope.txn.with_own_writes(), ..scope.clone() });
+    let scope = fixed.as_ref().unwrap_or(scope);
+
     let mut children: BTreeMap<u32, Vec<&Removals>> = BTreeMap::new();
     for list in pass {
         children.entry(list.link.key.oid).or_default().push(list);
     }
 
+    let firing = firing.map(|firing| {
+        let rows =
+            pass.iter().map(|list| &list.link.child.codec).map(|codec| (codec.table.id, codec.indexes[0].id));
+        (firing, Arc::new(scope.txn.watch_nested(rows.collect())))
+    });
     let changes = Changes::of_partitions(&scope.links);
-    let mut effects = Effects { changes, arrivals: Some(Arrivals::default()) };
+    let mut effects = Effects { changes, arrivals: Some(Arrivals::default()), fired: None };
     for lists in children.into_values() {
         let (link, keys) = (&lists[0].link, joined(&lists)?);
         effects.changes.turn_to(&link.child.codec.table)?;
+        effects.fired =
+            firing.clone().map(|(firing, watch)| Fired::new(firing.clone(), watch, scope, link, event));
+        if let Some(fired) = &effects.fired {
+            fired.begin(scope).await?;
+        }
 
         let mut batches = keys.batches();
         while let Some(keys) = batches.unpack()? {
             regions::act(scope, link, event, &keys, &mut effects).await?;
         }
-        regions::act_on_parked(scope, link, event, &batches.tickets, &mut effects.changes).await?;
+        regions::act_on_parked(scope, link, event, &batches.tickets, &mut effects).await?;
+        if let Some(fired) = &effects.fired {
+            fired.end(scope).await?;
+        }
     }
 
     if let Some(arrivals) = &mut effects.arrivals {

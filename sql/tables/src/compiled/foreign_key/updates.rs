@@ -5,6 +5,7 @@
 
 use super::changes::{Changes, Event};
 use super::compare;
+use super::fired::Fired;
 use super::link::{Link, Scope};
 use super::rules::RowRules;
 use crate::compiled::levels::{Routed, no_partition};
@@ -27,6 +28,8 @@ pub struct Effects {
     pub changes: Changes,
     /// `None`: no row may leave its partition, since a remote task writes one table.
     pub arrivals: Option<Arrivals>,
+    /// Of the child table at hand, if the statement fires triggers.
+    pub fired: Option<Fired>,
 }
 
 /// Rows that have left their partitions. They are written when the pass ends, so that one may take a key which another gives up.
@@ -87,7 +90,7 @@ impl<'a> Updates<'a> {
         Ok(Updates { scope, link, event, own, declared, others: HashMap::new() })
     }
 
-    fn rules_of(&mut self, table: &TableRef) -> SqlResult<&RowRules> {
+    pub fn rules_of(&mut self, table: &TableRef) -> SqlResult<&RowRules> {
         if table.id == self.own.codec.table.id {
             return Ok(&self.own);
         }
@@ -131,10 +134,10 @@ impl<'a> Updates<'a> {
         }
     }
 
-    /// The partition to which a row of `follow` must move, and the finished row there. `None`: it stays.
+    /// The partition to which a row of `follow` must move, and the row there before generated columns and checks. `None`: it stays.
     ///
     /// # Errors
-    /// 23514: no partition takes it. As `RowRules::complete`.
+    /// 23514: no partition takes it.
     pub fn moved(&mut self, new: &[Datum]) -> SqlResult<Option<(Arc<TableCodec>, Vec<Datum>)>> {
         let (link, scope) = (self.link, self.scope);
         let (from, links) = (&link.child.codec, &scope.links);
@@ -154,7 +157,6 @@ impl<'a> Updates<'a> {
                 None => own_value(scope, rules, at, from.primary().region().map(|at| &new[at]))?,
             });
         }
-        rules.complete(&mut row, &links.catalog, &scope.eval)?;
         Ok(Some((rules.codec.clone(), row)))
     }
 }

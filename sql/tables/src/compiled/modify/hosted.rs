@@ -3,8 +3,8 @@
 use super::{Progress, Write, WriteContext};
 use crate::compiled::eval::eval_hosted;
 use crate::compiled::table::TableCodec;
-use crate::error::{SqlError, SqlResult, SqlState};
-use crate::host::Host;
+use crate::error::SqlResult;
+use crate::host::{Host, already_modified};
 use crate::query::RowBatch;
 use datum::Datum;
 use planner::calls::Calls;
@@ -19,23 +19,14 @@ impl WriteContext {
     pub fn check_unchanged(&self, codec: &TableCodec, old: &[Datum], verb: &str) -> SqlResult<()> {
         let watch = Host::of(&self.eval).and_then(|host| host.caller.watch.get());
         let Some(watch) = watch.filter(|watch| !watch.is_quiet()) else { return Ok(()) };
-        if !watch.is_written(&codec.primary().encode_key(old)?) {
-            return Ok(());
-        }
-
-        let text = format!(
-            "tuple to be {verb} was already modified by an operation triggered by the current command"
-        );
-        Err(SqlError::new(SqlState::TRIGGERED_DATA_CHANGE_VIOLATION, text).with_hint(
-            "Consider using an AFTER trigger instead of a BEFORE trigger to propagate changes to other rows.",
-        ))
+        if watch.is_written(&codec.primary().encode_key(old)?) { Err(already_modified(verb)) } else { Ok(()) }
     }
 }
 
 impl Write {
     /// Whether code runs between two rows that must find the first one written.
     pub fn goes_row_by_row(&self, cx: &WriteContext) -> bool {
-        Host::of(&cx.eval).is_some_and(|host| host.caller.plan.calls == Calls::Volatile)
+        self.is_preceded || Host::of(&cx.eval).is_some_and(|host| host.caller.plan.calls == Calls::Volatile)
     }
 
     /// As `run`, and completes each row before it looks at the next.
@@ -47,7 +38,9 @@ impl Write {
         returned: &mut RowBatch,
     ) -> SqlResult<()> {
         for row in batch {
+            // What ON CONFLICT finds is up to date now, and a routine may have taken a key that an earlier row has given up.
             cx.txn.see_own_writes();
+            progress.freed.clear();
             match &self.routes {
                 Some(routes) => Box::pin(routes.run(self, cx, vec![row], progress, returned)).await?,
                 None => self.write_batch(cx, vec![row], progress, returned).await?,

@@ -9,6 +9,7 @@ use crate::compiled::table::Tables;
 use crate::error::{SqlError, SqlResult, SqlState};
 use catalog::LocalityKind;
 use catalog::partitioning::is_bound_check;
+use catalog::trigger::{Moment, Operation};
 use datum::{Datum, TypeId};
 use planner::partitions::{OWN_COLUMNS_ID, TABLEOID_ID, Tree};
 use planner::plan::{Check, ConflictAction, Delete, Generated, Insert, PlanKind, RelKind, Update};
@@ -143,6 +144,7 @@ impl Leaf {
         let is_by_row = own.locality.kind() == LocalityKind::ByRow;
         let region = field_of(own.locality.column_id).filter(|_| is_by_row);
 
+        let may_change_all = own.has_row_trigger(Moment::Before, Operation::Update);
         let tables = &mut Tables::default();
         let mut write = match statement {
             PlanKind::Insert(insert) => {
@@ -152,7 +154,9 @@ impl Leaf {
                     if let ConflictAction::Update { assignments, .. } = &conflict.action {
                         let assigned: Vec<usize> = assignments.iter().map(|(at, _)| *at).collect();
                         checks.extend(
-                            bounds.into_iter().filter(|bound| reads_any(&bound.condition, &assigned)),
+                            bounds
+                                .into_iter()
+                                .filter(|bound| may_change_all || reads_any(&bound.condition, &assigned)),
                         );
                     }
                 }
@@ -176,7 +180,9 @@ impl Leaf {
                 // A column on its way in may still be empty.
                 changed.extend(own.filling_column().map(|_| carried.own));
                 let is_due = |generated: &&Generated| {
-                    changed.contains(&generated.column) || reads_any(&generated.value, &changed)
+                    may_change_all
+                        || changed.contains(&generated.column)
+                        || reads_any(&generated.value, &changed)
                 };
                 let (generated, checks) =
                     (generated.iter().filter(is_due).cloned().collect(), checks.clone());
@@ -196,6 +202,7 @@ impl Leaf {
         let positions =
             beyond.iter().map(|column| write.codec.position(column.id)).collect::<SqlResult<_>>()?;
         let row_id = columns.iter().position(|id| Some(*id) == above.row_id()).zip(write.codec.row_id);
+        write.named_id = named.id;
         write.own_columns =
             Some(Box::new(OwnColumns { carried, table_id: write.codec.table.id, positions, row_id }));
         Ok(Leaf { write, defaults, region, generated, checks })

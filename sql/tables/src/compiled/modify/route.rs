@@ -1,14 +1,17 @@
 //! A write to a partitioned table: hands each row to the write of its partition, and moves those whose keys change.
 
 use super::leaf::{Carried, Leaf, reads_any};
-use super::{Progress, Write, WriteContext, give};
+use super::triggered::{Fired, Proposed};
+use super::{Progress, RowUpdate, Write, WriteContext, give};
 use crate::compiled::eval::{eval, eval_hosted};
 use crate::compiled::generate::compute;
 use crate::compiled::levels::no_partition;
+use crate::compiled::row_locks::Rekeyed;
 use crate::compiled::table::Tables;
 use crate::error::{SqlError, SqlResult, SqlState};
 use crate::query::RowBatch;
 use catalog::partitioning::is_bound_check;
+use catalog::trigger::{Moment, Operation};
 use datum::Datum;
 use kv::Key;
 use kv::mvcc::LockStrength;
@@ -16,7 +19,7 @@ use kv::request::WaitPolicy;
 use planner::Scalar;
 use planner::bind::collate::index::without_sort_keys;
 use planner::partitions::{Child, Tree};
-use planner::plan::{Check, CopyFrom, Insert, Plan, PlanKind, Rel};
+use planner::plan::{Check, ConflictAction, CopyFrom, Insert, Plan, PlanKind, Rel};
 use planner::row_check::CheckedRow;
 use planner::rules::number_scalar;
 use std::collections::HashMap;
@@ -49,28 +52,30 @@ impl Write {
         if let Some(tree) = plan.written_partitions(self.codec.table.id) {
             self.routes = Some(Box::new(Routes::new(tree.clone(), statement.clone())?));
         }
+        self.is_preceded =
+            plan.fires_triggers && planner::triggers::precede_rows(statement, &plan.partitions);
         Ok(self)
     }
 
-    /// The write that takes the rows of COPY if its table is partitioned.
+    /// The write that takes the rows of COPY if its table is partitioned, or routines run.
     ///
     /// # Errors
     /// As `routed`.
     pub fn of_copy(plan: &Plan, copy: &CopyFrom, tables: &mut Tables) -> SqlResult<Option<Box<Write>>> {
-        if !copy.table.descriptor.is_partitioned() {
+        if !copy.table.descriptor.is_partitioned() && !plan.fires_triggers && !plan.calls.has_routines() {
             return Ok(None);
         }
         let insert = Insert {
             table: copy.table.clone(),
             source: Rel::one_row(),
             columns: copy.columns.clone(),
-            generated: Vec::new(),
+            generated: copy.generated.clone(),
             checks: copy.checks.clone(),
             view_checks: None,
             row_checks: Vec::new(),
             on_conflict: None,
             returning: None,
-            made_unique: Vec::new(),
+            made_unique: if copy.table.descriptor.is_partitioned() { Vec::new() } else { copy.made_unique() },
         };
         Ok(Some(Box::new(Write::insert(&insert, tables)?.routed(plan, &PlanKind::Insert(Box::new(insert)))?)))
     }
@@ -95,7 +100,10 @@ impl Routes {
         if let PlanKind::Update(update) = &mut statement {
             let assigned: Vec<usize> = update.assignments.iter().map(|(at, _)| *at).collect();
             let mut deciding = keys.iter().flatten().chain(bound.iter().map(|bound| &bound.condition));
-            if deciding.any(|key| reads_any(key, &assigned)) {
+            let mut leaves = tree.leaves.iter().map(|leaf| &leaf.table.descriptor);
+            if deciding.any(|key| reads_any(key, &assigned))
+                || leaves.any(|leaf| leaf.has_row_trigger(Moment::Before, Operation::Update))
+            {
                 moving = update.assignments.clone();
                 let width = source.map_or(0, |source| source.columns.len());
                 for (at, (_, value)) in update.assignments.iter_mut().enumerate() {
@@ -234,18 +242,28 @@ impl<'a> Pass<'a> {
                 std::iter::from_fn(|| waiting.next_if(|(leaf, _)| *leaf == at)).map(|(_, row)| row).collect();
             let (write, before) = (&self.leaf(at)?.write, self.progress.count);
             self.progress.changes.turn_to(&write.codec.table)?;
-            write.write_batch(self.cx, rows, self.progress, self.returned).await.map_err(of_conflict)?;
+            let written = write.write_batch(self.cx, rows, self.progress, self.returned).await;
+            written.map_err(|error| of_conflict(&self.routes.statement, error))?;
             self.progress.changes.count_rows(self.progress.count - before);
         }
         Ok(())
     }
 
-    async fn update(&mut self, from: usize, mut old: Vec<Datum>) -> SqlResult<()> {
-        let mut new = old.clone();
+    async fn assign(&self, old: &[Datum]) -> SqlResult<Vec<Datum>> {
+        let mut new = old.to_vec();
         for (at, value) in &self.routes.moving {
-            new[*at] = eval_hosted(value, &old, self.cx.env()).await?;
+            new[*at] = eval_hosted(value, old, self.cx.env()).await?;
+        }
+        Ok(new)
+    }
+
+    async fn update(&mut self, from: usize, mut old: Vec<Datum>) -> SqlResult<()> {
+        let fired = self.leaf(from)?.write.fired(self.cx, self.progress);
+        if let Some(fired) = fired.filter(|fired| fired.comes_before(Operation::Update)) {
+            return Box::pin(self.update_fired(from, &old, &fired)).await;
         }
 
+        let new = self.assign(&old).await?;
         let to = self.route(&new)?;
         if to == from {
             old.extend(self.routes.moving.iter().map(|(at, _)| new[*at].clone()));
@@ -255,41 +273,82 @@ impl<'a> Pass<'a> {
 
         // Of two changes of one row the first counts.
         self.write_waiting().await?;
-        if self.leaf(from)?.write.is_first(&old, self.progress)? {
-            self.label(to, &mut new)?;
-            let own = self.routes.carried.own;
-            keep_region((self.leaf(from)?, &old[own]), (self.leaf(to)?, &mut new[own]));
-            self.move_row((self.leaf(from)?, &old), (self.leaf(to)?, new)).await?;
+        let source = &self.leaf(from)?.write;
+        if source.is_first(&old, self.progress)? {
+            source.judge(self.cx, CheckedRow::Existing, &old).await?;
+            self.move_row((from, &old), (to, new)).await?;
         }
         Ok(())
+    }
+
+    /// As `update`. The BEFORE triggers of the row's partition have their say in where it goes.
+    async fn update_fired(&mut self, from: usize, old: &[Datum], fired: &Fired<'_>) -> SqlResult<()> {
+        let (cx, source) = (self.cx, &self.leaf(from)?.write);
+        if !source.is_first(old, self.progress)? {
+            return Ok(());
+        }
+        source.judge(cx, CheckedRow::Existing, old).await?;
+        let mut new = self.assign(old).await?;
+        if !fired.before_update(old, &mut new).await? {
+            return Ok(());
+        }
+
+        let to = self.route(&new)?;
+        if to != from {
+            return self.move_row((from, old), (to, new)).await;
+        }
+        let mut rekeyed = Rekeyed::default();
+        self.progress.changes.turn_to(&source.codec.table)?;
+        let update = RowUpdate { old, new, fired: Some(fired), rekeyed: &mut rekeyed };
+        source.update_row(cx, update, self.progress, self.returned).await?;
+        self.progress.changes.count_rows(1);
+        rekeyed.lock(&cx.txn).await
     }
 
     /// Deletes the row from one partition, and inserts it into the other.
     async fn move_row(
         &mut self,
-        (from, old): (&Leaf, &[Datum]),
-        (to, mut new): (&Leaf, Vec<Datum>),
+        (from, old): (usize, &[Datum]),
+        (to, mut new): (usize, Vec<Datum>),
     ) -> SqlResult<()> {
-        let (cx, changes) = (self.cx, &mut self.progress.changes);
-        compute(&to.generated, std::slice::from_mut(&mut new), cx.env())?;
-        from.write.judge(cx, CheckedRow::Existing, old).await?;
-        to.write.judge(cx, CheckedRow::Updated, &new).await?;
-        let (old_full, new_full) = (from.write.spread(cx, old), to.write.spread(cx, &new));
-        to.write.check(cx, &to.checks, &new, &new_full).await?;
-        to.write.check_views(cx, &new, &new_full).await?;
+        self.label(to, &mut new)?;
+        let (cx, own, from, to) = (self.cx, self.routes.carried.own, self.leaf(from)?, self.leaf(to)?);
+        keep_region((from, &old[own]), (to, &mut new[own]));
 
+        let fired = from.write.fired(cx, self.progress).zip(to.write.fired(cx, self.progress));
+        let (old_full, changes) = (from.write.spread(cx, old), &mut self.progress.changes);
+        if let Some((leaving, _)) = &fired
+            && !leaving.before_delete(&old_full).await?
+        {
+            return Ok(());
+        }
         changes.turn_to(&from.write.codec.table)?;
         cx.check_unchanged(&from.write.codec, &old_full, "updated")?;
         from.write.codec.delete(&cx.txn, &old_full).await?;
         self.gone.push(from.write.codec.primary().encode_key(&old_full)?);
-        changes.moved_away(self.named.codec.table.id, &old_full, (&to.write.codec.table, &new_full))?;
         changes.count_rows(1);
+
+        if let Some((leaving, arriving)) = &fired
+            && arriving.before_insert(&to.generated, &mut new).await? == Proposed::Skipped
+        {
+            changes.deleted(&old_full)?;
+            return leaving.after_move(&old_full, None).await;
+        }
+        compute(&to.generated, std::slice::from_mut(&mut new), cx.env())?;
+        to.write.judge(cx, CheckedRow::Updated, &new).await?;
+        let new_full = to.write.spread(cx, &new);
+        to.write.check(cx, &to.checks, &new, &new_full).await?;
+        to.write.check_views(cx, &new, &new_full).await?;
+        changes.moved_away(self.named.codec.table.id, &old_full, (&to.write.codec.table, &new_full))?;
 
         changes.turn_to(&to.write.codec.table)?;
         to.write.codec.insert_deferring(&cx.txn, &new_full, &[], Some(&mut changes.unsettled)).await?;
         to.write.codec.show_written(&new_full, &cx.eval);
         changes.inserted(&new_full)?;
         changes.count_rows(1);
+        if let Some((leaving, _)) = &fired {
+            leaving.after_move(&old_full, Some((&to.write, &new_full))).await?;
+        }
 
         self.progress.count += 1;
         let returning = if let PlanKind::Update(update) = &self.routes.statement {
@@ -317,9 +376,11 @@ fn keep_region((from, old): (&Leaf, &Datum), (to, new): (&Leaf, &mut Datum)) {
     *new = Datum::Record(values.into());
 }
 
-/// A partition checks its bound only for ON CONFLICT DO UPDATE, which cannot move a row.
-fn of_conflict(error: SqlError) -> SqlError {
-    if error.code() != SqlState::CHECK_VIOLATION
+/// A partition checks its bound for ON CONFLICT DO UPDATE, which cannot move a row.
+fn of_conflict(statement: &PlanKind, error: SqlError) -> SqlError {
+    let conflict = if let PlanKind::Insert(insert) = statement { insert.on_conflict.as_ref() } else { None };
+    if !conflict.is_some_and(|conflict| matches!(conflict.action, ConflictAction::Update { .. }))
+        || error.code() != SqlState::CHECK_VIOLATION
         || !error.0.message.ends_with(crate::compiled::table::OUT_OF_BOUND)
     {
         return error;

@@ -1,0 +1,136 @@
+//! Where the rows lie whose values a trigger's function gets, and what follows from that for its writes.
+//!
+//! Triggers run at the gateway. Without these rules an audit trigger would copy a European row into whichever region its client has
+//! connected to. So the function's default region is that of its row. If `residency` keeps the row's values at home, the function
+//! may write only there.
+
+use crate::error::{SqlError, SqlResult, SqlState};
+use crate::residency::{self, Rule};
+use catalog::{DatabaseDescriptor, RoutineDescriptor, TableDescriptor};
+use kv::DomicileId;
+use std::sync::Arc;
+
+/// The setting by which a trigger's function declares that it may store values anywhere.
+pub const MAY_EXPORT: &str = "meridian.may_export";
+
+/// See the module.
+#[derive(Clone, Default, PartialEq)]
+pub struct Origin {
+    /// `None`: the rows lie in several regions, or it is not known yet where.
+    region: Option<Arc<str>>,
+    pub confinement: Option<Confinement>,
+}
+
+#[derive(Clone, PartialEq)]
+pub struct Confinement {
+    /// The table that the values come from.
+    table: Arc<str>,
+    rule: Rule,
+    /// The domicile of the rows, then the others of their region. Empty: they lie in several regions.
+    domiciles: Vec<DomicileId>,
+}
+
+impl Origin {
+    /// That of a table's rows in one domicile. `None`: they are GLOBAL.
+    pub fn of(
+        database: &DatabaseDescriptor,
+        table: &TableDescriptor,
+        domicile: DomicileId,
+    ) -> Option<Origin> {
+        let region = database.region_of(domicile)?;
+        let mut regions = database.regions.iter();
+        let rule = regions.find_map(|other| residency::rule_against(database, table, domicile, &other.name));
+
+        let beside =
+            database.domiciles().into_iter().filter(|other| database.region_of(*other) == Some(region));
+        let domiciles = std::iter::once(domicile).chain(beside).collect();
+        let confinement = rule.map(|rule| Confinement { table: table.name.as_str().into(), rule, domiciles });
+        Some(Origin { region: Some(region.into()), confinement })
+    }
+
+    pub fn region(&self) -> Option<&str> {
+        self.region.as_deref()
+    }
+
+    /// That of values from both.
+    pub fn mixed_with(&self, other: &Origin) -> Origin {
+        let region = self.region.clone().filter(|_| self.region == other.region);
+        Origin { region, confinement: stricter(self.confinement.as_ref(), other.confinement.as_ref()) }
+    }
+
+    /// As `mixed_with`, for the rows so far and one more.
+    pub fn of_both(so_far: Option<Arc<Origin>>, next: &Arc<Origin>) -> Arc<Origin> {
+        match so_far {
+            None => next.clone(),
+            Some(all) if Arc::ptr_eq(&all, next) || all == *next => all,
+            Some(all) => Arc::new(all.mixed_with(next)),
+        }
+    }
+
+    /// What holds while `function` runs for rows of the origin `own`. It may have got values from the trigger around it, whose
+    /// origin is `outer`.
+    pub fn within(
+        outer: Option<&Arc<Origin>>,
+        own: Option<Arc<Origin>>,
+        function: &RoutineDescriptor,
+    ) -> Option<Arc<Origin>> {
+        let Some(own) = own else { return outer.cloned() };
+        let may_export =
+            function.settings.iter().any(|setting| setting.name == MAY_EXPORT && setting.value == "on");
+        if outer.is_none() && !may_export {
+            return Some(own);
+        }
+
+        let around = outer.and_then(|outer| outer.confinement.as_ref());
+        let confinement = stricter(around, own.confinement.as_ref().filter(|_| !may_export));
+        Some(Arc::new(Origin { region: own.region.clone(), confinement }))
+    }
+
+    /// Checks a row of `table` that is about to be written to a domicile.
+    ///
+    /// # Errors
+    /// 42501.
+    pub fn check_write(&self, table: &str, domicile: DomicileId) -> SqlResult<()> {
+        match &self.confinement {
+            Some(confinement) if !confinement.domiciles.contains(&domicile) => {
+                let place = match self.region().filter(|_| !confinement.domiciles.is_empty()) {
+                    Some(region) => format!("outside of region \"{region}\""),
+                    None => "with values that may come from several regions".to_owned(),
+                };
+                Err(confinement.refusal(&format!("write to table \"{table}\" {place}")))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// The catalog lies in all regions.
+    ///
+    /// # Errors
+    /// 42501.
+    pub fn check_schema_change(&self) -> SqlResult<()> {
+        self.confinement.as_ref().map_or(Ok(()), |confinement| Err(confinement.refusal("change the schema")))
+    }
+}
+
+fn stricter(a: Option<&Confinement>, b: Option<&Confinement>) -> Option<Confinement> {
+    let mut both = a.or(b)?.clone();
+    both.domiciles.retain(|domicile| b.is_none_or(|other| other.domiciles.contains(domicile)));
+    Some(both)
+}
+
+impl Confinement {
+    /// Where the values may be stored. `None`: nowhere.
+    pub fn domicile(&self) -> Option<DomicileId> {
+        self.domiciles.first().copied()
+    }
+
+    /// 42501. `action` completes "may not".
+    pub fn refusal(&self, action: &str) -> SqlError {
+        let (table, rule) = (&self.table, self.rule);
+        SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, format!("a trigger on table \"{table}\" may not {action}"))
+            .with_detail(format!("It has values of that table's rows, which {rule} keeps in their regions."))
+            .with_hint(format!(
+                "Write to a REGIONAL BY ROW table from a row trigger, or declare the function with SET {MAY_EXPORT} = on."
+            ))
+    }
+}
