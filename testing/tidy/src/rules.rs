@@ -13,6 +13,7 @@ pub const EDGES: &[(&str, &[&str])] = &[
     ("meridian-policy", &[]),
     ("ready-made-policies", &["meridian-policy"]),
     ("my-policy", &["meridian-policy"]),
+    ("my-functions", &["meridian-policy"]),
     ("text-search", &[]),
     ("datum", &["text-search"]),
     ("catalog", &["kv", "datum"]),

@@ -15,6 +15,7 @@ use crate::limits::MODULE_BYTES_MAX;
 pub enum Purpose {
     ShardKey,
     Residency,
+    Functions,
 }
 
 /// What the outermost module or component says of itself.
@@ -47,11 +48,12 @@ pub(crate) fn encode(module: &Arc<str>, bytes: &[u8]) -> Result<(Purpose, Vec<u8
     let mut bytes = bytes.to_vec();
     if !outline.described {
         let mut resolve = Resolve::default();
-        let package = resolve.push_source("policy.wit", contract::WIT).map_err(outside)?;
-        let world = match outline.purpose {
-            Purpose::ShardKey => "shard-key-module",
-            Purpose::Residency => "residency-module",
+        let (wit, world) = match outline.purpose {
+            Purpose::ShardKey => (contract::WIT, "shard-key-module"),
+            Purpose::Residency => (contract::WIT, "residency-module"),
+            Purpose::Functions => (contract::FUNCTION_WIT, "function-module"),
         };
+        let package = resolve.push_source("contract.wit", wit).map_err(outside)?;
         let world = resolve.select_world(&[package], Some(world)).map_err(outside)?;
         wit_component::embed_component_metadata(&mut bytes, &resolve, world, StringEncoding::UTF8)
             .map_err(outside)?;
@@ -105,6 +107,7 @@ fn outline(module: &Arc<str>, bytes: &[u8]) -> Result<Outline> {
     let purpose = match (exports(contract::SHARD_KEY), exports(contract::RESIDENCY)) {
         (true, false) => Purpose::ShardKey,
         (false, true) => Purpose::Residency,
+        (false, false) if exports(contract::FUNCTIONS) => Purpose::Functions,
         (both, _) => {
             let reason = format!(
                 "it exports {} of {} and {}; a module is for one of them",

@@ -5,15 +5,16 @@ use std::sync::mpsc::Sender;
 use std::sync::{Arc, Weak};
 
 use wasmtime::Engine;
-use wasmtime::component::{Component, Linker};
+use wasmtime::component::{Component, InstancePre, Linker};
 
 use crate::cache::Cache;
 use crate::check;
 use crate::clock::Clock;
 use crate::component::{Purpose, encode};
-use crate::contract::{residency, shard_key};
+use crate::contract::{self, functions, residency, setup, shard_key};
 use crate::engine::{self, Guest};
 use crate::error::{Error, Result};
+use crate::functions::{FunctionError, Functions};
 use crate::module::{self, Module, reason_of};
 use crate::residency::Residency;
 use crate::shard_key::ShardKey;
@@ -81,30 +82,53 @@ impl Host {
             module: name.clone(),
             reason: reason_of(format!("{e:#}")),
         };
-        let compiled = match &self.cache {
-            Some(cache) => cache.compile(&self.engine, &component),
-            None => Component::from_binary(&self.engine, &component),
-        };
-        let pre = compiled.and_then(|c| self.linker.instantiate_pre(&c)).map_err(outside)?;
+        if purpose == Purpose::Functions {
+            let reason = "it is a module of functions, for CREATE FUNCTION".to_owned();
+            return Err(Error::OutsideContract { module: name, reason });
+        }
+        let pre = self.compile(&component).map_err(outside)?;
         let mut settings: Vec<_> = settings.iter().map(|(n, v)| ((*n).to_owned(), (*v).to_owned())).collect();
         settings.sort();
+        let setup = Some(setup::GuestIndices::new(&pre).map_err(outside)?);
         let module =
-            Module::new(name.clone(), pre.clone(), settings, self.clock.clone(), self.refill.clone())
-                .map_err(outside)?;
+            Module::new(name.clone(), pre.clone(), setup, settings, self.clock.clone(), self.refill.clone());
         let (self_tests, log) = self_test(&module)?;
-        let policy = match purpose {
-            Purpose::ShardKey => {
-                let policy = ShardKey::new(module, shard_key::GuestIndices::new(&pre).map_err(outside)?)?;
-                tried(|columns| policy.check_columns(columns))?;
-                Policy::ShardKey(policy)
-            }
-            Purpose::Residency => {
-                let policy = Residency::new(module, residency::GuestIndices::new(&pre).map_err(outside)?);
-                tried(|columns| policy.check_columns(columns, &["here", "there"]))?;
-                Policy::Residency(policy)
-            }
+        let policy = if purpose == Purpose::ShardKey {
+            let policy = ShardKey::new(module, shard_key::GuestIndices::new(&pre).map_err(outside)?)?;
+            tried(|columns| policy.check_columns(columns))?;
+            Policy::ShardKey(policy)
+        } else {
+            let policy = Residency::new(module, residency::GuestIndices::new(&pre).map_err(outside)?);
+            tried(|columns| policy.check_columns(columns, &["here", "there"]))?;
+            Policy::Residency(policy)
         };
         Ok(Loaded { policy, self_tests, log })
+    }
+
+    /// Loads a module of SQL functions. Blocks the thread as `load` does.
+    ///
+    /// # Errors
+    /// `Unfit`.
+    pub fn load_functions(&self, bytes: &[u8]) -> std::result::Result<Functions, FunctionError> {
+        let name: Arc<str> = "of functions".into();
+        let (purpose, component) = encode(&name, bytes).map_err(FunctionError::of_loading)?;
+        if purpose != Purpose::Functions {
+            return Err(FunctionError::Unfit(format!("it is a policy, and does not export {}", contract::FUNCTIONS)));
+        }
+
+        let unfit = |e: wasmtime::Error| FunctionError::Unfit(reason_of(format!("{e:#}")));
+        let pre = self.compile(&component).map_err(unfit)?;
+        let exports = functions::GuestIndices::new(&pre).map_err(unfit)?;
+        let module = Module::new(name, pre, None, Vec::new(), self.clock.clone(), self.refill.clone());
+        Ok(Functions::new(module, exports))
+    }
+
+    fn compile(&self, component: &[u8]) -> wasmtime::Result<InstancePre<Guest>> {
+        let compiled = match &self.cache {
+            Some(cache) => cache.compile(&self.engine, component)?,
+            None => Component::from_binary(&self.engine, component)?,
+        };
+        self.linker.instantiate_pre(&compiled)
     }
 }
 

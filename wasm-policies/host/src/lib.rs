@@ -5,6 +5,8 @@
 //! ([`limits`]). Calls are short and block the thread; nothing here is async.
 //!
 //! The contract is `wasm-policies/wit/policy.wit`; how to write a module is in `docs/policies.md`.
+//!
+//! The same host runs SQL functions of `LANGUAGE wasm` ([`Host::load_functions`]), by `wasm-policies/wit/function.wit`.
 
 pub mod limits;
 mod error;
@@ -19,12 +21,14 @@ mod module;
 mod check;
 mod shard_key;
 mod residency;
+mod functions;
 mod host;
 mod builtin;
 
 pub use builtin::{BUILTINS, builtin};
 pub use component::component_from_core;
 pub use error::{Error, Fault, Kind, Result};
+pub use functions::{Calls, FunctionError, Functions};
 pub use host::{Host, Loaded, Policy};
 pub use residency::{Decision, Residency, Unmatched, Verdict};
 pub use shard_key::{Keys, Shape, ShardKey};

@@ -23,6 +23,9 @@ pub const FUEL_PER_BYTE: u64 = 100;
 /// Fuel to configure an instance, and for each of the module's self-tests.
 pub const FUEL_SETUP: u64 = 100_000_000;
 
+/// Fuel for a block of calls of a SQL function, however many they are. A block that runs out is cut, down to a single call.
+pub const FUEL_OF_FUNCTIONS: u64 = 100_000_000;
+
 /// The net below the fuel: how long any one call may take on the clock. Far above what the fuel permits on a machine that is
 /// not overloaded, because this one is not deterministic.
 pub const CALL_TIME_MAX: Duration = Duration::from_secs(2);

@@ -36,7 +36,8 @@ pub struct Instance {
 pub struct Module {
     pub name: Arc<str>,
     pre: InstancePre<Guest>,
-    setup: setup::GuestIndices,
+    /// Absent in a module of functions.
+    setup: Option<setup::GuestIndices>,
     pub settings: Vec<(String, String)>,
     clock: Arc<Clock>,
     refill: Sender<Weak<Module>>,
@@ -57,12 +58,12 @@ impl Module {
     pub fn new(
         name: Arc<str>,
         pre: InstancePre<Guest>,
+        setup: Option<setup::GuestIndices>,
         settings: Vec<(String, String)>,
         clock: Arc<Clock>,
         refill: Sender<Weak<Module>>,
-    ) -> wasmtime::Result<Arc<Module>> {
-        let setup = setup::GuestIndices::new(&pre)?;
-        Ok(Arc::new(Module {
+    ) -> Arc<Module> {
+        Arc::new(Module {
             name,
             pre,
             setup,
@@ -71,7 +72,7 @@ impl Module {
             refill,
             instances: Mutex::default(),
             blocks: AtomicU32::new(0),
-        }))
+        })
     }
 
     /// Calls the module. The caller chooses the instance, so that a check can use one twice.
@@ -129,7 +130,8 @@ impl Module {
         let settings: Vec<(&str, &str)> =
             self.settings.iter().map(|(n, v)| (n.as_str(), v.as_str())).collect();
         let configured = self.pre.instantiate(&mut store).and_then(|exports| {
-            let setup = self.setup.load(&mut store, &exports)?;
+            let Some(setup) = &self.setup else { return Ok((exports, Ok(()))) };
+            let setup = setup.load(&mut store, &exports)?;
             Ok((exports, setup.call_configure(&mut store, &settings)?))
         });
         match configured {
@@ -154,7 +156,8 @@ impl Module {
         function: &'static str,
         call: impl FnOnce(setup::Guest, &mut Store<Guest>) -> wasmtime::Result<T>,
     ) -> Result<T> {
-        self.call(instance, FUEL_SETUP, |store, exports| call(self.setup.load(&mut *store, exports)?, store))
+        let setup = self.setup.as_ref().expect("only policies are set up");
+        self.call(instance, FUEL_SETUP, |store, exports| call(setup.load(&mut *store, exports)?, store))
             .map_err(|fault| self.failed(function, fault))
     }
 
@@ -173,8 +176,7 @@ impl Module {
     ) -> Result<T> {
         self.ask_once(function, |instance| {
             let ahead = call(instance, block)?;
-            let due = || self.blocks.fetch_add(1, Ordering::Relaxed).is_multiple_of(BLOCKS_PER_AUDIT);
-            if block.rows() > 1 && due() {
+            if block.rows() > 1 && self.is_audit_due() {
                 let mut second = self.take()?;
                 let back = call(&mut second, &block.reversed())?;
                 if !agree(&ahead, &back) {
@@ -191,12 +193,23 @@ impl Module {
         function: &'static str,
         call: impl FnOnce(&mut Instance) -> std::result::Result<T, Fault>,
     ) -> Result<T> {
-        let answer = self.take().and_then(|mut instance| {
-            let answer = call(&mut instance);
-            self.discard(instance);
-            answer
-        });
-        answer.map_err(|fault| self.failed(function, fault))
+        self.with_instance(call).map_err(|fault| self.failed(function, fault))
+    }
+
+    /// Lends an unused instance, which is not used again.
+    pub fn with_instance<T>(
+        self: &Arc<Self>,
+        call: impl FnOnce(&mut Instance) -> std::result::Result<T, Fault>,
+    ) -> std::result::Result<T, Fault> {
+        let mut instance = self.take()?;
+        let answer = call(&mut instance);
+        self.discard(instance);
+        answer
+    }
+
+    /// Counts a block of several rows, and says whether a second instance is to be asked about it.
+    pub fn is_audit_due(&self) -> bool {
+        self.blocks.fetch_add(1, Ordering::Relaxed).is_multiple_of(BLOCKS_PER_AUDIT)
     }
 }
 

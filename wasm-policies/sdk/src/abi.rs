@@ -69,7 +69,7 @@ fn give<T>(answer: T) -> &'static T {
 }
 
 /// A list that the host has laid into memory for this call.
-unsafe fn list<'a, T>(start: *const T, len: usize) -> &'a [T] {
+pub unsafe fn list<'a, T>(start: *const T, len: usize) -> &'a [T] {
     // SAFETY: the caller's; an empty list may have any pointer.
     if len == 0 { &[] } else { unsafe { core::slice::from_raw_parts(start, len) } }
 }

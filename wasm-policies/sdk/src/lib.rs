@@ -36,6 +36,8 @@
 //! assert_eq!(meridian_policy::key::<Parity>(&[], &[Value::Int64(8)]), Ok(vec![0]));
 //! assert_eq!(Parity::self_test(), Ok(1));
 //! ```
+//!
+//! SQL functions of `LANGUAGE wasm` are written with [`functions!`].
 
 #![no_std]
 
@@ -48,6 +50,7 @@ mod policy;
 mod examples;
 #[doc(hidden)]
 pub mod abi;
+pub mod function;
 #[cfg(target_arch = "wasm32")]
 mod memory;
 

@@ -2,5 +2,6 @@
 
 mod fixtures;
 mod faults;
+mod functions;
 mod loading;
 mod ready_made;
