@@ -6,6 +6,7 @@ use tables::error::{Retry, SqlError};
 
 pub fn install() {
     planner::routine::install(Box::new(routines::Interpreter { describe }));
+    planner::pure::install_wasm(tables::policy::load_function);
 }
 
 fn describe(error: PlanError) -> Failure {

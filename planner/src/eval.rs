@@ -3,6 +3,7 @@
 
 pub mod calls;
 
+use crate::pure::Pure;
 use crate::scalar::{RowComparison, Scalar};
 use calls::Answers;
 use datum::function::Volatility;
@@ -125,6 +126,7 @@ pub fn eval_in(scalar: &Scalar, row: &[Datum], env: &Env<'_>) -> Result<Datum> {
             }
         }
         Scalar::Routine { callee, args, .. } => calls::answer(scalar, callee, args, row, env),
+        Scalar::Pure { routine, args, .. } => call_pure(scalar, routine, args, row, env),
         Scalar::Operator { operator, args, .. } => {
             call(operator.eval, scalar, operator.strict, args, row, env)
         }
@@ -358,6 +360,18 @@ fn anonymous_row(items: &[Scalar], values: Vec<Datum>) -> datum::Record {
 fn apply(f: datum::function::EvalFn, scalar: &Scalar, args: &[Datum], env: &Env<'_>) -> Result<Datum> {
     reserve_call(args, &|| scalar.ty().id)?;
     f(env.ctx, args)?.bounded()
+}
+
+#[inline(never)]
+fn call_pure(node: &Scalar, routine: &Pure, args: &[Scalar], row: &[Datum], env: &Env<'_>) -> Result<Datum> {
+    let value = || {
+        let args = args.iter().map(|arg| eval_in(arg, row, env)).collect::<Result<Vec<_>>>()?;
+        routine.call(&args, env.ctx)
+    };
+    match env.answers {
+        Some(answers) if routine.volatility == Volatility::Volatile => answers.once(node, &value),
+        _ => value(),
+    }
 }
 
 fn call(

@@ -300,6 +300,9 @@ fn describe(rel: &Rel, node: &mut Node) {
                         AggregateFunction::Registered(f) => {
                             format!("{}({}{args})", f.name, if c.distinct { "DISTINCT " } else { "" })
                         }
+                        AggregateFunction::Own(f) => {
+                            format!("{}({}{args})", f.name, if c.distinct { "DISTINCT " } else { "" })
+                        }
                         AggregateFunction::Grouping(g) => format!("GROUPING{g:?}"),
                     };
                     if let Some(f) = &c.filter {

@@ -26,6 +26,7 @@ pub mod row_check;
 pub mod row_query;
 pub mod policy;
 pub mod program;
+pub mod pure;
 pub mod rules;
 pub mod scalar;
 pub mod statistics;

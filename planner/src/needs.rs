@@ -435,6 +435,10 @@ fn of_routine(statement: &RoutineStatement) -> Vec<Requirement<'_>> {
             let replaced = create.or_replace.then_some(Own(Replaced(create)));
             and(Create(&create.name), of_options(&create.options).chain(replaced))
         }
+        // The editor asks for the owner of what is replaced, and for that of a cast's types.
+        RoutineStatement::CreateAggregate(create) => vec![Create(&create.name)],
+        RoutineStatement::CreateOperator(create) => vec![Create(&create.name)],
+        RoutineStatement::CreateCast(_) => Vec::new(),
         RoutineStatement::Alter { routine, action } => {
             let further = match action {
                 AlterRoutine::Options(options) => of_options(options).collect(),

@@ -19,6 +19,7 @@ use crate::budget::step;
 use crate::callee::Callee;
 use crate::parse::ddl::{Ddl, Session};
 pub use crate::pins::{Key as VirtualKey, Pin, Pinned, Reach, Sought};
+use crate::pure::OwnAggregate;
 use crate::row_check::RowCheck;
 use crate::row_query::ViewCheck;
 use crate::scalar::Scalar;
@@ -322,8 +323,36 @@ impl AggregateCall {
 #[derive(Clone)]
 pub enum AggregateFunction {
     Registered(&'static Aggregate),
+    Own(Arc<OwnAggregate>),
     /// GROUPING(a, b): the bit mask of the groups (positions) that this row's grouping set leaves out.
     Grouping(Vec<usize>),
+}
+
+impl AggregateFunction {
+    pub fn registered(&self) -> Option<&'static Aggregate> {
+        if let AggregateFunction::Registered(function) = self { Some(function) } else { None }
+    }
+
+    /// Whether rows with a NULL among their arguments are left out.
+    pub fn skips_null(&self) -> bool {
+        match self {
+            AggregateFunction::Registered(function) => function.skips_null,
+            AggregateFunction::Own(own) => own.is_strict,
+            AggregateFunction::Grouping(_) => false,
+        }
+    }
+
+    /// For arguments of these types.
+    ///
+    /// # Panics
+    /// It is GROUPING, which takes no rows.
+    pub fn accumulator(&self, types: &[datum::TypeId]) -> Box<dyn datum::function::Accumulator> {
+        match self {
+            AggregateFunction::Registered(function) => (function.create)(types),
+            AggregateFunction::Own(own) => own.accumulator(),
+            AggregateFunction::Grouping(_) => panic!("GROUPING has no accumulator"),
+        }
+    }
 }
 
 #[derive(Clone)]
@@ -393,10 +422,11 @@ impl WindowCall {
     }
 }
 
-#[derive(Clone, Copy)]
+#[derive(Clone)]
 pub enum WindowFunction {
     Window(&'static datum::window::WindowFunction),
     Aggregate(&'static Aggregate),
+    Own(Arc<OwnAggregate>),
 }
 
 #[derive(Clone)]

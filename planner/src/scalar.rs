@@ -8,6 +8,7 @@ use crate::budget::step;
 use crate::callee::Callee;
 use crate::checked::Rules;
 use crate::plan::Rel;
+use crate::pure::Pure;
 use datum::record::RowType;
 use datum::{Cast, Datum, Function, Operator, SqlType, TypeId};
 use std::sync::Arc;
@@ -51,6 +52,12 @@ pub enum Scalar {
     /// `SetCall`, and its value is a record of the set's members.
     Routine {
         callee: Arc<Callee>,
+        args: Vec<Scalar>,
+        ty: SqlType,
+    },
+    /// A call of a routine that runs within the evaluator.
+    Pure {
+        routine: Arc<Pure>,
         args: Vec<Scalar>,
         ty: SqlType,
     },
@@ -224,6 +231,9 @@ impl Clone for Scalar {
             }
             S::Routine { ref callee, ref args, ty } => {
                 S::Routine { callee: callee.clone(), args: args.clone(), ty }
+            }
+            S::Pure { ref routine, ref args, ty } => {
+                S::Pure { routine: routine.clone(), args: args.clone(), ty }
             }
             S::Operator { operator, ref args, ty } => S::Operator { operator, args: args.clone(), ty },
             S::Cast { cast, ref arg, ty, explicit } => S::Cast { cast, arg: arg.clone(), ty, explicit },
@@ -401,6 +411,7 @@ impl Scalar {
             | Scalar::Slot { ty, .. }
             | Scalar::Call { ty, .. }
             | Scalar::Routine { ty, .. }
+            | Scalar::Pure { ty, .. }
             | Scalar::Operator { ty, .. }
             | Scalar::Cast { ty, .. }
             | Scalar::Relabel { ty, .. }
@@ -464,6 +475,7 @@ impl Scalar {
             | Scalar::Placeholder { .. } => {}
             Scalar::Call { args, .. }
             | Scalar::Routine { args, .. }
+            | Scalar::Pure { args, .. }
             | Scalar::Operator { args, .. }
             | Scalar::And(args)
             | Scalar::Or(args)
@@ -520,6 +532,7 @@ impl Scalar {
             | Scalar::Placeholder { .. } => {}
             Scalar::Call { args, .. }
             | Scalar::Routine { args, .. }
+            | Scalar::Pure { args, .. }
             | Scalar::Operator { args, .. }
             | Scalar::And(args)
             | Scalar::Or(args)

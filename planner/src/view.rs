@@ -4,9 +4,11 @@
 pub use crate::callee::RoutineRef;
 use crate::plan::{Access, VirtualKey};
 use crate::statistics::TableStatistics;
+use catalog::routine_copies::RoutineCopies;
 use catalog::{ColumnDescriptor, RoleDescriptor, SequenceDescriptor, TableDescriptor};
 use datum::collation::{Collation, predefined};
 use datum::{EnumTypes, SqlType, TypeId};
+use std::cell::{Cell, RefCell};
 use std::sync::Arc;
 
 /// A table at one version.
@@ -114,6 +116,16 @@ pub enum RowRights {
     Refused,
 }
 
+/// The routines whose bodies are being bound, one within the other.
+#[derive(Default)]
+pub struct Enclosing {
+    pub routine_ids: Vec<u32>,
+    /// How many have been bound for the outermost.
+    pub bodies: Cell<usize>,
+    /// The routines, operators and casts that the innermost has used, at any depth.
+    pub used: RefCell<Vec<RoutineRef>>,
+}
+
 /// The catalog as one session sees it. Names are as stored (already folded to lower case).
 pub trait CatalogView {
     fn current_database(&self) -> &str;
@@ -159,6 +171,22 @@ pub trait CatalogView {
         Vec::new()
     }
     fn routine_by_id(&self, _id: u32) -> Option<RoutineRef> {
+        None
+    }
+    /// Whether the database has any of CREATE OPERATOR. `routines` finds them by their symbols.
+    fn has_operators(&self) -> bool {
+        false
+    }
+    /// Those of CREATE CAST.
+    fn casts(&self) -> Vec<RoutineRef> {
+        Vec::new()
+    }
+    /// Set where a table is bound without a catalog.
+    fn routine_copies(&self) -> Option<&RoutineCopies> {
+        None
+    }
+    /// Set where the body of a routine is bound for a call.
+    fn enclosing(&self) -> Option<&Enclosing> {
         None
     }
     /// The sequence that `name` means in the stored default of `column`.

@@ -48,6 +48,7 @@ mod policies;
 mod policy_jobs;
 mod prepared_changes;
 mod programs;
+mod pure_routines;
 mod regions;
 mod releases;
 mod residency;

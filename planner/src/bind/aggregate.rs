@@ -15,6 +15,8 @@ use crate::scalar::Scalar;
 use datum::record::RowType;
 use datum::{Aggregate, CastContext, SqlType, TypeId};
 
+type Chosen = (WindowFunction, Vec<Scalar>, SqlType);
+
 /// What one SELECT has met so far. Ids are those of the columns that will carry the values.
 #[derive(Default)]
 pub struct SelectState {
@@ -109,15 +111,25 @@ impl Binder<'_> {
         error(PlanErrorKind::GroupingError(format!("aggregate functions are not allowed in {place}")), at)
     }
     fn bind_aggregate(&mut self, name: &str, call: &Call, at: usize) -> Result<AggregateCall> {
-        let (function, mut args, ty) = self.resolve_aggregate(name, call, at)?;
+        let (function, args, ty) = self.resolve_aggregate(name, call, at)?;
+        self.complete_aggregate(name, (AggregateFunction::Registered(function), args, ty), call, at)
+    }
+    /// Binds the clauses of a call whose aggregate is chosen.
+    pub(super) fn complete_aggregate(
+        &mut self,
+        name: &str,
+        (function, mut args, ty): (AggregateFunction, Vec<Scalar>, SqlType),
+        call: &Call,
+        at: usize,
+    ) -> Result<AggregateCall> {
         let mut order_by = self.sort_keys(&call.order_by, "an aggregate's ORDER BY")?;
-        if function.direct_args.is_some() {
+        if let Some(direct) = function.registered().and_then(|function| function.direct_args) {
             if call.within_group.is_empty() {
                 let what = format!("WITHIN GROUP is required for ordered-set aggregate {name}");
                 return error(PlanErrorKind::WrongObjectType(what), at);
             }
             // the ordered arguments are bound already; sort by them
-            let direct = function.direct_args.map_or(0, usize::from).min(args.len());
+            let direct = usize::from(direct).min(args.len());
             for (arg, written) in args[..direct].iter_mut().zip(&call.args) {
                 *arg = self.direct_argument(arg.clone(), written.expr.location());
             }
@@ -161,14 +173,7 @@ impl Binder<'_> {
             None => None,
         };
         args.shrink_to_fit();
-        Ok(AggregateCall {
-            function: AggregateFunction::Registered(function),
-            args,
-            distinct: call.distinct,
-            filter,
-            order_by,
-            ty,
-        })
+        Ok(AggregateCall { function, args, distinct: call.distinct, filter, order_by, ty })
     }
     fn resolve_aggregate(
         &mut self,
@@ -260,6 +265,16 @@ impl Binder<'_> {
     }
 
     pub(super) fn window_call(&mut self, name: &str, call: &Call, at: usize) -> Result<Scalar> {
+        self.window_call_of(name, None, call, at)
+    }
+    /// `chosen`: the function with its arguments and its type, unless it is built in.
+    pub(super) fn window_call_of(
+        &mut self,
+        name: &str,
+        chosen: Option<Chosen>,
+        call: &Call,
+        at: usize,
+    ) -> Result<Scalar> {
         if let Some(place) = self.state().no_windows {
             let what = format!("window functions are not allowed in {place}");
             return error(PlanErrorKind::WindowingError(what), at);
@@ -278,15 +293,17 @@ impl Binder<'_> {
             return Err(PlanError::not_supported("aggregate ORDER BY for window functions").at(at));
         }
         self.state().in_window = true;
-        let out = self.bind_window(name, call, at);
+        let out = self.bind_window(name, chosen, call, at);
         // No window call is bound where one is forbidden, so nothing was forbidden before.
         let state = self.state();
         (state.in_window, state.no_windows) = (false, None);
         out
     }
-    fn bind_window(&mut self, name: &str, call: &Call, at: usize) -> Result<Scalar> {
+    fn bind_window(&mut self, name: &str, chosen: Option<Chosen>, call: &Call, at: usize) -> Result<Scalar> {
         let pure: Vec<&'static datum::window::WindowFunction> = datum::window::by_name(name).collect();
-        let (function, args, ty) = if pure.is_empty() {
+        let (function, args, ty) = if let Some(chosen) = chosen {
+            chosen
+        } else if pure.is_empty() {
             if datum::aggregates::by_name(name).is_empty() {
                 if !datum::functions::by_name(name).is_empty() {
                     let what = format!(

@@ -79,7 +79,10 @@ impl Binder<'_> {
         while let ExprKind::Collate { expr: inner, .. } = &expr.kind {
             expr = inner;
         }
-        let mut bound = self.stored_expr(expr, "index expressions")?;
+        let before = std::mem::replace(&mut self.lowering.takes_names, true);
+        let bound = self.stored_expr(expr, "index expressions");
+        self.lowering.takes_names = before;
+        let mut bound = bound?;
         if bound.has_subquery() {
             let what = "cannot use subquery in index expression".to_owned();
             return error(PlanErrorKind::FeatureNotSupported(what), expr.location());

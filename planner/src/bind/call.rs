@@ -6,7 +6,7 @@ use crate::error::{PlanError, PlanErrorKind, Result};
 use crate::parse::ast::{Argument, Call, Expr, ExprKind};
 use crate::plan::{SetCall, SetFunction};
 use crate::scalar::Scalar;
-use datum::{CastContext, TypeId};
+use datum::{CastContext, SqlType, TypeId};
 
 impl Binder<'_> {
     pub(super) fn call(&mut self, call: &Call, at: usize) -> Result<Scalar> {
@@ -183,7 +183,14 @@ impl Binder<'_> {
                     let ty = self.view.enums().sql_type(domain)?;
                     return self.coerce(arg.clone(), ty, CastContext::Explicit, at);
                 }
-                Err(no_function(name, &actual, ambiguous, at))
+                let fits = |_: &Self, types: &[SqlType]| {
+                    choose_overload(&overloads, &types.iter().map(|ty| ty.id).collect::<Vec<_>>(), variadic)
+                        .is_ok()
+                };
+                match self.after_own_casts(&args, fits, at)? {
+                    Some(args) => self.scalar_call(name, args, variadic, exprs, at),
+                    None => Err(no_function(name, &actual, ambiguous, at)),
+                }
             }
         }
     }

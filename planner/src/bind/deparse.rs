@@ -3,6 +3,8 @@
 use super::collate::{collate_clause, keyed_value};
 use super::shown_default::literal;
 use crate::scalar::Scalar;
+use catalog::routine::{Mode, Parameter};
+use catalog::routine_copies;
 use datum::collation::{self, functions};
 use datum::functions::string_any::quote_ident;
 use datum::{EvalContext, SqlType, TypeId};
@@ -139,6 +141,15 @@ impl Printer<'_> {
             }
             Scalar::Call { function, args, spread: false, .. } => {
                 format!("{}({})", quote_ident(function.name), self.list(args)?)
+            }
+            Scalar::Routine { callee, args, .. } => {
+                let shown = |(arg, input): (&Scalar, &Parameter)| {
+                    let word = if input.mode() == Mode::Variadic { "VARIADIC " } else { "" };
+                    Some(format!("{word}{}", self.whole(arg)?))
+                };
+                let args =
+                    args.iter().zip(callee.descriptor().inputs()).map(shown).collect::<Option<Vec<_>>>()?;
+                format!("{}({})", routine_copies::mark(callee.routine.id), args.join(", "))
             }
             Scalar::Coalesce { args, .. } => format!("COALESCE({})", self.list(args)?),
             Scalar::NullIf { left, right, .. } => {

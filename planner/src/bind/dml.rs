@@ -3,7 +3,6 @@
 use super::aggregate::SelectState;
 use super::generated::retain_changed;
 use super::query::filter;
-use super::resolve::can_coerce;
 use super::row_security::Writing;
 use super::scope::{Scope, ScopeColumn, ScopeTable, column_named};
 use super::views::WriteTarget;
@@ -86,7 +85,7 @@ impl Binder<'_> {
     /// Casts a value for storing it in a column.
     pub(super) fn assign(&mut self, value: Scalar, c: &ColumnDescriptor, at: usize) -> Result<Scalar> {
         let (from, to) = (value.ty().id, c.sql_type());
-        if !can_coerce(from, to.id, CastContext::Assignment) && !self.is_typed_by(from, to.id) {
+        if !self.can_cast(from, to.id, CastContext::Assignment) && !self.is_typed_by(from, to.id) {
             return Err(PlanError::new(PlanErrorKind::DatatypeMismatch(format!(
                 "column \"{}\" is of type {} but expression is of type {}",
                 c.name,

@@ -45,7 +45,7 @@ pub fn checked_value(view: &dyn CatalogView, ty: SqlType) -> Result<Scalar> {
 
 /// A condition of a domain as PostgreSQL prints it; `None` if it is to be shown as written.
 pub fn shown_domain_check(view: &dyn CatalogView, base: SqlType, sql: &str, style: Style) -> Option<String> {
-    let bound = Binder::new(view, Vec::new()).domain_check(base, sql).ok()?;
+    let bound = Binder::keeping_calls(view).domain_check(base, sql).ok()?;
     deparse(&bound, &[VALUE.to_uppercase()], style)
 }
 
@@ -197,8 +197,8 @@ impl Binder<'_> {
 
     /// Binds a condition over a row that holds only the value. It sees no name of the statement, nor of a view.
     fn domain_check(&mut self, base: SqlType, sql: &str) -> Result<Scalar> {
-        let mut binder =
-            Binder { rules: std::mem::take(&mut self.rules), ..Binder::new(self.view, Vec::new()) };
+        let (rules, lowering) = (std::mem::take(&mut self.rules), self.lowering.for_domain());
+        let mut binder = Binder { rules, lowering, ..Binder::new(self.view, Vec::new()) };
         // As in PostgreSQL, the value has the collation of the base type.
         let collation_id = self.collation_of_domain(base).unwrap_or(0);
         let value =
@@ -207,6 +207,8 @@ impl Binder<'_> {
         binder.scopes.push(scope);
         let bound = parse_expr(sql).and_then(|expr| binder.stored_expr(&expr, "check constraints"));
         self.rules = binder.rules;
+        self.access.extend(binder.access);
+        binder.versions.into_iter().for_each(|(id, version)| self.uses(id, version));
 
         let without_position = |mut error: PlanError| {
             error.0.position = None;

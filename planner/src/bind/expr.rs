@@ -388,6 +388,11 @@ impl Binder<'_> {
         }
 
         let r = self.expr(right)?;
+        if l.ty().id.is_composite()
+            && let Some(own) = self.own_operator(op, &[l.ty(), r.ty()], at)?
+        {
+            return self.apply_operator(&own, vec![l, r], [left.at, right.at], at);
+        }
         let is_cast_row = |value: &Scalar, written: &Expr| {
             matches!((value, &written.kind), (Scalar::Row(_), ExprKind::Cast { .. }))
         };
@@ -481,7 +486,10 @@ impl Binder<'_> {
             items.into_iter().partition(|(item, _)| !self.is_stored && self.names_own_column(item));
         let types: Vec<TypeId> =
             std::iter::once(&arg).chain(fixed.iter().map(|(item, _)| item)).map(|e| e.ty().id).collect();
-        let common = common_type(&types).filter(|ty| fixed.len() > 1 && *ty != TypeId::RECORD);
+        let common = match common_type(&types).filter(|ty| fixed.len() > 1 && *ty != TypeId::RECORD) {
+            Some(ty) if self.own_operator(&name, &[arg.ty(), ty.plain()], at)?.is_some() => None,
+            common => common,
+        };
         let shared = self.share(&mut arg, varying.len() + if common.is_some() { 1 } else { fixed.len() })?;
 
         let mut parts = Vec::new();
@@ -535,6 +543,9 @@ impl Binder<'_> {
                 }
             },
         };
+        if let Some(own) = self.own_operator(op, &[arg.ty(), element.plain()], at)? {
+            return self.quantify_operator(&own, all, [arg, array], at);
+        }
         let (operator, mut s) = self.find_operator(op, Some(arg.ty().id), element, at)?;
         // The operators of rows take any composite type.
         if let Some(row) = [element, arg.ty().id].into_iter().find(|ty| ty.is_composite())

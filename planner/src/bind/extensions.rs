@@ -118,6 +118,7 @@ impl Binder<'_> {
         let mut found = Ok(());
         let stored = rename_functions(sql, |schema, name| match self.names_extension(schema, name, 0) {
             Ok(is_of_extension) => is_of_extension.then(|| name.to_owned()),
+            Err(_) if !self.view.routines(schema, name).is_empty() => None,
             Err(error) => {
                 found = Err(error);
                 None

@@ -1,18 +1,19 @@
 //! Generated columns: which expressions they may have, and what writes compute for them.
 
+use super::Binder;
 use super::scope::{Scope, ScopeColumn, ScopeTable};
 use super::system_columns::SYSTEM_COLUMNS;
 use super::whole_row::Presence;
-use super::{Binder, error};
 use crate::error::{PlanError, PlanErrorKind, Result};
 use crate::parse::ast::{Expr, ExprKind};
 use crate::parse::ddl::{ColumnDef, Generation};
 use crate::parse::like::{Included, Like};
-use crate::plan::{Column, Generated};
+use crate::plan::{AccessObject, Column, Generated};
 use crate::rules::{is_immutable, number_scalar};
 use crate::scalar::Scalar;
 use crate::view::{Relation, TableRef};
 use catalog::ColumnDescriptor;
+use catalog::routine_copies::marked;
 use catalog::trigger::{Moment, Operation};
 use datum::{CastContext, SqlType};
 use std::sync::Arc;
@@ -140,9 +141,12 @@ impl Binder<'_> {
         });
         if !is_immutable(&value) {
             let what = "generation expression is not immutable".to_string();
-            return error(PlanErrorKind::InvalidObjectDefinition(what), 0);
+            return Err(self.with_reason(PlanErrorKind::InvalidObjectDefinition(what).into(), &value));
         }
-        Ok(())
+
+        // Writers will call the table's copies, whatever their own rights are.
+        let mut calls = self.access.iter().filter(|access| matches!(access.object, AccessObject::Routine(_)));
+        Ok(calls.try_for_each(|access| self.view.check_access(access))?)
     }
 
     /// What the generated columns of a row laid out as `columns` hold.
@@ -158,7 +162,9 @@ impl Binder<'_> {
             let named: Vec<NamedColumn> = columns.iter().map(NamedColumn::from).collect();
             let (scope, ids) = self.definition_scope(&table.descriptor.name, &named);
             let scopes = std::mem::replace(&mut self.scopes, vec![scope]);
-            let bound = crate::parse::parse_expr(sql).and_then(|e| self.stored_expr(&e, PLACE));
+            let copies = table.descriptor.routines.as_deref().filter(|_| marked(sql).next().is_some());
+            let bound =
+                self.by_copies(copies, |binder| binder.stored_expr(&crate::parse::parse_expr(sql)?, PLACE));
             self.scopes = scopes;
             let mut value = self.coerce(bound?, c.sql_type(), CastContext::Assignment, 0)?;
             number_scalar(&mut value, &ids)?;

@@ -69,7 +69,7 @@ impl BoundIndex {
     ) -> Result<BoundIndex> {
         let folded = |expression: &IndexExpression, place| -> Result<Scalar> {
             let mut bound =
-                super::collate::index::held(bind_stored(view, table, &expression.sql, place)?, expression)?;
+                super::collate::index::held(bind_kept(view, table, expression, place)?.1, expression)?;
             fold(&mut bound);
             Ok(bound)
         };
@@ -115,7 +115,7 @@ pub fn define(
         let text = format!("cannot use subquery in {}", place.name());
         return Err(PlanError::new(PlanErrorKind::FeatureNotSupported(text)).at(written.expr.location()));
     }
-    let bound = bind_over(view, table, name, &written.expr, place)?;
+    let bound = bind_over(Binder::keeping_calls(view).taking_names(), table, name, &written.expr, place)?.1;
 
     let mut column_ids = Vec::new();
     for name in column_names(&written.expr) {
@@ -136,8 +136,44 @@ pub fn define(
     };
     let mut expression =
         IndexExpression { sql: with_aliases(table, &sql)?, column_ids, name, ..Default::default() };
+    if place != Place::Statistics {
+        copy_routines(view, table, &mut expression, ctx)?;
+    }
     check(view, table, &mut expression, place)?;
     Ok(expression)
+}
+
+/// Gives a stored expression copies of the routines that it calls, as they are now.
+///
+/// # Errors
+/// The role may not execute one.
+pub fn copy_routines(
+    view: &dyn CatalogView,
+    table: &TableDescriptor,
+    expression: &mut IndexExpression,
+    ctx: &EvalContext,
+) -> Result<()> {
+    let copier = Binder::copier_of_key(view, table, expression, ctx);
+    copier.check_rights()?;
+    expression.routines = copier.finish();
+    Ok(())
+}
+
+/// Whether the routines of today would give a stored expression other values than its copies do.
+pub fn is_outdated(
+    view: &dyn CatalogView,
+    table: &TableDescriptor,
+    expression: &IndexExpression,
+    ctx: &EvalContext,
+) -> bool {
+    let today = IndexExpression {
+        routines: Binder::copier_of_key(view, table, expression, ctx).finish(),
+        ..expression.clone()
+    };
+    match [expression, &today].map(|own| bind_kept(view, table, own, Place::Key)) {
+        [Ok((_, old)), Ok((_, new))] => !super::same::same(&old, &new),
+        _ => true,
+    }
 }
 
 /// Checks a stored expression against the types that the table's columns have now, and notes its own type.
@@ -150,7 +186,7 @@ pub fn check(
     expression: &mut IndexExpression,
     place: Place,
 ) -> Result<()> {
-    let bound = bind_stored(view, table, &expression.sql, place).map_err(|mut error| {
+    let (binder, bound) = bind_kept(view, table, expression, place).map_err(|mut error| {
         error.0.position = None;
         error
     })?;
@@ -158,14 +194,21 @@ pub fn check(
     let may_change = !is_immutable(&bound) || bound.any(&mut |part| goes_by_changing_text(part));
     if may_change && place != Place::Statistics {
         let text = format!("functions in {} must be marked IMMUTABLE", place.name());
-        return Err(PlanError::new(PlanErrorKind::InvalidObjectDefinition(text)));
+        return Err(binder.with_reason(PlanErrorKind::InvalidObjectDefinition(text).into(), &bound));
+    }
+    if place != Place::Statistics
+        && bound.any(&mut |part| matches!(part, Scalar::Pure { routine, .. } if routine.calls_wasm))
+    {
+        let text = format!("cannot use a function of WebAssembly in {}", place.name());
+        return Err(PlanError::new(PlanErrorKind::InvalidObjectDefinition(text))
+            .with_hint("Compute it in a generated column, and index that."));
     }
     expression.type_oid = bound.ty().id.0;
     Ok(())
 }
 
 /// Whether it casts by the text of a type whose text depends on settings or on the catalog, as the label of an enum does.
-fn goes_by_changing_text(expr: &Scalar) -> bool {
+pub(super) fn goes_by_changing_text(expr: &Scalar) -> bool {
     let changes = |ty: TypeId| {
         let ty = ty.innermost();
         ty.is_enum() || ty.is_reg() || ty.is_row() || matches!(ty.category(), 'D' | 'T')
@@ -196,10 +239,12 @@ pub fn shown(
     expression: &IndexExpression,
     style: Style,
 ) -> String {
-    let bound = bind_stored(view, table, &expression.sql, Place::Key).ok();
-    let binds = |sql: &String| {
-        with_aliases(table, sql).and_then(|sql| bind_stored(view, table, &sql, Place::Key)).is_ok()
+    let as_written = |sql: &str| {
+        let binder = Binder::keeping_calls(view).with_copies(expression.routines.as_deref());
+        bind_text(binder, table, sql, Place::Key).map(|(_, bound)| bound)
     };
+    let bound = as_written(&expression.sql).ok();
+    let binds = |sql: &String| with_aliases(table, sql).and_then(|sql| as_written(&sql)).is_ok();
     let printed = bound.and_then(|bound| deparse(&bound, &names(table), style)).filter(binds);
     printed.unwrap_or_else(|| with_names(table, expression))
 }
@@ -227,32 +272,54 @@ fn column_id(table: &TableDescriptor, name: &str) -> Option<u32> {
     column_named(table, name).or_else(coming).map(|column| column.id)
 }
 
+/// Binds a text that names columns by their aliases, to print it.
 pub(super) fn bind_stored(
     view: &dyn CatalogView,
     table: &TableDescriptor,
     sql: &str,
     place: Place,
 ) -> Result<Scalar> {
-    let mut bound = bind_over(view, table, |c| IndexExpression::alias(c.id), &parse_expr(sql)?, place)?;
-    read_open_dates(&mut bound)?;
-    Ok(bound)
+    bind_text(Binder::keeping_calls(view), table, sql, place).map(|(_, bound)| bound)
 }
 
-fn bind_over(
-    view: &dyn CatalogView,
+/// Binds an expression by its own copies of routines.
+fn bind_kept<'v>(
+    view: &'v dyn CatalogView,
+    table: &TableDescriptor,
+    expression: &IndexExpression,
+    place: Place,
+) -> Result<(Binder<'v>, Scalar)> {
+    let binder = Binder::new(view, Vec::new()).with_copies(expression.routines.as_deref());
+    bind_text(binder, table, &expression.sql, place)
+}
+
+fn bind_text<'v>(
+    binder: Binder<'v>,
+    table: &TableDescriptor,
+    sql: &str,
+    place: Place,
+) -> Result<(Binder<'v>, Scalar)> {
+    let (binder, mut bound) =
+        bind_over(binder, table, |c| IndexExpression::alias(c.id), &parse_expr(sql)?, place)?;
+    read_open_dates(&mut bound)?;
+    Ok((binder, bound))
+}
+
+fn bind_over<'v>(
+    binder: Binder<'v>,
     table: &TableDescriptor,
     name: impl Fn(&ColumnDescriptor) -> String,
     expr: &Expr,
     place: Place,
-) -> Result<Scalar> {
-    let (_, mut bound, ids) = bind_with(view, table, name, expr, place)?;
+) -> Result<(Binder<'v>, Scalar)> {
+    let (binder, mut bound, ids) = bind_with(binder, table, name, expr, place)?;
     number_scalar(&mut bound, &ids)?;
-    Ok(bound)
+    Ok((binder, bound))
 }
 
 /// Gives the binder, the expression, and the identities by which that names the table's columns.
 pub(super) fn bind_with<'v>(
-    view: &'v dyn CatalogView,
+    mut binder: Binder<'v>,
     table: &TableDescriptor,
     name: impl Fn(&ColumnDescriptor) -> String,
     expr: &Expr,
@@ -260,7 +327,6 @@ pub(super) fn bind_with<'v>(
 ) -> Result<(Binder<'v>, Scalar, Vec<usize>)> {
     let named = |c: &ColumnDescriptor| NamedColumn { name: name(c), generated: false, ..c.into() };
     let columns: Vec<NamedColumn> = table.columns.iter().map(named).collect();
-    let mut binder = Binder::new(view, Vec::new());
     let (scope, ids) = binder.definition_scope(&table.name, &columns);
     binder.scopes.push(scope);
 

@@ -264,6 +264,7 @@ impl Binder<'_> {
             }
             Scalar::Param { index, .. } => self.variable_of(*index)?.fields.as_deref().cloned(),
             Scalar::Call { function, args, .. } => row_type_of(function.name, args),
+            Scalar::Pure { routine, .. } => routine.fields.as_deref().cloned(),
             Scalar::Routine { callee, .. } => callee.fields.as_deref().cloned(),
             Scalar::WholeRow { row_type, .. } => Some((**row_type).clone()),
             Scalar::Row(fields) => Some(RowType::unnamed(types(fields))),

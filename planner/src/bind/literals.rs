@@ -107,22 +107,28 @@ impl Binder<'_> {
         }
     }
 
-    fn bind_at(&mut self, sql: &str, site: Site<'_>) -> Result<()> {
+    /// Gives an expression, and the identities by which it names the columns of its row. Of a query it gives nothing.
+    pub(super) fn bind_at(&mut self, sql: &str, site: Site<'_>) -> Result<Option<(Scalar, Vec<usize>)>> {
         let (table, columns, ty) = match site {
-            Site::Query(query) => return self.stored_query(query, sql),
-            Site::Body(routine) => return self.stored_body(routine, sql),
+            Site::Query(query) => return self.stored_query(query, sql).map(|()| None),
+            Site::Body(routine) => return self.stored_body(routine, sql).map(|()| None),
             Site::Default(column) => ("", &[][..], Some(column.sql_type())),
             Site::Row { table, columns, ty } => (table, columns, ty),
         };
 
         let expr = parse_expr(sql)?;
         let mut scope = self.scope_of_columns(table, columns);
+        let ids = scope.tables.iter().flat_map(|table| &table.columns).map(|own| own.column.id).collect();
         self.admit_system_columns(&mut scope, &expr)?;
         self.scopes.push(scope);
         self.is_stored = true;
 
         let bound = self.plain_expr(&expr, "stored expressions")?;
-        ty.map_or(Ok(()), |ty| self.coerce(bound, ty, CastContext::Assignment, 0).map(drop))
+        let bound = match ty {
+            Some(ty) => self.coerce(bound, ty, CastContext::Assignment, 0)?,
+            None => bound,
+        };
+        Ok(Some((bound, ids)))
     }
 }
 
@@ -132,7 +138,8 @@ pub(super) fn typed_literals(
     sql: &str,
     site: Site<'_>,
 ) -> BTreeMap<usize, Vec<Typed>> {
-    let mut binder = Binder { literal_notes: Some(Notes::default()), ..Binder::new(view, Vec::new()) };
+    let mut binder =
+        Binder { literal_notes: Some(Notes::default()), ..Binder::keeping_calls(view).taking_names() };
     // Whoever stores or uses the text says what is wrong with it.
     binder.bind_at(sql, site).ok();
     binder.literal_notes.unwrap_or_default().types
@@ -180,11 +187,19 @@ impl<'a> Settler<'a> {
         Settler { view, ctx: EvalContext { session: None, ..ctx.clone() }, origin, missing: Vec::new() }
     }
 
-    /// Writes the open literals of a text anew.
+    /// Writes the open literals of a text anew, and names the routines of a new expression by their marks.
     ///
     /// # Errors
     /// A literal is no value of its type, or names a schema that the role may not use.
     pub fn settle(&mut self, sql: &mut String, site: Site<'_>) -> Result<()> {
+        self.settle_literals(sql, site)?;
+        if self.origin == Origin::Statement && !matches!(site, Site::Query(_) | Site::Body(_)) {
+            Binder::keeping_calls(self.view).mark_calls(sql, site)?;
+        }
+        Ok(())
+    }
+
+    fn settle_literals(&mut self, sql: &mut String, site: Site<'_>) -> Result<()> {
         let literals = string_literals(sql);
         if literals.is_empty() {
             return Ok(());

@@ -27,6 +27,7 @@ mod hypothetical;
 pub mod index;
 mod json;
 mod reg_names;
+pub mod lowering;
 mod merge;
 mod parts;
 pub mod partitions;
@@ -116,6 +117,7 @@ pub struct Binder<'a> {
     direct_arguments: HashMap<usize, (Scalar, usize)>,
     rules: domains::BoundRules,
     markers: whole_row::Markers,
+    lowering: lowering::Lowering,
     views: views::Views,
     collations: collate::Collations,
     pub(crate) declared: steps::Declared,
@@ -165,6 +167,7 @@ impl<'a> Binder<'a> {
             direct_arguments: HashMap::new(),
             rules: domains::BoundRules::default(),
             markers: whole_row::Markers::Off,
+            lowering: lowering::Lowering::default(),
             views: views::Views::default(),
             collations: collate::Collations::new(view),
             declared: steps::Declared::default(),

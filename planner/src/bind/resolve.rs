@@ -434,7 +434,13 @@ impl Binder<'_> {
             PlanError::new(PlanErrorKind::CannotCoerce(format!("cannot cast type {} to {}", from.id, to.id)))
                 .at(at)
         };
-        let path = find_path(from.id, to.id, context).ok_or_else(fail)?;
+        let path = find_path(from.id, to.id, context);
+        if matches!(path, None | Some(Path::ViaText))
+            && let Some(value) = self.by_own_cast(&expr, to, context, at)?
+        {
+            return Ok(value);
+        }
+        let path = path.ok_or_else(fail)?;
         let arg = Box::new(expr);
         let out = match path {
             Path::Same if from.typmod == to.typmod || to.typmod < 0 => {
@@ -693,6 +699,10 @@ impl Binder<'_> {
         at: usize,
         ats: [usize; 2],
     ) -> Result<Scalar> {
+        let types = [left.as_ref().unwrap_or(&right).ty(), right.ty()];
+        if let Some(own) = self.own_operator(name, &types[usize::from(left.is_none())..], at)? {
+            return self.apply_operator(&own, left.into_iter().chain([right]).collect(), ats, at);
+        }
         let (left, right) = match left {
             Some(left) if matches!(&*name.name, "=" | "<>") => {
                 let (l, r) = (left.ty(), right.ty());
@@ -707,7 +717,14 @@ impl Binder<'_> {
             left => (left, right),
         };
         let (operator, signature) =
-            self.find_operator(name, left.as_ref().map(|l| l.ty().id), right.ty().id, at)?;
+            match self.find_operator(name, left.as_ref().map(|l| l.ty().id), right.ty().id, at) {
+                Ok(found) => found,
+                Err(error) => {
+                    return self
+                        .operator_after_casts(name, left.into_iter().chain([right]).collect(), at)?
+                        .ok_or(error);
+                }
+            };
         let mut args = Vec::with_capacity(2);
         for ((arg, ty), at) in left.into_iter().chain([right]).zip(&signature.args).zip(ats) {
             args.push(self.coerce(arg, ty.plain(), CastContext::Implicit, at)?);

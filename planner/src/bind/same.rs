@@ -87,6 +87,9 @@ fn scalar_form(a: &Scalar, b: &Scalar) -> bool {
         (S::Routine { callee: f, ty: t, .. }, S::Routine { callee: g, ty: u, .. }) => {
             f.routine.id == g.routine.id && t == u
         }
+        (S::Pure { routine: f, ty: t, .. }, S::Pure { routine: g, ty: u, .. }) => {
+            f.fingerprint == g.fingerprint && t == u
+        }
         (S::Operator { operator: f, .. }, S::Operator { operator: g, .. }) => ptr::eq(*f, *g),
         (S::IsNull { negated: x, .. }, S::IsNull { negated: y, .. })
         | (S::IsDistinct { negated: x, .. }, S::IsDistinct { negated: y, .. })
@@ -171,6 +174,7 @@ fn set_form(a: &SetCall, b: &SetCall) -> bool {
 fn aggregate_form(a: &AggregateCall, b: &AggregateCall) -> bool {
     let function = match (&a.function, &b.function) {
         (AggregateFunction::Registered(f), AggregateFunction::Registered(g)) => ptr::eq(*f, *g),
+        (AggregateFunction::Own(f), AggregateFunction::Own(g)) => f.id == g.id && a.ty == b.ty,
         (AggregateFunction::Grouping(x), AggregateFunction::Grouping(y)) => x == y,
         _ => false,
     };
@@ -181,9 +185,10 @@ fn aggregate_form(a: &AggregateCall, b: &AggregateCall) -> bool {
 }
 
 fn window_form(a: &WindowCall, b: &WindowCall) -> bool {
-    let function = match (a.function, b.function) {
-        (WindowFunction::Window(f), WindowFunction::Window(g)) => ptr::eq(f, g),
-        (WindowFunction::Aggregate(f), WindowFunction::Aggregate(g)) => ptr::eq(f, g),
+    let function = match (&a.function, &b.function) {
+        (WindowFunction::Window(f), WindowFunction::Window(g)) => ptr::eq(*f, *g),
+        (WindowFunction::Aggregate(f), WindowFunction::Aggregate(g)) => ptr::eq(*f, *g),
+        (WindowFunction::Own(f), WindowFunction::Own(g)) => f.id == g.id && a.ty == b.ty,
         _ => false,
     };
     let frame = |f: &WindowFrame| (f.units, f.exclude, discriminant(&f.start), discriminant(&f.end));

@@ -7,13 +7,15 @@ use super::Binder;
 use crate::parse::ast::{Call, Expr, ExprKind};
 use crate::scalar::Scalar;
 use crate::view::CatalogView;
+use catalog::routine::Mode;
+use catalog::routine_copies::from_mark;
 use datum::functions::string_any::quote_ident;
 use datum::{CastContext, EvalContext, SqlType, TypeId};
 
 /// The text of the default of a column of type `ty`; `None` if it is to be shown as written.
 pub fn shown_default(sql: &str, ty: TypeId, view: &dyn CatalogView) -> Option<String> {
     let expr = crate::parse::parse_expr(sql).ok().filter(|_| !ty.is_nested_array())?;
-    Printer { binder: Binder::new(view, Vec::new()) }.print(&expr, ty.plain())
+    Printer { binder: Binder::keeping_calls(view) }.print(&expr, ty.plain())
 }
 
 struct Printer<'a> {
@@ -54,6 +56,12 @@ impl Printer<'_> {
             (ExprKind::Call(call), Scalar::Call { function, args, spread: false, .. }) => {
                 self.call(call, function.name, &args)
             }
+            (ExprKind::Call(call), Scalar::Routine { callee, args, .. })
+                if callee.descriptor().inputs().all(|input| input.mode() != Mode::Variadic) =>
+            {
+                let given = args.get(..call.args.len())?;
+                self.call(call, call.name.last().filter(|name| from_mark(name).is_some())?, given)
+            }
             _ => None,
         }
     }
@@ -90,7 +98,8 @@ impl Printer<'_> {
                 Some(format!("({} AT TIME ZONE {})", args[1], args[0]))
             }
             // A name that is a key word has a grammar of its own.
-            _ => (quote_ident(name) == name).then(|| format!("{name}({})", args.join(", "))),
+            _ => (quote_ident(name) == name || from_mark(name).is_some())
+                .then(|| format!("{name}({})", args.join(", "))),
         }
     }
 }

@@ -233,6 +233,7 @@ impl Binder<'_> {
 
     /// Defaults must fit their columns, and checks be conditions over them; what is wrong with them is said now.
     fn check_ddl(&mut self, d: &Ddl) -> Result<()> {
+        self.lowering.takes_names = true;
         match d {
             Ddl::CreateTable(t) => {
                 let mut columns: Vec<NamedColumn> = t.columns.iter().map(NamedColumn::from).collect();
@@ -355,7 +356,7 @@ impl Binder<'_> {
 
     pub(super) fn fit_default(&mut self, bound: Scalar, column: &str, ty: SqlType) -> Result<Scalar> {
         let from = bound.ty().id;
-        if !super::resolve::can_coerce(from, ty.id, CastContext::Assignment) {
+        if !self.can_cast(from, ty.id, CastContext::Assignment) {
             return Err(PlanError::new(PlanErrorKind::DatatypeMismatch(format!(
                 "column \"{}\" is of type {} but default expression is of type {from}",
                 column, ty.id

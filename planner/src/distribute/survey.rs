@@ -1,6 +1,8 @@
 //! Walks a subtree to learn whether a cell could run it, and in which region its rows live.
 
-use crate::plan::{ColumnConstraint, JoinStrategy, Plan, Rel, RelKind, Scan};
+use crate::plan::{
+    AggregateFunction, ColumnConstraint, JoinStrategy, Plan, Rel, RelKind, Scan, WindowFunction,
+};
 use crate::program::is_portable;
 use crate::rules::node_scalars_mut;
 use crate::scalar::Scalar;
@@ -101,8 +103,20 @@ fn can_travel(rel: &Rel, depth: usize) -> bool {
     );
     // The search of an inverted index has no form on the wire, and neither has what an operator knows of its input's order.
     let is_search = matches!(&rel.kind, RelKind::Scan(scan) if scan.is_inverted());
+    let has_own_aggregate = match &rel.kind {
+        RelKind::Aggregate(own) => {
+            own.calls.iter().any(|call| matches!(call.function, AggregateFunction::Own(_)))
+        }
+        RelKind::Window(own) => own.calls.iter().any(|call| matches!(call.function, WindowFunction::Own(_))),
+        _ => false,
+    };
     let prints_names = rel.columns.iter().any(|column| needs_catalog(column.ty));
-    depth < DEPTH_MAX && !needs_gateway && !is_search && !rel.works_on_sorted_input() && !prints_names
+    depth < DEPTH_MAX
+        && !needs_gateway
+        && !has_own_aggregate
+        && !is_search
+        && !rel.works_on_sorted_input()
+        && !prints_names
 }
 
 /// Whether a cell can evaluate all expressions of a tree, which this spoils. `outer_rows`: those that operators of the fragment provide.

@@ -37,6 +37,7 @@ pub fn show(e: &Scalar, row: &[String]) -> String {
                 .unwrap_or_else(|| format!("{}({})", function.name, all(written(args))))
         }
         Scalar::Routine { callee, args, .. } => format!("{}({})", callee.descriptor().name, all(args)),
+        Scalar::Pure { routine, args, .. } => format!("{}({})", routine.name, all(args)),
         Scalar::Operator { operator, args, .. } => match args.as_slice() {
             [l, r] => format!("({} {} {})", s(l), operator.name, s(r)),
             _ => format!("({} {})", operator.name, all(args)),

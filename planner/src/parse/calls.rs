@@ -24,6 +24,46 @@ pub fn rename_functions(sql: &str, mut rename: impl FnMut(Option<&str>, &str) ->
     out + &sql[copied..]
 }
 
+/// The bytes of the name, with its schema, of the call that begins at a position; and the name alone.
+pub fn name_of_call(sql: &str, at: usize) -> Option<(std::ops::Range<usize>, String)> {
+    let tokens = tokenize(sql).ok()?;
+    let rest = &tokens[tokens.iter().position(|token| token.at == at)?..];
+    let (word, after) = rest
+        .chunks_exact(2)
+        .map(|pair| (&pair[0], &pair[1]))
+        .find(|(_, after)| after.tok != Tok::Punct('.'))?;
+    match (&word.tok, &after.tok) {
+        (Tok::Ident { name, .. }, Tok::Punct('(')) => Some((rest[0].start..word.end, name.clone())),
+        _ => None,
+    }
+}
+
+/// Splits a list of identifiers, as in search_path.
+pub fn split_idents(text: &str) -> Vec<String> {
+    let mut out = Vec::new();
+    let mut chars = text.chars().peekable();
+    loop {
+        while chars.next_if(|c| c.is_whitespace() || *c == ',').is_some() {}
+        let Some(first) = chars.peek().copied() else { break };
+        let mut name = String::new();
+        if first == '"' {
+            chars.next();
+            while let Some(c) = chars.next() {
+                if c == '"' && chars.next_if_eq(&'"').is_none() {
+                    break;
+                }
+                name.push(c);
+            }
+        } else {
+            while let Some(c) = chars.next_if(|c| *c != ',' && !c.is_whitespace()) {
+                name.extend(c.to_lowercase());
+            }
+        }
+        out.push(name);
+    }
+    out
+}
+
 /// Whether the text calls a function of an extension.
 pub fn calls_extension(sql: &str, extension: &str) -> bool {
     let mut found = false;

@@ -3,6 +3,8 @@
 use super::ast::{Expr, ExprKind, Query};
 use super::lexer::{Tok, Token, tokenize};
 use super::nodes::Node;
+use catalog::index::IndexExpression;
+use catalog::routine_copies::RoutineCopies;
 use datum::{Datum, EvalContext, TypeId, text_format, types::TYPES};
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -112,6 +114,22 @@ pub fn search_objects_in(sql: &str) -> Vec<u32> {
         });
     }
     oids
+}
+
+/// As `search_objects_in`, of the bodies of routines.
+pub fn search_objects_of_copies(copies: &RoutineCopies) -> impl Iterator<Item = u32> {
+    let kept = copies
+        .routines
+        .iter()
+        .flat_map(|copy| copy.routine.bound_texts())
+        .flat_map(|sql| search_objects_in(sql));
+    kept.chain(copies.search_objects.iter().map(|named| named.oid))
+}
+
+/// As `search_objects_in`, of a key and of the routines that it calls.
+pub fn search_objects_of_key(key: &IndexExpression) -> Vec<u32> {
+    let of_routines = key.routines.iter().flat_map(|copies| search_objects_of_copies(copies));
+    of_routines.chain(search_objects_in(&key.sql)).collect()
 }
 
 /// The row constructors of an expression, which was parsed from `sql`, in their order.

@@ -7,6 +7,7 @@ mod alter_options;
 mod analyze;
 mod as_of;
 pub mod ast;
+mod built_routines;
 pub mod cursor;
 pub mod ddl;
 pub mod distribute;
@@ -346,7 +347,10 @@ mod tests {
         );
         assert_eq!(error_at("select 'é', )"), ("syntax error at or near \")\"".into(), Some(13)));
         assert_eq!(error_at("select 1 < 2 < 3").1, Some(14));
-        assert_eq!(error_at("create cast (int as text) with inout").0, "CREATE CAST is not supported");
+        assert_eq!(
+            error_at("create operator class c for type int").0,
+            "CREATE OPERATOR CLASS is not supported"
+        );
     }
 
     #[test]

@@ -29,8 +29,10 @@ fn statement(routine: RoutineStatement) -> Ddl {
 impl Parser<'_> {
     /// Takes FUNCTION or one of its kin.
     pub(super) fn routine_word(&mut self) -> Option<RoutineWord> {
-        use RoutineWord::{Aggregate, Function, Procedure, Routine};
-        [Function, Procedure, Routine, Aggregate].into_iter().find(|word| self.eat(word.noun()))
+        use RoutineWord::{Aggregate, Cast, Function, Operator, Procedure, Routine};
+        [Function, Procedure, Routine, Aggregate, Operator, Cast]
+            .into_iter()
+            .find(|word| self.routine_word_of_kind(*word))
     }
 
     /// The name of a function, which may be a word such as `left` that no table can have.
@@ -45,7 +47,11 @@ impl Parser<'_> {
 
     /// `name [(parameters)]`.
     pub(super) fn routine_name(&mut self, word: RoutineWord) -> Result<RoutineName> {
-        let name = self.function_name()?;
+        let name = match word {
+            RoutineWord::Operator => return self.operator_name(),
+            RoutineWord::Cast => return self.cast_name(),
+            _ => self.function_name()?,
+        };
         let parameters = match word {
             RoutineWord::Aggregate => Some(self.aggregate_parameters()?),
             _ if self.is_punct('(') => Some(self.routine_parameters(Self::parameter)?),
@@ -267,7 +273,10 @@ impl Parser<'_> {
                 "restricted" => Parallel::Restricted,
                 "unsafe" => Parallel::Unsafe,
                 _ => {
-                    return Err(syntax_error("parameter \"parallel\" must be SAFE, RESTRICTED, or UNSAFE", 0));
+                    return Err(syntax_error(
+                        "parameter \"parallel\" must be SAFE, RESTRICTED, or UNSAFE",
+                        0,
+                    ));
                 }
             };
             set_once(&mut options.parallel, parallel, at)?;
@@ -355,14 +364,20 @@ impl Parser<'_> {
 
     /// What follows ALTER and the word.
     pub(super) fn alter_routine(&mut self, word: RoutineWord) -> Result<Ddl> {
+        if word == RoutineWord::Cast {
+            return Err(self.unexpected_at(self.pos - 1));
+        }
         let routine = self.routine_name(word)?;
-        let action = if self.eat_all(&["rename", "to"]) {
+        let action = if word != RoutineWord::Operator && self.eat_all(&["rename", "to"]) {
             AlterRoutine::Rename(self.name()?)
         } else if self.eat_all(&["owner", "to"]) {
             AlterRoutine::Owner(self.role()?)
         } else if self.are(&["set", "schema"]) && matches!(self.peek_at(2), Tok::Ident { .. }) {
             self.pos += 2;
             AlterRoutine::SetSchema(self.name()?)
+        } else if word == RoutineWord::Operator {
+            self.expect("set")?;
+            return Err(PlanError::not_supported("ALTER OPERATOR ... SET of an estimator").at(self.at()));
         } else if self.is("depends") || self.are(&["no", "depends"]) {
             return Err(PlanError::not_supported("DEPENDS ON EXTENSION").at(self.at()));
         } else {

@@ -68,6 +68,9 @@ impl Parser<'_> {
         if let Some(routine) = self.create_routine(at)? {
             return Ok(routine);
         }
+        if let Some(routine) = self.create_built_routine()? {
+            return Ok(routine);
+        }
         if let Some(view) = self.create_view()? {
             return Ok(view);
         }
@@ -219,9 +222,7 @@ impl Parser<'_> {
             "or",
             "recursive",
             "trigger",
-            "aggregate",
             "operator",
-            "cast",
             "rule",
             "server",
             "foreign",
@@ -246,7 +247,8 @@ impl Parser<'_> {
             Some(w) if KNOWN.contains(&w) => {
                 let count = match w {
                     "or" => 3,
-                    "event" | "foreign" | "default" | "access" | "text" | "large" | "constraint" => 2,
+                    "event" | "foreign" | "default" | "access" | "text" | "large" | "constraint"
+                    | "operator" => 2,
                     _ => 1,
                 };
                 let words = (0..count).map_while(|ahead| match self.peek_at(ahead) {
@@ -512,6 +514,8 @@ impl Parser<'_> {
             "procedure" => CommentObject::Routine(self.routine_name(RoutineWord::Procedure)?),
             "routine" => CommentObject::Routine(self.routine_name(RoutineWord::Routine)?),
             "aggregate" => CommentObject::Routine(self.routine_name(RoutineWord::Aggregate)?),
+            "operator" if !self.is_any(&["class", "family"]) => CommentObject::Routine(self.operator_name()?),
+            "cast" => CommentObject::Routine(self.cast_name()?),
             "policy" if !self.is_at(1, "on") && self.eat("module") => {
                 CommentObject::PolicyModule(self.name()?)
             }

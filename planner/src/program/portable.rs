@@ -85,6 +85,7 @@ pub(crate) fn needs_no_session(scalar: &Scalar) -> bool {
         | Scalar::Param { .. }
         | Scalar::Slot { .. }
         | Scalar::Routine { .. }
+        | Scalar::Pure { .. }
         | Scalar::Checked { .. }
         | Scalar::Row(_)
         | Scalar::WholeRow { .. }

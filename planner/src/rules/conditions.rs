@@ -63,6 +63,7 @@ fn cost(scalar: &Scalar) -> usize {
     let own = match scalar {
         Scalar::Call { .. } if keyed_value(scalar).is_some() => 0,
         Scalar::Call { .. } | Scalar::Operator { .. } | Scalar::Cast { .. } | Scalar::Typmod { .. } => 1,
+        Scalar::Pure { routine, .. } => routine.cost,
         Scalar::Routine { callee, .. } => callee.descriptor().cost.min(1e6) as usize,
         Scalar::IsDistinct { .. } | Scalar::NullIf { .. } | Scalar::MinMax { .. } => 1,
         Scalar::CastViaText { arg, .. } if arg.as_const().is_some() => 0,

@@ -204,6 +204,7 @@ fn is_null_with(expr: &Scalar, part: &Scalar) -> bool {
         || match expr {
             Scalar::Operator { operator, args, .. } => operator.strict && any(args),
             Scalar::Call { function, args, spread: false, .. } => function.strict && any(args),
+            Scalar::Pure { routine, args, .. } => routine.is_strict && any(args),
             Scalar::InList { operator, arg, list, .. } => {
                 operator.strict && !list.is_empty() && is_null_with(arg, part)
             }

@@ -252,6 +252,7 @@ fn is_declared_volatile(s: &Scalar) -> bool {
 fn varies(s: &Scalar, least: Calls) -> bool {
     s.any(&mut |s| match s {
         Scalar::Routine { .. } | Scalar::Checked { .. } => Calls::of(s) >= least,
+        Scalar::Pure { routine, .. } => routine.volatility == Volatility::Volatile,
         Scalar::Call { function, .. } => function.volatility == Volatility::Volatile,
         Scalar::Operator { operator, .. } => operator.volatility == Volatility::Volatile,
         Scalar::Subquery(_) => true,
@@ -264,6 +265,7 @@ pub fn calls_volatile(s: &Scalar) -> bool {
     s.any(&mut |s| match s {
         Scalar::Call { function, .. } => function.volatility == Volatility::Volatile,
         Scalar::Routine { callee, .. } => callee.descriptor().volatility() == Volatility::Volatile,
+        Scalar::Pure { routine, .. } => routine.volatility == Volatility::Volatile,
         Scalar::Subquery(sub) => tree_calls_volatile(&mut sub.rel.clone()),
         _ => false,
     })
@@ -317,6 +319,7 @@ pub fn is_immutable(s: &Scalar) -> bool {
             let from = arg.ty().id;
             !by_cast(from, ty.id, datum::cast::find_cast(from, ty.id))
         }
+        Scalar::Pure { routine, .. } => routine.volatility != Volatility::Immutable,
         Scalar::Routine { .. } | Scalar::Subquery(_) => true,
         _ => false,
     })
@@ -505,6 +508,9 @@ pub(crate) fn finish(
     parameters: Vec<SqlType>,
     probes: Option<&mut Probes>,
 ) -> Result<Plan> {
+    if let PlanKind::Query(rel) = &mut kind {
+        b.inline_queries(rel);
+    }
     let methods = b.view.methods();
     let ctes = b.ctes.iter_mut().filter_map(|cte| cte.rel.as_mut());
     let is_near = methods.fragments && estimate::joins_run_near_rows(&mut kind, ctes, b.view);

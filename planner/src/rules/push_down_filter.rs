@@ -68,6 +68,9 @@ fn rejects_null(p: &Scalar, columns: &HashSet<usize>) -> bool {
             Scalar::Call { function, args, spread: false, .. } => {
                 function.strict && args.iter().any(|a| strict(a, columns))
             }
+            Scalar::Pure { routine, args, .. } => {
+                routine.is_strict && args.iter().any(|a| strict(a, columns))
+            }
             Scalar::Cast { arg, .. }
             | Scalar::Relabel { arg, .. }
             | Scalar::CastViaText { arg, .. }

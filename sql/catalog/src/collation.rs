@@ -1,22 +1,10 @@
 //! Collations in descriptors: those that a database lists, the copies in a table, and the keys of indexes that are sort keys.
 
+pub use crate::collation_rules::Rules;
 use crate::descriptor::{ColumnDescriptor, DatabaseDescriptor, IndexColumn, TableDescriptor};
 use datum::collation::{self, Collation, DEFAULT, Order, predefined};
 use prost::Message;
 use std::collections::BTreeSet;
-
-/// What a collation does; see `datum::collation::Collation`. It never changes.
-#[derive(Clone, PartialEq, Eq, Message)]
-pub struct Rules {
-    #[prost(uint32, tag = "1")]
-    pub oid: u32,
-    #[prost(string, tag = "2")]
-    pub locale: String,
-    #[prost(bool, tag = "3")]
-    pub is_icu: bool,
-    #[prost(bool, tag = "4")]
-    pub is_nondeterministic: bool,
-}
 
 /// A collation of CREATE COLLATION, or the one of a database, which has no name.
 #[derive(Clone, PartialEq, Eq, Message)]
@@ -57,28 +45,6 @@ pub struct SortKeys {
     /// The index was declared over the expression's one column.
     #[prost(bool, tag = "4")]
     pub is_of_column: bool,
-}
-
-impl Rules {
-    pub fn of(collation: &Collation) -> Rules {
-        let Collation { oid, locale, is_icu, is_deterministic } = collation;
-        Rules {
-            oid: *oid,
-            locale: locale.to_string(),
-            is_icu: *is_icu,
-            is_nondeterministic: !is_deterministic,
-        }
-    }
-
-    pub fn collation(&self) -> Collation {
-        let Rules { oid, locale, is_icu, is_nondeterministic } = self;
-        Collation {
-            oid: *oid,
-            locale: locale.as_str().into(),
-            is_icu: *is_icu,
-            is_deterministic: !is_nondeterministic,
-        }
-    }
 }
 
 impl CollationDescriptor {

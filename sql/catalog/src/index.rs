@@ -83,6 +83,9 @@ pub struct IndexExpression {
     /// Set in a key of which the index holds sort keys. `type_oid` is then theirs.
     #[prost(message, optional, boxed, tag = "430")]
     pub sort_keys: Option<Box<crate::collation::SortKeys>>,
+    /// The routines that it calls, as they were when its entries were made.
+    #[prost(message, optional, boxed, tag = "545")]
+    pub routines: Option<Box<crate::routine_copies::RoutineCopies>>,
 }
 
 impl IndexExpression {

@@ -6,6 +6,7 @@
 //! (`RETURN`, `BEGIN ATOMIC`) are kept like a view's query, with what their names meant. Only these and the signature depend on
 //! other objects.
 
+use crate::built_routines::{AggregateDefinition, CastDefinition, OperatorDefinition, Support};
 use crate::grant::Grant;
 use crate::setting::StoredSetting;
 use crate::view::ViewDefinition;
@@ -22,6 +23,8 @@ pub enum RoutineKind {
     Function = 0,
     Procedure = 1,
     Aggregate = 2,
+    Operator = 3,
+    Cast = 4,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Enumeration)]
@@ -30,7 +33,7 @@ pub enum Language {
     Sql = 0,
     Plpgsql = 1,
     Wasm = 2,
-    /// An aggregate, which has no body.
+    /// An aggregate, an operator or a cast, which has no body.
     Internal = 3,
 }
 
@@ -159,6 +162,15 @@ pub struct RoutineDescriptor {
     /// By which such a body qualifies parameters: the name that the routine had then.
     #[prost(string, tag = "23")]
     pub body_label: String,
+    /// Of a function of WebAssembly: its name in the module, which `body` holds in base64.
+    #[prost(string, tag = "40")]
+    pub symbol: String,
+    #[prost(message, optional, boxed, tag = "41")]
+    pub aggregate: Option<Box<AggregateDefinition>>,
+    #[prost(message, optional, boxed, tag = "42")]
+    pub operator: Option<Box<OperatorDefinition>>,
+    #[prost(message, optional, boxed, tag = "43")]
+    pub cast: Option<Box<CastDefinition>>,
 }
 
 impl RoutineKind {
@@ -168,7 +180,14 @@ impl RoutineKind {
             RoutineKind::Function => "function",
             RoutineKind::Procedure => "procedure",
             RoutineKind::Aggregate => "aggregate",
+            RoutineKind::Operator => "operator",
+            RoutineKind::Cast => "cast",
         }
+    }
+
+    /// Whether calls name it, and `pg_proc` lists it.
+    pub fn is_called(self) -> bool {
+        !matches!(self, RoutineKind::Operator | RoutineKind::Cast)
     }
 }
 
@@ -277,6 +296,25 @@ impl RoutineDescriptor {
         *self != RoutineDescriptor { owner, grants, comment, ..other.clone() }
     }
 
+    /// What a table keeps of it.
+    pub fn without_rights(&self) -> RoutineDescriptor {
+        RoutineDescriptor { owner: 0, grants: Vec::new(), comment: None, ..self.clone() }
+    }
+
+    /// Equal for two versions that give the same results.
+    pub fn meaning(&self) -> Vec<u8> {
+        let (name, schema_id, parallel, cost, rows) = Default::default();
+        RoutineDescriptor { name, schema_id, parallel, cost, rows, ..self.without_rights() }.encode_to_vec()
+    }
+
+    /// The routines from which an aggregate, an operator or a cast is built.
+    pub fn support_ids(&self) -> impl Iterator<Item = u32> {
+        let of_aggregate = self.aggregate.iter().flat_map(|own| own.functions());
+        let of_operator = self.operator.iter().map(|own| &own.function);
+        let of_cast = self.cast.iter().flat_map(|own| &own.function);
+        of_aggregate.chain(of_operator).chain(of_cast).filter_map(Support::routine_id)
+    }
+
     /// The defaults of its parameters, and what the names of its body mean.
     pub fn definitions(&self) -> impl Iterator<Item = &ViewDefinition> {
         self.parameters.iter().flat_map(|parameter| &parameter.default).chain(&self.body_names)
@@ -294,7 +332,8 @@ impl RoutineDescriptor {
     pub fn named_types(&self) -> impl Iterator<Item = TypeId> {
         let declared = self.parameters.iter().map(|parameter| parameter.ty).chain([self.result]);
         let named = self.definitions().flat_map(|definition| definition.enum_ids().map(TypeId));
-        declared.map(StoredType::declared).chain(named).filter_map(TypeId::catalog_type)
+        let states = self.aggregate.iter().flat_map(|own| own.state_types());
+        declared.map(StoredType::declared).chain(named).chain(states).filter_map(TypeId::catalog_type)
     }
 
     pub fn needs_extension(&self, name: &str) -> bool {
@@ -307,6 +346,10 @@ impl RoutineDescriptor {
     pub fn needed_ids(&self) -> impl Iterator<Item = u32> {
         let relations = self.definitions().flat_map(ViewDefinition::relation_ids);
         let routines = self.definitions().flat_map(ViewDefinition::routine_ids);
-        self.named_types().map(TypeId::descriptor_id).chain(relations).chain(routines)
+        self.named_types()
+            .map(TypeId::descriptor_id)
+            .chain(relations)
+            .chain(routines)
+            .chain(self.support_ids())
     }
 }

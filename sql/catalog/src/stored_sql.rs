@@ -1,25 +1,13 @@
 //! All SQL text that a descriptor holds, for the gate of an upgrade: every router must be able to bind it.
 
-use crate::descriptor::{ColumnDescriptor, DescriptorKind, TableDescriptor};
+use crate::descriptor::{ColumnDescriptor, DescriptorKind, TableDescriptor, TypeDefinition};
 
 impl DescriptorKind {
     /// Those of a table or a domain. One may come twice.
     pub fn stored_expressions(&self) -> Vec<&String> {
         match self {
-            DescriptorKind::Table(table) => {
-                let of_scaffolds = table.scaffolds.iter().flat_map(|scaffold| &scaffold.checks);
-                let versions = std::iter::once(table).chain(table.rewritten_versions());
-                let of_rows = versions.flat_map(TableDescriptor::row_expressions);
-                of_rows
-                    .chain(of_scaffolds.map(|check| &check.check_sql))
-                    .chain(table.key_expressions())
-                    .collect()
-            }
-            DescriptorKind::Enum(ty) => {
-                let columns = ty.definition.iter().flat_map(|definition| &definition.columns);
-                let checks = ty.definition.iter().flat_map(|definition| &definition.checks);
-                columns.flat_map(column_expressions).chain(checks.map(|check| &check.check_sql)).collect()
-            }
+            DescriptorKind::Table(table) => table.stored_expressions().collect(),
+            DescriptorKind::Enum(ty) => ty.definition.iter().flat_map(TypeDefinition::expressions).collect(),
             _ => Vec::new(),
         }
     }
@@ -31,7 +19,25 @@ impl DescriptorKind {
     }
 }
 
+impl TypeDefinition {
+    /// The default and the checks of a domain.
+    pub fn expressions(&self) -> impl Iterator<Item = &String> {
+        self.columns
+            .iter()
+            .flat_map(column_expressions)
+            .chain(self.checks.iter().map(|check| &check.check_sql))
+    }
+}
+
 impl TableDescriptor {
+    /// All its expressions, also those of changes that are under way.
+    pub fn stored_expressions(&self) -> impl Iterator<Item = &String> {
+        let of_scaffolds = self.scaffolds.iter().flat_map(|scaffold| &scaffold.checks);
+        let versions = std::iter::once(self).chain(self.rewritten_versions());
+        let of_rows = versions.flat_map(TableDescriptor::row_expressions);
+        of_rows.chain(of_scaffolds.map(|check| &check.check_sql)).chain(self.key_expressions())
+    }
+
     /// Its defaults, generated columns, checks and conversions.
     pub fn row_expressions(&self) -> impl Iterator<Item = &String> {
         let of_columns = self.shapes().flat_map(|shape| &shape.columns).flat_map(column_expressions);

@@ -199,6 +199,12 @@ pub enum DatumError {
     /// 38000: a policy has no answer.
     #[error("{0}")]
     ExternalRoutineException(String),
+    /// A routine that runs within an expression has worded it.
+    #[error("{}", .0.message)]
+    Raised(Box<Raised>),
+    /// The error has arisen in such a routine, which adds lines to its CONTEXT.
+    #[error("{error}")]
+    InRoutine { error: Box<DatumError>, context: String },
     /// 39000: a function of pgcrypto has failed.
     #[error("{0}")]
     ExternalRoutineInvocation(String),
@@ -228,7 +234,35 @@ pub enum DatumError {
     Internal(String),
 }
 
+/// An error with any SQLSTATE.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Raised {
+    /// Digits and capital letters.
+    pub code: [u8; 5],
+    pub message: String,
+    pub detail: Option<String>,
+    pub hint: Option<String>,
+    pub schema: Option<String>,
+    pub table: Option<String>,
+    pub column: Option<String>,
+    pub data_type: Option<String>,
+    pub constraint: Option<String>,
+}
+
 impl DatumError {
+    pub fn raised(code: [u8; 5], message: impl Into<String>) -> Self {
+        DatumError::Raised(Box::new(Raised { code, message: message.into(), ..Raised::default() }))
+    }
+
+    /// The error with more lines of CONTEXT. One of the budget stays as it is, so that callers know it.
+    pub fn in_routine(self, context: impl Into<String>) -> Self {
+        if self.is_of_budget() {
+            self
+        } else {
+            DatumError::InRoutine { error: Box::new(self), context: context.into() }
+        }
+    }
+
     pub fn invalid_text(type_name: impl Into<String>, value: impl Into<String>) -> Self {
         DatumError::InvalidTextRepresentation { type_name: type_name.into(), value: value.into() }
     }

@@ -120,8 +120,11 @@ impl<'a> Partition<'a> {
         let n = self.rows.len();
         let each =
             |f: &dyn Fn(usize) -> Result<Datum, ExecError>| (0..n).map(f).collect::<Result<Vec<_>, _>>();
-        let kind = match call.function {
-            WindowFunction::Aggregate(aggregate) => return self.aggregate(call, aggregate),
+        let kind = match &call.function {
+            WindowFunction::Aggregate(own) => {
+                return self.aggregate(call, &AggregateFunction::Registered(own));
+            }
+            WindowFunction::Own(own) => return self.aggregate(call, &AggregateFunction::Own(own.clone())),
             WindowFunction::Window(function) => function.kind,
         };
         match kind {
@@ -200,22 +203,18 @@ impl<'a> Partition<'a> {
         }
     }
 
-    fn aggregate(
-        &self,
-        call: &WindowCall,
-        aggregate: &'static datum::Aggregate,
-    ) -> Result<Vec<Datum>, ExecError> {
+    fn aggregate(&self, call: &WindowCall, aggregate: &AggregateFunction) -> Result<Vec<Datum>, ExecError> {
         let types: Vec<TypeId> = call.args.iter().map(|a| a.ty().id).collect();
         let ctx = &self.scope.run.ctx.eval;
         let grows = matches!(call.frame.start, FrameBound::UnboundedPreceding)
             && call.frame.exclude == FrameExclude::NoOthers;
         let mut out = Vec::with_capacity(self.rows.len());
-        let mut running = (aggregate.create)(&types);
+        let mut running = aggregate.accumulator(&types);
         let mut taken = 0;
         for i in 0..self.rows.len() {
             let frame = self.frame(call, i)?;
             if !grows {
-                running = (aggregate.create)(&types);
+                running = aggregate.accumulator(&types);
                 for row in self.without_excluded(call, i, frame) {
                     self.take(call, aggregate, &mut *running, row)?;
                 }
@@ -233,7 +232,7 @@ impl<'a> Partition<'a> {
     fn take(
         &self,
         call: &WindowCall,
-        aggregate: &datum::Aggregate,
+        aggregate: &AggregateFunction,
         state: &mut dyn Accumulator,
         row: usize,
     ) -> Result<(), ExecError> {
@@ -244,7 +243,7 @@ impl<'a> Partition<'a> {
             return Ok(());
         }
         let args = call.args.iter().map(|a| self.eval(a, row)).collect::<Result<Row, _>>()?;
-        if aggregate.skips_null && args.iter().any(Datum::is_null) {
+        if aggregate.skips_null() && args.iter().any(Datum::is_null) {
             return Ok(());
         }
         Ok(state.add(&self.scope.run.ctx.eval, &args)?)

@@ -455,6 +455,13 @@ impl From<DatumError> for SqlError {
                 SqlState::INVALID_TEXT_REPRESENTATION
             }
             DatumError::Json(error) => json_state(error.condition),
+            DatumError::Raised(raised) => return of_raised((**raised).clone()),
+            DatumError::InRoutine { error, context } => {
+                let mut error = SqlError::from((**error).clone());
+                let inner = error.0.context.take().map(|inner| inner + "\n").unwrap_or_default();
+                error.0.context = Some(inner + context);
+                return error;
+            }
             DatumError::InvalidXml { form: datum::XmlForm::Document, .. } => SqlState::INVALID_XML_DOCUMENT,
             DatumError::InvalidXml { .. } => SqlState::INVALID_XML_CONTENT,
             DatumError::MalformedRecord { .. } => SqlState::INVALID_TEXT_REPRESENTATION,
@@ -556,6 +563,14 @@ impl From<DatumError> for SqlError {
             _ => error,
         }
     }
+}
+
+fn of_raised(raised: datum::error::Raised) -> SqlError {
+    let mut error = SqlError::new(SqlState::new(raised.code).unwrap_or(SqlState::INTERNAL_ERROR), raised.message);
+    (error.0.detail, error.0.hint, error.0.schema) = (raised.detail, raised.hint, raised.schema);
+    (error.0.table, error.0.column) = (raised.table, raised.column);
+    (error.0.data_type, error.0.constraint) = (raised.data_type, raised.constraint);
+    error
 }
 
 impl From<catalog::rights::Denied> for SqlError {

@@ -1,5 +1,7 @@
 //! Qualified names as text.
 
+pub use planner::parse::calls::split_idents;
+
 use datum::DatumError;
 use datum::functions::string_any::quote_ident;
 
@@ -51,30 +53,4 @@ pub fn split_relation(text: &str) -> Option<(Option<String>, String)> {
 /// `schema.name`, quoted where needed.
 pub fn qualified(schema: &str, name: &str) -> String {
     format!("{}.{}", quote_ident(schema), quote_ident(name))
-}
-
-/// Splits a list of identifiers, as in search_path.
-pub fn split_idents(text: &str) -> Vec<String> {
-    let mut out = Vec::new();
-    let mut chars = text.chars().peekable();
-    loop {
-        while chars.next_if(|c| c.is_whitespace() || *c == ',').is_some() {}
-        let Some(first) = chars.peek().copied() else { break };
-        let mut name = String::new();
-        if first == '"' {
-            chars.next();
-            while let Some(c) = chars.next() {
-                if c == '"' && chars.next_if_eq(&'"').is_none() {
-                    break;
-                }
-                name.push(c);
-            }
-        } else {
-            while let Some(c) = chars.next_if(|c| *c != ',' && !c.is_whitespace()) {
-                name.extend(c.to_lowercase());
-            }
-        }
-        out.push(name);
-    }
-    out
 }

@@ -40,7 +40,8 @@ impl SessionCatalog {
 
     /// The quoted name of a routine, with its schema unless it is visible.
     pub fn routine_name(&self, routine: &RoutineRef) -> String {
-        let name = quote_ident(&routine.descriptor.name);
+        let own = &routine.descriptor;
+        let name = if own.operator.is_some() { own.name.clone() } else { quote_ident(&own.name) };
         match self.snapshot.schema_name(routine.descriptor.schema_id) {
             Some(schema) if !self.is_routine_visible(routine) => format!("{}.{name}", quote_ident(&schema)),
             _ => name,
@@ -49,7 +50,20 @@ impl SessionCatalog {
 
     /// As `regprocedure` shows a routine: `f(integer,text)`.
     pub fn routine_signature(&self, routine: &RoutineRef) -> String {
-        format!("{}({})", self.routine_name(routine), self.type_list(&routine.descriptor.signature(), ","))
+        let types = routine.descriptor.signature();
+        let absent = if routine.descriptor.operator.is_some() && types.len() == 1 { "NONE," } else { "" };
+        format!("{}({absent}{})", self.routine_name(routine), self.type_list(&types, ","))
+    }
+
+    /// As a message about dependents names it.
+    pub fn routine_description(&self, routine: &RoutineRef) -> String {
+        match routine.descriptor.kind() {
+            RoutineKind::Cast => {
+                format!("cast from {}", self.type_list(&routine.descriptor.signature(), " to "))
+            }
+            RoutineKind::Operator => format!("operator {}", self.routine_signature(routine)),
+            _ => format!("function {}", self.routine_signature(routine)),
+        }
     }
 
     /// The names of types in a signature, which has no modifiers.
@@ -87,7 +101,10 @@ impl SessionCatalog {
         let (name, word) = (&named.name, named.word);
         self.check_database(name)?;
         self.use_schema_of(name)?;
-        let mut found = self.routines(name.schema.as_deref(), &name.name);
+        let mut found = match word {
+            RoutineWord::Cast => self.casts(),
+            _ => self.routines(name.schema.as_deref(), &name.name),
+        };
         let types = match &named.parameters {
             Some(written) => Some(self.keep_fitting(&mut found, word, written)?),
             None => {
@@ -152,8 +169,31 @@ impl SessionCatalog {
                 format!("schema \"{schema}\" does not exist"),
             );
         }
-        if self.names_built_in(name, types) {
+        let operands = types.unwrap_or_default();
+        let is_built_in = match named.word {
+            RoutineWord::Cast => datum::cast::casts().iter().any(|cast| [cast.from, cast.to] == operands),
+            RoutineWord::Operator => {
+                datum::operators::by_name(&name.name)
+                    .iter()
+                    .any(|own| own.left.into_iter().chain([own.right]).eq(operands.iter().copied()))
+                    && name.schema.as_deref().is_none_or(|schema| schema == "pg_catalog")
+            }
+            _ => self.names_built_in(name, types),
+        };
+        if is_built_in {
             return SqlError::unsupported(format!("changing \"{name}\" is not supported: it is built in"));
+        }
+
+        if named.word == RoutineWord::Cast {
+            let text = format!("cast from type {} does not exist", self.type_list(operands, " to type "));
+            return SqlError::new(SqlState::UNDEFINED_OBJECT, text);
+        }
+        if named.word == RoutineWord::Operator {
+            let prefix = if operands.len() == 1 { format!("{name} ") } else { String::new() };
+            return undefined(format!(
+                "operator does not exist: {prefix}{}",
+                self.type_list(operands, &format!(" {name} "))
+            ));
         }
 
         let noun = if named.word == RoutineWord::Routine { "function" } else { named.word.noun() };

@@ -177,9 +177,12 @@ impl SessionCatalog {
     pub fn hides(&self, domicile: DomicileId, region: &str) -> bool {
         self.snapshot.database_by_id(self.database_id).is_some_and(|d| d.hides(domicile, region))
     }
-    /// Puts names in the place of marks for types of the catalog, in a message or in SQL text.
+    /// Puts names in the place of marks for types and routines of the catalog, in a message or in SQL text.
     pub fn name_types<'t>(&self, text: &'t str) -> Cow<'t, str> {
         let text = types::name_marked(text, |ty| self.virtuals.reg_out(self, TypeId::REGTYPE.0, ty.0));
+        let text = catalog::routine_copies::name_marked(text, |id| {
+            Some(self.routine_name(&self.routine_by_id(id)?))
+        });
         self.name_citext(datum::collation::name_marked(text, |oid| self.shown_collation(oid)))
     }
     /// Puts names in the place of the OIDs that stored text holds in literals of reg* types.
@@ -301,6 +304,14 @@ impl CatalogView for SessionCatalog {
     }
     fn routine_by_id(&self, id: u32) -> Option<planner::RoutineRef> {
         self.snapshot.routine(id).filter(|routine| routine.descriptor.database_id == self.database_id)
+    }
+    fn has_operators(&self) -> bool {
+        self.snapshot.has_operators(self.database_id)
+    }
+    fn casts(&self) -> Vec<planner::RoutineRef> {
+        let mut named = self.snapshot.routines_named(self.database_id, catalog::built_routines::CAST_NAME);
+        named.retain(|routine| routine.descriptor.cast.is_some());
+        named
     }
     fn sequence_of_default(&self, column: &catalog::ColumnDescriptor, name: &str) -> Option<u32> {
         defaults::sequence(self, column, name)

@@ -28,6 +28,7 @@ pub fn object(
         "pg_type" => named("type", TypeId::REGTYPE),
         "pg_proc" => named("function", TypeId::REGPROCEDURE),
         "pg_operator" => named("operator", TypeId::REGOPERATOR),
+        "pg_cast" => catalog.snapshot.routine(oid).map(|cast| catalog.routine_description(&cast)),
         "pg_namespace" => catalog.snapshot.schema_name(oid).map(|name| format!("schema {name}")),
         "pg_authid" => catalog.snapshot.role_by_id(oid).map(|role| format!("role {}", role.name)),
         "pg_database" => catalog.snapshot.database_by_id(oid).map(|own| format!("database {}", own.name)),

@@ -132,7 +132,9 @@ fn routines_named(catalog: &SessionCatalog, text: &str) -> Result<Vec<(u32, Vec<
     schema.iter().try_for_each(|schema| catalog.use_schema(schema))?;
 
     let own = catalog.routines(schema.as_deref(), &name).into_iter();
-    let own = own.filter(|routine| schema.is_some() || catalog.is_routine_visible(routine));
+    let own = own.filter(|routine| {
+        routine.descriptor.kind().is_called() && (schema.is_some() || catalog.is_routine_visible(routine))
+    });
     let mut found: Vec<_> = own.map(|routine| (routine.id, routine.descriptor.signature())).collect();
     if schema.is_none_or(|schema| schema == "pg_catalog")
         && super::extensions::schema_of(catalog, &name).is_some()
@@ -147,7 +149,7 @@ fn routines_named(catalog: &SessionCatalog, text: &str) -> Result<Vec<(u32, Vec<
 
 /// What `regproc` or `regprocedure` shows of a routine that a user has defined.
 fn own_routine_name(catalog: &SessionCatalog, ty: T, oid: u32) -> Option<String> {
-    let routine = catalog.routine_by_id(oid)?;
+    let routine = catalog.routine_by_id(oid).filter(|own| own.descriptor.kind().is_called())?;
     if ty == T::REGPROCEDURE {
         return Some(catalog.routine_signature(&routine));
     }
@@ -242,8 +244,36 @@ fn only(mut oids: impl Iterator<Item = u32>, what: &str, text: &str) -> Result<O
         None => Ok(first),
     }
 }
-fn operator_name(text: &str) -> &str {
-    text.trim().strip_prefix("pg_catalog.").unwrap_or(text.trim())
+/// The OIDs and operands of the operators that a symbol finds, which may have a schema.
+fn operators_named(catalog: &SessionCatalog, text: &str) -> Result<Vec<(u32, [Option<T>; 2])>, DatumError> {
+    let (schema, symbol) = match text.trim().rsplit_once('.') {
+        Some((schema, symbol)) => (split_name(schema)?.pop(), symbol),
+        None => (None, text.trim()),
+    };
+    let built_in =
+        operators::by_name(symbol).iter().filter(|_| schema.as_deref().is_none_or(|own| own == "pg_catalog"));
+    let mut found: Vec<_> = built_in.map(|own| (own.oid, [own.left, Some(own.right)])).collect();
+    for routine in
+        catalog.routines(schema.as_deref(), symbol).iter().filter(|own| own.descriptor.operator.is_some())
+    {
+        let mut operands = routine.descriptor.signature();
+        let right = operands.pop();
+        found.push((routine.id, [operands.pop(), right]));
+    }
+    Ok(found)
+}
+
+/// What `regoper` or `regoperator` shows of an operator that a user has defined.
+fn own_operator_name(catalog: &SessionCatalog, ty: T, oid: u32) -> Option<String> {
+    let routine = catalog.routine_by_id(oid).filter(|own| own.descriptor.operator.is_some())?;
+    let symbol = &routine.descriptor.name;
+    Some(match operators_named(catalog, symbol).as_deref() {
+        _ if ty == T::REGOPERATOR => catalog.routine_signature(&routine),
+        Ok([(only, _)]) if *only == oid => symbol.clone(),
+        _ => {
+            format!("{}.{symbol}", quote_ident(&catalog.snapshot.schema_name(routine.descriptor.schema_id)?))
+        }
+    })
 }
 
 /// `VirtualCatalog::reg_in`.
@@ -277,14 +307,14 @@ pub fn reg_in(catalog: &SessionCatalog, type_oid: u32, text: &str) -> Result<Opt
                 .find(|(_, inputs)| is_same(inputs))
                 .map(|(oid, _)| oid))
         }
-        T::REGOPER => only(operators::by_name(operator_name(text)).iter().map(|o| o.oid), "operator", text),
+        T::REGOPER => only(operators_named(catalog, text)?.into_iter().map(|(oid, _)| oid), "operator", text),
         T::REGOPERATOR => {
             let Some((name, types)) = signature(catalog, text)? else { return Ok(None) };
             let [left, right] = types.as_slice() else {
                 return Err(DatumError::UndefinedFunction("missing argument".to_owned()));
             };
-            let mut all = operators::by_name(operator_name(name)).iter();
-            Ok(all.find(|o| o.left == *left && Some(o.right) == *right).map(|o| o.oid))
+            let mut all = operators_named(catalog, name)?.into_iter();
+            Ok(all.find(|(_, operands)| *operands == [*left, *right]).map(|(oid, _)| oid))
         }
         T::REGROLE => match split_name(text)?.as_slice() {
             [name] => Ok(catalog.snapshot.role(name).map(|(id, _)| id)),
@@ -327,6 +357,9 @@ pub fn reg_out(catalog: &SessionCatalog, type_oid: u32, oid: u32) -> Option<Stri
             let types = |r: &routines::Routine| r.args.iter().map(T::to_string).collect::<Vec<_>>().join(",");
             routines::by_oid(oid)
                 .map(|r| format!("{}({})", quote_ident(r.name), catalog.name_types(&types(r))))
+        }
+        ty @ (T::REGOPER | T::REGOPERATOR) if operators::by_oid(oid).is_none() => {
+            own_operator_name(catalog, ty, oid)
         }
         T::REGOPER => operators::by_oid(oid).map(|o| {
             let one = operators::by_name(o.name).len() == 1;

@@ -17,7 +17,7 @@ use tables::snapshot::default_oid;
 
 pub const PG_CLASS: u32 = 1259;
 pub const PG_CONSTRAINT: u32 = 2606;
-const PG_ATTRDEF: u32 = 2604;
+pub const PG_ATTRDEF: u32 = 2604;
 const AM_HEAP: u32 = 2;
 
 /// Indexes that the catalog shows: not the one over hidden row ids, and not a primary index in the making.

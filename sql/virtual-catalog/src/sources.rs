@@ -42,14 +42,11 @@ pub fn need_searched(catalog: &SessionCatalog, name: &str, searches: &[Search], 
     }
 }
 
-const OF_NOTHING: [&str; 16] = [
-    "pg_aggregate",
+const OF_NOTHING: [&str; 13] = [
     "pg_am",
-    "pg_cast",
     "pg_conversion",
     "pg_cursors",
     "pg_locks",
-    "pg_operator",
     "pg_prepared_statements",
     "pg_settings",
     "pg_stat_activity",
@@ -61,11 +58,13 @@ const OF_NOTHING: [&str; 16] = [
     "pg_timezone_names",
 ];
 
-const OF_OUTLINE: [&str; 19] = [
+const OF_OUTLINE: [&str; 22] = [
+    "pg_aggregate",
     "pg_auth_members",
     "pg_authid",
     "pg_available_extension_versions",
     "pg_available_extensions",
+    "pg_cast",
     "pg_collation",
     "pg_database",
     "pg_db_role_setting",
@@ -74,6 +73,7 @@ const OF_OUTLINE: [&str; 19] = [
     "pg_extension",
     "pg_group",
     "pg_namespace",
+    "pg_operator",
     "pg_proc",
     "pg_range",
     "pg_roles",

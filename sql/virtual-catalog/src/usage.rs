@@ -14,7 +14,6 @@ use tables::SessionCatalog;
 
 const PG_DEFAULT_ACL: u32 = 826;
 const PG_TYPE: u32 = 1247;
-const PG_PROC: u32 = 1255;
 const PG_AUTHID: u32 = 1260;
 const PG_DATABASE: u32 = 1262;
 
@@ -39,9 +38,14 @@ pub fn pg_shdepend(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     selected.tables_and_views(catalog).for_each(|(id, table)| add(own, PG_CLASS, id, Object::table(table)));
     selected.sequences(catalog).for_each(|(id, sequence)| add(own, PG_CLASS, id, Object::sequence(sequence)));
     snapshot.enum_descriptors(own).for_each(|(id, ty)| add(own, PG_TYPE, id, Object::user_type(ty)));
-    snapshot
-        .routines(own)
-        .for_each(|routine| add(own, PG_PROC, routine.id, Object::routine(&routine.descriptor)));
+    for routine in snapshot.routines(own).filter(|routine| routine.descriptor.cast.is_none()) {
+        add(
+            own,
+            super::own_routines::class_of(&routine.descriptor).0,
+            routine.id,
+            Object::routine(&routine.descriptor),
+        );
+    }
 
     for set in snapshot.database_by_id(own).iter().flat_map(|database| &database.default_privileges) {
         for role in set.roles().filter(|role| *role >= FIRST_USER_ID).collect::<BTreeSet<u32>>() {

@@ -33,7 +33,9 @@ pub enum FunctionError {
 impl FunctionError {
     pub(crate) fn of_loading(error: Error) -> FunctionError {
         FunctionError::Unfit(match error {
-            Error::ModuleTooLarge { bytes, .. } => format!("it has {bytes} bytes, which exceeds {MODULE_BYTES_MAX}"),
+            Error::ModuleTooLarge { bytes, .. } => {
+                format!("it has {bytes} bytes, which exceeds {MODULE_BYTES_MAX}")
+            }
             Error::ForeignImport { import, .. } => {
                 format!("it imports {import}, but a function has only its arguments")
             }
@@ -128,7 +130,10 @@ impl<'a, 'v> Calls<'a, 'v> {
         let values: Vec<_> = match self.functions.ask(self.name, block.iter()) {
             Ok(Ok(values)) => values.into_iter().map(lift).collect(),
             Ok(Err(failure)) => {
-                return Err(FunctionError::Raised { code: failure.code, message: reason_of(failure.message) });
+                return Err(FunctionError::Raised {
+                    code: failure.code,
+                    message: reason_of(failure.message),
+                });
             }
             Err(_) if block.len() > 1 => {
                 self.rows_max = block.len().div_ceil(PIECES);

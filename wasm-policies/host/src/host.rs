@@ -113,7 +113,10 @@ impl Host {
         let name: Arc<str> = "of functions".into();
         let (purpose, component) = encode(&name, bytes).map_err(FunctionError::of_loading)?;
         if purpose != Purpose::Functions {
-            return Err(FunctionError::Unfit(format!("it is a policy, and does not export {}", contract::FUNCTIONS)));
+            return Err(FunctionError::Unfit(format!(
+                "it is a policy, and does not export {}",
+                contract::FUNCTIONS
+            )));
         }
 
         let unfit = |e: wasmtime::Error| FunctionError::Unfit(reason_of(format!("{e:#}")));

@@ -78,16 +78,9 @@ impl Binder<'_> {
 
     pub(in crate::bind) fn collate_aggregate(&self, bound: &mut AggregateCall, at: usize) -> Result<Outcome> {
         let outcome = self.outcome(&bound.args, bound.ty, at)?;
-        let AggregateCall {
-            function: AggregateFunction::Registered(function),
-            args,
-            distinct,
-            order_by,
-            ty,
-            ..
-        } = bound
-        else {
-            return Ok(outcome);
+        let AggregateCall { function, args, distinct, order_by, ty, .. } = bound;
+        let AggregateFunction::Registered(function) = function else {
+            return self.collate_order(order_by, at).map(|()| outcome);
         };
         // An ordered set sorts by its last argument itself.
         if let ("percentile_disc" | "mode", [.., value], [key]) =

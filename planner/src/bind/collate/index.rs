@@ -42,7 +42,7 @@ pub fn collation_of(
         (_, 0, None) => Ok(table.column(key.column_id).and_then(|column| column.collation_oid())),
         (_, 0, Some(expression)) => {
             let (binder, bound, _) = bind_with(
-                view,
+                Binder::keeping_calls(view).with_copies(expression.routines.as_deref()),
                 table,
                 |c| IndexExpression::alias(c.id),
                 &parse_expr(&expression.sql)?,

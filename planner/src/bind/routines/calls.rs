@@ -69,6 +69,9 @@ impl Binder<'_> {
     pub(in crate::bind) fn routine_call(&mut self, call: &Call, at: usize) -> Result<Option<Scalar>> {
         let name = call.name.last().map_or("", String::as_str);
         match self.resolve_call(call, Calling::Function, None, at)? {
+            Resolved::Own(bound) if bound.callee.descriptor().aggregate.is_some() => {
+                self.own_aggregate(call, &bound.callee, bound.args, at).map(Some)
+            }
             Resolved::Own(bound) => {
                 check_call(call, &bound.callee, at)?;
                 self.value_of_routine(bound, at).map(Some)
@@ -113,21 +116,8 @@ impl Binder<'_> {
     fn value_of_routine(&mut self, BoundCall { callee, args, .. }: BoundCall, at: usize) -> Result<Scalar> {
         match callee.descriptor().returns_set {
             true => self.routine_set(Arc::new(callee), args, at),
-            false => self.routine_value(Arc::new(callee), args, at),
+            false => self.lowered(Arc::new(callee), args, at),
         }
-    }
-
-    /// The value of a routine that returns no set.
-    pub(in crate::bind) fn routine_value(
-        &mut self,
-        callee: Arc<Callee>,
-        args: Vec<Scalar>,
-        at: usize,
-    ) -> Result<Scalar> {
-        if self.is_stored {
-            return Err(PlanError::not_supported("a routine in the definition of a table or a domain").at(at));
-        }
-        Ok(Scalar::Routine { ty: callee.result, callee, args })
     }
 
     /// Stands for the rows of a routine in a select list.
@@ -149,7 +139,12 @@ impl Binder<'_> {
         let (ExprKind::Call(call), at) = (&item.expr.kind, item.expr.at) else { return Ok(None) };
         let resolved = self.resolve_call(call, Calling::Function, Some("functions in FROM"), at)?;
         let Resolved::Own(BoundCall { mut callee, args, .. }) = resolved else { return Ok(None) };
+        if callee.descriptor().aggregate.is_some() {
+            let what = "aggregate functions are not allowed in functions in FROM".to_owned();
+            return error(PlanErrorKind::GroupingError(what), at);
+        }
         check_call(call, &callee, at)?;
+        self.lowering.has_sets = true;
 
         let name = call.name.last().cloned().unwrap_or_default();
         let row = self.row_in_from(&mut callee, item)?;

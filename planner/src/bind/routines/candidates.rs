@@ -124,7 +124,12 @@ impl Candidate {
         })
     }
 
-    fn takes(&self, actual: &[SqlType]) -> bool {
+    /// A built-in operator.
+    pub fn of_types(types: Vec<SqlType>, rank: usize) -> Candidate {
+        Candidate { routine: None, types, places: Vec::new(), is_spread: false, rank, has_twin: false }
+    }
+
+    pub fn takes(&self, actual: &[SqlType]) -> bool {
         let pairs: Vec<(TypeId, SqlType)> =
             self.types.iter().map(|ty| ty.id).zip(actual.iter().copied()).collect();
         pairs.iter().all(|(declared, actual)| can_coerce(actual.id, *declared, CastContext::Implicit))

@@ -11,6 +11,7 @@ use crate::plan::AccessObject;
 use crate::scalar::Scalar;
 use catalog::descriptor::privilege::EXECUTE;
 use catalog::routine::{INPUTS_MAX, RoutineKind};
+use catalog::routine_copies::from_mark;
 use datum::{CastContext, SqlType, TypeId};
 
 /// A call whose routine is chosen.
@@ -87,13 +88,35 @@ impl Binder<'_> {
         name: &str,
         at: usize,
     ) -> Result<Vec<RoutineRef>> {
+        let is_kept = self.is_stored && !self.lowering.takes_names;
+        if let Some(routine) = from_mark(name).and_then(|id| self.marked_routine(id)) {
+            // Anybody can write a mark.
+            let home = self.view.schema_name(routine.descriptor.schema_id).filter(|_| !is_kept);
+            self.use_schema(home.as_deref(), at)?;
+            return Ok(Vec::from_iter(routine.descriptor.kind().is_called().then_some(routine)));
+        }
         // A stored expression must keep its meaning when an overload comes.
-        if schema == Some("pg_catalog") || self.is_stored && !built_in_overloads(name).is_empty() {
+        if is_kept && !built_in_overloads(name).is_empty() {
+            return Ok(Vec::new());
+        }
+        let mut found = self.all_routines_named(schema, name, at)?;
+        found.retain(|routine| routine.descriptor.kind().is_called());
+        Ok(found)
+    }
+
+    /// As `routines_named`, with operators and casts.
+    pub(super) fn all_routines_named(
+        &self,
+        schema: Option<&str>,
+        name: &str,
+        at: usize,
+    ) -> Result<Vec<RoutineRef>> {
+        if schema == Some("pg_catalog") {
             return Ok(Vec::new());
         }
         if self.views.is_inside() {
             let ids = self.views.routines_named(schema, name);
-            return Ok(ids.into_iter().filter_map(|id| self.view.routine_by_id(id)).collect());
+            return Ok(ids.into_iter().filter_map(|id| self.marked_routine(id)).collect());
         }
         let found = self.view.routines(schema, name);
         if !found.is_empty() {
@@ -115,7 +138,7 @@ impl Binder<'_> {
         }
     }
 
-    fn rank_of_built_ins(&self, schema: Option<&str>, name: &str) -> Option<usize> {
+    pub(super) fn rank_of_built_ins(&self, schema: Option<&str>, name: &str) -> Option<usize> {
         let home = match datum::extensions::of_function(name) {
             Some(extension) => self.view.extension_schema(extension.name)?,
             None => "pg_catalog".to_owned(),
@@ -192,7 +215,11 @@ impl Binder<'_> {
             Some(place) => self.plain_expr(&argument.expr, place),
             None => self.expr(&argument.expr),
         };
-        let values = arguments.iter().map(bind).collect::<Result<Vec<_>>>()?;
+        let mut values = arguments.iter().map(bind).collect::<Result<Vec<_>>>()?;
+        let fits = |_: &Self, types: &[SqlType]| candidates.iter().any(|candidate| candidate.takes(types));
+        if !fits(self, &values.iter().map(Scalar::ty).collect::<Vec<_>>()) {
+            values = self.after_own_casts(&values, fits, at)?.unwrap_or(values);
+        }
         let actual: Vec<SqlType> = values.iter().map(Scalar::ty).collect();
 
         // `name(x)` may still be a cast or a field.
@@ -211,7 +238,9 @@ impl Binder<'_> {
         }
         let Some(routine) = chosen.routine.clone() else { return Ok(Resolved::BuiltIn(Some(values))) };
 
-        self.views.note_routine(schema, name, routine.id);
+        if !self.is_stored {
+            self.views.note_routine(schema, name, routine.id);
+        }
         let positions = arguments.iter().map(|argument| argument.expr.at);
         self.complete_call(routine, &chosen, values.into_iter().zip(positions).collect()).map(Resolved::Own)
     }

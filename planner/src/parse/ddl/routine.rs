@@ -1,7 +1,8 @@
-//! The statements about functions and procedures.
+//! The statements about routines of all kinds.
 
 use super::{ObjectName, SetValue};
 use crate::parse::ast::{Expr, Statement, TypeName};
+use catalog::built_routines::CastUse;
 use catalog::routine::{BodyForm, DeclaredVolatility, Mode, Parallel, RoutineKind};
 
 /// The word by which a statement names a routine.
@@ -11,6 +12,8 @@ pub enum RoutineWord {
     Procedure,
     Routine,
     Aggregate,
+    Operator,
+    Cast,
 }
 
 #[derive(Clone, Debug)]
@@ -84,6 +87,51 @@ pub struct CreateRoutine {
     pub at: usize,
 }
 
+/// `name [= value]` in CREATE AGGREGATE and CREATE OPERATOR.
+#[derive(Clone, Debug)]
+pub struct Clause {
+    pub name: String,
+    pub value: ClauseValue,
+}
+
+/// Each way in which the value can be read.
+#[derive(Clone, Debug, Default)]
+pub struct ClauseValue {
+    pub text: Option<String>,
+    /// Of a function or an operator.
+    pub name: Option<ObjectName>,
+    pub ty: Option<WrittenType>,
+}
+
+#[derive(Clone, Debug)]
+pub struct CreateAggregate {
+    pub or_replace: bool,
+    pub name: ObjectName,
+    /// `None`: the clause BASETYPE tells.
+    pub parameters: Option<Vec<WrittenParameter>>,
+    pub clauses: Vec<Clause>,
+}
+
+#[derive(Clone, Debug)]
+pub struct CreateOperator {
+    pub name: ObjectName,
+    pub clauses: Vec<Clause>,
+}
+
+#[derive(Clone, Debug)]
+pub enum CastMethod {
+    InOut,
+    Function(RoutineName),
+}
+
+#[derive(Clone, Debug)]
+pub struct CreateCast {
+    /// Its parameters are the two types.
+    pub name: RoutineName,
+    pub method: CastMethod,
+    pub used: CastUse,
+}
+
 #[derive(Clone, Debug)]
 pub enum AlterRoutine {
     Options(RoutineOptions),
@@ -95,6 +143,9 @@ pub enum AlterRoutine {
 #[derive(Clone, Debug)]
 pub enum RoutineStatement {
     Create(CreateRoutine),
+    CreateAggregate(CreateAggregate),
+    CreateOperator(CreateOperator),
+    CreateCast(CreateCast),
     Alter { routine: RoutineName, action: AlterRoutine },
     Drop { word: RoutineWord, routines: Vec<RoutineName>, if_exists: bool, cascade: bool },
 }
@@ -106,16 +157,20 @@ impl RoutineWord {
             RoutineWord::Procedure => "procedure",
             RoutineWord::Routine => "routine",
             RoutineWord::Aggregate => "aggregate",
+            RoutineWord::Operator => "operator",
+            RoutineWord::Cast => "cast",
         }
     }
 
     /// Whether it can mean a routine of this kind.
     pub fn admits(self, kind: RoutineKind) -> bool {
         match self {
-            RoutineWord::Function => kind != RoutineKind::Procedure,
+            RoutineWord::Function => kind.is_called() && kind != RoutineKind::Procedure,
             RoutineWord::Procedure => kind == RoutineKind::Procedure,
-            RoutineWord::Routine => true,
+            RoutineWord::Routine => kind.is_called(),
             RoutineWord::Aggregate => kind == RoutineKind::Aggregate,
+            RoutineWord::Operator => kind == RoutineKind::Operator,
+            RoutineWord::Cast => kind == RoutineKind::Cast,
         }
     }
 }

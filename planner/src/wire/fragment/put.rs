@@ -174,6 +174,7 @@ impl TreeWriter {
         self.list(&aggregate.calls, |writer, call| {
             match &call.function {
                 AggregateFunction::Registered(function) => writer.variant(0).registered(function),
+                AggregateFunction::Own(_) => return None,
                 AggregateFunction::Grouping(groups) => writer.variant(1).positions(groups),
             }
             writer.scalars(&call.args)?;
@@ -193,6 +194,7 @@ impl TreeWriter {
     fn window_call(&mut self, call: &WindowCall) -> Option<()> {
         match call.function {
             WindowFunction::Aggregate(function) => self.variant(0).registered(function),
+            WindowFunction::Own(_) => return None,
             WindowFunction::Window(function) => self.variant(1).out.signature(function.name, function.args),
         }
         self.scalars(&call.args)?;

@@ -91,6 +91,9 @@ pub struct TableDescriptor {
     /// Copies of the database's own objects of text search that its expressions may need.
     #[prost(message, repeated, tag = "640")]
     pub search_objects: Vec<crate::search::SearchObject>,
+    /// The routines that its defaults, generated columns, checks and domains call.
+    #[prost(message, optional, boxed, tag = "545")]
+    pub routines: Option<Box<crate::routine_copies::RoutineCopies>>,
     /// Another object has used its row type, and so may hold a copy of its columns.
     #[prost(bool, tag = "400")]
     pub lends_row_type: bool,

@@ -78,7 +78,9 @@ fn decode_hex(text: &str) -> Result<Vec<u8>, DatumError> {
     Ok(out)
 }
 
-fn decode_base64(text: &str) -> Result<Vec<u8>, DatumError> {
+/// # Errors
+/// `InvalidParameterValue`.
+pub fn decode_base64(text: &str) -> Result<Vec<u8>, DatumError> {
     let compact: String = text.chars().filter(|c| !matches!(c, ' ' | '\n' | '\t' | '\r')).collect();
     let padding = compact.find('=').unwrap_or(compact.len());
     if let Some(c) = compact.chars().find(|c| !(c.is_ascii_alphanumeric() || matches!(c, '+' | '/' | '='))) {

@@ -43,6 +43,8 @@ pub mod text;
 pub mod time;
 pub mod uuid;
 
+pub use encode::decode_base64;
+
 use crate::Release;
 use crate::TypeId;
 use crate::function::{EvalFn, Function, Volatility};

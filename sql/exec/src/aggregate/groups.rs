@@ -173,17 +173,19 @@ impl GroupTable {
 
 impl Call {
     fn new(call: &AggregateCall) -> Call {
-        let aggregate = match &call.function {
-            AggregateFunction::Registered(aggregate) => *aggregate,
+        let name = match &call.function {
+            AggregateFunction::Registered(aggregate) => aggregate.name,
+            AggregateFunction::Own(_) => "",
             AggregateFunction::Grouping(positions) => return Call::Grouping(positions.clone()),
         };
         let types: Vec<TypeId> = call.args.iter().map(|arg| arg.ty().id).collect();
         let distinct = call.distinct.then(|| Seen { types: types.clone(), table: ByteTable::new() });
 
         // The states in columns give one result for distinct values in any order.
-        let (first, function) = (types.first().copied(), Function { aggregate, types });
-        let better = if aggregate.name == "min" { Ordering::Less } else { Ordering::Greater };
-        let states: Box<dyn States> = match (aggregate.name, first) {
+        let (first, function) =
+            (types.first().copied(), Function { aggregate: call.function.clone(), types });
+        let better = if name == "min" { Ordering::Less } else { Ordering::Greater };
+        let states: Box<dyn States> = match (name, first) {
             _ if !call.order_by.is_empty() => Box::new(Sorted::new(function, call)),
             ("count", _) => Box::<Counts>::default(),
             ("sum" | "avg", Some(TypeId::INT2 | TypeId::INT4 | TypeId::INT8 | TypeId::NUMERIC)) => {

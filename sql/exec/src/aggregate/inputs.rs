@@ -5,7 +5,7 @@ use crate::rows::Row;
 use crate::vector::{Expr, Vector, all_rows, compact};
 use arrow::record_batch::RecordBatch;
 use datum::{Datum, SqlType};
-use planner::plan::{AggregateCall, AggregateFunction};
+use planner::plan::AggregateCall;
 use planner::rules::is_volatile;
 use planner::{Env, Scalar};
 
@@ -78,20 +78,15 @@ impl Evaluator {
         // A batch with a volatile call gets no second attempt.
         let prepare = if volatile_count == 0 { Expr::bounded } else { Expr::new };
         let expr = |scalar: &Scalar| prepare(scalar, input);
-        let call = |call: &AggregateCall| match call.function {
-            AggregateFunction::Registered(function) => CallExprs {
-                filter: call.filter.as_ref().map(expr),
-                args: call.args.iter().map(expr).collect(),
-                // An ordered set is sorted by its arguments, which may be volatile.
-                sort_keys: match function.direct_args {
-                    Some(_) => Vec::new(),
-                    None => call.order_by.iter().map(|key| expr(&key.expr)).collect(),
-                },
-                skips_null: function.skips_null,
+        let call = |call: &AggregateCall| CallExprs {
+            filter: call.filter.as_ref().map(expr),
+            args: call.args.iter().map(expr).collect(),
+            // An ordered set is sorted by its arguments, which may be volatile.
+            sort_keys: match call.function.registered().and_then(|function| function.direct_args) {
+                Some(_) => Vec::new(),
+                None => call.order_by.iter().map(|key| expr(&key.expr)).collect(),
             },
-            AggregateFunction::Grouping(_) => {
-                CallExprs { filter: None, args: Vec::new(), sort_keys: Vec::new(), skips_null: false }
-            }
+            skips_null: call.function.skips_null(),
         };
 
         Evaluator {

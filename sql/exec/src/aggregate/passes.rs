@@ -19,7 +19,7 @@ use datafusion_execution::memory_pool::{MemoryConsumer, MemoryReservation};
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
 use planner::Scalar;
-use planner::plan::{AggregateCall, AggregateFunction};
+use planner::plan::AggregateCall;
 use std::sync::Arc;
 
 /// A pass opens groups until they take one of so many parts of the query's memory. The rest is for states that grow and
@@ -199,8 +199,5 @@ impl Pass {
 }
 
 pub(super) fn state_width(call: &AggregateCall) -> usize {
-    match call.function {
-        AggregateFunction::Registered(function) => function.state.len(),
-        AggregateFunction::Grouping(_) => 0,
-    }
+    call.function.registered().map_or(0, |function| function.state.len())
 }

@@ -5,8 +5,8 @@ use crate::key::{compare, sort_by};
 use crate::rows::{Row, row_size};
 use crate::vector::Vector;
 use datum::function::Accumulator;
-use datum::{Aggregate, Datum, EvalContext, TypeId};
-use planner::plan::AggregateCall;
+use datum::{Datum, EvalContext, TypeId};
+use planner::plan::{AggregateCall, AggregateFunction};
 use std::ops::Range;
 
 /// Results and partial states are those of the function's `Accumulator`.
@@ -25,13 +25,13 @@ pub(super) trait States: Send {
 
 /// An aggregate with the types of its arguments.
 pub(super) struct Function {
-    pub aggregate: &'static Aggregate,
+    pub aggregate: AggregateFunction,
     pub types: Vec<TypeId>,
 }
 
 impl Function {
     pub fn accumulator(&self) -> Box<dyn Accumulator> {
-        (self.aggregate.create)(&self.types)
+        self.aggregate.accumulator(&self.types)
     }
 }
 
@@ -116,7 +116,8 @@ pub(super) struct Sorted {
 impl Sorted {
     pub fn new(function: Function, call: &AggregateCall) -> Sorted {
         let arg_count = function.types.len();
-        let mut first_key = function.aggregate.direct_args.map_or(arg_count, usize::from);
+        let direct_args = function.aggregate.registered().and_then(|aggregate| aggregate.direct_args);
+        let mut first_key = direct_args.map_or(arg_count, usize::from);
         let mut order: Vec<_> =
             call.order_by.iter().map(|key| (key.expr.ty().id, key.descending, key.nulls_first)).collect();
         if order.is_empty() {

@@ -115,14 +115,13 @@ impl Sums {
 
     /// The results of `sum`, if all of them fit a word.
     fn small_results(&self, groups: Range<usize>) -> Option<Vector<'static>> {
-        if self.function.aggregate.name != "sum" || !self.large.is_empty() {
-            return None;
-        }
+        let sum =
+            self.function.aggregate.registered().filter(|own| own.name == "sum" && self.large.is_empty())?;
 
         let sums = &self.sums[groups];
         let smalls =
             sums.iter().map(|sum| Some(Small { digits: sum.digits.try_into().ok()?, scale: sum.scale }));
-        let values = match self.function.aggregate.result {
+        let values = match sum.result {
             TypeId::INT8 => Values::Int(Form::Int8, smalls.map(|s| Some(s?.digits)).collect::<Option<_>>()?),
             _ => Values::Numeric(smalls.collect::<Option<_>>()?),
         };

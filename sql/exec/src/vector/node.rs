@@ -8,6 +8,7 @@ use crate::ExecError;
 use crate::rows::row_size;
 use arrow::array::ArrayRef;
 use datum::{Datum, SqlType, TypeId};
+use planner::pure::Pure;
 use planner::rules::used_by;
 use planner::{Env, Scalar, eval_in};
 
@@ -36,6 +37,8 @@ pub(super) struct Call {
     /// The function for the row evaluator: its columns are positions in `args`.
     scalar: Scalar,
     args: Vec<Node>,
+    /// `args` are the operands of `scalar`, and not the columns that it uses.
+    has_own_arguments: bool,
     kernel: Option<Kernel>,
     /// Of its results for several rows.
     bytes_max: usize,
@@ -115,7 +118,7 @@ impl Node {
     pub fn by_rows(scalar: &Scalar, input: &[SqlType], bytes_max: usize) -> Node {
         let (scalar, used) = over_used(scalar);
         let args = used.into_iter().map(|index| Node::Column(index, input[index].id)).collect();
-        Node::Call(Box::new(Call { scalar, args, kernel: None, bytes_max }))
+        Node::Call(Box::new(Call { scalar, args, has_own_arguments: false, kernel: None, bytes_max }))
     }
 
     /// Takes the first `args_max` children out of a scalar as its arguments.
@@ -127,7 +130,13 @@ impl Node {
                 args.push(Node::new(std::mem::replace(child, column), input));
             }
         });
-        Node::Call(Box::new(Call { scalar, args, kernel, bytes_max: VECTOR_BYTES_MAX }))
+        Node::Call(Box::new(Call {
+            scalar,
+            args,
+            has_own_arguments: true,
+            kernel,
+            bytes_max: VECTOR_BYTES_MAX,
+        }))
     }
 
     /// Its values for `rows`, of which there is at least one.
@@ -165,8 +174,31 @@ impl Call {
         datum::budget::spend(rows.len())?;
         match self.kernel.as_ref().and_then(|kernel| kernel.apply(&self.scalar, &args, env)) {
             Some(result) => Ok(result),
-            None => self.row_by_row(&args, rows.len(), env),
+            None => match &self.scalar {
+                Scalar::Pure { routine, .. } if routine.body.is_batched() && self.has_own_arguments => {
+                    self.at_once(routine, &args, rows.len(), env)
+                }
+                _ => self.row_by_row(&args, rows.len(), env),
+            },
         }
+    }
+
+    fn at_once<'a>(
+        &self,
+        routine: &Pure,
+        args: &[Vector<'_>],
+        len: usize,
+        env: &Env<'_>,
+    ) -> Result<Vector<'a>, ExecError> {
+        let row =
+            |row: usize| args.iter().map(|arg| arg.datum(row.min(arg.len() - 1)).into_owned()).collect();
+        let rows: Vec<Vec<Datum>> = (0..len).map(row).collect();
+        let results = routine.call_rows(&rows.iter().map(Vec::as_slice).collect::<Vec<_>>(), env.ctx)?;
+
+        if row_size(&results) > self.bytes_max && len > 1 {
+            return Err(ExecError::MemoryExceeded { limit_bytes: self.bytes_max });
+        }
+        Ok(Vector::from_datums(results))
     }
 
     fn row_by_row<'a>(

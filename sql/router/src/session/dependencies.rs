@@ -76,6 +76,10 @@ fn is_same_routine(old: &RoutineRef, new: &RoutineRef) -> bool {
     Arc::ptr_eq(&old.descriptor, &new.descriptor)
 }
 
+fn are_same_routines(old: &[RoutineRef], new: &[RoutineRef]) -> bool {
+    old.len() == new.len() && old.iter().zip(new).all(|(old, new)| is_same_routine(old, new))
+}
+
 /// A statement that has failed leaves no plan, so errors need not be told apart.
 fn is_same_result<T: PartialEq>(old: &Result<T, DatumError>, new: &Result<T, DatumError>) -> bool {
     old.as_ref().ok() == new.as_ref().ok()
@@ -156,9 +160,15 @@ impl CatalogView for Recorder<'_> {
     }
 
     fn routines(&self, schema: Option<&str>, name: &str) -> Vec<RoutineRef> {
-        self.ask(("routines", schema, name), SessionCatalog::routines, |old, new| {
-            old.len() == new.len() && old.iter().zip(new).all(|(old, new)| is_same_routine(old, new))
-        })
+        self.ask(("routines", schema, name), SessionCatalog::routines, |old, new| are_same_routines(old, new))
+    }
+
+    fn has_operators(&self) -> bool {
+        self.ask(("has_operators", None, ""), |c, _, _| c.has_operators(), PartialEq::eq)
+    }
+
+    fn casts(&self) -> Vec<RoutineRef> {
+        self.ask(("casts", None, ""), |c, _, _| c.casts(), |old, new| are_same_routines(old, new))
     }
 
     fn routine_by_id(&self, id: u32) -> Option<RoutineRef> {

@@ -27,6 +27,8 @@ impl Session {
             Ddl::Type(TypeStatement::CreateRange(create)) => &create.name,
             Ddl::Routine(statement) => match &**statement {
                 RoutineStatement::Create(create) => &create.name,
+                RoutineStatement::CreateAggregate(create) => &create.name,
+                RoutineStatement::CreateOperator(create) => &create.name,
                 _ => return Ok(catalog.clone()),
             },
             Ddl::CreateTable(CreateTable { name, .. })

@@ -20,7 +20,9 @@ impl Versions<'_> {
     /// Whether both read the same entries as the same rows.
     pub fn share_rows(&self) -> bool {
         let (stored, own) = (&self.stored.primary, &self.own.primary);
-        stored.id == own.id && stored.partitions == own.partitions && self.stored.enums == self.own.enums
+        let has_same_copies =
+            self.stored.enums == self.own.enums && self.stored.routines == self.own.routines;
+        stored.id == own.id && stored.partitions == own.partitions && has_same_copies
     }
 
     /// The stored form of a column that has the same values in both.

@@ -162,6 +162,20 @@ pub fn renew_key_form(edit: &Editor<'_>, index: &mut IndexDescriptor) {
     set_timing(edit, index, timing);
 }
 
+/// Gives an index that is about to be built the routines of today.
+pub fn renew_routines(edit: &Editor<'_>, table: &mut TableDescriptor, index_id: u32) -> SqlResult<()> {
+    use planner::bind::index::{Place, check, copy_routines};
+
+    let old = table.clone();
+    let chosen = table.indexes.iter_mut().filter(|index| index.id == index_id);
+    for key in chosen.flat_map(IndexDescriptor::expressions_mut).filter(|key| key.routines.is_some()) {
+        copy_routines(&edit.catalog, &old, key, &edit.session.eval)?;
+        // Its type stays, and may be that of sort keys.
+        check(&edit.catalog, &old, &mut key.clone(), Place::Key)?;
+    }
+    Ok(())
+}
+
 /// Gives a secondary index of `table` a new id and the newest form of keys, and declares that it must be filled.
 pub async fn refill(
     edit: &mut Editor<'_>,

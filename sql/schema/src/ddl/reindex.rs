@@ -17,7 +17,14 @@ pub async fn execute(edit: &mut Editor<'_>, statement: &Reindex) -> SqlResult<()
     edit.snapshot().cluster_version.require(Feature::IndependentChanges)?;
     let named = choose(edit, statement)?;
     named.iter().try_for_each(|(id, _)| edit.covered(*id))?;
-    let chosen = stored_indexes(edit, named);
+    let (chosen, parents) = stored_indexes(edit, named);
+    for (id, indexes) in parents {
+        let mut table = edit.table_to_edit(id)?;
+        if table.all_routine_copies().next().is_some() {
+            indexes.iter().try_for_each(|index_id| index::renew_routines(edit, &mut table, *index_id))?;
+            edit.put_table(id, table).await?;
+        }
+    }
 
     // A lock that is taken after the first job would make the statement run again.
     for id in chosen.keys() {
@@ -34,11 +41,15 @@ pub async fn execute(edit: &mut Editor<'_>, statement: &Reindex) -> SqlResult<()
             draft::begin(edit, id).await?;
             let mut draft = edit.table_to_edit(id)?;
             draft.indexes.iter_mut().for_each(|index| index::renew_key_form(edit, index));
+            for index_id in draft.indexes.iter().map(|index| index.id).collect::<Vec<_>>() {
+                index::renew_routines(edit, &mut draft, index_id)?;
+            }
             edit.put_table(id, draft).await?;
             draft::end_statement(edit, id).await?;
         } else {
             for index_id in &indexes {
-                let table = edit.table_to_edit(id)?;
+                let mut table = edit.table_to_edit(id)?;
+                index::renew_routines(edit, &mut table, *index_id)?;
                 index::refill(edit, id, table, *index_id).await?;
             }
         }
@@ -49,9 +60,9 @@ pub async fn execute(edit: &mut Editor<'_>, statement: &Reindex) -> SqlResult<()
     Ok(())
 }
 
-/// Puts the indexes of partitions in the place of their parent's, which have no entries.
-fn stored_indexes(edit: &mut Editor<'_>, mut pending: Vec<Chosen>) -> BTreeMap<u32, Vec<u32>> {
-    let mut stored = BTreeMap::new();
+/// Puts the indexes of partitions in the place of their parent's, which have no entries, and which it lists apart.
+fn stored_indexes(edit: &mut Editor<'_>, mut pending: Vec<Chosen>) -> (BTreeMap<u32, Vec<u32>>, Vec<Chosen>) {
+    let (mut stored, mut parents) = (BTreeMap::new(), Vec::new());
     while let Some((id, indexes)) = pending.pop() {
         let Some(table) = edit.snapshot().table(id).filter(|_| !indexes.is_empty()) else { continue };
         if !table.descriptor.is_partitioned() {
@@ -69,8 +80,9 @@ fn stored_indexes(edit: &mut Editor<'_>, mut pending: Vec<Chosen>) -> BTreeMap<u
             pending.push((partition.id, own.collect()));
             edit.cascade_to(partition.id);
         }
+        parents.push((id, indexes));
     }
-    stored
+    (stored, parents)
 }
 
 fn all_of(id: u32, table: &TableDescriptor) -> Chosen {

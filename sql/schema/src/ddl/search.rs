@@ -14,7 +14,7 @@ use datum::search::{Definition, PARSER, Template, TokenType, kind_name};
 use planner::CatalogView;
 use planner::parse::ddl::ObjectName;
 use planner::parse::ddl::search::{SearchAction, SearchOption, SearchStatement};
-use planner::parse::literals::search_objects_in;
+use planner::parse::literals::search_objects_of_key;
 use tables::error::{SqlError, SqlResult, SqlState};
 
 /// PostgreSQL's templates that read their words from files of the server.
@@ -278,7 +278,7 @@ fn find_token_types(names: &[String]) -> SqlResult<Vec<TokenType>> {
 fn must_have_no_keys(edit: &Editor<'_>, object: &SearchObject) -> SqlResult<()> {
     let all = edit.catalog.own_search_objects();
     let uses = |key: &IndexExpression| {
-        needed_for(all, &search_objects_in(&key.sql)).iter().any(|own| own.oid == object.oid)
+        needed_for(all, &search_objects_of_key(key)).iter().any(|own| own.oid == object.oid)
     };
     for (_, table) in edit.snapshot().tables_and_views(edit.session.database_id) {
         let index = table.all_indexes().find(|index| index.is_named() && index.expressions().any(uses));

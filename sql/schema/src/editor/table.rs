@@ -4,11 +4,12 @@ use super::edit::Editor;
 use crate::rows::locks::{Fact, Lock};
 use catalog::collation::Rules;
 use catalog::descriptor::UsedEnum;
+use catalog::routine_copies::RoutineCopies;
 use catalog::search::{SearchObject, needed_for};
 use catalog::{ColumnDescriptor, DescriptorKind, Feature, TableDescriptor};
 use datum::collation::{self, predefined};
 use datum::{TypeId, types};
-use planner::parse::literals::search_objects_in;
+use planner::parse::literals::{search_objects_in, search_objects_of_copies};
 use std::collections::{BTreeMap, BTreeSet};
 use tables::defaults;
 use tables::error::{SqlError, SqlResult, SqlState};
@@ -30,6 +31,11 @@ impl Editor<'_> {
             }
             reconcile(self, id, &mut table)?;
             table.enums = self.used_enums(&table)?;
+            // Domains call routines, and routines name types.
+            table.routines = self.used_routines(&table);
+            if table.routines.is_some() {
+                table.enums = self.used_enums(&table)?;
+            }
             table.collations = self.used_collations(&table)?;
             table.search_objects = self.used_search_objects(&table);
             self.rely_on_relations(id, &table);
@@ -61,6 +67,15 @@ impl Editor<'_> {
         ids.extend(Some(table.of_type).filter(|id| *id != 0));
         ids.extend(table.view.iter().flat_map(|view| view.enum_ids()));
         ids.extend(table.kept_conditions().flat_map(|query| query.enum_ids()));
+        let of_routines = table.all_routine_copies().flat_map(RoutineCopies::named_types);
+        ids.extend(
+            of_routines
+                .filter(|ty| {
+                    self.copy_of_type(*ty, table.database_id).is_some()
+                        || table.enums.iter().any(|used| used.type_id == ty.0)
+                })
+                .map(|ty| ty.0),
+        );
         if let Some(rewrite) = &table.rewrite {
             ids.extend(table.enums.iter().map(|used| used.type_id));
             ids.extend(rewrite.assignments().flat_map(|a| types::marked(&a.sql)).map(|t| t.0));
@@ -138,7 +153,8 @@ impl Editor<'_> {
             .row_expressions()
             .chain(table.key_expressions())
             .chain(of_domains.map(|check| &check.check_sql));
-        let named: Vec<u32> = texts.flat_map(|sql| search_objects_in(sql)).collect();
+        let of_routines = table.all_routine_copies().flat_map(search_objects_of_copies);
+        let named: Vec<u32> = texts.flat_map(|sql| search_objects_in(sql)).chain(of_routines).collect();
         needed_for(all, &named).into_iter().map(SearchObject::copy).collect()
     }
 

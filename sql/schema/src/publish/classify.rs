@@ -152,6 +152,7 @@ fn table_conflict(old: &TableDescriptor, new: &TableDescriptor) -> Conflict {
         table.partition_of.iter_mut().for_each(|of| of.referenced_above.clear());
         // Only writers check the constraints of a domain.
         table.enums.retain(|used| !datum::TypeId(used.type_id).is_domain());
+        table.routines = None;
     }
     if both[0] == both[1] { Conflict::Writers } else { Conflict::All }
 }

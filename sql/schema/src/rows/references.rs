@@ -54,6 +54,7 @@ pub fn needed_by(object: &DescriptorKind) -> BTreeSet<u32> {
         DescriptorKind::Enum(d) => {
             add(rights::Object::user_type(d), &[d.database_id, d.schema_id]);
             ids.extend(d.definition.iter().flat_map(|own| own.named_types()).map(TypeId::descriptor_id));
+            ids.extend(d.called_routine_ids());
         }
         DescriptorKind::Routine(d) => {
             add(rights::Object::routine(d), &[d.database_id, d.schema_id]);

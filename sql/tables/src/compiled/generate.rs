@@ -1,4 +1,5 @@
-//! What the generated columns of new rows hold. A policy is asked about many rows at once; everything else is computed row by row.
+//! What the generated columns of new rows hold. A policy or a function of WebAssembly is asked about many rows at once; everything else
+//! is computed row by row.
 
 use super::eval::{Env, eval};
 use crate::policy::NEW_SHARD_KEY;
@@ -35,6 +36,17 @@ pub fn compute_by(
 ) -> Result<(), DatumError> {
     let width = rows.first().map_or(0, Vec::len);
     for g in generated {
+        if let Scalar::Pure { routine, args, .. } = &g.value
+            && routine.body.is_batched()
+        {
+            let of_row =
+                |row: &Vec<Datum>| args.iter().map(|arg| eval(arg, row, env)).collect::<Result<Vec<_>, _>>();
+            let values = rows.iter().map(of_row).collect::<Result<Vec<_>, _>>()?;
+            let results =
+                routine.call_rows(&values.iter().map(Vec::as_slice).collect::<Vec<_>>(), env.ctx)?;
+            rows.iter_mut().zip(results).for_each(|(row, result)| row[g.column] = result);
+            continue;
+        }
         match Asked::of(&g.value, width) {
             Some(asked) => asked.compute(g.column, rows, env, ask)?,
             None => {
@@ -47,9 +59,11 @@ pub fn compute_by(
     Ok(())
 }
 
-/// Whether policies are asked about new rows: many at once take little longer than one.
+/// Whether modules are asked about new rows: many at once take little longer than one.
 pub fn asks_policies(generated: &[Generated]) -> bool {
-    generated.iter().any(|g| g.value.any(&mut |s| is_policy(s)))
+    let is_batched =
+        |value: &Scalar| matches!(value, Scalar::Pure { routine, .. } if routine.body.is_batched());
+    generated.iter().any(|g| is_batched(&g.value) || g.value.any(&mut |s| is_policy(s)))
 }
 fn is_policy(s: &Scalar) -> bool {
     matches!(s, Scalar::Call { function, .. } if function.name.starts_with("policy_"))

@@ -15,7 +15,7 @@ use datum::inverted::Term;
 use datum::{Datum, EvalContext};
 use planner::TableRef;
 use planner::bind::index::BoundIndex;
-use planner::parse::literals::search_objects_in;
+use planner::parse::literals::search_objects_of_key;
 use std::sync::OnceLock;
 
 /// Room for the encoded entries of most rows.
@@ -127,7 +127,7 @@ impl Computation {
         let bound = BoundIndex::new(&OneTable(&self.table), table, &self.index)?;
 
         // Only the objects of text search that the index names are kept from changing.
-        let named: Vec<u32> = self.index.expressions().flat_map(|own| search_objects_in(&own.sql)).collect();
+        let named: Vec<u32> = self.index.expressions().flat_map(search_objects_of_key).collect();
         let mut enums = enums(table);
         enums.set_search_objects(search::ready(search::needed_for(&table.search_objects, &named)));
         Ok(self.bound.get_or_init(|| (bound, EvalContext { enums, ..EvalContext::default() })))

@@ -49,6 +49,9 @@ impl CatalogView for OneTable<'_> {
     fn enums(&self) -> EnumTypes {
         enums(&self.0.descriptor)
     }
+    fn routine_copies(&self) -> Option<&catalog::routine_copies::RoutineCopies> {
+        self.0.descriptor.routines.as_deref()
+    }
 }
 
 pub fn enums(table: &TableDescriptor) -> EnumTypes {

@@ -3,6 +3,7 @@
 //! ```text
 //! value      a row's values as the contract has them
 //! modules    the modules of a catalog, each loaded before a statement can ask it
+//! functions  SQL functions of LANGUAGE wasm, which the same host runs
 //! ask        rows to shard keys and regions, through functions that generated columns call
 //! monitor    what a policy that is only watched would have done with written rows
 //! travel     whether rows may leave their region, for cells that are asked for them
@@ -12,6 +13,7 @@
 
 mod value;
 mod modules;
+mod functions;
 mod ask;
 mod monitor;
 mod travel;
@@ -20,6 +22,7 @@ pub use ask::{
     NEW_SHARD_KEY, accepts, check_columns, check_rename, check_travel, function, is_same_key, place,
     shard_keys, shard_shape, unmatched_names, warnings,
 };
+pub use functions::load_function;
 pub use modules::{PolicyModule, PolicyModules, Reader, keep_compiled_in, load};
 pub use monitor::{Monitor, WRITTEN, Watch};
 pub use planner::policy::{Purpose, Use, all_uses, call_sql, uses, watched};

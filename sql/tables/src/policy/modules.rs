@@ -162,7 +162,7 @@ pub fn keep_compiled_in(directory: PathBuf) {
 }
 
 /// The process's host: its threads sleep while nobody asks.
-fn host() -> policies::Result<&'static Host> {
+pub(super) fn host() -> policies::Result<&'static Host> {
     static HOST: OnceLock<policies::Result<Host>> = OnceLock::new();
     let start = || match Host::new(KEPT_IN.get().map(PathBuf::as_path)) {
         Err(error @ Error::NotKept { .. }) => {

@@ -7,7 +7,7 @@ use datum::{Datum, DatumError, TypeId};
 use policies::{Column, Value, ValueKind};
 use std::borrow::Cow;
 
-fn kind(ty: TypeId) -> Option<ValueKind> {
+pub(super) fn kind(ty: TypeId) -> Option<ValueKind> {
     Some(match ty {
         TypeId::BOOL => ValueKind::Boolean,
         TypeId::INT2 | TypeId::INT4 | TypeId::INT8 => ValueKind::Int64,

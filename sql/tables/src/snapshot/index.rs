@@ -31,6 +31,8 @@ pub(super) enum Key {
     /// Tables that refer to this table or are its partitions, or whose column owns this sequence.
     Uses(u32),
     RoutinesOf(u32),
+    /// Those among them that are operators.
+    OperatorsOf(u32),
     /// The routines that cannot be without this object.
     RoutineNeeds(u32),
 }
@@ -84,6 +86,7 @@ fn keys(entry: &Entry) -> Vec<Key> {
         Object::Enum(ty) => keys.push(Key::EnumsOf(ty.database_id)),
         Object::Routine(routine) => {
             keys.push(Key::RoutinesOf(routine.database_id));
+            keys.extend(routine.operator.as_ref().map(|_| Key::OperatorsOf(routine.database_id)));
             keys.extend(routine.needed_ids().map(Key::RoutineNeeds));
         }
         Object::Sequence(sequence) => keys.extend(Mention::of_sequence(sequence).map(Key::Has)),

@@ -10,6 +10,7 @@
 
 use crate::names::split_relation;
 use catalog::names::TABLE_NAMES;
+use catalog::routine_copies::RoutineCopies;
 use catalog::{DescriptorKind, SequenceDescriptor, TableDescriptor};
 use kv::{DomicileId, Key, Span, encoding, key};
 use planner::parse::stored::rename_relations;
@@ -85,7 +86,8 @@ impl Mention {
         subjects.extend(
             table.row_policies().iter().flat_map(|policy| policy.other_relation_ids()).map(Subject::InQuery),
         );
-        subjects.extend(table.called_routine_ids().into_iter().map(Subject::Calls));
+        let copied = table.all_routine_copies().flat_map(RoutineCopies::routine_ids);
+        subjects.extend(table.called_routine_ids().into_iter().chain(copied).map(Subject::Calls));
 
         for sql in table.columns.iter().filter_map(|column| column.default_sql.as_ref()) {
             subjects.extend(Subject::in_expression(sql));

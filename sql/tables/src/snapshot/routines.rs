@@ -25,6 +25,11 @@ impl CatalogSnapshot {
         self.filed(Key::RoutinesOf(database)).filter_map(as_routine)
     }
 
+    pub fn has_operators(&self, database: u32) -> bool {
+        self.need(Lack::Outline(database));
+        self.filed(Key::OperatorsOf(database)).next().is_some()
+    }
+
     /// Those of one name, in all schemas.
     pub fn routines_named(&self, database: u32, name: &str) -> Vec<RoutineRef> {
         self.need(Lack::Outline(database));

@@ -2,14 +2,17 @@
 //!
 //! ```text
 //! text      their parameters and definitions as SQL
+//! built     aggregates, operators and casts
 //! system    their rows in `pg_proc`, `pg_depend` and `pg_description`
 //! standard  their rows in `information_schema`
 //! ```
 
 mod text;
+mod built;
 mod system;
 mod standard;
 
+pub use built::class_of;
 pub use standard::standard;
 pub use system::pg_catalog;
 
@@ -20,15 +23,23 @@ use text::Listing;
 
 /// Answers a function over the catalog whose first argument is such a routine. `None`: it is about something else.
 pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Option<Result<Datum, DatumError>> {
-    let is_comment = name == "obj_description" && args.get(1).is_none_or(|of| of.as_str() == Some("pg_proc"));
-    if !(is_comment || name.starts_with("pg_get_function") || name == "pg_function_is_visible") {
+    let (is_comment, of_operator) = (name == "obj_description", name == "pg_operator_is_visible");
+    if !(is_comment || of_operator || name.starts_with("pg_get_function") || name == "pg_function_is_visible")
+    {
         return None;
     }
     let routine = catalog.routine_by_id(u32::try_from(args.first()?.as_i64()?).ok()?)?;
     let own = &*routine.descriptor;
+    let class = if of_operator { "pg_operator" } else { "pg_proc" };
+    let class = if is_comment { args.get(1).map(|of| of.as_str().unwrap_or_default()) } else { Some(class) };
+    if class.is_some_and(|class| class != class_of(own).1) {
+        return None;
+    }
 
     let text = match name {
-        "pg_function_is_visible" => return Some(Ok(Datum::Bool(catalog.is_routine_visible(&routine)))),
+        "pg_function_is_visible" | "pg_operator_is_visible" => {
+            return Some(Ok(Datum::Bool(catalog.is_routine_visible(&routine))));
+        }
         "obj_description" => Ok(own.comment.clone()),
         "pg_get_function_arguments" => text::parameters(catalog, own, Listing::WithDefaults).map(Some),
         "pg_get_function_identity_arguments" => text::parameters(catalog, own, Listing::Identity).map(Some),

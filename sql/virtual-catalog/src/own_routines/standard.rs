@@ -47,7 +47,9 @@ pub fn standard(rows: &mut Rows<'_>, view: &str, catalog: &SessionCatalog) {
         "view_routine_usage" => return view_usage(rows, catalog),
         _ => return,
     };
-    for routine in catalog.snapshot.routines(catalog.database_id) {
+    for routine in
+        catalog.snapshot.routines(catalog.database_id).filter(|own| own.descriptor.kind().is_called())
+    {
         let specific = Specific::of(catalog, routine);
         if specific.is_own
             || catalog.may(Need::Any(Object::routine(&specific.routine.descriptor), EXECUTE)).is_ok()

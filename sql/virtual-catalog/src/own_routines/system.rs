@@ -1,22 +1,24 @@
 //! The rows of users' routines in `pg_catalog`.
 
+use super::built::{self, PG_PROC, class_by_id, class_of};
 use super::text;
 use crate::built_in::PG_NAMESPACE;
 use crate::definition::{Rows, attnum, count, oid_vector, oids, row, texts};
-use crate::relations::PG_CLASS;
+use crate::relations::{PG_ATTRDEF, PG_CLASS, PG_CONSTRAINT, shown_indexes};
 use crate::row_security::{self, PG_POLICY};
 use crate::usage_grants::{LANGUAGE_PLPGSQL, access_list, language_oid};
 use crate::views::{PG_REWRITE, used_columns};
 use catalog::descriptor::privilege::EXECUTE;
 use catalog::rights::{Acl, Object};
 use catalog::routine::{BodyForm, DeclaredVolatility, Language, Mode, Parallel, Parameter, RoutineKind};
+use catalog::routine_copies::marked;
 use datum::{Datum, TypeId};
 use planner::RoutineRef;
 use std::collections::BTreeSet;
 use tables::SessionCatalog;
+use tables::snapshot::default_oid;
 
 const PG_TYPE: u32 = 1247;
-const PG_PROC: u32 = 1255;
 const PG_LANGUAGE: u32 = 2612;
 const PG_EXTENSION: u32 = 3079;
 const PG_COLLATION: u32 = 3456;
@@ -25,6 +27,9 @@ const PG_COLLATION: u32 = 3456;
 pub fn pg_catalog(rows: &mut Rows<'_>, table: &str, catalog: &SessionCatalog) {
     let add = match table {
         "pg_proc" => pg_proc,
+        "pg_aggregate" => built::pg_aggregate,
+        "pg_operator" => built::pg_operator,
+        "pg_cast" => built::pg_cast,
         "pg_description" => pg_description,
         "pg_depend" => {
             callers(rows, catalog);
@@ -55,6 +60,7 @@ fn pg_proc(rows: &mut Rows<'_>, catalog: &SessionCatalog, routine: &RoutineRef) 
         RoutineKind::Function => b'f',
         RoutineKind::Procedure => b'p',
         RoutineKind::Aggregate => b'a',
+        RoutineKind::Operator | RoutineKind::Cast => return,
     };
     let volatility = match own.declared_volatility() {
         DeclaredVolatility::Volatile => b'v',
@@ -75,6 +81,12 @@ fn pg_proc(rows: &mut Rows<'_>, catalog: &SessionCatalog, routine: &RoutineRef) 
         .map(|parameter| text::default(catalog, parameter).ok().flatten().unwrap_or_default())
         .collect();
     let is_quoted = own.body_form() == BodyForm::Quoted;
+    let source = match own.language() {
+        Language::Wasm => own.symbol.as_str(),
+        Language::Internal => "aggregate_dummy",
+        _ if is_quoted => own.body.as_str(),
+        _ => "",
+    };
     let settings = own.settings.iter().map(|setting| format!("{}={}", setting.name, setting.value));
     let has_grants = Acl::of(Object::routine(own)) != Acl::initial(own.owner, EXECUTE);
 
@@ -89,7 +101,7 @@ fn pg_proc(rows: &mut Rows<'_>, catalog: &SessionCatalog, routine: &RoutineRef) 
         proargmodes: has_modes.then(|| Datum::array(TypeId::CHAR, all.iter().map(mode).collect())),
         proargnames: all.iter().any(|own| !own.name.is_empty()).then(|| texts(all.iter().map(|own| own.name.clone()))),
         proargdefaults: (!defaults.is_empty()).then(|| defaults.join(", ")),
-        prosrc: if is_quoted { own.body.as_str() } else { "" }, prosqlbody: (!is_quoted).then_some(&own.body),
+        prosrc: source, probin: (own.language() == Language::Wasm).then_some(&own.body), prosqlbody: (!is_quoted).then_some(&own.body),
         proconfig: (!own.settings.is_empty()).then(|| texts(settings)),
         proacl: has_grants.then(|| access_list(catalog, Object::routine(own))),
     });
@@ -97,21 +109,22 @@ fn pg_proc(rows: &mut Rows<'_>, catalog: &SessionCatalog, routine: &RoutineRef) 
 
 fn pg_description(rows: &mut Rows<'_>, _: &SessionCatalog, routine: &RoutineRef) {
     if let Some(comment) = &routine.descriptor.comment {
-        row!(rows, { objoid: routine.id, classoid: PG_PROC, description: comment });
+        row!(rows, { objoid: routine.id, classoid: class_of(&routine.descriptor).0, description: comment });
     }
 }
 
 /// pg_dump orders its statements by these rows.
 fn pg_depend(rows: &mut Rows<'_>, catalog: &SessionCatalog, routine: &RoutineRef) {
     let own = &routine.descriptor;
-    let mut needed: BTreeSet<(u32, u32, u32)> = BTreeSet::from([(PG_NAMESPACE, own.schema_id, 0)]);
+    let mut needed: BTreeSet<(u32, u32, u32)> = own.support_ids().map(|id| (PG_PROC, id, 0)).collect();
+    needed.extend(own.cast.is_none().then_some((PG_NAMESPACE, own.schema_id, 0)));
     needed.extend((own.language() == Language::Plpgsql).then_some((PG_LANGUAGE, LANGUAGE_PLPGSQL, 0)));
     needed.extend(own.named_types().map(|ty| (PG_TYPE, ty.0, 0)));
     for definition in own.definitions() {
         needed.extend(
             used_columns(definition).into_iter().map(|(relation, column)| (PG_CLASS, relation, column)),
         );
-        needed.extend(definition.routine_ids().map(|id| (PG_PROC, id, 0)));
+        needed.extend(definition.routine_ids().map(|id| (class_by_id(catalog, id), id, 0)));
         let collations = definition.collations.iter().map(|collation| collation.oid);
         needed.extend(
             collations
@@ -130,13 +143,13 @@ fn pg_depend(rows: &mut Rows<'_>, catalog: &SessionCatalog, routine: &RoutineRef
 
     for (class, id, column) in needed {
         row!(rows, {
-            classid: PG_PROC, objid: routine.id, refclassid: class, refobjid: id, refobjsubid: i32::from(attnum(column)),
+            classid: class_of(own).0, objid: routine.id, refclassid: class, refobjid: id, refobjsubid: i32::from(attnum(column)),
             deptype: b'n',
         });
     }
 }
 
-/// The views and row-security policies that call routines.
+/// The views, row-security policies and stored expressions that call routines.
 fn callers(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     let mut calls = BTreeSet::new();
     for view in rows.selected.tables_and_views(catalog).flat_map(|(_, table)| &table.view) {
@@ -147,7 +160,31 @@ fn callers(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             policy.expressions().flat_map(|query| query.routine_ids()).map(|id| (PG_POLICY, policy.oid, id)),
         );
     }
+
+    let mut add =
+        |class: u32, caller: u32, sql: &String| calls.extend(marked(sql).map(|id| (class, caller, id)));
+    for (id, table) in rows.selected.tables_and_views(catalog) {
+        for column in table.visible_columns() {
+            let texts = column.default_sql.iter().chain(&column.generated_sql);
+            texts.for_each(|sql| add(PG_ATTRDEF, default_oid(id, column.id), sql));
+        }
+        table.declared_checks().for_each(|check| add(PG_CONSTRAINT, check.oid, &check.check_sql));
+        table
+            .partition_keys()
+            .iter()
+            .flat_map(|key| &key.expression)
+            .for_each(|key| add(PG_CLASS, id, &key.sql));
+        for index in shown_indexes(table) {
+            index.expressions().for_each(|key| add(PG_CLASS, index.oid, &key.sql));
+        }
+    }
+    for (id, domain) in catalog.snapshot.enum_descriptors(catalog.database_id) {
+        let Some(definition) = &domain.definition else { continue };
+        definition.columns.iter().flat_map(|value| &value.default_sql).for_each(|sql| add(PG_TYPE, id, sql));
+        definition.checks.iter().for_each(|check| add(PG_CONSTRAINT, check.oid, &check.check_sql));
+    }
+
     for (class, caller, id) in calls {
-        row!(rows, { classid: class, objid: caller, refclassid: PG_PROC, refobjid: id, deptype: b'n' });
+        row!(rows, { classid: class, objid: caller, refclassid: class_by_id(catalog, id), refobjid: id, deptype: b'n' });
     }
 }

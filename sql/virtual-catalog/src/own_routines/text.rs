@@ -3,7 +3,7 @@
 use crate::views::with_names;
 use catalog::RoutineDescriptor;
 use catalog::descriptor::StoredSetting;
-use catalog::routine::{DeclaredVolatility, Mode, Parallel, Parameter, RoutineKind};
+use catalog::routine::{DeclaredVolatility, Language, Mode, Parallel, Parameter, RoutineKind};
 use datum::DatumError;
 use datum::functions::string_any::{quote_ident, quote_literal};
 use planner::PlanError;
@@ -127,6 +127,9 @@ pub fn definition(catalog: &SessionCatalog, routine: &RoutineDescriptor) -> Resu
     };
 
     let body = standard_body(catalog, routine)?.unwrap_or_else(|| {
+        if routine.language() == Language::Wasm {
+            return format!("AS {}, {}", quote_literal(&routine.body), quote_literal(&routine.symbol));
+        }
         let mut quote = format!("${kind}");
         while routine.body.contains(&quote) {
             quote.push('x');

@@ -8,7 +8,11 @@ fn code() -> Vec<u8> {
     wat::parse_file("tests/fixtures/functions.wat").unwrap()
 }
 
-fn call(module: &Functions, name: &str, values: &[Value<'static>]) -> Result<Vec<Value<'static>>, FunctionError> {
+fn call(
+    module: &Functions,
+    name: &str,
+    values: &[Value<'static>],
+) -> Result<Vec<Value<'static>>, FunctionError> {
     let rows: Vec<_> = values.iter().map(|value| vec![value.clone()]).collect();
     Ok(module.calls(name, &rows).collect::<Result<Vec<_>, _>>()?.concat())
 }
@@ -49,7 +53,10 @@ fn a_function_that_breaks_its_word_or_a_limit_fails() {
     assert_eq!(error("count"), Fault::Unsteady.into());
     assert_eq!(error("none"), Fault::RowCount { found: 0, rows: 1 }.into());
     assert!(matches!(error("memory"), FunctionError::Failed(Fault::OutOfMemory { .. })));
-    assert_eq!(error("raise"), FunctionError::Raised { code: "22012".into(), message: "no such thing".into() });
+    assert_eq!(
+        error("raise"),
+        FunctionError::Raised { code: "22012".into(), message: "no such thing".into() }
+    );
 
     let large = [Value::Bytes(vec![0; 3 << 20].into())];
     assert!(matches!(call(&module, "echo", &large), Err(FunctionError::ArgumentsTooLarge(_))));
@@ -59,7 +66,10 @@ fn a_function_that_breaks_its_word_or_a_limit_fails() {
 fn the_module_says_which_functions_it_has() {
     let module = Host::new(None).unwrap().load_functions(&code()).unwrap();
     assert_eq!(module.check("echo", &[ValueKind::Text], ValueKind::Text), Ok(()));
-    assert_eq!(module.check("absent", &[], ValueKind::Text), Err(FunctionError::Unfit("no such thing".into())));
+    assert_eq!(
+        module.check("absent", &[], ValueKind::Text),
+        Err(FunctionError::Unfit("no such thing".into()))
+    );
 }
 
 #[test]
@@ -75,7 +85,8 @@ fn policies_and_functions_are_not_taken_for_each_other() {
 /// `template.wasm` is `function-template` as `cargo wasm` builds it.
 #[test]
 fn the_library_keeps_the_contract() {
-    let module = Host::new(None).unwrap().load_functions(include_bytes!("../fixtures/template.wasm")).unwrap();
+    let module =
+        Host::new(None).unwrap().load_functions(include_bytes!("../fixtures/template.wasm")).unwrap();
     module.check("share", &[ValueKind::Int64; 2], ValueKind::Float64).unwrap();
     let refusal = module.check("slug", &[ValueKind::Int64], ValueKind::Text).unwrap_err();
     assert_eq!(refusal.to_string(), "its function is slug(text) returns text");

@@ -7,7 +7,7 @@ use super::text::{Parentheses, Shape, Text, line};
 use crate::bind::resolve::common_type;
 use crate::bind::shown_default::{literal, value_text};
 use crate::error::{PlanError, Result};
-use crate::parse::ast::{Expr, ExprKind, Query};
+use crate::parse::ast::{Expr, ExprKind, OperatorName, Query};
 use crate::scalar::Scalar;
 use datum::functions::string_any::quote_ident;
 use datum::{CastContext, SqlType, TypeId};
@@ -90,12 +90,16 @@ impl Printer<'_> {
             ExprKind::Call(call) => self.call(e, call),
 
             ExprKind::Unary { op, expr } => {
-                Ok(parentheses.around(format!("{} {}", op.name, self.expr(expr)?.operand()), Shape::Operator))
+                let symbol = self.symbol(op, &[expr], false)?;
+                Ok(parentheses.around(format!("{symbol} {}", self.expr(expr)?.operand()), Shape::Operator))
             }
             ExprKind::Binary { op, left, right } => {
                 match field_by_field(left, &op.name, right, |field| self.is_row(field)) {
                     Some(comparisons) => self.expr(&comparisons),
-                    None => self.binary(e, &op.name, left, right),
+                    None => {
+                        let symbol = self.symbol(op, &[left, right], false)?;
+                        self.binary(e, &symbol, left, right)
+                    }
                 }
             }
             ExprKind::IsDistinct { left, right, negated } => {
@@ -136,7 +140,7 @@ impl Printer<'_> {
                 }
                 let quantifier = if *all { "ALL" } else { "ANY" };
                 let qualified = self.binder.expr(e).map(|bound| self.binder.qualified_operator(&bound))?;
-                let op = qualified.as_deref().unwrap_or(&op.name);
+                let op = qualified.map_or_else(|| self.symbol(op, &[expr, array], true), Ok)?;
                 Ok(parentheses.around(format!("{left} {op} {quantifier} ({right})"), Shape::Quantified))
             }
 
@@ -233,12 +237,30 @@ impl Printer<'_> {
         })
     }
 
+    /// An operator of the catalog needs its schema, unless the search path finds it.
+    fn symbol(&mut self, op: &OperatorName, operands: &[&Expr], is_quantified: bool) -> Result<String> {
+        if self.binder.views.routines_named(op.schema.as_deref(), &op.name).is_empty() {
+            return Ok(op.name.clone());
+        }
+        let mut types =
+            operands.iter().map(|operand| Ok(self.binder.expr(operand)?.ty())).collect::<Result<Vec<_>>>()?;
+        if let (Some(array), true) = (types.last_mut(), is_quantified) {
+            *array = array.id.element().unwrap_or(TypeId::UNKNOWN).plain();
+        }
+        let own = self.binder.own_operator(op, &types, 0)?;
+        Ok(match own.and_then(|own| self.binder.qualifier_of_routine(&own.routine)) {
+            Some(schema) => format!("OPERATOR({}.{})", quote_ident(&schema), op.name),
+            None => op.name.clone(),
+        })
+    }
+
     /// The types to which an operator brings its two sides.
     fn operand_types(&mut self, e: &Expr) -> Result<[Option<TypeId>; 2]> {
         let bound = self.binder.expr(e)?;
         let is_binary = matches!(
             bound,
             Scalar::Operator { .. }
+                | Scalar::Routine { .. }
                 | Scalar::IsDistinct { .. }
                 | Scalar::NullIf { .. }
                 | Scalar::Quantified { .. }

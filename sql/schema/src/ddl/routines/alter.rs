@@ -88,6 +88,9 @@ fn skipping(name: &RoutineName, missing: &SqlError) -> String {
     if missing.code() != SqlState::UNDEFINED_FUNCTION {
         return format!("{}, skipping", missing.0.message);
     }
+    if name.word == RoutineWord::Operator {
+        return format!("operator {} does not exist, skipping", name.name);
+    }
     let inputs = name.parameters.iter().flatten().filter(|parameter| parameter.mode().is_input());
     let types: Vec<String> = inputs.map(|parameter| parameter.ty.to_string()).collect();
     format!("{} {}({}) does not exist, skipping", name.word.noun(), name.name, types.join(","))

@@ -4,8 +4,9 @@ use super::invalid;
 use crate::ddl::views::with_oids;
 use crate::editor::Editor;
 use catalog::RoutineDescriptor;
-use catalog::routine::Language;
+use catalog::routine::{Language, RoutineKind};
 use planner::bind::literals::{Site, settled};
+use planner::bind::lowering::load_wasm;
 use planner::bind::views::{describe_body, spelled_out_body};
 use planner::callee::Callee;
 use planner::parse::routine::{CreateRoutine, StandardBody};
@@ -22,6 +23,11 @@ pub fn set(edit: &Editor<'_>, create: &CreateRoutine, routine: &mut RoutineDescr
         ([], None) => return Err(invalid("no function body specified")),
         ([], Some(standard)) => set_standard(edit, standard, routine)?,
         (_, Some(_)) => return Err(invalid("duplicate function body specified")),
+        ([code, symbol @ ..], None) if routine.language() == Language::Wasm => {
+            check_wasm(routine)?;
+            routine.symbol = symbol.first().unwrap_or(&routine.name).clone();
+            routine.body = code.split_ascii_whitespace().collect();
+        }
         ([text], None) => routine.body.clone_from(text),
         (_, None) => {
             return Err(invalid(format!(
@@ -36,6 +42,20 @@ pub fn set(edit: &Editor<'_>, create: &CreateRoutine, routine: &mut RoutineDescr
         return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, text));
     }
     Ok(())
+}
+
+/// A module takes values and gives one, and sees nothing else.
+fn check_wasm(routine: &RoutineDescriptor) -> SqlResult<()> {
+    let what = match routine.kind() {
+        RoutineKind::Procedure => "be a procedure",
+        _ if routine.returns_set => "return a set",
+        _ if routine.result_type().id.category() == 'P' || routine.is_polymorphic() => {
+            "take or return a pseudo-type"
+        }
+        _ if !routine.settings.is_empty() => "have a SET clause",
+        _ => return Ok(()),
+    };
+    Err(SqlError::unsupported(format!("a routine of WebAssembly cannot {what}")))
 }
 
 fn set_standard(
@@ -76,6 +96,10 @@ pub fn check(edit: &mut Editor<'_>, id: u32, create: &CreateRoutine) -> SqlResul
     else {
         return Ok(());
     };
+
+    if routine.descriptor.language() == Language::Wasm {
+        return Ok(load_wasm(&Callee::declared(routine)).map(drop)?);
+    }
 
     let own = |name: &str| {
         let mut settings = routine.descriptor.settings.iter();

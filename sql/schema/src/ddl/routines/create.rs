@@ -3,10 +3,12 @@
 use super::{body, invalid, options, signature};
 use crate::ddl::types;
 use crate::editor::Editor;
+use catalog::built_routines::CAST_NAME;
 use catalog::descriptor::privilege::{EXECUTE, USAGE};
 use catalog::rights::{Acl, Need, Object};
-use catalog::routine::Language;
+use catalog::routine::{DeclaredVolatility, Language, RoutineKind};
 use catalog::{DescriptorKind, Feature, RoutineDescriptor};
+use planner::parse::ddl::ObjectName;
 use planner::parse::routine::CreateRoutine;
 use tables::error::{SqlError, SqlResult, SqlState};
 
@@ -31,6 +33,29 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateRoutine) -> SqlResult<
     body::check(edit, id, create)
 }
 
+/// The beginning of an aggregate, an operator, or without a name of a cast.
+pub async fn built(
+    edit: &mut Editor<'_>,
+    kind: RoutineKind,
+    name: Option<&ObjectName>,
+) -> SqlResult<RoutineDescriptor> {
+    edit.snapshot().cluster_version.require(Feature::ROUTINES)?;
+    let (name, schema_id) = match name {
+        Some(name) => (name.name.clone(), types::schema_for(edit, name).await?),
+        None => (CAST_NAME.to_owned(), 0),
+    };
+    Ok(RoutineDescriptor {
+        name,
+        database_id: edit.session.database_id,
+        schema_id,
+        kind: kind.into(),
+        language: Language::Internal.into(),
+        declared_volatility: DeclaredVolatility::Immutable.into(),
+        cost: 1.0,
+        ..Default::default()
+    })
+}
+
 /// Writes a routine that lacks only its owner and grants, and returns its id.
 pub async fn store(
     edit: &mut Editor<'_>,
@@ -39,6 +64,7 @@ pub async fn store(
 ) -> SqlResult<u32> {
     let id = match edit.catalog.routine_in(routine.schema_id, &routine.name, &routine.signature()) {
         Some(old) if or_replace => {
+            edit.catalog.may(Need::Own(Object::routine(&old.descriptor)))?;
             signature::check_replacement(edit, &old, &routine)?;
             let RoutineDescriptor { owner, grants, comment, .. } = &*old.descriptor;
             (routine.owner, routine.grants, routine.comment) = (*owner, grants.clone(), comment.clone());
@@ -68,7 +94,7 @@ fn language_of(edit: &Editor<'_>, create: &CreateRoutine) -> SqlResult<Language>
         (None, None) => return Err(invalid("no language specified")),
     };
     let language = match Language::named(name) {
-        Some(language @ (Language::Sql | Language::Plpgsql)) => language,
+        Some(language @ (Language::Sql | Language::Plpgsql | Language::Wasm)) => language,
         None if name != "c" => {
             return Err(SqlError::new(
                 SqlState::UNDEFINED_OBJECT,
@@ -77,7 +103,7 @@ fn language_of(edit: &Editor<'_>, create: &CreateRoutine) -> SqlResult<Language>
         }
         _ => {
             return Err(SqlError::unsupported(format!("LANGUAGE {name} is not supported"))
-                .with_hint("Write the routine in SQL or PL/pgSQL."));
+                .with_hint("Write the routine in SQL or PL/pgSQL, or compile it to WebAssembly."));
         }
     };
     edit.catalog.may(Need::All(Object::language(&*edit.database()?, language), USAGE))?;

@@ -13,15 +13,18 @@ use tables::snapshot::{CatalogSnapshot, Entry, Object};
 
 /// `before`: the catalog when the statement began.
 pub async fn follow(edit: &mut Editor<'_>, before: &SessionCatalog) -> SqlResult<()> {
+    super::callers::follow(edit, before).await?;
     for id in edit.touched.clone() {
         check_users(edit, before, id)?;
         match edit.snapshot().loaded(id).map(|entry| entry.object.clone()) {
             Some(Object::Table(table)) => check_lifetimes(edit, table.schema_id, table.called_routine_ids())?,
+            Some(Object::Enum(ty)) => check_lifetimes(edit, ty.schema_id, ty.called_routine_ids())?,
             Some(Object::Routine(routine)) => {
                 let named = routine.definitions().flat_map(|definition| {
                     let types = definition.enum_ids().map(|ty| datum::TypeId(ty).descriptor_id());
                     definition.relation_ids().chain(definition.routine_ids()).chain(types)
                 });
+                let named = named.chain(routine.support_ids());
                 check_lifetimes(edit, routine.schema_id, named.filter(|other| *other != id).collect())?;
                 rely_on_tables(edit, routine.needed_ids().collect()).await?;
             }

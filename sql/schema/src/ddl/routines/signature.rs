@@ -20,22 +20,30 @@ pub fn declare(
     create: &CreateRoutine,
     routine: &mut RoutineDescriptor,
 ) -> SqlResult<()> {
-    if create.parameters.len() > planner::bind::COLUMNS_MAX
-        || create.parameters.iter().filter(|parameter| parameter.mode().is_input()).count() > INPUTS_MAX
-    {
-        let text = format!("functions cannot have more than {INPUTS_MAX} arguments");
-        return Err(SqlError::new(SqlState::TOO_MANY_ARGUMENTS, text));
-    }
-    for written in &create.parameters {
-        let parameter = parameter(edit, written)?;
-        check_place(create.kind, &routine.parameters, &parameter)?;
-        routine.parameters.push(parameter);
-    }
-
+    declare_parameters(edit, &create.parameters, routine)?;
     routine.result = result(edit, create, routine)?.into();
     routine.returns_set = create.returns_set;
     check_polymorphism(routine)?;
     check_pseudo_types(routine)
+}
+
+pub fn declare_parameters(
+    edit: &mut Editor<'_>,
+    all: &[WrittenParameter],
+    routine: &mut RoutineDescriptor,
+) -> SqlResult<()> {
+    if all.len() > planner::bind::COLUMNS_MAX
+        || all.iter().filter(|parameter| parameter.mode().is_input()).count() > INPUTS_MAX
+    {
+        let text = format!("functions cannot have more than {INPUTS_MAX} arguments");
+        return Err(SqlError::new(SqlState::TOO_MANY_ARGUMENTS, text));
+    }
+    for written in all {
+        let parameter = parameter(edit, written)?;
+        check_place(routine.kind(), &routine.parameters, &parameter)?;
+        routine.parameters.push(parameter);
+    }
+    Ok(())
 }
 
 fn find_type(edit: &mut Editor<'_>, written: &WrittenType) -> Result<SqlType, planner::PlanError> {
@@ -118,7 +126,7 @@ fn result(edit: &mut Editor<'_>, create: &CreateRoutine, routine: &RoutineDescri
 }
 
 /// The inputs must tell each polymorphic type of the result.
-fn check_polymorphism(routine: &RoutineDescriptor) -> SqlResult<()> {
+pub fn check_polymorphism(routine: &RoutineDescriptor) -> SqlResult<()> {
     use TypeId as T;
 
     let (inputs, outputs) = (routine.signature(), routine.outputs().map(|output| output.ty));

@@ -15,6 +15,7 @@
 //! range_type   CREATE TYPE AS RANGE
 //! follow       at the end of each statement: brings the copies of row types up to date
 //! collation_users  what of types goes with a collation
+//! routine_users    what of tables and domains goes with a routine
 //! ```
 
 mod nesting;
@@ -31,12 +32,14 @@ mod composite;
 mod range_type;
 mod follow;
 mod collation_users;
+mod routine_users;
 
 pub use attributes::Attribute;
 pub use collation_users::release_collation;
 pub use dependents::release;
 pub use follow::follow;
 pub use range_type::{refuse_lone_multiranges, with_partners};
+pub use routine_users::release_routines;
 pub use sequences::{release_sequence, rename_sequences};
 pub use stored_rows::has_rows;
 pub use typed_table::{check_actions, type_of_table};

@@ -49,10 +49,12 @@ pub fn views_of(edit: &Editor<'_>, id: u32) -> Vec<TableRef> {
 
 /// The kind and name of an object, with its schema if the search path does not find it.
 pub fn described(edit: &Editor<'_>, id: u32) -> String {
+    if let Some(routine) = edit.snapshot().routine(id) {
+        return edit.catalog.routine_description(&routine);
+    }
     let (kind, names) = match edit.snapshot().entry(id).map(|entry| &entry.object) {
         Some(Object::Table(table)) => (table.kind_name(), TypeId::REGCLASS),
         Some(Object::Enum(_)) => ("type", TypeId::REGTYPE),
-        Some(Object::Routine(_)) => ("function", TypeId::REGPROCEDURE),
         _ => ("sequence", TypeId::REGCLASS),
     };
     format!("{kind} {}", edit.catalog.virtuals.reg_out(&edit.catalog, names.0, id).unwrap_or_default())
@@ -250,6 +252,7 @@ pub async fn release(edit: &mut Editor<'_>, going: Going<'_>, dependents: Depend
 
 /// Drops, under CASCADE, the other parts of tables and types that need one of these objects.
 async fn release_parts(edit: &mut Editor<'_>, ids: &[u32], dependents: Dependents) -> SqlResult<()> {
+    Box::pin(crate::ddl::types::release_routines(edit, ids, dependents)).await?;
     Box::pin(crate::ddl::types::release(edit, ids, dependents)).await
 }
 

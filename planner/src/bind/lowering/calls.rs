@@ -1,0 +1,249 @@
+//! Gives the calls of one statement their forms.
+
+use super::inline::inlined;
+use super::lower::{Lowered, lower};
+use super::names::Copied;
+use super::purity::Purity;
+use super::sql::Bound;
+use crate::bind::Binder;
+use crate::callee::Callee;
+use crate::error::{PlanError, Result};
+use crate::plan::AccessObject;
+use crate::pure::{Body, Pure, Reads};
+use crate::scalar::Scalar;
+use crate::view::{CatalogView, RoutineRef};
+use catalog::descriptor::privilege::EXECUTE;
+use catalog::routine::RoutineKind;
+use catalog::routine_copies::RoutineCopies;
+use datum::function::Volatility;
+use datum::{Datum, DatumError, EvalContext, SqlType};
+use std::sync::Arc;
+
+/// What the binder knows about the calls of a statement.
+#[derive(Default)]
+pub struct Lowering {
+    /// Only names and types are wanted, so every call stays a `Scalar::Routine`.
+    keeps_calls: bool,
+    /// The stored expression at hand is new, so it names routines and operators as any statement does.
+    pub takes_names: bool,
+    /// Those of the index or the generated column at hand.
+    copies: Option<Arc<RoutineCopies>>,
+    /// By the routine's id and its types.
+    known: Vec<(u32, Vec<SqlType>, Arc<Lowered>)>,
+    /// While calls are kept: the position of each, and its routine.
+    pub(super) calls: Vec<(usize, RoutineRef)>,
+    /// An operator or a cast of the catalog was used.
+    pub(super) has_built: bool,
+    /// What the catalog has answered, if it was asked.
+    pub has_operators: Option<bool>,
+    /// A routine is called in FROM.
+    pub has_sets: bool,
+    /// Why the first call that runs in the session does so.
+    reason: Option<String>,
+}
+
+impl Lowering {
+    pub(super) fn has_hosted_calls(&self) -> bool {
+        self.reason.is_some() || self.has_sets
+    }
+
+    /// For the binder of a domain's constraint.
+    pub fn for_domain(&self) -> Lowering {
+        Lowering { keeps_calls: self.keeps_calls, copies: self.copies.clone(), ..Lowering::default() }
+    }
+}
+
+impl<'a> Binder<'a> {
+    /// A binder for names and types.
+    pub(in crate::bind) fn keeping_calls(view: &'a dyn CatalogView) -> Binder<'a> {
+        Binder {
+            lowering: Lowering { keeps_calls: true, ..Lowering::default() },
+            ..Binder::new(view, Vec::new())
+        }
+    }
+
+    pub(in crate::bind) fn taking_names(mut self) -> Binder<'a> {
+        self.lowering.takes_names = true;
+        self
+    }
+
+    pub(in crate::bind) fn with_copies(mut self, copies: Option<&RoutineCopies>) -> Binder<'a> {
+        self.lowering.copies = copies.cloned().map(Arc::new);
+        self
+    }
+
+    /// Binds a part of a statement by a table's copies. The statement needs no right for these, and follows the table alone.
+    pub(in crate::bind) fn by_copies<T>(
+        &mut self,
+        copies: Option<&RoutineCopies>,
+        bind: impl FnOnce(&mut Self) -> T,
+    ) -> T {
+        let Some(copies) = copies else { return bind(self) };
+        let inner = Lowering { copies: Some(Arc::new(copies.clone())), ..self.lowering.for_domain() };
+        let outer =
+            (std::mem::replace(&mut self.lowering, inner), self.access.clone(), self.versions.clone());
+        let bound = bind(self);
+        (self.lowering, self.access, self.versions) = outer;
+        bound
+    }
+
+    /// The copies that hold a routine, if calls of it go by copies.
+    fn copies_of(&self, id: u32) -> Option<Copied> {
+        let own = self.lowering.copies.clone().filter(|copies| copies.routine(id).is_some());
+        let copies = own.or_else(|| self.view.routine_copies().cloned().map(Arc::new))?;
+        Some(Copied { copies, enums: self.view.enums() })
+    }
+
+    /// The routine that a mark stands for.
+    pub(in crate::bind) fn marked_routine(&self, id: u32) -> Option<RoutineRef> {
+        match self.copies_of(id) {
+            Some(copied) => copied.routine_by_id(id),
+            None => self.view.routine_by_id(id),
+        }
+    }
+
+    /// Notes that the expression at hand names an operator or a cast of the catalog.
+    pub(in crate::bind) fn note_built(&mut self, routine: &RoutineRef) {
+        self.lowering.has_built |= !self.views.is_inside();
+        self.note_used(routine);
+    }
+
+    /// Binds expressions over parameters, and makes bodies of them. `role`: who executes what they call; `None`: the current one.
+    ///
+    /// # Errors
+    /// `FeatureNotSupported`: they need the session. `what` is the use that the message names.
+    pub(in crate::bind) fn pure_bodies<const N: usize>(
+        &mut self,
+        what: &str,
+        role: Option<u32>,
+        bind: impl FnOnce(&mut Binder<'_>) -> Result<[Scalar; N]>,
+    ) -> Result<([Box<dyn Body>; N], Reads)> {
+        let keeps_calls = self.lowering.keeps_calls || self.views.is_describing();
+        let lowering = Lowering { keeps_calls, ..self.lowering.for_domain() };
+        let mut binder = Binder { lowering, ..Binder::new(self.view, Vec::new()) };
+        let values = bind(&mut binder)?;
+
+        let mut purity = Purity::OF_ARGUMENTS;
+        if let (Err(why), false) = (values.iter().try_for_each(|value| purity.add(value)), keeps_calls) {
+            let refusal = PlanError::not_supported(format!("{what}, whose function needs the session,"));
+            return Err(refusal.with_detail(binder.lowering.reason.unwrap_or(why)));
+        }
+        for access in binder.access {
+            self.need_as(role, access.object, access.privileges);
+        }
+        binder.versions.into_iter().for_each(|(id, version)| self.uses(id, version));
+        Ok((values.map(|value| Bound::Expression(value).into_body(None)), purity.reads))
+    }
+
+    /// A call in the quickest form that its routine allows. `at`: its position in the text.
+    ///
+    /// # Errors
+    /// As `lower`.
+    pub(in crate::bind) fn lowered(
+        &mut self,
+        callee: Arc<Callee>,
+        args: Vec<Scalar>,
+        at: usize,
+    ) -> Result<Scalar> {
+        let ty = callee.result;
+        if self.lowering.keeps_calls || self.views.is_describing() {
+            // The default of a parameter is another text.
+            self.lowering.calls.extend((!self.views.is_inside()).then(|| (at, callee.routine.clone())));
+            return Ok(Scalar::Routine { callee, args, ty });
+        }
+
+        self.note_used(&callee.routine);
+        let lowered = self.lower_once(&callee)?;
+        let simple = lowered.simple.as_ref().and_then(|body| inlined(callee.descriptor(), body, &args));
+        let value = match (simple, &lowered.pure) {
+            (Some(value), _) => value.relabeled(ty),
+            (None, Ok(routine)) => Scalar::Pure { routine: self.as_stored(routine), args, ty },
+            (None, Err(why)) => {
+                let name = &callee.descriptor().name;
+                self.lowering
+                    .reason
+                    .get_or_insert_with(|| format!("Function {name} can only run in a session. {why}"));
+                return Ok(Scalar::Routine { callee, args, ty });
+            }
+        };
+
+        for used in &lowered.used {
+            self.uses(used.id, used.version);
+            self.note_used(used);
+            if matches!(used.descriptor.kind(), RoutineKind::Function | RoutineKind::Aggregate) {
+                self.need_as(None, AccessObject::Routine(used.id), EXECUTE);
+            }
+        }
+        Ok(value)
+    }
+
+    pub(in crate::bind) fn note_used(&self, routine: &RoutineRef) {
+        let Some(enclosing) = self.view.enclosing() else { return };
+        let mut used = enclosing.used.borrow_mut();
+        if used.iter().all(|other| other.id != routine.id) {
+            used.push(routine.clone());
+        }
+    }
+
+    fn lower_once(&mut self, callee: &Callee) -> Result<Arc<Lowered>> {
+        let (id, types) = (callee.routine.id, &callee.parameter_types);
+        if let Some((.., known)) = self.lowering.known.iter().find(|known| known.0 == id && known.1 == *types)
+        {
+            return Ok(known.clone());
+        }
+
+        let lowered = Arc::new(match self.copies_of(id) {
+            Some(copied) => lower(callee, &copied, self.view.enclosing())?,
+            None => lower(callee, self.view, self.view.enclosing())?,
+        });
+        self.lowering.known.push((id, types.clone(), lowered.clone()));
+        Ok(lowered)
+    }
+
+    /// What an index or a generated column stores must not depend on the settings of its writer.
+    fn as_stored(&self, routine: &Arc<Pure>) -> Arc<Pure> {
+        let Some(copies) = self
+            .lowering
+            .copies
+            .as_ref()
+            .filter(|_| routine.reads == Reads::Arguments && !routine.body.is_batched())
+        else {
+            return routine.clone();
+        };
+        let ctx = EvalContext { time_zone: copies.time_zone.as_str().into(), ..EvalContext::default() };
+        let body = Box::new(Settled { routine: routine.clone(), ctx });
+        Arc::new(Pure { name: routine.name.clone(), fields: routine.fields.clone(), body, ..**routine })
+    }
+
+    /// Adds to the refusal of an expression which of its routines is at fault, and why.
+    pub(in crate::bind) fn with_reason(&self, refusal: PlanError, expression: &Scalar) -> PlanError {
+        let mut reason = None;
+        expression.any(&mut |part| {
+            reason = match part {
+                Scalar::Routine { callee, .. }
+                    if callee.descriptor().volatility() == Volatility::Immutable =>
+                {
+                    self.lowering.reason.clone()
+                }
+                Scalar::Pure { routine, .. } if routine.reads > Reads::Arguments => {
+                    Some(format!("Function {} reads the session, the time or random numbers.", routine.name))
+                }
+                _ => None,
+            };
+            reason.is_some()
+        });
+        reason.into_iter().fold(refusal, PlanError::with_detail)
+    }
+}
+
+/// A routine under fixed settings.
+struct Settled {
+    routine: Arc<Pure>,
+    ctx: EvalContext,
+}
+
+impl Body for Settled {
+    fn call(&self, args: &[Datum], ctx: &EvalContext) -> Result<Datum, DatumError> {
+        self.routine.body.call(args, &EvalContext { enums: ctx.enums.clone(), ..self.ctx.clone() })
+    }
+}

@@ -1,0 +1,74 @@
+//! The body of a PL/pgSQL function that wants nothing of its host.
+
+use super::names::{Copied, Copying};
+use super::purity::{Impure, Purity};
+use crate::callee::Callee;
+use crate::error::PlanErrorKind;
+use crate::pure::Body;
+use crate::routine::{
+    Answer, Cause, Definition, Failure, Host, Invocation, Program, Report, Returned, Step, Want, languages,
+};
+use crate::view::{CatalogView, Enclosing};
+use datum::error::Raised;
+use datum::{Datum, DatumError, EvalContext};
+use std::sync::Arc;
+
+/// A program, and the catalog by which it binds its expressions when it first reaches them.
+pub struct MachineBody {
+    program: Arc<dyn Program>,
+    catalog: Copied,
+}
+
+impl MachineBody {
+    /// `signature`: as CONTEXT shows the routine.
+    pub fn of(
+        callee: &Callee,
+        signature: String,
+        view: &Copying<'_>,
+    ) -> Result<(MachineBody, Purity), Impure> {
+        let languages = languages().map_err(|error| error.to_string())?;
+        let compiled = languages.compile(Definition::of(callee, signature), &|_| None);
+        let program =
+            compiled.map_err(|failure| format!("Its body has an error: {}.", failure.report.message))?;
+
+        let mut purity = Purity::OF_ARGUMENTS;
+        program.expressions(view)?.iter().try_for_each(|expression| purity.add(expression))?;
+        let catalog = Copied { copies: Arc::new(view.copies()), enums: view.enums() };
+        Ok((MachineBody { program, catalog }, purity))
+    }
+}
+
+impl Body for MachineBody {
+    fn call(&self, args: &[Datum], ctx: &EvalContext) -> Result<Datum, DatumError> {
+        let catalog = Copying::new(&self.catalog, &self.catalog.copies.search_path, Enclosing::default());
+        let host =
+            Host { catalog: &catalog, epoch: 0, has_answered: &|| true, eval: ctx, callers: &Vec::new };
+
+        let mut machine =
+            self.program.clone().start(Invocation { arguments: args.to_vec(), ..Invocation::default() });
+        loop {
+            match machine.step(Answer::Done, host) {
+                Step::Done(Returned::Value(value)) => return Ok(value),
+                Step::Want(Want::Pause) => datum::budget::check(0)?,
+                Step::Failed(failure) => return Err(error_of(failure)),
+                Step::Want(_) | Step::Done(Returned::Set(_)) => {
+                    let name = &self.program.definition().name;
+                    return Err(DatumError::Internal(format!("the pure routine {name} needs a session")));
+                }
+            }
+        }
+    }
+}
+
+fn error_of(failure: Failure) -> DatumError {
+    if let (false, Cause::Planner(error)) = (failure.is_catchable, &failure.cause)
+        && let PlanErrorKind::Datum(error) = error.kind()
+    {
+        return error.clone();
+    }
+
+    let Report { code, message, detail, hint, context, schema, table, column, data_type, constraint, .. } =
+        *failure.report;
+    let raised = Raised { code, message, detail, hint, schema, table, column, data_type, constraint };
+    context.into_iter().fold(DatumError::Raised(Box::new(raised)), DatumError::in_routine)
+}

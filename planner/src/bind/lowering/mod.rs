@@ -1,0 +1,37 @@
+//! What a call of a user's routine becomes.
+//!
+//! | form | when | runs |
+//! |---|---|---|
+//! | its body | a SQL function that is one expression | anywhere, also in the cells |
+//! | `Scalar::Pure` | the body touches no table and changes nothing | within the evaluator |
+//! | `Scalar::Routine` | all else | in the client's session |
+//!
+//! The first two rest on what the body is found to do, and not on what its routine declares.
+//!
+//! ```text
+//! names     the catalog as such a body sees it
+//! purity    what its expressions read
+//! rows      runs a query without tables
+//! sql       a body in SQL
+//! machine   a body in PL/pgSQL
+//! inline    puts a body in the place of a call
+//! lower     chooses among the forms
+//! calls     does so for the calls of a statement
+//! queries   makes subqueries of the functions that read tables
+//! stored    calls in the expressions of tables and domains
+//! ```
+
+mod names;
+mod purity;
+mod rows;
+mod sql;
+mod machine;
+mod inline;
+mod lower;
+mod calls;
+mod queries;
+mod stored;
+
+pub(super) use calls::Lowering;
+pub use lower::load_wasm;
+pub use stored::{Copier, is_computed_alike, is_steady};

@@ -1,0 +1,262 @@
+//! The catalog as the body of an inlined or pure routine sees it. It has no relations, so a body that names one does not bind.
+
+use crate::plan::Access;
+use crate::view::{CatalogView, Enclosing, Relation, RoutineRef, TableRef};
+use catalog::RoleDescriptor;
+use catalog::collation::Rules;
+use catalog::routine_copies::{RoutineCopies, RoutineCopy, add_once};
+use catalog::view::NamedType;
+use datum::collation::{self, Collation, predefined};
+use datum::functions::string_any::quote_ident;
+use datum::{DatumError, EnumTypes, TypeId};
+use std::cell::RefCell;
+use std::sync::Arc;
+
+/// Looks names up schema by schema, and copies what it finds. `Copied` gives the same answers from these copies.
+pub struct Copying<'a> {
+    inner: &'a dyn CatalogView,
+    search_path: &'a [String],
+    pub enclosing: Enclosing,
+    /// The copies are made for whoever writes the table, so the rights of the role at hand do not count.
+    pub is_for_table: bool,
+    copies: RefCell<RoutineCopies>,
+}
+
+impl<'a> Copying<'a> {
+    pub fn new(inner: &'a dyn CatalogView, search_path: &'a [String], enclosing: Enclosing) -> Copying<'a> {
+        Copying { inner, search_path, enclosing, is_for_table: false, copies: RefCell::default() }
+    }
+
+    pub fn copies(&self) -> RoutineCopies {
+        RoutineCopies { search_path: self.search_path.to_vec(), ..self.copies.borrow().clone() }
+    }
+
+    fn schemas<'s>(&'s self, schema: Option<&'s str>) -> Vec<&'s str> {
+        schema.map_or_else(|| self.search_path.iter().map(String::as_str).collect(), |schema| vec![schema])
+    }
+
+    fn find_type(
+        &self,
+        schema: Option<&str>,
+        name: &str,
+        find: impl Fn(&str) -> Option<TypeId>,
+    ) -> Option<TypeId> {
+        let (schema, ty) =
+            self.schemas(schema).into_iter().find_map(|schema| Some((schema, find(schema)?)))?;
+        add_once(&mut self.copies.borrow_mut().types, named(ty.0, schema, name));
+        Some(ty)
+    }
+
+    fn copy_collation(&self, oid: u32) {
+        if let Some(found) = self.inner.collation(oid) {
+            add_once(&mut self.copies.borrow_mut().collation_rules, Rules::of(&found));
+        }
+    }
+}
+
+fn named(oid: u32, schema: &str, name: &str) -> NamedType {
+    NamedType { oid, qualifier: schema.to_owned(), name: name.to_owned() }
+}
+
+impl CatalogView for Copying<'_> {
+    fn current_database(&self) -> &str {
+        self.inner.current_database()
+    }
+    fn current_user(&self) -> &str {
+        self.inner.current_user()
+    }
+    fn search_path(&self) -> Vec<String> {
+        self.search_path.to_vec()
+    }
+    fn schema_exists(&self, name: &str) -> bool {
+        self.inner.schema_exists(name)
+    }
+    fn use_schema(&self, name: &str) -> Result<(), DatumError> {
+        if self.is_for_table { Ok(()) } else { self.inner.use_schema(name) }
+    }
+    fn relation(&self, _: Option<&str>, _: &str) -> Option<Relation> {
+        None
+    }
+    /// Asking loads the table's row type.
+    fn table_by_id(&self, id: u32) -> Option<TableRef> {
+        self.inner.table_by_id(id);
+        None
+    }
+    fn schema_name(&self, id: u32) -> Option<String> {
+        self.inner.schema_name(id)
+    }
+    fn role(&self, _: &str) -> Option<Arc<RoleDescriptor>> {
+        None
+    }
+
+    fn enum_named(&self, schema: Option<&str>, name: &str) -> Option<TypeId> {
+        self.find_type(schema, name, |schema| self.inner.enum_named(Some(schema), name))
+    }
+    fn type_named(&self, schema: Option<&str>, name: &str) -> Option<TypeId> {
+        self.find_type(schema, name, |schema| self.inner.type_named(Some(schema), name))
+    }
+    fn enums(&self) -> EnumTypes {
+        self.inner.enums()
+    }
+
+    fn routines(&self, schema: Option<&str>, name: &str) -> Vec<RoutineRef> {
+        let mut found = Vec::new();
+        for own in
+            self.schemas(schema).into_iter().filter(|own| schema.is_some() || !own.starts_with("pg_temp"))
+        {
+            for routine in self.inner.routines(Some(own), name) {
+                self.copies.borrow_mut().add_routine(routine.id, own, &routine.descriptor);
+                found.push(routine);
+            }
+        }
+        found
+    }
+    fn routine_by_id(&self, id: u32) -> Option<RoutineRef> {
+        let routine = self.inner.routine_by_id(id)?;
+        self.copies.borrow_mut().add_routine(id, "", &routine.descriptor);
+        Some(routine)
+    }
+    fn has_operators(&self) -> bool {
+        self.inner.has_operators()
+    }
+    fn casts(&self) -> Vec<RoutineRef> {
+        let casts = self.inner.casts();
+        casts.iter().for_each(|cast| self.copies.borrow_mut().add_routine(cast.id, "", &cast.descriptor));
+        casts
+    }
+    fn enclosing(&self) -> Option<&Enclosing> {
+        Some(&self.enclosing)
+    }
+
+    fn kept_name(&self, ty: TypeId, name: &str) -> Result<Option<String>, DatumError> {
+        let names = match name.contains('.') {
+            _ if !ty.names_search_object() => Vec::new(),
+            true => vec![name.to_owned()],
+            false => {
+                self.search_path.iter().map(|schema| format!("{}.{name}", quote_ident(schema))).collect()
+            }
+        };
+        Ok(names.iter().find_map(|name| {
+            let oid = self.inner.kept_name(ty, name).ok()??;
+            add_once(
+                &mut self.copies.borrow_mut().search_objects,
+                named(oid.parse().ok()?, &ty.to_string(), name),
+            );
+            Some(oid)
+        }))
+    }
+    fn extension_schema(&self, extension: &str) -> Option<String> {
+        let schema = self.inner.extension_schema(extension)?;
+        add_once(&mut self.copies.borrow_mut().extensions, named(0, &schema, extension));
+        Some(schema)
+    }
+
+    fn sorts_by_locale(&self) -> bool {
+        let sorts_by_locale = self.inner.sorts_by_locale();
+        if sorts_by_locale {
+            self.copy_collation(collation::DEFAULT);
+        }
+        sorts_by_locale
+    }
+    fn collation(&self, oid: u32) -> Option<Collation> {
+        if predefined::by_oid(oid).is_none() {
+            self.copy_collation(oid);
+        }
+        self.inner.collation(oid)
+    }
+    fn collation_named(&self, schema: &str, name: &str) -> Option<u32> {
+        let oid = self.inner.collation_named(schema, name)?;
+        add_once(&mut self.copies.borrow_mut().collations, named(oid, schema, name));
+        Some(oid)
+    }
+
+    fn check_access(&self, access: &Access) -> Result<(), DatumError> {
+        if self.is_for_table { Ok(()) } else { self.inner.check_access(access) }
+    }
+}
+
+/// Answers from copies. It knows names only with their schemas, so a `Copying` stands between it and the binder.
+#[derive(Clone)]
+pub struct Copied {
+    pub copies: Arc<RoutineCopies>,
+    pub enums: EnumTypes,
+}
+
+fn reference(copy: &RoutineCopy) -> RoutineRef {
+    RoutineRef { id: copy.id, version: 0, descriptor: Arc::new(copy.routine.clone()) }
+}
+
+fn find(list: &[NamedType], schema: &str, name: &str) -> Option<u32> {
+    list.iter().find(|own| own.qualifier == schema && own.name == name).map(|own| own.oid)
+}
+
+impl CatalogView for Copied {
+    fn current_database(&self) -> &str {
+        ""
+    }
+    fn current_user(&self) -> &str {
+        ""
+    }
+    fn search_path(&self) -> Vec<String> {
+        self.copies.search_path.clone()
+    }
+    fn schema_exists(&self, _: &str) -> bool {
+        true
+    }
+    fn relation(&self, _: Option<&str>, _: &str) -> Option<Relation> {
+        None
+    }
+    fn table_by_id(&self, _: u32) -> Option<TableRef> {
+        None
+    }
+    fn schema_name(&self, id: u32) -> Option<String> {
+        let mut named = self.copies.routines.iter().filter(|copy| !copy.schema.is_empty());
+        named.find(|copy| copy.routine.schema_id == id).map(|copy| copy.schema.clone())
+    }
+    fn role(&self, _: &str) -> Option<Arc<RoleDescriptor>> {
+        None
+    }
+
+    fn enum_named(&self, schema: Option<&str>, name: &str) -> Option<TypeId> {
+        self.type_named(schema, name).filter(|ty| ty.catalog_type().and_then(TypeId::table_id).is_none())
+    }
+    fn type_named(&self, schema: Option<&str>, name: &str) -> Option<TypeId> {
+        find(&self.copies.types, schema?, name).map(TypeId)
+    }
+    fn enums(&self) -> EnumTypes {
+        self.enums.clone()
+    }
+
+    fn routines(&self, schema: Option<&str>, name: &str) -> Vec<RoutineRef> {
+        let is_named =
+            |copy: &&RoutineCopy| Some(copy.schema.as_str()) == schema && copy.routine.name == name;
+        self.copies.routines.iter().filter(is_named).map(reference).collect()
+    }
+    fn routine_by_id(&self, id: u32) -> Option<RoutineRef> {
+        self.copies.routines.iter().find(|copy| copy.id == id).map(reference)
+    }
+    fn has_operators(&self) -> bool {
+        self.copies.routines.iter().any(|copy| copy.routine.operator.is_some())
+    }
+    fn casts(&self) -> Vec<RoutineRef> {
+        self.copies.routines.iter().filter(|copy| copy.routine.cast.is_some()).map(reference).collect()
+    }
+
+    fn kept_name(&self, ty: TypeId, name: &str) -> Result<Option<String>, DatumError> {
+        Ok(find(&self.copies.search_objects, &ty.to_string(), name).map(|oid| oid.to_string()))
+    }
+    fn extension_schema(&self, extension: &str) -> Option<String> {
+        self.copies.extensions.iter().find(|own| own.name == extension).map(|own| own.qualifier.clone())
+    }
+
+    fn sorts_by_locale(&self) -> bool {
+        self.copies.collation_rules.iter().any(|rules| rules.oid == collation::DEFAULT)
+    }
+    fn collation(&self, oid: u32) -> Option<Collation> {
+        let copied = self.copies.collation_rules.iter().find(|rules| rules.oid == oid).map(Rules::collation);
+        copied.or_else(|| predefined::by_oid(oid).map(|own| own.collation.clone()))
+    }
+    fn collation_named(&self, schema: &str, name: &str) -> Option<u32> {
+        find(&self.copies.collations, schema, name)
+    }
+}

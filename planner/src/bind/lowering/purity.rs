@@ -1,0 +1,115 @@
+//! Whether the expressions of a body can run within the evaluator, and what they read then.
+
+use crate::checked::Rules;
+use crate::pure::Reads;
+use crate::scalar::Scalar;
+use datum::Function;
+use datum::function::Volatility;
+
+/// Of the functions that ask the session, those that only read what it has at hand.
+const OF_SESSION: [&str; 17] = [
+    "current_database",
+    "current_query",
+    "current_schema",
+    "current_schemas",
+    "current_setting",
+    "current_user",
+    "enum_first",
+    "enum_last",
+    "enum_range",
+    "gateway_region",
+    "now",
+    "pg_backend_pid",
+    "session_user",
+    "statement_timestamp",
+    "transaction_timestamp",
+    "version",
+    "pg_size_pretty",
+];
+
+/// Of the volatile functions, those that change nothing.
+const OF_CHANCE: [&str; 10] = [
+    "clock_timestamp",
+    "gen_random_bytes",
+    "gen_random_uuid",
+    "gen_salt",
+    "random",
+    "timeofday",
+    "unique_rowid",
+    "uuid_generate_v1",
+    "uuid_generate_v1mc",
+    "uuid_generate_v4",
+];
+
+/// What has been found in a body so far.
+#[derive(Clone, Copy)]
+pub struct Purity {
+    pub reads: Reads,
+    pub calls_wasm: bool,
+}
+
+/// Why a body needs the session, as a sentence about "it".
+pub type Impure = String;
+
+impl Purity {
+    pub const OF_ARGUMENTS: Purity = Purity { reads: Reads::Arguments, calls_wasm: false };
+
+    pub fn add(&mut self, scalar: &Scalar) -> Result<(), Impure> {
+        let reads = match scalar {
+            Scalar::Routine { callee, .. } => {
+                return Err(format!("It calls {}, which needs the session.", callee.descriptor().name));
+            }
+            Scalar::Const { .. } | Scalar::Param { .. } | Scalar::Slot { .. }
+                if scalar.ty().id.names_search_object() =>
+            {
+                Reads::Arguments
+            }
+            _ if scalar.ty().id.innermost().is_reg() => {
+                return Err("It looks up a name in the catalog.".to_owned());
+            }
+            Scalar::Call { function, .. } => reads_of(function)?,
+            Scalar::Pure { routine, .. } => {
+                self.calls_wasm |= routine.calls_wasm;
+                routine.reads
+            }
+            Scalar::Checked { rules, .. } => self.add_rules(rules).map(|()| Reads::Arguments)?,
+            _ => Reads::Arguments,
+        };
+        self.reads = self.reads.max(reads);
+        scalar.children().into_iter().try_for_each(|child| self.add(child))
+    }
+
+    fn add_rules(&mut self, rules: &Rules) -> Result<(), Impure> {
+        match rules {
+            Rules::Domain { parts, checks, .. } => {
+                parts.iter().try_for_each(|parts| self.add_rules(parts))?;
+                checks.iter().try_for_each(|(_, condition)| self.add(condition))
+            }
+            Rules::Elements(rules) | Rules::Bounds(rules) => self.add_rules(rules),
+            Rules::Fields(fields) => fields.iter().try_for_each(|(_, rules)| self.add_rules(rules)),
+        }
+    }
+
+    /// A routine that changes nothing and reads no clock is stable, whatever it declares.
+    pub fn volatility(self, declared: Volatility) -> Volatility {
+        match self.reads {
+            Reads::Arguments => declared.min(Volatility::Stable),
+            Reads::Session => Volatility::Stable,
+            Reads::Chance => Volatility::Volatile,
+        }
+    }
+}
+
+fn reads_of(function: &Function) -> Result<Reads, Impure> {
+    match function.name {
+        name if OF_CHANCE.contains(&name) => Ok(Reads::Chance),
+        name if OF_SESSION.contains(&name) => Ok(Reads::Session),
+        // With one argument it counts from today.
+        "age" if function.args.len() == 1 => Ok(Reads::Session),
+        "age" => Ok(Reads::Arguments),
+        name if datum::functions::asks_session(function) => {
+            Err(format!("It calls {name}, which needs the session."))
+        }
+        _ => Ok(Reads::Arguments),
+    }
+}

@@ -1,0 +1,205 @@
+//! Calls in the expressions of tables and domains: their marks, and the copies of their routines (`catalog::routine_copies`).
+
+use super::names::Copying;
+use crate::bind::Binder;
+use crate::bind::deparse::{Style, deparse};
+use crate::bind::literals::Site;
+use crate::bind::same::same;
+use crate::error::{PlanError, Result};
+use crate::parse::calls::name_of_call;
+use crate::parse::literals::replaced;
+use crate::plan::{Access, AccessObject};
+use crate::rules::{is_immutable, number_scalar};
+use crate::scalar::Scalar;
+use crate::view::{CatalogView, Enclosing, RoutineRef};
+use catalog::descriptor::privilege::EXECUTE;
+use catalog::index::IndexExpression;
+use catalog::rewrite::Assignment;
+use catalog::routine::RoutineKind;
+use catalog::routine_copies::{RoutineCopies, add_once, from_mark, mark, marked};
+use catalog::{ColumnDescriptor, ConstraintDescriptor, TableDescriptor};
+use datum::EvalContext;
+use datum::functions::string_any::quote_ident;
+
+impl<'a> Binder<'a> {
+    pub(in crate::bind) fn copier_of_key(
+        view: &'a dyn CatalogView,
+        table: &TableDescriptor,
+        key: &IndexExpression,
+        ctx: &EvalContext,
+    ) -> Copier<'a> {
+        let named =
+            |c: &ColumnDescriptor| ColumnDescriptor { name: IndexExpression::alias(c.id), ..c.clone() };
+        let columns: Vec<ColumnDescriptor> = table.columns.iter().map(named).collect();
+
+        let mut copier = Copier::new(view, table, key.routines.as_deref(), ctx);
+        copier.add(&key.sql, Site::Row { table: &table.name, columns: &columns, ty: None });
+        copier
+    }
+
+    /// Names the routines of an expression by their marks. An operator or a cast of the catalog has no name to replace, so then the
+    /// whole expression is written anew, with calls of their functions. The binder must keep calls.
+    pub(in crate::bind) fn mark_calls(mut self, sql: &mut String, site: Site<'_>) -> Result<()> {
+        self.lowering.takes_names = true;
+        // Whoever stores the text says what is wrong with it.
+        let Ok(Some((mut bound, ids))) = self.bind_at(sql, site) else { return Ok(()) };
+
+        let mut calls = std::mem::take(&mut self.lowering.calls);
+        calls.sort_by_key(|(at, _)| *at);
+        calls.dedup_by_key(|(at, routine)| (*at, routine.id));
+        let edit = |(at, routine): &(usize, RoutineRef)| {
+            let (bytes, name) = name_of_call(sql, *at)?;
+            (name == routine.descriptor.name || from_mark(&name) == Some(routine.id))
+                .then(|| (bytes, mark(routine.id)))
+        };
+        if let Some(edits) =
+            calls.iter().map(edit).collect::<Option<Vec<_>>>().filter(|_| !self.lowering.has_built)
+        {
+            *sql = replaced(sql, edits);
+            return Ok(());
+        }
+
+        let columns = if let Site::Row { columns, .. } = site { columns } else { &[] };
+        let names: Vec<String> = columns.iter().map(|column| quote_ident(&column.name)).collect();
+        let printed =
+            number_scalar(&mut bound, &ids).ok().and_then(|()| deparse(&bound, &names, Style::Pretty));
+        *sql = printed.ok_or_else(|| {
+            PlanError::not_supported("an operator or a cast of the catalog in this expression of a table")
+                .with_hint("Call its function instead.")
+        })?;
+        Ok(())
+    }
+}
+
+/// Makes the copies for some expressions.
+pub struct Copier<'a> {
+    view: &'a dyn CatalogView,
+    copies: RoutineCopies,
+    called_ids: Vec<u32>,
+}
+
+impl<'a> Copier<'a> {
+    /// `earlier`: the copies that these replace, whose names keep their meaning. A restored dump has no search path, so the table's
+    /// schema and `public` come last in any.
+    pub fn new(
+        view: &'a dyn CatalogView,
+        table: &TableDescriptor,
+        earlier: Option<&RoutineCopies>,
+        ctx: &EvalContext,
+    ) -> Copier<'a> {
+        let time_zone =
+            earlier.map_or_else(|| ctx.time_zone.to_string(), |earlier| earlier.time_zone.clone());
+        let mut search_path = earlier.map_or_else(Vec::new, |earlier| earlier.search_path.clone());
+        let last = view.schema_name(table.schema_id).into_iter().chain(["public".to_owned()]);
+        for schema in
+            view.search_path().into_iter().chain(last).filter(|schema| !schema.starts_with("pg_temp"))
+        {
+            add_once(&mut search_path, schema);
+        }
+        Copier {
+            view,
+            copies: RoutineCopies { search_path, time_zone, ..Default::default() },
+            called_ids: Vec::new(),
+        }
+    }
+
+    pub fn add(&mut self, sql: &str, site: Site<'_>) {
+        if marked(sql).next().is_none() {
+            return;
+        }
+        let path = self.copies.search_path.clone();
+        let mut copying = Copying::new(self.view, &path, Enclosing::default());
+        copying.is_for_table = true;
+
+        // A text that does not bind now does not bind by the copies either, and whoever uses it says why.
+        Binder::new(&copying, Vec::new()).bind_at(sql, site).ok();
+        marked(sql).for_each(|id| drop(copying.routine_by_id(id)));
+        self.copies.merge(&copying.copies());
+        self.called_ids.extend(
+            copying
+                .enclosing
+                .used
+                .take()
+                .iter()
+                .filter(|used| used.descriptor.kind() == RoutineKind::Function)
+                .map(|used| used.id),
+        );
+    }
+
+    /// Adds all that the writers of a table evaluate, other than keys.
+    pub fn add_table(&mut self, table: &TableDescriptor) {
+        for shape in table.shapes() {
+            self.add_row(&table.name, &shape.columns, &shape.checks);
+        }
+        for step in table.rewrite.iter().flat_map(|rewrite| &rewrite.steps) {
+            for Assignment { column, sql } in &step.assignments {
+                self.add(
+                    sql,
+                    Site::Row { table: &table.name, columns: &step.inputs, ty: Some(column.sql_type()) },
+                );
+            }
+        }
+        for domain in table.enums.iter().flat_map(|used| &used.definition) {
+            self.add_row("", &domain.columns, &domain.checks);
+        }
+    }
+
+    fn add_row(&mut self, table: &str, columns: &[ColumnDescriptor], checks: &[ConstraintDescriptor]) {
+        for column in columns {
+            column.default_sql.iter().for_each(|sql| self.add(sql, Site::Default(column)));
+            let site = Site::Row { table, columns, ty: Some(column.sql_type()) };
+            column.generated_sql.iter().for_each(|sql| self.add(sql, site));
+        }
+        checks.iter().for_each(|check| self.add(&check.check_sql, Site::Row { table, columns, ty: None }));
+    }
+
+    /// # Errors
+    /// The role may not execute one of the routines.
+    pub fn check_rights(&self) -> Result<()> {
+        let access = |id: &u32| Access {
+            object: AccessObject::Routine(*id),
+            privileges: EXECUTE,
+            role: None,
+            columns: Default::default(),
+        };
+        Ok(self.called_ids.iter().try_for_each(|id| self.view.check_access(&access(id)))?)
+    }
+
+    /// `None`: no routine is called.
+    pub fn finish(self) -> Option<Box<RoutineCopies>> {
+        (!self.copies.routines.is_empty()).then(|| Box::new(self.copies))
+    }
+}
+
+fn generated(
+    view: &dyn CatalogView,
+    table: &TableDescriptor,
+    column: &ColumnDescriptor,
+    copies: &RoutineCopies,
+) -> Option<Scalar> {
+    let site = Site::Row { table: &table.name, columns: &table.columns, ty: Some(column.sql_type()) };
+    let mut binder = Binder::new(view, Vec::new()).with_copies(Some(copies));
+    let (mut value, ids) = binder.bind_at(column.generated_sql.as_ref()?, site).ok()??;
+    number_scalar(&mut value, &ids).ok().map(|()| value)
+}
+
+/// Whether a generated column is immutable by these copies.
+pub fn is_steady(
+    view: &dyn CatalogView,
+    table: &TableDescriptor,
+    column: &ColumnDescriptor,
+    copies: &RoutineCopies,
+) -> bool {
+    generated(view, table, column, copies).is_some_and(|value| is_immutable(&value))
+}
+
+/// Whether a generated column gets the same values by both.
+pub fn is_computed_alike(
+    view: &dyn CatalogView,
+    table: &TableDescriptor,
+    column: &ColumnDescriptor,
+    copies: [&RoutineCopies; 2],
+) -> bool {
+    let [old, new] = copies.map(|copies| generated(view, table, column, copies));
+    old.zip(new).is_some_and(|(old, new)| same(&old, &new))
+}

@@ -1,0 +1,123 @@
+//! Calls of the aggregates of CREATE AGGREGATE. Their functions must be pure, since they run within the aggregation.
+
+use super::polymorphism::Implied;
+use super::support::{listed_type, parameters};
+use crate::bind::direct_arguments::placeholders;
+use crate::bind::{Binder, error};
+use crate::callee::Callee;
+use crate::error::{PlanError, PlanErrorKind, Result};
+use crate::parse::ast::Call;
+use crate::plan::{AggregateFunction, WindowFunction};
+use crate::pure::OwnAggregate;
+use crate::scalar::Scalar;
+use catalog::built_routines::AggregateSteps;
+use datum::{CastContext, Datum, SqlType, TypeId};
+use std::sync::Arc;
+
+impl Binder<'_> {
+    pub(super) fn own_aggregate(
+        &mut self,
+        call: &Call,
+        callee: &Callee,
+        args: Vec<Scalar>,
+        at: usize,
+    ) -> Result<Scalar> {
+        let name = &callee.descriptor().name;
+        if args.is_empty() && !call.star {
+            let what = format!("{name}(*) must be used to call a parameterless aggregate function");
+            return error(PlanErrorKind::WrongObjectType(what), at);
+        }
+        if call.args.iter().any(|arg| arg.name.is_some()) {
+            return error(
+                PlanErrorKind::FeatureNotSupported("aggregates cannot use named arguments".into()),
+                at,
+            );
+        }
+        self.check_aggregated(call, &args, at)?;
+
+        let own = Arc::new(self.bound_aggregate(callee).map_err(|error| error.without_position().at(at))?);
+        if call.over.is_some() {
+            return self.window_call_of(
+                name,
+                Some((WindowFunction::Own(own), args, callee.result)),
+                call,
+                at,
+            );
+        }
+        let inside = std::mem::replace(&mut self.state().in_aggregate, true);
+        let bound =
+            self.complete_aggregate(name, (AggregateFunction::Own(own), args, callee.result), call, at);
+        self.state().in_aggregate = inside;
+        self.place_aggregate(bound?, at)
+    }
+
+    /// The arguments were bound before it was known that they are those of an aggregate.
+    fn check_aggregated(&mut self, call: &Call, args: &[Scalar], at: usize) -> Result<()> {
+        let named: Vec<usize> = args.iter().flat_map(placeholders).collect();
+        let state = self.state();
+        let refusal = if state.windows.iter().any(|window| named.contains(&window.0)) {
+            match call.over {
+                Some(_) => PlanErrorKind::WindowingError("window function calls cannot be nested".into()),
+                None => PlanErrorKind::GroupingError(
+                    "aggregate function calls cannot contain window function calls".into(),
+                ),
+            }
+        } else if state.sets.iter().any(|set| named.contains(&set.0)) {
+            PlanErrorKind::FeatureNotSupported(
+                "aggregate function calls cannot contain set-returning function calls".into(),
+            )
+        } else {
+            return Ok(());
+        };
+        error(refusal, at)
+    }
+
+    fn bound_aggregate(&mut self, callee: &Callee) -> Result<OwnAggregate> {
+        let routine = callee.descriptor();
+        let steps = &routine
+            .aggregate
+            .as_ref()
+            .ok_or_else(|| PlanError::internal("an aggregate without functions"))?
+            .steps;
+        let types: Vec<_> =
+            routine.inputs().map(|input| input.sql_type().id).zip(callee.input_types()).collect();
+        let implied =
+            Implied::of(&types).ok_or_else(|| PlanError::internal("the types of an aggregate disagree"))?;
+        let state = implied.concrete(listed_type(self.view, TypeId(steps.state_type))?)?;
+
+        // As in PostgreSQL, it is the aggregate's owner who executes its functions.
+        let ([initial, transition, finish], reads) =
+            self.pure_bodies(&format!("aggregate {}", routine.name), Some(routine.owner), |binder| {
+                binder.steps_of(steps, state, callee)
+            })?;
+        let (id, name, is_strict) =
+            (callee.routine.id, routine.name.clone(), self.is_strict(&steps.transition));
+        Ok(OwnAggregate { id, name, reads, initial, transition, is_strict, finish })
+    }
+
+    /// The first state; the next one, over a state and the arguments; and the result, over a state.
+    fn steps_of(&mut self, steps: &AggregateSteps, state: SqlType, callee: &Callee) -> Result<[Scalar; 3]> {
+        let initial = match &steps.initial {
+            Some(text) => self.coerce(
+                Scalar::constant(Datum::text(text.as_str()), TypeId::UNKNOWN),
+                state,
+                CastContext::Explicit,
+                0,
+            )?,
+            None => Scalar::null(state),
+        };
+        let next = self.support_call(
+            &steps.transition,
+            parameters(std::iter::once(state).chain(callee.input_types())),
+            0,
+        )?;
+        let next = self.coerce(next, state.base(), CastContext::Implicit, 0)?;
+
+        let mut result = Scalar::Param { index: 0, ty: state };
+        if let Some(finish) = &steps.finish {
+            let nulls = callee.input_types().filter(|_| steps.finish_takes_arguments).map(Scalar::null);
+            result = self.support_call(finish, std::iter::once(result).chain(nulls).collect(), 0)?;
+        }
+        Ok([initial, next, self.coerce(result, callee.result.base(), CastContext::Implicit, 0)?])
+    }
+}

@@ -1,0 +1,88 @@
+//! What the copies in tables make of a routine's new definition.
+
+use crate::ddl::views::described;
+use crate::editor::{Editor, rewrite_must_rest};
+use catalog::routine_copies::marked;
+use catalog::{ColumnDescriptor, TableDescriptor};
+use planner::TableRef;
+use planner::bind::index::{Place, check, is_outdated};
+use planner::bind::lowering::is_steady;
+use tables::SessionCatalog;
+use tables::error::{SqlError, SqlResult};
+use tables::snapshot::Object;
+
+/// Gives the tables new copies of the routines that the statement has redefined. `before`: the catalog when it began.
+///
+/// # Errors
+/// 0A000, 42P17: stored rows rest on the earlier definition. 55000: a table is being rewritten.
+pub async fn follow(edit: &mut Editor<'_>, before: &SessionCatalog) -> SqlResult<()> {
+    for id in edit.touched.clone() {
+        let [old, new] =
+            [&*before.snapshot, edit.snapshot()].map(|own| own.loaded(id).map(|entry| entry.object.clone()));
+        match (old, new) {
+            (Some(Object::Routine(old)), Some(Object::Routine(new))) if old.meaning() != new.meaning() => {
+                renew_copies(edit, id).await?;
+            }
+            (Some(Object::Table(old)), Some(Object::Table(new)))
+                if !is_computable(&edit.catalog, &new) && is_computable(before, &old) =>
+            {
+                let text =
+                    format!("this change would break a function whose results table \"{}\" stores", new.name);
+                return Err(SqlError::unsupported(text).with_hint(
+                    "Drop the index or the generated column first, and create it again afterwards.",
+                ));
+            }
+            _ => {}
+        }
+    }
+    Ok(())
+}
+
+async fn renew_copies(edit: &mut Editor<'_>, routine_id: u32) -> SqlResult<()> {
+    for TableRef { id, .. } in edit.snapshot().tables_calling(routine_id) {
+        let table = edit.table_to_edit(id)?;
+        check_keys(edit, &table, routine_id)?;
+        if table.routines.as_ref().is_some_and(|copies| copies.routine(routine_id).is_some()) {
+            rewrite_must_rest(&table)?;
+            edit.copies_of_today(&table).check(edit, &table)?;
+            edit.put_table(id, table).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Whether the copies still give its keys and generated columns. Their bodies are text, which may name a label or an attribute.
+fn is_computable(catalog: &SessionCatalog, table: &TableDescriptor) -> bool {
+    let of_indexes = table.indexes.iter().flat_map(|index| index.expressions());
+    let keys = of_indexes.chain(table.partition_keys().iter().flat_map(|key| &key.expression));
+    let has_call = |column: &&ColumnDescriptor| {
+        !column.is_leaving() && column.generated_sql.iter().any(|sql| marked(sql).next().is_some())
+    };
+
+    keys.filter(|key| key.routines.is_some())
+        .all(|key| check(catalog, table, &mut key.clone(), Place::Key).is_ok())
+        && table.routines.iter().all(|copies| {
+            table.columns.iter().filter(has_call).all(|column| is_steady(catalog, table, column, copies))
+        })
+}
+
+/// An index can be built again, and so only warns. Nothing moves the rows of partitions.
+fn check_keys(edit: &mut Editor<'_>, table: &TableDescriptor, routine_id: u32) -> SqlResult<()> {
+    let routine = described(edit, routine_id);
+    let has_changed = |key: &catalog::index::IndexExpression| {
+        key.routines.as_ref().is_some_and(|copies| copies.routine(routine_id).is_some())
+            && is_outdated(&edit.catalog, table, key, &edit.session.eval)
+    };
+    if table.partition_keys().iter().flat_map(|key| &key.expression).any(has_changed) {
+        let text = format!("cannot change {routine}, because table \"{}\" is partitioned by it", table.name);
+        return Err(SqlError::unsupported(text)
+            .with_hint("Make a new function, and a new table that is partitioned by it."));
+    }
+
+    let outdated = table.indexes.iter().filter(|index| index.expressions().any(has_changed));
+    for name in outdated.map(|index| index.name.clone()).collect::<Vec<_>>() {
+        let text = format!("index \"{name}\" keeps the earlier definition of {routine}");
+        edit.warn(text, "Queries and ON CONFLICT do not find the index by its expression until REINDEX.");
+    }
+    Ok(())
+}
