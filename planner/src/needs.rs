@@ -293,7 +293,15 @@ pub fn of_change(ddl: &Ddl) -> Vec<Requirement<'_>> {
         Ddl::Search(statement) => match &statement.action {
             SearchAction::Create(_) => statement.names.iter().map(Create).collect(),
             SearchAction::SetSchema(to) => vec![OwnSearchObjects(statement), CreateIn(to)],
-            _ => vec![OwnSearchObjects(statement)],
+            SearchAction::Drop { .. }
+            | SearchAction::Rename(_)
+            | SearchAction::Owner(_)
+            | SearchAction::Comment(_)
+            | SearchAction::SetOptions(_)
+            | SearchAction::AddMapping { .. }
+            | SearchAction::AlterMapping { .. }
+            | SearchAction::ReplaceInMapping { .. }
+            | SearchAction::DropMapping { .. } => vec![OwnSearchObjects(statement)],
         },
         Ddl::CreateExtension(create) => vec![CreateExtension(&create.name)],
         Ddl::AlterExtension { name, action: AlterExtension::SetSchema(to) } => {

@@ -155,10 +155,21 @@ fn url_of(demo: &Demo, session: &Connection) -> String {
     demo.urls[at].replace("/app?", &format!("/{database}?"))
 }
 
+fn is_generated(file: &std::path::Path) -> bool {
+    file.with_file_name("source").join(file.file_name().expect("a name")).with_extension("sql").exists()
+}
+
+/// In PostgreSQL each statement of a generated file has had a session of its own.
+fn resets_of(session: &Connection) -> Vec<Record<DefaultColumnType>> {
+    let Connection::Named(name) = session else { return Vec::new() };
+    let script = ["ROLLBACK", "DISCARD ALL"].map(|sql| format!("connection {name}\nstatement ok\n{sql}\n\n"));
+    sqllogictest::parse(&script.concat()).expect("the script parses")
+}
+
 /// A generated file gets a database of its own, as it had in PostgreSQL.
 async fn first_session(demo: &Demo, file: &std::path::Path) -> Connection {
     let name = file.file_stem().expect("a name").to_string_lossy();
-    if !file.with_file_name(format!("source/{name}.sql")).exists() {
+    if !is_generated(file) {
         return Connection::Default;
     }
 
@@ -204,8 +215,12 @@ async fn statements_answer_as_written_down() {
                 _ => {}
             }
             url.replace(url_of(&demo, &session));
-            if let Err(error) = runner.run_async(record).await {
-                failures.push(error.to_string());
+            let is_sql = matches!(record, Record::Statement { .. } | Record::Query { .. });
+            let resets = if is_sql && is_generated(&file) { resets_of(&session) } else { Vec::new() };
+            for record in std::iter::once(record).chain(resets) {
+                if let Err(error) = runner.run_async(record).await {
+                    failures.push(error.to_string());
+                }
             }
         }
     }

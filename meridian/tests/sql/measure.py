@@ -10,7 +10,7 @@ DEFINES = r"\b(create|alter|drop|comment on) (or replace )?"
 # Patterns over `Statement.words`, so neither comments nor strings match.
 LEFT_OUT = {
     "EXPLAIN": r"^explain\b",
-    "C": rf"\blanguage (c|internal)\b|{DEFINES}(operator (class|family)|text search (parser|template))\b",
+    "C": rf"\blanguage (c|internal)\b|\bstype ?= ?internal\b|{DEFINES}(operator (class|family)|text search (parser|template))\b",
     "event triggers": rf"{DEFINES}event trigger\b",
     "rules": rf"{DEFINES}rule\b",
     "inheritance": r"\binherits ?\(|^alter table \S+ (no )?inherit\b",

@@ -1,7 +1,7 @@
 //! Values of composite types in expressions: casts of rows, comparisons, and functions in FROM that give such values.
 
 use super::resolve::{Overload, can_coerce, choose_overload};
-use super::scope::ScopeTable;
+use super::scope::{ScopeColumn, ScopeTable};
 use super::{Binder, error};
 use crate::error::{PlanError, PlanErrorKind, Result};
 use crate::plan::{Column, Rel};
@@ -18,6 +18,8 @@ pub(super) enum Finish {
     /// It is the function's whole result, so a row stands for its fields.
     Open,
     CheckAndOpen,
+    /// It is the first field of a routine's rows, which have this composite type.
+    Opened(TypeId),
     /// It is a record that stands for the fields of a column definition list.
     Define,
 }
@@ -176,9 +178,10 @@ impl Binder<'_> {
     }
 
     /// The field of a row value that has this name, if it has one.
-    pub(super) fn named_field(&self, row: &Scalar, name: &str) -> Option<Scalar> {
+    pub(super) fn named_field(&mut self, row: &Scalar, name: &str) -> Option<Scalar> {
         let row_type = self.row_type(row)?;
-        let index = row_type.position(name)?;
+        let index = self.known_fields(&row_type).into_iter().find(|field| *field.name == *name)?.index?;
+        self.views.note_field_read(&row_type, index);
         Some(match row {
             Scalar::WholeRow { fields, witness: None, .. }
                 if matches!(fields[index], Scalar::Column { .. }) && row_type.collation(index).is_none() =>
@@ -189,9 +192,13 @@ impl Binder<'_> {
         })
     }
 
-    /// Finishes columns of the functions in FROM, which `todo` names by identity.
-    pub(super) fn finish_functions(&mut self, rel: Rel, todo: &[(usize, Finish)]) -> Result<Rel> {
-        let (mut outputs, mut has_changed) = (Vec::new(), false);
+    /// Finishes columns of the functions in FROM, which `todo` names by identity. Gives them as the query sees them, too.
+    pub(super) fn finish_functions(
+        &mut self,
+        rel: Rel,
+        todo: &[(usize, Finish)],
+    ) -> Result<(Rel, Vec<ScopeColumn>)> {
+        let (mut outputs, mut rows, mut has_changed) = (Vec::new(), Vec::new(), false);
         for column in &rel.columns {
             let finish = todo.iter().find(|(id, _)| *id == column.id).map(|(_, finish)| *finish);
             let mut value = Scalar::column(column.id, column.ty);
@@ -204,20 +211,25 @@ impl Binder<'_> {
                 value = self.checked(value, column.ty)?;
                 has_changed |= matches!(value, Scalar::Checked { .. });
             }
-            if !column.ty.id.is_composite() || matches!(finish, None | Some(Finish::Check)) {
+            if let Some(Finish::Opened(ty)) = finish {
+                rows.push((outputs.len(), self.composite(ty)?));
+            }
+            if !column.ty.id.is_composite() || !matches!(finish, Some(Finish::Open | Finish::CheckAndOpen)) {
                 outputs.push((column.name.clone(), value));
                 continue;
             }
 
             let row_type = self.composite(column.ty.id)?;
             self.meet_attributes(column.ty.id);
+            rows.push((outputs.len(), row_type.clone()));
             for (index, (name, ty)) in row_type.names.iter().zip(&row_type.types).enumerate() {
                 outputs.push((name.clone(), Scalar::Field { arg: Box::new(value.clone()), index, ty: *ty }));
             }
             has_changed = true;
         }
         if !has_changed {
-            return Ok(rel);
+            let columns = self.columns_of_functions(&rel.columns, &rows);
+            return Ok((rel, columns));
         }
 
         let output = |(name, value): (Arc<str>, Scalar)| {
@@ -226,7 +238,9 @@ impl Binder<'_> {
             (Column { id, name, ty: value.ty(), source: None }, value)
         };
         let outputs = outputs.into_iter().map(output).collect();
-        Ok(rel.project(Vec::new(), outputs))
+        let rel = rel.project(Vec::new(), outputs);
+        let columns = self.columns_of_functions(&rel.columns, &rows);
+        Ok((rel, columns))
     }
 
     /// The value of the literal of a row or of an array of rows, unless it depends on the session.

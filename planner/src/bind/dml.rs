@@ -331,6 +331,7 @@ impl Binder<'_> {
     ) -> Result<Rel> {
         let mut out = Vec::with_capacity(rows.len());
         for row in rows {
+            let row = &*self.with_fields_listed(row)?;
             Self::too_many(row.len(), targets, s, row.get(targets.len()).map_or(0, |e| e.at))?;
             let mut given: Vec<Option<Scalar>> = vec![None; columns.len()];
             for (place, (e, (c, _))) in row.iter().zip(targets).enumerate() {

@@ -259,8 +259,10 @@ impl Binder<'_> {
         let fields = self.row_type(&row).ok_or_else(|| no_expansion(at))?;
         self.meet_attributes(fields.id);
         let mut out = Vec::with_capacity(fields.types.len());
-        for (index, (name, ty)) in fields.names.iter().zip(fields.types).enumerate() {
-            let field = Scalar::Field { arg: Box::new(row.clone()), index, ty };
+        for known in self.known_fields(&fields) {
+            let (name, Some(index)) = (known.name, known.index) else { continue };
+            self.views.note_field_read(&fields, index);
+            let field = Scalar::Field { arg: Box::new(row.clone()), index, ty: fields.types[index] };
             out.push((name.to_string(), self.settle(field, at)?));
         }
         Ok(Some(out))

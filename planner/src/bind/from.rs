@@ -219,9 +219,8 @@ impl Binder<'_> {
         let todo = [(row.id, Finish::Open)];
         let rows = Rel::new(RelKind::TableFunction { calls: vec![call], ordinality: false }, vec![row]);
 
-        let rel = self.finish_functions(rows, &todo)?;
-        let scope = alias_scope(&rel.columns, alias, &name.name, at)?;
-        Ok((rel, scope))
+        let (rel, columns) = self.finish_functions(rows, &todo)?;
+        Ok((rel, rename(columns, alias, &name.name, 0, at)?))
     }
 
     pub(super) fn relation_scan(
@@ -403,6 +402,9 @@ impl Binder<'_> {
                 if calls.is_empty() {
                     first_name = own.name;
                 }
+                todo.extend(
+                    own.columns.first().zip(own.composite).map(|(first, ty)| (first.id, Finish::Opened(ty))),
+                );
                 columns.extend(own.columns);
                 calls.push(own.call);
                 continue;
@@ -498,9 +500,10 @@ impl Binder<'_> {
         if ordinality {
             columns.push(self.function_column("ordinality", TypeId::INT8.plain()));
         }
-        let rel =
+        let (rel, columns) =
             self.finish_functions(Rel::new(RelKind::TableFunction { calls, ordinality }, columns), &todo)?;
-        let mut scope = alias_scope(&rel.columns, alias, &first_name, at)?;
+        let mut scope = rename(columns, alias, &first_name, 0, at)?;
+        super::views::forget_dropped(&mut scope);
         if is_scalar {
             stand_for_value(&mut scope.tables[0]);
         }

@@ -12,6 +12,7 @@ use crate::plan::{Column, Rel};
 use crate::scalar::Scalar;
 use datum::TypeId;
 use datum::record::RowType;
+use std::borrow::Cow;
 use std::sync::Arc;
 
 /// Whether outer joins get markers.
@@ -122,6 +123,29 @@ impl Binder<'_> {
         let table = self.scope_table(schema, table, at)?;
         self.note_star(&table.columns);
         Ok(table)
+    }
+
+    /// A list in which each `row.*` of no table has become the fields of that row.
+    pub(super) fn with_fields_listed<'e>(&mut self, items: &'e [Expr]) -> Result<Cow<'e, [Expr]>> {
+        let starred = |item: &Expr| match &item.kind {
+            ExprKind::Field { expr, name } if name == "*" => Some(expr.clone()),
+            ExprKind::Star(parts) => Some(Box::new(Expr::new(item.at, ExprKind::Column(parts.clone())))),
+            _ => None,
+        };
+        if items.iter().all(|item| starred(item).is_none()) {
+            return Ok(Cow::Borrowed(items));
+        }
+
+        let mut listed = Vec::with_capacity(items.len());
+        for item in items {
+            let Some((row, fields)) = starred(item).zip(self.expanded(item)?) else {
+                listed.push(item.clone());
+                continue;
+            };
+            let field = |(name, _)| Expr::new(item.at, ExprKind::Field { expr: row.clone(), name });
+            listed.extend(fields.into_iter().map(field));
+        }
+        Ok(Cow::Owned(listed))
     }
 
     /// The columns that an item of a list stands for, if it is `table.*`.

@@ -118,11 +118,7 @@ pub fn search_objects_in(sql: &str) -> Vec<u32> {
 
 /// As `search_objects_in`, of the bodies of routines.
 pub fn search_objects_of_copies(copies: &RoutineCopies) -> impl Iterator<Item = u32> {
-    let kept = copies
-        .routines
-        .iter()
-        .flat_map(|copy| copy.routine.bound_texts())
-        .flat_map(|sql| search_objects_in(sql));
+    let kept = copies.routines.iter().flat_map(|copy| copy.routine.bound_texts()).flat_map(search_objects_in);
     kept.chain(copies.search_objects.iter().map(|named| named.oid))
 }
 

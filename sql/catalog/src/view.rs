@@ -116,7 +116,7 @@ pub struct Source {
     /// As written; empty if the name has none.
     #[prost(string, tag = "2")]
     pub qualifier: String,
-    /// As written; empty if only a `regclass` literal names the relation.
+    /// As written; empty if only a `regclass` literal names the relation, or the query opens values of its row type.
     #[prost(string, tag = "3")]
     pub name: String,
     /// The schema in which the name was found.

@@ -566,7 +566,8 @@ impl From<DatumError> for SqlError {
 }
 
 fn of_raised(raised: datum::error::Raised) -> SqlError {
-    let mut error = SqlError::new(SqlState::new(raised.code).unwrap_or(SqlState::INTERNAL_ERROR), raised.message);
+    let mut error =
+        SqlError::new(SqlState::new(raised.code).unwrap_or(SqlState::INTERNAL_ERROR), raised.message);
     (error.0.detail, error.0.hint, error.0.schema) = (raised.detail, raised.hint, raised.schema);
     (error.0.table, error.0.column) = (raised.table, raised.column);
     (error.0.data_type, error.0.constraint) = (raised.data_type, raised.constraint);
@@ -653,6 +654,10 @@ impl From<planner::PlanError> for SqlError {
             K::Datum(e) => SqlError::from(e.clone()).code(),
             K::Internal(_) => SqlState::INTERNAL_ERROR,
         };
+        if let K::Datum(of_routine @ (DatumError::Raised(_) | DatumError::InRoutine { .. })) = detail.kind {
+            return of_routine.into();
+        }
+
         let mut out = SqlError::new(code, detail.kind.to_string());
         let of_value = match &detail.kind {
             K::Datum(e) => e.detail(),

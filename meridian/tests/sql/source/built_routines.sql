@@ -116,3 +116,9 @@ DROP CAST (br_mood AS date)
 DROP CAST IF EXISTS (br_mood AS date)
 DROP TYPE br_mood CASCADE
 SELECT count(*) FROM pg_cast WHERE oid > 16383
+-- The functions of PostgreSQL's own aggregates
+CREATE AGGREGATE br_mean(float8) (sfunc = float8_accum, stype = float8[], finalfunc = float8_avg, initcond = '{0,0,0}'); CREATE AGGREGATE br_spread(float8) (sfunc = float8_accum, stype = float8[], finalfunc = float8_stddev_samp, initcond = '{0,0,0}'); CREATE AGGREGATE br_exact(int) (sfunc = int4_avg_accum, stype = int8[], finalfunc = int8_avg, initcond = '{0,0}')
+CREATE AGGREGATE br_rows(*) (sfunc = int8inc, stype = int8, initcond = '0'); CREATE AGGREGATE br_total(int) (sfunc = int4_sum, stype = int8); CREATE AGGREGATE br_last(anyarray) (sfunc = array_larger, stype = anyarray); CREATE AGGREGATE br_least(numeric) (sfunc = numeric_smaller, stype = numeric)
+SELECT br_mean(n), br_spread(n), br_exact(n), br_rows(*), br_total(n), br_last(ARRAY[n, 1]), br_least(n) FROM (VALUES (NULL), (2), (9), (4)) v(n)
+SELECT br_mean(n), br_spread(n), br_exact(n), br_rows(*), br_total(n) FROM (SELECT 1 WHERE false) v(n)
+CREATE AGGREGATE br_unfit(int8) (sfunc = array_append, stype = int2[])

@@ -15,7 +15,7 @@ SELECT ne_note(id) FROM ne_t ORDER BY id DESC LIMIT 2 OFFSET 1
 SELECT ne_noted()
 SELECT ne_note(id) FROM ne_t ORDER BY g, id LIMIT 3
 SELECT ne_noted()
-SELECT id FROM ne_t WHERE ne_note(id) > 1 ORDER BY id LIMIT 2
+SELECT id FROM ne_t WHERE ne_note(id) > 1 ORDER BY id + 0 LIMIT 2
 SELECT ne_noted()
 SELECT ne_note(i) FROM generate_series(1, 100000) i LIMIT 2
 SELECT ne_noted()

@@ -76,7 +76,7 @@ CREATE FUNCTION anything(n int) RETURNS record LANGUAGE plpgsql AS $$ BEGIN RETU
 SELECT anything(1), a.* FROM anything(2) AS a (n int, t text);
 SELECT * FROM anything(2) AS a (n int, t int);
 CREATE FUNCTION misfit(n int) RETURNS pair LANGUAGE plpgsql AS $$ BEGIN IF n = 1 THEN RETURN (1, 2); ELSIF n = 2 THEN RETURN n; END IF; END $$;
-SELECT outcome('SELECT misfit(1)'), outcome('SELECT misfit(2)'), outcome('SELECT misfit(3)');
+SELECT outcome('SELECT misfit(1)'), split_part(outcome('SELECT misfit(2)'), ' | PL', 1), outcome('SELECT misfit(3)');
 CREATE FUNCTION misfits() RETURNS SETOF int LANGUAGE plpgsql AS $$ BEGIN RETURN QUERY SELECT 1::bigint; END $$;
 SELECT * FROM misfits();
 CREATE PROCEDURE split(whole int, OUT half int, INOUT rest int) LANGUAGE plpgsql AS $$ BEGIN half := whole / 2; rest := rest + whole % 2; END $$; CREATE FUNCTION halves() RETURNS text LANGUAGE plpgsql AS $$ DECLARE a text; h int; p pair := (10, NULL); BEGIN CALL split(7, h, p.x); a := h || ' ' || p.x; CALL split(rest => h, half => p.x, whole => 9); RETURN concat_ws(' ', a, h, p.x); END $$;

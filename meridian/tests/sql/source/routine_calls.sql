@@ -18,7 +18,7 @@ SELECT pg_catalog.lower(3)
 CREATE SCHEMA earlier; CREATE FUNCTION earlier.which(int) RETURNS text RETURN 'earlier'
 SET search_path = earlier, public; SELECT which(1), which(1.0), public.which(1)
 SELECT nowhere.which(1)
-PREPARE asked AS SELECT which(1::bigint + 1.0::float8::int), lower(2); EXECUTE asked; CREATE OR REPLACE FUNCTION lower(int) RETURNS int RETURN 0; EXECUTE asked
+PREPARE asked AS SELECT which(1::bigint + 1.0::float8::int), lower(2); CREATE TABLE asked_before AS EXECUTE asked; CREATE OR REPLACE FUNCTION lower(int) RETURNS int RETURN 0; EXECUTE asked
 -- Names and defaults
 CREATE FUNCTION greet(who text, greeting text = 'Hello', times int DEFAULT 1 + 1) RETURNS text RETURN repeat(greeting || ' ', times) || who
 SELECT greet('a'), greet('a', 'Hi'), greet('a', times => 1), greet(times := 3, who := 'b', greeting := 'Yo')

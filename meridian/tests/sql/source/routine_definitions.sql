@@ -74,7 +74,7 @@ BEGIN; CREATE FUNCTION brief() RETURNS int RETURN 1; SAVEPOINT s; DROP FUNCTION 
 SELECT 'brief'::regproc
 -- ALTER and COMMENT
 CREATE SCHEMA other
-ALTER FUNCTION plain IMMUTABLE STRICT LEAKPROOF PARALLEL RESTRICTED COST 9 SECURITY DEFINER SET timezone = 'UTC' SET datestyle TO iso, mdy RESTRICT
+ALTER FUNCTION plain IMMUTABLE STRICT LEAKPROOF PARALLEL RESTRICTED COST 9 SECURITY DEFINER SET timezone = 'UTC' SET datestyle TO 'ISO, MDY' RESTRICT
 SELECT provolatile, proisstrict, proleakproof, proparallel, procost, prosecdef, proconfig FROM pg_proc WHERE proname = 'plain'
 ALTER ROUTINE plain(int, text, numeric) CALLED ON NULL INPUT NOT LEAKPROOF EXTERNAL SECURITY INVOKER RESET timezone
 SELECT provolatile, proisstrict, proleakproof, prosecdef, proconfig FROM pg_proc WHERE proname = 'plain'
@@ -111,7 +111,7 @@ CREATE FUNCTION pg_temp.passing() RETURNS int RETURN 4; DISCARD TEMP; SELECT pg_
 CREATE FUNCTION pg_temp.passing() RETURNS int RETURN 4; ALTER FUNCTION pg_temp.passing SET SCHEMA public
 -- The standard's forms
 CREATE FUNCTION returned(a int, b text) RETURNS text IMMUTABLE RETURN b || a + 1
-CREATE FUNCTION atomic(wanted int) RETURNS SETOF things BEGIN ATOMIC SELECT 1; SELECT * FROM things WHERE id = wanted AND CASE WHEN price > 0 THEN true END; END
+CREATE FUNCTION atomic(wanted int) RETURNS SETOF things BEGIN ATOMIC SELECT 1; SELECT * FROM things WHERE id = wanted AND coalesce(price > 0, true); END
 CREATE PROCEDURE stock(n int, label text) BEGIN ATOMIC INSERT INTO things VALUES (n, label, 1) ON CONFLICT (id) DO UPDATE SET name = excluded.name; UPDATE things t SET price = price * 2 WHERE t.id = stock.n; DELETE FROM things WHERE id < 0; END
 CREATE PROCEDURE idle() BEGIN ATOMIC END
 SELECT proname, prosrc, replace(pg_get_function_sqlbody(oid), E'\n', '|') FROM pg_proc WHERE proname IN ('returned', 'atomic', 'stock', 'idle')

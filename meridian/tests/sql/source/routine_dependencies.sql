@@ -5,7 +5,7 @@ CREATE FUNCTION of_mood(lib.mood = 'glad') RETURNS text LANGUAGE sql AS 'SELECT 
 CREATE FUNCTION of_note(notes) RETURNS int LANGUAGE sql AS 'SELECT $1.id'
 CREATE FUNCTION drawn(n bigint = nextval('counter'), m int = lib.twice(1)) RETURNS bigint LANGUAGE sql AS 'SELECT n + m'
 CREATE FUNCTION bodies() RETURNS text RETURN (SELECT string_agg(body, '' ORDER BY lib.twice(id)) FROM notes)
-SET search_path = lib, public; CREATE VIEW public.shown AS SELECT twice(l.id), twice(factor => 3, n => l.id) AS thrice, l.body, of_mood() FROM listing(1, 2) l
+SET search_path = lib, public; CREATE VIEW public.shown AS SELECT twice(l.id), twice(factor => 3, n => l.id) AS thrice, l.body, of_mood() FROM listing(VARIADIC ARRAY[1, 2]) l
 ALTER TABLE notes ENABLE ROW LEVEL SECURITY; CREATE POLICY even ON notes USING (lib.twice(id) = 4)
 SELECT replace(pg_get_viewdef('shown'), E'\n', '|')
 SELECT qual FROM pg_policies WHERE tablename = 'notes'
@@ -78,3 +78,13 @@ SELECT proname, proacl FROM pg_proc WHERE pronamespace = 'made'::regnamespace
 REASSIGN OWNED BY routine_maker TO routine_user; SELECT DISTINCT proowner::regrole FROM pg_proc WHERE pronamespace = 'made'::regnamespace
 DROP OWNED BY routine_user, routine_maker; DROP ROLE routine_user, routine_maker
 SELECT count(*) FROM pg_proc WHERE proname IN ('open', 'closed', 'later')
+-- A view keeps the columns of a table whose rows it opens
+CREATE TABLE people (id int PRIMARY KEY, spare text, name text); INSERT INTO people VALUES (1, 'x', 'Ann'); CREATE FUNCTION everybody() RETURNS SETOF people STABLE LANGUAGE plpgsql AS 'BEGIN RETURN QUERY TABLE people; END'
+CREATE VIEW some_columns AS SELECT id, name, ordinality FROM everybody() WITH ORDINALITY; CREATE VIEW aliased AS SELECT a, c FROM everybody() e(a, b, c); CREATE VIEW one_field AS SELECT (everybody()).name
+ALTER TABLE people DROP COLUMN spare; CREATE VIEW all_columns AS SELECT *, 5 AS five FROM everybody(); CREATE VIEW all_fields AS SELECT (everybody()).*, 5 AS five
+ALTER TABLE people ADD COLUMN added date; ALTER TABLE people RENAME name TO label
+SELECT * FROM some_columns, aliased, one_field, all_columns, all_fields
+SELECT regexp_replace(pg_get_viewdef('aliased'), '\s+', ' ', 'g')
+ALTER TABLE people DROP COLUMN label
+ALTER TABLE people ALTER COLUMN label TYPE varchar
+ALTER TABLE people DROP COLUMN added

@@ -40,7 +40,7 @@ CREATE TABLE sr_t (id int PRIMARY KEY DEFAULT sr_one(), n int CONSTRAINT small C
 INSERT INTO sr_t (n) VALUES (4) RETURNING *
 INSERT INTO sr_t VALUES (2, 100)
 SELECT pg_get_expr(adbin, adrelid) FROM pg_attrdef WHERE adrelid = 'sr_t'::regclass
-SELECT pg_get_constraintdef(oid) FROM pg_constraint WHERE conname = 'small'
+SELECT pg_get_constraintdef(oid, true) FROM pg_constraint WHERE conname = 'small'
 CREATE TABLE sr_bad (n int, b boolean GENERATED ALWAYS AS (sr_small(n)) STORED)
 ALTER TABLE sr_t ADD COLUMN e int GENERATED ALWAYS AS (sr_double(id)) STORED
 ALTER TABLE sr_t ADD COLUMN f int NOT NULL DEFAULT sr_double(21)

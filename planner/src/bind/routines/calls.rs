@@ -22,6 +22,8 @@ pub(in crate::bind) struct FunctionRows {
     pub columns: Vec<Column>,
     /// It returns no row type, so its alias stands for its value.
     pub is_scalar: bool,
+    /// The type whose fields the columns are.
+    pub composite: Option<TypeId>,
 }
 
 /// The first clause of a call that only aggregates and window functions take.
@@ -160,8 +162,9 @@ impl Binder<'_> {
         let column =
             |(name, ty): (Arc<str>, &SqlType)| Column { id: self.fresh(), name, ty: *ty, source: None };
         let columns = names.into_iter().zip(&types).map(column).collect();
+        let composite = Some(callee.result.id).filter(|ty| ty.is_composite());
         let call = SetCall::of_routine(Arc::new(callee), args, types);
-        Ok(Some(FunctionRows { name, call, columns, is_scalar: row.is_none() }))
+        Ok(Some(FunctionRows { name, call, columns, is_scalar: row.is_none(), composite }))
     }
 
     /// The fields of a routine's rows. A callee that returns `record` gets those of the column definition list.

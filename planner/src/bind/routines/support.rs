@@ -1,6 +1,7 @@
 //! The functions from which aggregates, operators and casts are built.
 
 use super::candidates::{Calling, Candidate, Notation};
+use super::polymorphism::Implied;
 use crate::bind::Binder;
 use crate::bind::resolve::{can_coerce, is_binary_coercible, is_polymorphic};
 use crate::error::{PlanError, PlanErrorKind, Result};
@@ -80,6 +81,7 @@ pub fn find_support(view: &dyn CatalogView, name: &ObjectName, actual: &[TypeId]
 
     let mut fitting = functions_named(view, name);
     fitting.retain(|found| found.inputs.len() == actual.len() && found.inputs.iter().zip(actual).all(takes));
+    fitting.retain(|found| agrees(view, &found.inputs, actual));
     let others =
         |found: &FoundSupport| found.inputs.iter().zip(actual).filter(|(own, actual)| own != actual).count();
     let Some(mut found) = fitting.into_iter().min_by_key(others) else {
@@ -89,6 +91,17 @@ pub fn find_support(view: &dyn CatalogView, name: &ObjectName, actual: &[TypeId]
     };
     found.result = result_for(&found, actual).unwrap_or(found.result);
     Ok(found)
+}
+
+/// Whether the types leave one meaning for each polymorphic input. A known type and a polymorphic one may differ in a call.
+fn agrees(view: &dyn CatalogView, inputs: &[TypeId], actual: &[TypeId]) -> bool {
+    let pairs = inputs.iter().copied().zip(actual.iter().copied()).filter(|(own, _)| own.is_polymorphic());
+    let (open, known): (Vec<_>, Vec<_>) = pairs.partition(|(_, actual)| actual.is_polymorphic());
+    let is_simple = |(own, _): &(TypeId, TypeId)| !own.is_of_compatible_family();
+
+    let typed = |(own, ty): &(TypeId, TypeId)| (*own, listed_type(view, *ty).unwrap_or(ty.plain()));
+    !(open.iter().any(is_simple) && known.iter().any(is_simple))
+        && Implied::of(&known.iter().map(typed).collect::<Vec<_>>()).is_some()
 }
 
 fn is_any_array(ty: TypeId) -> bool {

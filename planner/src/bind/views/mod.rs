@@ -2,6 +2,7 @@
 //!
 //! ```text
 //! names      what the names in a view's query mean, and how that is noted when the view is made
+//! opened_rows the columns of a table's rows that the query gets from a function or a value
 //! read       a view in FROM becomes its query
 //! write      a write to a view becomes one to its table
 //! row_policy the expression of a row-security policy, which is kept like a view
@@ -13,6 +14,7 @@
 //! ```
 
 mod names;
+mod opened_rows;
 mod read;
 mod write;
 mod row_policy;
@@ -24,6 +26,7 @@ mod print;
 
 pub use lock::locked_below;
 pub use names::{Described, check_query, describe_policy, describe_view, view_holds};
+pub(super) use opened_rows::forget_dropped;
 pub use print::{
     Parentheses, print_body, print_condition, print_default, print_policy, print_view, spelled_out_body,
 };

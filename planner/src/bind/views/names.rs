@@ -14,6 +14,7 @@ use crate::scalar::Scalar;
 use crate::view::{CatalogView, Relation, TableRef};
 use catalog::view::{NamedType, RowShape, Source, SourceColumn, ViewDefinition};
 use datum::TypeId;
+use datum::record::RowType;
 use std::cell::RefCell;
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
@@ -139,6 +140,10 @@ fn is_named(source: &Source, name: &ObjectName) -> bool {
     source.name == name.name && source.qualifier == name.schema.as_deref().unwrap_or_default()
 }
 
+fn is_of_rows(source: &Source, table_id: u32) -> bool {
+    source.id == table_id && source.name.is_empty() && !source.columns.is_empty()
+}
+
 fn column_id(column: &ScopeColumn) -> u32 {
     column.column.source.map_or(0, |(_, id)| id)
 }
@@ -174,6 +179,36 @@ impl Views {
             sources.filter(|source| is_named(source, relation)).flat_map(|source| &mut source.columns)
         {
             column.is_read |= is_written(column);
+        }
+    }
+
+    /// The columns that the view at hand knows of a table whose rows it opens.
+    pub(super) fn source_of_rows(&self, row: &RowType) -> Option<&Source> {
+        let id = row.id.table_id()?;
+        self.definition()?.sources.iter().find(|source| is_of_rows(source, id))
+    }
+
+    /// Notes that a new view opens rows of a table. `columns` stand for their fields, so that `note_read` knows them.
+    pub fn note_opened(&mut self, row: &RowType, columns: &[Column]) -> Option<&mut Source> {
+        let (id, notes) = (row.id.table_id()?, self.notes.as_mut().filter(|_| self.frames.is_empty())?);
+        let at =
+            notes.sources.iter().position(|source| is_of_rows(source, id)).unwrap_or(notes.sources.len());
+        if at == notes.sources.len() {
+            let column = |(id, name): (&u32, &Arc<str>)| SourceColumn {
+                id: *id,
+                name: name.to_string(),
+                ..SourceColumn::default()
+            };
+            let columns = row.numbers.iter().zip(row.names.iter()).map(column).collect();
+            notes.sources.push(Source { id, columns, ..Source::default() });
+        }
+        notes.columns.extend(columns.iter().enumerate().map(|(n, column)| (column.id, (at, n))));
+        notes.sources.get_mut(at)
+    }
+
+    pub fn note_field_read(&mut self, row: &RowType, index: usize) {
+        if let Some(source) = self.note_opened(row, &[]) {
+            source.columns[index].is_read = true;
         }
     }
 

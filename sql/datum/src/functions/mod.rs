@@ -41,6 +41,7 @@ pub mod string_any;
 pub mod system;
 pub mod text;
 pub mod time;
+mod transitions;
 pub mod uuid;
 
 pub use encode::decode_base64;
@@ -143,6 +144,7 @@ static CHAPTERS: &[&[Function]] = &[
     storage::FUNCTIONS,
     cluster::FUNCTIONS,
     send::FUNCTIONS,
+    transitions::FUNCTIONS,
     crate::extensions::citext_support::FUNCTIONS,
     crate::extensions::pg_trgm::FUNCTIONS,
     crate::extensions::pgcrypto::FUNCTIONS,

@@ -16,7 +16,9 @@ pub(super) struct Kept {
 }
 
 impl Kept {
+    /// The row of a cursor may end with columns that are no fields, for WHERE CURRENT OF.
     pub fn push(&mut self, row: &[Datum]) -> SqlResult<()> {
+        let row = self.fields.as_ref().and_then(|fields| row.get(..fields.len())).unwrap_or(row);
         self.bytes += datum::value::row_bytes(row);
         if self.bytes > KEPT_BYTES_MAX {
             return Err(QueryError::MemoryExceeded { limit_bytes: KEPT_BYTES_MAX }.into());

@@ -29,7 +29,7 @@ pub async fn create(
 ) -> SqlResult<()> {
     if edit.snapshot().database(name).is_some() {
         if if_not_exists {
-            edit.notice(format!("database \"{name}\" already exists, skipping"));
+            edit.notice_exists(SqlState::DUPLICATE_DATABASE, &format!("database \"{name}\""));
             return Ok(());
         }
         return Err(SqlError::new(

@@ -128,7 +128,7 @@ pub async fn alter(edit: &mut Editor<'_>, name: &ObjectName, action: &AlterType)
         AlterType::AddValue { label, if_not_exists: true, .. }
             if ty.members.iter().any(|m| m.label == *label) =>
         {
-            edit.notice(format!("enum label \"{label}\" already exists, skipping"));
+            edit.notice_exists(SqlState::DUPLICATE_OBJECT, &format!("enum label \"{label}\""));
             Ok(())
         }
         AlterType::AddValue { label, place, .. } => add_value(edit, id, label, place).await,

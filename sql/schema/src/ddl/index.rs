@@ -326,7 +326,7 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateIndex) -> SqlResult<()
     let name = match &create.name {
         Some(n) if edit.name_taken(table.schema_id, n) => {
             if create.if_not_exists {
-                edit.notice(format!("relation \"{n}\" already exists, skipping"));
+                edit.notice_exists(SqlState::DUPLICATE_TABLE, &format!("relation \"{n}\""));
                 return Ok(());
             }
             return Err(taken(n));

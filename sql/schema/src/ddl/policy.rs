@@ -32,7 +32,7 @@ pub async fn create(
     let database_id = edit.session.database_id;
     if edit.snapshot().policy_module_named(database_id, name).is_some() {
         if if_not_exists {
-            edit.notice(format!("policy module \"{name}\" already exists, skipping"));
+            edit.notice_exists(SqlState::DUPLICATE_OBJECT, &format!("policy module \"{name}\""));
             return Ok(());
         }
         let text = format!("policy module \"{name}\" already exists");

@@ -94,7 +94,7 @@ pub async fn create(
     check_name(name)?;
     if edit.snapshot().role(name).is_some() {
         if if_not_exists {
-            edit.notice(format!("role \"{name}\" already exists, skipping"));
+            edit.notice_exists(SqlState::DUPLICATE_OBJECT, &format!("role \"{name}\""));
             return Ok(());
         }
         return Err(SqlError::new(SqlState::DUPLICATE_OBJECT, format!("role \"{name}\" already exists")));

@@ -18,7 +18,7 @@ pub async fn create(
     check_name(name)?;
     if planner::CatalogView::schema_exists(&edit.catalog, name) {
         if if_not_exists {
-            edit.notice(format!("schema \"{name}\" already exists, skipping"));
+            edit.notice_exists(SqlState::DUPLICATE_SCHEMA, &format!("schema \"{name}\""));
             return Ok(());
         }
         return Err(SqlError::new(SqlState::DUPLICATE_SCHEMA, format!("schema \"{name}\" already exists")));

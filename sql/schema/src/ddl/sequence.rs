@@ -150,7 +150,7 @@ pub async fn create(
     let (schema_id, _) = edit.catalog.creation_schema(name)?;
     if edit.name_taken(schema_id, &name.name) {
         if if_not_exists {
-            edit.notice(format!("relation \"{}\" already exists, skipping", name.name));
+            edit.notice_exists(SqlState::DUPLICATE_TABLE, &format!("relation \"{}\"", name.name));
             return Ok(());
         }
         return Err(SqlError::new(

@@ -88,7 +88,7 @@ async fn create(edit: &mut Editor<'_>, statement: &CreateStatistics) -> SqlResul
         if !if_not_exists {
             return Err(taken(&name.name));
         }
-        edit.notice(format!("statistics object \"{}\" already exists, skipping", name.name));
+        edit.notice_exists(SqlState::DUPLICATE_OBJECT, &format!("statistics object \"{}\"", name.name));
         return Ok(());
     }
 

@@ -31,7 +31,7 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()
     let (schema_id, _) = edit.catalog.creation_schema(&create.name)?;
     let name = &create.name.name;
     if create.if_not_exists && edit.name_taken(schema_id, name) {
-        edit.notice(format!("relation \"{name}\" already exists, skipping"));
+        edit.notice_exists(SqlState::DUPLICATE_TABLE, &format!("relation \"{name}\""));
         return Ok(());
     }
     check_name(edit, schema_id, name)?;

@@ -295,6 +295,12 @@ impl<'a> Editor<'a> {
         self.outcome.notices.push(SqlError::notice(text));
     }
 
+    /// For IF NOT EXISTS. `code`: of the error that would have come without it.
+    pub fn notice_exists(&mut self, code: SqlState, what: &str) {
+        let notice = SqlError::new(code, format!("{what} already exists, skipping"));
+        self.outcome.notices.push(notice.with_severity(tables::error::Severity::Notice));
+    }
+
     /// Tells the client of the objects that a DROP takes along.
     pub fn notice_cascade(&mut self, objects: &[String]) {
         let lines: Vec<String> = objects.iter().map(|what| format!("drop cascades to {what}")).collect();

@@ -163,7 +163,9 @@ pub fn check_polymorphism(routine: &RoutineDescriptor) -> SqlResult<()> {
 /// Refuses the pseudo-types that the routine's language cannot handle.
 fn check_pseudo_types(routine: &RoutineDescriptor) -> SqlResult<()> {
     let is_pseudo = |ty: &TypeId| {
-        matches!(ty.category(), 'P' | 'X') && !ty.is_polymorphic() && *ty != TypeId::RECORD_ARRAY
+        (ty.category() == 'P' || *ty == TypeId::UNKNOWN)
+            && !ty.is_polymorphic()
+            && *ty != TypeId::RECORD_ARRAY
     };
     let result = Some(routine.result.declared())
         .filter(is_pseudo)

@@ -39,7 +39,7 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateView) -> SqlResult<()>
     let (id, mut view) = match old {
         Some(id) if create.or_replace => (id, replaced(edit, id, name, columns, definition)?),
         _ if create.if_not_exists && edit.name_taken(schema_id, name) => {
-            edit.notice(format!("relation \"{name}\" already exists, skipping"));
+            edit.notice_exists(SqlState::DUPLICATE_TABLE, &format!("relation \"{name}\""));
             return Ok(());
         }
         _ => {

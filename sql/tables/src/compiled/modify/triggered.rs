@@ -97,7 +97,7 @@ impl Write {
         let (table, Some(assignments)) = (self.codec.descriptor(), self.assignments()) else {
             return Vec::new();
         };
-        if table.triggers.iter().all(|trigger| trigger.column_ids.is_empty()) {
+        if table.triggers.is_empty() {
             return Vec::new();
         }
 
