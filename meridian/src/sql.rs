@@ -53,7 +53,7 @@ pub fn router(parts: Parts, options: RouterOptions) -> (Router, impl Future<Outp
     let sweep = schema::sweep_temporary(catalog.publisher(), router.services().clone());
     let listen = backends::listen(router.services().clone(), parts.relays);
     let statistics = router::statistics::upkeep(router.services().clone());
-    let notifications = router::notifications::upkeep(router.services().clone());
+    let notifications = router::delivery::upkeep(router.services().clone());
     let upkeep = async move {
         tokio::join!(catalog.run(), sweep, listen, statistics, notifications);
     };

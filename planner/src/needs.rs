@@ -15,7 +15,7 @@ use crate::parse::distribute::{Colocation, Distribution};
 use crate::parse::extension::AlterExtension;
 use crate::parse::partitions::PartitionAction;
 use crate::parse::reindex::Reindexed;
-use crate::parse::routine::{AlterRoutine, CreateRoutine, RoutineName, RoutineOptions, RoutineStatement};
+use crate::parse::routine::{AlterRoutine, RoutineName, RoutineOptions, RoutineStatement, WrittenParameter};
 use crate::parse::row_security::RowPolicyAction;
 use crate::parse::statistics_object::StatisticsStatement;
 use crate::parse::triggers::TriggerAction;
@@ -42,7 +42,7 @@ pub enum Target<'a> {
     PolicyModule(&'a str),
     Routine(&'a RoutineName),
     /// The routine whose place CREATE OR REPLACE takes.
-    Replaced(&'a CreateRoutine),
+    Replaced(&'a ObjectName, &'a [WrittenParameter]),
 }
 
 /// One thing that a statement requires. A bare string is the name of a role unless the variant says otherwise.
@@ -440,12 +440,15 @@ fn of_routine(statement: &RoutineStatement) -> Vec<Requirement<'_>> {
 
     match statement {
         RoutineStatement::Create(create) => {
-            let replaced = create.or_replace.then_some(Own(Replaced(create)));
+            let replaced = create.or_replace.then_some(Own(Replaced(&create.name, &create.parameters)));
             and(Create(&create.name), of_options(&create.options).chain(replaced))
         }
-        // The editor asks for the owner of what is replaced, and for that of a cast's types.
-        RoutineStatement::CreateAggregate(create) => vec![Create(&create.name)],
+        RoutineStatement::CreateAggregate(create) => {
+            let parameters = create.parameters.as_deref().filter(|_| create.or_replace);
+            and(Create(&create.name), parameters.map(|parameters| Own(Replaced(&create.name, parameters))))
+        }
         RoutineStatement::CreateOperator(create) => vec![Create(&create.name)],
+        // The editor asks for the owner of its types.
         RoutineStatement::CreateCast(_) => Vec::new(),
         RoutineStatement::Alter { routine, action } => {
             let further = match action {

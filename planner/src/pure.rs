@@ -172,3 +172,38 @@ impl WasmFunction<'_> {
         LOAD_WASM.get().ok_or_else(absent)?(self)
     }
 }
+
+/// Of the functions that ask the session, those that only read what it has at hand.
+pub const OF_SESSION: [&str; 17] = [
+    "current_database",
+    "current_query",
+    "current_schema",
+    "current_schemas",
+    "current_setting",
+    "current_user",
+    "enum_first",
+    "enum_last",
+    "enum_range",
+    "gateway_region",
+    "now",
+    "pg_backend_pid",
+    "session_user",
+    "statement_timestamp",
+    "transaction_timestamp",
+    "version",
+    "pg_size_pretty",
+];
+
+/// Of the volatile functions, those that change nothing.
+pub const OF_CHANCE: [&str; 10] = [
+    "clock_timestamp",
+    "gen_random_bytes",
+    "gen_random_uuid",
+    "gen_salt",
+    "random",
+    "timeofday",
+    "unique_rowid",
+    "uuid_generate_v1",
+    "uuid_generate_v1mc",
+    "uuid_generate_v4",
+];

@@ -6,25 +6,13 @@
 //! So whoever wants the commits of some time reads a short span, and writers need no counter that would queue them. The commit
 //! writes the rows blindly, behind all others. If it is then pushed too far, it deletes them and writes them under a new date.
 
+use crate::state::{Dated, DatedRow};
 use crate::{Transaction, TxnError, buffer::WriteKind, coordinator::Coordinator};
 use kv::{Bytes, DomicileId, Key, KvError, Timestamp, encoding, error::TxnRetry, key};
 use std::{collections::BTreeSet, sync::Arc};
 
 /// A commit lies less than this above the date of its rows.
 pub const DATED_WITHIN_NS: u64 = 2_000_000_000;
-
-/// A row without its date. Its number is its place among those of the transaction.
-#[derive(Clone, Debug)]
-pub struct DatedRow {
-    pub prefix: Key,
-    pub value: Bytes,
-}
-
-pub(crate) struct Dated {
-    rows: Vec<DatedRow>,
-    /// Under which they were last written.
-    date_ns: u64,
-}
 
 impl Dated {
     fn limit(&self) -> Timestamp {

@@ -74,7 +74,7 @@ mod write;
 
 pub use changes::{ChangesAt, ChangesOptions};
 pub use commit::CommitInfo;
-pub use dated::{DATED_WITHIN_NS, DatedRow};
+pub use dated::DATED_WITHIN_NS;
 pub use db::{Db, DbOptions};
 pub use draw::{Counter, Taken};
 pub use error::{TxnError, TxnErrorKind};
@@ -88,6 +88,7 @@ pub use read::{ScanOptions, ScanPage, Values};
 pub use reads_count::{KeysRead, ReadsCount};
 pub use runtime::beat;
 pub use sequence::Savepoint;
+pub use state::DatedRow;
 pub use state::TxnOptions;
 pub use task::{Findings, NoFindings, READING_TASKS_MAX, ReadingTask, TaskReader};
 pub use task::{RemoteTask, TaskCell, TaskCells, TaskHost, TaskRunner, Ticket};

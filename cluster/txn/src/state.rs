@@ -10,12 +10,25 @@ use crate::{
     task::Tasks,
     weak::WeakState,
 };
-use kv::{BatchReply, Bytes, KvError, Timestamp, Txn, TxnId, mvcc::LockStrength, request::Refresh};
+use kv::{BatchReply, Bytes, Key, KvError, Timestamp, Txn, TxnId, mvcc::LockStrength, request::Refresh};
 use kv_client::spans::SpanSet;
 use tokio::time::{Duration, Instant};
 
 /// Bytes of read spans of one transaction; then they are condensed.
 pub(crate) const READ_SPANS_BYTES_MAX: usize = 256 << 10;
+
+/// A row of `dated` without its date. Its number is its place among those of the transaction.
+#[derive(Clone, Debug)]
+pub struct DatedRow {
+    pub prefix: Key,
+    pub value: Bytes,
+}
+
+pub(crate) struct Dated {
+    pub rows: Vec<DatedRow>,
+    /// Under which they were last written.
+    pub date_ns: u64,
+}
 
 /// How a transaction begins.
 #[derive(Clone, Debug, Default)]
@@ -72,7 +85,7 @@ pub(crate) struct State {
     /// The counter that numbers the commit, and the number once a range has given it.
     pub counter: Option<kv::Key>,
     pub number: Option<i64>,
-    pub dated: Option<Box<crate::dated::Dated>>,
+    pub dated: Option<Box<Dated>>,
     pub read_ts: Timestamp,
     pub write_ts: Timestamp,
     pub uncertainty_limit: Timestamp,

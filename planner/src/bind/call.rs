@@ -8,6 +8,11 @@ use crate::plan::{SetCall, SetFunction};
 use crate::scalar::Scalar;
 use datum::{CastContext, SqlType, TypeId};
 
+/// Whether a call is of a hypothetical-set aggregate.
+fn is_hypothetical(name: &str, call: &Call) -> bool {
+    !call.within_group.is_empty() && ["rank", "dense_rank", "percent_rank", "cume_dist"].contains(&name)
+}
+
 impl Binder<'_> {
     pub(super) fn call(&mut self, call: &Call, at: usize) -> Result<Scalar> {
         if let Some(ty) = self.constructed_type(&call.name) {
@@ -24,7 +29,7 @@ impl Binder<'_> {
         if call.over.is_some() {
             return self.window_call(&name, call, at);
         }
-        if super::hypothetical::is_hypothetical(&name, call) {
+        if is_hypothetical(&name, call) {
             return self.hypothetical(&name, call, at);
         }
         if datum::window::by_name(&name).next().is_some() {

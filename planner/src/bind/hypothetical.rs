@@ -9,13 +9,6 @@ use crate::plan::{AggregateCall, AggregateFunction, SortKey};
 use crate::scalar::Scalar;
 use datum::{CastContext, Datum, TypeId};
 
-const NAMES: [&str; 4] = ["rank", "dense_rank", "percent_rank", "cume_dist"];
-
-/// Whether a call is one of these.
-pub(super) fn is_hypothetical(name: &str, call: &Call) -> bool {
-    !call.within_group.is_empty() && NAMES.contains(&name)
-}
-
 impl Binder<'_> {
     pub(super) fn hypothetical(&mut self, name: &str, call: &Call, at: usize) -> Result<Scalar> {
         if call.args.len() != call.within_group.len() {

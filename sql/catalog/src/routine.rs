@@ -292,8 +292,7 @@ impl RoutineDescriptor {
 
     /// Whether it differs from another version in more than its owner, its grants and its comment.
     pub fn runs_unlike(&self, other: &RoutineDescriptor) -> bool {
-        let (owner, grants, comment) = (self.owner, self.grants.clone(), self.comment.clone());
-        *self != RoutineDescriptor { owner, grants, comment, ..other.clone() }
+        self.without_rights() != other.without_rights()
     }
 
     /// What a table keeps of it.

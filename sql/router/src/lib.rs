@@ -8,6 +8,7 @@
 //! session   statements, transactions, settings
 //! backends  the sessions of all routers: what they wait for, signals to them
 //! notifications  LISTEN and NOTIFY over all routers
+//! delivery       reads notifications for this router's listeners
 //! statistics  of tables: in memory, and renewed in the background
 //! history   the statements that have run, by fingerprint
 //! copy      COPY data in and out
@@ -22,7 +23,8 @@ pub mod backends;
 pub mod copy;
 mod history;
 pub mod metrics;
-pub mod notifications;
+mod notifications;
+pub mod delivery;
 pub mod server;
 pub mod session;
 mod signals;

@@ -62,7 +62,7 @@ pub use lease::{
 pub use options::{CatalogOptions, DomicileMaker, Premises};
 pub use publish::{Committed, DeferredLocks, Manner, Prepared, Publisher};
 pub use rows::check_catalog;
-pub use seam::{CatalogStore, DdlOutcome, DdlSession, Forecast, Obstacle};
+pub use seam::{CatalogStore, CheckedBy, DdlOutcome, DdlSession, Forecast, Obstacle};
 pub use seed::{SeedOptions, seed, set_password};
 pub use store::KvCatalogStore;
 pub use transaction::SchemaTransaction;

@@ -28,11 +28,20 @@ pub struct DdlSession {
     pub is_repeated: bool,
     /// The session can still run the whole transaction again, as `DeferredLocks` needs.
     pub may_defer_locks: bool,
+    pub checked_by: CheckedBy,
     pub catalog: Arc<SessionCatalog>,
     pub eval: EvalContext,
     pub waiter: Waiter,
     /// Gives what is stored in the place of a password.
     pub verifier_of: fn(&str) -> String,
+}
+
+/// Who makes sure that the stored rows meet a new check.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum CheckedBy {
+    Editor,
+    /// It reads them before its statement ends, because the check calls a routine that needs it.
+    Session,
 }
 
 /// What a schema change did inside its transaction.

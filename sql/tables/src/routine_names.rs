@@ -8,7 +8,7 @@ use datum::TypeId;
 use datum::functions::string_any::quote_ident;
 use planner::bind::routines::{is_built_in, written_type};
 use planner::parse::ddl::ObjectName;
-use planner::parse::routine::{CreateRoutine, RoutineName, RoutineWord, WrittenParameter};
+use planner::parse::routine::{RoutineName, RoutineWord, WrittenParameter};
 use planner::{CatalogView, RoutineRef};
 
 fn undefined(text: String) -> SqlError {
@@ -79,10 +79,10 @@ impl SessionCatalog {
     }
 
     /// The routine whose place a CREATE would take.
-    pub fn replaced_routine(&self, create: &CreateRoutine) -> Option<RoutineRef> {
-        let (schema_id, _) = self.creation_schema(&create.name).ok()?;
-        let inputs = create.parameters.iter().filter(|parameter| parameter.mode().is_input());
-        self.routine_in(schema_id, &create.name.name, &self.types_of(inputs).ok()?)
+    pub fn replaced_routine(&self, name: &ObjectName, parameters: &[WrittenParameter]) -> Option<RoutineRef> {
+        let (schema_id, _) = self.creation_schema(name).ok()?;
+        let inputs = parameters.iter().filter(|parameter| parameter.mode().is_input());
+        self.routine_in(schema_id, &name.name, &self.types_of(inputs).ok()?)
     }
 
     fn types_of<'p>(&self, parameters: impl Iterator<Item = &'p WrittenParameter>) -> SqlResult<Vec<TypeId>> {

@@ -5,13 +5,14 @@ use frostem::{Algorithm, Stemmer};
 #[derive(Debug)]
 pub struct Language {
     pub name: &'static str,
-    algorithm: Algorithm,
+    /// `None`: English as of Snowball 2. Vectors in the dumps of PostgreSQL 15 have those stems.
+    algorithm: Option<Algorithm>,
     /// One in each line; empty: the language has no list.
     pub(crate) stop_words: &'static str,
 }
 
 const fn language(name: &'static str, algorithm: Algorithm, stop_words: &'static str) -> Language {
-    Language { name, algorithm, stop_words }
+    Language { name, algorithm: Some(algorithm), stop_words }
 }
 
 /// Those with a configuration. The OIDs of the configurations follow from this order.
@@ -23,7 +24,7 @@ pub static LANGUAGES: [Language; 28] = [
     language("danish", Algorithm::Danish, include_str!("../data/stop/danish.txt")),
     // Snowball now gives the name `dutch` to another algorithm than PostgreSQL 15 has.
     language("dutch", Algorithm::DutchPorter, include_str!("../data/stop/dutch.txt")),
-    language("english", Algorithm::English, include_str!("../data/stop/english.txt")),
+    Language { name: "english", algorithm: None, stop_words: include_str!("../data/stop/english.txt") },
     language("finnish", Algorithm::Finnish, include_str!("../data/stop/finnish.txt")),
     language("french", Algorithm::French, include_str!("../data/stop/french.txt")),
     language("german", Algorithm::German, include_str!("../data/stop/german.txt")),
@@ -61,6 +62,9 @@ impl Language {
 
     /// `word` is in lower case.
     pub(crate) fn stem(&self, word: &str) -> String {
-        Stemmer::new(self.algorithm).stem(word).into_owned()
+        match self.algorithm {
+            Some(algorithm) => Stemmer::new(algorithm).stem(word).into_owned(),
+            None => rust_stemmers::Stemmer::create(rust_stemmers::Algorithm::English).stem(word).into_owned(),
+        }
     }
 }

@@ -5,7 +5,7 @@
 //! Vector and Query --> matches, rank          text and Query --> headline          text --> trigrams
 //! ```
 //! Tables and indexes store lexemes, trigrams and the packed forms of both types. So nothing here may depend on the machine, and
-//! whatever changes the lexemes of a text needs a new [`VERSION`].
+//! whatever changes the lexemes of a text needs a migration that rebuilds the indexes.
 
 mod error;
 mod characters;
@@ -33,6 +33,3 @@ pub use matching::matches;
 pub use query::Query;
 pub use unaccent::unaccent;
 pub use vector::Vector;
-
-/// Names the parser, the stemmers and the lists of `data/` together. An index remembers it.
-pub const VERSION: &str = "1";

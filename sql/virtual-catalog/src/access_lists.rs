@@ -1,6 +1,6 @@
 //! Functions over the entries of access lists, which name their roles.
 
-use super::functions::oid;
+use super::definition::oid;
 use datum::system_types::{AclItem, PRIVILEGES};
 use datum::{Datum, DatumError, TypeId};
 use tables::SessionCatalog;

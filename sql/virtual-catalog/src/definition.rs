@@ -234,3 +234,8 @@ pub fn attnum(id: u32) -> i16 {
 pub fn count(n: usize) -> i16 {
     i16::try_from(n).unwrap_or(i16::MAX)
 }
+
+/// The number in an argument of type oid or integer; 0 where there is none.
+pub fn oid(arg: &Datum) -> u32 {
+    arg.as_i64().and_then(|v| u32::try_from(v).ok()).unwrap_or(0)
+}

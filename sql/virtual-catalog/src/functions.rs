@@ -1,6 +1,6 @@
 //! Functions over the catalog, by name (`datum::context::SessionInfo::catalog_function`).
 
-use super::definition::{self, Rows};
+use super::definition::{self, Rows, oid};
 use super::{
     access_lists, foreign_keys, names, print, privileges, relations, routines, signatures, sizes, views,
 };
@@ -9,10 +9,6 @@ use datum::{Datum, DatumError, TypeId as T};
 use planner::bind::Style;
 use tables::SessionCatalog;
 
-/// The number in an argument of type oid or integer; 0 where there is none.
-pub fn oid(arg: &Datum) -> u32 {
-    arg.as_i64().and_then(|v| u32::try_from(v).ok()).unwrap_or(0)
-}
 fn arg_oid(args: &[Datum], at: usize) -> u32 {
     args.get(at).map_or(0, oid)
 }

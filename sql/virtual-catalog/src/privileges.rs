@@ -90,7 +90,7 @@ fn find_role(catalog: &SessionCatalog, arg: &Datum) -> Result<u32, DatumError> {
             .role(name)
             .map(|(id, _)| id)
             .ok_or_else(|| DatumError::UndefinedObject(format!("role \"{name}\" does not exist"))),
-        other => Ok(super::functions::oid(other)),
+        other => Ok(super::definition::oid(other)),
     }
 }
 /// The role, and the rest of the arguments: `count` of them; one more means that the role is given.
@@ -110,7 +110,7 @@ fn relation_oid(catalog: &SessionCatalog, arg: &Datum) -> Result<u32, DatumError
         Datum::Text(name) => {
             names::find_relation(catalog, name)?.ok_or_else(|| DatumError::UndefinedTable(name.to_string()))
         }
-        other => Ok(super::functions::oid(other)),
+        other => Ok(super::definition::oid(other)),
     }
 }
 fn text(arg: &Datum) -> &str {
@@ -182,7 +182,7 @@ fn initial_access_list(catalog: &SessionCatalog, args: &[Datum]) -> Result<Datum
         }
     };
 
-    let acl = rights::Acl::initial(super::functions::oid(owner), for_public);
+    let acl = rights::Acl::initial(super::definition::oid(owner), for_public);
     let mut entries = acl.into_listed(for_owner);
     entries.reverse(); // PUBLIC comes first.
     Ok(super::print::access_items(&catalog.snapshot, &entries))
@@ -193,7 +193,7 @@ fn routine(catalog: &SessionCatalog, args: &[Datum]) -> Result<Datum, DatumError
     let oid = match &args[0] {
         Datum::Text(name) => names::reg_in(catalog, datum::TypeId::REGPROCEDURE.0, name)?
             .ok_or_else(|| DatumError::UndefinedFunction(format!("function \"{name}\" does not exist")))?,
-        other => super::functions::oid(other),
+        other => super::definition::oid(other),
     };
     let own = planner::CatalogView::routine_by_id(catalog, oid);
     any(text(&args[1]), privilege::EXECUTE, |one| match &own {
@@ -264,7 +264,7 @@ fn column(catalog: &SessionCatalog, args: &[Datum]) -> Result<Datum, DatumError>
         Datum::Text(name) => {
             catalog.snapshot.table(oid).and_then(|t| Some(t.descriptor.column_by_name(name)?.id)).unwrap_or(0)
         }
-        number => super::functions::oid(number),
+        number => super::definition::oid(number),
     };
     any(text(&args[2]), privilege::COLUMN_ALL, |one| on_column(catalog, role, oid, column_id, one))
 }
@@ -274,7 +274,7 @@ fn schema(catalog: &SessionCatalog, args: &[Datum]) -> Result<Datum, DatumError>
         Datum::Text(name) => {
             names::schema_oid(catalog, name).ok_or_else(|| DatumError::UndefinedSchema(name.to_string()))?
         }
-        other => super::functions::oid(other),
+        other => super::definition::oid(other),
     };
     any(text(&args[1]), privilege::SCHEMA_ALL, |one| {
         if names::VIRTUAL_SCHEMAS.iter().any(|s| s.0 == oid) {
@@ -290,7 +290,7 @@ fn database(catalog: &SessionCatalog, args: &[Datum]) -> Result<Datum, DatumErro
             let missing = || DatumError::UndefinedDatabase(name.to_string());
             catalog.snapshot.database(name).ok_or_else(missing)?.0
         }
-        other => super::functions::oid(other),
+        other => super::definition::oid(other),
     };
     any(text(&args[1]), privilege::DATABASE_ALL, |one| {
         catalog.snapshot.database_by_id(oid).map(|d| has_any(catalog, role, rights::Object::database(d), one))

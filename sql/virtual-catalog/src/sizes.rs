@@ -1,6 +1,6 @@
 //! `pg_relation_size` and its kin: the bytes of keys and values in one copy, before compression, as the last ANALYZE found them.
 
-use super::functions::oid;
+use super::definition::oid;
 use super::names;
 use super::statistics::Shown;
 use catalog::statistics::TableCounts;

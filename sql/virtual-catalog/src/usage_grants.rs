@@ -2,7 +2,7 @@
 
 use super::definition::{Rows, row};
 use super::signatures::LANGUAGE_INTERNAL;
-use super::{functions, names, print};
+use super::{names, print};
 use catalog::reserved::ROOT_ROLE_ID;
 use catalog::rights::{Acl, Object, PUBLIC};
 use catalog::routine::Language;
@@ -34,7 +34,10 @@ pub fn access_list(catalog: &SessionCatalog, object: Object<'_>) -> Datum {
 
 pub fn fill_pg_type(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     rows.fill("typacl", |row| {
-        let ty = catalog.snapshot.enum_by_id(functions::oid(&row[0])).filter(|ty| ty.usage_grants.is_some());
+        let ty = catalog
+            .snapshot
+            .enum_by_id(super::definition::oid(&row[0]))
+            .filter(|ty| ty.usage_grants.is_some());
         ty.map_or(Datum::Null, |ty| access_list(catalog, Object::user_type(ty)))
     });
 }
@@ -65,7 +68,7 @@ pub fn find_type<'a>(
     let oid = match argument {
         Datum::Text(name) => names::reg_in(catalog, TypeId::REGTYPE.0, name)?
             .ok_or_else(|| DatumError::UndefinedObject(format!("type \"{name}\" does not exist")))?,
-        other => functions::oid(other),
+        other => super::definition::oid(other),
     };
     Ok(match TypeId(oid).catalog_type().filter(|ty| ty.table_id().is_none()) {
         Some(ty) => catalog.snapshot.enum_by_id(ty.0).map(|ty| Object::user_type(ty)),
@@ -83,7 +86,7 @@ pub fn find_language<'a>(
             Some((oid, _)) => *oid,
             None => return Err(DatumError::UndefinedObject(format!("language \"{name}\" does not exist"))),
         },
-        other => functions::oid(other),
+        other => super::definition::oid(other),
     };
     Ok(match language_name(oid).map(trusted) {
         Some(Some(language)) => {

@@ -74,7 +74,7 @@ SET ROLE routine_maker; CREATE FUNCTION made.later() RETURNS int RETURN 4; SELEC
 ALTER PROCEDURE made.run OWNER TO routine_user; SELECT proowner::regrole, proacl FROM pg_proc WHERE proname = 'run'
 DROP ROLE routine_user
 DROP OWNED BY routine_user
-SELECT proname, proacl FROM pg_proc WHERE pronamespace = 'made'::regnamespace
+SELECT proname, coalesce(proacl, acldefault('f', proowner)) FROM pg_proc WHERE pronamespace = 'made'::regnamespace
 REASSIGN OWNED BY routine_maker TO routine_user; SELECT DISTINCT proowner::regrole FROM pg_proc WHERE pronamespace = 'made'::regnamespace
 DROP OWNED BY routine_user, routine_maker; DROP ROLE routine_user, routine_maker
 SELECT count(*) FROM pg_proc WHERE proname IN ('open', 'closed', 'later')

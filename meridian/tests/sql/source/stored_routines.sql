@@ -109,3 +109,17 @@ INSERT INTO sr_texts VALUES ('Hôtels')
 SELECT * FROM sr_texts WHERE sr_vector(t) @@ 'hotel'
 DROP TABLE sr_texts
 DROP SCHEMA sr_search CASCADE
+-- The session fills and checks stored rows with functions that need it
+CREATE TABLE sr_calls (n int); CREATE TABLE sr_late (id int PRIMARY KEY, touched int); INSERT INTO sr_late VALUES (1), (2), (3); CREATE FUNCTION sr_drawn() RETURNS bigint LANGUAGE plpgsql AS 'BEGIN INSERT INTO sr_calls VALUES (1); RETURN (SELECT count(*) FROM sr_calls); END'; CREATE FUNCTION sr_limit() RETURNS bigint STABLE LANGUAGE sql AS 'SELECT count(*) FROM sr_calls'
+CREATE FUNCTION sr_touch() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.touched := 1; RETURN NEW; END'; CREATE TRIGGER touch BEFORE UPDATE ON sr_late FOR EACH ROW EXECUTE FUNCTION sr_touch()
+ALTER TABLE sr_late ADD COLUMN ticket bigint NOT NULL UNIQUE DEFAULT sr_drawn(), ADD COLUMN plain int DEFAULT 5
+ALTER TABLE sr_late ADD COLUMN IF NOT EXISTS ticket bigint DEFAULT sr_drawn(), ADD COLUMN seen bigint DEFAULT sr_limit()
+SELECT sum(ticket), count(DISTINCT ticket), count(touched), min(plain), min(seen), sr_limit() FROM sr_late
+ALTER TABLE sr_late ADD CHECK (id < sr_limit())
+ALTER TABLE sr_late ADD COLUMN gone int, ADD CONSTRAINT within CHECK (id + 1 <= sr_limit())
+BEGIN; ALTER TABLE sr_late ADD CONSTRAINT within CHECK (id <= sr_limit()); UPDATE sr_late SET plain = 6 WHERE id = 1; COMMIT
+INSERT INTO sr_late (id) VALUES (9)
+SELECT conname, convalidated, (SELECT count(*) FROM pg_attribute WHERE attrelid = conrelid AND attname = 'gone'), (SELECT count(touched) FROM sr_late) FROM pg_constraint WHERE conrelid = 'sr_late'::regclass
+CREATE TABLE sr_parts (id int) PARTITION BY RANGE (id); CREATE TABLE sr_low PARTITION OF sr_parts DEFAULT; INSERT INTO sr_parts VALUES (1), (100); ALTER TABLE sr_parts ADD COLUMN seen bigint NOT NULL DEFAULT sr_limit()
+ALTER TABLE sr_parts ADD CHECK (id <= sr_limit())
+SELECT * FROM sr_low

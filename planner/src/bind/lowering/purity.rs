@@ -1,45 +1,10 @@
 //! Whether the expressions of a body can run within the evaluator, and what they read then.
 
 use crate::checked::Rules;
-use crate::pure::Reads;
+use crate::pure::{OF_CHANCE, OF_SESSION, Reads};
 use crate::scalar::Scalar;
 use datum::Function;
 use datum::function::Volatility;
-
-/// Of the functions that ask the session, those that only read what it has at hand.
-const OF_SESSION: [&str; 17] = [
-    "current_database",
-    "current_query",
-    "current_schema",
-    "current_schemas",
-    "current_setting",
-    "current_user",
-    "enum_first",
-    "enum_last",
-    "enum_range",
-    "gateway_region",
-    "now",
-    "pg_backend_pid",
-    "session_user",
-    "statement_timestamp",
-    "transaction_timestamp",
-    "version",
-    "pg_size_pretty",
-];
-
-/// Of the volatile functions, those that change nothing.
-const OF_CHANCE: [&str; 10] = [
-    "clock_timestamp",
-    "gen_random_bytes",
-    "gen_random_uuid",
-    "gen_salt",
-    "random",
-    "timeofday",
-    "unique_rowid",
-    "uuid_generate_v1",
-    "uuid_generate_v1mc",
-    "uuid_generate_v4",
-];
 
 /// What has been found in a body so far.
 #[derive(Clone, Copy)]

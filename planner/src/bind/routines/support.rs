@@ -89,19 +89,26 @@ pub fn find_support(view: &dyn CatalogView, name: &ObjectName, actual: &[TypeId]
         let what = format!("function {name}({}) does not exist", types.join(", "));
         return Err(PlanError::new(PlanErrorKind::UndefinedFunction(what)));
     };
-    found.result = result_for(&found, actual).unwrap_or(found.result);
+    let implied = Implied::of(&typed_pairs(view, &found.inputs, actual))
+        .filter(|_| actual.iter().all(|ty| !ty.is_polymorphic()))
+        .and_then(|implied| implied.concrete(found.result.plain()).ok());
+    found.result =
+        implied.map(|ty| ty.declared().id).or_else(|| result_for(&found, actual)).unwrap_or(found.result);
     Ok(found)
 }
 
 /// Whether the types leave one meaning for each polymorphic input. A known type and a polymorphic one may differ in a call.
 fn agrees(view: &dyn CatalogView, inputs: &[TypeId], actual: &[TypeId]) -> bool {
-    let pairs = inputs.iter().copied().zip(actual.iter().copied()).filter(|(own, _)| own.is_polymorphic());
-    let (open, known): (Vec<_>, Vec<_>) = pairs.partition(|(_, actual)| actual.is_polymorphic());
-    let is_simple = |(own, _): &(TypeId, TypeId)| !own.is_of_compatible_family();
+    let (open, known): (Vec<_>, Vec<_>) =
+        typed_pairs(view, inputs, actual).into_iter().partition(|(_, actual)| actual.id.is_polymorphic());
+    let is_simple = |(own, _): &(TypeId, SqlType)| !own.is_of_compatible_family();
+    !(open.iter().any(is_simple) && known.iter().any(is_simple)) && Implied::of(&known).is_some()
+}
 
-    let typed = |(own, ty): &(TypeId, TypeId)| (*own, listed_type(view, *ty).unwrap_or(ty.plain()));
-    !(open.iter().any(is_simple) && known.iter().any(is_simple))
-        && Implied::of(&known.iter().map(typed).collect::<Vec<_>>()).is_some()
+/// Each polymorphic input with the type that it gets.
+fn typed_pairs(view: &dyn CatalogView, inputs: &[TypeId], actual: &[TypeId]) -> Vec<(TypeId, SqlType)> {
+    let pairs = inputs.iter().zip(actual).filter(|(own, _)| own.is_polymorphic());
+    pairs.map(|(own, ty)| (*own, listed_type(view, *ty).unwrap_or(ty.plain()))).collect()
 }
 
 fn is_any_array(ty: TypeId) -> bool {

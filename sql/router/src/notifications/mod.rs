@@ -5,10 +5,7 @@
 //! pending   what a transaction has asked for so far
 //! inbox     what waits for one listening session
 //! hub       who listens at this router, and what its sessions have committed
-//! read      reads one lane
-//! order     puts the lanes of a database into the order of their commits
-//! follow    the task that does both for one database
-//! upkeep    runs these tasks, tells other routers of commits, and erases old rows
+//! listening the channels of one session
 //! ```
 //! A notification commits with its transaction, so it exists once or not at all, whatever becomes of a router. A reader knows for each
 //! lane up to which timestamp it has read. Its read keeps later commits above that, so it misses none and doubles none.
@@ -19,9 +16,4 @@ pub(crate) mod lane;
 pub(crate) mod pending;
 pub(crate) mod inbox;
 pub(crate) mod hub;
-mod read;
-mod order;
-mod follow;
-mod upkeep;
-
-pub use upkeep::upkeep;
+pub(crate) mod listening;

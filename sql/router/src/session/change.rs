@@ -6,6 +6,7 @@ use crate::wire::Wire;
 use datum::SqlType;
 use planner::Plan;
 use planner::parse::ddl::Ddl;
+use schema::{CheckedBy, DdlSession};
 use std::sync::Arc;
 use tables::SessionCatalog;
 use tables::error::{SqlError, SqlResult, SqlState};
@@ -92,6 +93,11 @@ impl Session {
             }
             _ => {
                 let ddl = planning::with_parameters(ddl, bound.prepared.statement.parameters, &bound.params)?;
+                if let Ddl::AlterTable { name, actions, .. } = &*ddl
+                    && Box::pin(self.needs_routines(name, actions)).await?
+                {
+                    return Box::pin(self.alter_with_routines(wire, name, actions, text)).await;
+                }
                 Ok(Box::pin(self.ddl(catalog, text, &ddl)).await?.0)
             }
         }
@@ -104,6 +110,17 @@ impl Session {
         text: &Arc<str>,
         ddl: &Ddl,
     ) -> SqlResult<(String, bool)> {
+        self.ddl_checked_by(catalog, text, ddl, CheckedBy::Editor).await
+    }
+
+    /// As `ddl`.
+    pub(super) async fn ddl_checked_by(
+        &mut self,
+        catalog: &Arc<SessionCatalog>,
+        text: &Arc<str>,
+        ddl: &Ddl,
+        checked_by: CheckedBy,
+    ) -> SqlResult<(String, bool)> {
         if self.txn.read_only {
             return Err(read_only("a schema change"));
         }
@@ -113,7 +130,7 @@ impl Session {
         let catalog = &self.with_temporary_schema(catalog, ddl).await?;
         let txn = self.transaction();
         txn.begin_statement();
-        let session = self.ddl_session(catalog, &super::distribute::description(ddl, text));
+        let session = DdlSession { checked_by, ..self.ddl_session(catalog, &super::distribute::description(ddl, text)) };
         let outcome = self.services.catalog.execute_ddl(&txn, &mut self.txn.schema, &session, ddl).await?;
 
         // A statement that has not deferred may have waited, and would wait again if the transaction were repeated.

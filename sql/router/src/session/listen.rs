@@ -9,9 +9,9 @@
 use super::Session;
 use super::run::Mode;
 use super::shared::SessionShared;
-use crate::notifications::hub::Hub;
 use crate::notifications::inbox::Inbox;
 use crate::notifications::lane::{self, Audience, Lane, Notification};
+use crate::notifications::listening::Listening;
 use crate::notifications::pending::{Change, Sent};
 use crate::signals::Demand;
 use crate::wire::Wire;
@@ -35,44 +35,6 @@ const OWN_WAIT_MAX: Duration = Duration::from_secs(3);
 const LOSS_WAIT_MAX: Duration = Duration::from_secs(600);
 
 const NOTIFY: Feature = Feature::Of0_9("NOTIFY");
-
-/// The channels on which a session listens. They end when it is dropped.
-pub(super) struct Listening {
-    hub: Arc<Hub>,
-    /// The ids of its database and of its process.
-    session: (u32, i32),
-    inbox: Arc<Inbox>,
-    /// Each with its place in the order in which they began.
-    channels: BTreeMap<String, u64>,
-    begun: u64,
-}
-
-impl Listening {
-    /// Applies the changes of a transaction that has committed, and ends those of its `new` channels that it has not kept.
-    fn settle(&mut self, changes: Vec<Change>, mut new: Vec<String>) {
-        for change in changes {
-            match change {
-                Change::Listen(channel) => {
-                    self.begun += 1;
-                    self.channels.entry(channel).or_insert(self.begun);
-                }
-                Change::Unlisten(channel) => {
-                    new.extend(self.channels.remove_entry(&channel).map(|(name, _)| name))
-                }
-                Change::UnlistenAll => new.extend(std::mem::take(&mut self.channels).into_keys()),
-            }
-        }
-        self.hub.unlisten(self.session, new.iter().filter(|channel| !self.channels.contains_key(*channel)));
-    }
-}
-
-impl Drop for Listening {
-    fn drop(&mut self) {
-        self.hub.unlisten(self.session, self.channels.keys());
-        self.hub.leave(self.session);
-        while self.inbox.pop().is_some() {}
-    }
-}
 
 /// What a transaction that is committing has asked for.
 pub(super) struct Notifying {

@@ -14,6 +14,7 @@
 //! routine_notices  what they say, on its way to the client
 //! triggers     runs their functions; what fires when a statement or a transaction ends
 //! change       a statement that changes the schema
+//! alter_rows   ALTER TABLE whose default or check calls a routine in the session
 //! analyze      EXPLAIN ANALYZE
 //! keys_read    how it words what was read
 //! check        CHECK TABLE
@@ -58,6 +59,7 @@
 
 mod absent;
 pub mod activity;
+mod alter_rows;
 mod analyze;
 mod auto_explain;
 mod change;
@@ -193,6 +195,8 @@ pub struct Session {
     loading: loading::Loading,
     /// Alive while EXPLAIN ANALYZE runs its statement, or `auto_explain` analyses one.
     profile: std::sync::Weak<planner::explain::Profile>,
+    /// Alive while a statement fills a new column, which fires no triggers. It holds the depth of that statement.
+    filling: std::sync::Weak<usize>,
     notices: Vec<SqlError>,
     /// Set with the first temporary table; the schema goes when the session does.
     temporary_schema: Option<Arc<str>>,
@@ -313,6 +317,7 @@ impl Session {
             programs: Default::default(),
             loading,
             profile: Default::default(),
+            filling: Default::default(),
             notices: Vec::new(),
             temporary_schema: None,
             emptied_at_commit: Vec::new(),
@@ -469,6 +474,7 @@ impl Session {
             statement: text.clone(),
             in_block: self.in_block(),
             is_repeated: self.attempt > 1,
+            checked_by: schema::CheckedBy::Editor,
             may_defer_locks: self.txn.may_defer_locks && self.attempt == 1,
             catalog: catalog.clone(),
             eval: self.eval_context(),

@@ -83,7 +83,7 @@ pub struct SessionData {
     pub(super) within: Mutex<Within>,
     pub(super) locks: Mutex<super::locks::Locks>,
     pub(super) notifications: Mutex<crate::notifications::pending::Pending>,
-    pub(super) listening: Mutex<Option<super::listen::Listening>>,
+    pub(super) listening: Mutex<Option<crate::notifications::listening::Listening>>,
     pub(super) others: Mutex<Others>,
     pub(super) shown_statistics: Mutex<Weak<tables::statistics::Analyses>>,
     /// What its transaction has found by ANALYZE, or has made void.

@@ -57,7 +57,8 @@ impl Session {
 
     /// What one attempt at a statement needs if it has triggers of its own.
     pub(super) fn firing_of(&mut self, plan: &Plan) -> Option<Arc<Firing>> {
-        plan.fires_triggers.then(|| self.new_firing())
+        let fills_column = self.filling.upgrade().is_some_and(|depth| *depth == self.frames.depth());
+        (plan.fires_triggers && !fills_column).then(|| self.new_firing())
     }
 
     /// Fires BEFORE STATEMENT.

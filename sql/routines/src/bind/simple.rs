@@ -7,28 +7,12 @@ use datum::{Function, SqlType, TypeId};
 use planner::bind::routines::procedure_outputs;
 use planner::parse::ast::{Call, ExprKind, StatementKind};
 use planner::parse::ddl::Session;
+use planner::pure::{OF_CHANCE, OF_SESSION};
 use planner::{CatalogView, Scalar};
 use std::sync::Arc;
 
 /// Functions that ask the session, but never wait, change nothing, and need nothing loaded.
-const ANSWERED_AT_ONCE: [&str; 16] = [
-    "clock_timestamp",
-    "current_database",
-    "current_query",
-    "current_schema",
-    "current_schemas",
-    "current_setting",
-    "current_user",
-    "gateway_region",
-    "gen_random_uuid",
-    "name_byte",
-    "pg_backend_pid",
-    "pg_trigger_depth",
-    "random",
-    "session_user",
-    "timeofday",
-    "uuid_generate_v4",
-];
+const ANSWERED_AT_ONCE: [&[&str]; 3] = [&OF_SESSION, &OF_CHANCE, &["name_byte", "pg_trigger_depth"]];
 
 pub enum Evaluation {
     /// The variables are the slots of the expressions.
@@ -125,7 +109,7 @@ fn keep_field_types(value: &mut Scalar) {
 /// Of one node. The name of a relation or a type is read only after a statement has had it loaded.
 fn needs_statement(part: &Scalar) -> bool {
     let may_wait = |function: &Function| {
-        datum::functions::asks_session(function) && !ANSWERED_AT_ONCE.contains(&function.name)
+        datum::functions::asks_session(function) && !ANSWERED_AT_ONCE.iter().any(|names| names.contains(&function.name))
     };
     let has_name = |own: &Scalar| {
         let ty = own.ty().id.innermost();

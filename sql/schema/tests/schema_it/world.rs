@@ -182,7 +182,7 @@ impl World {
 
         let relays = Arc::new(SimRelays { port, tamper, question_delay });
         life.run(Box::pin(backends::listen(router.services().clone(), relays)));
-        life.run(router::notifications::upkeep(router.services().clone()));
+        life.run(router::delivery::upkeep(router.services().clone()));
         life.run(Box::pin(schema::sweep_temporary(store.publisher(), router.services().clone())));
         life.run(Box::pin(async move { store.run().await }));
         self.routers.lock().insert(number, (router, life));

@@ -56,7 +56,9 @@ pub fn find<'a>(catalog: &'a SessionCatalog, target: Target<'a>) -> SqlResult<Op
         Target::Database(name) => catalog.snapshot.database(name).map(|(id, _)| id),
         Target::PolicyModule(name) => catalog.policy_module(name),
         Target::Routine(name) => catalog.find_routine(name).ok().map(|routine| routine.id),
-        Target::Replaced(create) => catalog.replaced_routine(create).map(|routine| routine.id),
+        Target::Replaced(name, parameters) => {
+            catalog.replaced_routine(name, parameters).map(|routine| routine.id)
+        }
     };
     Ok(id.and_then(|id| by_id(catalog, id)))
 }

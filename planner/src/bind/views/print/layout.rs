@@ -173,6 +173,8 @@ impl Printer<'_> {
         let table = &scope.tables[0];
         let stored = is_stored(table).then(|| self.binder.view.table_by_id(table.oid)).flatten();
 
+        // The columns of a function have the alias's names already, and those of dropped fields are gone.
+        let alias = alias_of(written).filter(|_| !matches!(written, TableExpr::Function { .. }));
         let mut columns = Vec::new();
         for ScopeColumn { column, hidden, .. } in scope.columns.iter().filter(|column| column.expr.is_none())
         {
@@ -187,7 +189,7 @@ impl Printer<'_> {
                 id: column.id,
                 inner_id: column.id,
                 own: today.map_or_else(|| column.name.to_string(), |today| today.name.clone()),
-                alias: aliased(alias_of(written), &scope.columns, column.id),
+                alias: aliased(alias, &scope.columns, column.id),
                 sight,
             });
         }

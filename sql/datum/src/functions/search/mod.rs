@@ -12,7 +12,6 @@ pub use crate::catalog_types::search_objects::{
     Definition, Objects, PARSER, Predefined, Template, UNACCENT_DICTIONARY, predefined,
 };
 pub use names::{default_configuration, kind_name, predefined_named, undefined};
-pub use text_search::VERSION;
 pub use text_search::parser::Kind as TokenType;
 
 use crate::function::Volatility;

@@ -80,6 +80,10 @@ fn inputs(create: &CreateAggregate, clauses: &Clauses<'_>) -> SqlResult<Vec<Writ
         }
         (None, None) => return Err(invalid("aggregate input type must be specified")),
         (Some(written), None) => written.clone(),
+        (None, Some(_)) if create.or_replace => {
+            let refusal = SqlError::unsupported("OR REPLACE is not supported together with basetype");
+            return Err(refusal.with_hint("Write the input type in parentheses behind the name."));
+        }
         (None, Some(name)) if name.eq_ignore_ascii_case("any") => Vec::new(),
         (None, Some(_)) => {
             let ty = clauses.written_type("basetype")?.cloned();

@@ -1,5 +1,6 @@
 //! The views and routines that need an object: they refuse its drop or go with it, and keep the columns that they read from changing type.
 
+use super::going::{Going, described};
 use super::row_policies::{self, Kind};
 use crate::ddl::{row_security, table, triggers};
 use crate::editor::Editor;
@@ -12,23 +13,6 @@ use planner::parse::literals::search_objects_in;
 use planner::{RoutineRef, TableRef};
 use tables::error::{SqlError, SqlResult, SqlState};
 use tables::snapshot::Object;
-
-/// What a statement drops.
-#[derive(Clone, Copy)]
-pub enum Going<'a> {
-    /// Relations with the sequences of their columns, types and routines.
-    Objects(&'a [u32]),
-    Column {
-        table: u32,
-        column: u32,
-    },
-    PrimaryKey {
-        table: u32,
-    },
-    Extension(&'a str),
-    Collation(u32),
-    SearchObject(u32),
-}
 
 /// A view or a routine, and the object that it needs as messages name it.
 type Dependent = (u32, String);
@@ -45,19 +29,6 @@ pub fn views_of(edit: &Editor<'_>, id: u32) -> Vec<TableRef> {
     views
         .filter(|view| holds(&view.descriptor, |view| view.relation_ids().any(|named| named == id)))
         .collect()
-}
-
-/// The kind and name of an object, with its schema if the search path does not find it.
-pub fn described(edit: &Editor<'_>, id: u32) -> String {
-    if let Some(routine) = edit.snapshot().routine(id) {
-        return edit.catalog.routine_description(&routine);
-    }
-    let (kind, names) = match edit.snapshot().entry(id).map(|entry| &entry.object) {
-        Some(Object::Table(table)) => (table.kind_name(), TypeId::REGCLASS),
-        Some(Object::Enum(_)) => ("type", TypeId::REGTYPE),
-        _ => ("sequence", TypeId::REGCLASS),
-    };
-    format!("{kind} {}", edit.catalog.virtuals.reg_out(&edit.catalog, names.0, id).unwrap_or_default())
 }
 
 /// The views that name a type, or have a column of it.

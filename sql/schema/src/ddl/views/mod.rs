@@ -2,6 +2,7 @@
 //!
 //! ```text
 //! create       CREATE, and the lists by which a table knows its views
+//! going        what a statement drops
 //! dependents   what a drop or another type of a column does to the views that need the object
 //! row_policies the same for row-security policies and triggers, whose expressions are kept like views
 //! alter        ALTER, and the part of REFRESH that concerns the catalog
@@ -11,14 +12,16 @@
 //! whoever changes them next finds it without loading the whole catalog.
 
 mod create;
-mod dependents;
+mod going;
 mod row_policies;
+mod dependents;
 mod alter;
 mod residency;
 
 pub use alter::alter_as_table;
 pub use create::{definition_of, with_oids};
-pub use dependents::{Going, check_new_types, described, release, views_of};
+pub use dependents::{check_new_types, release, views_of};
+pub use going::{Going, described};
 pub use residency::check_copies;
 
 use super::defaults::{self, Dropped};

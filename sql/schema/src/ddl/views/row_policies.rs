@@ -1,6 +1,6 @@
 //! Finds the row-security policies and triggers that need an object. `dependents` treats them like views.
 
-use super::dependents::{Going, described};
+use super::going::{Going, described};
 use crate::editor::Editor;
 use catalog::trigger::Trigger;
 use catalog::view::ViewDefinition;

@@ -1,6 +1,6 @@
 //! Reads one lane: exactly at its leaseholder, or as a look that any replica answers in its sleep.
 
-use super::lane::{self, Lane, Stored};
+use crate::notifications::lane::{self, Lane, Stored};
 use kv::changes::Changes;
 use kv::{Bytes, Timestamp};
 use prost::Message;

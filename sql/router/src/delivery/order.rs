@@ -3,9 +3,9 @@
 //! A row is delivered when all lanes have been read up to its commit. A lane that does not answer for two seconds is *silent*: the
 //! others go on without it, and its rows come late, in their own order.
 
-use super::hub::Progress;
-use super::lane::{Lane, Stored};
 use super::read::{Place, Read};
+use crate::notifications::hub::Progress;
+use crate::notifications::lane::{Lane, Stored};
 use kv::Timestamp;
 use std::collections::BTreeMap;
 use tokio::time::{Duration, Instant};

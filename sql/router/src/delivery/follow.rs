@@ -3,10 +3,10 @@
 //! A router that commits notifications tells the others, and these read at once. It may die before that, or its message may be lost.
 //! So each idle lane also gets a look every second, which a replica near by answers without waking its range.
 
-use super::hub::NewFeed;
-use super::lane::Lane;
 use super::order::Order;
 use super::read::{self, Look, Read};
+use crate::notifications::hub::NewFeed;
+use crate::notifications::lane::Lane;
 use crate::server::Services;
 use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt, stream::FuturesUnordered};

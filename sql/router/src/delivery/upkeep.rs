@@ -1,8 +1,8 @@
 //! What runs beside the sessions: the tasks that follow databases, the messages to other routers, and the eraser.
 
 use super::follow::follow;
-use super::lane::Lane;
 use crate::backends::ask;
+use crate::notifications::lane::Lane;
 use crate::server::Services;
 use futures::future::BoxFuture;
 use futures::{StreamExt, stream::FuturesUnordered};
