@@ -264,6 +264,8 @@ pub struct SqlErrorFields {
     pub constraint: Option<String>,
     /// What the server may do before it tells the client.
     pub retry: Retry,
+    /// The statement was planned by an outdated catalog. A statement within another one may run again by itself.
+    pub is_stale: bool,
     /// What the transaction said, for `Transaction::restart_statement`.
     pub txn: Option<txn::TxnError>,
 }
@@ -314,6 +316,7 @@ impl SqlError {
             data_type: None,
             constraint: None,
             retry: Retry::Never,
+            is_stale: false,
             txn: None,
         }))
     }

@@ -157,3 +157,9 @@ DO $$DECLARE c CURSOR FOR SELECT * FROM ne_t WHERE g = 1 FOR UPDATE; BEGIN FOR r
 DO $$DECLARE r record; BEGIN FOR r IN SELECT id FROM ne_t LOOP INSERT INTO ne_t VALUES (r.id + 100); END LOOP; FOR r IN EXECUTE 'SHOW datestyle' LOOP PERFORM ne_note(1); END LOOP; END$$
 SELECT ne_noted(), count(*), count(*) FILTER (WHERE v = 'w') FROM ne_t
 SELECT ne_open('twice'), ne_open('twice')
+-- A block works with the rows of a table that it has altered
+CREATE TABLE ne_altered (id int PRIMARY KEY); INSERT INTO ne_altered VALUES (1)
+DO $$BEGIN ALTER TABLE ne_altered ADD COLUMN v int; UPDATE ne_altered SET v = id + 1; ALTER TABLE ne_altered ALTER v SET NOT NULL; END$$
+DO $$BEGIN ALTER TABLE ne_altered RENAME TO ne_old; CREATE TABLE ne_altered (v int PRIMARY KEY); INSERT INTO ne_altered SELECT v FROM ne_old; DROP TABLE ne_old; END$$
+DO $$DECLARE r record; BEGIN CREATE INDEX ON ne_altered (v DESC); FOR r IN TABLE ne_altered LOOP INSERT INTO ne_altered VALUES (r.v + 1); END LOOP; ALTER TABLE ne_altered ADD w int; PERFORM 1 / 0 FROM ne_altered; EXCEPTION WHEN division_by_zero THEN ALTER TABLE ne_altered ADD x int; UPDATE ne_altered SET x = 7; END$$
+SELECT * FROM ne_altered

@@ -178,6 +178,7 @@ fn arguments(call: &AggregateCall, row: &[Datum], scope: &Scope) -> Result<Optio
 fn result(call: &AggregateCall, set: &[usize], mut rows: Vec<(Row, Row)>) -> Result<Datum, ExecError> {
     let function = match &call.function {
         AggregateFunction::Registered(function) => function,
+        AggregateFunction::Own(_) => unreachable!("none is drawn"),
         AggregateFunction::Grouping(positions) => {
             return Ok(Datum::Int4(
                 positions.iter().fold(0, |mask, at| mask * 2 + i32::from(!set.contains(at))),
@@ -328,7 +329,7 @@ async fn partial_states_merge_to_the_whole() {
             AggregateFunction::Registered(f) => {
                 matches!(f.name, "min" | "max") || !f.args.iter().any(is_float)
             }
-            AggregateFunction::Grouping(_) => false,
+            AggregateFunction::Grouping(_) | AggregateFunction::Own(_) => false,
         };
         a.calls.retain(|call| call.can_be_partial() && is_exact(call));
         a.sets = None;

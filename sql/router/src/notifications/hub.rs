@@ -52,8 +52,8 @@ struct State {
 #[derive(Default)]
 pub struct Hub {
     state: Mutex<State>,
-    pub(super) has_new_feeds: Notify,
-    pub(super) has_untold: Notify,
+    pub(crate) has_new_feeds: Notify,
+    pub(crate) has_untold: Notify,
 }
 
 impl Hub {
@@ -146,25 +146,25 @@ impl Hub {
             .fold(0.0, f64::max)
     }
 
-    pub(super) fn take_new_feeds(&self) -> Vec<NewFeed> {
+    pub(crate) fn take_new_feeds(&self) -> Vec<NewFeed> {
         std::mem::take(&mut self.state.lock().new_feeds)
     }
 
-    pub(super) fn take_untold(&self) -> BTreeMap<u32, Timestamp> {
+    pub(crate) fn take_untold(&self) -> BTreeMap<u32, Timestamp> {
         std::mem::take(&mut self.state.lock().untold)
     }
 
-    pub(super) fn written_lanes(&self) -> Vec<Lane> {
+    pub(crate) fn written_lanes(&self) -> Vec<Lane> {
         self.state.lock().written.keys().copied().collect()
     }
 
     /// Forgets a lane, unless this router has committed in it since `below`.
-    pub(super) fn erased(&self, lane: Lane, below: Timestamp) {
+    pub(crate) fn erased(&self, lane: Lane, below: Timestamp) {
         self.state.lock().written.retain(|other, at| *other != lane || *at >= below);
     }
 
     /// Up to when a feed's task must read. `None`: nobody listens, and the feed has ended with this call.
-    pub(super) fn wanted(&self, database_id: u32) -> Option<Timestamp> {
+    pub(crate) fn wanted(&self, database_id: u32) -> Option<Timestamp> {
         let feeds = &mut self.state.lock().feeds;
         let wanted = feeds.get(&database_id).filter(|feed| !feed.inboxes.is_empty()).map(|feed| feed.wanted);
         if wanted.is_none() {
@@ -174,7 +174,7 @@ impl Hub {
     }
 
     /// Gives rows to their listeners, each with its commit's timestamp.
-    pub(super) fn deliver(&self, database_id: u32, rows: Vec<(Timestamp, Stored)>, progress: Progress) {
+    pub(crate) fn deliver(&self, database_id: u32, rows: Vec<(Timestamp, Stored)>, progress: Progress) {
         for (at, Stored { pid, notifications }) in rows {
             // Committers get the lock between two rows.
             let state = self.state.lock();
@@ -193,7 +193,7 @@ impl Hub {
         }
     }
 
-    pub(super) fn inboxes(&self, database_id: u32) -> Vec<Arc<Inbox>> {
+    pub(crate) fn inboxes(&self, database_id: u32) -> Vec<Arc<Inbox>> {
         let state = self.state.lock();
         state.feeds.get(&database_id).map(|feed| feed.inboxes.values().cloned().collect()).unwrap_or_default()
     }

@@ -60,7 +60,11 @@ impl Session {
     ///
     /// # Errors
     /// The catalog cannot be read.
-    pub(super) async fn needs_routines(&mut self, table: &ObjectName, actions: &[AlterTable]) -> SqlResult<bool> {
+    pub(super) async fn needs_routines(
+        &mut self,
+        table: &ObjectName,
+        actions: &[AlterTable],
+    ) -> SqlResult<bool> {
         for sql in actions.iter().filter_map(computed_by) {
             // In a query a routine might become a subquery. The action itself says what is wrong with its expression.
             let Ok(probe) = parsed(&format!("DELETE FROM {} WHERE ({sql}\n) IS NULL", in_from(table))) else {
@@ -128,7 +132,8 @@ impl Session {
 
         let depth = Arc::new(self.frames.depth());
         self.filling = Arc::downgrade(&depth);
-        self.on_all_rows(wire, &format!("UPDATE {} SET {} = DEFAULT", in_from(table), quote_ident(&name))).await?;
+        self.on_all_rows(wire, &format!("UPDATE {} SET {} = DEFAULT", in_from(table), quote_ident(&name)))
+            .await?;
         drop(depth);
 
         if not_null {
@@ -151,9 +156,12 @@ impl Session {
             return Ok(());
         }
 
-        let (catalog, found) = self.look_up(None, |catalog| catalog.find_relation(table).map(|own| own.map(|(_, id)| id))).await?;
+        let (catalog, found) = self
+            .look_up(None, |catalog| catalog.find_relation(table).map(|own| own.map(|(_, id)| id)))
+            .await?;
         let altered = found?.and_then(|id| catalog.snapshot.table(id));
-        let altered = altered.ok_or_else(|| SqlError::internal("a table is gone after its change"))?.descriptor;
+        let altered =
+            altered.ok_or_else(|| SqlError::internal("a table is gone after its change"))?.descriptor;
         let check = altered.checks.iter().max_by_key(|check| check.oid);
         Err(violated_by_some_row(&altered, check.map_or("", |check| &check.name)))
     }
@@ -177,7 +185,16 @@ impl Session {
         let prepared = Prepared::new(Arc::new(parsed(sql)?), Vec::new());
         let bound = Bound { prepared, params: Arc::default(), formats: Vec::new() };
         let mode = Mode { describe: false, rows_max: 0, autocommit: false, discard: true };
-        let tag = self.attempt_inner(wire, &bound, mode).await?;
-        tag.map(|tag| super::tracking::rows_of(&tag)).ok_or_else(|| SqlError::internal("a statement has no tag"))
+        let mut stale_plans = 0;
+        let tag = loop {
+            match self.attempt_inner(wire, &bound, mode).await {
+                Err(error) if error.0.is_stale && stale_plans < super::held::STALE_PLANS_MAX => {
+                    stale_plans += 1
+                }
+                ended => break ended?,
+            }
+        };
+        tag.map(|tag| super::tracking::rows_of(&tag))
+            .ok_or_else(|| SqlError::internal("a statement has no tag"))
     }
 }

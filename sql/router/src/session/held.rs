@@ -5,7 +5,7 @@
 use super::Session;
 use planner::{Plan, PlanKind};
 use schema::Use;
-use tables::error::SqlResult;
+use tables::error::{SqlError, SqlResult};
 use tables::snapshot::{CatalogSnapshot, Object};
 
 impl Session {
@@ -65,10 +65,20 @@ impl Session {
                 let wait = schema::wait_for_holder(lease, &txn, used.id, job_id);
                 Box::pin(waiter.within_lock_timeout(wait)).await?;
             }
-            return Err(txn.retry("the schema has changed").into());
+            return Err(stale(&txn));
         }
         Ok(())
     }
+}
+
+/// How often a statement within another one is planned anew, before the client's statement runs again.
+pub(super) const STALE_PLANS_MAX: u32 = 20;
+
+/// Asks for another attempt, by a newer catalog. Holding a table makes one, too.
+pub(super) fn stale(txn: &txn::Transaction) -> SqlError {
+    let mut error = SqlError::from(txn.retry("the schema has changed"));
+    error.0.is_stale = true;
+    error
 }
 
 /// The job that holds the table back, if the use writes to one.

@@ -122,7 +122,7 @@ impl Session {
             let Some(lease) = self.services.catalog.lease() else { return Ok(()) };
             match self.txn.uses.enter(lease, self.handle.pid, snapshot, uses, &granted) {
                 Entered::Yes => return Ok(()),
-                Entered::Stale => return Err(self.transaction().retry("the schema has changed").into()),
+                Entered::Stale => return Err(super::held::stale(&self.transaction())),
                 Entered::Marked(used) => {
                     if Box::pin(self.pass_table_locks(used)).await? {
                         granted.push(used);

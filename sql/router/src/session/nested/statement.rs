@@ -1,12 +1,13 @@
 //! A statement within a routine: its attempts, and its rows.
 //!
-//! It runs again by itself if it lacks a part of the catalog, or something that a built-in function waits for. Any other retry is
-//! one of the client's statement.
+//! It runs again by itself if its plan is outdated, if it lacks a part of the catalog, or something that a built-in function waits
+//! for. Any other retry is one of the client's statement.
 
 use super::frames::Remaining;
 use crate::session::Session;
 use crate::session::activity::Sleeps;
 use crate::session::cursor::row_bytes;
+use crate::session::held::STALE_PLANS_MAX;
 use crate::session::lock_counts::Nested as NestedLocks;
 use crate::session::prepared::{Prepared, Verb};
 use crate::session::run::{Bound, Finished, Mode};
@@ -68,6 +69,8 @@ pub(super) struct Enclosing {
     notifications: crate::notifications::pending::Mark,
     endings: u64,
     lasting: u64,
+    /// How many plans of the nested statement were outdated.
+    stale_plans: u32,
 }
 
 /// A nested statement that has run as far as it does without a reader.
@@ -197,11 +200,13 @@ impl Session {
     ///
     /// # Errors
     /// `error`, if another attempt at this statement alone would not help, or would repeat an effect.
-    async fn prepare_again(&mut self, enclosing: &mut Enclosing, error: SqlError) -> SqlResult<()> {
+    async fn prepare_again(&mut self, enclosing: &mut Enclosing, mut error: SqlError) -> SqlResult<()> {
         let history = self.frames.history();
         let is_undoable = (history.endings, history.lasting) == (enclosing.endings, enclosing.lasting);
         let waits = matches!(error.retry(), Retry::Sequence(_) | Retry::Sleep(_) | Retry::Lock(..));
-        let has_lacked = is_undoable && self.loading.wanted.grow(self.database_id)?;
+        let is_stale = std::mem::take(&mut error.0.is_stale) && enclosing.stale_plans < STALE_PLANS_MAX;
+        enclosing.stale_plans += u32::from(is_stale);
+        let has_lacked = is_undoable && (self.loading.wanted.grow(self.database_id)? || is_stale);
         if !(has_lacked || is_undoable && waits) {
             return Err(error);
         }
@@ -232,6 +237,7 @@ impl Session {
             notifications: self.shared.notifications.lock().mark(),
             endings,
             lasting,
+            stale_plans: 0,
         }
     }
 
