@@ -42,8 +42,8 @@ databases=$(sql "$admin" "select datname from pg_database where pg_get_userbyid(
 [ -n "$databases" ] || fail "the applications own their databases"
 for database in $databases; do
   reads "$database" >"$work/reads"
-  # TypeORM ends by dropping its tables.
-  [ -s "$work/reads" ] || [ "$database" != app_typeorm ] || continue
+  # These end by dropping their tables.
+  [ -s "$work/reads" ] || case $database in app_river | app_typeorm) continue ;; esac
   is "$database: its owner reads every table" 00000 "$(answers applications "$database" <"$work/reads")"
   is "$database: another role reads none" 42501 "$(answers stranger "$database" <"$work/reads")"
 

@@ -206,6 +206,8 @@ async fn a_trigger_writes_in_the_region_of_its_row() {
     run(&eu, "delete from users where id = 2").await;
     assert_eq!(rows(&eu, AUDIT).await, "us-east|DELETE pie\nus-east|INSERT pie\neu-west|INSERT tea");
 
+    a_trigger_cannot_double_a_generated_key(&eu).await;
+
     let [eu, us] = audited_shop(&demo, "closed", "restricted").await;
     assert_eq!(rows(&eu, AUDIT).await, "us-east|INSERT pie\neu-west|INSERT tea");
     refused(&eu, "delete from users where id = 2", "0A000", "in another region").await;
@@ -222,6 +224,18 @@ async fn a_trigger_writes_in_the_region_of_its_row() {
         exports_only_if_declared([&eu, &us], body, refusal).await;
     }
     transition_tables_stay_at_home(&eu).await;
+}
+
+async fn a_trigger_cannot_double_a_generated_key(eu: &Client) {
+    let copy = "if new.n = 1 then begin insert into drawn (meridian_region, id, n) values ('us-east', new.id, 0);
+        exception when division_by_zero then end; end if; return new";
+    let setup = format!(
+        "create table drawn (id uuid primary key default gen_random_uuid(), n int) {BY_ROW}; {};
+         create trigger twice before insert on drawn for each row execute function twice()",
+        function("twice", copy),
+    );
+    run(eu, &setup).await;
+    refused(eu, "insert into drawn (n) values (1)", "23505", "drawn_pkey").await;
 }
 
 async fn exports_only_if_declared([eu, us]: [&Client; 2], body: &str, refusal: &str) {

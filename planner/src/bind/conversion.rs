@@ -16,7 +16,7 @@ use datum::{CastContext, SqlType, TypeId};
 /// Binds the value of an assignment over a row of `inputs`, cast to the column's type.
 ///
 /// # Errors
-/// `DatatypeMismatch`: there is no assignment cast. Others of the expression.
+/// `DatatypeMismatch`: there is no assignment cast. The role may not execute a routine. Others of the expression.
 pub fn assigned_value(
     view: &dyn CatalogView,
     table: &str,
@@ -39,6 +39,9 @@ pub fn assigned_value(
     }
 
     let mut value = binder.coerce(bound, column.sql_type(), CastContext::Assignment, 0)?;
+    let mut of_routines = binder.access.iter().filter(|access| matches!(access.object, crate::plan::AccessObject::Routine(_)));
+    of_routines.try_for_each(|access| view.check_access(access))?;
+
     number_scalar(&mut value, &ids)?;
     Ok(value)
 }

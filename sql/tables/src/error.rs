@@ -514,7 +514,11 @@ impl From<DatumError> for SqlError {
             DatumError::FeatureNotSupported(_) | DatumError::Sleep(_) | DatumError::LockWanted(..) => {
                 SqlState::FEATURE_NOT_SUPPORTED
             }
-            DatumError::Call(_) => SqlState::FEATURE_NOT_SUPPORTED,
+            DatumError::Call(_) => {
+                return SqlError::unsupported(e.to_string())
+                    .with_detail("It reads a table, sends a notice or does something else that a pure function cannot.")
+                    .with_hint("For USING, fill a new column by UPDATE. For a check, drop it first, and add it again afterwards.");
+            }
             DatumError::InvalidArgumentForWidthBucket(_) => SqlState::INVALID_ARGUMENT_FOR_WIDTH_BUCKET,
             DatumError::InvalidArgumentForNtile(_) => SqlState::INVALID_ARGUMENT_FOR_NTILE,
             DatumError::InvalidArgumentForNthValue(_) => SqlState::INVALID_ARGUMENT_FOR_NTH_VALUE,

@@ -136,9 +136,9 @@ fn routines_named(catalog: &SessionCatalog, text: &str) -> Result<Vec<(u32, Vec<
         routine.descriptor.kind().is_called() && (schema.is_some() || catalog.is_routine_visible(routine))
     });
     let mut found: Vec<_> = own.map(|routine| (routine.id, routine.descriptor.signature())).collect();
-    if schema.is_none_or(|schema| schema == "pg_catalog")
-        && super::extensions::schema_of(catalog, &name).is_some()
-    {
+    let home = super::extensions::schema_of(catalog, &name);
+    let is_home = |schema: &str| schema == "pg_catalog" || catalog.schema(schema).ok().map(|(id, _)| id) == home;
+    if home.is_some() && schema.as_deref().is_none_or(is_home) {
         let hidden: Vec<Vec<T>> = found.iter().map(|(_, inputs)| inputs.clone()).collect();
         found.extend(
             routines::by_name(&name).filter(|r| !hidden.contains(&r.args)).map(|r| (r.oid, r.args.clone())),

@@ -123,3 +123,15 @@ SELECT conname, convalidated, (SELECT count(*) FROM pg_attribute WHERE attrelid 
 CREATE TABLE sr_parts (id int) PARTITION BY RANGE (id); CREATE TABLE sr_low PARTITION OF sr_parts DEFAULT; INSERT INTO sr_parts VALUES (1), (100); ALTER TABLE sr_parts ADD COLUMN seen bigint NOT NULL DEFAULT sr_limit()
 ALTER TABLE sr_parts ADD CHECK (id <= sr_limit())
 SELECT * FROM sr_low
+-- A cascade runs the checks of the children
+CREATE TABLE sr_parent (id int PRIMARY KEY); CREATE TABLE sr_child (id int PRIMARY KEY, parent int REFERENCES sr_parent ON UPDATE CASCADE CHECK (parent <= sr_limit())); INSERT INTO sr_parent VALUES (1); INSERT INTO sr_child VALUES (1, 1)
+UPDATE sr_parent SET id = 2
+UPDATE sr_parent SET id = 50
+SELECT * FROM sr_child
+-- Work on stored rows needs EXECUTE
+CREATE ROLE sr_stranger; CREATE FUNCTION sr_secret() RETURNS int IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN 7; END'; REVOKE EXECUTE ON FUNCTION sr_secret FROM PUBLIC; CREATE TABLE sr_own (id int); INSERT INTO sr_own VALUES (1); ALTER TABLE sr_own OWNER TO sr_stranger
+SET ROLE sr_stranger; ALTER TABLE sr_own ADD COLUMN k int DEFAULT sr_secret()
+SET ROLE sr_stranger; ALTER TABLE sr_own ALTER id TYPE bigint USING sr_secret()
+SET ROLE sr_stranger; ALTER TABLE sr_own ADD CHECK (id < sr_secret())
+DROP TABLE sr_own; DROP ROLE sr_stranger
+CREATE EXTENSION "uuid-ossp"; REVOKE EXECUTE ON ALL FUNCTIONS IN SCHEMA public FROM PUBLIC; SELECT to_regprocedure('public.uuid_nil()'), to_regproc('information_schema.uuid_nil'), has_function_privilege('public', 'sr_limit()', 'execute')

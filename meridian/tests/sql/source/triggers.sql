@@ -159,3 +159,8 @@ CREATE TRIGGER sign BEFORE INSERT ON guarded FOR EACH ROW EXECUTE FUNCTION sign(
 SET LOCAL ROLE slt_trigger_writer; INSERT INTO guarded VALUES (2)
 SET LOCAL ROLE slt_trigger_writer; INSERT INTO guarded VALUES (3, 'slt_trigger_writer')
 DROP TABLE guarded; DROP ROLE slt_trigger_writer
+-- Functions that write find the index entries of the rows so far
+CREATE TABLE moved (id int PRIMARY KEY, v int, u int UNIQUE); CREATE INDEX ON moved (v); INSERT INTO moved VALUES (1, 1, 1), (2, 2, 2), (3, 3, 3); CREATE FUNCTION shift(i int) RETURNS int LANGUAGE plpgsql AS 'BEGIN UPDATE moved SET v = v + 100, u = u + 100 WHERE id = i; RETURN i; END'; CREATE FUNCTION shift_before(i int) RETURNS int STABLE LANGUAGE plpgsql AS 'BEGIN RETURN shift(i - 1); END'
+UPDATE moved SET v = shift_before(id), u = u + 10
+CREATE TRIGGER shifting AFTER UPDATE OF id ON moved FOR EACH ROW WHEN (shift(NEW.id) < 0) EXECUTE FUNCTION note(); UPDATE moved SET id = id, v = v + 1000, u = u + 1000
+SELECT (SELECT array_agg(v ORDER BY v) FROM moved WHERE v > -1), (SELECT array_agg(u ORDER BY u) FROM moved WHERE u > -1), (SELECT count(*) FROM moved WHERE v IN (0, 1, 2, 1002, 1100, 1101) OR u IN (11, 12, 1013, 1111, 1112))

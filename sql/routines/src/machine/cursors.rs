@@ -91,7 +91,7 @@ impl Runner<'_> {
             let open = Open {
                 name,
                 sql: typed.sql.clone(),
-                params: runner.params(typed, source),
+                params: runner.params(typed, source)?,
                 scroll,
                 is_for_loop,
             };

@@ -3,6 +3,7 @@
 //! ```text
 //! state        all that a machine is between two steps
 //! runner       one step: the state with the program and the host
+//! outdated     rows whose type has changed meanwhile
 //! values       evaluating, converting and printing
 //! assignments  variables, their fields and their elements
 //! statements   SQL, EXECUTE, CALL and COMMIT
@@ -12,6 +13,7 @@
 
 mod state;
 mod runner;
+mod outdated;
 mod values;
 mod assignments;
 mod statements;

@@ -89,6 +89,9 @@ pub struct State {
     pub operands: Vec<Value>,
     pub controls: Vec<Control>,
 
+    /// The catalog has changed since the variables got their types.
+    pub has_new_catalog: bool,
+
     pub awaited: Awaited,
     /// Answers for the instruction at hand.
     pub received: Option<Rows>,

@@ -86,7 +86,7 @@ impl Runner<'_> {
     }
 
     /// The values of a statement's parameters. `source` tells which operands belong to it.
-    pub fn params(&self, typed: &Typed, source: Source) -> Vec<Datum> {
+    pub fn params(&self, typed: &Typed, source: Source) -> Flow<Vec<Datum>> {
         let using = if let Source::Dynamic { using } = source { self.operands(using) } else { &[] };
         let value = |parameter: &Parameter| match *parameter {
             Parameter::Variable(variable) => Some(&self.state.values[variable]),
@@ -97,7 +97,8 @@ impl Runner<'_> {
             Parameter::Operand(at) => Some(&using[at].datum),
             Parameter::Table(at) => self.call.trigger.as_ref()?.tables.get(at),
         };
-        typed.parameters.iter().map(|parameter| value(parameter).cloned().unwrap_or(Datum::Null)).collect()
+        let checked = |own: &Datum| self.check_current(own).map(|()| own.clone());
+        typed.parameters.iter().map(|parameter| value(parameter).map_or(Ok(Datum::Null), checked)).collect()
     }
 
     /// Asks the host to run a statement, or for what must come before that.
@@ -117,7 +118,7 @@ impl Runner<'_> {
 
         let run = Run {
             sql: self.with_cursor(&typed.sql, source)?,
-            params: self.params(typed, source),
+            params: self.params(typed, source)?,
             rows,
             may_commit,
         };

@@ -34,7 +34,10 @@ impl Running {
         let Compiled { code, cache, describe } = &*self.program;
         match self.bindings.take() {
             Some(bindings) if bindings.epoch == host.epoch => Ok(bindings),
-            Some(earlier) => Ok(cache.moved_to(host.epoch, &earlier)),
+            Some(earlier) => {
+ self.state.has_new_catalog = true;
+ Ok(cache.moved_to(host.epoch, &earlier))
+}
             None => cache.find(host.epoch).map(Ok).unwrap_or_else(|| {
                 match Layout::resolve(code, host.catalog, *describe) {
                     _ if !(host.has_answered)() => Err(Box::new(Step::Want(Want::Load))),

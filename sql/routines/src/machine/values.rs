@@ -3,7 +3,7 @@
 use super::runner::Runner;
 use super::state::{Flow, Stop, Value, fail};
 use crate::bind::{Bound, Cast, Conversion, Evaluation, Kept};
-use crate::code::{Shown, SiteId};
+use crate::code::{Shown, SiteId, Source};
 use crate::error::{CARDINALITY_VIOLATION, DATATYPE_MISMATCH, Error, Result, SYNTAX_ERROR};
 use datum::record::RowType;
 use datum::{Datum, Record, SqlType, TypeId};
@@ -49,7 +49,13 @@ impl<'a> Runner<'a> {
                 Err(stop) => Err(stop),
             }
         };
-        self.bindings.of_sites[site].find_or_add(|bound| bound.typed.fits(around), bind)
+        let bound = self.bindings.of_sites[site].find_or_add(|bound| bound.typed.fits(around), bind)?;
+
+        // An expression without a statement reads the variables themselves.
+        if self.state.has_new_catalog && matches!(bound.evaluation, Evaluation::Simple { .. }) {
+            self.params(&bound.typed, Source::Site(site))?;
+        }
+        Ok(bound)
     }
 
     /// An expression of a site over the variables.

@@ -61,6 +61,10 @@ pub async fn declare(
     table: TableDescriptor,
     need: Need,
 ) -> SqlResult<()> {
+    if let Need::Check(oid) = need {
+        edit.may_compute_check(&table, oid)?;
+    }
+
     // The conversion of a draft fills and checks all of its own table. A partitioned table has no rows.
     let is_met = table.is_draft() && !matches!(need, Need::ForeignKey(_)) || table.is_partitioned();
     edit.put_table(table_id, table).await?;

@@ -138,23 +138,20 @@ pub async fn change(
             bits(privileges, privilege::EXECUTE, word.noun())?;
             let takes_from_all = matches!(change, Change::Revoke(_)) && grantees.contains(&PUBLIC);
             let means_functions = word.admits(catalog::routine::RoutineKind::Function);
-            if takes_from_all && means_functions { refuse_extensions(edit, schemas) } else { Ok(()) }
+            if takes_from_all && means_functions { warn_of_extensions(edit, schemas) } else { Ok(()) }
         }
         _ => Ok(()),
     }
 }
 
 /// Every role may call the functions of extensions.
-fn refuse_extensions(edit: &Editor<'_>, schemas: &[String]) -> SqlResult<()> {
-    let database = edit.database()?;
+fn warn_of_extensions(edit: &mut Editor<'_>, schemas: &[String]) -> SqlResult<()> {
+    let extensions = edit.database()?.extensions.clone();
     for schema in schemas {
         let (id, _) = edit.schema(schema)?;
-        if let Some(extension) = database.extensions.iter().find(|extension| extension.schema_id == id) {
-            let text = format!(
-                "REVOKE from PUBLIC on the functions of extension \"{}\" is not supported",
-                extension.name
-            );
-            return Err(SqlError::unsupported(text));
+        for extension in extensions.iter().filter(|extension| extension.schema_id == id) {
+            let text = format!("every role can still call the functions of extension \"{}\"", extension.name);
+            edit.warn(text, "Move the extension to a schema of its own, and revoke USAGE on that.");
         }
     }
     Ok(())

@@ -3,6 +3,7 @@
 use super::edit::Editor;
 use catalog::routine_copies::{RoutineCopies, marked};
 use catalog::{ColumnDescriptor, TableDescriptor};
+use planner::bind::literals::Site;
 use planner::bind::lowering::{Copier, is_computed_alike, is_steady};
 use tables::error::{SqlError, SqlResult, SqlState};
 
@@ -17,6 +18,18 @@ impl Editor<'_> {
         let mut copier = Copier::new(&self.catalog, table, table.routines.as_deref(), &self.session.eval);
         copier.add_table(table);
         NewCopies(copier.finish())
+    }
+
+    /// Call it before stored rows are checked. A job runs the routines without asking for rights.
+    ///
+    /// # Errors
+    /// 42501: the role may not execute one of them.
+    pub fn may_compute_check(&self, table: &TableDescriptor, oid: u32) -> SqlResult<()> {
+        let mut copier = Copier::new(&self.catalog, table, table.routines.as_deref(), &self.session.eval);
+        for check in table.checks.iter().filter(|check| check.oid == oid) {
+            copier.add(&check.check_sql, Site::Row { table: &table.name, columns: &table.columns, ty: None });
+        }
+        Ok(copier.check_rights()?)
     }
 
     /// A generated column keeps its copies where those of today would break it, as when a routine that they call was dropped.

@@ -464,6 +464,9 @@ impl Write {
         self.note_written(&new_full, progress)?;
         self.codec.show_written(&new_full, &cx.eval);
         if let Some(fired) = fired {
+            if fired.calls_after()? {
+                Box::pin(progress.moved.write(&cx.txn)).await?;
+            }
             Box::pin(fired.after(Operation::Update, [Some(&old_full), Some(&new_full)])).await?;
         }
 

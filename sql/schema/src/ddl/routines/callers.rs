@@ -2,8 +2,10 @@
 
 use crate::ddl::views::described;
 use crate::editor::{Editor, rewrite_must_rest};
-use catalog::routine_copies::marked;
+use catalog::descriptor::UsedEnum;
+use catalog::routine_copies::{add_once, marked};
 use catalog::{ColumnDescriptor, TableDescriptor};
+use datum::TypeId;
 use planner::TableRef;
 use planner::bind::index::{Place, check, is_outdated};
 use planner::bind::lowering::is_steady;
@@ -24,7 +26,7 @@ pub async fn follow(edit: &mut Editor<'_>, before: &SessionCatalog) -> SqlResult
                 renew_copies(edit, id).await?;
             }
             (Some(Object::Table(old)), Some(Object::Table(new)))
-                if !is_computable(&edit.catalog, &new) && is_computable(before, &old) =>
+                if keys_may_change(&old, &new) || !is_computable(&edit.catalog, &new) && is_computable(before, &old) =>
             {
                 let text =
                     format!("this change would break a function whose results table \"{}\" stores", new.name);
@@ -64,6 +66,43 @@ fn is_computable(catalog: &SessionCatalog, table: &TableDescriptor) -> bool {
         && table.routines.iter().all(|copies| {
             table.columns.iter().filter(has_call).all(|column| is_steady(catalog, table, column, copies))
         })
+}
+
+/// Whether a type has changed so that a function might give other keys for the stored rows.
+fn keys_may_change(old: &TableDescriptor, new: &TableDescriptor) -> bool {
+    let of_indexes = new.indexes.iter().flat_map(|index| index.expressions());
+    let mut keys = of_indexes.chain(new.partition_keys().iter().flat_map(|key| &key.expression));
+    keys.any(|key| {
+        let Some(copies) = key.routines.as_deref() else { return false };
+        let of_columns = key.column_ids.iter().filter_map(|id| new.column(*id)?.declared_type());
+        let reached = reached_types(new, of_columns.chain(copies.named_types()).collect());
+
+        // Only a handler can tell that a value would have been refused.
+        let has_handler = copies.routines.iter().any(|copy| copy.routine.body.to_lowercase().contains("exception"));
+        let differs = |was: &UsedEnum, is: &UsedEnum| {
+            let fields = |used: &UsedEnum| -> Vec<String> {
+                used.definition.iter().flat_map(|own| &own.columns).map(|field| field.name.clone()).collect()
+            };
+            was.members.iter().any(|member| !is.members.contains(member))
+                || fields(was) != fields(is)
+                || has_handler && was != is
+        };
+        let now = |was: &UsedEnum| new.enums.iter().find(|is| is.type_id == was.type_id);
+        old.enums.iter().any(|was| reached.contains(&TypeId(was.type_id)) && now(was).is_some_and(|is| differs(was, is)))
+    })
+}
+
+/// These types of the catalog, and those of their fields at any depth.
+fn reached_types(table: &TableDescriptor, mut types: Vec<TypeId>) -> Vec<TypeId> {
+    let mut next = 0;
+    while let Some(ty) = types.get(next).copied() {
+        let definition = table.enums.iter().find(|used| used.type_id == ty.0).and_then(|used| used.definition.as_ref());
+        for named in definition.into_iter().flat_map(|own| own.named_types()) {
+            add_once(&mut types, named);
+        }
+        next += 1;
+    }
+    types
 }
 
 /// An index can be built again, and so only warns. Nothing moves the rows of partitions.

@@ -10,7 +10,6 @@ use crate::compiled::row_locks::Rekeyed;
 use crate::compiled::table::TableCodec;
 use crate::compiled::write::MovedEntries;
 use crate::error::SqlResult;
-use catalog::trigger::{Moment, Operation};
 use datum::Datum;
 use kv::mvcc::LockStrength;
 use kv::request::WaitPolicy;
@@ -125,7 +124,13 @@ pub async fn act_in(
                     rekeyed.note_gone(row.clone());
                     continue;
                 }
-                updates.own.complete(new, &scope.links.catalog, &scope.eval)?;
+                if updates.own.calls_routines() {
+                    moved.write(txn).await?;
+                    Box::pin(updates.own.complete_hosted(new, &scope.links.catalog, &scope.eval)).await?;
+                    fired.iter().try_for_each(|fired| fired.check_unchanged(row))?;
+                } else {
+                    updates.own.complete(new, &scope.links.catalog, &scope.eval)?;
+                }
                 codec.update_among(txn, &old, new, &mut moved).await?;
                 rekeyed.note(codec, &old, new)?;
                 codec.show_written(new, &scope.eval);
@@ -135,6 +140,9 @@ pub async fn act_in(
                 changes.deleted(&old)?;
             }
             if let Some(fired) = fired {
+                if fired.calls_after()? {
+                    moved.write(txn).await?;
+                }
                 Box::pin(fired.after(scope, &old, new.as_deref())).await?;
             }
         }
@@ -183,11 +191,12 @@ impl Move<'_> {
         changes.followed_to(updates.declared.id, (&from.table, old), (&to.table, &new))?;
 
         let Some(fired) = fired else { return arrivals.push(txn, to, new).await };
-        fired.after_move(scope, old, Some((&to.table, &new))).await?;
-        // The triggers of the next row must find this one.
-        let is_awaited =
-            fired.comes_before_rows() || to.descriptor().has_row_trigger(Moment::Before, Operation::Insert);
-        arrivals.push(txn, to, new).await?;
-        if is_awaited { arrivals.write(txn).await } else { Ok(()) }
+        // The conditions of its own triggers must find the row, and so must the triggers of the next one.
+        let is_awaited = fired.comes_before_rows() || fired.calls_after()? || !to.descriptor().triggers.is_empty();
+        arrivals.push(txn, to.clone(), new.clone()).await?;
+        if is_awaited {
+            arrivals.write(txn).await?;
+        }
+        fired.after_move(scope, old, Some((&to.table, &new))).await
     }
 }

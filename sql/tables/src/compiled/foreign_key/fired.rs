@@ -58,6 +58,11 @@ impl Fired {
         self.firing.fires(Moment::Before, self.rows())
     }
 
+    /// As `Firing::calls_after`.
+    pub fn calls_after(&self) -> SqlResult<bool> {
+        self.firing.calls_after(&self.child)
+    }
+
     /// Refuses a row that a trigger has changed since the pass began.
     pub fn check_unchanged(&self, row: &Key) -> SqlResult<()> {
         let verb = if self.operation == Operation::Delete { "deleted" } else { "updated" };

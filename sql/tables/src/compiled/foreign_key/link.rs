@@ -71,7 +71,7 @@ impl Links {
         })
     }
 
-    /// Whether a table has triggers, or one that the actions of its children reach.
+    /// Whether a table has triggers or calls routines, or one that the actions of its children reach.
     pub(super) fn reaches_triggers(&self, table: &TableRef) -> bool {
         if let Some(known) = self.reaching.lock().get(&table.id) {
             return *known;
@@ -82,7 +82,7 @@ impl Links {
         reach.change(&self.catalog, table);
         let has_triggers = |table: TableRef| {
             let above = |below: &TableRef| self.catalog.table(below.descriptor.parent_id()?);
-            std::iter::successors(Some(table), above).any(|table| !table.descriptor.triggers.is_empty())
+            std::iter::successors(Some(table), above).any(|table| !table.descriptor.triggers.is_empty() || table.descriptor.calls_routines())
         };
         let reaches = reach.written.iter().filter_map(|id| self.catalog.table(*id)).any(has_triggers);
         if self.catalog.check_answered().is_ok() {

@@ -1,6 +1,6 @@
 //! What a table's definition asks of a row that an action writes: defaults, generated columns, NOT NULL and checks.
 
-use crate::compiled::eval::{Env, eval};
+use crate::compiled::eval::{Env, eval, eval_hosted};
 use crate::compiled::generate::compute_by;
 use crate::compiled::stored::{OneTable, bound_insert};
 use crate::compiled::table::TableCodec;
@@ -67,6 +67,33 @@ impl RowRules {
     /// 23502, 23514, or what an expression says.
     pub fn complete(&self, row: &mut [Datum], catalog: &CatalogSnapshot, ctx: &EvalContext) -> SqlResult<()> {
         let env = Env { ctx, params: &[], slots: &[] };
+        let seen = self.generate(row, catalog, env)?;
+        self.codec.check_row(&self.insert.checks, &seen, row, env)
+    }
+
+    /// Whether a check needs `complete_hosted`.
+    pub fn calls_routines(&self) -> bool {
+        self.insert.checks.iter().any(|check| planner::calls::has_calls(&check.condition))
+    }
+
+    /// As `complete`, and lets the session run the routines of checks.
+    ///
+    /// # Errors
+    /// As `complete`.
+    pub async fn complete_hosted(&self, row: &mut [Datum], catalog: &CatalogSnapshot, ctx: &EvalContext) -> SqlResult<()> {
+        let env = Env { ctx, params: &[], slots: &[] };
+        let seen = self.generate(row, catalog, env)?;
+        self.codec.check_row(&[], &seen, row, env)?;
+        for check in &self.insert.checks {
+            if let Datum::Bool(false) = eval_hosted(&check.condition, &seen, env).await? {
+                return Err(self.codec.check_violation(&check.name, row, ctx));
+            }
+        }
+        Ok(())
+    }
+
+    /// Gives the row as the checks read it.
+    fn generate(&self, row: &mut [Datum], catalog: &CatalogSnapshot, env: Env<'_>) -> SqlResult<Vec<Datum>> {
         let ask = |function: &str, questions: &[&[Datum]]| {
             let function = if function == "policy_shard_key" { NEW_SHARD_KEY } else { function };
             policy::function(catalog, function, questions)
@@ -78,6 +105,7 @@ impl RowRules {
             row[self.positions[generated.column]] = seen[0][generated.column].clone();
         }
 
-        self.codec.check_row(&self.insert.checks, &seen[0], row, env)
+        let [seen] = seen;
+        Ok(seen)
     }
 }

@@ -26,7 +26,9 @@ impl WriteContext {
 impl Write {
     /// Whether code runs between two rows that must find the first one written.
     pub fn goes_row_by_row(&self, cx: &WriteContext) -> bool {
-        self.is_preceded || Host::of(&cx.eval).is_some_and(|host| host.caller.plan.calls == Calls::Volatile)
+        // A STABLE routine may call a VOLATILE one, which must find the index entries that an update has moved.
+        let least = if self.assignments().is_some() { Calls::Stable } else { Calls::Volatile };
+        self.is_preceded || Host::of(&cx.eval).is_some_and(|host| host.caller.plan.calls >= least)
     }
 
     /// As `run`, and completes each row before it looks at the next.

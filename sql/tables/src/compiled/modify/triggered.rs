@@ -31,7 +31,7 @@ pub(super) struct Fired<'a> {
 pub(super) enum Proposed {
     Skipped,
     Accepted,
-    /// They have replaced a value that a default had made unique over all regions.
+    /// They have replaced a value that a default had made unique over all regions, or may have stored it in another row.
     Rekeyed,
 }
 
@@ -81,7 +81,7 @@ impl Write {
         Some(Fired { firing, write: self, cx, assigned: self.assigned() })
     }
 
-    fn assignments(&self) -> Option<&[(usize, planner::Scalar)]> {
+    pub(super) fn assignments(&self) -> Option<&[(usize, planner::Scalar)]> {
         match &self.kind {
             Kind::Update { assignments, .. } => Some(assignments),
             Kind::Insert { conflict: Some(conflict), .. } => match &conflict.action {
@@ -180,6 +180,11 @@ impl Fired<'_> {
         self.firing.fires(Moment::Before, self.target(operation))
     }
 
+    /// As `Firing::calls_after`.
+    pub fn calls_after(&self) -> SqlResult<bool> {
+        self.firing.calls_after(&self.write.codec.table)
+    }
+
     async fn instead(
         &self,
         operation: Operation,
@@ -217,7 +222,9 @@ impl Fired<'_> {
         if !self.comes_before(Operation::Insert) {
             return Ok(Proposed::Accepted);
         }
-        let before = self.write.placed(row);
+        let (table, before) = (&self.write.codec.table, self.write.placed(row));
+        let has_made_keys = table.descriptor.columns.iter().any(|column| column.makes_unique_values());
+        let watch = has_made_keys.then(|| self.cx.txn.watch_nested(vec![(table.id, table.descriptor.primary.id)]));
         let (mut full, placed) = (before.clone(), self.foreseen(generated, row, &before));
         let change = RowChange { old: None, new: Some(&mut full), placed: placed.as_deref() };
         if !self
@@ -229,8 +236,8 @@ impl Fired<'_> {
         }
 
         let mut columns = self.write.codec.descriptor().columns.iter().enumerate();
-        let is_rekeyed =
-            columns.any(|(at, column)| column.makes_unique_values() && !is_same(&before[at], &full[at]));
+        let is_rekeyed = watch.is_some_and(|watch| !watch.is_quiet())
+            || columns.any(|(at, column)| column.makes_unique_values() && !is_same(&before[at], &full[at]));
         self.write.take_back(full, row);
         Ok(if is_rekeyed { Proposed::Rekeyed } else { Proposed::Accepted })
     }

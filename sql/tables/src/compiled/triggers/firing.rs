@@ -102,6 +102,16 @@ impl Firing {
         all.any(|own| own.moment() == moment && own.level() == Level::Row && self.concerns(own, target))
     }
 
+    /// Whether `after_row` may run a routine, which must find the row's index entries written.
+    ///
+    /// # Errors
+    /// As `Triggers::of`.
+    pub fn calls_after(&self, table: &TableRef) -> SqlResult<bool> {
+        let Some(table) = self.triggers.of(table)? else { return Ok(false) };
+        let calls = |own: &Prepared| own.condition.as_ref().is_some_and(|own| planner::calls::has_calls(&own.test));
+        Ok(table.all.iter().any(|own| own.stored.moment() == Moment::After && calls(own)))
+    }
+
     /// Whether a trigger has a transition table of the target's rows.
     pub fn captures(&self, target: Target<'_>) -> bool {
         target
