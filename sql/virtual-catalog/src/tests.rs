@@ -366,6 +366,7 @@ fn functions_over_the_catalog_are_answered() {
         "txid_current",
         "txid_current_if_assigned",
         "pg_notify",
+        "pg_trigger_depth",
         "pg_notification_queue_usage",
     ];
     let source = include_str!("../../datum/src/functions/session.rs");

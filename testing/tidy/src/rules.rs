@@ -95,7 +95,7 @@ pub const MODULES_IN_CIRCLES: &[(&str, usize)] = &[
     ("schema", 39),
     ("tables", 17),
     ("txn", 25),
-    ("virtual-catalog", 25),
+    ("virtual-catalog", 20),
 ];
 
 /// These build without what is heavy, so that an edit there is checked in seconds.

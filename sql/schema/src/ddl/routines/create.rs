@@ -62,23 +62,21 @@ pub async fn store(
     mut routine: RoutineDescriptor,
     or_replace: bool,
 ) -> SqlResult<u32> {
-    let id = match edit.catalog.routine_in(routine.schema_id, &routine.name, &routine.signature()) {
+    let (id, acl) = match edit.catalog.routine_in(routine.schema_id, &routine.name, &routine.signature()) {
         Some(old) if or_replace => {
             edit.catalog.may(Need::Own(Object::routine(&old.descriptor)))?;
             signature::check_replacement(edit, &old, &routine)?;
-            let RoutineDescriptor { owner, grants, comment, .. } = &*old.descriptor;
-            (routine.owner, routine.grants, routine.comment) = (*owner, grants.clone(), comment.clone());
-            old.id
+            routine.comment.clone_from(&old.descriptor.comment);
+            (old.id, Acl::of(Object::routine(&old.descriptor)))
         }
         Some(_) => {
             let text = format!("function \"{}\" already exists with same argument types", routine.name);
             return Err(SqlError::new(SqlState::DUPLICATE_FUNCTION, text));
         }
-        None => {
-            (routine.owner, routine.grants) = Acl::initial(edit.session.role_id, EXECUTE).into_parts();
-            edit.new_id().await?
-        }
+        None => (edit.new_id().await?, Acl::initial(edit.session.role_id, EXECUTE)),
     };
+    let (owner, grants) = acl.into_parts();
+    let routine = RoutineDescriptor { owner, grants, ..routine };
 
     // Migrations repeat their definitions, and a change would wait for the routine's callers.
     if edit.snapshot().routine(id).is_none_or(|old| *old.descriptor != routine) {
