@@ -37,6 +37,10 @@ const OBJECTS: &str = "
     create materialized view totals as select customer, sum(amount) from orders group by 1;
     create index on totals (customer);
     create policy own on orders to reader using (customer in (select id from customers));
+    create trigger quiet before update of amount on orders for each row execute function suppress_redundant_updates_trigger();
+    create function doubled(n int) returns int return 2 * n;
+    create function counted() returns bigint return (select count(doubled(id)) + nextval('shared') from customers);
+    create view doubles as select doubled(id) from customers;
     grant select on orders to reader;
     grant update (name) on customers to reader;
     grant usage on sequence shared to reader;

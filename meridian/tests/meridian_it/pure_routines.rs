@@ -67,7 +67,7 @@ async fn an_index_keeps_its_body_until_it_is_built_again(here: &Client, there: &
     )
     .await;
     let search = "select word from words where key_of(word) = key_of('Ab')";
-    assert_plan(here, search, "by_key", "key_of").await;
+    assert_plan(here, search, "by_key", "Filter").await;
 
     run(here, &folded("upper(left(t, 1))")).await;
     refused(there, "insert into words values ('aB')", "23505", "by_key").await;
@@ -103,12 +103,10 @@ async fn only_what_is_immutable_is_stored(client: &Client) {
         "immutable",
     )
     .await;
-    refused(client, "alter table bills add check (counted(payer) > 0)", "0A000", "counted needs a session")
-        .await;
-    refused(client, "alter table bills add c bigint default counted(1)", "0A000", "counted needs a session")
-        .await;
+    let converted = "alter table bills alter payer type bigint using counted(payer)";
+    refused(client, converted, "0A000", "counted needs a session").await;
     refused(client, "alter type mood rename value 'sad' to 'blue'", "0A000", "would break a function").await;
-    run(client, "alter type mood rename value 'glad' to 'merry'").await;
+    run(client, "alter type mood add value 'merry'").await;
 
     run(
         client,

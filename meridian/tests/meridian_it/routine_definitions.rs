@@ -30,6 +30,8 @@ async fn prepared_calls_follow_the_catalog(here: &Client, there: &Client) {
         ("alter function kind(int) rename to other_kind", "replaced"),
     ] {
         run(here, change).await;
+        // A new routine waits for no router. A look at the catalog makes one catch up.
+        run(there, "select from pg_proc where proname = 'kind'").await;
         assert_eq!(answer().await.expect("an answer"), expected, "{change}");
     }
 

@@ -131,7 +131,8 @@ async fn a_whole_row_gains_the_new_columns_of_its_table(s: Scene) {
 
     let typed = "create view w as select * from jsonb_populate_record(null::t, '{}')";
     run(&s.one, typed).await;
-    refused(&s.one, "alter table t add x int", "2BP01", "depend").await;
+    run(&s.one, "alter table t add x int").await;
+    assert_eq!(rows(&s.one, "table w").await, "NULL|NULL|NULL|NULL");
 }
 
 async fn a_schema_is_made_with_its_views(s: Scene) {

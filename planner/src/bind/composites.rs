@@ -180,7 +180,7 @@ impl Binder<'_> {
     /// The field of a row value that has this name, if it has one.
     pub(super) fn named_field(&mut self, row: &Scalar, name: &str) -> Option<Scalar> {
         let row_type = self.row_type(row)?;
-        let index = self.known_fields(&row_type).into_iter().find(|field| *field.name == *name)?.index?;
+        let index = row_type.position(name)?;
         self.views.note_field_read(&row_type, index);
         Some(match row {
             Scalar::WholeRow { fields, witness: None, .. }

@@ -187,6 +187,15 @@ impl Cluster {
         replicas.any(|replica| replica.is_asleep() && replica.descriptor().contains(key))
     }
 
+    /// Up to when the old versions of the key's range have been removed.
+    pub fn collected_below(&self, key: &[u8]) -> Option<kv::Timestamp> {
+        let replicas = self.serving().into_iter().flat_map(|(_, cell)| cell.replicas());
+        replicas
+            .filter(|replica| replica.descriptor().contains(key))
+            .map(|replica| replica.applied().collected_below)
+            .max()
+    }
+
     /// The present life of a cell, if it is up.
     pub fn life(&self, host: Host) -> Option<Life> {
         self.machines.lock()[&host].life.clone().filter(|l| !l.is_over())

@@ -84,7 +84,7 @@ CREATE VIEW some_columns AS SELECT id, name, ordinality FROM everybody() WITH OR
 ALTER TABLE people DROP COLUMN spare; CREATE VIEW all_columns AS SELECT *, 5 AS five FROM everybody(); CREATE VIEW all_fields AS SELECT (everybody()).*, 5 AS five
 ALTER TABLE people ADD COLUMN added date; ALTER TABLE people RENAME name TO label
 SELECT * FROM some_columns, aliased, one_field, all_columns, all_fields
-SELECT regexp_replace(pg_get_viewdef('aliased'), '\s+', ' ', 'g')
+SELECT regexp_replace(pg_get_viewdef(name), '\s+', ' ', 'g') FROM unnest('{aliased,one_field,all_fields}'::text[]) name
 ALTER TABLE people DROP COLUMN label
 ALTER TABLE people ALTER COLUMN label TYPE varchar
 ALTER TABLE people DROP COLUMN added

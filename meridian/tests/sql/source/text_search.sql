@@ -37,9 +37,9 @@ SELECT ts_headline('english', '{"cat": "fat cats", "n": [1, "a cat"]}'::jsonb, '
 SELECT ts_headline('a', 'a'::tsquery, 'Colour=red')
 SELECT ts_lexize('english_stem', 'stars'), ts_lexize('english_stem', 'a'), ts_lexize('simple', 'YeS')
 SELECT * FROM ts_token_type('default') ORDER BY tokid
-SELECT * FROM ts_parse('default', 'a-b 1.2.3')
+SELECT tokid, quote_literal(token) FROM ts_parse('default', 'a-b 1.2.3')
 SELECT * FROM ts_parse('other', 'a')
-SELECT * FROM ts_debug('english', 'The 2 stars')
+SELECT alias, description, quote_literal(token), dictionaries, dictionary, lexemes FROM ts_debug('english', 'The 2 stars')
 -- Tables and indexes
 CREATE TABLE documents (id int PRIMARY KEY, title text, body text, words tsvector GENERATED ALWAYS AS (setweight(to_tsvector('english', coalesce(title, '')), 'A') || to_tsvector('english', body)) STORED)
 INSERT INTO documents SELECT n, (ARRAY['Cats', 'Dogs', NULL])[n % 3 + 1], 'word' || n || (ARRAY[' fat rats', ' rats are fat', ' catalogs', ''])[n % 4 + 1] FROM generate_series(1, 60) n

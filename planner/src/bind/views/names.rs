@@ -190,7 +190,13 @@ impl Views {
 
     /// Notes that a new view opens rows of a table. `columns` stand for their fields, so that `note_read` knows them.
     pub fn note_opened(&mut self, row: &RowType, columns: &[Column]) -> Option<&mut Source> {
-        let (id, notes) = (row.id.table_id()?, self.notes.as_mut().filter(|_| self.frames.is_empty())?);
+        let notes = self.notes.as_mut().filter(|_| self.frames.is_empty() && row.id.is_composite())?;
+        // A change of the type looks at the views that name it, and gives `(row).field` the field's new name.
+        if notes.types.get_mut().iter().all(|named| named.oid != row.id.0) {
+            notes.types.get_mut().push(NamedType { oid: row.id.0, ..NamedType::default() });
+        }
+
+        let id = row.id.table_id()?;
         let at =
             notes.sources.iter().position(|source| is_of_rows(source, id)).unwrap_or(notes.sources.len());
         if at == notes.sources.len() {

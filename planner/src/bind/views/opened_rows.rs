@@ -1,4 +1,4 @@
-//! The rows of a table that a view's query opens into columns: by `(row).*`, by `(row).name`, or as those of a function in FROM.
+//! The rows of a table that a view's query opens into columns: by `(row).*`, or as those of a function in FROM.
 //!
 //! The view keeps the columns that the table had, as it does for a table in FROM. They are noted as a source without a name.
 

@@ -154,16 +154,17 @@ fn listeners_let_ranges_sleep_and_old_rows_are_erased() {
         sender.lines("NOTIFY a, 'first'").await;
         assert_eq!(world.scan(rows.clone()).await.len(), 1);
 
-        // Longer than old versions are kept. The eraser and the collector write, which wakes the range for a moment.
+        // Longer than old versions are kept. Only the collector may wake the range, when it removes what the eraser has deleted.
         sleep(Duration::from_secs(90)).await;
-        let mut awake = Vec::new();
-        for second in (90..740).step_by(10) {
-            if !world.cluster.is_asleep(&rows.start) {
-                awake.push(second);
-            }
+        let mut samples = Vec::new();
+        for _ in 0..68 {
+            samples.push((world.cluster.is_asleep(&rows.start), world.cluster.collected_below(&rows.start)));
             sleep(Duration::from_secs(10)).await;
         }
-        assert!(awake.len() <= 5, "awake in the seconds {awake:?}");
+        for (n, around) in samples.windows(3).enumerate() {
+            assert!(around[1].0 || around[0].1 < around[2].1, "awake at sample {}: {samples:?}", n + 1);
+        }
+        assert!(samples.iter().filter(|(is_asleep, _)| !is_asleep).count() <= 5, "{samples:?}");
 
         assert_eq!(world.scan(rows).await.len(), 0);
         sender.lines("NOTIFY a, 'second'").await;

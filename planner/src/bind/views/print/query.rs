@@ -313,8 +313,16 @@ impl Printer<'_> {
                     continue;
                 }
             };
-            for (name, _) in fields {
-                let field = ExprKind::Field { expr: record.clone(), name: name.clone() };
+            for (name, value) in fields {
+                // The field may have been renamed.
+                let today = match &value {
+                    crate::Scalar::Field { arg, index, .. } => {
+                        self.binder.row_type(arg).map(|row| row.names[*index].to_string())
+                    }
+                    _ => None,
+                };
+                let field =
+                    ExprKind::Field { expr: record.clone(), name: today.unwrap_or_else(|| name.clone()) };
                 listed.push(SelectItem { expr: Expr::new(at, field), alias: Some(name) });
             }
         }
