@@ -78,7 +78,7 @@ async fn an_index_keeps_its_body_until_it_is_built_again(here: &Client, there: &
     run(here, "delete from words where word = 'ac'").await;
     run(here, "reindex index by_key").await;
     refused(there, "insert into words values ('ac')", "23505", "by_key").await;
-    assert_plan(there, search, "by_key", "key_of").await;
+    assert_plan(there, search, "by_key", "Filter").await;
 
     run(here, "create table parts (word text) partition by list (folded(word))").await;
     refused(here, &folded("t"), "0A000", "partitioned by it").await;

@@ -13,8 +13,12 @@ import random
 import re
 import sys
 import textwrap
+from collections.abc import Iterator, Sequence
+from typing import Any
 
 import psycopg
+
+Connection = psycopg.Connection[tuple[Any, ...]]
 
 CALLS = {
     "tokens": "select string_agg(tokid || '=' || token, '|') from ts_parse('default', %s)",
@@ -47,30 +51,51 @@ LANGUAGES = (
     "hu hungarian id indonesian ga irish it italian lt lithuanian ne nepali nb norwegian pt portuguese ro romanian ru russian "
     "sr serbian es spanish sv swedish ta tamil tr turkish"
 )
+SHORT_PIECES = "a b cd ef Gh e E x 1 23 4 é Ж \u0301 ² . . . - - _ @ / / : ~ + & ; # < > ' \" \\ ! ? = ,"
 PIECES = [
-    *"a b cd ef Gh e E x 1 23 4 é Ж \u0301 ² . . . - - _ @ / / : ~ + & ; # < > ' \" \\ ! ? = ,".split(),
-    *[" ", " ", ".com", "://", "..", "<a ", "</a>", "<!--", "-->", "<script>", "</script>", "<style ", "&#", "a@b.cd", "1.2", "<?x"],
+    *SHORT_PIECES.split(),
+    *[
+        " ",
+        " ",
+        ".com",
+        "://",
+        "..",
+        "<a ",
+        "</a>",
+        "<!--",
+        "-->",
+        "<script>",
+        "</script>",
+        "<style ",
+        "&#",
+        "a@b.cd",
+        "1.2",
+        "<?x",
+    ],
 ]
-WORDS = "the a of in cats Cat running runs fat rat sea painted ocean breath foo-bar 12 1.5 <i> x.com/a naïve day after".split()
+PROSE = "the a of in cats Cat running runs fat rat sea painted ocean breath foo-bar 12 1.5 <i> x.com/a naïve day after"
+WORDS = PROSE.split()
 LEXEMES = ["a", "b", "c", "ab", "abc", "d"]
 
 
-def some(items, most, separator=""):
+def some(items: Sequence[str], most: int, separator: str = "") -> str:
     return separator.join(random.choices(items, k=random.randint(0, most)))
 
 
-def vector():
-    def position():
+def vector() -> str:
+    def position() -> str:
         weighted = str(random.choice([*range(1, 10)] * 6 + [200, 16380])) + random.choice(["", "", "", "A", "B", "C"])
         return weighted if random.random() < 0.98 else "20000"
 
-    def entry(lexeme):
+    def entry(lexeme: str) -> str:
         return lexeme if random.random() < 0.1 else lexeme + ":" + ",".join(position() for _ in range(random.randint(1, 3)))
 
     return " ".join(entry(lexeme) for lexeme in random.sample(LEXEMES, random.randint(0, 6)))
 
 
-def query(lexemes=LEXEMES, depth=3, modifiers=("", "", "", "", "", ":*", ":A", ":BD")):
+def query(
+    lexemes: Sequence[str] = LEXEMES, depth: int = 3, modifiers: Sequence[str] = ("", "", "", "", "", ":*", ":A", ":BD")
+) -> str:
     roll = random.random()
     if depth == 0 or roll < 0.2:
         return random.choice(lexemes) + random.choice(modifiers)
@@ -79,19 +104,21 @@ def query(lexemes=LEXEMES, depth=3, modifiers=("", "", "", "", "", ":*", ":A", "
     return f"!{left}" if roll < 0.3 else random.choice([pair, f"({pair})"])
 
 
-def distinct_query():
+def distinct_query() -> str:
     """PostgreSQL's rank of a query with both `a` and `a:*` depends on how its library sorts."""
     return query([lexeme + random.choice(["", "", "", ":*", ":A"]) for lexeme in LEXEMES], modifiers=[""])
 
 
-def headline_options():
+def headline_options() -> str:
     least = random.randint(1, 6)
     options = [f"MinWords={least}, MaxWords={least + random.randint(1, 5)}"]
-    options += random.sample(["MaxFragments=1", "MaxFragments=3", "ShortWord=0", "StartSel='[ ', StopSel=]"], random.randint(0, 2))
+    options += random.sample(
+        ["MaxFragments=1", "MaxFragments=3", "ShortWord=0", "StartSel='[ ', StopSel=]"], random.randint(0, 2)
+    )
     return ",".join(options) if random.random() < 0.9 else some(["HighlightAll=on", "MaxWords", "=", "x", "3", ",", "'", " "], 3)
 
 
-def cases():
+def cases() -> Iterator[tuple[str, ...]]:
     text, prose = some(PIECES, 14), some(WORDS, 8, " ")
     syntax = some([*"abA*:,1 '\\!&|()<->0", "<->", "a:1", " "], 7)
     plain, other = (query(modifiers=[""], depth=2) for _ in range(2))
@@ -111,24 +138,26 @@ def cases():
     yield from [("trigrams", long), *((name, short, long) for name in CALLS if name.endswith("similarity"))]
 
 
-def ask(connection, sql, arguments):
+def ask(connection: Connection, sql: str, arguments: Sequence[str]) -> str:
     try:
-        return connection.execute(f"select coalesce(({sql})::text, '')", arguments).fetchone()[0]
+        return str(connection.execute(f"select coalesce(({sql})::text, '')", arguments).fetchall()[0][0])
     except psycopg.Error as error:
         return f"ERROR: {error.diag.message_primary}"
 
 
-def answers(connection, seed="1", count="150"):
+def answers(connection: Connection, seed: str = "1", count: str = "150") -> None:
     random.seed(int(seed))
     for name, *arguments in sorted({case for _ in range(int(count)) for case in cases()}):
         print(name, *arguments, ask(connection, CALLS[name], arguments), ".", sep="\t")
 
 
-def stems(connection):
+def stems(connection: Connection) -> None:
     random.seed(1)
     for code, language in re.findall(r"(\S+) (\S+)", LANGUAGES):
-        words = set()
-        for path in sorted(pathlib.Path(f"/usr/share/locale/{code}/LC_MESSAGES").glob("*.mo"), key=lambda p: "iso_" in p.name)[:4]:
+        words: set[str] = set()
+        for path in sorted(pathlib.Path(f"/usr/share/locale/{code}/LC_MESSAGES").glob("*.mo"), key=lambda p: "iso_" in p.name)[
+            :4
+        ]:
             with path.open("rb") as file, contextlib.suppress(UnicodeDecodeError):
                 messages = vars(gettext.GNUTranslations(file))["_catalog"].values()
                 words |= {word for word in " ".join(messages).lower().split() if re.fullmatch(r"[^!-@\[-`{-¿‐-⁞]{3,20}", word)}
@@ -137,8 +166,8 @@ def stems(connection):
             print(language, word, stem, ".", sep="\t")
 
 
-def characters(connection, wanted):
-    def continuing(start):
+def characters(connection: Connection, wanted: str) -> None:
+    def continuing(start: str) -> set[int]:
         sql = """select n from generate_series(128, 262143) as n where n not between 55296 and 57343
             and (select token from ts_parse('default', %s || chr(n) || 'é') limit 1) = %s || chr(n) || 'é'"""
         return {n for (n,) in connection.execute(sql, [start, start])}
@@ -150,12 +179,16 @@ def characters(connection, wanted):
     print(textwrap.fill(" ".join(runs), 140, break_on_hyphens=False))
 
 
-def main(url, what, *arguments):
+def main(url: str, what: str, *arguments: str) -> None:
     with psycopg.connect(url, autocommit=True) as connection:
         if what in ("letters", "marks"):
             characters(connection, what)
+        elif what == "answers":
+            answers(connection, *arguments)
+        elif what == "stems":
+            stems(connection)
         else:
-            {"answers": answers, "stems": stems}[what](connection, *arguments)
+            sys.exit(__doc__)
 
 
 if __name__ == "__main__":
