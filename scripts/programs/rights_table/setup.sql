@@ -46,6 +46,18 @@ grant all on all sequences in schema s to rt_grantee with grant option;
 revoke all on s.base from rt_reader, rt_writer, rt_grantee;
 create table s.slice partition of s.split for values in (1);
 create table s.child (id int constraint up references s.parent);
+create function s.counted() returns bigint language plpgsql as 'begin return (select count(*) from s.t); end';
+create function s.lent() returns bigint security definer language plpgsql as 'begin return s.counted(); end';
+create function s.private() returns int immutable return 1;
+create function s.audit() returns trigger language plpgsql as 'begin insert into s.base values (new.id); return new; end';
+create procedure s.private_work() language sql as 'select 1';
+revoke execute on routine s.private, s.private_work from public;
+grant execute on routine s.private, s.private_work to rt_grantee with grant option;
+create table s.audited (id int);
+grant all on s.audited to rt_grantee;
+grant insert on s.audited to rt_writer;
+create trigger audit after insert on s.audited for each row execute function s.audit();
+create text search configuration s.words (copy = simple);
 reset role;
 
 revoke create on schema bare from rt_owner;
