@@ -227,7 +227,8 @@ async fn a_trigger_writes_in_the_region_of_its_row() {
 }
 
 async fn a_trigger_cannot_double_a_generated_key(eu: &Client) {
-    let copy = "if new.n = 1 then begin insert into drawn (meridian_region, id, n) values ('us-east', new.id, 0);
+    let copy =
+        "if new.n = 1 then begin insert into drawn (meridian_region, id, n) values ('us-east', new.id, 0);
         exception when division_by_zero then end; end if; return new";
     let setup = format!(
         "create table drawn (id uuid primary key default gen_random_uuid(), n int) {BY_ROW}; {};

@@ -39,7 +39,8 @@ pub fn assigned_value(
     }
 
     let mut value = binder.coerce(bound, column.sql_type(), CastContext::Assignment, 0)?;
-    let mut of_routines = binder.access.iter().filter(|access| matches!(access.object, crate::plan::AccessObject::Routine(_)));
+    let mut of_routines =
+        binder.access.iter().filter(|access| matches!(access.object, crate::plan::AccessObject::Routine(_)));
     of_routines.try_for_each(|access| view.check_access(access))?;
 
     number_scalar(&mut value, &ids)?;

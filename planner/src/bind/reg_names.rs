@@ -8,7 +8,8 @@ const PRINTING: [&str; 6] =
     ["concat", "concat_ws", "format", "quote_literal", "quote_nullable", "array_to_string"];
 
 pub(super) fn for_function(name: &str, args: &mut [Scalar]) {
-    if PRINTING.contains(&name) || name.contains("json") && !makes_rows(name) && !name.ends_with("_tsvector") {
+    if PRINTING.contains(&name) || name.contains("json") && !makes_rows(name) && !name.ends_with("_tsvector")
+    {
         args.iter_mut().for_each(spell);
     }
 }

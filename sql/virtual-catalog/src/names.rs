@@ -137,7 +137,8 @@ fn routines_named(catalog: &SessionCatalog, text: &str) -> Result<Vec<(u32, Vec<
     });
     let mut found: Vec<_> = own.map(|routine| (routine.id, routine.descriptor.signature())).collect();
     let home = super::extensions::schema_of(catalog, &name);
-    let is_home = |schema: &str| schema == "pg_catalog" || catalog.schema(schema).ok().map(|(id, _)| id) == home;
+    let is_home =
+        |schema: &str| schema == "pg_catalog" || catalog.schema(schema).ok().map(|(id, _)| id) == home;
     if home.is_some() && schema.as_deref().is_none_or(is_home) {
         let hidden: Vec<Vec<T>> = found.iter().map(|(_, inputs)| inputs.clone()).collect();
         found.extend(

@@ -130,7 +130,10 @@ impl Session {
         let catalog = &self.with_temporary_schema(catalog, ddl).await?;
         let txn = self.transaction();
         txn.begin_statement();
-        let session = DdlSession { checked_by, ..self.ddl_session(catalog, &super::distribute::description(ddl, text)) };
+        let session = DdlSession {
+            checked_by,
+            ..self.ddl_session(catalog, &super::distribute::description(ddl, text))
+        };
         let outcome = self.services.catalog.execute_ddl(&txn, &mut self.txn.schema, &session, ddl).await?;
 
         // A statement that has not deferred may have waited, and would wait again if the transaction were repeated.

@@ -109,7 +109,8 @@ fn keep_field_types(value: &mut Scalar) {
 /// Of one node. The name of a relation or a type is read only after a statement has had it loaded.
 fn needs_statement(part: &Scalar) -> bool {
     let may_wait = |function: &Function| {
-        datum::functions::asks_session(function) && !ANSWERED_AT_ONCE.iter().any(|names| names.contains(&function.name))
+        datum::functions::asks_session(function)
+            && !ANSWERED_AT_ONCE.iter().any(|names| names.contains(&function.name))
     };
     let has_name = |own: &Scalar| {
         let ty = own.ty().id.innermost();

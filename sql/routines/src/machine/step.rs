@@ -35,9 +35,9 @@ impl Running {
         match self.bindings.take() {
             Some(bindings) if bindings.epoch == host.epoch => Ok(bindings),
             Some(earlier) => {
- self.state.has_new_catalog = true;
- Ok(cache.moved_to(host.epoch, &earlier))
-}
+                self.state.has_new_catalog = true;
+                Ok(cache.moved_to(host.epoch, &earlier))
+            }
             None => cache.find(host.epoch).map(Ok).unwrap_or_else(|| {
                 match Layout::resolve(code, host.catalog, *describe) {
                     _ if !(host.has_answered)() => Err(Box::new(Step::Want(Want::Load))),

@@ -68,7 +68,8 @@ pub async fn declare(
     // The conversion of a draft fills and checks all of its own table. A partitioned table has no rows.
     let is_met = table.is_draft() && !matches!(need, Need::ForeignKey(_)) || table.is_partitioned();
     edit.put_table(table_id, table).await?;
-    if is_met || matches!(need, Need::Check(_)) && edit.session.checked_by == crate::seam::CheckedBy::Session {
+    if is_met || matches!(need, Need::Check(_)) && edit.session.checked_by == crate::seam::CheckedBy::Session
+    {
         return Ok(());
     }
 

@@ -26,7 +26,8 @@ pub async fn follow(edit: &mut Editor<'_>, before: &SessionCatalog) -> SqlResult
                 renew_copies(edit, id).await?;
             }
             (Some(Object::Table(old)), Some(Object::Table(new)))
-                if keys_may_change(&old, &new) || !is_computable(&edit.catalog, &new) && is_computable(before, &old) =>
+                if keys_may_change(&old, &new)
+                    || !is_computable(&edit.catalog, &new) && is_computable(before, &old) =>
             {
                 let text =
                     format!("this change would break a function whose results table \"{}\" stores", new.name);
@@ -78,7 +79,8 @@ fn keys_may_change(old: &TableDescriptor, new: &TableDescriptor) -> bool {
         let reached = reached_types(new, of_columns.chain(copies.named_types()).collect());
 
         // Only a handler can tell that a value would have been refused.
-        let has_handler = copies.routines.iter().any(|copy| copy.routine.body.to_lowercase().contains("exception"));
+        let has_handler =
+            copies.routines.iter().any(|copy| copy.routine.body.to_lowercase().contains("exception"));
         let differs = |was: &UsedEnum, is: &UsedEnum| {
             let fields = |used: &UsedEnum| -> Vec<String> {
                 used.definition.iter().flat_map(|own| &own.columns).map(|field| field.name.clone()).collect()
@@ -88,7 +90,9 @@ fn keys_may_change(old: &TableDescriptor, new: &TableDescriptor) -> bool {
                 || has_handler && was != is
         };
         let now = |was: &UsedEnum| new.enums.iter().find(|is| is.type_id == was.type_id);
-        old.enums.iter().any(|was| reached.contains(&TypeId(was.type_id)) && now(was).is_some_and(|is| differs(was, is)))
+        old.enums
+            .iter()
+            .any(|was| reached.contains(&TypeId(was.type_id)) && now(was).is_some_and(|is| differs(was, is)))
     })
 }
 
@@ -96,7 +100,8 @@ fn keys_may_change(old: &TableDescriptor, new: &TableDescriptor) -> bool {
 fn reached_types(table: &TableDescriptor, mut types: Vec<TypeId>) -> Vec<TypeId> {
     let mut next = 0;
     while let Some(ty) = types.get(next).copied() {
-        let definition = table.enums.iter().find(|used| used.type_id == ty.0).and_then(|used| used.definition.as_ref());
+        let definition =
+            table.enums.iter().find(|used| used.type_id == ty.0).and_then(|used| used.definition.as_ref());
         for named in definition.into_iter().flat_map(|own| own.named_types()) {
             add_once(&mut types, named);
         }

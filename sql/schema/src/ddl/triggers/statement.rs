@@ -43,7 +43,9 @@ fn holder(edit: &Editor<'_>, name: &ObjectName) -> SqlResult<TableRef> {
         None if edit.find_index(name)?.is_some() => "indexes",
         None => {
             name.schema.as_deref().map(|schema| edit.schema(edit.catalog.real_schema(schema))).transpose()?;
-            return Err(undefined_table(name));
+            let mut error = undefined_table(name);
+            error.0.position = None;
+            return Err(error);
         }
     };
     Err(SqlError::new(

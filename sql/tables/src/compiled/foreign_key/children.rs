@@ -192,7 +192,8 @@ impl Move<'_> {
 
         let Some(fired) = fired else { return arrivals.push(txn, to, new).await };
         // The conditions of its own triggers must find the row, and so must the triggers of the next one.
-        let is_awaited = fired.comes_before_rows() || fired.calls_after()? || !to.descriptor().triggers.is_empty();
+        let is_awaited =
+            fired.comes_before_rows() || fired.calls_after()? || !to.descriptor().triggers.is_empty();
         arrivals.push(txn, to.clone(), new.clone()).await?;
         if is_awaited {
             arrivals.write(txn).await?;

@@ -82,7 +82,8 @@ impl Links {
         reach.change(&self.catalog, table);
         let has_triggers = |table: TableRef| {
             let above = |below: &TableRef| self.catalog.table(below.descriptor.parent_id()?);
-            std::iter::successors(Some(table), above).any(|table| !table.descriptor.triggers.is_empty() || table.descriptor.calls_routines())
+            std::iter::successors(Some(table), above)
+                .any(|table| !table.descriptor.triggers.is_empty() || table.descriptor.calls_routines())
         };
         let reaches = reach.written.iter().filter_map(|id| self.catalog.table(*id)).any(has_triggers);
         if self.catalog.check_answered().is_ok() {

@@ -80,7 +80,12 @@ impl RowRules {
     ///
     /// # Errors
     /// As `complete`.
-    pub async fn complete_hosted(&self, row: &mut [Datum], catalog: &CatalogSnapshot, ctx: &EvalContext) -> SqlResult<()> {
+    pub async fn complete_hosted(
+        &self,
+        row: &mut [Datum],
+        catalog: &CatalogSnapshot,
+        ctx: &EvalContext,
+    ) -> SqlResult<()> {
         let env = Env { ctx, params: &[], slots: &[] };
         let seen = self.generate(row, catalog, env)?;
         self.codec.check_row(&[], &seen, row, env)?;

@@ -224,7 +224,8 @@ impl Fired<'_> {
         }
         let (table, before) = (&self.write.codec.table, self.write.placed(row));
         let has_made_keys = table.descriptor.columns.iter().any(|column| column.makes_unique_values());
-        let watch = has_made_keys.then(|| self.cx.txn.watch_nested(vec![(table.id, table.descriptor.primary.id)]));
+        let watch =
+            has_made_keys.then(|| self.cx.txn.watch_nested(vec![(table.id, table.descriptor.primary.id)]));
         let (mut full, placed) = (before.clone(), self.foreseen(generated, row, &before));
         let change = RowChange { old: None, new: Some(&mut full), placed: placed.as_deref() };
         if !self

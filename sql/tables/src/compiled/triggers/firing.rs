@@ -108,7 +108,8 @@ impl Firing {
     /// As `Triggers::of`.
     pub fn calls_after(&self, table: &TableRef) -> SqlResult<bool> {
         let Some(table) = self.triggers.of(table)? else { return Ok(false) };
-        let calls = |own: &Prepared| own.condition.as_ref().is_some_and(|own| planner::calls::has_calls(&own.test));
+        let calls =
+            |own: &Prepared| own.condition.as_ref().is_some_and(|own| planner::calls::has_calls(&own.test));
         Ok(table.all.iter().any(|own| own.stored.moment() == Moment::After && calls(own)))
     }
 
