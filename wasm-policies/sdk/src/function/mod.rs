@@ -22,7 +22,9 @@ pub use convert::{Argument, Date, Decimal, Failure, Outcome, Timestamp, Uuid};
 ///     }
 /// }
 ///
+/// # fn main() {
 /// assert_eq!(halve(8), Ok(4));
+/// # }
 /// ```
 ///
 /// A function is not called with a NULL for a parameter that is no `Option`: its result is NULL.
