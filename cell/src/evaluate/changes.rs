@@ -10,6 +10,7 @@ use kv::{Reply, changes::Changes, mvcc::LockStrength};
 impl Evaluator<'_> {
     pub(super) fn changes(&mut self, r: &Changes) -> Result<Reply, Stop> {
         let window = Window {
+            range_id: self.input.header.range_id,
             to: self.input.read_ts,
             newest: (self.input.newest)(),
             ended: &|id| self.ended(id),

@@ -29,6 +29,7 @@ const STEPS_BEFORE_SEEK: usize = 16;
 
 /// What the range adds to a request.
 pub struct Window<'a> {
+    pub range_id: u64,
     /// No later write goes to or below it. At least the request's `from`.
     pub to: Timestamp,
     /// No stored version of the range lies above it.
@@ -72,6 +73,7 @@ pub fn changes(
         resolved: page.resolved,
         undecided,
         is_quiet: !has_versions && !intents.has_any,
+        range_id: window.range_id,
     })
 }
 

@@ -24,6 +24,7 @@ use kv::{
     transaction::ENDED_KEPT_MS,
 };
 use kv_client::{
+    holds::Held,
     recover::{self, Pushee},
     staged::votes,
 };
@@ -88,9 +89,9 @@ pub(super) async fn run(cell: Weak<Inner>) {
             }
 
             if held.is_none() {
-                held = Some(inner.oldest_held().await);
+                held = Some(inner.held().await);
             }
-            let Some(Ok(held)) = held else { continue };
+            let Some(Ok(held)) = &held else { continue };
             if let Err(error) = inner.collect_versions(&slot, held).await {
                 tracing::debug!(range = %slot.replica.range_id(), %error, "old versions are collected later");
             }
@@ -123,20 +124,20 @@ impl Inner {
         }
     }
 
-    /// The oldest timestamp at which a long pass still reads.
-    pub(super) async fn oldest_held(&self) -> Result<Timestamp, KvError> {
+    /// The timestamps at which long passes and backups still read.
+    pub(super) async fn held(&self) -> Result<Held, KvError> {
         self.config.clock.check()?;
-        let Some(sender) = self.sender() else { return Ok(Timestamp::MAX) };
-        let held = kv_client::holds::oldest_held(&*sender, self.config.clock.now().to_timestamp()).await;
+        let Some(sender) = self.sender() else { return Ok(Held::default()) };
+        let held = Held::read(&*sender, self.config.clock.now().to_timestamp()).await;
         held.inspect_err(|error| tracing::debug!(%error, "old versions are collected later"))
     }
 
-    pub(super) async fn collect_versions(&self, slot: &Slot, held: Timestamp) -> Result<(), KvError> {
+    pub(super) async fn collect_versions(&self, slot: &Slot, held: &Held) -> Result<(), KvError> {
         self.config.clock.check()?;
         let now = self.config.clock.now().to_timestamp();
         let after = u64::try_from(self.config.collect_after.as_nanos()).unwrap_or(u64::MAX);
-        let below = now.saturating_sub_ns(after).min(held);
         let (range, lease_index) = (slot.replica.descriptor(), slot.replica.applied().lease_index);
+        let below = now.saturating_sub_ns(after).min(held.oldest_in(range.domicile()));
         let (mut from, mut removed, mut has_more_later) = (Some(range.span.start.clone()), 0, false);
         while let Some(start) = from {
             let (reader, span) = (slot.replica.clone(), Span::new(start, range.span.end.clone()));

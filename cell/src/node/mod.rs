@@ -299,7 +299,7 @@ impl Cell {
     /// A range does not answer.
     pub async fn collect_versions(&self) -> Result<(), KvError> {
         for slot in self.inner.slots().into_iter().filter(|s| s.replica.is_in_charge()) {
-            self.inner.collect_versions(&slot, self.inner.oldest_held().await?).await?;
+            self.inner.collect_versions(&slot, &self.inner.held().await?).await?;
         }
         Ok(())
     }

@@ -5,7 +5,8 @@
 //! sweep   after a grace period, one transaction replaces its row, its root row and the note by a tombstone
 //! clear   each cell destroys its replicas of domiciles that have a tombstone, whenever it runs again
 //! ```
-//! No step needs an answer from the domicile, and each may be repeated. A missing row alone never destroys anything.
+//! No step needs an answer from the domicile, and each may be repeated. A missing row alone never destroys anything. The sweep
+//! waits while a hold (`txn::history`) names the domicile.
 //!
 //! A transaction that gives a new domicile to a database locks the place of its tombstone and deletes its note. So either the sweep
 //! passes the domicile over, or that transaction fails.
@@ -19,6 +20,7 @@ use kv::{DomicileId, Key, Timestamp, key, request::WaitPolicy};
 use prost::Message;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
+use txn::history::{self, Hold};
 use txn::{Db, Transaction, TxnOptions};
 
 /// Statements that were running in a dropped database have this long to end.
@@ -28,6 +30,8 @@ const LOOKS_PER_GRACE: u32 = 2;
 const RETRY: Duration = Duration::from_secs(2);
 /// Domiciles that one sweep removes.
 const SWEPT_MAX: usize = 1_000;
+/// How long an expired hold stays to be seen, if its owner does not remove it.
+const EXPIRED_KEPT_NS: u64 = 7 * 24 * 3_600 * 1_000_000_000;
 
 /// The note about a domicile in which no database keeps rows.
 #[derive(Clone, Copy, PartialEq, Message)]
@@ -72,10 +76,29 @@ impl Remover<'_> {
         }
 
         if let Some(cell) = self.cells.iter().find(|cell| driver::holds_root(cell)) {
-            let due = self.mark(listed.into_keys().collect(), cell.collect_after()).await?;
+            let mut due = self.mark(listed.into_keys().collect(), cell.collect_after()).await?;
+            let holds = self.holds_in_force().await?;
+            due.retain(|note| !holds.iter().any(|hold| hold.covers(DomicileId(note.domicile_id))));
+            due.truncate(SWEPT_MAX);
             self.sweep(&due).await?;
         }
         Ok(())
+    }
+
+    /// Also tells of the holds that have just expired, and removes those that did so long ago.
+    async fn holds_in_force(&self) -> ControlResult<Vec<Hold>> {
+        let now = self.db.clock().now().to_timestamp();
+        let (in_force, expired): (Vec<Hold>, Vec<Hold>) =
+            history::all(self.db).await?.into_iter().partition(|hold| hold.expiry() > now);
+
+        for hold in expired {
+            if now < hold.expiry().add_ns(self.grace.as_nanos() as u64) {
+                tracing::warn!(owner = hold.owner, at = %hold.at, "a hold on old versions has reached its greatest age");
+            } else if now > hold.expiry().add_ns(EXPIRED_KEPT_NS) {
+                history::forget(self.db, &hold).await?;
+            }
+        }
+        Ok(in_force)
     }
 
     /// Destroys a cell's replicas of removed and abandoned domiciles. `listed` says of each row whether it is abandoned.
@@ -131,8 +154,6 @@ impl Remover<'_> {
                 (_, false) => self.write_note(new).await?,
             }
         }
-
-        due.truncate(SWEPT_MAX);
         Ok(due)
     }
 

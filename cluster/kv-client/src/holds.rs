@@ -1,42 +1,115 @@
-//! Holds on old versions, as stored.
+//! Holds on old versions, as stored. Cells read these rows before they collect.
 //!
-//! A hold is a row of the system domicile: the timestamp, and when the hold expires unless it is renewed. Cells read these rows
-//! before they collect.
+//! ```text
+//! /system/60/1/ wall time  -> timestamp, expiry    of a pass: it holds every domicile
+//! /system/60/2/ owner      -> Hold                 since release 0.9
+//! ```
 
 use crate::{Sender, resolve::system_header};
 use kv::{
-    BatchRequest, DomicileId, Key, KvError, Reply, Request, Timestamp,
+    BatchRequest, DomicileId, Key, KvError, Reply, Request, Span, Timestamp, encoding,
     error::Message,
     key,
     request::{Delete, Scan},
 };
+use prost::Message as _;
 
 const READ_TIMEOUT_MS: u64 = 5_000;
+const OF_PASSES: u32 = 1;
+const OF_OWNERS: u32 = 2;
 
-pub fn key_of(at: Timestamp) -> Key {
-    key::system_row(key::TABLE_HISTORY_HOLD, at.wall_ns)
+/// Keeps some domiciles readable from a timestamp on. It cannot be renewed, only moved up, so the garbage that it keeps is bounded.
+#[derive(Clone, PartialEq, Eq, prost::Message)]
+pub struct Hold {
+    /// For people, such as `job 17`. Each owner has one hold.
+    #[prost(string, tag = "1")]
+    pub owner: String,
+    /// The system domicile is held too, because rows mean nothing without the catalog of their time.
+    #[prost(uint32, repeated, tag = "2")]
+    pub domicile_ids: Vec<u32>,
+    #[prost(message, required, tag = "3")]
+    pub at: Timestamp,
+    /// The hold ends when `at` is this old.
+    #[prost(uint64, tag = "4")]
+    pub age_max_ns: u64,
 }
 
-/// The oldest timestamp that is held, or `Timestamp::MAX`. Removes the holds that have expired.
-///
-/// # Errors
-/// The system domicile cannot be reached: collect nothing.
-pub async fn oldest_held(sender: &dyn Sender, now: Timestamp) -> Result<Timestamp, KvError> {
-    let span = key::index_span(DomicileId::SYSTEM, key::TABLE_HISTORY_HOLD, 1);
-    let scan = Request::Scan(Scan { span, ..Default::default() });
-    let mut reply = sender.send(BatchRequest::new(system_header(READ_TIMEOUT_MS), [scan])).await?;
-    let Some(Reply::Scan(holds)) = reply.replies.pop().and_then(|r| r.reply) else {
-        return Err(KvError::bug("a scan was not answered by rows"));
-    };
-
-    for row in holds.rows {
-        let (at, expiry) = decode(&row.value)?;
-        if expiry > now {
-            return Ok(at);
-        }
-        remove(sender, row.key).await?;
+impl Hold {
+    pub fn key_of(owner: &str) -> Key {
+        let mut out = key::index_prefix(DomicileId::SYSTEM, key::TABLE_HISTORY_HOLD, OF_OWNERS);
+        encoding::put_bytes(&mut out, owner.as_bytes());
+        out.into()
     }
-    Ok(Timestamp::MAX)
+
+    /// Where all of them lie.
+    pub fn span() -> Span {
+        key::index_span(DomicileId::SYSTEM, key::TABLE_HISTORY_HOLD, OF_OWNERS)
+    }
+
+    /// # Errors
+    /// `Corrupt` if the value is no hold.
+    pub fn of_row(value: &[u8]) -> Result<Hold, KvError> {
+        Hold::decode(value).map_err(corrupt)
+    }
+
+    pub fn expiry(&self) -> Timestamp {
+        self.at.add_ns(self.age_max_ns)
+    }
+
+    pub fn covers(&self, domicile: DomicileId) -> bool {
+        domicile == DomicileId::SYSTEM || self.domicile_ids.contains(&domicile.0)
+    }
+}
+
+/// The holds that are in force.
+#[derive(Default)]
+pub struct Held {
+    oldest_pass: Option<Timestamp>,
+    owned: Vec<Hold>,
+}
+
+impl Held {
+    /// Reads them, and removes those of passes that have expired. An owner's expired hold stays for a while, so that people see it.
+    ///
+    /// # Errors
+    /// The system domicile cannot be reached: collect nothing.
+    pub async fn read(sender: &dyn Sender, now: Timestamp) -> Result<Held, KvError> {
+        let span = key::table_span(DomicileId::SYSTEM, key::TABLE_HISTORY_HOLD);
+        let scan = Request::Scan(Scan { span, ..Default::default() });
+        let mut reply = sender.send(BatchRequest::new(system_header(READ_TIMEOUT_MS), [scan])).await?;
+        let Some(Reply::Scan(holds)) = reply.replies.pop().and_then(|r| r.reply) else {
+            return Err(KvError::bug("a scan was not answered by rows"));
+        };
+
+        let (mut held, of_owners) = (Held::default(), Hold::span());
+        for row in holds.rows {
+            if of_owners.contains(&row.key) {
+                held.owned.extend(Some(Hold::of_row(&row.value)?).filter(|hold| hold.expiry() > now));
+                continue;
+            }
+
+            let (at, expiry) = decode(&row.value)?;
+            if expiry > now {
+                held.oldest_pass = Some(held.oldest_pass.map_or(at, |oldest| oldest.min(at)));
+            } else {
+                remove(sender, row.key).await?;
+            }
+        }
+        Ok(held)
+    }
+
+    /// The oldest timestamp that is held in a domicile, or `Timestamp::MAX`.
+    pub fn oldest_in(&self, domicile: DomicileId) -> Timestamp {
+        let owned = self.owned.iter().filter(|hold| hold.covers(domicile)).map(|hold| hold.at);
+        owned.chain(self.oldest_pass).min().unwrap_or(Timestamp::MAX)
+    }
+}
+
+/// The key of a pass's hold.
+pub fn key_of(at: Timestamp) -> Key {
+    let mut out = key::index_prefix(DomicileId::SYSTEM, key::TABLE_HISTORY_HOLD, OF_PASSES);
+    encoding::put_u64(&mut out, at.wall_ns);
+    out.into()
 }
 
 /// # Errors
@@ -50,15 +123,16 @@ pub fn encode(at: Timestamp, expiry: Timestamp) -> Vec<u8> {
     [at.encode(), expiry.encode()].concat()
 }
 
-/// The held timestamp and the expiry.
+/// The timestamp that a pass holds, and the expiry.
 ///
 /// # Errors
 /// `Corrupt` if the value is no hold.
 pub fn decode(value: &[u8]) -> Result<(Timestamp, Timestamp), KvError> {
-    let half = |bytes| {
-        Timestamp::decode(bytes)
-            .map_err(|e| KvError::Corrupt(Message::new(format!("hold of old versions: {e}"))))
-    };
+    let half = |bytes| Timestamp::decode(bytes).map_err(corrupt);
     let (at, expiry) = value.split_at(value.len() / 2);
     Ok((half(at)?, half(expiry)?))
+}
+
+fn corrupt(error: impl std::fmt::Display) -> KvError {
+    KvError::Corrupt(Message::new(format!("hold of old versions: {error}")))
 }

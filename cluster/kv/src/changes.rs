@@ -97,6 +97,9 @@ pub struct ChangesReply {
     /// hint: it holds beyond `resolved`, but a follower may be behind.
     #[prost(bool, tag = "5")]
     pub is_quiet: bool,
+    /// The range that has answered.
+    #[prost(uint64, tag = "600")]
+    pub range_id: u64,
 }
 
 impl ChangesReply {

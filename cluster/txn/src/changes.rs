@@ -18,6 +18,9 @@ use kv::{
 use kv_client::recover::{self, Pushee};
 use std::time::Duration;
 
+/// How often one page is asked for again. Each reply names only a few of the transactions that hold it back.
+const ROUNDS_MAX: usize = 64;
+
 /// Up to when changes are read.
 #[derive(Clone, Copy, Debug)]
 pub enum ChangesAt {
@@ -90,23 +93,29 @@ impl Db {
                 is_background: options.is_background,
                 ..self.header()
             };
-            let (page, read_at) = self.send_changes(header.clone(), ask.clone()).await?;
-            if page.resolved >= read_at {
-                return Ok(page);
-            }
+            let (mut page, read_at) = self.send_changes(header.clone(), ask.clone()).await?;
+            let (header, mut again) = (Header { timestamp: read_at, ..header }, ask.clone());
+            for _ in 0..ROUNDS_MAX {
+                if page.resolved >= read_at {
+                    break;
+                }
+                let fates =
+                    try_join_all(page.undecided.iter().map(|txn| self.settle(txn, read_at, options))).await?;
+                if fates.iter().all(|fate| matches!(fate, Fate::Open)) {
+                    break;
+                }
 
-            let fates =
-                try_join_all(page.undecided.iter().map(|txn| self.settle(txn, read_at, options))).await?;
-            if fates.iter().all(|fate| matches!(fate, Fate::Open)) {
-                return Ok(page);
+                let are_all_passed = fates.iter().all(|fate| matches!(fate, Fate::Passed(_)));
+                again.passed.extend(fates.into_iter().filter_map(|fate| match fate {
+                    Fate::Passed(id) => Some(id),
+                    Fate::Open | Fate::Resolved => None,
+                }));
+                page = self.send_changes(header.clone(), again.clone()).await?.0;
+                if !are_all_passed {
+                    break;
+                }
             }
-
-            let mut again = ask.clone();
-            again.passed.extend(fates.into_iter().filter_map(|fate| match fate {
-                Fate::Passed(id) => Some(id),
-                Fate::Open | Fate::Resolved => None,
-            }));
-            Ok(self.send_changes(Header { timestamp: read_at, ..header }, again).await?.0)
+            Ok(page)
         })
     }
 

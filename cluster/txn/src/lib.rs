@@ -25,7 +25,8 @@
 //!   settle             a commit that is cut off: forbids it, or learns that it has happened
 //!   prepared           a transaction that leaves its coordinator before its commit
 //! changes              reads what has been committed between two timestamps
-//! history              holds the collection of old versions back for a long pass
+//! changes_reader       the same for many spans, in the order of their keys
+//! history              holds the collection of old versions back
 //! ```
 //! The server half (evaluation, lock table, records) is in `cell`; the two share no state but `kv`'s messages.
 //! Batches leave through a [`kv_client::Sender`], and time and randomness come from `runtime`.
@@ -33,6 +34,7 @@
 mod alive;
 mod buffer;
 mod changes;
+mod changes_reader;
 mod commit;
 mod coordinator;
 mod dated;
@@ -73,6 +75,7 @@ mod weak;
 mod write;
 
 pub use changes::{ChangesAt, ChangesOptions};
+pub use changes_reader::{Awaited, ChangesReader, ChangesSource, Hindered, Hindrance, ReaderOptions};
 pub use commit::CommitInfo;
 pub use dated::DATED_WITHIN_NS;
 pub use db::{Db, DbOptions};

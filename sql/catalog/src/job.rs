@@ -1,7 +1,7 @@
 //! Long-running work on the catalog: claimed by a lease row, with progress, and able to go on after its worker died.
 
 use crate::{Locality, PolicyVersion};
-use kv::Timestamp;
+use kv::{Bytes, Timestamp};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, prost::Enumeration)]
 #[repr(i32)]
@@ -67,7 +67,7 @@ pub struct Job {
     #[prost(message, required, tag = "11")]
     pub claim_expiration: Timestamp,
     /// The kind of work, and its parameters.
-    #[prost(oneof = "JobDetails", tags = "12,13,14,16,17,18,21,24,50,140,150,335")]
+    #[prost(oneof = "JobDetails", tags = "12,13,14,16,17,18,21,24,50,140,150,335,600")]
     pub details: Option<JobDetails>,
     /// SQLSTATE of the failure for the client that waits; empty: none.
     #[prost(string, tag = "15")]
@@ -96,9 +96,25 @@ pub struct Job {
     /// Empty: it waits for nothing.
     #[prost(string, tag = "134")]
     pub waiting_for: String,
+    /// It may have a hold on old versions, which goes when the job is archived.
+    #[prost(bool, tag = "601")]
+    pub has_hold: bool,
 }
 
 impl Job {
+    /// `None` for a schema change.
+    pub fn service(&self) -> Option<&ServiceJob> {
+        match &self.details {
+            Some(JobDetails::Service(service)) => Some(service),
+            _ => None,
+        }
+    }
+
+    /// The owner of its hold on old versions.
+    pub fn hold_owner(&self) -> String {
+        format!("job {}", self.id)
+    }
+
     /// The recent rate of a running job, and the average of one that has ended.
     pub fn rows_per_second(&self) -> Option<f64> {
         let seconds = self.finished.wall_ns.saturating_sub(self.created.wall_ns) as f64 / 1e9;
@@ -121,6 +137,7 @@ impl Job {
 pub struct Errand {
     #[prost(uint64, tag = "1")]
     pub job_id: u64,
+    /// With an `order` it is the slot that the service has chosen.
     #[prost(uint32, tag = "2")]
     pub domicile_id: u32,
     /// `Job::read_at`.
@@ -149,6 +166,14 @@ pub struct Errand {
     /// The job's span, if its trace is recorded. Routers before release 0.9 skip it.
     #[prost(message, optional, boxed, tag = "527")]
     pub trace: Option<Box<kv::TraceParent>>,
+    /// Set in the errand of a `ServiceJob`, which belongs to no pass: what is to be done, and what came of it. Only the service reads them.
+    #[prost(bytes = "bytes", optional, tag = "600")]
+    pub order: Option<Bytes>,
+    #[prost(bytes = "bytes", tag = "601")]
+    pub answer: Bytes,
+    /// What the work on the order waits for; empty: nothing.
+    #[prost(string, tag = "602")]
+    pub note: String,
 }
 
 #[derive(Clone, PartialEq, prost::Oneof)]
@@ -189,6 +214,20 @@ pub enum JobDetails {
     /// Replaces the deferrable indexes of a table that releases 0.6 to 0.8 have stored.
     #[prost(message, tag = "335")]
     RebuildKeys(RebuildKeys),
+    /// Work that is no schema change, such as a backup.
+    #[prost(message, tag = "600")]
+    Service(ServiceJob),
+}
+
+/// A job that a service above the catalog does (`schema::JobService`).
+#[derive(Clone, PartialEq, prost::Message)]
+pub struct ServiceJob {
+    /// It runs until it is cancelled, and outlasts every outage.
+    #[prost(bool, tag = "1")]
+    pub is_standing: bool,
+    /// Its parameters and how far it is. Only the service reads it. It lies in all regions, so it holds nothing of any row.
+    #[prost(bytes = "bytes", tag = "2")]
+    pub state: Bytes,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]

@@ -399,6 +399,7 @@ pub fn job_feature(details: &JobDetails) -> Option<Feature> {
         JobDetails::FitRows(_) | JobDetails::ConvertRows(_) => Some(Feature::IndependentChanges),
         JobDetails::RewriteTables(_) => Some(Feature::AlterColumnType),
         JobDetails::RebuildKeys(_) => Some(Feature::MARKED_KEYS),
+        JobDetails::Service(_) => Some(Feature::Of0_9("this kind of job")),
     }
 }
 

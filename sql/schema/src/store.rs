@@ -4,7 +4,7 @@ use crate::cache::CatalogCache;
 use crate::cuts::NewCuts;
 use crate::ddl;
 use crate::editor::{Desk, Editor, IdAllocator, Run};
-use crate::jobs::{Jobs, Wish};
+use crate::jobs::{JobService, Jobs, ServiceJobs, Wish};
 use crate::lease::{Lease, PreparedDetails, Waiter};
 use crate::options::{CatalogOptions, DomicileMaker};
 use crate::publish::Publisher;
@@ -47,6 +47,15 @@ impl KvCatalogStore {
 
     pub fn publisher(&self) -> Publisher {
         Publisher::new(self.lease.clone())
+    }
+
+    /// Lets `service` do the jobs that are no schema changes, until `run` ends.
+    pub fn serve(&self, service: Arc<dyn JobService>) {
+        self.jobs.serve(service);
+    }
+
+    pub fn service_jobs(&self) -> ServiceJobs {
+        self.jobs.of_service()
     }
 
     fn desk(&self) -> Desk<'_> {

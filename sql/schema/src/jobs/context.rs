@@ -2,6 +2,7 @@
 
 use super::brake::Brake;
 use super::claim::{self, Claims};
+use super::service_worker::JobService;
 use crate::cache::CatalogCache;
 use crate::options::{CatalogOptions, DomicileMaker};
 use crate::publish::Publisher;
@@ -10,6 +11,7 @@ use kv::{DomicileDescriptor, DomicileId, Span, Timestamp, key};
 use parking_lot::Mutex;
 use std::collections::VecDeque;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use tables::error::SqlResult;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
@@ -25,6 +27,10 @@ pub struct Context {
     pub brake: Brake,
     /// Jobs, each with the part of an index whose keys its fill has found to be unique (`kinds::rewrite_rows`).
     pub proved_unique: Mutex<VecDeque<(u64, Option<Span>)>>,
+    /// A router without one leaves the jobs of services to others.
+    pub service: Mutex<Option<Arc<dyn JobService>>>,
+    /// One of those jobs was open at the last look, so errands may come.
+    pub has_service_jobs: AtomicBool,
     /// Cancelled when the router stops.
     pub stopped: CancellationToken,
 }
@@ -32,6 +38,10 @@ pub struct Context {
 impl Context {
     pub fn now(&self) -> Timestamp {
         self.db.clock().now().to_timestamp()
+    }
+
+    pub fn service(&self) -> Option<Arc<dyn JobService>> {
+        self.service.lock().clone()
     }
 
     /// Starts a task that outlives its caller, but not the router.

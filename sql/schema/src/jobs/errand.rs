@@ -13,14 +13,14 @@ use super::context::Context;
 use super::kind::JobKind;
 use super::pass::Part;
 use super::progress::{Count, Meter};
+use super::service_worker::{JobService, Report};
 use super::{failure, record};
 use catalog::job::{Errand, Job, JobState};
 use catalog::reserved;
 use kv::{DomicileId, Key, Span};
-use prost::Message;
 use std::time::Duration;
 use tables::error::SqlResult;
-use txn::{Db, ScanOptions, TxnError};
+use txn::{Db, ScanOptions};
 
 /// How often the rows of errands are read, and how often while a change is expected.
 pub const LOOK_EVERY: Duration = Duration::from_millis(500);
@@ -28,34 +28,6 @@ pub const LOOK_SOON: Duration = Duration::from_millis(50);
 pub const EXPECTED_FOR: Duration = Duration::from_secs(10);
 /// An errand that met a transient error is tried again after this.
 const RETRY_AFTER_NS: u64 = 1_000_000_000;
-
-/// Returns the errand as it stands. It files `wanted` first, unless an earlier worker has done so in the same pass.
-pub async fn ask(db: &Db, key: &Key, wanted: &Errand) -> SqlResult<Errand> {
-    match db.cput(key.clone(), wanted.encode_to_vec(), None).await {
-        Ok(()) => return Ok(wanted.clone()),
-        Err(TxnError::ConditionFailed { .. }) => {}
-        Err(error) => return Err(error.into()),
-    }
-
-    let replace = |errand: &mut Errand| {
-        if !is_for(errand, wanted) {
-            errand.clone_from(wanted);
-        }
-    };
-    Ok(claim::change_row(db, key, None, replace).await?.unwrap_or_else(|| wanted.clone()))
-}
-
-/// As `ask`, for an errand that was asked for before.
-pub async fn look(db: &Db, key: &Key, wanted: &Errand) -> SqlResult<Errand> {
-    match claim::read_row(db, key.clone()).await? {
-        Some(errand) if is_for(&errand, wanted) => Ok(errand),
-        _ => ask(db, key, wanted).await,
-    }
-}
-
-fn is_for(errand: &Errand, wanted: &Errand) -> bool {
-    errand.read_at == wanted.read_at && !errand.recalled
-}
 
 pub async fn list(db: &Db, span: Span) -> SqlResult<Vec<(Key, Errand)>> {
     let page = db.scan(span, ScanOptions::default()).await?;
@@ -101,11 +73,7 @@ pub async fn run(
     meter.lock().done = errand.rows_done;
 
     // A worker may have asked for it that did not know yet that it had lost the job.
-    let is_in_pass = |job: &Job| {
-        let works =
-            matches!(job.state(), JobState::Running | JobState::CancelRequested | JobState::Reverting);
-        works && job.read_at == errand.read_at && !errand.recalled
-    };
+    let is_in_pass = |job: &Job| is_at_work(job) && job.read_at == errand.read_at && !errand.recalled;
     let mut worked = None;
     if let Some(job) = record::read(&cx.db, errand.job_id).await?.filter(is_in_pass) {
         let part = Part::new(&job, DomicileId(errand.domicile_id), errand.read_at, meter.clone());
@@ -135,9 +103,44 @@ pub async fn run(
             }
         }
     });
-    if noted.await?.is_some_and(|errand| errand.recalled) {
-        // If the job has asked anew meanwhile, it finds the row missing and asks again.
-        claim::delete_rows(&cx.db, &[claim.key().clone()]).await?;
+    remove_if_recalled(cx, claim.key(), noted.await?).await
+}
+
+/// As `run`, for an errand with an order. Every error goes to the job's worker, which decides whether to ask again.
+pub async fn run_order(cx: &Context, claim: Claim<Errand>, service: &dyn JobService) -> SqlResult<()> {
+    let (errand, report) = (claim.seen(), Report::default());
+    report.advance(errand.rows_done);
+
+    let mut worked = None;
+    if record::read(&cx.db, errand.job_id).await?.is_some_and(|job| is_at_work(&job) && !errand.recalled) {
+        let work = service.work(errand.order.clone().unwrap_or_default(), &report);
+        let span = runtime::trace::follow("job task", errand.trace.as_deref())
+            .with("meridian.job.id", errand.job_id);
+        worked = claim.hold(|errand| !errand.recalled, |errand| report.write(errand), span.run(work)).await;
+    }
+
+    let noted = claim.update(|errand| {
+        report.write(errand);
+        errand.done = true;
+        match worked.as_ref().filter(|_| !errand.recalled) {
+            None => errand.recalled = true,
+            Some(Ok(answer)) => errand.answer.clone_from(answer),
+            Some(Err(error)) => {
+                (errand.error, errand.error_code) = (failure::of_service(error), error.code().to_string());
+            }
+        }
+    });
+    remove_if_recalled(cx, claim.key(), noted.await?).await
+}
+
+fn is_at_work(job: &Job) -> bool {
+    matches!(job.state(), JobState::Running | JobState::CancelRequested | JobState::Reverting)
+}
+
+/// If the job has asked anew meanwhile, it finds the row missing and asks again.
+async fn remove_if_recalled(cx: &Context, key: &Key, noted: Option<Errand>) -> SqlResult<()> {
+    if noted.is_some_and(|errand| errand.recalled) {
+        claim::delete_rows(&cx.db, std::slice::from_ref(key)).await?;
     }
     Ok(())
 }

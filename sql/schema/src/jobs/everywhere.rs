@@ -6,7 +6,7 @@ use super::kind::JobKind;
 use super::pass::Part;
 use super::progress::{Count, Meter};
 use super::worker::Worker;
-use super::{failure, record};
+use super::{errand_row, failure, record};
 use catalog::job::{Errand, Job};
 use catalog::reserved;
 use futures::future::try_join_all;
@@ -128,7 +128,8 @@ async fn work_here(
 /// Asks the routers of other regions, and waits until all are done.
 async fn await_errands(worker: &Worker, asked: &[Elsewhere], read_at: Timestamp) -> SqlResult<()> {
     let (db, begun) = (&worker.cx.db, Instant::now());
-    let mut errands = try_join_all(asked.iter().map(|one| errand::ask(db, &one.key, &one.errand))).await?;
+    let mut errands =
+        try_join_all(asked.iter().map(|one| errand_row::ask(db, &one.key, &one.errand))).await?;
     loop {
         for (one, errand) in asked.iter().zip(&errands) {
             *one.meter.lock() = Count { done: errand.rows_done, left: errand.rows_left };
@@ -147,7 +148,7 @@ async fn await_errands(worker: &Worker, asked: &[Elsewhere], read_at: Timestamp)
         if worker.claim.seen().read_at != read_at {
             return Err(failure::pass_begins_anew());
         }
-        errands = try_join_all(asked.iter().map(|one| errand::look(db, &one.key, &one.errand))).await?;
+        errands = try_join_all(asked.iter().map(|one| errand_row::look(db, &one.key, &one.errand))).await?;
     }
 }
 

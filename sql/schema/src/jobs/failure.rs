@@ -48,6 +48,14 @@ pub fn without_values(error: &SqlError) -> String {
     }
 }
 
+/// As `without_values`, for the job of a service. Its complaints about an option or a moment name no row.
+pub fn of_service(error: &SqlError) -> String {
+    match error.code().as_str() {
+        "22008" | "22023" => error.0.message.clone(),
+        _ => without_values(error),
+    }
+}
+
 /// What a policy or an expression says of a stored row may name values. So it becomes the detail, which is never recorded.
 pub fn about_row(text: String, said: DatumError) -> SqlError {
     let said = SqlError::from(said);

@@ -6,13 +6,16 @@
 //! ```
 //! A job is a row that one router at a time claims. If that router dies, another goes on from what the descriptors show, so a kind
 //! of job (`kinds`) must be able to repeat everything. A *detached* job takes its last step itself. An *attached* job leaves it to
-//! the commit of an open transaction, and is taken back if that commit does not come.
+//! the commit of an open transaction, and is taken back if that commit does not come. The job of a *service* is no schema change, and a
+//! crate above does its work (`service_worker`).
 
 mod failure;
 mod claim;
 mod record;
 mod progress;
 mod brake;
+mod errand_row;
+mod service_worker;
 mod context;
 mod step;
 mod worker;
@@ -30,6 +33,7 @@ mod follow;
 mod adopt;
 mod erase;
 mod commands;
+mod service_jobs;
 mod service;
 
 pub use attach::AttachedJob;
@@ -39,4 +43,6 @@ pub use kind::RowWork;
 pub use kinds::kind_of;
 pub use record::{jobs_of, new_job};
 pub use service::Jobs;
+pub use service_jobs::ServiceJobs;
+pub use service_worker::{JobService, Report, ServiceWorker};
 pub use step::Descriptors;

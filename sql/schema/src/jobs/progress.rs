@@ -57,6 +57,10 @@ impl Progress {
     }
 
     pub fn new_meter(&mut self) -> Meter {
+        // A standing job takes meters without end, so those that nobody counts with any more are summed up.
+        let unused = self.meters.extract_if(.., |meter| Arc::strong_count(meter) == 1);
+        self.done_before += unused.map(|meter| meter.lock().done).sum::<u64>();
+
         let meter = Meter::default();
         self.meters.push(meter.clone());
         meter

@@ -13,6 +13,7 @@ use kv::{Span, Timestamp};
 use prost::Message;
 use std::collections::{BTreeMap, BTreeSet};
 use tables::error::{SqlError, SqlResult, SqlState};
+use txn::history::Hold;
 use txn::{Db, ScanOptions, Transaction};
 
 /// How long SHOW JOBS lists a job after its end.
@@ -90,7 +91,9 @@ pub fn goes_forward(job: &Job) -> bool {
 pub fn fail(job: &mut Job, error: &SqlError) {
     if goes_forward(job) {
         job.set_state(JobState::Reverting);
-        (job.error, job.error_code) = (failure::without_values(error), error.code().to_string());
+        let text =
+            if job.service().is_some() { failure::of_service(error) } else { failure::without_values(error) };
+        (job.error, job.error_code) = (text, error.code().to_string());
     }
 }
 
@@ -193,6 +196,9 @@ pub async fn archive(db: &Db, ended: &[Job]) -> SqlResult<()> {
                 txn.delete(reserved::job_key(job.id)).await?;
                 txn.put(JobIndex::Ended.key(&[job.id]), job.encode_to_vec()).await?;
                 txn.put(by_time, job.id.encode_to_vec()).await?;
+                if job.has_hold {
+                    txn.delete(Hold::key_of(&job.hold_owner())).await?;
+                }
             }
             Ok(())
         });

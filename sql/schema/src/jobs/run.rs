@@ -177,6 +177,10 @@ impl Run {
         let (worker, id) = (&self.worker, self.worker.job.id);
         let kind = kind_of_job(&worker.job)?;
         worker.progress.lock().trouble.clear();
+        if worker.job.service().is_some() {
+            kind.prepare(worker).await?;
+            return end(worker, JobState::Succeeded).await;
+        }
 
         // The step before may have been cut off between its commit and its wait.
         worker
@@ -220,8 +224,8 @@ impl Run {
         Ok(())
     }
 
-    /// If a region is missing, a young job fails, so that its statement says so and nothing queues behind it. An older job rests
-    /// until its claim lapses, and SHOW JOBS says why.
+    /// If a region is missing, a young job fails, so that its statement says so and nothing queues behind it. An older or a standing
+    /// job rests until its claim lapses, and SHOW JOBS says why.
     fn judge_outage(&mut self, error: SqlError) -> SqlError {
         if error.code() != SqlState::CANNOT_CONNECT_NOW
             || !kv_client::route::names_missing_region(&error.0.message)
@@ -229,7 +233,8 @@ impl Run {
             return error;
         }
 
-        if self.worker.cx.now() < self.worker.job.created.add_ns(WORTH_KEEPING_NS) {
+        let is_standing = self.worker.job.service().is_some_and(|service| service.is_standing);
+        if !is_standing && self.worker.cx.now() < self.worker.job.created.add_ns(WORTH_KEEPING_NS) {
             return SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, error.0.message).with_hint(
                 "If the region is lost for good, drop the tables that have rows there, and then the region.",
             );

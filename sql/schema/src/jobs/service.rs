@@ -4,6 +4,8 @@ use super::attach::{AttachedJob, Scaffolding};
 use super::claim::Claims;
 use super::commands::{self, Wish};
 use super::context::Context;
+use super::service_jobs::ServiceJobs;
+use super::service_worker::JobService;
 use super::{adopt, erase, follow};
 use crate::lease::Waiter;
 use crate::options::{CatalogOptions, DomicileMaker};
@@ -16,6 +18,15 @@ use std::time::Duration;
 use tables::SessionCatalog;
 use tables::error::SqlResult;
 
+/// Lets go of the service, which holds the router's jobs in turn.
+struct Dismiss<'a>(&'a Context);
+
+impl Drop for Dismiss<'_> {
+    fn drop(&mut self) {
+        self.0.service.lock().take();
+    }
+}
+
 /// The jobs of one router.
 #[derive(Clone)]
 pub struct Jobs(Arc<Context>);
@@ -24,7 +35,7 @@ impl Jobs {
     pub fn new(publisher: Publisher, domiciles: Arc<dyn DomicileMaker>, options: CatalogOptions) -> Jobs {
         let (db, cache) = (publisher.db().clone(), publisher.cache().clone());
         let claims = Claims::new(db.clone(), options.router_id);
-        let (brake, proved_unique, stopped) = Default::default();
+        let (brake, proved_unique, service, has_service_jobs, stopped) = Default::default();
         Jobs(Arc::new(Context {
             db,
             cache,
@@ -34,14 +45,26 @@ impl Jobs {
             claims,
             brake,
             proved_unique,
+            service,
+            has_service_jobs,
             stopped,
         }))
+    }
+
+    /// Lets `service` do the jobs of services, until `run` ends.
+    pub fn serve(&self, service: Arc<dyn JobService>) {
+        *self.0.service.lock() = Some(service);
+    }
+
+    pub fn of_service(&self) -> ServiceJobs {
+        ServiceJobs(self.0.clone())
     }
 
     /// Adopts jobs, runs errands and erases what was dropped. Dropping the future stops all workers of this router.
     pub async fn run(&self) {
         let cx = &self.0;
         let _stop_workers = cx.stopped.clone().drop_guard();
+        let _dismiss = Dismiss(cx);
         tokio::join!(
             adopt::adopt_jobs(cx),
             adopt::run_errands(cx),

@@ -28,8 +28,8 @@ pub struct Worker {
     pub cx: Arc<Context>,
     /// The row as it was when the present attempt began.
     pub job: Job,
-    pub claim: Claim<Job>,
-    pub progress: Mutex<Progress>,
+    pub claim: Arc<Claim<Job>>,
+    pub progress: Arc<Mutex<Progress>>,
     /// That of the client of an attached job.
     pub waiter: Waiter,
     finish: Finish,
@@ -38,7 +38,8 @@ pub struct Worker {
 impl Worker {
     pub fn new(cx: Arc<Context>, claim: Claim<Job>, waiter: Waiter, finish: Finish) -> Worker {
         let job = claim.seen();
-        Worker { cx, progress: Mutex::new(Progress::of(&job)), job, claim, waiter, finish }
+        let progress = Arc::new(Mutex::new(Progress::of(&job)));
+        Worker { cx, progress, job, claim: Arc::new(claim), waiter, finish }
     }
 
     /// Changes objects in one transaction, and waits until nobody uses their older versions. A second `edit` must change nothing.

@@ -16,7 +16,9 @@ macro_rules! job_kinds {
 
         fn kind(details: &JobDetails) -> &'static str {
             match details {
-                $(JobDetails::$kind(_) => stringify!($kind)),*
+                $(JobDetails::$kind(_) => stringify!($kind),)*
+                // No schema change: `service_jobs` has seeds of its own.
+                JobDetails::Service(_) => "Service",
             }
         }
     };

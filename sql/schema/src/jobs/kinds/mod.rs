@@ -17,6 +17,7 @@ mod region;
 mod rewrite_tables;
 mod convert_rows;
 pub(crate) mod rebuild_keys;
+mod service;
 
 use super::kind::JobKind;
 use catalog::job::{Job, JobDetails};
@@ -36,6 +37,7 @@ pub fn kind_of(details: &JobDetails) -> &dyn JobKind {
         JobDetails::PlaceRows(kind) => kind,
         JobDetails::ReplaceModule(kind) => kind,
         JobDetails::ValidateForeignKey(kind) => kind,
+        JobDetails::Service(kind) => kind,
     }
 }
 

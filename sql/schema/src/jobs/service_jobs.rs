@@ -1,0 +1,97 @@
+//! How a service files its jobs, and looks at them from outside.
+
+use super::context::Context;
+use super::{record, run};
+use catalog::job::{Job, JobDetails, JobState, ServiceJob};
+use catalog::{reserved, version};
+use futures::future::BoxFuture;
+use kv::Timestamp;
+use std::sync::Arc;
+use std::time::Duration;
+use tables::error::SqlResult;
+use txn::Transaction;
+
+/// The jobs of one router, for the service that it has. Rights are the caller's business.
+#[derive(Clone)]
+pub struct ServiceJobs(pub(super) Arc<Context>);
+
+impl ServiceJobs {
+    /// A job with an id of its own, which any router may adopt once it is filed.
+    ///
+    /// # Errors
+    /// The upgrade is not finished, or the system domicile does not answer.
+    pub async fn new_job(&self, details: ServiceJob, description: &str, role_id: u32) -> SqlResult<Job> {
+        let (cx, details) = (&self.0, JobDetails::Service(details));
+        if let Some(feature) = version::job_feature(&details) {
+            cx.cache.refresh().await?.cluster_version.require(feature)?;
+        }
+
+        let id = cx.db.increment(reserved::id_counter_key(), 1).await?.unsigned_abs();
+        let job = record::new_job(id, details, description, role_id, 0, cx.now());
+        Ok(Job { state: JobState::Pending as i32, claim_expiration: Timestamp::ZERO, ..job })
+    }
+
+    /// Writes the row of a new job in `txn`. After the commit, `finish` or `wake` spares it the wait for an adopter.
+    ///
+    /// # Errors
+    /// The transaction's.
+    pub async fn file(&self, txn: &Transaction, job: &Job) -> SqlResult<()> {
+        record::file(txn, job).await
+    }
+
+    /// Works on a job, or watches its worker, until it has ended. Dropping the future leaves the job running.
+    ///
+    /// # Errors
+    /// It has failed or was cancelled. 55000: it is paused.
+    pub fn finish(&self, id: u64) -> BoxFuture<'static, SqlResult<()>> {
+        run::finish(self.0.clone(), id)
+    }
+
+    /// A job that is open, or has ended within the last week.
+    ///
+    /// # Errors
+    /// The system domicile does not answer.
+    pub async fn read(&self, id: u64) -> SqlResult<Option<Job>> {
+        record::read(&self.0.db, id).await
+    }
+
+    /// The service's jobs, as `read` finds them, by their ids.
+    ///
+    /// # Errors
+    /// As `read`.
+    pub async fn all(&self) -> SqlResult<Vec<Job>> {
+        let mut jobs = record::all(&self.0.db).await?;
+        jobs.retain(|job| job.service().is_some());
+        Ok(jobs)
+    }
+
+    /// Those of `all` that have not ended. It does not read the archive.
+    ///
+    /// # Errors
+    /// As `read`.
+    pub async fn open(&self) -> SqlResult<Vec<Job>> {
+        let mut jobs = record::recent(&self.0.db).await?;
+        jobs.retain(|job| job.service().is_some() && !job.state().has_ended());
+        Ok(jobs)
+    }
+
+    /// As CANCEL JOB. It does nothing to a job that has ended or is being taken back.
+    ///
+    /// # Errors
+    /// As `read`.
+    pub async fn cancel(&self, id: u64) -> SqlResult<()> {
+        record::update(&self.0.db, id, record::cancel).await?;
+        self.wake();
+        record::fence_off(&self.0.db, id).await
+    }
+
+    /// Lets this router look at once for jobs that nobody has claimed.
+    pub fn wake(&self) {
+        self.0.claims.changed.send_replace(());
+    }
+
+    /// Puts work under the brake, between two of its pages.
+    pub async fn rest(&self, worked: Duration) {
+        self.0.brake.rest(worked).await;
+    }
+}
