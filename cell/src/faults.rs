@@ -26,6 +26,7 @@ pub struct Faults {
     keep_dead_spans: AtomicBool,
     learn_beside_writes: AtomicBool,
     changes_past_intents: AtomicBool,
+    trail_misses_blocks: AtomicBool,
 }
 
 impl Faults {
@@ -197,6 +198,15 @@ impl Faults {
 
     pub(crate) fn changes_past_intents(&self) -> bool {
         self.changes_past_intents.load(Ordering::Relaxed)
+    }
+
+    /// The trail of a range does not note the versions that come as blocks.
+    pub fn set_trail_misses_blocks(&self, on: bool) {
+        self.trail_misses_blocks.store(on, Ordering::Relaxed);
+    }
+
+    pub(crate) fn trail_misses_blocks(&self) -> bool {
+        self.trail_misses_blocks.load(Ordering::Relaxed)
     }
 
     pub(crate) fn delete_below_presence(&self) -> bool {

@@ -15,6 +15,7 @@ pub mod cache;
 pub mod paged;
 pub mod faults;
 pub mod dead;
+pub mod trail;
 pub mod mvcc;
 pub mod concurrency;
 pub mod evaluate;

@@ -9,10 +9,16 @@ use kv::{Reply, changes::Changes, mvcc::LockStrength};
 
 impl Evaluator<'_> {
     pub(super) fn changes(&mut self, r: &Changes) -> Result<Reply, Stop> {
+        let trail = self.input.trail.filter(|_| r.is_followed);
+        if let Some(trail) = trail {
+            trail.keep();
+        }
+
         let window = Window {
             range_id: self.input.header.range_id,
             to: self.input.read_ts,
             newest: (self.input.newest)(),
+            trail,
             ended: &|id| self.ended(id),
             ignores_intents: self.input.faults.changes_past_intents(),
         };

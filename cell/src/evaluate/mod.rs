@@ -81,6 +81,7 @@ pub struct Input<'a> {
     pub info: &'a dyn Fn() -> RangeInfoReply,
     /// No version that `reader` has in the range lies above it.
     pub newest: &'a dyn Fn() -> Timestamp,
+    pub trail: Option<&'a crate::trail::Trail>,
 }
 
 /// What becomes of locks when the effect is applied.

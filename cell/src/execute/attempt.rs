@@ -174,6 +174,7 @@ impl Executor {
             faults: &self.faults,
             info: &|| self.replica.range_info(),
             newest: &|| self.replica.newest_version(reader),
+            trail: self.replica.trail(),
         })
     }
 

@@ -6,7 +6,7 @@
 //! ```
 //! The replica owns no latch and no lock; the executor owns no log and no lease.
 
-use crate::seam::StateReader;
+use crate::{seam::StateReader, trail::Trail};
 use async_trait::async_trait;
 use kv::{
     KvError, Lease, RangeDescriptor, StoreId, Timestamp, command::WriteBatch, reply::RangeInfoReply,
@@ -105,6 +105,10 @@ pub trait RangeReplica: Send + Sync {
     /// No version that `reader` has in this range lies above it.
     fn newest_version(&self, _reader: &dyn StateReader) -> Timestamp {
         Timestamp::MAX
+    }
+    /// Which keys were written here lately; `None`: nobody notes that.
+    fn trail(&self) -> Option<&Trail> {
+        None
     }
     /// Versions below it may have been collected; reads below it are refused. Zero: none were.
     fn collected_below(&self) -> Timestamp;

@@ -1,12 +1,14 @@
 //! The versions of a span between two timestamps (`kv::changes`).
 //!
 //! Intents are looked at first, because they decide up to when the answer is final. Versions are then read up to there. A page ends
-//! between two keys. If the first key alone exceeds it, the page takes that key's oldest versions and ends in time instead.
+//! between two keys. If the first key alone exceeds it, the page takes that key's oldest versions and ends in time instead. Where the
+//! range's trail reaches back far enough, only the parts of the store are read that it names.
 
 use super::{Ended, MvccError, read, scan::Limits};
 use crate::{
     prefixes,
-    seam::{Pairs, StateReader},
+    seam::{Pair, Pairs, StateReader, StoreError},
+    trail::Trail,
 };
 use kv::{
     Bytes, Key, Span, Timestamp, TxnStatus,
@@ -26,6 +28,8 @@ const PAGE_BYTES_MAX: u64 = 16 << 20;
 const UNDECIDED_MAX: usize = 16;
 /// Unwanted versions of one key that are stepped over before a seek passes the others.
 const STEPS_BEFORE_SEEK: usize = 16;
+/// The same for the versions between two parts of a trail.
+const STRAYS_BEFORE_SEEK: usize = 8;
 
 /// What the range adds to a request.
 pub struct Window<'a> {
@@ -34,6 +38,7 @@ pub struct Window<'a> {
     pub to: Timestamp,
     /// No stored version of the range lies above it.
     pub newest: Timestamp,
+    pub trail: Option<&'a Trail>,
     pub ended: Ended<'a>,
     /// A planted fault.
     pub ignores_intents: bool,
@@ -54,11 +59,18 @@ pub fn changes(
     let has_versions = window.newest > ask.from;
 
     let (end, resolved) = (ask.span.end.clone(), intents.resolved);
-    let mut page = Page { reader, ask, end, resolved, versions: Vec::new() };
-    if intents.end < page.end {
-        page.end_before(&intents.end)?;
+    let reads_versions = has_versions && resolved > ask.from;
+    let trail = window.trail.filter(|_| reads_versions && !ask.is_copy());
+    let noted = trail.and_then(|trail| trail.look_up(&ask.span, ask.from, resolved));
+
+    let parts = noted.as_ref().map(|noted| &noted.parts[..]);
+    let mut page = Page { reader, ask, parts, end, resolved, versions: Vec::new() };
+    for end in std::iter::once(&intents.end).chain(noted.iter().flat_map(|noted| &noted.end)) {
+        if *end < page.end {
+            page.end_before(end)?;
+        }
     }
-    if has_versions && page.resolved > ask.from {
+    if reads_versions {
         page.read_versions(limits)?;
     }
     page.add(intents.committed);
@@ -163,6 +175,47 @@ impl Intents {
     }
 }
 
+/// The stored versions that lie in some parts of their keyspace. It steps from one part to a near one, and seeks a far one.
+struct RowsOfParts<'a> {
+    reader: &'a dyn StateReader,
+    /// Those that have not been passed yet.
+    parts: &'a [Span],
+    end: Bytes,
+    rows: Pairs<'a>,
+}
+
+impl RowsOfParts<'_> {
+    fn seek(&mut self, start: &[u8]) {
+        self.rows = match start < &self.end[..] {
+            true => self.reader.range(Keyspace::Versions, start, &self.end, false),
+            false => Box::new(std::iter::empty()),
+        };
+    }
+}
+
+impl Iterator for RowsOfParts<'_> {
+    type Item = Result<Pair, StoreError>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        let mut strays = 0usize;
+        loop {
+            let row = self.rows.next()?;
+            let Ok((key, _)) = &row else { return Some(row) };
+            let parts = self.parts;
+            self.parts = &parts[parts.iter().take_while(|part| part.end <= *key).count()..];
+
+            let part = self.parts.first()?;
+            if *key >= part.start {
+                return Some(row);
+            }
+            strays += 1;
+            if strays.is_multiple_of(STRAYS_BEFORE_SEEK) {
+                self.seek(&part.start);
+            }
+        }
+    }
+}
+
 /// The key whose versions are being read.
 #[derive(Default)]
 struct Current {
@@ -178,6 +231,8 @@ struct Current {
 struct Page<'a> {
     reader: &'a dyn StateReader,
     ask: &'a Changes,
+    /// Where all wanted versions lie; `None`: anywhere.
+    parts: Option<&'a [Span]>,
     end: Key,
     resolved: Timestamp,
     versions: Vec<Version>,
@@ -189,7 +244,16 @@ impl<'a> Page<'a> {
         if start >= &end[..] {
             return Box::new(std::iter::empty());
         }
-        self.reader.range(Keyspace::Versions, start, &end, false)
+        let Some(parts) = self.parts else {
+            return self.reader.range(Keyspace::Versions, start, &end, false);
+        };
+
+        let parts = &parts[parts.partition_point(|part| &part.end[..] <= start)..];
+        let mut rows = RowsOfParts { reader: self.reader, parts, end, rows: Box::new(std::iter::empty()) };
+        if let Some(first) = parts.first() {
+            rows.seek(start.max(&first.start[..]));
+        }
+        Box::new(rows)
     }
 
     fn read_versions(&mut self, limits: Limits) -> Result<(), MvccError> {

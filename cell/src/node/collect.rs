@@ -75,6 +75,7 @@ pub(super) async fn run(cell: Weak<Inner>) {
         inner.collected.lock().retain(|range, _| inner.slot(*range).is_some());
         next_records.retain(|range, _| inner.slot(*range).is_some());
         remains.forget_gone(&inner);
+        inner.slots().iter().for_each(|slot| slot.replica.trail.tidy());
 
         let mut held = None;
         for slot in inner.slots().into_iter().filter(|s| s.replica.is_in_charge()) {

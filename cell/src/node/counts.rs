@@ -1,7 +1,7 @@
 //! Every counter of a cell by name, for the metrics.
 
 use super::Cell;
-use crate::{dead::ScanCounters, raft::network::NetworkCounters, replica::Counters};
+use crate::{dead::ScanCounters, raft::network::NetworkCounters, replica::Counters, trail::TrailCounters};
 use std::sync::atomic::Ordering;
 
 /// A total since the cell started.
@@ -51,6 +51,10 @@ impl Cell {
             versions_scanned: "versions that scans and refreshes have read",
             dead_spans_skipped: "spans of deleted rows that scans and refreshes have skipped",
         });
-        replicas.into_iter().chain(network).chain(scans)
+        let changes = read_all!(&self.inner.shared.trails.counters => TrailCounters {
+            changes_from_trail: "pages of followed changes that were found by the keys that a range has noted",
+            changes_scanned: "pages of followed changes that were found by a scan",
+        });
+        replicas.into_iter().chain(network).chain(scans).chain(changes)
     }
 }

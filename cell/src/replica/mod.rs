@@ -42,6 +42,7 @@ use crate::{
         pace::{CellPace, Pace},
     },
     seam::{LogStore, StateStore, StoreError},
+    trail::{Trail, Trails},
     transport::PeerTransport,
 };
 use apply::{ApplyError, Applying, Effect, Run};
@@ -105,6 +106,7 @@ pub struct Shared {
     /// The spans of ranges that have rows here and no running replica: right halves until they start, and ranges that failed to start.
     /// No other range may come there, because their logs may still write or split anywhere in them.
     pub(crate) unstarted: Mutex<BTreeMap<RangeId, Span>>,
+    pub(crate) trails: Arc<Trails>,
     seeds: AtomicU64,
     /// Runs the Raft groups. A request may come from another runtime, whose threads compute for long.
     runtime: tokio::runtime::Handle,
@@ -210,6 +212,7 @@ impl Shared {
             woken: Mutex::default(),
             activity: watch::Sender::new(Activity::LastAt(tokio::time::Instant::now())),
             unstarted: Mutex::default(),
+            trails: Arc::default(),
             seeds: AtomicU64::new(seed),
             runtime: tokio::runtime::Handle::current(),
             pace: Arc::default(),
@@ -280,6 +283,7 @@ pub struct Replica {
     past_read: Mutex<Option<tokio::time::Instant>>,
     /// When closed changes were last read here.
     changes_read: Mutex<Option<tokio::time::Instant>>,
+    pub(crate) trail: Trail,
     /// `node::closing` looks at the range.
     is_closing: AtomicBool,
     /// The range's domicile is GLOBAL: as leaseholder this replica closes the future.
@@ -368,6 +372,7 @@ impl Replica {
             used: AtomicBool::new(false),
             past_read: Mutex::default(),
             changes_read: Mutex::default(),
+            trail: Trail::new(shared.trails.clone(), local.applied.newest_under(&local.lease.lease)),
             is_closing: AtomicBool::new(false),
             closes_future: AtomicBool::new(false),
             heard: Mutex::new(tokio::time::Instant::now()),
@@ -538,6 +543,7 @@ impl Replica {
         let Some(last) = entries.last().map(RaftEntry::log_id) else { return Ok(()) };
         let count = entries.len() as u64;
         let (next, mut run) = self.judge(entries, priority).await.map_err(|e| self.apply_failed(e))?;
+        self.note_in_trail(&next, &run);
         if !run.blocks.is_empty() {
             let blocks = std::mem::take(&mut run.blocks);
             let small = self.store_blocks(blocks, priority.unwrap_or(Priority::Usual)).await?;
@@ -569,6 +575,12 @@ impl Replica {
         self.shared.counters.entries_applied.fetch_add(count, Ordering::Relaxed);
         self.shared.counters.runs_applied.fetch_add(1, Ordering::Relaxed);
         Ok(())
+    }
+
+    fn note_in_trail(&self, next: &Applying, run: &Run) {
+        let misses_blocks = || self.shared.faults.get().is_some_and(|faults| faults.trail_misses_blocks());
+        let blocks = run.blocks.iter().map(|(block, _)| block).filter(|_| !misses_blocks());
+        self.trail.note(next.applied.newest_under(&next.lease.lease), &run.batches, blocks);
     }
 
     /// Judges a large run as background work: its commands are expanded and checked row by row.

@@ -5,6 +5,7 @@ use crate::{
     execute::{Applied, Proposal, ProposeError, RangeReplica},
     raft::log::QUEUED_BYTES_MAX,
     seam::StateReader,
+    trail::Trail,
 };
 use async_trait::async_trait;
 use kv::{
@@ -49,6 +50,9 @@ impl RangeReplica for Replica {
     }
     fn newest_version(&self, reader: &dyn StateReader) -> Timestamp {
         super::state::newest_version(reader, self.range_id).unwrap_or(Timestamp::MAX)
+    }
+    fn trail(&self) -> Option<&Trail> {
+        Some(&self.trail)
     }
     fn collected_below(&self) -> Timestamp {
         self.applied().collected_below

@@ -125,6 +125,7 @@ impl Replica {
         let applying = super::apply::Applying::of(&local);
         super::invariants::advances(&self.applying.lock(), &applying)
             .map_err(|why| self.apply_failed(why))?;
+        self.trail.reset(local.applied.newest_under(&local.lease.lease));
         {
             let mut shown = self.shown.write();
             shown.descriptor = applying.descriptor.clone();

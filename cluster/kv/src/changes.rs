@@ -36,6 +36,10 @@ pub struct Changes {
     /// Ids of transactions whose records say that they commit above the header's timestamp, if at all.
     #[prost(bytes = "bytes", repeated, tag = "5")]
     pub passed: Vec<Bytes>,
+    /// The reader will soon go on from where this answer ends. The replica then notes for a while which keys it writes, and so spares
+    /// those requests the scan.
+    #[prost(bool, tag = "600")]
+    pub is_followed: bool,
 }
 
 impl Changes {

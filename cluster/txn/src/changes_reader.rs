@@ -30,7 +30,7 @@ const CLOSING_WAIT_MAX: Duration = Duration::from_secs(15);
 /// Who answers a reader.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum ChangesSource {
-    /// `ChangesAt::Exactly`, as background work: for one read of much.
+    /// `ChangesAt::Exactly`: for one read of much.
     #[default]
     Leaseholders,
     /// `ChangesAt::Closed`: for reads that follow each other. A copy still comes from the leaseholders, because a replica may have
@@ -91,7 +91,7 @@ pub struct ReaderOptions {
     pub source: ChangesSource,
     /// See `Changes::newest_only`: from timestamp zero it makes a copy.
     pub newest_only: bool,
-    /// A `timeout_ms` of 0 stands for 20 s, and `source` decides `is_background`.
+    /// A `timeout_ms` of 0 stands for 20 s, and `is_background` always holds.
     pub pages: ChangesOptions,
     pub hindered: Hindered,
 }
@@ -126,10 +126,11 @@ impl ChangesReader {
         spans.sort();
         assert!(spans.windows(2).all(|pair| pair[0].end <= pair[1].start), "spans of changes overlap");
 
-        let any = Changes { from, newest_only: options.newest_only, ..Default::default() };
+        let mut any = Changes { from, newest_only: options.newest_only, ..Default::default() };
         if any.is_copy() {
             options.source = ChangesSource::Leaseholders;
         }
+        any.is_followed = options.source == ChangesSource::NearReplicas;
 
         // The tables of a domicile share requests, so a quiet database costs one for each range. A copy would pay for the gaps.
         let mut unread: Vec<Changes> = Vec::new();
@@ -189,7 +190,7 @@ impl ChangesReader {
         };
         let pages = ChangesOptions {
             timeout_ms: Some(self.options.pages.timeout_ms).filter(|ms| *ms > 0).unwrap_or(TIMEOUT_MS),
-            is_background: self.options.source == ChangesSource::Leaseholders,
+            is_background: true,
             ..self.options.pages
         };
 
@@ -269,12 +270,13 @@ impl ChangesReader {
     /// Tells the ranges that are still to be read of this reader. A sleeping range begins to close timestamps some seconds after it was
     /// first asked, and so they all spend those seconds together. It asks for an instant that is not closed, so no version is read.
     async fn announce(&self) {
-        let options = ChangesOptions { timeout_ms: HINT_TIMEOUT_MS, ..Default::default() };
+        let options =
+            ChangesOptions { timeout_ms: HINT_TIMEOUT_MS, is_background: true, ..Default::default() };
         for ask in &self.unread {
             let mut untold = Some(ask.span.clone());
             while let Some(span) = untold {
                 let now = self.db.clock().now().to_timestamp();
-                let instant = Changes { span, from: now.prev(), ..Default::default() };
+                let instant = Changes { span, from: now.prev(), ..ask.clone() };
                 let page = self.db.changes(&instant, ChangesAt::Closed(now), options).await;
                 untold = page.ok().and_then(|page| page.resume);
             }

@@ -66,8 +66,14 @@ async fn replay(
     rng: &mut StdRng,
 ) -> Result<(), String> {
     let (newest_only, is_closed) = (rng.random_range(0..3) == 0, rng.random());
-    let mut unread =
-        vec![Changes { span: table(), from, newest_only, with_previous: true, passed: Vec::new() }];
+    let mut unread = vec![Changes {
+        span: table(),
+        from,
+        newest_only,
+        with_previous: true,
+        is_followed: true,
+        passed: Vec::new(),
+    }];
     while let Some(ask) = unread.pop() {
         let options = ChangesOptions {
             versions_max: [1, 3, 2_000, 0][rng.random_range(0..4)],
