@@ -43,6 +43,8 @@ pub const EDGES: &[(&str, &[&str])] = &[
             "virtual-catalog",
         ],
     ),
+    ("layers", &["kv", "runtime"]),
+    ("connectors", &["kv", "runtime", "layers"]),
     ("crds", &[]),
     ("operator", &["crds", "runtime", "proto"]),
     (
@@ -65,6 +67,8 @@ pub const EDGES: &[(&str, &[&str])] = &[
             "schema",
             "virtual-catalog",
             "router",
+            "layers",
+            "connectors",
             "crds",
             "operator",
             "workload",
@@ -100,7 +104,7 @@ pub const MODULES_IN_CIRCLES: &[(&str, usize)] = &[
 
 /// These build without what is heavy, so that an edit there is checked in seconds.
 pub const LIGHT: &[&str] =
-    &["kv", "runtime", "kv-client", "txn", "cell", "control", "sim", "planner", "datum", "catalog"];
+    &["kv", "runtime", "kv-client", "txn", "cell", "control", "sim", "planner", "datum", "catalog", "layers"];
 /// What a light crate must not pull in, by the start of the package's name.
 pub const HEAVY: &[&str] = &["datafusion", "arrow", "kube", "wasmtime", "pgwire"];
 
@@ -152,6 +156,8 @@ pub const OWNERS: &[(&str, &[&str])] = &[
     ("frostem::", &["sql/text-search/src/language.rs"]),
     ("rust_stemmers::", &["sql/text-search/src/language.rs"]),
     ("pgwire::", &["sql/router/src/wire"]),
+    ("object_store::", &["services/connectors/src"]),
+    ("zstd::", &["services/layers/src/object.rs"]),
     ("wasmtime::", &["wasm-policies/host"]),
     ("kube::", &["crds", "operator", "e2e-kind"]),
     ("opentelemetry", &["meridian/src", "meridian/tests"]),

@@ -1,0 +1,114 @@
+//! HTTP for `object_store`, by the libraries that the rest of the product uses. It follows no redirection and uses no proxy.
+//!
+//! An answer is read whole before it is handed on. So a connection that stalls or breaks in the middle of a body is tried again like
+//! any other, and no answer takes more memory than the longest object.
+
+use crate::secrets::SecretFile;
+use http_body_util::BodyExt;
+use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
+use hyper_util::client::legacy::{Client, connect};
+use hyper_util::rt::{TokioExecutor, TokioTimer};
+use layers::Error;
+use layers::object::OBJECT_BYTES_MAX;
+use object_store::ClientOptions;
+use object_store::client::{
+    HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpRequestBody, HttpResponse,
+    HttpService,
+};
+use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject;
+use rustls::{ClientConfig, RootCertStore};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::{Instant, timeout_at};
+
+const CONNECT_TIME_MAX: Duration = Duration::from_secs(5);
+/// A request may take this long, and the time that its bytes and those of its answer take at the least rate.
+const SILENCE_MAX: Duration = Duration::from_secs(20);
+const BYTES_PER_SECOND_MIN: u64 = 128 << 10;
+/// Longer than the log's usual pause, and shorter than S3 keeps an idle connection.
+const IDLE_TIME_MAX: Duration = Duration::from_secs(15);
+
+#[derive(Clone, Debug)]
+pub(super) struct Http(Client<HttpsConnector<connect::HttpConnector>, HttpRequestBody>);
+
+impl Http {
+    /// Trusts `authorities` if they are given, else those of the system.
+    pub(super) fn new(authorities: Option<&SecretFile>) -> layers::Result<Http> {
+        let mut roots = RootCertStore::empty();
+        match authorities {
+            None => {
+                roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+            }
+            Some(file) => {
+                let certificates = CertificateDer::pem_slice_iter(file.text.as_bytes());
+                roots.add_parsable_certificates(certificates.map_while(Result::ok));
+                if roots.is_empty() {
+                    let problem = "it holds no certificate in PEM form".to_string();
+                    return Err(Error::BadSecret { path: file.path.clone(), problem });
+                }
+            }
+        }
+
+        let tls =
+            ClientConfig::builder_with_provider(Arc::new(rustls::crypto::aws_lc_rs::default_provider()))
+                .with_safe_default_protocol_versions()
+                .expect("the provider has the default versions")
+                .with_root_certificates(roots)
+                .with_no_client_auth();
+        let mut tcp = connect::HttpConnector::new();
+        tcp.enforce_http(false);
+        tcp.set_nodelay(true);
+        tcp.set_connect_timeout(Some(CONNECT_TIME_MAX));
+        let connector = HttpsConnectorBuilder::new().with_tls_config(tls).https_or_http().enable_http1();
+
+        let mut client = Client::builder(TokioExecutor::new());
+        client.pool_timer(TokioTimer::new()).pool_idle_timeout(IDLE_TIME_MAX);
+        Ok(Http(client.build(connector.wrap_connector(tcp))))
+    }
+}
+
+impl HttpConnector for Http {
+    fn connect(&self, _: &ClientOptions) -> object_store::Result<HttpClient> {
+        Ok(HttpClient::new(self.clone()))
+    }
+}
+
+#[async_trait::async_trait]
+impl HttpService for Http {
+    async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
+        let mut deadline = Instant::now() + SILENCE_MAX + time_of(request.body().content_length());
+        let answer = timeout_at(deadline, self.0.request(request)).await;
+        let answer = answer.map_err(|error| broken(&error))?.map_err(|error| broken(&error))?;
+
+        let (head, mut body) = answer.into_parts();
+        let mut whole: Vec<u8> = Vec::new();
+        while let Some(frame) = timeout_at(deadline.min(Instant::now() + SILENCE_MAX), body.frame())
+            .await
+            .map_err(|error| broken(&error))?
+        {
+            let Ok(data) = frame.map_err(|error| broken(&error))?.into_data() else { continue };
+            if whole.len() + data.len() > OBJECT_BYTES_MAX {
+                let text = format!("the answer has more than {OBJECT_BYTES_MAX} bytes");
+                return Err(HttpError::new_boxed(HttpErrorKind::Decode, text.into()));
+            }
+            deadline += time_of(data.len());
+            whole.extend_from_slice(&data);
+        }
+        Ok(HttpResponse::from_parts(head, whole.into()))
+    }
+}
+
+fn time_of(bytes: usize) -> Duration {
+    Duration::from_micros(bytes as u64 * 1_000_000 / BYTES_PER_SECOND_MIN)
+}
+
+/// `Request` is the kind that is always tried again. That is safe, because objects never change: a repeated write has the same bytes.
+fn broken(error: &dyn std::error::Error) -> HttpError {
+    let (mut text, mut source) = (error.to_string(), error.source());
+    while let Some(cause) = source {
+        text = format!("{text}: {cause}");
+        source = cause.source();
+    }
+    HttpError::new_boxed(HttpErrorKind::Request, text.into())
+}

@@ -1,0 +1,12 @@
+//! Clients of what lies outside the database: buckets of S3, GCS and Azure, and folders.
+//!
+//! This is the only user of `object_store`, and the only code that reads the secret files of backups. Only the binary names it.
+
+mod secrets;
+mod bucket;
+#[cfg_attr(feature = "clouds", path = "cloud/mod.rs")]
+#[cfg_attr(not(feature = "clouds"), path = "cloud/absent.rs")]
+mod cloud;
+mod buckets;
+
+pub use buckets::Buckets;

@@ -1,0 +1,40 @@
+//! Backups are stored data: every release reads these bytes. They were made from docs/internals/backup-format.md, without this crate.
+
+use crate::world::{DOMICILE, KEY, World, at, scan, version, whole};
+use layers::{Depth, Period, check};
+
+#[tokio::test]
+async fn format_1_is_read() {
+    let history = [
+        version(1, 5, Some("one")),
+        version(2, 7, Some("two")),
+        version(3, 9, Some("")),
+        version(1, 12, Some("uno")),
+        version(2, 14, None),
+        version(1, 18, Some("eins")),
+    ];
+    for (fixture, key_file) in
+        [(include_str!("format-1-plain.txt"), ""), (include_str!("format-1-encrypted.txt"), KEY)]
+    {
+        let world = World::new(1, key_file);
+        for (path, stored) in fixture.lines().map(|line| line.split_once(' ').unwrap()) {
+            world.bucket.objects().insert(path.to_string(), hex::decode(stored).unwrap().into());
+        }
+
+        let timeline = world.series.timeline().await.unwrap();
+        assert_eq!(timeline.periods(), [Period { first: at(10), last: at(20) }]);
+        let roots = world.series.roots(timeline.names()).await.unwrap();
+        assert!(roots.iter().all(|root| root.about == "about"));
+
+        let layers: Vec<_> = roots.iter().flat_map(|root| root.layers_of(DOMICILE)).collect();
+        for layer in &layers {
+            assert_eq!(check(&world.series, layer, Depth::Decode).await.unwrap().versions, 3);
+        }
+        for moment in 10..=20 {
+            assert_eq!(
+                world.restore(&layers, &[whole()], moment).await,
+                Ok(scan(&history, &[whole()], moment))
+            );
+        }
+    }
+}
