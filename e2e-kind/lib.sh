@@ -17,14 +17,14 @@ finish() {
   local code=$?
   set +e
   if [ $code -ne 0 ]; then
-    kubectl get databases,policymodules,statefulsets,pods,pvc,services,events -o wide >"$E2E_LOGS/objects" 2>&1
-    kubectl get databases,policymodules -o yaml >"$E2E_LOGS/databases.yaml" 2>&1
+    kubectl get meridian,statefulsets,pods,pvc,services,events -o wide >"$E2E_LOGS/objects" 2>&1
+    kubectl get meridian -o yaml >"$E2E_LOGS/databases.yaml" 2>&1
     for pod in $(kubectl get pods -o name); do
       kubectl logs --tail=2000 "$pod" >"$E2E_LOGS/$(basename "$pod").log" 2>&1
       kubectl logs --tail=200 --previous "$pod" >"$E2E_LOGS/$(basename "$pod").previous.log" 2>/dev/null
     done
     kubectl -n $system logs --tail=3000 -l app.kubernetes.io/name=meridian-operator >"$E2E_LOGS/operator.log" 2>&1
-    kubectl get databases,policymodules -o jsonpath='{range .items[*].status.conditions[*]}{.type}={.status} {.reason}: {.message}{"\n"}{end}'
+    kubectl get meridian -o jsonpath='{range .items[*].status.conditions[*]}{.type}={.status} {.reason}: {.message}{"\n"}{end}'
   fi
   jobs -p | xargs -r kill 2>/dev/null
   # Nodes that the scenario has killed come back for the others.

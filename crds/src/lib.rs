@@ -4,11 +4,17 @@
 //! can know (a Secret that is missing, nodes without room) is a condition of the status, written by the operator.
 
 mod status;
+mod backup_location;
+mod backup_schedule;
+mod backup_jobs;
 mod logical;
 mod database;
 mod module;
 mod yaml;
 
+pub use backup_jobs::{Backup, BackupSource, BackupSpec, Job, JobStatus, Restore, RestoreSpec};
+pub use backup_location::{BackupLocation, BackupLocationSpec, SecretKey, Site, SiteVolume};
+pub use backup_schedule::{BackupSchedule, BackupScheduleSpec, VerifyLevel};
 pub use database::{
     Amounts, Database, DatabaseSpec, PullSecret, ReclaimPolicy, Region, Routers, Script, ServiceType,
     Storage, Tls, Traces, User,
@@ -19,8 +25,8 @@ pub use module::{
     PolicyModuleStatus,
 };
 pub use status::{
-    CONDITION_DEGRADED, CONDITION_PROGRESSING, CONDITION_READY, DatabaseStatus, Endpoint, Operation,
-    RegionStatus,
+    CONDITION_BACKUP_CURRENT, CONDITION_DEGRADED, CONDITION_PROGRESSING, CONDITION_READY,
+    CONDITION_RESTORE_PROVEN, DatabaseStatus, Endpoint, Operation, ReadyStatus, RegionStatus, Restorable,
 };
 pub use yaml::{definitions, definitions_as_json};
 

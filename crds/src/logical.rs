@@ -1,5 +1,6 @@
 //! A database within the cluster: its owner, and where its rows live.
 
+use crate::backup_jobs::BackupSource;
 use kube::KubeSchema;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -44,6 +45,10 @@ pub struct LogicalDatabase {
     #[x_kube(merge_strategy = ListMerge::Map(vec!["name".to_owned()]))]
     #[schemars(length(max = 100))]
     pub tables: Option<Vec<Table>>,
+    /// If the database does not exist, it is restored from this backup instead of being made empty; without `database` in it, from
+    /// the backup of its own name. That happens once in the life of the cells' volumes, and never to a database that exists.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub restore_from: Option<BackupSource>,
 }
 
 /// What may be lost.

@@ -1,4 +1,4 @@
-//! What the operator says of a `Database`. Nothing here moves while nothing happens: no clocks, no counters.
+//! What the operator says of a `Database`. Nothing here moves while nothing happens, but for the moments that backups cover.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::KubeSchema;
@@ -11,6 +11,10 @@ pub const CONDITION_READY: &str = "Ready";
 pub const CONDITION_PROGRESSING: &str = "Progressing";
 /// It answers, with less safety than the spec asks for, or somebody must do something.
 pub const CONDITION_DEGRADED: &str = "Degraded";
+/// Every backup schedule keeps up.
+pub const CONDITION_BACKUP_CURRENT: &str = "BackupCurrent";
+/// The last scheduled restore gave what the database held.
+pub const CONDITION_RESTORE_PROVEN: &str = "RestoreProven";
 
 /// What the operator last saw.
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Default)]
@@ -19,7 +23,8 @@ pub struct DatabaseStatus {
     /// The generation of the spec that all of this is about.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
-    /// Ready, Progressing and Degraded, with a reason for programs and a message for people.
+    /// Ready, Progressing and Degraded, with a reason for programs and a message for people. With a BackupLocation or a
+    /// BackupSchedule also BackupCurrent and RestoreProven.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["type".to_owned()]))]
     pub conditions: Vec<Condition>,
@@ -60,6 +65,39 @@ pub struct DatabaseStatus {
     /// The cluster's own id, as its cells know it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cluster_id: Option<String>,
+    /// What can be restored, for each database and location that this cluster has backed up.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub backups: Vec<Restorable>,
+}
+
+/// The moments that the backups of a database in one location cover.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq, Default)]
+#[serde(rename_all = "camelCase")]
+pub struct Restorable {
+    /// Without it, the whole cluster.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub database: Option<String>,
+    /// The location's name in SQL.
+    pub location: String,
+    /// The oldest moment. `SHOW BACKUPS` says whether all moments after it are covered.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub first_restorable: Option<String>,
+    /// The newest moment.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_restorable: Option<String>,
+}
+
+/// What the operator last saw.
+#[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Default)]
+#[serde(rename_all = "camelCase")]
+pub struct ReadyStatus {
+    /// The generation of the spec that all of this is about.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub observed_generation: Option<i64>,
+    /// Ready: the database has it as the spec says. With a reason for programs and a message for people.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[x_kube(merge_strategy = ListMerge::Map(vec!["type".to_owned()]))]
+    pub conditions: Vec<Condition>,
 }
 
 /// Where clients connect.

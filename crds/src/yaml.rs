@@ -1,6 +1,6 @@
 //! The definitions as YAML, as the chart carries them.
 
-use crate::{Database, PolicyModule};
+use crate::{Backup, BackupLocation, BackupSchedule, Database, PolicyModule, Restore};
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use kube::CustomResourceExt;
 use serde_json::Value;
@@ -18,8 +18,16 @@ pub fn definitions() -> String {
 }
 
 /// All definitions, as the API server gets them.
-pub fn definitions_as_json() -> [Value; 2] {
-    [Database::crd(), PolicyModule::crd()].each_ref().map(to_json)
+pub fn definitions_as_json() -> [Value; 6] {
+    let all = [
+        Database::crd(),
+        PolicyModule::crd(),
+        BackupLocation::crd(),
+        BackupSchedule::crd(),
+        Backup::crd(),
+        Restore::crd(),
+    ];
+    all.each_ref().map(to_json)
 }
 
 fn to_json(crd: &CustomResourceDefinition) -> Value {

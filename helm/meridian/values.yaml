@@ -24,6 +24,15 @@ crds:
 podMonitor:
   enabled: false
 
+# A PrometheusRule with the alerts of backups, for the Prometheus operator. It covers the databases of all namespaces that Prometheus
+# lets it see.
+backupAlerts:
+  enabled: false
+  # Those by which your Prometheus selects its rules.
+  labels: {}
+  # The greatest age of the last restorable moment, for schedules with a continuous log. Raise it with their logEvery.
+  lagSeconds: 60
+
 # Traces of the operator's reconciliations. Those of a database are turned on by its `spec.traces`.
 traces:
   # A collector's OTLP port for gRPC, such as http://collector.monitoring:4317. Empty: none are sent.

@@ -1,5 +1,6 @@
 //! Watches Databases, everything that carries their label and what they name, and reconciles one at a time for each.
 
+use crate::backups;
 use crate::error::OperatorError;
 use crate::leader::Leader;
 use crate::metrics::Metrics;
@@ -7,7 +8,7 @@ use crate::modules;
 use crate::names::{LABEL_DATABASE, OPERATOR_NAME};
 use crate::reach::Reach;
 use crate::reconcile::{Context, reconcile};
-use crds::{Database, PolicyModule};
+use crds::{BackupLocation, BackupSchedule, Database, PolicyModule};
 use futures::StreamExt;
 use k8s_openapi::api::{
     apps::v1::{Deployment, StatefulSet},
@@ -90,7 +91,8 @@ pub async fn run(
             .graceful_shutdown_on(stop.clone().cancelled_owned())
             .run(watched, retry, context.clone())
             .for_each(|_| std::future::ready(()));
-        futures::future::join(databases, modules::run(reach, reporter.clone(), stop.clone()))
+        let modules = modules::run(reach.clone(), reporter.clone(), stop.clone());
+        futures::future::join3(databases, modules, backups::run(reach, reporter.clone(), stop.clone()))
     };
     let outcome = tokio::select! {
         _ = futures::future::join_all(reaches.into_iter().map(work)) => Ok(()),
@@ -139,6 +141,15 @@ fn controller(reach: &Reach) -> Controller<Database> {
     let modules = reach.api::<PolicyModule>();
     let controller = controller.watches(modules, watcher::Config::default(), |module: PolicyModule| {
         Some(ObjectRef::new(&module.spec.database_ref).within(&module.namespace()?))
+    });
+    // Routers mount what locations name, and a schedule whose resource is gone is dropped.
+    let locations = reach.api::<BackupLocation>();
+    let controller = controller.watches(locations, watcher::Config::default(), |location: BackupLocation| {
+        Some(ObjectRef::new(&location.spec.database_ref).within(&location.namespace()?))
+    });
+    let schedules = reach.api::<BackupSchedule>();
+    let controller = controller.watches(schedules, watcher::Config::default(), |schedule: BackupSchedule| {
+        Some(ObjectRef::new(&schedule.spec.database_ref).within(&schedule.namespace()?))
     });
     // ConfigMaps with scripts are their authors': they are found by the databases that name them.
     let databases = controller.store();

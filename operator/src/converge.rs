@@ -1,9 +1,11 @@
 //! SQL in the background: when a database's roles, scripts and places of rows are due, and what became of them. A long script or a
 //! large table that moves holds up nothing else.
 
+use crate::backup_sql::Session;
 use crate::cells::{self, Order};
 use crate::decide::Homes;
 use crate::error::{OperatorError, Problem};
+use crate::first_restore;
 use crate::names::Names;
 use crate::places::{self, Refusals};
 use crate::residency::{self, Policies};
@@ -35,6 +37,8 @@ pub struct Converging(Mutex<HashMap<Option<String>, State>>);
 struct State {
     /// Roles and databases were there once.
     done: bool,
+    /// Why a database that begins from a backup is not there yet.
+    restoring: Option<String>,
     /// What was last tried to its end, right or refused.
     tried: Option<u64>,
     /// What was found right as a whole, and when.
@@ -84,8 +88,9 @@ struct Work {
 struct Outcome {
     all: bool,
     problems: Vec<Problem>,
-    /// A script has failed: it is tried again soon.
-    script_failed: bool,
+    /// A script has failed, or a database that began from a backup is gone: it is looked at again soon.
+    is_incomplete: bool,
+    restoring: Option<String>,
     /// Databases wait for cells or for a change that goes on.
     waits: bool,
     refusals: Refusals,
@@ -94,9 +99,19 @@ struct Outcome {
 async fn work(mut work: Work) -> Result<Outcome, SqlProblem> {
     let server = Server::new(&work.names, &work.tls, &work.password);
     let admin = server.admin().await?;
+
+    // A database that is to come from a backup is left out of all else until it is open.
+    let whole = work.spec.clone();
+    let session =
+        Session { kubernetes: &work.kubernetes, names: &work.names, spec: &whole, server: &server, admin: &admin };
+    let closed = first_restore::closed(&session).await?;
+    work.spec.databases.retain(|d| closed.iter().all(|c| c.name != d.name));
+    work.texts.retain(|t| closed.iter().all(|c| c.name != t.database));
     if work.all {
         sql::make_databases(&server, &admin, &work.spec, &work.logins).await?;
     }
+    let restores = first_restore::begin(&session, &closed).await?;
+
     let mut places = places::place_databases(&admin, &work.spec, &mut work.refusals).await?;
     let mut failed = None;
     if work.all {
@@ -115,12 +130,13 @@ async fn work(mut work: Work) -> Result<Outcome, SqlProblem> {
         &mut places,
     )
     .await?;
-    let script_failed = failed.is_some();
+    let is_incomplete = failed.is_some() || !closed.is_empty();
     Ok(Outcome {
         all: work.all,
-        problems: failed.into_iter().chain(places.problems).collect(),
-        script_failed,
-        waits: !places.waiting.is_empty(),
+        problems: restores.problems.into_iter().chain(failed).chain(places.problems).collect(),
+        is_incomplete,
+        waits: !places.waiting.is_empty() || restores.awaited.is_some(),
+        restoring: restores.awaited,
         refusals: work.refusals,
     })
 }
@@ -155,8 +171,8 @@ impl Converging {
         problems: &mut Vec<Problem>,
     ) -> Result<Sql, OperatorError> {
         let (spec, uid) = (&database.spec, database.uid());
-        let was_done = self.0.lock().entry(uid.clone()).or_default().done;
-        let served = |why: &str| if was_done { Ok(()) } else { Err(why.to_owned()) };
+        let before = self.0.lock().entry(uid.clone()).or_default().serves();
+        let served = |why: &str| before.clone().unwrap_or_else(|| Err(why.to_owned()));
         let idle = |serves| Sql { serves, is_changing: false, is_running: false };
         let logins = match secrets::logins(client, names, spec, &keys.certificates.ca).await {
             Err(OperatorError::Missing { reason, message }) => {
@@ -225,6 +241,11 @@ impl Converging {
 }
 
 impl State {
+    /// Whether SQL is served, by the last look that came to its end; `None`: none has.
+    fn serves(&self) -> Option<Result<(), String>> {
+        self.done.then(|| self.restoring.clone().map_or(Ok(()), Err))
+    }
+
     /// Whether to look at everything (true) or at the places of rows alone; `None`: nothing is due.
     fn due(&self, spec: &DatabaseSpec, wanted: u64) -> Option<bool> {
         let is_right = self.right.is_some_and(|(hash, at)| hash == wanted && at.elapsed() < ALL_AGAIN);
@@ -241,26 +262,28 @@ impl State {
         hash: u64,
         outcome: Result<Outcome, SqlProblem>,
     ) -> Result<Result<(), String>, OperatorError> {
-        let served = |done: bool, why: String| if done { Ok(()) } else { Err(why) };
+        let before = self.serves();
+        let served = |why: String| before.clone().unwrap_or(Err(why));
         let outcome = match outcome {
             Ok(outcome) => outcome,
             Err(SqlProblem::NotServing(why)) => return Ok(Err(why)),
             Err(SqlProblem::Busy(why)) => {
                 tracing::info!(why, "SQL is looked at again soon");
-                return Ok(served(self.done, why));
+                return Ok(served(why));
             }
             Err(SqlProblem::PasswordRefused) => {
-                return Ok(served(self.done, "the operator logs in anew".to_owned()));
+                return Ok(served("the operator logs in anew".to_owned()));
             }
             Err(SqlProblem::Refused { reason, message }) => {
                 self.tried = Some(hash);
                 self.right = None;
                 self.problems = vec![Problem { reason, message: message.clone() }];
-                return Ok(served(self.done, message));
+                return Ok(served(message));
             }
             Err(SqlProblem::Operator(error)) => return Err(error),
         };
         self.done = true;
+        self.restoring = outcome.restoring;
         self.refusals = (hash, outcome.refusals);
         self.problems = outcome.problems;
         self.placed = Some(Instant::now());
@@ -269,9 +292,9 @@ impl State {
             (self.tried, self.right) = (None, None);
         } else if outcome.all {
             self.tried = Some(hash);
-            self.right = (!outcome.script_failed).then(|| (hash, Instant::now()));
+            self.right = (!outcome.is_incomplete).then(|| (hash, Instant::now()));
         }
-        Ok(Ok(()))
+        Ok(self.serves().unwrap_or(Ok(())))
     }
 }
 

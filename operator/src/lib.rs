@@ -1,12 +1,12 @@
 //! Reconciles `Database` resources into StatefulSets of cells, Deployments of routers, and all that belongs to them, and `PolicyModule`
-//! resources into policy modules of those databases.
+//! resources into policy modules of those databases. The resources of backup become their locations, schedules and jobs.
 //!
 //! ```text
 //! controller  who is watched; one reconcile at a time for each database
 //! reach       all namespaces, or some
 //! leader      one operator works, others wait
 //! reconcile   the steps, by name:
-//!   observe     what Kubernetes has                        (observe)
+//!   observe     what Kubernetes has                        (observe, sites)
 //!   secrets     CA, certificates, passwords                (secrets, certificates)
 //!   ask         what the cells say                         (cells)
 //!   decide      the one next step                          (decide, pure)
@@ -15,11 +15,14 @@
 //!   act         the step                                   (reconcile)
 //!   converge    SQL, in the background                     (converge)
 //!     roles, databases, scripts                            (sql)
+//!     databases that begin from a backup                   (first_restore)
 //!     where rows live                                      (places, residency)
+//!   backups     what can be restored                       (backup_status)
 //!   status      conditions for people and programs         (status, pure)
 //!               and events, when they change               (events)
 //! finalize    what goes with a deleted database
 //! modules     PolicyModules, by a controller of their own
+//! backups     BackupLocations, BackupSchedules, Backups and Restores, likewise
 //! ```
 //! Nothing is remembered between two reconciles that could not be read again: an operator that is killed at any point goes on
 //! where it was. Whether a cluster exists is asked of its cells, never read from the status.
@@ -30,6 +33,7 @@ mod error;
 mod traces;
 mod names;
 mod zones;
+mod sites;
 pub mod build;
 mod apply;
 mod observe;
@@ -40,6 +44,9 @@ mod decide;
 mod sql;
 mod places;
 mod residency;
+mod backup_sql;
+mod first_restore;
+mod backup_status;
 mod converge;
 mod status;
 mod events;
@@ -48,6 +55,7 @@ mod metrics;
 mod reconcile;
 mod reach;
 mod modules;
+mod backups;
 mod leader;
 mod controller;
 

@@ -141,7 +141,7 @@ fn cell(pod: &Pod, revisions: &BTreeMap<String, String>) -> Option<CellPod> {
     })
 }
 
-fn condition<'a>(pod: &'a Pod, kind: &str) -> Option<&'a str> {
+pub fn condition<'a>(pod: &'a Pod, kind: &str) -> Option<&'a str> {
     let conditions = pod.status.as_ref()?.conditions.as_ref()?;
     conditions.iter().find(|c| c.type_ == kind).map(|c| c.status.as_str())
 }

@@ -1,6 +1,7 @@
 //! One look at a database, as named steps. Each reads the world anew, so it may be cut off anywhere.
 
 use crate::apply::{apply, params};
+use crate::backup_status;
 use crate::build::{Input, objects};
 use crate::cells::{self, Cluster, Order};
 use crate::controller::Options;
@@ -14,6 +15,7 @@ use crate::names::{Names, OPERATOR_NAME};
 use crate::observe::{Observed, observe};
 use crate::places;
 use crate::secrets::{self, Keys};
+use crate::sites;
 use crate::status::{Seen, condition, status};
 use crds::{Database, DatabaseStatus};
 use k8s_openapi::api::{
@@ -137,6 +139,7 @@ pub async fn reconcile(database: &Database, context: &Context) -> Result<Action,
     }
     let router_image = observed.routers.iter().find_map(|r| r.image.as_deref());
     let router_image = router_image.filter(|_| !decision.rolled).unwrap_or(cell_image);
+    let backup_sites = sites::read(client, &names).await?;
     let input = Input {
         database,
         cell_image,
@@ -146,6 +149,7 @@ pub async fn reconcile(database: &Database, context: &Context) -> Result<Action,
         certificates: &keys.certificates,
         operator_namespace: &context.options.namespace,
         has_pod_monitors: context.has_pod_monitors().await,
+        backup_sites: &backup_sites,
     };
     let mut wrote = false;
     for object in objects(&input) {
@@ -179,6 +183,8 @@ pub async fn reconcile(database: &Database, context: &Context) -> Result<Action,
     let look =
         context.converging.look(client, database, &names, can_ask.then_some(cells), &keys, &mut problems);
     let sql = span("converge").run(look).await?;
+    let backups = backup_status::look(client, database, &backup_sites, can_ask.then_some(&keys));
+    let backups = span("backups").run(backups).await?;
     explain_pods(&observed, &mut problems);
     let seen = Seen {
         database,
@@ -186,6 +192,7 @@ pub async fn reconcile(database: &Database, context: &Context) -> Result<Action,
         cluster: &cluster,
         decision: &decision,
         sql,
+        backups: &backups,
         problems: &problems,
         wrote,
         is_known: keys.is_known,
@@ -403,6 +410,13 @@ async fn report(database: &Database, context: &Context, new: &DatabaseStatus) ->
         let labels = [names.namespace.as_str(), &names.database, &condition.type_];
         context.metrics.conditions.with_label_values(&labels).set(i64::from(condition.status == "True"));
     }
+    for kind in [crds::CONDITION_BACKUP_CURRENT, crds::CONDITION_RESTORE_PROVEN] {
+        if new.conditions.iter().all(|c| c.type_ != kind) {
+            let labels = [names.namespace.as_str(), &names.database, kind];
+            // Most databases never had it.
+            drop(context.metrics.conditions.remove_label_values(&labels));
+        }
+    }
     if database.status.as_ref() == Some(new) {
         return Ok(());
     }
@@ -434,7 +448,13 @@ fn events(old: &DatabaseStatus, new: &DatabaseStatus) -> Vec<Event> {
     for condition in &new.conditions {
         let before = old.conditions.iter().find(|c| c.type_ == condition.type_);
         let turned = before.is_none_or(|b| (&b.status, &b.reason) != (&condition.status, &condition.reason));
-        let is_bad = condition.type_ == crds::CONDITION_DEGRADED && condition.status == "True";
+        let is_bad = match condition.type_.as_str() {
+            crds::CONDITION_DEGRADED => condition.status == "True",
+            crds::CONDITION_BACKUP_CURRENT | crds::CONDITION_RESTORE_PROVEN => {
+                condition.status == "False" && before.is_some_and(|b| b.status == "True")
+            }
+            _ => false,
+        };
         if turned && is_bad {
             out.push(event(EventType::Warning, &condition.reason, &condition.message));
         } else if turned && condition.type_ == crds::CONDITION_READY && before.is_some() {

@@ -12,7 +12,7 @@ use tokio_postgres::{Client, Config, config::SslMode, error::SqlState};
 use tokio_postgres_rustls::MakeRustlsConnect;
 
 /// The database that every cluster has.
-const MAINTENANCE: &str = "postgres";
+pub const MAINTENANCE: &str = "postgres";
 const CONNECT: Duration = Duration::from_secs(5);
 /// The Service knows a router for some seconds after its node was lost: another try finds another one.
 const CONNECT_TRIES: usize = 3;

@@ -1,5 +1,6 @@
 //! What people and programs are told: a pure function. Nothing in it moves while nothing happens.
 
+use crate::backup_status::Backups;
 use crate::cells::Cluster;
 use crate::converge::Sql;
 use crate::decide::Decision;
@@ -20,6 +21,7 @@ pub struct Seen<'a> {
     pub cluster: &'a Cluster,
     pub decision: &'a Decision,
     pub sql: Sql,
+    pub backups: &'a Backups,
     pub problems: &'a [Problem],
     /// Objects were just changed, and what Kubernetes makes of them is not seen yet.
     pub wrote: bool,
@@ -74,6 +76,7 @@ pub fn status(seen: &Seen<'_>, now: Time) -> DatabaseStatus {
         version: upgrade(seen).map(|upgrade| upgrade.version.clone()),
         pending_version: pending_version(seen).cloned(),
         cluster_id: overview.map(|o| o.cluster_id.iter().map(|b| format!("{b:02x}")).collect()),
+        backups: seen.backups.restorable(seen.database),
     };
     let old = seen.database.status.as_ref().map(|s| s.conditions.as_slice()).unwrap_or_default();
     let new = [
@@ -83,8 +86,9 @@ pub fn status(seen: &Seen<'_>, now: Time) -> DatabaseStatus {
     ];
     status.conditions = new
         .into_iter()
-        .map(|(kind, (is, reason, message))| {
-            let value = if is { "True" } else { "False" };
+        .map(|(kind, (is, reason, message))| (kind, (if is { "True" } else { "False" }, reason, message)))
+        .chain(seen.backups.conditions())
+        .map(|(kind, (value, reason, message))| {
             condition(old, kind, value, reason, message, seen.database.metadata.generation, &now)
         })
         .collect();

@@ -16,10 +16,13 @@ rules:
     resources: [databases]
     verbs: [get, list, watch, patch]
   - apiGroups: [meridiandb.dev]
-    resources: [policymodules]
+    resources: [policymodules, backupschedules, backups, restores]
     verbs: [list, watch]
   - apiGroups: [meridiandb.dev]
-    resources: [databases/status, policymodules/status]
+    resources: [backuplocations]
+    verbs: [get, list, watch]
+  - apiGroups: [meridiandb.dev]
+    resources: [databases/status, policymodules/status, backuplocations/status, backupschedules/status, backups/status, restores/status]
     verbs: [patch]
   - apiGroups: [meridiandb.dev]
     resources: [databases/finalizers]
@@ -44,7 +47,7 @@ rules:
     verbs: [create]
   - apiGroups: [""]
     resources: [persistentvolumeclaims]
-    verbs: [list, watch, patch, delete, deletecollection]
+    verbs: [get, list, watch, patch, delete, deletecollection]
   - apiGroups: [apps]
     resources: [statefulsets]
     verbs: [get, list, watch, create, patch, delete, deletecollection]
@@ -108,7 +111,7 @@ roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ include "me
 subjects:
   - { kind: ServiceAccount, name: {{ include "meridian.name" . }}, namespace: {{ .Release.Namespace }} }
 ---
-# For people: `kubectl create rolebinding ... --clusterrole=edit` includes Databases and their PolicyModules.
+# For people: `kubectl create rolebinding ... --clusterrole=edit` includes Databases, their PolicyModules and their backups.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -119,7 +122,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
   - apiGroups: [meridiandb.dev]
-    resources: [databases, databases/scale, policymodules]
+    resources: [databases, databases/scale, policymodules, backuplocations, backupschedules, backups, restores]
     verbs: [get, list, watch, create, update, patch, delete]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -131,5 +134,5 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
   - apiGroups: [meridiandb.dev]
-    resources: [databases, policymodules]
+    resources: [databases, policymodules, backuplocations, backupschedules, backups, restores]
     verbs: [get, list, watch]

@@ -8,7 +8,7 @@ mod access;
 
 use crate::names::Names;
 use crate::zones::{routers, zones};
-use crds::{Database, Region};
+use crds::{Database, Region, Site};
 use proto::certs::Pair;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -27,6 +27,8 @@ pub struct Input<'a> {
     pub operator_namespace: &'a str,
     /// The cluster knows PodMonitors.
     pub has_pod_monitors: bool,
+    /// Of all its BackupLocations.
+    pub backup_sites: &'a [Site],
 }
 
 /// Certificates of the processes.

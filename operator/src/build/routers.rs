@@ -3,7 +3,7 @@
 
 use super::{Input, container_security, nodes_of, owned, pod_security, probe, with_traces};
 use crate::names::{LABEL_REGION, Names};
-use crate::ports;
+use crate::{ports, sites};
 use crds::{Region, Routers, ServiceType};
 use serde_json::{Value, json};
 
@@ -91,6 +91,20 @@ pub fn deployment(input: &Input<'_>, names: &Names, region: &Region, replicas: i
     };
     // The default of five minutes is long for a process that has nothing to lose.
     let leave = |taint: &str| json!({ "key": taint, "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 20 });
+
+    let mut volumes = vec![
+        json!({ "name": "tmp", "emptyDir": {} }),
+        json!({ "name": "certs", "secret": { "secretName": names.router_tls(Some(&region.name)) } }),
+    ];
+    let mut mounts = vec![
+        json!({ "name": "tmp", "mountPath": "/tmp" }),
+        json!({ "name": "certs", "mountPath": "/certs", "readOnly": true }),
+    ];
+    for of_backups in sites::mounts(input.backup_sites, &region.name) {
+        volumes.push(of_backups.volume);
+        mounts.push(of_backups.mount);
+    }
+
     json!({
         "apiVersion": "apps/v1",
         "kind": "Deployment",
@@ -138,15 +152,9 @@ pub fn deployment(input: &Input<'_>, names: &Names, region: &Region, replicas: i
                         "readinessProbe": probe("/readyz", 2, 2),
                         "lifecycle": { "preStop": { "sleep": { "seconds": FORGET_SECONDS } } },
                         "terminationMessagePolicy": "FallbackToLogsOnError",
-                        "volumeMounts": [
-                            { "name": "tmp", "mountPath": "/tmp" },
-                            { "name": "certs", "mountPath": "/certs", "readOnly": true },
-                        ],
+                        "volumeMounts": mounts,
                     }],
-                    "volumes": [
-                        { "name": "tmp", "emptyDir": {} },
-                        { "name": "certs", "secret": { "secretName": names.router_tls(Some(&region.name)) } },
-                    ],
+                    "volumes": volumes,
                 },
             },
         },

@@ -35,6 +35,7 @@ fn every_object_of_a_database_is_as_it_was() {
             certificates: &certificates,
             operator_namespace: "meridian-system",
             has_pod_monitors: name.starts_with("regions"),
+            backup_sites: &[],
         };
         let all: Vec<String> = objects(&input).iter().map(|o| serde_saphyr::to_string(o).unwrap()).collect();
         let text = all.join("---\n");
@@ -66,6 +67,7 @@ fn cells_and_routers_are_told_where_traces_go() {
         certificates: &Certificates { ca: "ca".to_owned(), pairs: BTreeMap::new() },
         operator_namespace: "meridian-system",
         has_pod_monitors: false,
+        backup_sites: &[],
     };
 
     let objects = objects(&input);
