@@ -10,8 +10,8 @@ TARGET_DIR := $(or $(CARGO_TARGET_DIR),target)
 CARGO := scripts/cargo.sh
 
 .PHONY: help demo bin/meridian check test test-sql test-all sim sim-schema test-release test-dist test-root test-starvation test-queries \
-	test-mix test-work test-upgrade test-apps test-drivers test-regress accept e2e generate release dist bench bench-queries bench-schema bench-policies \
-	bench-foreign-keys bench-code fmt lint clean
+	test-mix test-backup test-work test-upgrade test-apps test-drivers test-regress accept e2e generate release dist bench bench-queries bench-schema bench-policies \
+	bench-foreign-keys bench-code bench-backup fmt lint clean
 
 help: ## lists the targets
 	@grep -hE '^[a-zA-Z/_-]+:.*##' Makefile | sed 's/:.*## /\t/' | expand -t 16
@@ -60,6 +60,9 @@ test-queries: $(if $(MERIDIAN),,bin/meridian) ## random queries beside PostgreSQ
 test-mix: $(if $(MERIDIAN),,bin/meridian) ## random schemas and writes of all features beside PostgreSQL 15, under faults; ARGS=--help
 	@scripts/test-mix.sh $(ARGS)
 
+test-backup: $(if $(MERIDIAN),,bin/meridian) ## backs up and restores a bank under kills, into an S3 server that fails; needs micromamba; ARGS=--help
+	@scripts/test-backup.sh $(ARGS)
+
 test-work: $(if $(MERIDIAN),,bin/meridian) ## selective statements must read about as many rows as in PostgreSQL 15; ARGS=--help
 	@scripts/test-work.sh $(ARGS)
 
@@ -103,6 +106,10 @@ bench-schema: ## schema changes beside PostgreSQL 15, release build; ARGS="--cas
 bench-code: ## functions, triggers, notifications and search beside PostgreSQL 15, release build or MERIDIAN=binary; ARGS="--cases loop"
 	@$(if $(MERIDIAN),,scripts/release.sh)
 	@MERIDIAN="$$(realpath $(or $(MERIDIAN),$(TARGET_DIR)/release/meridian))" scripts/bench-code.sh $(ARGS)
+
+bench-backup: ## backup and restore of 2 GB beside pg_dump and pg_restore, release build or MERIDIAN=binary; ARGS="--megabytes 200"
+	@$(if $(MERIDIAN),,scripts/release.sh)
+	@MERIDIAN="$$(realpath $(or $(MERIDIAN),$(TARGET_DIR)/release/meridian))" scripts/bench-backup.sh $(ARGS)
 
 bench-policies: ## what a shard key by a policy module costs, against the same table without; release build
 	@scripts/release.sh

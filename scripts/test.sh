@@ -33,6 +33,8 @@ step "cells that join and leave, and a disk that is lost"
 scripts/test-members.sh
 step "three regions, one of which is killed under load"
 scripts/test-regions.sh
+step "a bank that is backed up into folders under load and a kill, and restored"
+scripts/test-backup.sh --short
 step "the rows that selective statements read, and random queries beside PostgreSQL 15, while ranges split and a cell is killed"
 scripts/test-queries.sh --short
 step "all features together beside PostgreSQL 15, while leases move and cells are killed"

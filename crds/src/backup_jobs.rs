@@ -18,7 +18,11 @@ use std::collections::BTreeMap;
     category = "meridian",
     doc = "One backup, made once. Deleting this resource neither stops the job nor deletes files: CANCEL JOB and a schedule's retention do that.",
     printcolumn(name = "Database", type_ = "string", json_path = ".spec.databaseRef"),
-    printcolumn(name = "State", type_ = "string", json_path = ".status.conditions[?(@.type==\"Ready\")].reason"),
+    printcolumn(
+        name = "State",
+        type_ = "string",
+        json_path = ".status.conditions[?(@.type==\"Ready\")].reason"
+    ),
     printcolumn(name = "Percent", type_ = "integer", json_path = ".status.job.percent"),
     printcolumn(name = "Moment", type_ = "string", json_path = ".status.job.moment"),
     printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp")
@@ -53,7 +57,11 @@ pub struct BackupSpec {
     category = "meridian",
     doc = "Makes a new database from a backup, once. It never overwrites one. Deleting this resource neither stops the job nor drops the database.",
     printcolumn(name = "Database", type_ = "string", json_path = ".spec.databaseRef"),
-    printcolumn(name = "State", type_ = "string", json_path = ".status.conditions[?(@.type==\"Ready\")].reason"),
+    printcolumn(
+        name = "State",
+        type_ = "string",
+        json_path = ".status.conditions[?(@.type==\"Ready\")].reason"
+    ),
     printcolumn(name = "Percent", type_ = "integer", json_path = ".status.job.percent"),
     printcolumn(name = "Moment", type_ = "string", json_path = ".status.job.moment"),
     printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp")

@@ -64,7 +64,8 @@ pub fn restore(spec: &RestoreSpec, label: &str) -> String {
     let table = |name: &String| name.splitn(2, '.').map(quoted).collect::<Vec<_>>().join(".");
     let tables: Vec<String> = spec.tables.iter().flatten().map(table).collect();
     let tables = if tables.is_empty() { String::new() } else { format!(" TABLES ({})", tables.join(", ")) };
-    let as_of = as_of.as_ref().map(|time| format!(" AS OF SYSTEM TIME {}", literal(time))).unwrap_or_default();
+    let as_of =
+        as_of.as_ref().map(|time| format!(" AS OF SYSTEM TIME {}", literal(time))).unwrap_or_default();
 
     let pairs: Vec<String> = region_map.iter().map(|(old, new)| format!("{old}={new}")).collect();
     let region_map = (!pairs.is_empty()).then(|| pairs.join(", "));
@@ -103,9 +104,11 @@ pub struct FoundJob {
 
 impl FoundJob {
     fn of(row: &Row) -> Result<FoundJob, tokio_postgres::Error> {
-        let (finished, now): (Option<SystemTime>, SystemTime) = (row.try_get("finished")?, row.try_get("now")?);
+        let (finished, now): (Option<SystemTime>, SystemTime) =
+            (row.try_get("finished")?, row.try_get("now")?);
         let progress: Option<f64> = row.try_get("progress")?;
-        let count = |column: &str| row.try_get::<_, Option<i64>>(column).map(|n| n.filter(|_| finished.is_some()));
+        let count =
+            |column: &str| row.try_get::<_, Option<i64>>(column).map(|n| n.filter(|_| finished.is_some()));
         Ok(FoundJob {
             job: crds::Job {
                 id: row.try_get::<_, i64>("id")?.to_string(),
@@ -159,7 +162,8 @@ impl Session<'_> {
     /// # Errors
     /// `Busy`: to be tried again soon.
     pub async fn jobs(&self, label: &str) -> Result<Vec<FoundJob>, SqlProblem> {
-        let sql = "select *, now() from meridian_catalog.backup_jobs where starts_with(label, $1) order by created";
+        let sql =
+            "select *, now() from meridian_catalog.backup_jobs where starts_with(label, $1) order by created";
         let rows = self.admin.query(sql, &[&label]).await.map_err(not_now)?;
         rows.iter().map(FoundJob::of).collect::<Result<_, _>>().map_err(not_now)
     }
@@ -170,7 +174,9 @@ impl Session<'_> {
         match self.server.connect_as_operator(database).await {
             Ok(_) => Ok(Presence::Open),
             Err(e) if e.code() == Some(&SqlState::INVALID_CATALOG_NAME) => Ok(Presence::Absent),
-            Err(e) if e.code() == Some(&SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE) => Ok(Presence::BeingRestored),
+            Err(e) if e.code() == Some(&SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE) => {
+                Ok(Presence::BeingRestored)
+            }
             Err(e) => Err(not_now(e)),
         }
     }
@@ -190,11 +196,10 @@ impl Session<'_> {
         // Its status may still be that of an earlier Database of this name.
         let sql = "select 1 from meridian_catalog.backup_locations where name = $1";
         let is_in_sql = !self.admin.query(sql, &[&location_name(name)]).await.map_err(not_now)?.is_empty();
-        let ready = location
-            .status
-            .iter()
-            .flat_map(|status| &status.conditions)
-            .find(|c| c.type_ == CONDITION_READY && c.observed_generation == location.metadata.generation);
+        let ready =
+            location.status.iter().flat_map(|status| &status.conditions).find(|c| {
+                c.type_ == CONDITION_READY && c.observed_generation == location.metadata.generation
+            });
         let why = match ready {
             Some(ready) if ready.status != "True" => ready.message.as_str(),
             Some(_) if is_in_sql => return Ok(None),
@@ -240,7 +245,10 @@ mod tests {
     #[test]
     fn every_field_of_a_backup_and_a_restore_is_in_its_statement() {
         let all = from_value(json!({ "databaseRef": "shop", "location": "far-away" })).unwrap();
-        assert_eq!(backup(&all, "l"), r#"BACKUP CLUSTER INTO LOCATION "far_away" WITH (detached, label = 'l')"#);
+        assert_eq!(
+            backup(&all, "l"),
+            r#"BACKUP CLUSTER INTO LOCATION "far_away" WITH (detached, label = 'l')"#
+        );
         let one = BackupSpec { database: Some("a\"b".to_owned()), incremental: true, ..all };
         assert_eq!(
             backup(&one, "l"),

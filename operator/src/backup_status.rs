@@ -97,7 +97,8 @@ impl Schedule {
             (Some(error), _) => ("Failing", error.clone()),
             (None, None) => ("NoBackupYet", "its first backup has not ended".to_owned()),
             (None, Some((last, age))) if self.log_every.is_some_and(|every| *age > every + LAG_MAX) => {
-                let by = self.held_back_by.as_ref().map(|by| format!(", held back by {by}")).unwrap_or_default();
+                let by =
+                    self.held_back_by.as_ref().map(|by| format!(", held back by {by}")).unwrap_or_default();
                 ("Lagging", format!("the last restorable moment is {last}{by}"))
             }
             (None, Some((last, _))) if self.overdue > OVERDUE_MAX => {
@@ -199,7 +200,9 @@ impl Backups {
     pub fn restorable(&self, database: &Database) -> Vec<Restorable> {
         match self {
             Backups::Unused => Vec::new(),
-            Backups::Unknown => database.status.as_ref().map(|status| status.backups.clone()).unwrap_or_default(),
+            Backups::Unknown => {
+                database.status.as_ref().map(|status| status.backups.clone()).unwrap_or_default()
+            }
             Backups::Known(known) => known.restorable.clone(),
         }
     }
@@ -218,7 +221,10 @@ impl Backups {
 impl Known {
     fn current(&self) -> Verdict {
         let missing = self.missing.iter().map(|name| {
-            ("ScheduleMissing", format!("schedule {name} does not run: `kubectl get backupschedules` says why"))
+            (
+                "ScheduleMissing",
+                format!("schedule {name} does not run: `kubectl get backupschedules` says why"),
+            )
         });
         let faults = self.schedules.iter().filter_map(Schedule::fault).chain(missing).collect();
         denial(faults).unwrap_or_else(|| match self.schedules.is_empty() {
@@ -236,7 +242,11 @@ impl Known {
             .collect();
         let doubts = self.schedules.iter().filter_map(Schedule::doubt).collect();
         denial(doubts).unwrap_or_else(|| match proofs.is_empty() {
-            true => ("False", "NotScheduled", "no schedule of one database has `verify` at level Restore".to_owned()),
+            true => (
+                "False",
+                "NotScheduled",
+                "no schedule of one database has `verify` at level Restore".to_owned(),
+            ),
             false => ("True", "Restored", proofs.join("; ")),
         })
     }
@@ -284,7 +294,10 @@ mod tests {
             assert_eq!(known(&[schedule]).current().1, reason);
         }
         assert_eq!(known(&[]).current().1, "NoSchedule");
-        assert_eq!(Known { missing: vec!["m".to_owned()], ..known(&[aged(0)]) }.current().1, "ScheduleMissing");
+        assert_eq!(
+            Known { missing: vec!["m".to_owned()], ..known(&[aged(0)]) }.current().1,
+            "ScheduleMissing"
+        );
     }
 
     #[test]
@@ -296,6 +309,9 @@ mod tests {
         assert_eq!(known(&[aged(0)]).proven().1, "NotScheduled");
         assert_eq!(known(&[aged(0), proven.clone()]).proven().0, "True");
         assert_eq!(known(&[waiting, proven.clone()]).proven().1, "NotYet");
-        assert_eq!(known(&[proven, failed]).proven(), ("False", "VerifyFailed", "schedule n: damaged".to_owned()));
+        assert_eq!(
+            known(&[proven, failed]).proven(),
+            ("False", "VerifyFailed", "schedule n: damaged".to_owned())
+        );
     }
 }

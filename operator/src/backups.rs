@@ -150,6 +150,7 @@ async fn look<K: Kind>(resource: &K, client: &Client) -> Result<Outcome, SqlProb
     };
     let server = Server::new(&names, &tls, &password);
     let admin = server.admin().await?;
-    let session = Session { kubernetes: client, names: &names, spec: &database.spec, server: &server, admin: &admin };
+    let session =
+        Session { kubernetes: client, names: &names, spec: &database.spec, server: &server, admin: &admin };
     resource.keep(&session).await
 }

@@ -102,8 +102,13 @@ async fn work(mut work: Work) -> Result<Outcome, SqlProblem> {
 
     // A database that is to come from a backup is left out of all else until it is open.
     let whole = work.spec.clone();
-    let session =
-        Session { kubernetes: &work.kubernetes, names: &work.names, spec: &whole, server: &server, admin: &admin };
+    let session = Session {
+        kubernetes: &work.kubernetes,
+        names: &work.names,
+        spec: &whole,
+        server: &server,
+        admin: &admin,
+    };
     let closed = first_restore::closed(&session).await?;
     work.spec.databases.retain(|d| closed.iter().all(|c| c.name != d.name));
     work.texts.retain(|t| closed.iter().all(|c| c.name != t.database));

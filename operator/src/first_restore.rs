@@ -125,7 +125,9 @@ fn next(database: &Closed, jobs: &[FoundJob], prefix: &str) -> Next {
     let Some(last) = failed.last() else { return Next::Start(format!("{prefix}first")) };
     let pause = RETRY_MIN.saturating_mul(1 << (failed.len() - 1).min(16)).min(RETRY_MAX);
     match last.ended_ago.is_some_and(|ago| ago < pause) {
-        true => Next::Pause(format!("{}; it is tried again {} s after its end", last.describe(), pause.as_secs())),
+        true => {
+            Next::Pause(format!("{}; it is tried again {} s after its end", last.describe(), pause.as_secs()))
+        }
         false => Next::Start(format!("{prefix}after-{}", last.job.id)),
     }
 }
@@ -183,7 +185,11 @@ mod tests {
         assert!(matches!(next(&database(Presence::BeingRestored, true), &[], "a/"), Next::Wait(_)));
 
         assert_eq!(next(&absent, &[job("a/first", "succeeded", Some(1))], "b/"), Next::StayAway);
-        assert_eq!(next(&database(Presence::Absent, true), &[], "a/"), Next::StayAway, "also when its job is forgotten");
+        assert_eq!(
+            next(&database(Presence::Absent, true), &[], "a/"),
+            Next::StayAway,
+            "also when its job is forgotten"
+        );
     }
 
     #[test]

@@ -18,7 +18,9 @@ pub fn file(secret: &SecretKey) -> String {
 
 pub fn url(site: &Site) -> String {
     match &site.volume {
-        Some(SiteVolume { claim_name, folder: Some(folder) }) => format!("file://{VOLUMES}/{claim_name}/{folder}"),
+        Some(SiteVolume { claim_name, folder: Some(folder) }) => {
+            format!("file://{VOLUMES}/{claim_name}/{folder}")
+        }
         Some(SiteVolume { claim_name, folder: None }) => format!("file://{VOLUMES}/{claim_name}"),
         None => site.url.clone().unwrap_or_default(),
     }
@@ -41,7 +43,8 @@ pub struct Mount {
 /// What the routers of a region mount. A Secret that is missing keeps no router from starting.
 pub fn mounts(sites: &[Site], region: &str) -> Vec<Mount> {
     let own = || sites.iter().filter(|site| is_reached_from(site, region));
-    let claims: BTreeSet<&str> = own().filter_map(|site| Some(site.volume.as_ref()?.claim_name.as_str())).collect();
+    let claims: BTreeSet<&str> =
+        own().filter_map(|site| Some(site.volume.as_ref()?.claim_name.as_str())).collect();
     let mut keys: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
     for secret in own().flat_map(secrets) {
         keys.entry(secret.name.as_str()).or_default().insert(secret.key.as_str());
@@ -128,7 +131,8 @@ mod tests {
         .unwrap();
         let has = |region: &str| {
             let volumes: Vec<Value> = mounts(&sites, region).into_iter().map(|mount| mount.volume).collect();
-            let pod: PodSpec = serde_json::from_value(json!({ "containers": [], "volumes": volumes })).unwrap();
+            let pod: PodSpec =
+                serde_json::from_value(json!({ "containers": [], "volumes": volumes })).unwrap();
             sites.iter().map(|site| is_mounted(site, &pod)).collect::<Vec<_>>()
         };
         assert_eq!(has("eu"), [true, false, true]);

@@ -100,6 +100,8 @@ class Run:
             for step in takewhile(lambda _: self.has_time(), range(steps)):
                 if options.fault_every and step % options.fault_every == options.fault_every // 2:
                     generator.fault()
+                if step == steps // 3:
+                    generator.back_up()
                 generator.step()
             generator.audit()
         except Failure as failure:

@@ -204,6 +204,9 @@ class Generator:
         times = f" {draw.random.uniform(0, 0.5):.2f} {draw.one([0, 0, 7])}" if command == "kill" else ""
         self.run([f"\\{command} {self.any_table().name}{times}"])
 
+    def back_up(self) -> None:
+        self.run(["\\backup"])
+
     def step(self) -> None:
         self.unit(lambda: [*self.session(), *transaction.draw(self.draw, self.any_table())])
 
@@ -213,7 +216,7 @@ class Generator:
         self.run([if_placement_allows(self.draw, f"create materialized view {self.draw.name('m')} as {rows}")])
 
     def audit(self) -> None:
-        """All rows, by the table and by each index; then Meridian's own check, and the markers."""
+        """All rows, by the table and by each index; then Meridian's own check, a restored copy, and the markers."""
         draw = self.draw
         for table in draw.schema.tables:
             self.run([listed(table.shown, table.name)])
@@ -232,4 +235,5 @@ class Generator:
         for view in draw.schema.views:
             if view.kind == "materialized":
                 self.run([listed(view.columns, view.name), ours(f"check table {view.name}")])
+        self.run(["\\restore"])
         self.run(["\\markers"])

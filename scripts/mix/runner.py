@@ -17,7 +17,7 @@ import psycopg
 from .answers import CONNECTION_LOST, Answer, ask, difference, failed
 from .faults import Faults
 from .script import HOMES, ONCE, OWN_PREFIX, Server, Unit, listed, refusals, text_for
-from .servers import REGIONS, Client, Failure, Servers
+from .servers import LOCATION, REGIONS, Client, Failure, Servers
 
 CONFLICTS = ("40001", "40P01")
 # Only a fault excuses these.
@@ -45,6 +45,15 @@ CATALOG = [
     "select distinct tgname, tgenabled from pg_trigger where tgname ~ '^r\\d+$'",
 ]
 DISTRIBUTED = "select table_name, citus_table_type from citus_tables order by 1"
+# What a restored copy must share with its original, beyond CATALOG. PostgreSQL spells it otherwise, or does not have it.
+DEFINITIONS = [
+    DISTRIBUTED,
+    "select indexdef from pg_indexes where schemaname = 'public'",
+    "select viewname, definition from pg_views where schemaname = 'public'",
+    f"select conname, pg_get_constraintdef(k.oid) from pg_constraint k join pg_class c on c.oid = conrelid {IN_PUBLIC}",
+    f"select relname, relacl from pg_class {IN_PUBLIC}",
+    "select table_name, locality, residency from meridian_catalog.tables where database = current_database() and schema_name = 'public'",
+]
 
 
 class Interrupted(Exception):
@@ -79,6 +88,10 @@ class Runner:
             self.faults.wait()
             self.faults.count_ranges(self.database)
             self.search_files()
+        elif command == "\\backup":
+            self.run_job(f"backup database {self.database} into location {LOCATION} with detached,", "full")
+        elif command == "\\restore":
+            self.restore()
         elif command == "\\at":
             return self.transaction(rest, unit[1:])
         elif command.startswith("\\") and command != "\\copy":
@@ -256,6 +269,41 @@ class Runner:
                 raise Failure("\n".join(["CHECK TABLE finds problems", *problems]))
             self.counts["indexes and constraints checked"] += len(ours.rows)
         return ours
+
+    def run_job(self, statement: str, purpose: str) -> None:
+        """By its label, a statement that is repeated finds its job again."""
+
+        def run(client: Client) -> None:
+            if (answer := self.ask_meridian(client, f"{statement} label = '{self.database} {purpose}'")).code:
+                raise Failure(f"a job of backup fails\n{answer}\nin: {statement}")
+
+        self.retried(HOMES[0], run)
+
+    def restore(self) -> None:
+        """Restores the backup that ran beside the statements, with an incremental one on top, and compares the copy."""
+        copy, backup = f"{self.database}_restored", f"backup database {self.database} into location {LOCATION} with"
+        self.faults.wait()
+        self.run_job(backup, "full")
+        self.run_job(f"{backup} incremental,", "incremental")
+        self.run_job(f"restore database {self.database} from location {LOCATION} with new_db_name = '{copy}',", "restore")
+
+        tables = self.tables()
+        rows = [listed(columns, table) for table, columns in tables.items()]
+        homes = [f"select meridian_region, count(*) from {table} group by 1" for table in tables]
+
+        def differs(original: Client) -> str | None:
+            with self.servers.meridian(1, copy) as restored:
+                for query in CATALOG + DEFINITIONS + rows + homes:
+                    ours, theirs = self.ask_meridian(restored, query), self.ask_meridian(original, query)
+                    if theirs.code and query in CATALOG + DEFINITIONS:
+                        return f"nothing can be compared\n{theirs}\nin: {query}"
+                    if found := difference(query, ours, theirs):
+                        return f"{found.replace('PostgreSQL:', 'the original:')}\nin: {query}"
+            return None
+
+        if found := self.retried(HOMES[0], differs):
+            raise Failure(f"a restored copy differs: {found}")
+        self.counts["tables restored"] += len(tables)
 
     def search_files(self) -> None:
         """No log may hold a marker or a panic, and under PLACEMENT RESTRICTED no file of another region may hold a marker."""

@@ -21,6 +21,7 @@ SCRIPTS = Path(__file__).resolve().parent.parent
 # Cells are numbered from 1, as in three-cells.sh.
 REGIONS = dict(enumerate([*HOMES * 3, THIRD_REGION], 1))
 SPLIT_BYTES = 300_000
+LOCATION = "folders"
 CONNECT_TIMEOUT_S = 30
 EXIT_TIMEOUT_S = 60
 POSTGRES_SETTINGS = ["max_prepared_transactions = 4", "fsync = off", "jit = off", "timezone = 'UTC'", "shared_buffers = '256MB'"]
@@ -49,7 +50,7 @@ def without_holes(path: Path) -> bytes:
 class Servers:
     def __init__(self, binary: Path, work: Path, base_port: int) -> None:
         self.binary, self.base_port = binary.resolve(), base_port
-        self.cells, self.postgres_home = work / "cells", work / "postgres"
+        self.cells, self.postgres_home, self.backups = work / "cells", work / "postgres", work / "backups"
         self.environment = os.environ | {
             "MERIDIAN": str(self.binary),
             "BASE_PORT": str(base_port),
@@ -66,7 +67,7 @@ class Servers:
     def start(self) -> None:
         """Both begin empty."""
         self.stop()
-        for folder in self.cells, self.postgres_home:
+        for folder in self.cells, self.postgres_home, self.backups:
             shutil.rmtree(folder, ignore_errors=True)
         self.start_cells()
 
@@ -84,6 +85,11 @@ class Servers:
         for client in self.postgres("postgres"), self.meridian(1, "app"):
             with client:
                 client.execute(f"create role {ROLE}")
+
+        with self.meridian(1, "app") as client:
+            for region in sorted(set(REGIONS.values())):
+                (self.backups / region).mkdir(parents=True)
+                client.execute(f"create backup location {LOCATION} for region '{region}' at 'file://{self.backups / region}'")
 
     def start_cells(self) -> None:
         """Starts those that do not run, and waits until all are ready."""

@@ -1,8 +1,9 @@
-//! This binary opens the data that earlier releases stored (`tests/releases`). The test needs psql, tar and zstd.
+//! This binary opens the data that earlier releases stored, and restores their backups (`tests/releases`). The tests need psql, tar
+//! and zstd.
 
 use super::backends::until;
 use super::demo::Demo;
-use super::sql::rows;
+use super::sql::{rows, run};
 use std::path::Path;
 use std::process::{Command, Stdio};
 use workload::postgres::connect;
@@ -54,12 +55,39 @@ async fn data_of_format_8_is_read_whole_and_upgraded() {
     assert!(findings.lines().all(|line| line.ends_with("|0|")), "{findings}");
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn backups_of_format_1_are_restored_into_an_empty_cluster() {
+    let release = Path::new("tests/releases/backup-1").canonicalize().expect("the folder of the backups");
+    let expected = std::fs::read_to_string(release.join("read.expected")).expect("the expected answers");
+    let dir = unpack(&release.join("backups.tar.zst"));
+    let (backups, key) = (dir.path().join("backups"), release.join("test.key"));
+    let moment = std::fs::read_to_string(backups.join("moment")).expect("the moment to restore");
+
+    let demo = Demo::start();
+    let client = connect(&demo.url).await.expect("a connection");
+    for region in ["eu-west", "us-east", "ap-south"] {
+        let site = format!("'file://{}' with key_file = '{}'", backups.join(region).display(), key.display());
+        run(&client, &format!("create backup location kept for region '{region}' at {site}")).await;
+    }
+    run(&client, &format!("restore cluster from location kept as of system time '{}'", moment.trim())).await;
+
+    assert_eq!(answers(&release, &demo.url), expected);
+}
+
+fn unpack(archive: &Path) -> tempfile::TempDir {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let unpacked = Command::new("tar").arg("xf").arg(archive).arg("-C").arg(dir.path()).status();
+    assert!(
+        unpacked.expect("tar starts").success(),
+        "{} does not unpack: is zstd installed?",
+        archive.display()
+    );
+    dir
+}
+
 async fn is_read_whole_and_upgraded(release: &Path) -> tempfile::TempDir {
     let expected = std::fs::read_to_string(release.join("read.expected")).expect("the expected answers");
-    let dir = tempfile::tempdir().expect("a temporary directory");
-    let unpacked =
-        Command::new("tar").arg("xf").arg(release.join("data.tar.zst")).arg("-C").arg(dir.path()).status();
-    assert!(unpacked.expect("tar starts").success(), "the data does not unpack: is zstd installed?");
+    let dir = unpack(&release.join("data.tar.zst"));
 
     for start in ["as the release left it", "after the upgrade and a kill"] {
         let demo = Demo::open(&dir.path().join("data"), &[], Stdio::inherit());

@@ -54,7 +54,9 @@ impl Kind for Restore {
             if let Some(problem) = session.location_hindrance(&spec.from.location).await? {
                 return Ok(Outcome::Waits(problem));
             }
-            if let Some(region) = places::region_without_cells(session.admin, session.spec).await.map_err(not_now)? {
+            if let Some(region) =
+                places::region_without_cells(session.admin, session.spec).await.map_err(not_now)?
+            {
                 let message = format!("the cells of {region} have not all come yet");
                 return Ok(Outcome::Waits(Problem { reason: "CellsMissing", message }));
             }

@@ -86,7 +86,8 @@ impl Stored {
     }
 
     fn remove(&self, name: &str) -> String {
-        let site = self.region.as_ref().map_or_else(|| "DEFAULT".to_owned(), |it| format!("REGION {}", quoted(it)));
+        let site =
+            self.region.as_ref().map_or_else(|| "DEFAULT".to_owned(), |it| format!("REGION {}", quoted(it)));
         format!("DROP BACKUP LOCATION IF EXISTS {} FOR {site}", quoted(name))
     }
 }
@@ -133,7 +134,8 @@ async fn lack(site: &Site, session: &Session<'_>) -> kube::Result<Option<Problem
     if let Some(region) = &site.region
         && session.spec.regions.iter().all(|it| it.name != *region)
     {
-        let message = format!("region {region} is not among spec.regions of Database {}", session.names.database);
+        let message =
+            format!("region {region} is not among spec.regions of Database {}", session.names.database);
         return Ok(Some(Problem { reason: "RegionMissing", message }));
     }
     if let Some(volume) = &site.volume
@@ -161,13 +163,17 @@ async fn lack(site: &Site, session: &Session<'_>) -> kube::Result<Option<Problem
 
 /// Any router of a region may get its work, so all that are ready must have the files.
 fn routers_awaited(site: &Site, routers: &[Pod]) -> Option<Problem> {
-    let reaches = |pod: &Pod| pod.labels().get(LABEL_REGION).is_some_and(|it| sites::is_reached_from(site, it));
-    let ready: Vec<&Pod> =
-        routers.iter().filter(|pod| reaches(pod) && observe::condition(pod, "Ready") == Some("True")).collect();
+    let reaches =
+        |pod: &Pod| pod.labels().get(LABEL_REGION).is_some_and(|it| sites::is_reached_from(site, it));
+    let ready: Vec<&Pod> = routers
+        .iter()
+        .filter(|pod| reaches(pod) && observe::condition(pod, "Ready") == Some("True"))
+        .collect();
 
     let whose = site.region.as_deref().unwrap_or("the Database");
     if ready.is_empty() {
-        let message = format!("no router of {whose} is ready, and only routers reach a site: see routers.replicas");
+        let message =
+            format!("no router of {whose} is ready, and only routers reach a site: see routers.replicas");
         return Some(Problem { reason: "RoutersMissing", message });
     }
     let is_mounted = |pod: &&Pod| pod.spec.as_ref().is_some_and(|spec| sites::is_mounted(site, spec));
@@ -203,15 +209,22 @@ mod tests {
 
         let found: Vec<Stored> = sites.iter().map(Stored::wanted).collect();
         assert!(changes("main", &sites, &found).is_empty());
-        assert_eq!(changes("main", &sites[..1], &found), [r#"DROP BACKUP LOCATION IF EXISTS "main" FOR DEFAULT"#]);
-        assert_eq!(changes("main", &sites[1..], &found), [r#"DROP BACKUP LOCATION IF EXISTS "main" FOR REGION "eu""#]);
+        assert_eq!(
+            changes("main", &sites[..1], &found),
+            [r#"DROP BACKUP LOCATION IF EXISTS "main" FOR DEFAULT"#]
+        );
+        assert_eq!(
+            changes("main", &sites[1..], &found),
+            [r#"DROP BACKUP LOCATION IF EXISTS "main" FOR REGION "eu""#]
+        );
     }
 
     #[test]
     fn a_site_waits_until_every_ready_router_of_its_region_has_its_files() {
         let all = sites();
         let router = |region: &str, ready: &str, mounted: &[Site]| -> Pod {
-            let volumes: Vec<Value> = sites::mounts(mounted, region).into_iter().map(|it| it.volume).collect();
+            let volumes: Vec<Value> =
+                sites::mounts(mounted, region).into_iter().map(|it| it.volume).collect();
             from_value(json!({
                 "metadata": { "labels": { LABEL_REGION: region } },
                 "spec": { "containers": [], "volumes": volumes },
@@ -221,8 +234,14 @@ mod tests {
         };
         let awaited = |routers: &[Pod]| routers_awaited(&all[0], routers).map(|problem| problem.reason);
 
-        assert_eq!(awaited(&[router("us", "True", &all), router("eu", "False", &all)]), Some("RoutersMissing"));
+        assert_eq!(
+            awaited(&[router("us", "True", &all), router("eu", "False", &all)]),
+            Some("RoutersMissing")
+        );
         assert_eq!(awaited(&[router("eu", "True", &all), router("eu", "True", &[])]), Some("RollRouters"));
-        assert_eq!(awaited(&[router("eu", "True", &all), router("eu", "False", &[]), router("us", "True", &[])]), None);
+        assert_eq!(
+            awaited(&[router("eu", "True", &all), router("eu", "False", &[]), router("us", "True", &[])]),
+            None
+        );
     }
 }

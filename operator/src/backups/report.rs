@@ -12,7 +12,8 @@ const SUCCEEDED: &str = "Succeeded";
 const FAILED: &str = "Failed";
 const CANCELLED: &str = "Cancelled";
 /// The reasons that need a person.
-const WARNINGS: [&str; 6] = [FAILED, CANCELLED, "SqlRefused", "SecretMissing", "ClaimMissing", "RegionMissing"];
+const WARNINGS: [&str; 6] =
+    [FAILED, CANCELLED, "SqlRefused", "SecretMissing", "ClaimMissing", "RegionMissing"];
 
 fn ready(status: &JobStatus) -> Option<&Condition> {
     status.conditions.iter().find(|condition| condition.type_ == CONDITION_READY)
@@ -29,7 +30,8 @@ pub fn status(old: &JobStatus, outcome: Outcome, generation: Option<i64>, now: &
     let (value, reason, message) = match outcome {
         Outcome::Kept(what) => ("True", "Created", what),
         Outcome::Job(found) => {
-            let said = (if found.has_succeeded() { "True" } else { "False" }, reason_of(&found), found.describe());
+            let said =
+                (if found.has_succeeded() { "True" } else { "False" }, reason_of(&found), found.describe());
             job = Some(found.job);
             said
         }
@@ -86,7 +88,9 @@ mod tests {
         assert!(silent.job.is_some() && !is_final(&silent), "it is not started again in another cluster");
         assert!(!is_final(&after(&silent, job("reverting", None))));
 
-        for (state, said) in [("succeeded", "True Succeeded"), ("failed", "False Failed"), ("cancelled", "False Cancelled")] {
+        for (state, said) in
+            [("succeeded", "True Succeeded"), ("failed", "False Failed"), ("cancelled", "False Cancelled")]
+        {
             let ended = after(&silent, job(state, Some(Duration::ZERO)));
             assert_eq!(format!("{} {}", ended.conditions[0].status, ended.conditions[0].reason), said);
             assert!(is_final(&ended) && event(&silent, &ended).is_some() && event(&ended, &ended).is_none());
@@ -99,6 +103,9 @@ mod tests {
         let silent = || Outcome::Silent("no router".to_owned());
         assert!(!is_final(&kept) && kept.job.is_none());
         assert_eq!(after(&kept, silent()), kept);
-        assert_eq!(status(&kept, silent(), Some(2), &Time(Timestamp::UNIX_EPOCH)).conditions[0].status, "False");
+        assert_eq!(
+            status(&kept, silent(), Some(2), &Time(Timestamp::UNIX_EPOCH)).conditions[0].status,
+            "False"
+        );
     }
 }

@@ -89,7 +89,8 @@ impl Stored {
             .text("verify_level", self.verify.as_ref().map(|(_, level)| level.as_str()))
             .flag("paused", self.paused)
             .clause();
-        let (name, target, location) = (quoted(name), target(self.database.as_deref()), quoted(&self.location));
+        let (name, target, location) =
+            (quoted(name), target(self.database.as_deref()), quoted(&self.location));
         format!("CREATE OR REPLACE BACKUP SCHEDULE {name} FOR {target} INTO LOCATION {location}{with}")
     }
 }
@@ -97,7 +98,8 @@ impl Stored {
 /// Of a duration as the schema lets it through. Any other text gives zero, which SQL refuses.
 fn seconds(duration: &str) -> i64 {
     const UNITS: [(char, i64); 5] = [('s', 1), ('m', 60), ('h', 3_600), ('d', 86_400), ('w', 604_800)];
-    let in_unit = |(unit, seconds): (char, i64)| duration.strip_suffix(unit)?.parse::<i64>().ok()?.checked_mul(seconds);
+    let in_unit =
+        |(unit, seconds): (char, i64)| duration.strip_suffix(unit)?.parse::<i64>().ok()?.checked_mul(seconds);
     UNITS.into_iter().find_map(in_unit).unwrap_or(0)
 }
 
@@ -113,8 +115,11 @@ async fn keep(schedule: &BackupSchedule, session: &Session<'_>) -> Result<Outcom
     }
 
     // A schedule that runs can be paused or changed, also while its location is in trouble.
-    let is_new = found.is_none_or(|found| found.database != wanted.database || found.location != wanted.location);
-    if is_new && let Some(problem) = session.backup_hindrance(spec.database.as_deref(), &spec.location).await? {
+    let is_new =
+        found.is_none_or(|found| found.database != wanted.database || found.location != wanted.location);
+    if is_new
+        && let Some(problem) = session.backup_hindrance(spec.database.as_deref(), &spec.location).await?
+    {
         return Ok(Outcome::Waits(problem));
     }
 

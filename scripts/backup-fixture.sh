@@ -1,0 +1,43 @@
+#!/usr/bin/env bash
+# backup-fixture.sh DIR: writes DIR/backups.tar.zst from the SQL in DIR, which is a folder like meridian/tests/releases/backup-1.
+# It also writes read.expected, by the database that was backed up and not by a restore. MERIDIAN: the binary.
+set -euo pipefail
+dir=$(realpath -e "${1:?usage: backup-fixture.sh DIR}")
+cd "$(dirname "$0")/.."
+. scripts/checks.sh
+[ ! -e "$dir/backups.tar.zst" ] || fail "$dir has its backups, and those of a release are never written again"
+
+work=$(mktemp -d)
+"${MERIDIAN:-bin/meridian}" demo --no-sample --data-dir "$work/data" --listen-sql 127.0.0.1:0 --listen-http 127.0.0.1:0 >"$work/demo.log" 2>&1 &
+demo=$!
+trap 'kill -9 $demo; wait $demo 2>/dev/null || true; rm -rf "$work"' EXIT
+on_fail "$work/demo.log"
+until_true "the demo starts" 120 grep -q "Ctrl-C stops" "$work/demo.log"
+url=$(grep -o -m 1 "postgresql://[^']*" "$work/demo.log")
+
+run() { psql "$url" -X -q -v ON_ERROR_STOP=1 -f "$dir/$1" || fail "$1"; }
+holds() { [ "$(sql "$url" "$1")" = t ]; }
+next_second() { sql "$url" "select date_trunc('second', now() + interval '1 s')"; }
+covered() { until_true "the log reaches $1" 120 holds "select last_restorable >= '$1' from meridian_catalog.backup_status"; }
+
+for region in eu-west us-east ap-south; do
+  mkdir -p "$work/backups/$region"
+  sql "$url" "create backup location kept for region '$region' at 'file://$work/backups/$region' with key_file = '$dir/test.key'"
+done
+run full.sql
+sql "$url" "create backup schedule kept for cluster into location kept with log_every = '1 s'"
+covered "$(next_second)"
+run incremental.sql
+sql "$url" "backup cluster into location kept with incremental" | grep -q '|incremental|' || fail "the second backup is incremental"
+run log.sql
+moment=$(next_second)
+covered "$moment"
+(cd "$dir" && LC_ALL=C.UTF-8 psql "$url" -Xq -f read.sql >read.expected 2>&1)
+run later.sql
+covered "$(next_second)"
+sql "$url" "drop backup schedule kept"
+until_true "the schedule ends" 120 holds "select bool_and(finished is not null) from meridian_catalog.jobs"
+
+echo "$moment" >"$work/backups/moment"
+tar --zstd -cf "$dir/backups.tar.zst" -C "$work" backups
+ok "$dir/backups.tar.zst, to be restored as of $moment"

@@ -1,0 +1,103 @@
+"""Backs up and restores a bank under load, while processes are killed and the bucket fails."""
+
+import argparse
+import os
+import shutil
+import signal
+import sys
+import tempfile
+import time
+from contextlib import ExitStack
+from pathlib import Path
+from random import Random, randrange
+
+from .bank import REGIONS, Bank
+from .bucket import Failure, minio
+from .cases import ALL, NEED_PROXY, SHORT, Case, Trial
+from .cluster import running
+from .location import create_location, folder_site, s3_site
+from .proxy import proxy
+
+# Small, so that the bank's ranges split.
+CELL_ARGUMENTS = "--split-bytes 100000"
+SHORT_DEFAULTS = {"seed": 1, "kills": 1, "restores": 2}
+LOG_LINES_SHOWN = 15
+
+
+def parse_options() -> argparse.Namespace:
+    cases = "\n".join(f"  {case.__name__}: {case.__doc__}" for case in ALL)
+    parser = argparse.ArgumentParser(
+        prog="test-backup.sh", description=__doc__, epilog=f"cases:\n{cases}", formatter_class=argparse.RawTextHelpFormatter
+    )
+    option = parser.add_argument
+    option("--binary", type=Path, required=True, help=argparse.SUPPRESS)
+    option("--minio", type=Path, help=argparse.SUPPRESS)
+    option("--folders", action="store_true", help="backs up into folders, and leaves out the cases that need a failing bucket")
+    option("--short", action="store_true", help="--folders, with one kill and three cases, as `make test` runs it")
+    option("--cases", nargs="+", choices=[case.__name__ for case in ALL], metavar="CASE", help="only these")
+    option("--seed", type=int, default=randrange(10**6), help="of transfers, kills, faults and seconds (a new one)")
+    option("--kills", type=int, default=8, help="while the bank is open (%(default)s)")
+    option("--restores", type=int, default=6, help="of random seconds (%(default)s)")
+    option("--steps", type=int, default=4, help="requests of a job at which all is killed; 1000 takes each (%(default)s)")
+    option("--keep", type=Path, metavar="DIR", help="a new folder that keeps data, buckets and logs")
+
+    if parser.parse_args().short:
+        parser.set_defaults(**SHORT_DEFAULTS)
+    options = parser.parse_args()
+    options.binary = options.binary.resolve()
+    if not options.minio and {case.__name__ for case in NEED_PROXY} & set(options.cases or []):
+        parser.error("these cases need the S3 server: " + ", ".join(case.__name__ for case in NEED_PROXY))
+    return options
+
+
+def chosen(options: argparse.Namespace) -> list[Case]:
+    if options.cases:
+        return [case for case in ALL if case.__name__ in options.cases]
+    return SHORT if options.short else [case for case in ALL if options.minio or case not in NEED_PROXY]
+
+
+def run(options: argparse.Namespace, work: Path, cleanup: ExitStack) -> None:
+    between = None
+    if options.minio:
+        server = cleanup.enter_context(minio(options.minio, work / "s3"))
+        between = cleanup.enter_context(proxy(server.port, options.seed))
+        sites = [s3_site(work / "sites", region, server, between.server_port) for region in REGIONS]
+    else:
+        sites = [folder_site(work / "sites", region) for region in REGIONS]
+
+    base_port = int(os.environ["BASE_PORT"])
+    cluster = cleanup.enter_context(running(options.binary, work / "cells", base_port, REGIONS * 3, CELL_ARGUMENTS))
+    create_location(cluster, sites)
+    trial = Trial(options, cluster, Bank(cluster, options.seed), sites, between, Random(options.seed))
+
+    for case in chosen(options):
+        started = time.monotonic()
+        case(trial)
+        cluster.check_health()
+        print(f"ok   {case.__name__}, in {time.monotonic() - started:.0f} s")
+
+    print(f"{trial.bank.acknowledged()} transfers were acknowledged, and {trial.bank.changes} schema changes")
+    if between:
+        print(f"of {between.requests} requests: " + ", ".join(f"{count} {fault.value}" for fault, count in between.met.items()))
+
+
+def main() -> None:
+    options = parse_options()
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
+    work = options.keep.resolve() if options.keep else Path(tempfile.mkdtemp())
+    work.mkdir(parents=True, exist_ok=not options.keep)
+    print(f"seed {options.seed}")
+
+    try:
+        with ExitStack() as cleanup:
+            run(options, work, cleanup)
+    except Failure as failure:
+        for log in sorted(work.glob("*/cell*.log")):
+            print(f"--- the end of {log.relative_to(work)}", *log.read_text().splitlines()[-LOG_LINES_SHOWN:], sep="\n")
+        sys.exit(f"FAIL with seed {options.seed}: {failure}")
+    finally:
+        if not options.keep:
+            shutil.rmtree(work)
+
+
+main()

@@ -1,0 +1,309 @@
+"""What is done to the bank and its backups. Each case begins and ends without a schedule, and with a healthy bucket."""
+
+import argparse
+import itertools
+import time
+from collections.abc import Callable, Iterator
+from concurrent.futures import Future, ThreadPoolExecutor
+from contextlib import contextmanager
+from dataclasses import dataclass, field
+from random import Random
+
+from . import markers
+from .bank import DATABASE, REGIONS, Bank, timestamp
+from .bucket import Failure, until
+from .cluster import Cluster, running
+from .location import JOB_TIMEOUT_S, LOCATION, Job, Site, await_restorable, create_location, status
+from .proxy import FLAKY, Fault, Proxy
+
+BACKUP = f"backup database {DATABASE} into location {LOCATION}"
+VERIFY = f"verify backup database {DATABASE} in location {LOCATION}"
+DAMAGED = "XX001"
+# Between two faults.
+TRANSFERS = 30
+# While a bucket takes nothing.
+TRANSFERS_IN_OUTAGE = 200
+LAG_S = 40
+GROWTH_BYTES_MAX = 200 << 20
+HOLD_S = 60
+RETENTION_S = 60
+NEW_CLUSTER_PORTS = 30
+
+
+@dataclass
+class Trial:
+    options: argparse.Namespace
+    cluster: Cluster
+    bank: Bank
+    sites: list[Site]
+    # None: the sites are folders.
+    proxy: Proxy | None
+    random: Random
+    copies: Iterator[str] = field(default_factory=lambda: (f"copy{number}" for number in itertools.count()))
+
+    @contextmanager
+    def schedule(self, *options: str) -> Iterator[int]:
+        """Gives a second from which on all must be restorable."""
+        clause = ", ".join(["log_every = '1 s'", *options])
+        self.cluster.ask(
+            f"create or replace backup schedule often for database {DATABASE} into location {LOCATION} with {clause}"
+        )
+        yield self.covered_second()
+
+        self.cluster.ask("drop backup schedule if exists often")
+        under_way = "select count(*) from meridian_catalog.backup_jobs where kind <> 'restore' and finished is null"
+        until("the schedule's backups end", lambda: self.cluster.value(under_way) == 0, JOB_TIMEOUT_S)
+
+    @contextmanager
+    def flaky_bucket(self) -> Iterator[None]:
+        if not self.proxy:
+            yield
+            return
+        with self.proxy.failing(FLAKY):
+            yield
+
+    def kill_some(self) -> None:
+        """One cell, a region, or all; each carries a router."""
+        cells, region = self.cluster.cells, self.random.choice(REGIONS)
+        one, of_region = [self.random.choice(list(cells))], [cell for cell in cells if cells[cell] == region]
+        self.cluster.check_health()
+        self.cluster.kill(*(one if self.options.short else self.random.choice([one, one, of_region, list(cells)])))
+        self.cluster.start()
+
+    def catch_up(self) -> int:
+        """Gives a second after all that has been acknowledged, once it can be restored."""
+        second = int(time.time()) + 1
+        await_restorable(self.cluster, DATABASE, second)
+        return second
+
+    def covered_second(self) -> int:
+        """Gives a second that the log covers, also if that has only just begun with a full backup."""
+        self.catch_up()
+        return self.catch_up()
+
+    def start_restore(self, second: int | None, cluster: Cluster | None = None) -> tuple[Job, str]:
+        name, as_of = next(self.copies), f" as of system time {timestamp(second)}" if second else ""
+        statement = f"restore database {DATABASE} from location {LOCATION}{as_of}"
+        return Job(cluster or self.cluster, statement, f"new_db_name = '{name}'"), name
+
+    def judge(self, job: Job, name: str, second: int) -> None:
+        job.succeed()
+        transfers = self.bank.check(job.cluster, name, second)
+        job.cluster.ask(f"drop database if exists {name} with (force)")
+        print(f"     {timestamp(second)} has its {transfers} transfers")
+
+    def restore(self, second: int, cluster: Cluster | None = None) -> None:
+        self.judge(*self.start_restore(second, cluster), second)
+
+    def check_nothing_is_left(self, name: str) -> None:
+        if self.cluster.value(f"select count(*) from pg_database where datname = '{name}'"):
+            raise Failure(f"a restore that has not succeeded leaves the database {name}")
+
+
+def any_second(trial: Trial) -> None:
+    """Under load, schema changes, kills and a flaky bucket, random seconds are restored."""
+    bank, options = trial.bank, trial.options
+    with trial.flaky_bucket(), trial.schedule("full = '@every 45 s'", "incremental = '@every 10 s'") as first:
+        with bank.open():
+            for _ in range(options.kills):
+                bank.await_transfers(trial.random.randint(1, 2 * TRANSFERS))
+                trial.kill_some()
+            bank.await_transfers(TRANSFERS)
+        last = trial.catch_up()
+
+    if not bank.changes:
+        raise Failure("no schema change has succeeded")
+    for second in [last, *(trial.random.randint(first, last) for _ in range(options.restores - 1))]:
+        with trial.flaky_bucket():
+            job, name = trial.start_restore(second)
+            if not options.short and trial.random.random() < 0.5:
+                trial.kill_some()
+            trial.judge(job, name, second)
+
+
+def no_row_abroad(trial: Trial) -> None:
+    """Each region's rows lie in its own bucket and in no other, and no log holds a row or a key."""
+    with trial.schedule(), trial.bank.open():
+        trial.bank.await_transfers(TRANSFERS)
+        trial.catch_up()
+    markers.check(trial.sites, trial.bank.markers)
+
+    hidden = [*(site.key for site in trial.sites), *itertools.chain(*trial.bank.markers.values())]
+    for log in trial.cluster.logs():
+        if any(markers.has(log.read_bytes(), text) for text in hidden):
+            raise Failure(f"{log.name} holds a marker or a key")
+
+
+def damage(trial: Trial) -> None:
+    """A file that is missing or damaged, and a wrong key, are errors that say so. Such a restore leaves nothing."""
+    site = trial.random.choice(trial.sites)
+    before = set(site.store.names())
+    Job(trial.cluster, BACKUP).succeed()
+    sizes = {name: len(site.store.get(name) or b"") for name in set(site.store.names()) - before if name.endswith(".data")}
+    file = max(sizes, key=sizes.__getitem__)
+    whole, file_name = site.store.get(file) or b"", file.rpartition("/")[2]
+
+    def restore_fails(*texts: str) -> None:
+        job, name = trial.start_restore(None)
+        job.fail(DAMAGED, *texts)
+        trial.check_nothing_is_left(name)
+
+    middle = len(whole) // 2
+    site.store.put(file, whole[:middle] + bytes([whole[middle] ^ 1]) + whole[middle + 1 :])
+    Job(trial.cluster, VERIFY).fail(DAMAGED, file_name)
+    site.store.delete(file)
+    Job(trial.cluster, VERIFY).fail(DAMAGED, file_name)
+    restore_fails(file_name)
+    site.store.put(file, whole)
+
+    site.key_file.write_text(site.key[::-1])
+    restore_fails("key")
+    site.key_file.write_text(f"{site.key[::-1]}\n{site.key}\n")
+    Job(trial.cluster, VERIFY, "level = 'decode'").succeed()
+    site.key_file.write_text(site.key)
+
+
+def outage(trial: Trial) -> None:
+    """While the bucket is silent, away, overloaded or full, writers go on and memory stays flat. Afterwards no second is missing."""
+    proxy, cluster = trial.proxy, trial.cluster
+    assert proxy
+    seconds = []
+    with trial.schedule(), trial.bank.open():
+        for fault in Fault.SILENCE, Fault.CUT_REQUEST, Fault.SLOW_DOWN, Fault.FULL:
+            memory, began = cluster.memory_bytes(), time.time()
+            with proxy.failing({fault: 1}):
+                trial.bank.await_transfers(TRANSFERS_IN_OUTAGE)
+                until("the lag is a metric", lambda: max(cluster.metric("meridian_backup_lag_seconds"), default=0) > LAG_S)
+                until("the status says why", lambda: status(cluster, DATABASE).has_reason(), JOB_TIMEOUT_S)
+                seconds.append(int((began + time.time()) / 2))
+                if status(cluster, DATABASE).seconds()[-1] >= seconds[-1]:
+                    raise Failure(f"every write is {fault.value}, and still the last restorable moment advances")
+                if (grown := max(now - before for now, before in zip(cluster.memory_bytes(), memory))) > GROWTH_BYTES_MAX:
+                    raise Failure(f"a process has grown by {grown >> 20} MiB while every write was {fault.value}")
+            trial.catch_up()
+            until("the error is over", lambda: not status(cluster, DATABASE).error)
+
+    for second in seconds:
+        trial.restore(second)
+
+
+def hold_ends(trial: Trial) -> None:
+    """A schedule whose bucket stays away gives up its hold and says so. It then begins anew."""
+    proxy, cluster = trial.proxy, trial.cluster
+    assert proxy
+    with trial.schedule(f"hold = '{HOLD_S} s'"), trial.bank.open():
+        with proxy.failing({Fault.SLOW_DOWN: 1}):
+            until("the end of the hold is told", lambda: "hold" in (status(cluster, DATABASE).error or ""), JOB_TIMEOUT_S)
+        second = trial.covered_second()
+    trial.restore(second)
+
+
+def retention(trial: Trial) -> None:
+    """Old files go, and the oldest moment that stays is whole."""
+    with trial.schedule("full = '@every 15 s'", f"retention = '{RETENTION_S} s'") as first, trial.bank.open():
+        store = trial.sites[-1].store
+        old = {name for name in store.names() if name.endswith(".data")}
+        until("old moments expire", lambda: status(trial.cluster, DATABASE).seconds().start > first, JOB_TIMEOUT_S)
+        until("their files go", lambda: old - set(store.names()), JOB_TIMEOUT_S)
+        last = trial.catch_up()
+
+    oldest = status(trial.cluster, DATABASE).seconds().start
+    if oldest > time.time() - RETENTION_S + 1:
+        raise Failure(f"{timestamp(oldest)} is the oldest moment, although {RETENTION_S} s are to be kept")
+    trial.restore(oldest)
+    trial.restore(last)
+
+
+def each_step(trial: Trial) -> None:
+    """All processes die when the bucket has done the n-th request of a backup or a restore, and before they hear of it."""
+    proxy, cluster = trial.proxy, trial.cluster
+    assert proxy
+
+    def back_up() -> None:
+        Job(cluster, BACKUP).succeed()
+
+    def restore() -> None:
+        job, name = trial.start_restore(second)
+        trial.judge(job, name, second)
+
+    def verify() -> None:
+        Job(cluster, VERIFY, "level = 'restore'").succeed()
+
+    with trial.schedule(), trial.bank.open():
+        trial.bank.await_transfers(TRANSFERS)
+        second = trial.catch_up()
+
+    for job, afterwards in (back_up, verify), (restore, cluster.check_health):
+        before = proxy.requests
+        job()
+        requests = proxy.requests - before
+        for step in sorted(trial.random.sample(range(1, requests + 1), min(requests, trial.options.steps))):
+            print(f"     {job.__name__}, killed at request {step} of about {requests}")
+            with killed_at(step, proxy, cluster):
+                job()
+            afterwards()
+
+
+@contextmanager
+def killed_at(step: int, proxy: Proxy, cluster: Cluster) -> Iterator[None]:
+    requests, as_before = itertools.count(1), proxy.before_answer
+    restarts: list[Future[None]] = []
+    with ThreadPoolExecutor(1) as pool:
+
+        def before_answer() -> None:
+            if next(requests) == step:
+                cluster.kill(*cluster.cells)
+                restarts.append(pool.submit(cluster.start))
+
+        proxy.before_answer = before_answer
+        try:
+            yield
+        finally:
+            proxy.before_answer = as_before
+            for restart in restarts:
+                restart.result()
+
+
+def cancelled(trial: Trial) -> None:
+    """A restore that is cancelled removes its database, and a backup that is stuck does not block the next."""
+    proxy, cluster = trial.proxy, trial.cluster
+    assert proxy
+    Job(cluster, BACKUP).succeed()
+    Job(cluster, BACKUP, "incremental").succeed()
+
+    # The first request for rows gets no answer, so the restore has made its database and cannot end.
+    with proxy.failing({Fault.SILENCE: 1}, only=".data"):
+        job, name = trial.start_restore(None)
+        until("the restore makes its database", lambda: cluster.value(f"select 1 from pg_database where datname = '{name}'"))
+        cluster.ask(f"cancel job {job.id}")
+        if (ended := job.end()).state != "cancelled":
+            raise Failure(f"a restore that was cancelled: {ended}")
+        trial.check_nothing_is_left(name)
+
+        unanswered = proxy.met[Fault.SILENCE]
+        stuck = Job(cluster, BACKUP)
+        until("the backup waits for its bucket", lambda: proxy.met[Fault.SILENCE] > unanswered)
+        cluster.ask(f"pause job {stuck.id}")
+    Job(cluster, BACKUP).succeed()
+    cluster.ask(f"resume job {stuck.id}")
+    stuck.succeed()
+
+
+def empty_cluster(trial: Trial) -> None:
+    """A new cluster that knows nothing but the location restores the bank."""
+    with trial.schedule(), trial.bank.open():
+        trial.bank.await_transfers(TRANSFERS)
+        second = trial.catch_up()
+
+    old = trial.cluster
+    with running(trial.options.binary, old.home.with_name("new"), old.base_port + NEW_CLUSTER_PORTS, REGIONS * 3) as new:
+        create_location(new, trial.sites)
+        trial.restore(second, new)
+        new.check_health()
+
+
+Case = Callable[[Trial], None]
+SHORT: list[Case] = [any_second, no_row_abroad, damage]
+NEED_PROXY: list[Case] = [outage, hold_ends, cancelled, each_step]
+# The search for markers comes after the faults, and before retention deletes what they have left.
+ALL: list[Case] = [any_second, damage, *NEED_PROXY, empty_cluster, no_row_abroad, retention]

@@ -1,0 +1,11 @@
+#!/usr/bin/env bash
+# Backup and restore on three cells, into an encrypted folder, beside pg_dump and pg_restore of Meridian and of PostgreSQL 15.
+#   bench-backup.sh [--cases full log] [--megabytes 200 2000] [--scale N] [--seconds N] [--rounds N]
+# TMPDIR needs room for three cells, each with the database and two restored copies of it.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+# shellcheck source=/dev/null
+. scripts/bench/peers.sh
+
+# shellcheck disable=SC2154 # peers.sh sets them
+PYTHONPATH=scripts /usr/bin/python3 -B -u -m backup.bench --binary "$MERIDIAN" --work "$work" --postgres "${postgres[0]}" "$@"
