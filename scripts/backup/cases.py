@@ -15,6 +15,7 @@ from .bucket import Failure, until
 from .cluster import Cluster, running
 from .location import JOB_TIMEOUT_S, LOCATION, Job, Site, await_restorable, create_location, status
 from .proxy import FLAKY, Fault, Proxy
+from .unpack import unpack
 
 BACKUP = f"backup database {DATABASE} into location {LOCATION}"
 VERIFY = f"verify backup database {DATABASE} in location {LOCATION}"
@@ -81,6 +82,15 @@ class Trial:
         self.catch_up()
         return self.catch_up()
 
+    def back_up(self, site: Site) -> str:
+        """Makes a full backup, and gives the name of a file with rows of that site's region."""
+        before = set(site.store.names())
+        Job(self.cluster, BACKUP).succeed()
+        for name in (name for name in site.store.names() if name.endswith(".data") and name not in before):
+            if markers.has(unpack(name, site.store.get(name) or b"", [site.key]).plain, self.bank.markers[site.region][0]):
+                return name
+        raise Failure(f"a full backup has written no accounts in {site.region}")
+
     def start_restore(self, second: int | None, cluster: Cluster | None = None) -> tuple[Job, str]:
         name, as_of = next(self.copies), f" as of system time {timestamp(second)}" if second else ""
         statement = f"restore database {DATABASE} from location {LOCATION}{as_of}"
@@ -137,10 +147,7 @@ def no_row_abroad(trial: Trial) -> None:
 def damage(trial: Trial) -> None:
     """A file that is missing or damaged, and a wrong key, are errors that say so. Such a restore leaves nothing."""
     site = trial.random.choice(trial.sites)
-    before = set(site.store.names())
-    Job(trial.cluster, BACKUP).succeed()
-    sizes = {name: len(site.store.get(name) or b"") for name in set(site.store.names()) - before if name.endswith(".data")}
-    file = max(sizes, key=sizes.__getitem__)
+    file = trial.back_up(site)
     whole, file_name = site.store.get(file) or b"", file.rpartition("/")[2]
 
     def restore_fails(*texts: str) -> None:
@@ -268,18 +275,16 @@ def cancelled(trial: Trial) -> None:
     """A restore that is cancelled removes its database, and a backup that is stuck does not block the next."""
     proxy, cluster = trial.proxy, trial.cluster
     assert proxy
-    Job(cluster, BACKUP).succeed()
-    Job(cluster, BACKUP, "incremental").succeed()
 
-    # The first request for rows gets no answer, so the restore has made its database and cannot end.
-    with proxy.failing({Fault.SILENCE: 1}, only=".data"):
+    with proxy.failing({Fault.SILENCE: 1}, only=trial.back_up(trial.sites[0])):
         job, name = trial.start_restore(None)
         until("the restore makes its database", lambda: cluster.value(f"select 1 from pg_database where datname = '{name}'"))
         cluster.ask(f"cancel job {job.id}")
         if (ended := job.end()).state != "cancelled":
             raise Failure(f"a restore that was cancelled: {ended}")
-        trial.check_nothing_is_left(name)
+    trial.check_nothing_is_left(name)
 
+    with proxy.failing({Fault.SILENCE: 1}, only=".data"):
         unanswered = proxy.met[Fault.SILENCE]
         stuck = Job(cluster, BACKUP)
         until("the backup waits for its bucket", lambda: proxy.met[Fault.SILENCE] > unanswered)

@@ -4,6 +4,7 @@
 The page is the only source. Its fenced blocks are taken in order:
 
     sh      `make demo ARGS="..."` starts the demo with these options, but in a temporary directory and on free ports.
+            Statements that name its --data-dir get that directory too.
     sql     The first line, `-- in REGION`, names the psql that gets the block. Each region keeps one psql for the whole page.
             With `-- in REGION, until the output settles` the block is repeated until it prints what the page shows.
     text    What the block before it prints, errors and notices included. A block without one must print nothing.
@@ -86,6 +87,7 @@ class Reader:
         self.port = port
         self.cleanup = cleanup
         self.directory = Path(cleanup.enter_context(tempfile.TemporaryDirectory(prefix="meridian-tutorial-")))
+        self.data_dir_shown = ""
         self.terminals: dict[str, subprocess.Popen[str]] = {}
 
     def follow(self, step: Step) -> None:
@@ -104,13 +106,16 @@ class Reader:
             self.start_demo(shlex.split(command["options"]))
             return ""
         if step.language == "sql" and (header := IN_REGION.match(step.body)):
-            return self.paste(header["region"], step.body)
+            return self.paste(
+                header["region"], step.body.replace(f"file://{self.data_dir_shown}/", f"file://{self.directory}/data/")
+            )
         raise StepError(f"this block is no step that {Path(__file__).name} knows")
 
     def start_demo(self, options: list[str]) -> None:
         if "--data-dir" not in options[:-1]:
             raise StepError("the demo needs a --data-dir")
-        options[options.index("--data-dir") + 1] = str(self.directory / "data")
+        at = options.index("--data-dir") + 1
+        self.data_dir_shown, options[at] = options[at], str(self.directory / "data")
         # The three routers take `port` and the two after it.
         http_port = self.port + 3 if self.port else 0
         addresses = ["--listen-sql", f"127.0.0.1:{self.port}", "--listen-http", f"127.0.0.1:{http_port}"]
