@@ -1,7 +1,6 @@
 //! The catalog in the system domicile: how a router loads it, changes it, and runs the jobs that long changes take.
 //!
 //! ```text
-//! followed  which keys a reader of a database's changes follows
 //! rows      descriptors, names and locks as they are stored
 //! cache     the catalog in a router's memory
 //! cuts      where ranges are split on request, and for tables that belong together
@@ -19,7 +18,6 @@
 mod options;
 mod change;
 pub mod domiciles;
-mod followed;
 mod rows;
 pub mod cache;
 pub mod cuts;
@@ -56,7 +54,6 @@ pub use domiciles::used_domiciles;
 pub use earlier_literals::settle_earlier_literals;
 pub use editor::look_ahead;
 pub use explain::is_explainable;
-pub use followed::{Followed, Stretch, domiciles_of};
 pub use inspect::{Inspector, check_tables};
 pub use jobs::{JobService, Report, ServiceJobs, ServiceWorker};
 pub use lease::{
