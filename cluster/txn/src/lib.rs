@@ -13,6 +13,7 @@
 //!   stored             locks that outlive their leaseholder
 //!   footprint          where locks may be, and where a record is
 //!   refresh            read spans: moves the read timestamp instead of restarting
+//!   export             settles the timestamp of the reads, so that others can read the same
 //!   deferred           reads of locked rows, which the commit proves
 //!   weak               READ COMMITTED and REPEATABLE READ: snapshots, and what their commits prove
 //!   task               parts of the transaction that a cell of another region runs
@@ -42,6 +43,7 @@ mod db;
 mod deferred;
 mod draw;
 pub mod error;
+mod export;
 mod flush;
 mod footprint;
 mod given_up;

@@ -82,7 +82,7 @@ pub fn has_calls(scalar: &Scalar) -> bool {
 /// What an expression waits for.
 pub enum Wanted {
     Call(Arc<Callee>, Vec<Datum>),
-    /// What `SequenceEmpty`, `Sleep` or `LockWanted` asks for.
+    /// What `SequenceEmpty`, `Sleep`, `LockWanted` or `SnapshotWanted` asks for.
     Wait(DatumError),
 }
 
@@ -125,7 +125,7 @@ impl Answers {
         match eval_in(scalar, row, &Env { answers: Some(self), ..*env }) {
             Ok(value) => Ok(Evaluated::Value(value)),
             Err(
-                wait @ (DatumError::SequenceEmpty(_) | DatumError::Sleep(_) | DatumError::LockWanted(..)),
+                wait @ (DatumError::SequenceEmpty(_) | DatumError::Sleep(_) | DatumError::LockWanted(..) | DatumError::SnapshotWanted),
             ) => Ok(Evaluated::Wants(Wanted::Wait(wait))),
             Err(error) => self.log().call.take().map(Evaluated::Wants).ok_or(error),
         }

@@ -225,8 +225,9 @@ impl Parser<'_> {
 
     fn set(&mut self) -> Result<Session> {
         if self.eat("transaction") {
-            if self.is("snapshot") {
-                return Err(PlanError::not_supported("SET TRANSACTION SNAPSHOT").at(self.at()));
+            if self.eat("snapshot") {
+                let snapshot = Some(self.string()?);
+                return Ok(Session::SetTransaction(TransactionModes { snapshot, ..Default::default() }));
             }
             return Ok(Session::SetTransaction(self.transaction_modes()?));
         }

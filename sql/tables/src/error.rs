@@ -287,6 +287,8 @@ pub enum Retry {
     Sleep(u64),
     /// The session asks for this lock, then runs the statement again.
     Lock(AdvisoryLock, Patience),
+    /// The session settles its snapshot for an export, then runs the statement again.
+    Snapshot,
 }
 
 /// A failed statement, or a notice. Boxed: a result of it stays small.
@@ -519,6 +521,7 @@ impl From<DatumError> for SqlError {
                     .with_detail("It reads a table, sends a notice or does something else that a pure function cannot.")
                     .with_hint("For USING, fill a new column by UPDATE. For a check, drop it first, and add it again afterwards.");
             }
+            DatumError::SnapshotWanted => SqlState::FEATURE_NOT_SUPPORTED,
             DatumError::InvalidArgumentForWidthBucket(_) => SqlState::INVALID_ARGUMENT_FOR_WIDTH_BUCKET,
             DatumError::InvalidArgumentForNtile(_) => SqlState::INVALID_ARGUMENT_FOR_NTILE,
             DatumError::InvalidArgumentForNthValue(_) => SqlState::INVALID_ARGUMENT_FOR_NTH_VALUE,
@@ -566,6 +569,7 @@ impl From<DatumError> for SqlError {
             DatumError::OutOfMemory { hint, .. } => error.with_hint(hint),
             DatumError::Sleep(micros) => error.with_retry(Retry::Sleep(micros)),
             DatumError::LockWanted(lock, patience) => error.with_retry(Retry::Lock(lock, patience)),
+            DatumError::SnapshotWanted => error.with_retry(Retry::Snapshot),
             DatumError::UnknownEnumPlace(_) => error.with_hint(RETRY_HINT).with_retry(Retry::NewCatalog),
             _ => error,
         }

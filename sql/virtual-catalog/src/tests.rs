@@ -356,6 +356,7 @@ fn functions_over_the_catalog_are_answered() {
         "current_query",
         "pg_cancel_backend",
         "pg_conf_load_time",
+        "pg_export_snapshot",
         "pg_postmaster_start_time",
         "pg_sleep",
         "pg_sleep_for",

@@ -54,6 +54,8 @@ pub struct TransactionModes {
     pub deferrable: Option<bool>,
     /// AS OF SYSTEM TIME.
     pub as_of: Option<Expr>,
+    /// SET TRANSACTION SNAPSHOT, which stands alone.
+    pub snapshot: Option<String>,
 }
 
 #[derive(Clone, Debug)]

@@ -547,7 +547,7 @@ pub static FUNCTIONS: &[Function] = &[
     fv(2168, "pg_database_size", &[T::NAME], T::INT8, catalog!("pg_database_size")),
     fv(2324, "pg_database_size", &[T::OID], T::INT8, catalog!("pg_database_size")),
     fs(3537, "pg_describe_object", &[T::OID, T::OID, T::INT4], T::TEXT, catalog!("pg_describe_object")),
-    fv(3809, "pg_export_snapshot", &[], T::TEXT, refused!("pg_export_snapshot")),
+    fv(3809, "pg_export_snapshot", &[], T::TEXT, catalog!("pg_export_snapshot")),
     fs(2081, "pg_function_is_visible", &[T::OID], T::BOOL, catalog!("pg_function_is_visible")),
     fs(1387, "pg_get_constraintdef", &[T::OID], T::TEXT, catalog!("pg_get_constraintdef")),
     fs(2508, "pg_get_constraintdef", &[T::OID, T::BOOL], T::TEXT, catalog!("pg_get_constraintdef")),

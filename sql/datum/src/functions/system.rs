@@ -42,7 +42,7 @@ pub fn is_of_large_objects(function: &str) -> bool {
 
 /// Whether a function is registered only to be refused by name.
 pub fn is_refused(function: &str) -> bool {
-    matches!(function, "pg_export_snapshot" | "to_ascii")
+    function == "to_ascii"
 }
 
 fn list_includes(_: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {

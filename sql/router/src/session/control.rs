@@ -161,6 +161,8 @@ impl Session {
                         SqlState::NO_ACTIVE_SQL_TRANSACTION,
                         "SET TRANSACTION can only be used in transaction blocks",
                     ));
+                } else if let Some(name) = &modes.snapshot {
+                    Box::pin(self.import_snapshot(name)).await?;
                 } else {
                     self.set_modes(modes)?;
                 }
@@ -380,7 +382,10 @@ impl Session {
 
     pub(super) async fn end(&mut self, commit: bool, chain: bool) -> SqlResult<Option<String>> {
         let (failed, block) = (self.txn.failed, self.txn.block);
-        let (read_only, as_of) = (self.txn.read_only, self.txn.as_of);
+        let (read_only, as_of) = match self.txn.read_only_before_import {
+            Some(read_only) => (read_only, None),
+            None => (self.txn.read_only, self.txn.as_of),
+        };
         let level = chain.then(|| self.shared.settings.lock().isolation());
         let deferrable = chain.then(|| self.shared.settings.lock().get("transaction_deferrable")).flatten();
         if block != Block::Explicit {

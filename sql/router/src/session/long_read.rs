@@ -109,7 +109,8 @@ impl Session {
         names: &[ObjectName],
     ) -> SqlResult<()> {
         // pg_dump empties its search path and then locks each table that it dumps. Its application name can be overridden.
-        let is_dump = self.is_long_read() && catalog.search_path.is_empty();
+        let has_snapshot = self.is_long_read() || self.txn.read_only_before_import.is_some();
+        let is_dump = has_snapshot && catalog.search_path.is_empty();
         for name in names {
             match catalog.relation(name.schema.as_deref(), &name.name) {
                 Some(Relation::Table(table)) if is_dump => plain_dump::allow(catalog, &table.descriptor)?,

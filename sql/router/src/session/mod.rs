@@ -45,6 +45,7 @@
 //! locks        asks for them, and gives them up
 //! lock_table   LOCK TABLE, and the statements that meet its locks
 //! long_read    the snapshot of pg_dump
+//! exported     pg_export_snapshot, SET TRANSACTION SNAPSHOT
 //! deferring    schema changes that lock at their commit
 //! temporary    temporary tables
 //! traces       which messages make up the span of a statement
@@ -68,6 +69,7 @@ mod check_queries;
 mod choosing;
 mod extended;
 mod explain;
+mod exported;
 mod forecast;
 mod as_of;
 mod backends;

@@ -48,7 +48,10 @@ impl Session {
     /// 25001; 25006, since what reads the past writes nothing.
     pub(super) fn set_read_only(&mut self, is_read_only: bool) -> SqlResult<()> {
         if !is_read_only && self.txn.as_of.is_some() {
-            let text = "a transaction AS OF SYSTEM TIME cannot be set to read-write mode";
+            let text = match self.txn.read_only_before_import {
+                Some(_) => "a transaction that has imported a snapshot cannot be set to read-write mode",
+                None => "a transaction AS OF SYSTEM TIME cannot be set to read-write mode",
+            };
             return Err(SqlError::new(SqlState::READ_ONLY_SQL_TRANSACTION, text));
         }
         if !is_read_only && self.txn.read_only {

@@ -269,6 +269,16 @@ impl Session {
                     Box::pin(self.take_advisory(lock, patience)).await?;
                     continue;
                 }
+                Retry::Snapshot => {
+                    self.take_back_statement()?;
+                    let Err(error) = Box::pin(self.settle_snapshot()).await else { continue };
+                    if self.attempt >= self.attempts_max() {
+                        return Err(error);
+                    }
+                    self.attempt += 1;
+                    Box::pin(self.recover(error, true)).await?;
+                    continue;
+                }
                 Retry::WithLocks => {}
                 _ if self.attempt >= self.attempts_max() => return Err(error),
                 _ => self.attempt += 1,

@@ -70,6 +70,8 @@ pub struct Settings {
     pub(super) levels: Levels,
     /// What `txid_current()` has answered in this transaction.
     pub(super) transaction_id: Option<i64>,
+    /// What `pg_export_snapshot()` answers in this statement and transaction.
+    pub(super) exported: Option<kv::Timestamp>,
     /// Names of reported parameters that changed since the client was last told.
     changed: Vec<&'static str>,
     /// Another one after each change that may make a cached plan wrong. Only the same values get the same number again.
@@ -102,6 +104,7 @@ impl Settings {
             before_calls: None,
             derived: Derived::default(),
             transaction_id: None,
+            exported: None,
             levels: Levels::default(),
             changed: Vec::new(),
             version: 0,
@@ -255,7 +258,7 @@ impl Settings {
     pub fn end_transaction(&mut self, committed: bool) {
         self.savepoints.clear();
         self.levels.of_block = None;
-        self.transaction_id = None;
+        (self.transaction_id, self.exported) = (None, None);
         let begin = self.at_begin.take();
         let had_local = !self.local.is_empty();
         if had_local {
@@ -311,9 +314,9 @@ impl Settings {
     pub fn replace_calls(&mut self, saved: Option<Saved>) -> Option<Saved> {
         std::mem::replace(&mut self.before_calls, saved)
     }
-    /// What functions have set so far stays.
+    /// A statement begins: what functions have set so far stays.
     pub fn keep_calls(&mut self) {
-        self.before_calls = None;
+        (self.before_calls, self.exported) = (None, None);
     }
 
     /// Reported parameters that changed, with their values; forgets them.

@@ -289,6 +289,7 @@ impl SessionInfo for SessionShared {
             "txid_current_if_assigned" => {
                 Ok(self.settings.lock().transaction_id.map_or(Datum::Null, Datum::Int8))
             }
+            "pg_export_snapshot" => self.export_snapshot(),
             "pg_trigger_depth" => Ok(Datum::Int4(self.within().depth)),
             "current_query" => Ok(Datum::Text(self.activity.lock().query.clone())),
             "pg_postmaster_start_time" | "pg_conf_load_time" => {

@@ -73,6 +73,8 @@ pub struct TxnContext {
     pub as_of: Option<Timestamp>,
     /// A statement said so, not the transaction: that one ends with it, so that the next one reads the present.
     pub as_of_statement: bool,
+    /// Set if that time is of an imported snapshot, which a chained transaction does not inherit.
+    pub read_only_before_import: Option<bool>,
     /// Of now(), microseconds since 2000-01-01.
     pub start_micros: i64,
     pub not_before: Timestamp,
@@ -370,6 +372,7 @@ impl Session {
         self.txn.not_before.forward(not_before);
         self.txn.uses = Uses::default();
         self.txn.kept_catalog = None;
+        self.shared.settings.lock().exported = None;
         self.txn.statistics = Default::default();
         self.txn.statement_start = None;
         Box::pin(self.txn.schema.roll_back()).await;
@@ -478,7 +481,7 @@ impl Session {
     pub(super) async fn recover(&mut self, error: SqlError, first_of_block: bool) -> SqlResult<()> {
         let anew = first_of_block && self.txn.statements == 0 && !self.has_savepoints();
         match error.retry() {
-            Retry::Never | Retry::Sequence(_) | Retry::Sleep(_) | Retry::Lock(..) => Err(error),
+            Retry::Never | Retry::Sequence(_) | Retry::Sleep(_) | Retry::Lock(..) | Retry::Snapshot => Err(error),
             Retry::Restart(at) => {
                 if let (Some(txn), Some(e)) = (self.txn.txn.clone(), error.0.txn.clone()) {
                     // The same transaction keeps its locks, and so its place in the queues.

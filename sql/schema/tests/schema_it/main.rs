@@ -32,5 +32,7 @@ mod prepared;
 mod large_tables;
 mod in_cell;
 mod changes_read;
+mod service_jobs;
+mod exported;
 mod listening;
 mod listening_faults;

@@ -176,6 +176,7 @@ impl Session {
                 self.guard_effects();
                 self.take_advisory(lock, patience).await
             }
+            Retry::Snapshot => Box::pin(self.settle_snapshot()).await,
             _ => Err(SqlError::internal(format!("nothing to wait for after {cause:?}"))),
         }
     }
