@@ -379,7 +379,7 @@ mod tests {
 
     fn block(rows: impl Iterator<Item = u32>, at: u64) -> Block {
         let mut block = BlockBuilder::default();
-        rows.for_each(|n| block.push(&row(n), (n % 5 > 0).then_some(&[7; 20][..])));
+        rows.for_each(|n| block.push(&row(n), (!n.is_multiple_of(5)).then_some(&[7; 20][..])));
         block.finish(t(at))
     }
 

@@ -27,7 +27,8 @@ impl Transaction {
 
             let limit = self.inner.state.lock().uncertainty_limit;
             self.inner.services.clock.reach(limit).await;
-            let reason = "what the transaction has read has changed before its snapshot was exported".to_owned();
+            let reason =
+                "what the transaction has read has changed before its snapshot was exported".to_owned();
             let cause = KvError::TxnRetry(TxnRetry { retry_at: limit, reason, key: Key::new() });
             self.inner.refresh_to(limit, cause).await?;
             Ok(self.read_ts())

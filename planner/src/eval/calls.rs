@@ -125,7 +125,10 @@ impl Answers {
         match eval_in(scalar, row, &Env { answers: Some(self), ..*env }) {
             Ok(value) => Ok(Evaluated::Value(value)),
             Err(
-                wait @ (DatumError::SequenceEmpty(_) | DatumError::Sleep(_) | DatumError::LockWanted(..) | DatumError::SnapshotWanted),
+                wait @ (DatumError::SequenceEmpty(_)
+                | DatumError::Sleep(_)
+                | DatumError::LockWanted(..)
+                | DatumError::SnapshotWanted),
             ) => Ok(Evaluated::Wants(Wanted::Wait(wait))),
             Err(error) => self.log().call.take().map(Evaluated::Wants).ok_or(error),
         }

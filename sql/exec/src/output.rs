@@ -45,7 +45,13 @@ fn next_piece(rest: &mut IntoIter<Row>, exprs: &[Scalar], scope: &Scope) -> Vec<
     *rest = IntoIter::default();
 
     // These ask for another attempt, which is possible only while the client has got no row.
-    if matches!(error, DatumError::SequenceEmpty(_) | DatumError::Sleep(_) | DatumError::LockWanted(..) | DatumError::SnapshotWanted) {
+    if matches!(
+        error,
+        DatumError::SequenceEmpty(_)
+            | DatumError::Sleep(_)
+            | DatumError::LockWanted(..)
+            | DatumError::SnapshotWanted
+    ) {
         out.rows.clear();
     }
     out.finish().map(Ok).into_iter().chain([Err(error.into())]).collect()

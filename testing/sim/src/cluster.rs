@@ -332,6 +332,11 @@ impl Cluster {
         let count = |cell: &Cell| cell.counters().follower_reads_served.load(Ordering::Relaxed);
         self.serving().iter().map(|(_, cell)| count(cell)).sum()
     }
+    /// Pages of changes that the cells which run now have found by their trails.
+    pub fn changes_from_trails(&self) -> u64 {
+        let counts = |cell: &Cell| cell.counts().find(|count| count.name == "changes_from_trail");
+        self.serving().iter().filter_map(|(_, cell)| counts(cell)).map(|count| count.value).sum()
+    }
     /// Dead spans that scans in the cells which run now have skipped.
     pub fn dead_spans_skipped(&self) -> u64 {
         let count = |cell: &Cell| cell.scan_counters().dead_spans_skipped.load(Ordering::Relaxed);

@@ -86,3 +86,36 @@ async fn versions_stay_for_as_long_as_a_pass_holds_their_time() {
     tokio::time::sleep(2 * MINUTE).await;
     assert!(matches!(reader.get(row(16, 1)).await, Err(TxnError::BelowCollection { .. })));
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_owner_holds_only_its_domiciles_and_only_up_to_the_greatest_age() {
+    let cells = Cells::start_configured(&[16, 17], 0, |config| config.collect_after = 2 * MINUTE).await;
+    let db = cells.db();
+    let write = async |value| {
+        for domicile in [16, 17] {
+            db.put(row(domicile, 1), bytes(value)).await.unwrap();
+        }
+    };
+    write(1).await;
+    let at = db.clock().now().to_timestamp();
+    write(2).await;
+
+    let age_max_ns = (7 * MINUTE).as_nanos() as u64;
+    let hold = history::Hold { owner: "a test".to_owned(), domicile_ids: vec![16], at, age_max_ns };
+    history::place(&db, &hold).await.unwrap();
+    let reader = db.begin(TxnOptions { start: Some(at), ..Default::default() });
+    let is_gone =
+        async |domicile| matches!(reader.get(row(domicile, 1)).await, Err(TxnError::BelowCollection { .. }));
+
+    tokio::time::sleep(5 * MINUTE).await;
+    assert_eq!(reader.get(row(16, 1)).await.unwrap(), Some(bytes(1)));
+    assert!(is_gone(17).await);
+    tokio::time::sleep(5 * MINUTE).await;
+    assert!(is_gone(16).await);
+
+    // It stays to be seen, and is forgotten only as it was seen.
+    history::forget(&db, &history::Hold { at: at.next(), ..hold.clone() }).await.unwrap();
+    assert_eq!(history::all(&db).await.unwrap(), std::slice::from_ref(&hold));
+    history::forget(&db, &hold).await.unwrap();
+    assert!(history::all(&db).await.unwrap().is_empty());
+}

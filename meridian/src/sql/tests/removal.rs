@@ -5,6 +5,7 @@ use crate::{demo, local, wiring::Databases};
 use control::{registry, removal::Remover};
 use kv::DomicileDescriptor;
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use txn::history::{self, Hold};
 
 /// Takes one step of marking, sweeping and clearing, without a grace period. Returns the domiciles that are left.
 async fn look(cluster: &local::LocalCluster, users: &Databases) -> Vec<DomicileDescriptor> {
@@ -61,7 +62,22 @@ async fn domiciles_go_when_no_database_needs_them() {
     root.batch_execute(r#"alter database shop drop region "us-east""#).await.unwrap();
     assert!(remove_unused(&cluster, &users).await.contains("shop/us-east"), "its past can be read");
 
+    let (db, rows) = (cluster.home(), look(&cluster, &users).await);
+    let hold = Hold {
+        owner: "a backup".to_owned(),
+        domicile_ids: rows
+            .iter()
+            .filter(|row| row.name == "shop/primary")
+            .map(|row| row.domicile_id)
+            .collect(),
+        at: db.clock().now().to_timestamp(),
+        age_max_ns: history::AGE_MAX.as_nanos() as u64,
+    };
+    history::place(&db, &hold).await.unwrap();
     root.batch_execute("drop database shop").await.unwrap();
+    assert!(remove_unused(&cluster, &users).await.contains("shop/primary"), "a hold names it");
+    history::release(&db, &hold.owner).await.unwrap();
+
     root.batch_execute("drop database app").await.unwrap();
     assert_eq!(
         Vec::from_iter(remove_unused(&cluster, &users).await),

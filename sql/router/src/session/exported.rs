@@ -42,7 +42,10 @@ impl Session {
 
         // A long read keeps this catalog, and would miss a table that was made through another router a moment ago.
         let is_first = self.attempt == 1 && self.txn.statements == 0 && !self.has_savepoints();
-        if is_first && self.is_long_read() && self.services.catalog.refresh().await?.version != snapshot.version {
+        if is_first
+            && self.is_long_read()
+            && self.services.catalog.refresh().await?.version != snapshot.version
+        {
             let error = SqlError::new(SqlState::SERIALIZATION_FAILURE, "the schema has changed");
             return Err(error.with_retry(Retry::NewCatalog));
         }
@@ -98,7 +101,8 @@ mod tests {
         let name = name_of(16_384, at);
         assert_eq!(parse(&name), Some((16_384, at)));
 
-        let others = [name.to_lowercase(), format!("{name}-1"), format!("+{name}"), name_of(1, Timestamp::ZERO)];
+        let others =
+            [name.to_lowercase(), format!("{name}-1"), format!("+{name}"), name_of(1, Timestamp::ZERO)];
         for other in others.iter().map(String::as_str).chain(["", "--", "00000003-0000001B-1", &name[..25]]) {
             assert_eq!(parse(other), None, "{other}");
         }

@@ -2,7 +2,8 @@
 
 use crate::world::{ONE_REGION, in_peace};
 
-const TABLES: &str = "CREATE TABLE a (v int); CREATE TABLE b (v int); INSERT INTO a VALUES (0); INSERT INTO b VALUES (0)";
+const TABLES: &str =
+    "CREATE TABLE a (v int); CREATE TABLE b (v int); INSERT INTO a VALUES (0); INSERT INTO b VALUES (0)";
 const BOTH: &str = "SELECT a.v, b.v FROM a, b";
 
 #[test]
@@ -13,7 +14,8 @@ fn an_importer_sees_what_the_exporter_does() {
         writer.lines(TABLES).await;
         exporter.lines(BOTH).await;
 
-        let levels = ["REPEATABLE READ, READ ONLY", "SERIALIZABLE, READ ONLY", "REPEATABLE READ", "SERIALIZABLE"];
+        let levels =
+            ["REPEATABLE READ, READ ONLY", "SERIALIZABLE, READ ONLY", "REPEATABLE READ", "SERIALIZABLE"];
         for (round, level) in (1..).zip(levels) {
             writer.lines(&format!("UPDATE a SET v = {round}; UPDATE b SET v = {round}")).await;
             exporter.lines(&format!("BEGIN ISOLATION LEVEL {level}")).await;

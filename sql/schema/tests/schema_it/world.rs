@@ -57,6 +57,7 @@ pub struct World {
     pub tuning: Mutex<Tuning>,
     network: Network,
     routers: Mutex<BTreeMap<u64, (Router, Life)>>,
+    stores: Mutex<BTreeMap<u64, (Arc<KvCatalogStore>, Db)>>,
 }
 
 /// Tells a story on a new cluster, in which no router runs yet.
@@ -135,7 +136,8 @@ impl World {
             domicile: OPEN,
         };
         assert!(schema::seed(&admin.db, &first).await.unwrap());
-        Ok(World { cluster, act, db: admin.db, tuning: Mutex::default(), network, routers: Mutex::default() })
+        let (tuning, routers, stores) = Default::default();
+        Ok(World { cluster, act, db: admin.db, tuning, network, routers, stores })
     }
 
     pub fn start_routers(&self) {
@@ -184,12 +186,18 @@ impl World {
         life.run(Box::pin(backends::listen(router.services().clone(), relays)));
         life.run(router::delivery::upkeep(router.services().clone()));
         life.run(Box::pin(schema::sweep_temporary(store.publisher(), router.services().clone())));
+        self.stores.lock().insert(number, (store.clone(), db));
         life.run(Box::pin(async move { store.run().await }));
         self.routers.lock().insert(number, (router, life));
     }
 
     pub fn router(&self, number: u64) -> (Router, Life) {
         self.routers.lock()[&number].clone()
+    }
+
+    /// The catalog of a router, and its client of the cells.
+    pub fn store(&self, number: u64) -> (Arc<KvCatalogStore>, Db) {
+        self.stores.lock()[&number].clone()
     }
 
     /// Tries until the router lets the client in.
