@@ -10,8 +10,10 @@ pub mod defaults;
 pub mod predefined;
 pub mod rows;
 mod usage;
+mod replace;
 
 pub use acl::{Acl, AclError, Dependents};
+pub use replace::replace_roles;
 
 use crate::descriptor::{
     DatabaseDescriptor, DescriptorKind, Grant, RoleDescriptor, SchemaDescriptor, SequenceDescriptor,

@@ -261,6 +261,6 @@ impl SchemaTransaction {
 pub(crate) fn without_scaffolding(table: &TableDescriptor) -> TableDescriptor {
     let mut bare = TableDescriptor { next_column_id: 0, next_index_id: 0, ..table.clone() };
     bare.remove_scaffolds(|_| true);
-    (bare.referenced_by, bare.job_ids) = Default::default();
+    (bare.referenced_by, bare.job_ids, bare.unproven_not_null) = Default::default();
     bare
 }

@@ -65,6 +65,10 @@ pub struct TableDescriptor {
     /// Jobs that change this table.
     #[prost(uint64, repeated, tag = "14")]
     pub job_ids: Vec<u64>,
+    /// The columns that are NOT NULL only for writers, each with the job that still looks at the older rows. A restore has no rows of
+    /// jobs, and goes by this. Release 0.8 drops it.
+    #[prost(btree_map = "uint32, uint64", tag = "620")]
+    pub unproven_not_null: BTreeMap<u32, u64>,
     /// Set while its rows are converted into another shape.
     #[prost(message, optional, boxed, tag = "50")]
     pub rewrite: Option<Box<crate::rewrite::Rewrite>>,

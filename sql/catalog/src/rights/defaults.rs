@@ -89,6 +89,14 @@ impl DefaultPrivileges {
         self.entries.iter().map(|entry| entry.grantee).chain([self.role])
     }
 
+    pub(super) fn replace_roles(&mut self, new: &mut dyn FnMut(u32) -> u32) {
+        self.role = new(self.role);
+        for entry in &mut self.entries {
+            (entry.grantee, entry.grantor) = (new(entry.grantee), new(entry.grantor));
+        }
+        self.entries.sort_by_key(|entry| entry.grantee);
+    }
+
     pub fn grant(&mut self, grantee: u32, given: Held) {
         let at = self.entries.binary_search_by_key(&grantee, |entry| entry.grantee).unwrap_or_else(|at| {
             self.entries.insert(at, Grant { grantee, grantor: self.role, ..Grant::default() });

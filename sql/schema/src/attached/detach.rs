@@ -14,7 +14,10 @@ pub async fn detach(edit: &mut Editor<'_>, fit: &FitRows) -> SqlResult<()> {
 
     let mut jobs = Vec::new();
     for &column_id in &fit.not_null_column_ids {
-        jobs.push(JobDetails::Validate(Validate { table_id, column_id, ..Default::default() }));
+        let details = Validate { table_id, column_id, ..Default::default() };
+        let job_id = edit.add_job(JobDetails::Validate(details)).await?;
+        table.job_ids.push(job_id);
+        table.unproven_not_null.insert(column_id, job_id);
     }
     for index in table.indexes.iter_mut().filter(|index| fit.index_ids.contains(&index.id)) {
         index.set_state(ElementState::DeleteOnly);

@@ -70,16 +70,17 @@ pub async fn add_primary_key(
     let nullable: Vec<u32> = table.columns.iter().filter(|c| !c.not_null).map(|c| c.id).collect();
     let mut primary = index::primary_key(edit, &mut table, name, columns, include).await?;
     key_layout::apply(edit, &mut primary, layout)?;
-    let made_not_null =
+    let made_not_null: Vec<u32> =
         nullable.into_iter().filter(|id| table.column(*id).is_some_and(|c| c.not_null)).collect();
     primary.state = ElementState::DeleteOnly as i32;
     let index_id = primary.id;
     table.new_primary = Some(Box::new(primary));
     index::refer_to_new_primary(edit, &mut table, index_id).await?;
     let details =
-        BuildIndex { table_id: id, index_id, new_primary: true, made_not_null, ..Default::default() };
+        BuildIndex { table_id: id, index_id, new_primary: true, made_not_null: made_not_null.clone(), ..Default::default() };
     let job = edit.add_job(JobDetails::BuildIndex(details)).await?;
     table.job_ids.push(job);
+    table.unproven_not_null.extend(made_not_null.into_iter().map(|column_id| (column_id, job)));
     edit.put_table(id, table).await
 }
 

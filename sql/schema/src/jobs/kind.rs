@@ -77,5 +77,6 @@ pub trait JobKind: Send + Sync {
 /// Removes a job from a table's descriptor, so that later changes do not wait for it.
 pub fn forget_job(table: &mut TableDescriptor, job_id: u64) {
     table.job_ids.retain(|id| *id != job_id);
+    table.unproven_not_null.retain(|_, id| *id != job_id);
     table.residency_change.take_if(|change| change.job_id == job_id);
 }
