@@ -76,8 +76,13 @@ pub async fn add_primary_key(
     let index_id = primary.id;
     table.new_primary = Some(Box::new(primary));
     index::refer_to_new_primary(edit, &mut table, index_id).await?;
-    let details =
-        BuildIndex { table_id: id, index_id, new_primary: true, made_not_null: made_not_null.clone(), ..Default::default() };
+    let details = BuildIndex {
+        table_id: id,
+        index_id,
+        new_primary: true,
+        made_not_null: made_not_null.clone(),
+        ..Default::default()
+    };
     let job = edit.add_job(JobDetails::BuildIndex(details)).await?;
     table.job_ids.push(job);
     table.unproven_not_null.extend(made_not_null.into_iter().map(|column_id| (column_id, job)));

@@ -1,0 +1,177 @@
+//! Takes unfinished schema changes out of the catalog of a moment. No job comes along that could finish them, and a backup has only
+//! public indexes.
+//!
+//! What was coming is left out, and what was leaving is gone. A check or a foreign key that was still being verified is stored as
+//! NOT VALID, and stays so.
+
+use catalog::{DatabaseDescriptor, DescriptorKind, IndexDescriptor, Locality, TableDescriptor, partitioning};
+use planner::parse::stored::names_column;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The objects of one database by id, the database among them.
+pub type Objects = BTreeMap<u32, DescriptorKind>;
+
+pub fn tables(objects: &Objects) -> impl Iterator<Item = (u32, &TableDescriptor)> {
+    objects.iter().filter_map(|(id, object)| match object {
+        DescriptorKind::Table(table) => Some((*id, table)),
+        _ => None,
+    })
+}
+
+pub fn table(objects: &Objects, id: u32) -> Option<&TableDescriptor> {
+    match objects.get(&id)? {
+        DescriptorKind::Table(table) => Some(table),
+        _ => None,
+    }
+}
+
+/// `notes` gets a sentence for each table whose change is left out.
+pub fn unfinished_changes(objects: &mut Objects, database: &DatabaseDescriptor, notes: &mut Vec<String>) {
+    let unborn: BTreeSet<u32> =
+        tables(objects).flat_map(|(_, table)| table.sequences_of_other_shape()).collect();
+    objects.retain(|id, _| !unborn.contains(id));
+
+    for object in objects.values_mut() {
+        match object {
+            DescriptorKind::Database(own) => {
+                own.regions.iter_mut().for_each(|region| (region.closed, region.leaving) = (false, false));
+                own.former_domicile_ids.clear();
+            }
+            DescriptorKind::Table(table) => {
+                if !table.job_ids.is_empty() {
+                    notes.push(format!("an unfinished change of table \"{}\" is left out", table.name));
+                }
+                settle_table(table, database);
+            }
+            DescriptorKind::PolicyModule(module) => (module.other, module.must_agree) = (None, false),
+            _ => {}
+        }
+    }
+}
+
+fn settle_table(table: &mut TableDescriptor, database: &DatabaseDescriptor) {
+    table.remove_scaffolds(|_| true);
+    for (id, job_id) in std::mem::take(&mut table.unproven_not_null) {
+        // The job of a new primary key goes on for a while after it has proven the key's columns.
+        if table.job_ids.contains(&job_id) && !table.primary.columns.iter().any(|key| key.column_id == id) {
+            table
+                .columns
+                .iter_mut()
+                .filter(|column| column.id == id)
+                .for_each(|column| column.not_null = false);
+        }
+    }
+    (table.rewrite, table.job_ids, table.residency_job_id) = (None, Vec::new(), 0);
+    if let Some(other) = table.new_primary.take() {
+        forget_other_primary(table, &other, database);
+    }
+
+    let (columns, gone): (Vec<_>, Vec<_>) =
+        std::mem::take(&mut table.columns).into_iter().partition(|column| column.is_public());
+    table.columns = columns;
+    table
+        .indexes
+        .retain(|index| index.is_public() && !gone.iter().any(|column| index.holds_column(column.id)));
+    for column in &gone {
+        table.checks.retain(|check| !names_column(&check.check_sql, &column.name).unwrap_or(false));
+        table.comments.retain(|comment| comment.column_id != column.id);
+    }
+
+    // Rows may have been on their way to where a policy wants them, and a region that opens may change what it wants.
+    let is_moving = table.residency_change.take().is_some();
+    table.placed &= !is_moving && database.regions.iter().all(|region| !region.closed);
+    for index in std::iter::once(&mut table.primary).chain(&mut table.indexes) {
+        index.partitions.iter_mut().for_each(|part| part.closed = false);
+        // Beside parts it means nothing, and may be that of a region that is gone.
+        index.domicile_id = index.partitions.first().map_or(index.domicile_id, |part| part.domicile_id);
+    }
+    if !table.primary.partitions.is_empty() {
+        table.domicile_id = table.primary.domicile_id;
+    }
+}
+
+fn forget_other_primary(table: &mut TableDescriptor, other: &IndexDescriptor, database: &DatabaseDescriptor) {
+    let primary = &table.primary;
+    if other.id < primary.id {
+        // It has been replaced, and takes its hidden row ids with it.
+        let in_key = |index: &IndexDescriptor, id: u32| index.columns.iter().any(|key| key.column_id == id);
+        table
+            .columns
+            .retain(|c| !c.hidden || other.constraint || !in_key(other, c.id) || in_key(primary, c.id));
+        return;
+    }
+
+    // SET LOCALITY names the new locality before any row lies there.
+    let region = database.regions.iter().find(|region| region.domicile_id == primary.domicile_id);
+    table.locality = match region {
+        _ if !primary.partitions.is_empty() => Locality::by_row(primary.region_column_id),
+        _ if primary.domicile_id == database.global_domicile_id => Locality::global(),
+        Some(region) => Locality::by_table(&region.name),
+        None => Locality::by_table(""),
+    };
+}
+
+/// Cuts the links to what is not among `objects`, and notes each foreign key that goes with them.
+pub fn loose_ends(objects: &mut Objects, notes: &mut Vec<String>) {
+    let mut broken_keys = BTreeSet::new();
+    for (_, child) in tables(objects) {
+        for key in &child.foreign_keys {
+            let parent = table(objects, key.parent_id);
+            let has_parent = parent.is_some_and(|parent| parent.index_of_key(key).is_some());
+            if !has_parent || key.column_ids.iter().any(|id| child.column(*id).is_none()) {
+                notes.push(format!("foreign key \"{}\" of table \"{}\" is left out", key.name, child.name));
+                broken_keys.insert(key.oid);
+            }
+        }
+    }
+
+    let ids: BTreeSet<u32> = objects.keys().copied().collect();
+    let columns: BTreeSet<(u32, u32)> = tables(objects)
+        .flat_map(|(id, table)| table.columns.iter().map(move |column| (id, column.id)))
+        .collect();
+    let is_referenced = |table: &TableDescriptor| table.referenced_by.iter().any(|id| ids.contains(id));
+    let referenced: BTreeSet<u32> =
+        tables(objects).filter(|(_, own)| is_referenced(own)).map(|(id, _)| id).collect();
+
+    for object in objects.values_mut() {
+        match object {
+            DescriptorKind::Table(table) => {
+                table.foreign_keys.retain(|key| !broken_keys.contains(&key.oid));
+                unlink(table, &ids, &referenced);
+            }
+            DescriptorKind::Sequence(own)
+                if !columns.contains(&(own.owned_by_table, own.owned_by_column)) =>
+            {
+                (own.owned_by_table, own.owned_by_column) = (0, 0);
+            }
+            DescriptorKind::Database(database) => {
+                let is_there =
+                    |schema_id: u32| schema_id < catalog::reserved::FIRST_USER_ID || ids.contains(&schema_id);
+                database.extensions.retain(|own| is_there(own.schema_id));
+                database.collations.retain(|own| is_there(own.schema_id));
+                database.search_objects.retain(|own| is_there(own.schema_id));
+                database.default_privileges.retain(|set| is_there(set.schema_id));
+            }
+            _ => {}
+        }
+    }
+}
+
+fn unlink(table: &mut TableDescriptor, ids: &BTreeSet<u32>, referenced: &BTreeSet<u32>) {
+    let users = [&mut table.used_by_views, &mut table.used_by_row_policies, &mut table.used_by_triggers];
+    for users in users.into_iter().chain([&mut table.referenced_by]) {
+        users.retain(|id| ids.contains(id));
+    }
+    if let Some(of) = &mut table.partition_of {
+        of.referenced_above.retain(|id| referenced.contains(id));
+    }
+
+    // A partition without its parent is a table of its own, as after DETACH PARTITION.
+    if table.partition_of.take_if(|of| !ids.contains(&of.parent_id)).is_some() {
+        table.checks.retain(|check| !partitioning::is_bound_check(&check.name));
+        for trigger in &mut table.triggers {
+            trigger.parent_oid = 0;
+            trigger.constraint.iter_mut().for_each(|own| own.parent_oid = 0);
+        }
+    }
+}

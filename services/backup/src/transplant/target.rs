@@ -1,0 +1,156 @@
+//! Puts a selection into its new place: new ids, roles, domiciles and regions.
+
+use super::numbers::{Numbers, Sort};
+use super::regions;
+use super::rows::{self, PartMove};
+use super::selection::Selection;
+use super::settle;
+use super::values::Values;
+use super::walk::{Visitor, walk};
+use catalog::reserved::{FIRST_USER_ID, ROOT_ROLE_ID};
+use catalog::{Descriptor, DescriptorKind};
+use datum::TypeId;
+use datum::catalog_types::OBJECT_IDS_END;
+use datum::range_types::RANGE_IDS_END;
+use kv::key::INDEX_PREFIX_LEN;
+use kv::{Bytes, DomicileId, Key, Span};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use tables::error::{SqlError, SqlResult, SqlState};
+
+/// Each map leads from the old to the new.
+pub struct Target {
+    pub name: String,
+    /// It is even, and the first of `Selection::ids_needed` ids.
+    pub first_id: u32,
+    /// At least those of `Selection::role_ids`. Values of type `regrole` follow it too.
+    pub roles: BTreeMap<u32, u32>,
+    /// All of the database's.
+    pub domiciles: BTreeMap<u32, u32>,
+    /// Those that get another name.
+    pub regions: BTreeMap<String, String>,
+}
+
+pub struct Transplant {
+    /// With their new ids, in the order of these.
+    pub descriptors: Vec<Descriptor>,
+    database_id: u32,
+    /// Of the descriptors.
+    new_ids: BTreeMap<u32, u32>,
+    /// By the old prefix.
+    moves: BTreeMap<Vec<u8>, PartMove>,
+}
+
+/// # Errors
+/// 54000: the ids are too high for a range type; those of a map of regions; XX000: the target lacks a role or a domicile.
+pub fn transplant(selection: &Selection, target: &Target) -> SqlResult<Transplant> {
+    check(selection, target)?;
+    let (pairs, roles) = (selection.pairs.clone(), target.roles.clone());
+    let numbers = Arc::new(Numbers { pairs, first_id: target.first_id, roles });
+
+    let mut objects = selection.objects.clone();
+    regions::rename(&mut objects, selection.database(), &target.regions)?;
+
+    let database_id = numbers.object(selection.database_id);
+    let mut done =
+        Transplant { descriptors: Vec::new(), database_id, new_ids: BTreeMap::new(), moves: BTreeMap::new() };
+    for (old_id, mut object) in objects {
+        let mut renumber =
+            Renumber { numbers: &numbers, domiciles: &target.domiciles, unknown_domicile: None };
+        walk(&mut object, &mut renumber);
+        if let Some(id) = renumber.unknown_domicile {
+            return Err(SqlError::internal(format!(
+                "object {old_id} lies in domicile {id}, which is not restored"
+            )));
+        }
+
+        let id = numbers.object(old_id);
+        match (&mut object, settle::table(&selection.objects, old_id)) {
+            (DescriptorKind::Database(database), _) => database.name.clone_from(&target.name),
+            (DescriptorKind::Table(new), Some(old)) => {
+                let values = Arc::new(Values::new(&numbers, old, new));
+                values.translate_descriptor(old, new)?;
+                if !old.is_plain_view() && !old.is_partitioned() {
+                    for (from, to) in old.all_indexes().zip(new.all_indexes()) {
+                        done.moves.extend(rows::moves((old_id, old), (id, &*new), [from, to], &values)?);
+                    }
+                }
+            }
+            _ => {}
+        }
+        done.new_ids.insert(old_id, id);
+        done.descriptors.push(Descriptor::new(id, object));
+    }
+    Ok(done)
+}
+
+fn check(selection: &Selection, target: &Target) -> SqlResult<()> {
+    if !target.first_id.is_multiple_of(2) || target.first_id < FIRST_USER_ID {
+        return Err(SqlError::internal(format!("the ids of a restore cannot begin at {}", target.first_id)));
+    }
+    if let Some(role) = selection.role_ids().into_iter().find(|id| !target.roles.contains_key(id)) {
+        return Err(SqlError::internal(format!("role {role} of the backup has no role to take its place")));
+    }
+
+    let has_range_types = selection.objects.keys().any(|id| TypeId(*id).range_type().is_some());
+    let ids_end = if has_range_types { RANGE_IDS_END } else { OBJECT_IDS_END };
+    if target.first_id.saturating_add(selection.ids_needed()) > ids_end {
+        let text =
+            format!("the restored objects need ids below {ids_end}, and the cluster has used all of them");
+        return Err(
+            SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, text).with_hint("Restore into a new cluster.")
+        );
+    }
+    Ok(())
+}
+
+impl Transplant {
+    pub fn database_id(&self) -> u32 {
+        self.database_id
+    }
+
+    /// `None`: the object is not restored.
+    pub fn new_id(&self, old: u32) -> Option<u32> {
+        self.new_ids.get(&old).copied()
+    }
+
+    /// The old spans of the indexes that are restored from an old domicile, in order.
+    pub fn spans(&self, domicile: DomicileId) -> Vec<Span> {
+        let own = self.moves.keys().filter(|prefix| prefix.starts_with(&domicile.0.to_be_bytes()));
+        own.map(|prefix| Span::prefix(prefix)).collect()
+    }
+
+    /// An entry of an old index as it is to be stored. Entries keep their index and their region, but not always their order.
+    /// `None`: its index is not restored.
+    ///
+    /// # Errors
+    /// XX001: it does not decode.
+    pub fn row(&self, key: &[u8], value: &Bytes) -> SqlResult<Option<(Key, Bytes)>> {
+        let part = key.get(..INDEX_PREFIX_LEN).and_then(|prefix| self.moves.get(prefix));
+        part.map(|part| part.entry(key, value)).transpose()
+    }
+}
+
+struct Renumber<'t> {
+    numbers: &'t Numbers,
+    domiciles: &'t BTreeMap<u32, u32>,
+    unknown_domicile: Option<u32>,
+}
+
+impl Visitor for Renumber<'_> {
+    fn id(&mut self, sort: Sort, id: u32) -> u32 {
+        let role = self.numbers.roles.get(&id).copied();
+        match sort {
+            Sort::Object | Sort::Value => self.numbers.object(id),
+            Sort::Group => role.unwrap_or_else(|| self.numbers.object(id)),
+            // The id of a role that was gone before the backup may be somebody else's here.
+            Sort::Role => role.unwrap_or(if id < FIRST_USER_ID { id } else { ROOT_ROLE_ID }),
+            Sort::Domicile if id == 0 => 0,
+            Sort::Domicile => {
+                let new = self.domiciles.get(&id).copied();
+                self.unknown_domicile = self.unknown_domicile.or(new.is_none().then_some(id));
+                new.unwrap_or(0)
+            }
+        }
+    }
+}
