@@ -154,6 +154,7 @@ fn of_command(command: &Session) -> Vec<Requirement<'_>> {
         Session::Citus(_) => vec![],
         Session::Set { name, .. } | Session::Reset { name: Some(name) } => vec![SetParameter(name)],
         Session::Load { .. } => vec![Superuser("load a library")],
+        Session::Backup { .. } => vec![Superuser("work with backups")],
         // The inner statement has a plan and a proof of its own.
         Session::Prepare { .. }
         | Session::Execute { .. }

@@ -1,6 +1,7 @@
 //! Statements that the router carries out itself: schema changes, roles and grants, transactions and session settings.
 //! Names are checked for form only; the router looks them up inside its own transaction.
 
+pub mod backup;
 pub mod search;
 mod session;
 mod table;

@@ -7,6 +7,7 @@ mod alter_options;
 mod analyze;
 mod as_of;
 pub mod ast;
+mod backup;
 mod built_routines;
 pub mod cursor;
 pub mod ddl;
@@ -203,6 +204,9 @@ impl Parser<'_> {
         }
         if self.is("copy") {
             return Ok(StatementKind::Copy(Box::new(self.copy()?)));
+        }
+        if let Some(backup) = self.backup_statement()? {
+            return Ok(StatementKind::Session(Box::new(backup)));
         }
         if let Some(split) = self.split_statement()? {
             return Ok(StatementKind::Session(Box::new(split)));

@@ -165,6 +165,9 @@ pub struct DatabaseDescriptor {
     /// The same for the other trusted languages, by name.
     #[prost(btree_map = "string, message", tag = "540")]
     pub other_language_grants: BTreeMap<String, UsageGrants>,
+    /// The job that still restores it. Until then nobody connects to it or alters it. 0: it is open.
+    #[prost(uint64, tag = "641")]
+    pub restoring_job_id: u64,
 }
 
 /// A region of a database: the domicile of rows that live there.

@@ -36,6 +36,7 @@ mod legacy;
 pub mod names;
 pub mod locks;
 pub mod rights;
+pub mod backup;
 pub mod job;
 pub mod version;
 pub mod region;

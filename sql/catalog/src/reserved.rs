@@ -20,6 +20,7 @@
 //! /system/73/1/ table id                 -> TableCounts
 //! /domicile/73/2/ table id, index id     -> PartValues, in the domicile of their rows
 //! /system/73/3/                          -> until when the turn to analyse automatically is taken
+//! /system/74/                            -> backups (see `backup`)
 //! /system/65/, /system/66/               -> names (see `names`), locks of schema changes
 //! ```
 
@@ -152,6 +153,9 @@ pub fn policy_code_key(sha256: &[u8]) -> Key {
     let mut out = key::index_prefix(DomicileId::SYSTEM, TABLE_POLICY_CODE, 1);
     encoding::put_bytes(&mut out, sha256);
     out.into()
+}
+pub fn policy_code_span() -> Span {
+    key::index_span(DomicileId::SYSTEM, TABLE_POLICY_CODE, 1)
 }
 /// What a job asks of the routers of a region, for the rows of one domicile.
 pub fn errand_key(region: &str, job: u64, domicile: DomicileId) -> Key {

@@ -266,6 +266,14 @@ pub(crate) fn has_admin_option(role: &RoleDescriptor) -> bool {
     !role.admin_of.is_empty()
 }
 
+/// Gives the memberships of a role from another cluster the ids that `ids` has for them, and ends those in roles that it lacks.
+pub fn renumber_memberships(role: &mut RoleDescriptor, ids: &std::collections::BTreeMap<u32, u32>) {
+    for list in [&mut role.member_of, &mut role.admin_of] {
+        let here = |old: &u32| if predefined::contains(*old) { Some(*old) } else { ids.get(old).copied() };
+        *list = list.iter().filter_map(here).collect();
+    }
+}
+
 /// Whether a descriptor has BYPASSRLS, row-level security or privileges on columns.
 pub(crate) fn is_fine_grained(kind: &DescriptorKind) -> bool {
     match kind {

@@ -131,6 +131,7 @@ impl Feature {
     /// The forms of deferrable indexes in which no key is a prefix of another.
     pub const MARKED_KEYS: Feature = Feature::Of0_9("this form of a deferrable key");
     pub const ROUTINES: Feature = Feature::Of0_9("functions and procedures");
+    pub const BACKUPS: Feature = Feature::Of0_9("backups");
 
     /// The version that introduced the feature, and its name in "cannot use ...".
     fn definition(self) -> (ClusterVersion, &'static str) {

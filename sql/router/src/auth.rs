@@ -141,8 +141,10 @@ async fn log_in(
         Some(s) => s,
         None => services.catalog.refresh().await?,
     };
-    if snapshot.database(database).is_none() || snapshot.role_by_id(user_id).is_none() {
-        // It may have been made a moment ago, elsewhere.
+    if snapshot.database(database).is_none_or(|(_, own)| own.restoring_job_id != 0)
+        || snapshot.role_by_id(user_id).is_none()
+    {
+        // It may have been made or opened a moment ago, elsewhere.
         snapshot = services.catalog.refresh().await?;
     }
     if options.superuser_certificate_required && can_become_superuser(&snapshot, user_id) {
@@ -152,6 +154,9 @@ async fn log_in(
     let (database_id, descriptor) = snapshot.database(database).ok_or_else(|| {
         SqlError::new(SqlState::INVALID_CATALOG_NAME, format!("database \"{database}\" does not exist"))
     })?;
+    if descriptor.restoring_job_id != 0 {
+        return Err(schema::being_restored(descriptor).into());
+    }
     let within = snapshot.within(database_id);
     if within.may(user_id, Need::All(Object::database(descriptor), privilege::CONNECT)).is_err() {
         return Err(SqlError::new(

@@ -2,7 +2,7 @@
 
 use parking_lot::Mutex;
 use prometheus::{
-    Histogram, HistogramOpts, IntCounter, IntCounterVec, IntGauge, Opts, PullingGauge, Registry,
+    GaugeVec, Histogram, HistogramOpts, IntCounter, IntCounterVec, IntGauge, Opts, PullingGauge, Registry,
 };
 use schema::cache::CatalogCache;
 use std::sync::{Arc, Weak};
@@ -29,6 +29,8 @@ pub struct Metrics {
     pub copied_rows: IntCounter,
     /// Written rows of tables with a policy in MODE MONITOR, by what it says of them.
     pub watched_rows: IntCounterVec,
+    /// Those of services that run beside the router, which set them.
+    pub further: Vec<GaugeVec>,
     /// Their descriptors are counted at each scrape.
     pub(crate) caches: Arc<Mutex<Vec<Weak<CatalogCache>>>>,
 }
@@ -61,6 +63,7 @@ impl Metrics {
                 HistogramOpts::new("meridian_sql_statement_seconds", "time of a statement in the router")
                     .buckets(LATENCY_BUCKETS.to_vec()),
             )),
+            further: Vec::new(),
             caches: Arc::default(),
             retries: counter("meridian_sql_retries_total", "statements tried again by the server"),
             cancels: counter("meridian_sql_cancels_total", "cancel requests that met a session"),
@@ -89,6 +92,7 @@ impl Metrics {
         registry.register(Box::new(self.plan_cache_misses.clone()))?;
         registry.register(Box::new(self.copied_rows.clone()))?;
         registry.register(Box::new(self.watched_rows.clone()))?;
+        self.further.iter().try_for_each(|gauges| registry.register(Box::new(gauges.clone())))?;
 
         let caches = self.caches.clone();
         let loaded = |cache: &Weak<CatalogCache>| Some(cache.upgrade()?.current()?.all_loaded().len() as f64);

@@ -54,6 +54,8 @@ pub struct RouterOptions {
     pub authentication_timeout: Duration,
     /// How long transactions in progress may take after a request to stop.
     pub drain_timeout: Duration,
+    /// Absent: statements on backups are refused.
+    pub backups: Option<Arc<dyn schema::Backups>>,
 }
 
 impl Default for RouterOptions {
@@ -71,6 +73,7 @@ impl Default for RouterOptions {
             connections_max: 500 + RESERVED_SLOTS,
             authentication_timeout: Duration::from_secs(60),
             drain_timeout: Duration::from_secs(10),
+            backups: None,
         }
     }
 }

@@ -53,8 +53,10 @@ pub use ddl::{check_by_row, column_position};
 pub use domiciles::used_domiciles;
 pub use earlier_literals::settle_earlier_literals;
 pub use editor::look_ahead;
+pub use estimate::rows_in as estimated_rows;
 pub use explain::is_explainable;
-pub use inspect::{Inspector, check_tables};
+pub use inspect::{Finding, Inspector, check_here, check_tables};
+pub use jobs::restoring::{Restoring, being_restored, dropped_meanwhile};
 pub use jobs::{JobService, Report, ServiceJobs, ServiceWorker};
 pub use lease::{
     Entered, Lease, Locker, PreparedChange, PreparedDetails, REPORT_EVERY, Routers, StatementWaits, Use,
@@ -63,7 +65,7 @@ pub use lease::{
 pub use options::{CatalogOptions, DomicileMaker, Premises};
 pub use publish::{Committed, DeferredLocks, Manner, Prepared, Publisher};
 pub use rows::check_catalog;
-pub use seam::{CatalogStore, CheckedBy, DdlOutcome, DdlSession, Forecast, Obstacle};
+pub use seam::{Backups, CatalogStore, CheckedBy, DdlOutcome, DdlSession, Forecast, Obstacle};
 pub use seed::{SeedOptions, seed, set_password};
 pub use store::KvCatalogStore;
 pub use transaction::SchemaTransaction;

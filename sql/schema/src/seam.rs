@@ -6,6 +6,7 @@ use catalog::RoleDescriptor;
 use datum::{Datum, EvalContext};
 use futures::future::BoxFuture;
 use planner::parse::ddl::Ddl;
+use planner::parse::ddl::backup::BackupStatement;
 use std::sync::Arc;
 use tables::SessionCatalog;
 use tables::error::{SqlError, SqlResult};
@@ -75,6 +76,20 @@ pub enum Obstacle {
     SilentRouter,
     /// Until an upgrade is finished, a change waits for every older transaction.
     Upgrade,
+}
+
+/// Carries out the statements on backups. A crate above this one implements it.
+pub trait Backups: Send + Sync {
+    /// The caller has asked for the right. Dropping the future leaves a job running that has begun.
+    ///
+    /// # Errors
+    /// For the client.
+    fn execute<'a>(
+        &'a self,
+        session: &'a DdlSession,
+        statement: &'a BackupStatement,
+        as_of: Option<kv::Timestamp>,
+    ) -> BoxFuture<'a, SqlResult<DdlOutcome>>;
 }
 
 /// Keeps the catalog: loads it, holds leases on it, changes it.

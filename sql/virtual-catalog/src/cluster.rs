@@ -3,6 +3,8 @@
 use super::definition::{Rows, row, texts};
 use async_trait::async_trait;
 use catalog::WatchedWrites;
+use catalog::backup::{Schedule, Site, Status, Work};
+use catalog::job::Job;
 use datum::Datum;
 use kv::key::Redacted;
 use kv::{Span, Timestamp};
@@ -33,6 +35,32 @@ pub trait ClusterInfo: Send + Sync {
     async fn counter(&self, key: kv::Key) -> Result<Option<kv::Bytes>, QueryError>;
     /// What went between regions, as far as the processes that answer know.
     async fn traffic(&self) -> Vec<TrafficRow>;
+    /// # Errors
+    /// The system domicile cannot be read.
+    async fn backups(&self) -> Result<BackupRows, QueryError> {
+        Ok(BackupRows::default())
+    }
+    /// # Errors
+    /// The system domicile cannot be read.
+    async fn backup_jobs(&self) -> Result<Vec<(Job, Work)>, QueryError> {
+        Ok(Vec::new())
+    }
+}
+
+/// What the system domicile holds of backups.
+#[derive(Default)]
+pub struct BackupRows {
+    pub sites: Vec<Site>,
+    pub schedules: Vec<Schedule>,
+    pub statuses: Vec<Status>,
+}
+
+impl BackupRows {
+    pub fn status_of(&self, schedule: &Schedule) -> Option<&Status> {
+        self.statuses
+            .iter()
+            .find(|own| own.database == schedule.database && own.location == schedule.location)
+    }
 }
 
 /// A cell as it last reported.

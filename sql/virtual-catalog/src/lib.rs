@@ -8,6 +8,7 @@
 //! definition          columns of every table (tables.txt), rows by names of columns
 //! audience            who sees which rows
 //! backends            the sessions of all routers, and their locks
+//! backups             meridian_catalog: locations, schedules and jobs of backups
 //! built_in            what pg_dump must take for part of the system
 //! extensions          pg_extension and its kin
 //! cluster             meridian_catalog: what the cluster tells
@@ -54,6 +55,7 @@
 mod access_lists;
 mod audience;
 mod backends;
+mod backups;
 mod built_in;
 pub mod cluster;
 mod comments;
@@ -111,7 +113,7 @@ mod views;
 #[cfg(test)]
 mod tests;
 
-pub use cluster::{CellRow, ClusterInfo, JobRow, RangeRow, TrafficRow};
+pub use cluster::{BackupRows, CellRow, ClusterInfo, JobRow, RangeRow, TrafficRow};
 pub use create_table::create_statements;
 pub use sizes::measured_tables;
 pub use sources::{Source, need_searched, source_of};
@@ -194,6 +196,10 @@ impl VirtualCatalog for Virtuals {
                 "scripts" => roles::scripts(&mut rows, catalog),
                 "statement_plans" => statements::statement_plans(&mut rows, catalog),
                 "jobs" => cluster::jobs(&mut rows, self.cluster.jobs().await?),
+                "backup_locations" => backups::locations(&mut rows, &self.cluster.backups().await?),
+                "backup_schedules" => backups::schedules(&mut rows, &self.cluster.backups().await?),
+                "backup_status" => backups::statuses(&mut rows, &self.cluster.backups().await?),
+                "backup_jobs" => backups::jobs(&mut rows, &self.cluster.backup_jobs().await?),
                 "zones" => cluster::zones(&mut rows, self.cluster.cells().await?),
                 "traffic" => cluster::traffic(&mut rows, self.cluster.traffic().await),
                 _ => {}

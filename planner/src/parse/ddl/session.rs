@@ -1,5 +1,6 @@
 //! Statements on the session: transactions, settings, prepared statements, cursors and jobs.
 
+use super::backup::BackupStatement;
 use super::{ConstraintMode, ObjectName};
 use crate::parse::ast::{Call, Expr, Statement, TypeName};
 use crate::parse::distribute::{CitusCall, Split};
@@ -180,6 +181,11 @@ pub enum Session {
     Checkpoint,
     Load {
         library: String,
+    },
+    Backup {
+        statement: Box<BackupStatement>,
+        /// AS OF SYSTEM TIME.
+        as_of: Option<Expr>,
     },
     ShowJobs,
     PauseJob {

@@ -60,6 +60,9 @@ pub(super) fn command_fields(command: &Command) -> Vec<Field> {
         Command::ShowCreateTable { .. } => {
             vec![field("table_name", TypeId::TEXT), field("create_statement", TypeId::TEXT)]
         }
+        Command::Backup { statement, .. } => {
+            statement.columns().iter().map(|(name, ty)| field(name, *ty)).collect()
+        }
         Command::ShowJobs => vec![
             field("job_id", TypeId::INT8),
             field("description", TypeId::TEXT),
@@ -323,9 +326,15 @@ impl Session {
             Command::ShowJobs
             | Command::PauseJob { .. }
             | Command::ResumeJob { .. }
-            | Command::CancelJob { .. } => {
+            | Command::CancelJob { .. }
+            | Command::Backup { .. } => {
                 let session = self.ddl_session(catalog, &bound.prepared.statement.text);
-                let outcome = self.services.catalog.session_command(&session, command).await?;
+                let outcome = match command {
+                    Command::Backup { statement, as_of } => {
+                        Box::pin(self.backup_statement(&session, statement, as_of.as_ref())).await?
+                    }
+                    _ => self.services.catalog.session_command(&session, command).await?,
+                };
                 for notice in outcome.notices {
                     self.notice(notice);
                 }

@@ -18,6 +18,7 @@
 //! analyze      EXPLAIN ANALYZE
 //! keys_read    how it words what was read
 //! check        CHECK TABLE
+//! backup       BACKUP, RESTORE and their kin
 //! explain      the rows of EXPLAIN, as text or JSON
 //! vacuum       ANALYZE and VACUUM
 //! statistics   what plans and views get of them, and what a commit does to them
@@ -73,6 +74,7 @@ mod exported;
 mod forecast;
 mod as_of;
 mod backends;
+mod backup;
 mod connection;
 mod constraints;
 mod control;

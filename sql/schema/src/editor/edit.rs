@@ -210,6 +210,12 @@ impl<'a> Editor<'a> {
     /// 55000: it uses a feature that waits for an upgrade to be finished. Otherwise as writes of the transaction.
     pub async fn put(&mut self, id: u32, mut kind: DescriptorKind) -> SqlResult<()> {
         self.proof()?;
+        if let DescriptorKind::Database(database) = &kind
+            && database.restoring_job_id != 0
+            && !database.dropped
+        {
+            return Err(jobs::restoring::being_restored(database));
+        }
         if self.snapshot().entry(id).is_none() && !self.schema.has_changed(id) {
             self.made.insert(id);
             self.schema.created.insert(id);

@@ -18,4 +18,5 @@ mod task;
 mod check;
 
 pub use check::check_tables;
-pub use task::{Inspector, serve};
+pub use finding::Finding;
+pub use task::{Inspector, check_here, serve};

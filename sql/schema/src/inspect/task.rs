@@ -124,6 +124,21 @@ async fn carry_out(db: &Db, order: Order) -> SqlResult<Answer> {
     }
 }
 
+/// Checks the rows that a table has in one domicile at `at`, in this process. Its region must be allowed to read them.
+///
+/// # Errors
+/// The rows cannot be read. Damage is no error.
+pub fn check_here(
+    db: &Db,
+    table_id: u32,
+    domicile: DomicileId,
+    at: Timestamp,
+) -> futures::future::BoxFuture<'_, SqlResult<Vec<Finding>>> {
+    let check = Check { at, settings: settings::capture(&datum::EvalContext::default()) };
+    let order = Order { table_id, domicile_id: domicile.0, work: Some(Work::Check(check)) };
+    Box::pin(async move { Ok(carry_out(db, order).await?.findings) })
+}
+
 /// Does a remote task in a cell. `None`: the task is of another kind.
 pub async fn serve(db: &Db, task: Bytes) -> Option<Bytes> {
     let order = Order::decode(task).ok().filter(|order| order.work.is_some())?;

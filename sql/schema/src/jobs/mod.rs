@@ -35,6 +35,7 @@ mod erase;
 mod commands;
 mod service_jobs;
 mod service;
+pub(crate) mod restoring;
 
 pub use attach::AttachedJob;
 pub use commands::Wish;

@@ -55,17 +55,7 @@ impl ServiceJobs {
         record::read(&self.0.db, id).await
     }
 
-    /// The service's jobs, as `read` finds them, by their ids.
-    ///
-    /// # Errors
-    /// As `read`.
-    pub async fn all(&self) -> SqlResult<Vec<Job>> {
-        let mut jobs = record::all(&self.0.db).await?;
-        jobs.retain(|job| job.service().is_some());
-        Ok(jobs)
-    }
-
-    /// Those of `all` that have not ended. It does not read the archive.
+    /// The service's jobs that have not ended. It does not read the archive.
     ///
     /// # Errors
     /// As `read`.

@@ -1,0 +1,112 @@
+//! Statements on backups. Their options are checked by whoever carries them out.
+
+/// What is backed up.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Scope {
+    Database(String),
+    /// All databases, and the roles.
+    Cluster,
+}
+
+/// What CREATE does if the name is taken.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum IfTaken {
+    Fail,
+    Skip,
+    Replace,
+}
+
+/// Names and values as written, each name once. A name without a value has the value `true`.
+pub type Options = Vec<(String, String)>;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum BackupStatement {
+    CreateLocation {
+        name: String,
+        /// Empty: the default site.
+        region: String,
+        url: String,
+        options: Options,
+        if_taken: IfTaken,
+    },
+    DropLocation {
+        name: String,
+        /// `None`: all its sites.
+        region: Option<String>,
+        if_exists: bool,
+    },
+    CreateSchedule {
+        name: String,
+        scope: Scope,
+        location: String,
+        options: Options,
+        if_taken: IfTaken,
+    },
+    DropSchedule {
+        name: String,
+        if_exists: bool,
+    },
+    Backup {
+        scope: Scope,
+        location: String,
+        options: Options,
+    },
+    Restore {
+        scope: Scope,
+        /// Each with its schema, if one is written. Empty: all.
+        tables: Vec<(Option<String>, String)>,
+        location: String,
+        options: Options,
+    },
+    Verify {
+        scope: Scope,
+        location: String,
+        options: Options,
+    },
+    Show {
+        location: String,
+    },
+}
+
+impl BackupStatement {
+    /// The command tag, by which messages call it too.
+    pub fn tag(&self) -> &'static str {
+        match self {
+            BackupStatement::CreateLocation { .. } => "CREATE BACKUP LOCATION",
+            BackupStatement::DropLocation { .. } => "DROP BACKUP LOCATION",
+            BackupStatement::CreateSchedule { .. } => "CREATE BACKUP SCHEDULE",
+            BackupStatement::DropSchedule { .. } => "DROP BACKUP SCHEDULE",
+            BackupStatement::Backup { .. } => "BACKUP",
+            BackupStatement::Restore { .. } => "RESTORE",
+            BackupStatement::Verify { .. } => "VERIFY BACKUP",
+            BackupStatement::Show { .. } => "SHOW",
+        }
+    }
+
+    /// The columns of its answer.
+    pub fn columns(&self) -> &'static [(&'static str, datum::TypeId)] {
+        use datum::TypeId as T;
+        match self {
+            BackupStatement::Backup { .. }
+            | BackupStatement::Restore { .. }
+            | BackupStatement::Verify { .. } => &[
+                ("job_id", T::INT8),
+                ("state", T::TEXT),
+                ("kind", T::TEXT),
+                ("series", T::TEXT),
+                ("moment", T::TIMESTAMPTZ),
+                ("rows", T::INT8),
+                ("bytes", T::INT8),
+                ("detail", T::TEXT),
+            ],
+            BackupStatement::Show { .. } => &[
+                ("database", T::TEXT),
+                ("series", T::TEXT),
+                ("kind", T::TEXT),
+                ("first_moment", T::TIMESTAMPTZ),
+                ("last_moment", T::TIMESTAMPTZ),
+            ],
+            _ => &[],
+        }
+    }
+}

@@ -1,0 +1,323 @@
+//! What the system domicile holds of backups. All regions have these rows, so they hold neither secrets nor values of rows.
+//!
+//! ```text
+//! /system/74/1/ location, region     -> Site
+//! /system/74/2/ name                 -> Schedule
+//! /system/74/3/ location, database   -> Status
+//! /system/74/4/ label                -> Label
+//! /system/74/5/                      -> the random number from which this cluster's series have their names
+//! ```
+//! A database's name is empty where the whole cluster is meant. The buckets are the authority on what can be restored, and a `Status`
+//! only reports on them.
+
+use kv::{DomicileId, Key, Span, Timestamp, encoding, key};
+use prost::Message;
+use std::collections::BTreeMap;
+
+pub const TABLE_BACKUPS: u32 = 74;
+
+/// The indexes of `TABLE_BACKUPS`.
+#[derive(Clone, Copy)]
+pub enum BackupIndex {
+    Sites = 1,
+    Schedules = 2,
+    Statuses = 3,
+    Labels = 4,
+    Origin = 5,
+}
+
+impl BackupIndex {
+    pub fn key(self, columns: &[&str]) -> Key {
+        let mut out = key::index_prefix(DomicileId::SYSTEM, TABLE_BACKUPS, self as u32);
+        columns.iter().for_each(|column| encoding::put_bytes(&mut out, column.as_bytes()));
+        out.into()
+    }
+
+    /// The rows whose keys begin with these columns.
+    pub fn span(self, columns: &[&str]) -> Span {
+        Span::prefix(&self.key(columns))
+    }
+}
+
+/// The bucket that a location has for one region.
+#[derive(Clone, PartialEq, Eq, Message)]
+pub struct Site {
+    #[prost(string, tag = "1")]
+    pub location: String,
+    /// Only its routers touch the bucket. Empty: the default site, which any router may.
+    #[prost(string, tag = "2")]
+    pub region: String,
+    #[prost(string, tag = "3")]
+    pub url: String,
+    #[prost(btree_map = "string, string", tag = "4")]
+    pub options: BTreeMap<String, String>,
+}
+
+/// The job that a statement with a label has started.
+#[derive(Clone, Copy, PartialEq, Message)]
+pub struct Label {
+    #[prost(uint64, tag = "1")]
+    pub job_id: u64,
+    #[prost(message, required, tag = "2")]
+    pub created: Timestamp,
+}
+
+/// How far VERIFY BACKUP goes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, prost::Enumeration)]
+#[repr(i32)]
+pub enum VerifyLevel {
+    Hashes = 0,
+    Decode = 1,
+    Restore = 2,
+}
+
+impl VerifyLevel {
+    pub const ALL: [VerifyLevel; 3] = [VerifyLevel::Hashes, VerifyLevel::Decode, VerifyLevel::Restore];
+
+    pub fn name(self) -> &'static str {
+        match self {
+            VerifyLevel::Hashes => "hashes",
+            VerifyLevel::Decode => "decode",
+            VerifyLevel::Restore => "restore",
+        }
+    }
+}
+
+/// What CREATE BACKUP SCHEDULE has said. A cron text is empty for what is never due.
+#[derive(Clone, PartialEq, Message)]
+pub struct Schedule {
+    #[prost(string, tag = "1")]
+    pub name: String,
+    #[prost(string, tag = "2")]
+    pub database: String,
+    #[prost(string, tag = "3")]
+    pub location: String,
+    #[prost(string, tag = "4")]
+    pub full_cron: String,
+    #[prost(string, tag = "5")]
+    pub incremental_cron: String,
+    #[prost(string, tag = "6")]
+    pub verify_cron: String,
+    #[prost(enumeration = "VerifyLevel", tag = "7")]
+    pub verify_level: i32,
+    #[prost(bool, tag = "8")]
+    pub is_continuous: bool,
+    #[prost(uint64, tag = "9")]
+    pub log_every_s: u64,
+    #[prost(uint64, tag = "10")]
+    pub retention_s: u64,
+    #[prost(uint64, tag = "11")]
+    pub hold_s: u64,
+    #[prost(bool, tag = "12")]
+    pub is_paused: bool,
+    /// The standing job that follows it.
+    #[prost(uint64, tag = "13")]
+    pub job_id: u64,
+    #[prost(message, required, tag = "14")]
+    pub created: Timestamp,
+}
+
+/// How the backups of one database into one location stand. A time is zero where there is none.
+#[derive(Clone, PartialEq, Message)]
+pub struct Status {
+    #[prost(string, tag = "1")]
+    pub database: String,
+    #[prost(string, tag = "2")]
+    pub location: String,
+    #[prost(string, tag = "3")]
+    pub series: String,
+    #[prost(message, required, tag = "4")]
+    pub first_restorable: Timestamp,
+    #[prost(message, required, tag = "5")]
+    pub last_restorable: Timestamp,
+    #[prost(message, required, tag = "6")]
+    pub last_full: Timestamp,
+    /// Full or incremental.
+    #[prost(message, required, tag = "7")]
+    pub last_backup: Timestamp,
+    /// What the log waits for, if it has waited long.
+    #[prost(string, tag = "8")]
+    pub held_back_by: String,
+    /// Each part of the work clears its own error when it next succeeds.
+    #[prost(string, tag = "9")]
+    pub backup_error: String,
+    #[prost(string, tag = "10")]
+    pub log_error: String,
+    #[prost(string, tag = "11")]
+    pub retention_error: String,
+    #[prost(string, tag = "12")]
+    pub verify_error: String,
+    /// Of the last VERIFY BACKUP that has succeeded.
+    #[prost(message, required, tag = "13")]
+    pub verified_at: Timestamp,
+    #[prost(message, required, tag = "14")]
+    pub verified_moment: Timestamp,
+    #[prost(enumeration = "VerifyLevel", tag = "15")]
+    pub verified_level: i32,
+    /// Files of earlier moments that no root names may be deleted, so no backup of such a moment may begin.
+    #[prost(message, required, tag = "16")]
+    pub swept_before: Timestamp,
+    #[prost(message, required, tag = "17")]
+    pub turns: Turns,
+    /// Where the small pieces of the log begin that no wide one replaces yet; zero: the log has nothing to build on.
+    #[prost(message, required, tag = "18")]
+    pub merged_until: Timestamp,
+}
+
+/// Where a schedule stands with the jobs that it starts.
+#[derive(Clone, Copy, PartialEq, Message)]
+pub struct Turns {
+    /// Zero: it is still to be computed.
+    #[prost(message, required, tag = "1")]
+    pub next_full: Timestamp,
+    #[prost(message, required, tag = "2")]
+    pub next_incremental: Timestamp,
+    #[prost(message, required, tag = "3")]
+    pub next_verify: Timestamp,
+    /// Since when a full backup, or an incremental one, has been due without success.
+    #[prost(message, required, tag = "4")]
+    pub full_due_since: Timestamp,
+    #[prost(message, required, tag = "5")]
+    pub incremental_due_since: Timestamp,
+    /// The last job of either kind that it has started; 0: none.
+    #[prost(uint64, tag = "6")]
+    pub backup_job_id: u64,
+    #[prost(uint64, tag = "7")]
+    pub verify_job_id: u64,
+}
+
+impl Status {
+    /// What keeps backups from being made or deleted; empty: nothing.
+    pub fn error(&self) -> String {
+        let errors = [&self.backup_error, &self.log_error, &self.retention_error];
+        let mut errors: Vec<&str> =
+            errors.into_iter().map(String::as_str).filter(|e| !e.is_empty()).collect();
+        errors.dedup();
+        errors.join("; ")
+    }
+}
+
+impl Turns {
+    /// Since when a backup of either kind has been due without success.
+    pub fn due_since(&self) -> Option<Timestamp> {
+        [self.full_due_since, self.incremental_due_since].into_iter().filter(|at| !at.is_zero()).min()
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, prost::Enumeration)]
+#[repr(i32)]
+pub enum WorkKind {
+    Full = 0,
+    Incremental = 1,
+    Restore = 2,
+    Verify = 3,
+    Schedule = 4,
+}
+
+impl WorkKind {
+    pub fn name(self) -> &'static str {
+        match self {
+            WorkKind::Full => "full",
+            WorkKind::Incremental => "incremental",
+            WorkKind::Restore => "restore",
+            WorkKind::Verify => "verify",
+            WorkKind::Schedule => "schedule",
+        }
+    }
+}
+
+/// The state of a job: what was asked, what its workers have decided, and what came of it.
+#[derive(Clone, PartialEq, Message)]
+pub struct Work {
+    #[prost(enumeration = "WorkKind", tag = "1")]
+    pub kind: i32,
+    #[prost(string, tag = "2")]
+    pub database: String,
+    #[prost(string, tag = "3")]
+    pub location: String,
+    #[prost(string, tag = "4")]
+    pub label: String,
+    /// The schedule that has started it, or that it follows.
+    #[prost(string, tag = "5")]
+    pub schedule: String,
+    /// AS OF SYSTEM TIME; zero: the present, or the newest moment.
+    #[prost(message, required, tag = "6")]
+    pub asked_moment: Timestamp,
+    #[prost(enumeration = "VerifyLevel", tag = "7")]
+    pub level: i32,
+    #[prost(message, required, tag = "8")]
+    pub restore: RestoreOptions,
+
+    #[prost(string, tag = "9")]
+    pub series: String,
+    /// Zero until a worker has chosen it.
+    #[prost(message, required, tag = "10")]
+    pub moment: Timestamp,
+    /// The domiciles in which a backup may have noted its position.
+    #[prost(uint32, repeated, tag = "11")]
+    pub domicile_ids: Vec<u32>,
+    /// The databases of a restore.
+    #[prost(message, repeated, tag = "12")]
+    pub destinations: Vec<Destination>,
+    /// From the ids of roles in the backup to those here. It stays the same once there is a destination.
+    #[prost(btree_map = "uint32, uint32", tag = "17")]
+    pub roles: BTreeMap<u32, u32>,
+
+    #[prost(uint64, tag = "13")]
+    pub rows: u64,
+    #[prost(uint64, tag = "14")]
+    pub bytes: u64,
+    #[prost(string, tag = "15")]
+    pub detail: String,
+    /// The databases of a restore are whole, and only have to be opened or dropped.
+    #[prost(bool, tag = "16")]
+    pub is_checked: bool,
+}
+
+/// What RESTORE has said.
+#[derive(Clone, PartialEq, Message)]
+pub struct RestoreOptions {
+    /// Empty: each database keeps its name.
+    #[prost(string, tag = "1")]
+    pub new_name: String,
+    /// Empty: all.
+    #[prost(message, repeated, tag = "2")]
+    pub tables: Vec<TableName>,
+    /// From the regions of the backup to those of this cluster.
+    #[prost(btree_map = "string, string", tag = "3")]
+    pub regions: BTreeMap<String, String>,
+    #[prost(bool, tag = "4")]
+    pub skips_existing: bool,
+    /// A database opens even if its rows and indexes disagree.
+    #[prost(bool, tag = "5")]
+    pub accepts_problems: bool,
+}
+
+#[derive(Clone, PartialEq, Eq, Message)]
+pub struct TableName {
+    #[prost(string, optional, tag = "1")]
+    pub schema: Option<String>,
+    #[prost(string, tag = "2")]
+    pub name: String,
+}
+
+/// A database that a restore has made. With the backup's catalog it says where each row goes.
+#[derive(Clone, PartialEq, Message)]
+pub struct Destination {
+    /// The id of the database in the backup, and here.
+    #[prost(uint32, tag = "1")]
+    pub source_id: u32,
+    #[prost(uint32, tag = "2")]
+    pub database_id: u32,
+    #[prost(string, tag = "3")]
+    pub name: String,
+    /// Its objects have the ids from this one on.
+    #[prost(uint32, tag = "4")]
+    pub first_id: u32,
+    /// From the ids in the backup to those here.
+    #[prost(btree_map = "uint32, uint32", tag = "5")]
+    pub domiciles: BTreeMap<u32, u32>,
+    /// All its rows are in.
+    #[prost(bool, tag = "6")]
+    pub is_filled: bool,
+}

@@ -1,0 +1,283 @@
+//! What a restore does to the catalog: it makes databases that are closed, and later opens or removes them.
+//!
+//! Each change is a step of the job, so a worker that has lost the job changes nothing. Each may be repeated.
+
+use super::context::Context;
+use super::service_jobs::ServiceJobs;
+use super::service_worker::ServiceWorker;
+use super::step::{self, Step};
+use crate::change::DescriptorChange;
+use crate::cuts::NewCuts;
+use crate::lease::Waiter;
+use crate::publish::Manner;
+use crate::{domiciles, rows};
+use catalog::descriptor::StoredSetting;
+use catalog::job::Job;
+use catalog::names::{self, Name, NameKind};
+use catalog::{DatabaseDescriptor, Descriptor, DescriptorKind, RoleDescriptor, reserved};
+use datum::catalog_types::OBJECT_IDS_END;
+use futures::future::{BoxFuture, try_join_all};
+use kv::{Bytes, DomicileDescriptor, DomicileId};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use tables::error::{SqlError, SqlResult, SqlState};
+use txn::Transaction;
+
+/// The refusal of a database whose restore has not ended.
+pub fn being_restored(database: &DatabaseDescriptor) -> SqlError {
+    let text = format!("database \"{}\" is being restored", database.name);
+    SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text)
+        .with_hint(format!("It opens when job {} has succeeded; see SHOW JOBS.", database.restoring_job_id))
+}
+
+/// The catalog, for the worker of a job in its present state.
+pub struct Restoring {
+    cx: Arc<Context>,
+    job: Job,
+}
+
+impl Restoring {
+    pub fn new(jobs: &ServiceJobs, worker: &ServiceWorker) -> Restoring {
+        Restoring { cx: jobs.0.clone(), job: Job { state: worker.state as i32, ..worker.job() } }
+    }
+
+    /// The first of `count` consecutive ids. It is even.
+    ///
+    /// # Errors
+    /// The counter cannot be moved, or is used up.
+    pub async fn take_ids(&self, count: u32) -> SqlResult<u32> {
+        let last = self.cx.db.increment(reserved::id_counter_key(), i64::from(count) + 1).await?;
+        let last = u32::try_from(last).ok().filter(|last| *last < OBJECT_IDS_END).ok_or_else(|| {
+            let text = format!("object id {last} exceeds {}", OBJECT_IDS_END - 1);
+            SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, text)
+        })?;
+        Ok((last - count).next_multiple_of(2))
+    }
+
+    /// Makes a domicile for each one that `database` names, and returns their ids by the old ones. They are removed again unless
+    /// `create` follows soon.
+    ///
+    /// # Errors
+    /// 42704: a region has no cells.
+    pub fn make_domiciles<'a>(
+        &'a self,
+        database: &'a DatabaseDescriptor,
+    ) -> BoxFuture<'a, SqlResult<BTreeMap<u32, u32>>> {
+        Box::pin(async move {
+            let premises = self.cx.domiciles.premises().await?;
+            if let Some(region) = database.regions.iter().find(|own| !premises.regions.contains(&own.name)) {
+                let text = format!(
+                    "region \"{0}\" of the backup has no cells here; region_map = '{0}=...' names another",
+                    region.name
+                );
+                return Err(SqlError::new(SqlState::UNDEFINED_OBJECT, text));
+            }
+
+            let mut made = Vec::new();
+            for home in database.homes() {
+                let wanted = database.domicile(home, premises.voters);
+                made.push(async move {
+                    let old = wanted.domicile_id;
+                    let new = self.cx.domiciles.make(DomicileDescriptor { domicile_id: 0, ..wanted }).await?;
+                    Ok::<_, SqlError>((old, new.0))
+                });
+            }
+            Ok(try_join_all(made).await?.into_iter().collect())
+        })
+    }
+
+    /// Makes those of a backup's roles whose names are free, and returns the ids here of all of them by their ids there.
+    ///
+    /// # Errors
+    /// The system domicile cannot be written, or the job has been taken over.
+    pub fn provide_roles<'a>(
+        &'a self,
+        roles: &'a BTreeMap<u32, RoleDescriptor>,
+    ) -> BoxFuture<'a, SqlResult<BTreeMap<u32, u32>>> {
+        Box::pin(step::run(&self.cx, &self.job, &[], move |step| async move {
+            let mut ids = matching_roles(&step.txn, roles).await?;
+            let missing: Vec<u32> = roles.keys().copied().filter(|id| !ids.contains_key(id)).collect();
+            if !missing.is_empty() {
+                let first_id = self.take_ids(missing.len() as u32).await?;
+                ids.extend(missing.iter().copied().zip(first_id..));
+            }
+
+            let changes: Vec<_> =
+                missing.iter().map(|old| made(new_role(&roles[old], ids[old], &ids))).collect();
+            self.commit(&step, &changes).await?;
+            Ok(ids)
+        }))
+    }
+
+    /// As `provide_roles`, but it makes none and leaves the missing ones out.
+    ///
+    /// # Errors
+    /// The system domicile cannot be read.
+    pub async fn find_roles(&self, roles: &BTreeMap<u32, RoleDescriptor>) -> SqlResult<BTreeMap<u32, u32>> {
+        matching_roles(&self.reader(), roles).await
+    }
+
+    fn reader(&self) -> Transaction {
+        self.cx.db.begin(txn::TxnOptions { start: Some(self.cx.now()), ..Default::default() })
+    }
+
+    /// The database with this id, even if it is dropped.
+    ///
+    /// # Errors
+    /// The system domicile cannot be read.
+    pub async fn database(&self, id: u32) -> SqlResult<Option<DatabaseDescriptor>> {
+        Ok(match self.cx.object(id).await? {
+            Some(DescriptorKind::Database(database)) => Some(database),
+            _ => None,
+        })
+    }
+
+    /// Makes a closed database with all its objects, and stores the code of its modules by digest.
+    ///
+    /// # Errors
+    /// 42P04: the name is taken. 40001: the new domiciles are gone, or the job has been taken over.
+    pub fn create<'a>(
+        &'a self,
+        descriptors: &'a [Descriptor],
+        code: &'a BTreeMap<Vec<u8>, Bytes>,
+    ) -> BoxFuture<'a, SqlResult<()>> {
+        Box::pin(async move {
+            let (mut changes, mut found) = (Vec::new(), None);
+            for mut descriptor in descriptors.iter().cloned() {
+                if let Some(DescriptorKind::Database(database)) = &mut descriptor.kind {
+                    database.restoring_job_id = self.job.id;
+                    found = Some(database.clone());
+                }
+                changes.push(made(descriptor));
+            }
+            let database = found.ok_or_else(|| SqlError::internal("a restore without its database"))?;
+            let homes: Vec<DomicileId> =
+                database.homes().into_iter().map(|home| database.domicile(home, 0).id()).collect();
+
+            let (changes, name, homes) = (&changes[..], database.name.as_str(), &homes[..]);
+            step::run(&self.cx, &self.job, &[], move |step| async move {
+                if step.txn.get(Name::database(name).key()).await?.is_some() {
+                    let text = format!("database \"{name}\" already exists");
+                    return Err(SqlError::new(SqlState::DUPLICATE_DATABASE, text));
+                }
+                domiciles::claim(&step.txn, homes).await?;
+                for (sha256, code) in code {
+                    step.txn.put(reserved::policy_code_key(sha256), code.to_vec()).await?;
+                }
+                self.commit(&step, changes).await
+            })
+            .await?;
+
+            let cuts = NewCuts::of(changes, &Default::default(), |_| false);
+            if let Err(error) = cuts.split(&self.cx.db).await {
+                tracing::warn!(job = self.job.id, %error, "restored tables are cut only as they grow");
+            }
+            Ok(())
+        })
+    }
+
+    /// Opens databases that this job has made, all at once. Each role in `settings` gets that setting.
+    ///
+    /// # Errors
+    /// 3D000: one has been dropped.
+    pub fn open<'a>(
+        &'a self,
+        ids: &'a [u32],
+        settings: &'a [(u32, StoredSetting)],
+    ) -> BoxFuture<'a, SqlResult<()>> {
+        Box::pin(step::run(&self.cx, &self.job, ids, move |mut step| async move {
+            for id in ids {
+                match step.descriptors.0.get_mut(id) {
+                    Some(DescriptorKind::Database(database)) if !database.dropped => {
+                        database.restoring_job_id = 0
+                    }
+                    _ => return Err(dropped_meanwhile()),
+                }
+            }
+
+            let role_ids = Vec::from_iter(settings.iter().map(|(id, _)| *id).collect::<BTreeSet<u32>>());
+            step.open(&role_ids).await?;
+            for (id, setting) in settings {
+                let is_same =
+                    |own: &StoredSetting| own.database_id == setting.database_id && own.name == setting.name;
+                if let Some(DescriptorKind::Role(role)) = step.descriptors.0.get_mut(id)
+                    && !role.settings.iter().any(is_same)
+                {
+                    role.settings.push(setting.clone());
+                }
+            }
+            self.commit(&step, &step.changes()).await
+        }))
+    }
+
+    /// Drops a database that this job has made, unless it is open. The code of its modules stays, since others may share it.
+    ///
+    /// # Errors
+    /// The system domicile cannot be written, or the job has been taken over.
+    pub fn remove(&self, id: u32) -> BoxFuture<'_, SqlResult<()>> {
+        Box::pin(step::run(&self.cx, &self.job, &[], move |step| async move {
+            let is_own = |stored: &Descriptor| matches!(&stored.kind, Some(DescriptorKind::Database(own)) if own.restoring_job_id == self.job.id && !own.dropped);
+            let Some(database) = rows::read(&step.txn, &[id]).await?.pop().flatten().filter(is_own) else {
+                return Ok(());
+            };
+
+            let inside = rows::read_named(&step.txn, &[names::database_span(id)]).await?;
+            let changes: Vec<_> = inside.into_iter().chain([database]).map(removed).collect();
+            self.commit(&step, &changes).await
+        }))
+    }
+
+    async fn commit(&self, step: &Step<'_>, changes: &[DescriptorChange]) -> SqlResult<()> {
+        step.secure(changes).await?;
+        Box::pin(self.cx.publisher.publish(&step.txn, changes, Manner::Announce, &Waiter::default())).await
+    }
+}
+
+/// What a restore ends with if somebody drops its database.
+pub fn dropped_meanwhile() -> SqlError {
+    SqlError::new(SqlState::INVALID_CATALOG_NAME, "the new database was dropped while it was being restored")
+}
+
+/// The roles of the same names. The first superuser of a backup is this cluster's, if no other has its name.
+async fn matching_roles(
+    txn: &Transaction,
+    roles: &BTreeMap<u32, RoleDescriptor>,
+) -> SqlResult<BTreeMap<u32, u32>> {
+    let mut by_name = BTreeMap::new();
+    for stored in rows::read_named(txn, &[names::span(0, NameKind::Role, 0)]).await? {
+        if let Some(DescriptorKind::Role(role)) = stored.kind {
+            by_name.insert(role.name, stored.id);
+        }
+    }
+
+    let here = |(id, role): (&u32, &RoleDescriptor)| {
+        let own = by_name.get(&role.name).copied().or((*id == reserved::ROOT_ROLE_ID).then_some(*id));
+        Some((*id, own?))
+    };
+    Ok(roles.iter().filter_map(here).collect())
+}
+
+/// Its settings for single databases come when those open.
+fn new_role(old: &RoleDescriptor, id: u32, ids: &BTreeMap<u32, u32>) -> Descriptor {
+    let mut role = old.clone();
+    role.settings.retain(|setting| setting.database_id == 0);
+    catalog::rights::renumber_memberships(&mut role, ids);
+    Descriptor::new(id, DescriptorKind::Role(role))
+}
+
+fn made(descriptor: Descriptor) -> DescriptorChange {
+    DescriptorChange { id: descriptor.id, before: None, after: Some(descriptor) }
+}
+
+/// Tables and sequences stay as dropped until their rows are erased, and databases for good.
+fn removed(before: Descriptor) -> DescriptorChange {
+    let mut after = Descriptor { version: before.version + 1, ..before.clone() };
+    let dropped = match &mut after.kind {
+        Some(DescriptorKind::Table(table)) => Some(&mut table.dropped),
+        Some(DescriptorKind::Sequence(sequence)) => Some(&mut sequence.dropped),
+        Some(DescriptorKind::Database(database)) => Some(&mut database.dropped),
+        _ => None,
+    };
+    let stays = dropped.map(|dropped| *dropped = true).is_some();
+    DescriptorChange { id: before.id, before: Some(before), after: stays.then_some(after) }
+}

@@ -1,0 +1,81 @@
+//! The views of backups in `meridian_catalog`. They show the system domicile's rows, and never ask a bucket.
+//!
+//! Their rows are for those who may observe a superuser.
+
+use super::cluster::{BackupRows, micros};
+use super::definition::{Rows, row};
+use catalog::backup::{Status, Work, WorkKind};
+use catalog::job::Job;
+use catalog::reserved::ROOT_ROLE_ID;
+use datum::Datum;
+use kv::Timestamp;
+
+fn text(text: &str) -> Option<&str> {
+    (!text.is_empty()).then_some(text)
+}
+
+fn time(at: Timestamp) -> Option<Datum> {
+    (!at.is_zero()).then(|| Datum::Timestamptz(micros(at)))
+}
+
+fn bigint(number: u64) -> i64 {
+    i64::try_from(number).unwrap_or(i64::MAX)
+}
+
+pub(super) fn locations(rows: &mut Rows<'_>, all: &BackupRows) {
+    for site in &all.sites {
+        let option = |name: &str| site.options.get(name);
+        rows.owners.push(ROOT_ROLE_ID);
+        row!(rows, {
+            name: &site.location, region: text(&site.region), url: &site.url, endpoint: option("endpoint"),
+            bucket_region: option("bucket_region"), account: option("account"), credentials_file: option("credentials_file"),
+            ambient_identity: option("ambient_identity").is_some_and(|value| value == "true"), ca_file: option("ca_file"),
+            key_file: option("key_file"),
+        });
+    }
+}
+
+pub(super) fn schedules(rows: &mut Rows<'_>, all: &BackupRows) {
+    for s in &all.schedules {
+        let status = all.status_of(s);
+        let turns = status.map(|status| status.turns).filter(|_| !s.is_paused).unwrap_or_default();
+        let error = status.map(Status::error).unwrap_or_default();
+        rows.owners.push(ROOT_ROLE_ID);
+        row!(rows, {
+            name: &s.name, database: text(&s.database), location: &s.location, full_cron: &s.full_cron,
+            incremental_cron: text(&s.incremental_cron), verify_cron: text(&s.verify_cron), verify_level: s.verify_level().name(),
+            continuous: s.is_continuous, log_every_seconds: bigint(s.log_every_s), retention_seconds: bigint(s.retention_s),
+            hold_seconds: bigint(s.hold_s), paused: s.is_paused, job_id: bigint(s.job_id), next_full: time(turns.next_full),
+            next_incremental: time(turns.next_incremental), error: text(&error),
+        });
+    }
+}
+
+pub(super) fn statuses(rows: &mut Rows<'_>, all: &BackupRows) {
+    for s in &all.statuses {
+        let schedule =
+            all.schedules.iter().find(|own| own.database == s.database && own.location == s.location);
+        let (error, level) = (s.error(), (!s.verified_at.is_zero()).then(|| s.verified_level().name()));
+        rows.owners.push(ROOT_ROLE_ID);
+        row!(rows, {
+            database: text(&s.database), location: &s.location, schedule: schedule.map(|schedule| &schedule.name),
+            series: text(&s.series), first_restorable: time(s.first_restorable), last_restorable: time(s.last_restorable),
+            last_full: time(s.last_full), last_backup: time(s.last_backup), held_back_by: text(&s.held_back_by),
+            error: text(&error), verified_at: time(s.verified_at), verified_moment: time(s.verified_moment), verify_level: level,
+            verify_error: text(&s.verify_error),
+        });
+    }
+}
+
+pub(super) fn jobs(rows: &mut Rows<'_>, jobs: &[(Job, Work)]) {
+    for (job, work) in jobs.iter().filter(|(_, work)| work.kind() != WorkKind::Schedule) {
+        rows.owners.push(ROOT_ROLE_ID);
+        row!(rows, {
+            id: bigint(job.id), label: text(&work.label), kind: work.kind().name(), database: text(&work.database),
+            location: &work.location, schedule: text(&work.schedule), state: job.state().name(),
+            progress: Datum::Float8(f64::from(job.progress_millionths) / 1e6), series: text(&work.series), moment: time(work.moment),
+            rows: bigint(work.rows), bytes: bigint(work.bytes), detail: text(&work.detail), error: text(&job.error),
+            error_code: text(&job.error_code), created: time(job.created), finished: time(job.finished),
+        });
+    }
+}
