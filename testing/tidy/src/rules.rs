@@ -45,6 +45,7 @@ pub const EDGES: &[(&str, &[&str])] = &[
     ),
     ("layers", &["kv", "runtime"]),
     ("connectors", &["kv", "runtime", "layers"]),
+    ("backup", &["kv", "datum", "catalog", "planner", "runtime", "txn", "tables", "schema", "layers"]),
     ("crds", &[]),
     ("operator", &["crds", "runtime", "proto"]),
     (
@@ -69,6 +70,7 @@ pub const EDGES: &[(&str, &[&str])] = &[
             "router",
             "layers",
             "connectors",
+            "backup",
             "crds",
             "operator",
             "workload",

@@ -1,0 +1,201 @@
+//! When something is due: cron's five fields in UTC, or a fixed interval. Also lengths of time as options give them.
+
+use crate::moment::{DAY_S, HOUR_S, MINUTE_S, SECOND_NS};
+use kv::Timestamp;
+
+/// The longest time between two leap days. A text that is not due within it never is.
+const SEARCHED_DAYS_MAX: u64 = 8 * 366;
+/// So that no time overflows.
+const SECONDS_MAX: u64 = 100 * 366 * DAY_S;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Cron {
+    /// So many seconds after the last turn.
+    Every(u64),
+    Fields(Fields),
+}
+
+/// A bit for each value that matches.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Fields {
+    minutes: u64,
+    hours: u64,
+    days: u64,
+    months: u64,
+    weekdays: u64,
+    /// Neither the days nor the weekdays begin with `*`, so either may match, as in POSIX.
+    takes_either_day: bool,
+}
+
+impl Cron {
+    /// `None`: it is malformed, or never due.
+    pub fn parse(text: &str) -> Option<Cron> {
+        let text = match text.trim() {
+            "@hourly" => "0 * * * *",
+            "@daily" => "0 0 * * *",
+            "@weekly" => "0 0 * * 0",
+            "@monthly" => "0 0 1 * *",
+            other => other,
+        };
+        if let Some(length) = text.strip_prefix("@every ") {
+            return seconds(length).filter(|seconds| *seconds > 0).map(Cron::Every);
+        }
+
+        let words: Vec<&str> = text.split_whitespace().take(6).collect();
+        let [minutes, hours, days, months, weekdays] = words[..] else { return None };
+        // Sunday is 0 or 7.
+        let of_week = field(weekdays, 0, 7)?;
+        let fields = Fields {
+            minutes: field(minutes, 0, 59)?,
+            hours: field(hours, 0, 23)?,
+            days: field(days, 1, 31)?,
+            months: field(months, 1, 12)?,
+            weekdays: of_week | (of_week >> 7),
+            takes_either_day: !days.starts_with('*') && !weekdays.starts_with('*'),
+        };
+        fields.next_after(0).map(|_| Cron::Fields(fields))
+    }
+
+    /// The first turn after `at`.
+    pub fn after(&self, at: Timestamp) -> Timestamp {
+        let second = match self {
+            Cron::Every(seconds) => return at.add_ns(seconds * SECOND_NS),
+            Cron::Fields(fields) => fields.next_after(at.wall_ns / SECOND_NS),
+        };
+        Timestamp::new(second.map_or(u64::MAX, |second| second.saturating_mul(SECOND_NS)), 0)
+    }
+}
+
+impl Fields {
+    /// In seconds since 1970.
+    fn next_after(&self, second: u64) -> Option<u64> {
+        let first_day = second / DAY_S;
+        let days = (first_day..first_day + SEARCHED_DAYS_MAX).filter(|day| self.has_day(*day));
+        let mut minutes = days.flat_map(|day| (day * DAY_S..(day + 1) * DAY_S).step_by(MINUTE_S as usize));
+        minutes.find(|at| {
+            *at > second && has(self.hours, at % DAY_S / HOUR_S) && has(self.minutes, at % HOUR_S / MINUTE_S)
+        })
+    }
+
+    /// `day` counts from 1970-01-01, a Thursday.
+    fn has_day(&self, day: u64) -> bool {
+        let (month, of_month) = month_and_day(day);
+        let (by_month, by_week) = (has(self.days, of_month), has(self.weekdays, (day + 4) % 7));
+        has(self.months, month)
+            && if self.takes_either_day { by_month || by_week } else { by_month && by_week }
+    }
+}
+
+fn has(bits: u64, value: u64) -> bool {
+    (bits >> value) & 1 == 1
+}
+
+/// Source: Hinnant, chrono-Compatible Low-Level Date Algorithms, `civil_from_days`.
+fn month_and_day(day: u64) -> (u64, u64) {
+    let of_era = (day + 719_468) % 146_097;
+    let year = (of_era - of_era / 1_460 + of_era / 36_524 - of_era / 146_096) / 365;
+    let of_year = of_era - (365 * year + year / 4 - year / 100);
+    let from_march = (5 * of_year + 2) / 153;
+    ((from_march + 2) % 12 + 1, of_year - (153 * from_march + 2) / 5 + 1)
+}
+
+/// A list of `*`, `n` and `n-m`, each perhaps with `/step`.
+fn field(text: &str, least: u64, most: u64) -> Option<u64> {
+    let mut bits = 0;
+    for item in text.split(',') {
+        let (range, step) = match item.split_once('/') {
+            Some((range, step)) => (range, Some(step.parse::<usize>().ok().filter(|step| *step > 0)?)),
+            None => (item, None),
+        };
+        let (first, last): (u64, u64) = match range.split_once('-') {
+            _ if range == "*" => (least, most),
+            Some((first, last)) => (first.parse().ok()?, last.parse().ok()?),
+            None if step.is_some() => (range.parse().ok()?, most),
+            None => (range.parse().ok()?, range.parse().ok()?),
+        };
+        if first < least || first > last || last > most {
+            return None;
+        }
+        (first..=last).step_by(step.unwrap_or(1)).for_each(|value| bits |= 1 << value);
+    }
+    Some(bits)
+}
+
+/// A whole number and a unit, such as `90 s` or `7 days`.
+pub fn seconds(text: &str) -> Option<u64> {
+    let text = text.trim();
+    let (number, unit) = text.split_at(text.find(|c: char| !c.is_ascii_digit())?);
+    let unit = match unit.trim_start().to_ascii_lowercase().as_str() {
+        "s" | "sec" | "second" | "seconds" => 1,
+        "m" | "min" | "minute" | "minutes" => MINUTE_S,
+        "h" | "hour" | "hours" => HOUR_S,
+        "d" | "day" | "days" => DAY_S,
+        "w" | "week" | "weeks" => 7 * DAY_S,
+        _ => return None,
+    };
+    number.parse::<u64>().ok()?.checked_mul(unit).filter(|seconds| *seconds <= SECONDS_MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::moment;
+    use runtime::{Entropy, SeededEntropy};
+
+    /// 2027-01-01 12:30:00 UTC, a Friday.
+    const START: Timestamp = Timestamp::new(1_798_806_600 * SECOND_NS, 0);
+
+    #[test]
+    fn the_next_turn_is_the_first_that_matches() {
+        for (text, next) in [
+            ("* * * * *", "2027-01-01 12:31:00+00"),
+            ("@hourly", "2027-01-01 13:00:00+00"),
+            ("@daily", "2027-01-02 00:00:00+00"),
+            ("@weekly", "2027-01-03 00:00:00+00"),
+            ("@monthly", "2027-02-01 00:00:00+00"),
+            ("@every 90 s", "2027-01-01 12:31:30+00"),
+            ("10-50/20 12 * * *", "2027-01-01 12:50:00+00"),
+            ("0 3 * * 7", "2027-01-03 03:00:00+00"),
+            ("0 0 15 * 1,2", "2027-01-04 00:00:00+00"),
+            ("0 0 29 2 *", "2028-02-29 00:00:00+00"),
+        ] {
+            assert_eq!(moment::text(Cron::parse(text).unwrap().after(START)), next, "{text}");
+        }
+    }
+
+    #[test]
+    fn what_is_malformed_or_never_due_is_refused() {
+        for text in [
+            "",
+            "* * * *",
+            "* * * * * *",
+            "60 * * * *",
+            "*/0 * * * *",
+            "5-1 * * * *",
+            "0 0 30 2 *",
+            "@every 0 s",
+        ] {
+            assert_eq!(Cron::parse(text), None, "{text}");
+        }
+        for text in ["", "7", "days", "-1 d", "1.5 h", "99999999999999999999 s", "999999 w"] {
+            assert_eq!(seconds(text), None, "{text}");
+        }
+    }
+
+    #[test]
+    fn random_text_is_refused_or_has_a_later_turn() {
+        const PIECES: [&str; 12] =
+            ["*", "*", "1", "2", "7", "31", "/", "-", ",", "é", "@every ", "18446744073709551615"];
+        let (entropy, mut accepted) = (SeededEntropy::new(1), 0);
+        let pick = || PIECES[entropy.below(PIECES.len() as u64) as usize];
+        for _ in 0..20_000 {
+            let word = || (0..=entropy.below(4) / 3 * 2).map(|_| pick()).collect::<String>();
+            let text = [word(), word(), word(), word(), word()].join(" ");
+            if let Some(cron) = Cron::parse(&text) {
+                assert!(cron.after(START) > START, "{text}");
+                accepted += 1;
+            }
+        }
+        assert!(accepted > 0);
+    }
+}

@@ -1,0 +1,59 @@
+//! The errors of backups. The row of a job keeps only code and message, so a remedy stands in the message.
+
+use layers::ErrorKind;
+use tables::error::{SqlError, SqlState};
+use txn::TxnError;
+
+/// Class 08 marks an error after which another attempt may succeed, also on its way from another router.
+const BUCKET_AWAY: &str = "08006";
+
+pub fn of_bucket(error: layers::Error) -> SqlError {
+    let code = match (&error, error.kind()) {
+        (layers::Error::WrongKey { .. }, _) | (_, ErrorKind::Corrupt) => SqlState::DATA_CORRUPTED,
+        (_, ErrorKind::Transient) => SqlState::from_code(BUCKET_AWAY).expect("it has five digits"),
+        (_, ErrorKind::Refused) => SqlState::IO_ERROR,
+        (layers::Error::BadLocation { .. }, _) => SqlState::INVALID_PARAMETER_VALUE,
+        (_, ErrorKind::Invalid) => SqlState::PROGRAM_LIMIT_EXCEEDED,
+    };
+    SqlError::new(code, error.to_string())
+}
+
+pub fn is_transient(error: &SqlError) -> bool {
+    matches!(&error.code().as_str()[..2], "08" | "40" | "53" | "57")
+}
+
+/// Whether old versions were read that are not kept any more. It does not survive the way from another router.
+pub fn is_collected(error: &SqlError) -> bool {
+    matches!(error.0.txn, Some(TxnError::BelowCollection { .. }))
+}
+
+pub fn not_now(text: impl Into<String>) -> SqlError {
+    SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text)
+}
+
+pub fn invalid(text: impl Into<String>) -> SqlError {
+    SqlError::new(SqlState::INVALID_PARAMETER_VALUE, text)
+}
+
+pub fn no_database(name: &str) -> SqlError {
+    SqlError::new(SqlState::INVALID_CATALOG_NAME, format!("database \"{name}\" does not exist"))
+}
+
+pub fn name_taken(name: &str, remedy: &str) -> SqlError {
+    let text = format!("database \"{name}\" already exists, and a restore overwrites none; {remedy}");
+    SqlError::new(SqlState::DUPLICATE_DATABASE, text)
+}
+
+pub fn malformed(what: &str, error: prost::DecodeError) -> SqlError {
+    SqlError::internal(format!("{what} is malformed: {error}"))
+}
+
+/// The message about a file that cannot be read. `whole` is the newest moment that does not need it.
+pub fn with_last_whole(error: &layers::Error, whole: Option<kv::Timestamp>) -> String {
+    match whole {
+        Some(whole) => {
+            format!("{error}; the last moment that does not need it is {}", crate::moment::text(whole))
+        }
+        None => format!("{error}; no earlier moment is whole without it"),
+    }
+}

@@ -1,0 +1,417 @@
+//! The catalog of a subject through a window of time, and which keys belong to the subject when.
+//!
+//! ```text
+//! an index    being built         public                          dropped
+//!             ---- ingested ----|==============================|---- erased ---->
+//!             not read          a copy, and then each change      not read
+//! ```
+//! `Ingest` writes below what a reader of changes has taken as final, but only where nobody reads: into an index that is being built,
+//! and into a database that is being restored. So keys are followed from the moment at which clients can read them.
+
+use crate::moment;
+use catalog::{DatabaseDescriptor, Descriptor, DescriptorKind, RoleDescriptor, reserved};
+use kv::changes::Version;
+use kv::{DomicileId, Span, Timestamp, key};
+use layers::Window;
+use parking_lot::Mutex;
+use prost::Message;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
+use tables::error::SqlResult;
+use txn::{ChangesReader, Db, ReaderOptions};
+
+/// Histories that a router remembers.
+const REMEMBERED_MAX: usize = 128;
+
+/// One version of a descriptor.
+#[derive(Clone)]
+struct Stage {
+    at: Timestamp,
+    /// `None`: it is deleted.
+    descriptor: Option<Arc<Descriptor>>,
+}
+
+impl Stage {
+    fn kind(&self) -> Option<&DescriptorKind> {
+        self.descriptor.as_ref()?.kind.as_ref()
+    }
+}
+
+/// When the keys of a span belong to the subject, within a window.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Life {
+    /// The start of the window, unless they begin to belong later.
+    pub since: Timestamp,
+    /// `Timestamp::MAX` if they still do at its end.
+    pub until: Timestamp,
+}
+
+pub type Lives = BTreeMap<Span, Life>;
+
+/// The descriptors at `from`, and their versions up to `to`.
+pub struct History {
+    /// 0: the cluster.
+    database_id: u32,
+    pub from: Timestamp,
+    pub to: Timestamp,
+    /// By id, each with its oldest stage first.
+    objects: BTreeMap<u32, Vec<Stage>>,
+}
+
+impl History {
+    /// The descriptors at one moment.
+    async fn at(db: &Db, database_id: u32, at: Timestamp) -> SqlResult<History> {
+        let mut history = History { database_id, from: at, to: at, objects: BTreeMap::new() };
+        history.read(db, Timestamp::ZERO, ReaderOptions { newest_only: true, ..Default::default() }).await?;
+        Ok(history)
+    }
+
+    /// The window that follows this one.
+    async fn until(&self, db: &Db, to: Timestamp) -> SqlResult<History> {
+        let mut objects = BTreeMap::new();
+        for (id, stages) in &self.objects {
+            objects.extend(
+                stages.last().filter(|last| last.descriptor.is_some()).map(|last| (*id, vec![last.clone()])),
+            );
+        }
+
+        let mut history = History { database_id: self.database_id, from: self.to, to, objects };
+        history.read(db, self.to, ReaderOptions::default()).await?;
+        Ok(history)
+    }
+
+    async fn read(&mut self, db: &Db, from: Timestamp, options: ReaderOptions) -> SqlResult<()> {
+        let mut reader =
+            ChangesReader::new(db.clone(), vec![reserved::descriptor_span()], from, self.to, options);
+        while let Some(page) = reader.next_page().await? {
+            for version in page {
+                let id = descriptor_id(&version.key);
+                self.add(
+                    id,
+                    version.at,
+                    version.value.map(|bytes| Descriptor::decode_checked(id, &bytes)).transpose()?,
+                );
+            }
+        }
+        Ok(())
+    }
+
+    fn add(&mut self, id: u32, at: Timestamp, stored: Option<Descriptor>) {
+        let descriptor = stored.and_then(|stored| self.own_part(stored)).map(Arc::new);
+        if descriptor.is_some() || self.objects.contains_key(&id) {
+            self.objects.entry(id).or_default().push(Stage { at, descriptor });
+        }
+    }
+
+    /// What the subject's backup holds of a descriptor. That of a database knows roles by name, and has no password.
+    fn own_part(&self, mut stored: Descriptor) -> Option<Descriptor> {
+        if self.database_id == 0 {
+            return Some(stored);
+        }
+        if let Some(DescriptorKind::Role(role)) = &mut stored.kind {
+            *role = bare_role(role, self.database_id);
+            return Some(stored);
+        }
+        (database_of(&stored) == Some(self.database_id)).then_some(stored)
+    }
+
+    /// Each stage that lasts into the window, with the id of its object and its life.
+    fn stages(&self) -> impl Iterator<Item = (u32, &DescriptorKind, Life)> {
+        self.objects.iter().flat_map(move |(id, stages)| {
+            stages.iter().enumerate().filter_map(move |(position, stage)| {
+                let until = stages.get(position + 1).map_or(Timestamp::MAX, |next| next.at);
+                let life = Life { since: stage.at.max(self.from), until };
+                Some((*id, stage.kind()?, life)).filter(|_| life.since < until)
+            })
+        })
+    }
+
+    fn open_databases(&self) -> impl Iterator<Item = (u32, &DatabaseDescriptor, Life)> {
+        self.stages().filter_map(|(id, kind, life)| match kind {
+            DescriptorKind::Database(database) if is_open(database) => Some((id, database, life)),
+            _ => None,
+        })
+    }
+
+    /// The spans of indexes and of sequences that clients could read at some time in the window, by domicile. Every domicile of the
+    /// subject is there, also if it has none.
+    pub fn lives(&self) -> BTreeMap<DomicileId, Lives> {
+        let (mut all, mut opened) = (BTreeMap::<DomicileId, Lives>::new(), BTreeMap::new());
+        for (id, database, life) in self.open_databases() {
+            opened.entry(id).or_insert(life.since);
+            for domicile in domiciles_of(database) {
+                all.entry(domicile).or_default();
+            }
+        }
+        let is_temporary =
+            |kind: &DescriptorKind| matches!(kind, DescriptorKind::Schema(own) if own.temporary.is_some());
+        let temporary: BTreeSet<u32> =
+            self.stages().filter(|(_, kind, _)| is_temporary(kind)).map(|(id, ..)| id).collect();
+
+        for (id, kind, life) in self.stages() {
+            let Some((database_id, schema_id, spans)) = stored_in(id, kind) else { continue };
+            let Some(opened) = opened.get(&database_id).filter(|_| !temporary.contains(&schema_id)) else {
+                continue;
+            };
+            let life = Life { since: life.since.max(*opened), ..life };
+            for (domicile, span) in spans.into_iter().filter(|_| life.since < life.until) {
+                let known = all.entry(domicile).or_default().entry(span).or_insert(life);
+                *known = Life { since: known.since.min(life.since), until: known.until.max(life.until) };
+            }
+        }
+        all
+    }
+
+    /// As `lives`, for a backup of this window. One without history needs only what is there at its end.
+    pub fn lives_for(&self, window: Window) -> BTreeMap<DomicileId, Lives> {
+        let mut all = self.lives();
+        for lives in all.values_mut() {
+            lives.retain(|_, life| window.has_history || life.until == Timestamp::MAX);
+        }
+        all
+    }
+
+    /// The last whole microsecond before the subject loses this name, or else the end of the window.
+    pub fn last_moment_named(&self, name: &str) -> Timestamp {
+        let is_named = |stage: &&Stage| matches!(stage.kind(), Some(DescriptorKind::Database(own)) if is_open(own) && own.name == name);
+        let stages = self.objects.get(&self.database_id).filter(|_| self.database_id != 0);
+        let lost = stages.into_iter().flatten().find(|stage| !is_named(stage));
+        lost.map_or(self.to, |stage| moment::rounded_down(stage.at.prev()))
+    }
+
+    fn stages_after(&self, after: Timestamp) -> impl Iterator<Item = (u32, &Stage)> {
+        let all = self.objects.iter().flat_map(|(id, stages)| stages.iter().map(move |stage| (*id, stage)));
+        all.filter(move |(_, stage)| stage.at > after)
+    }
+
+    /// The versions of descriptors after a time; after zero, all of them.
+    pub fn versions(&self, after: Timestamp) -> Vec<Version> {
+        let version = |(id, stage): (u32, &Stage)| Version {
+            key: reserved::descriptor_key(id),
+            at: stage.at,
+            value: stage.descriptor.as_ref().map(|descriptor| descriptor.encode_to_vec().into()),
+            previous: None,
+        };
+        self.stages_after(after).map(version).collect()
+    }
+
+    /// The digests of the code that those versions need, each with the first time at which one does.
+    pub fn digests(&self, after: Timestamp) -> BTreeMap<Vec<u8>, Timestamp> {
+        let mut digests = BTreeMap::new();
+        for (_, stage) in self.stages_after(after) {
+            let Some(DescriptorKind::PolicyModule(module)) = stage.kind() else { continue };
+            for sha256 in module.other.iter().map(|other| &other.sha256).chain([&module.sha256]) {
+                let first = digests.entry(sha256.clone()).or_insert(stage.at);
+                *first = stage.at.min(*first);
+            }
+        }
+        digests
+    }
+}
+
+pub fn descriptor_id(key: &[u8]) -> u32 {
+    key.last_chunk::<4>().map_or(0, |bytes| u32::from_be_bytes(*bytes))
+}
+
+pub fn is_open(database: &DatabaseDescriptor) -> bool {
+    !database.dropped && database.restoring_job_id == 0
+}
+
+pub fn domiciles_of(database: &DatabaseDescriptor) -> Vec<DomicileId> {
+    database.homes().into_iter().map(|home| database.domicile(home, 0).id()).collect()
+}
+
+pub fn counters_span(domicile: DomicileId) -> Span {
+    key::index_span(domicile, key::TABLE_SEQUENCE, 1)
+}
+
+/// The database that an object lies in, or is.
+pub fn database_of(descriptor: &Descriptor) -> Option<u32> {
+    match descriptor.kind.as_ref()? {
+        DescriptorKind::Database(_) => Some(descriptor.id),
+        DescriptorKind::Schema(own) => Some(own.database_id),
+        DescriptorKind::Table(own) => Some(own.database_id),
+        DescriptorKind::Sequence(own) => Some(own.database_id),
+        DescriptorKind::Enum(own) => Some(own.database_id),
+        DescriptorKind::PolicyModule(own) => Some(own.database_id),
+        DescriptorKind::Routine(own) => Some(own.database_id),
+        DescriptorKind::Role(_) | DescriptorKind::Cluster(_) => None,
+    }
+}
+
+/// A role that may do nothing, with its name and its settings for one database.
+pub fn bare_role(role: &RoleDescriptor, database_id: u32) -> RoleDescriptor {
+    let settings =
+        role.settings.iter().filter(|setting| setting.database_id == database_id).cloned().collect();
+    RoleDescriptor { name: role.name.clone(), connection_limit: -1, settings, ..Default::default() }
+}
+
+/// The database and the schema of an object that stores something, and the spans in which clients find it.
+fn stored_in(id: u32, kind: &DescriptorKind) -> Option<(u32, u32, Vec<(DomicileId, Span)>)> {
+    match kind {
+        DescriptorKind::Table(table) if !table.dropped && !table.is_plain_view() => {
+            let mut spans = Vec::new();
+            for index in table.all_indexes().filter(|index| index.is_public() || index.id == table.primary.id)
+            {
+                spans.extend(
+                    index.domiciles().into_iter().map(|home| (home, key::index_span(home, id, index.id))),
+                );
+            }
+            Some((table.database_id, table.schema_id, spans))
+        }
+        DescriptorKind::Sequence(sequence) if !sequence.dropped => {
+            let home = DomicileId(sequence.domicile_id);
+            Some((sequence.database_id, sequence.schema_id, vec![(home, counters_span(home))]))
+        }
+        _ => None,
+    }
+}
+
+/// The last windows that this router has read, so that each of the log's costs only what has changed in the catalog.
+#[derive(Default)]
+pub struct Histories(Mutex<VecDeque<Arc<History>>>);
+
+impl Histories {
+    /// # Errors
+    /// The system domicile cannot be read, or its versions of `from` are gone.
+    pub async fn read(
+        &self,
+        db: &Db,
+        database_id: u32,
+        from: Timestamp,
+        to: Timestamp,
+    ) -> SqlResult<Arc<History>> {
+        if let Some(known) = self.find(|own| (own.database_id, own.from, own.to) == (database_id, from, to)) {
+            return Ok(known);
+        }
+        let start = match self.find(|own| (own.database_id, own.to) == (database_id, from)) {
+            Some(start) => start,
+            None => Arc::new(History::at(db, database_id, from).await?),
+        };
+        let history = Arc::new(start.until(db, to).await?);
+
+        let mut known = self.0.lock();
+        known.retain(|own| own.database_id != database_id);
+        known.truncate(REMEMBERED_MAX - 1);
+        known.push_front(history.clone());
+        Ok(history)
+    }
+
+    fn find(&self, is_wanted: impl Fn(&History) -> bool) -> Option<Arc<History>> {
+        self.0.lock().iter().find(|own| is_wanted(own)).cloned()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use catalog::descriptor::{ElementState, TemporarySession};
+    use catalog::{IndexDescriptor, SchemaDescriptor, TableDescriptor};
+
+    const DATABASE: u32 = 20_000;
+    const TABLE: u32 = 20_010;
+    const HOME: DomicileId = DomicileId(7);
+
+    fn t(micros: u64) -> Timestamp {
+        Timestamp::new(micros * 1_000, 0)
+    }
+
+    fn database(name: &str, restoring_job_id: u64) -> DescriptorKind {
+        let name = name.to_owned();
+        DescriptorKind::Database(DatabaseDescriptor {
+            name,
+            domicile_id: HOME.0,
+            restoring_job_id,
+            ..Default::default()
+        })
+    }
+
+    /// With a second index in this state.
+    fn table(state: Option<ElementState>) -> DescriptorKind {
+        let index = |id, state: ElementState| IndexDescriptor {
+            id,
+            domicile_id: HOME.0,
+            state: state as i32,
+            ..Default::default()
+        };
+        DescriptorKind::Table(TableDescriptor {
+            database_id: DATABASE,
+            schema_id: DATABASE + 1,
+            primary: index(1, ElementState::Public),
+            indexes: state.map(|state| index(2, state)).into_iter().collect(),
+            ..Default::default()
+        })
+    }
+
+    /// The window from 10 to 100.
+    fn history(database_id: u32, versions: Vec<(u32, u64, DescriptorKind)>) -> History {
+        let mut history = History { database_id, from: t(10), to: t(100), objects: BTreeMap::new() };
+        for (id, at, kind) in versions {
+            history.add(id, t(at), Some(Descriptor::new(id, kind)));
+        }
+        history
+    }
+
+    fn life_of(history: &History, index: u32) -> Option<Life> {
+        history.lives().get(&HOME)?.get(&key::index_span(HOME, TABLE, index)).copied()
+    }
+
+    #[test]
+    fn an_index_is_followed_while_it_is_public() {
+        let history = history(
+            DATABASE,
+            vec![
+                (DATABASE, 1, database("shop", 0)),
+                (TABLE, 2, table(Some(ElementState::WriteOnly))),
+                (TABLE, 30, table(Some(ElementState::Public))),
+                (TABLE, 60, table(None)),
+            ],
+        );
+        assert_eq!(life_of(&history, 1), Some(Life { since: t(10), until: Timestamp::MAX }));
+        assert_eq!(life_of(&history, 2), Some(Life { since: t(30), until: t(60) }));
+    }
+
+    #[test]
+    fn a_restored_database_is_followed_from_its_opening() {
+        let closed = vec![(DATABASE, 1, database("shop", 5)), (TABLE, 1, table(None))];
+        assert!(history(0, closed.clone()).lives().is_empty());
+
+        let opened = history(0, [closed, vec![(DATABASE, 40, database("shop", 0))]].concat());
+        assert_eq!(life_of(&opened, 1), Some(Life { since: t(40), until: Timestamp::MAX }));
+    }
+
+    #[test]
+    fn temporary_tables_are_left_out() {
+        let temporary = Some(TemporarySession::default());
+        let schema = DescriptorKind::Schema(SchemaDescriptor {
+            database_id: DATABASE,
+            temporary,
+            ..Default::default()
+        });
+        let versions =
+            vec![(DATABASE, 1, database("shop", 0)), (DATABASE + 1, 20, schema), (TABLE, 20, table(None))];
+        assert_eq!(life_of(&history(DATABASE, versions), 1), None);
+    }
+
+    #[test]
+    fn a_series_ends_before_its_database_loses_the_name() {
+        let renamed =
+            history(DATABASE, vec![(DATABASE, 1, database("shop", 0)), (DATABASE, 50, database("old", 0))]);
+        assert_eq!(renamed.last_moment_named("shop"), t(49));
+    }
+
+    #[test]
+    fn only_a_clusters_backup_holds_passwords_and_other_databases() {
+        let role =
+            RoleDescriptor { name: "ada".into(), scram_verifier: "SECRET".into(), ..Default::default() };
+        let versions = vec![(10, 1, DescriptorKind::Role(role)), (DATABASE + 50, 1, database("SECRET", 0))];
+        let secrets = |database_id| {
+            let values = history(database_id, versions.clone())
+                .versions(Timestamp::ZERO)
+                .into_iter()
+                .filter_map(|v| v.value);
+            values.filter(|value| value.windows(6).any(|bytes| bytes == b"SECRET")).count()
+        };
+        assert_eq!((secrets(0), secrets(DATABASE)), (2, 0));
+    }
+}

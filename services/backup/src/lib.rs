@@ -1,0 +1,35 @@
+//! Backup and restore: the statements, their jobs, and the work at each bucket. `layers` has the stored form.
+//!
+//! ```text
+//! statement ----> job's worker, at any router ---- order ----> a router of the site's region ----> its bucket
+//!                 chooses the moment, and           answer     reads or ingests the rows
+//!                 puts the sites' work in order
+//! ```
+//! Rows pass only through the right half. Orders and answers lie in the system domicile, so they hold ids, times and counts, and at
+//! most the catalog. docs/internals/backup.md says why a backup is whole.
+
+mod moment;
+mod cron;
+mod failure;
+mod options;
+pub mod records;
+mod history;
+mod placement;
+mod order;
+mod transplant;
+mod selection;
+mod context;
+mod site;
+mod sites;
+mod step;
+mod backup;
+mod source;
+mod restore;
+mod verify;
+mod submit;
+mod schedule;
+mod definitions;
+mod listing;
+mod service;
+
+pub use service::Service;

@@ -1,0 +1,218 @@
+//! From the options of a statement to what is stored of it.
+
+use crate::cron::{self, Cron};
+use crate::failure::invalid;
+use crate::moment::{DAY_S, HOUR_S, MINUTE_S};
+use catalog::backup::{RestoreOptions, Schedule, TableName, VerifyLevel, Work, WorkKind};
+use planner::parse::ddl::backup::Scope;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
+use tables::error::{SqlError, SqlResult};
+
+/// Of any value, and of a name.
+const VALUE_BYTES_MAX: usize = 4_096;
+const NAME_BYTES_MAX: usize = 63;
+const LABEL_BYTES_MAX: usize = 200;
+/// They stand in the row of the job.
+const TABLES_MAX: usize = 1_000;
+
+/// The options that have not been taken yet.
+pub struct Given<'a> {
+    left: BTreeMap<&'a str, &'a str>,
+    /// Those that were asked for, and so are the statement's.
+    known: Vec<&'static str>,
+}
+
+/// Whether a statement waits for its job.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Waiting {
+    UntilEnd,
+    Detached,
+}
+
+impl<'a> Given<'a> {
+    /// # Errors
+    /// 22023, as all functions here.
+    pub fn new(options: &'a [(String, String)]) -> SqlResult<Given<'a>> {
+        if let Some((name, value)) = options.iter().find(|(_, value)| value.len() > VALUE_BYTES_MAX) {
+            return Err(invalid(format!(
+                "option {name} has {} bytes, and may have {VALUE_BYTES_MAX}",
+                value.len()
+            )));
+        }
+        let left = options.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect();
+        Ok(Given { left, known: Vec::new() })
+    }
+
+    fn take(&mut self, name: &'static str) -> Option<&'a str> {
+        self.known.push(name);
+        self.left.remove(name)
+    }
+
+    /// Empty if it is not given.
+    fn text(&mut self, name: &'static str, bytes_max: usize) -> SqlResult<String> {
+        match self.take(name) {
+            Some(value) if value.is_empty() || value.len() > bytes_max => Err(invalid(format!(
+                "option {name} has {} bytes, and must have 1 to {bytes_max}",
+                value.len()
+            ))),
+            value => Ok(value.unwrap_or_default().to_owned()),
+        }
+    }
+
+    fn flag(&mut self, name: &'static str) -> SqlResult<Option<bool>> {
+        let read = |value: &str| match value.to_ascii_lowercase().as_str() {
+            "true" | "on" => Ok(true),
+            "false" | "off" => Ok(false),
+            _ => Err(invalid(format!("option {name} is true or false, not \"{value}\""))),
+        };
+        self.take(name).map(read).transpose()
+    }
+
+    fn is_set(&mut self, name: &'static str) -> SqlResult<bool> {
+        Ok(self.flag(name)? == Some(true))
+    }
+
+    fn seconds(&mut self, name: &'static str, default: u64, allowed: RangeInclusive<u64>) -> SqlResult<u64> {
+        let Some(value) = self.take(name) else { return Ok(default) };
+        cron::seconds(value).filter(|seconds| allowed.contains(seconds)).ok_or_else(|| {
+            let (least, most) = (allowed.start(), allowed.end());
+            invalid(format!("option {name} must be a time from {least} s to {most} s, not \"{value}\""))
+                .with_hint("Give a whole number and one of the units s, min, h, d and w.")
+        })
+    }
+
+    fn cron(&mut self, name: &'static str) -> SqlResult<Option<String>> {
+        match self.take(name) {
+            Some(value) if Cron::parse(value).is_none() => {
+                Err(invalid(format!("option {name} names no time that ever comes: \"{value}\""))
+                    .with_hint("Give cron's five fields in numbers, @hourly, @daily, @weekly, @monthly, or @every and a time."))
+            }
+            value => Ok(value.map(str::to_owned)),
+        }
+    }
+
+    fn level(&mut self, name: &'static str, scope: &Scope) -> SqlResult<Option<VerifyLevel>> {
+        let Some(value) = self.take(name) else { return Ok(None) };
+        match VerifyLevel::ALL.into_iter().find(|level| level.name().eq_ignore_ascii_case(value)) {
+            None => Err(invalid(format!("option {name} is hashes, decode or restore, not \"{value}\""))),
+            Some(VerifyLevel::Restore) if *scope == Scope::Cluster => {
+                Err(SqlError::unsupported("verifying a whole cluster by a restore is not supported")
+                    .with_hint("VERIFY BACKUP DATABASE finds a database in the cluster's backups too."))
+            }
+            level => Ok(level),
+        }
+    }
+
+    fn finish(self) -> SqlResult<()> {
+        let Some(name) = self.left.keys().next() else { return Ok(()) };
+        Err(invalid(format!("this statement has no option {name}"))
+            .with_hint(format!("Its options are {}.", self.known.join(", "))))
+    }
+
+    /// The options that all jobs have. It ends the reading.
+    fn job(mut self, work: Work, scope: &Scope, location: &str) -> SqlResult<(Work, Waiting)> {
+        let label = self.text("label", LABEL_BYTES_MAX)?;
+        let waiting = if self.is_set("detached")? { Waiting::Detached } else { Waiting::UntilEnd };
+        self.finish()?;
+        Ok((Work { database: database_of(scope), location: location.to_owned(), label, ..work }, waiting))
+    }
+
+    pub fn backup(mut self, scope: &Scope, location: &str) -> SqlResult<(Work, Waiting)> {
+        let kind = if self.is_set("incremental")? { WorkKind::Incremental } else { WorkKind::Full };
+        self.job(Work { kind: kind as i32, ..Default::default() }, scope, location)
+    }
+
+    pub fn verify(mut self, scope: &Scope, location: &str) -> SqlResult<(Work, Waiting)> {
+        let level = self.level("level", scope)?.unwrap_or(VerifyLevel::Hashes) as i32;
+        let series = self.text("series", NAME_BYTES_MAX)?;
+        self.job(Work { kind: WorkKind::Verify as i32, level, series, ..Default::default() }, scope, location)
+    }
+
+    pub fn restore(
+        mut self,
+        scope: &Scope,
+        tables: &[(Option<String>, String)],
+        location: &str,
+    ) -> SqlResult<(Work, Waiting)> {
+        if tables.len() > TABLES_MAX {
+            return Err(invalid(format!("{} tables are named, and {TABLES_MAX} may be", tables.len())));
+        }
+
+        let mut restore = RestoreOptions {
+            tables: tables.iter().cloned().map(|(schema, name)| TableName { schema, name }).collect(),
+            regions: self.take("region_map").map(region_map).transpose()?.unwrap_or_default(),
+            accepts_problems: self.is_set("accept_problems")?,
+            ..Default::default()
+        };
+        match scope {
+            Scope::Database(_) => restore.new_name = self.text("new_db_name", NAME_BYTES_MAX)?,
+            Scope::Cluster => restore.skips_existing = self.is_set("skip_existing")?,
+        }
+        let series = self.text("series", NAME_BYTES_MAX)?;
+        self.job(
+            Work { kind: WorkKind::Restore as i32, restore, series, ..Default::default() },
+            scope,
+            location,
+        )
+    }
+
+    /// Without its job and the time of its making.
+    pub fn schedule(mut self, name: &str, scope: &Scope, location: &str) -> SqlResult<Schedule> {
+        let deepest = if *scope == Scope::Cluster { VerifyLevel::Decode } else { VerifyLevel::Restore };
+        let schedule = Schedule {
+            name: name.to_owned(),
+            database: database_of(scope),
+            location: location.to_owned(),
+            full_cron: self.cron("full")?.unwrap_or_else(|| "@daily".to_owned()),
+            incremental_cron: self.cron("incremental")?.unwrap_or_default(),
+            verify_cron: self.cron("verify")?.unwrap_or_default(),
+            verify_level: self.level("verify_level", scope)?.unwrap_or(deepest) as i32,
+            is_continuous: self.flag("continuous")?.unwrap_or(true),
+            log_every_s: self.seconds("log_every", 10, 1..=HOUR_S)?,
+            retention_s: self.seconds("retention", 7 * DAY_S, 1..=36_600 * DAY_S)?,
+            hold_s: self.seconds("hold", DAY_S, MINUTE_S / 2..=31 * DAY_S)?,
+            is_paused: self.is_set("paused")?,
+            ..Default::default()
+        };
+        self.finish()?;
+
+        if schedule.is_continuous && schedule.hold_s < 2 * schedule.log_every_s {
+            let Schedule { hold_s, log_every_s, .. } = schedule;
+            return Err(invalid(format!(
+                "a hold of {hold_s} s is less than twice log_every, which is {log_every_s} s"
+            )));
+        }
+        Ok(schedule)
+    }
+}
+
+/// As rows name it.
+fn database_of(scope: &Scope) -> String {
+    match scope {
+        Scope::Database(name) => name.clone(),
+        Scope::Cluster => String::new(),
+    }
+}
+
+/// `old=new, old=new`.
+fn region_map(text: &str) -> SqlResult<BTreeMap<String, String>> {
+    let mut map = BTreeMap::new();
+    for pair in text.split(',') {
+        let names = pair.split_once('=').map(|(old, new)| (old.trim(), new.trim()));
+        let Some((old, new)) = names.filter(|(old, new)| !old.is_empty() && !new.is_empty()) else {
+            return Err(invalid(format!(
+                "region_map is a list of old=new, and \"{}\" is not that",
+                pair.trim()
+            )));
+        };
+        if map.insert(old.to_owned(), new.to_owned()).is_some() {
+            return Err(invalid(format!("region_map names the region \"{old}\" twice")));
+        }
+    }
+
+    if map.values().collect::<BTreeSet<_>>().len() < map.len() {
+        return Err(SqlError::unsupported("restoring two regions into one is not supported"));
+    }
+    Ok(map)
+}

@@ -1,0 +1,256 @@
+//! What the worker of a job asks of a site, what it gets back, and what a root says about its backup. None of it holds row data.
+
+use crate::failure::malformed;
+use catalog::backup::{Destination, RestoreOptions, Site};
+use kv::{Bytes, Span, Timestamp};
+use layers::{Kind, LayerRef, Root, RootName, Window};
+use prost::Message;
+use std::collections::BTreeMap;
+use tables::error::SqlResult;
+
+/// `Root::about`. It is stored, so every later release reads it.
+#[derive(Clone, PartialEq, Message)]
+pub struct About {
+    /// Of the cluster that has made the backup.
+    #[prost(fixed64, tag = "1")]
+    pub origin: u64,
+    /// 0 and empty: the whole cluster.
+    #[prost(uint32, tag = "2")]
+    pub database_id: u32,
+    #[prost(string, tag = "3")]
+    pub database: String,
+    /// The region of the site that has each domicile's rows; empty: the default site.
+    #[prost(btree_map = "uint32, string", tag = "4")]
+    pub homes: BTreeMap<u32, String>,
+}
+
+impl About {
+    pub fn of(root: &Root) -> SqlResult<About> {
+        About::decode(root.about.clone()).map_err(|error| malformed("the root of a backup", error))
+    }
+
+    /// Whether a backup with these homes finds the earlier rows of each domicile in the bucket where it puts its own.
+    pub fn continues(&self, earlier: &About) -> bool {
+        self.homes.iter().all(|(id, home)| earlier.homes.get(id).is_none_or(|before| before == home))
+    }
+}
+
+#[derive(Clone, PartialEq, Message)]
+pub struct Order {
+    #[prost(message, required, tag = "1")]
+    pub site: Site,
+    /// Empty in a survey of all.
+    #[prost(string, tag = "2")]
+    pub series: String,
+    #[prost(oneof = "Task", tags = "3, 4, 5, 6, 7, 8, 9, 10, 11")]
+    pub task: Option<Task>,
+}
+
+#[derive(Clone, PartialEq, prost::Oneof)]
+pub enum Task {
+    #[prost(message, tag = "3")]
+    Survey(Survey),
+    /// Writes the layers of the rows and of the catalog.
+    #[prost(message, tag = "4")]
+    Write(Step),
+    /// Writes those of the sequences, and the root.
+    #[prost(message, tag = "5")]
+    Commit(Commit),
+    #[prost(message, tag = "6")]
+    Expire(Expire),
+    #[prost(message, tag = "7")]
+    ReadCatalog(ReadCatalog),
+    #[prost(message, tag = "8")]
+    Verify(Verify),
+    /// Ingests the rows of a domicile.
+    #[prost(message, tag = "9")]
+    Fill(Part),
+    #[prost(message, tag = "10")]
+    Check(Check),
+    /// Compares them with those that the backup was made from.
+    #[prost(message, tag = "11")]
+    Compare(Part),
+}
+
+/// The moments that a survey looks for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, prost::Enumeration)]
+#[repr(i32)]
+pub enum Wanted {
+    Any = 0,
+    InLog = 1,
+    OfFull = 2,
+}
+
+/// Finds the newest moment that can be restored.
+#[derive(Clone, Copy, PartialEq, Message)]
+pub struct Survey {
+    #[prost(enumeration = "Wanted", tag = "1")]
+    pub wanted: i32,
+    #[prost(message, required, tag = "2")]
+    pub up_to: Timestamp,
+}
+
+/// One backup, or one piece of the log.
+#[derive(Clone, PartialEq, Message)]
+pub struct Step {
+    #[prost(enumeration = "Kind", tag = "1")]
+    pub kind: i32,
+    #[prost(message, required, tag = "2")]
+    pub window: Window,
+    #[prost(message, required, tag = "3")]
+    pub about: About,
+    /// The job under whose id a full backup notes its position.
+    #[prost(uint64, tag = "4")]
+    pub job_id: u64,
+    /// It is one of the log's small pieces, which must neither wake ranges nor rest.
+    #[prost(bool, tag = "5")]
+    pub is_current: bool,
+}
+
+impl Step {
+    pub fn name(&self) -> RootName {
+        RootName { window: self.window, kind: self.kind() }
+    }
+
+    /// Where its history of the catalog begins.
+    pub fn start(&self) -> Timestamp {
+        if self.window.is_copy() { self.window.to } else { self.window.from }
+    }
+}
+
+#[derive(Clone, PartialEq, Message)]
+pub struct Commit {
+    #[prost(message, required, tag = "1")]
+    pub step: Step,
+    /// Those that this site has written.
+    #[prost(message, repeated, tag = "2")]
+    pub layers: Vec<LayerRef>,
+    /// Sequences are read up to this time.
+    #[prost(message, required, tag = "3")]
+    pub counters_until: Timestamp,
+}
+
+/// See `layers::Retention` and `layers::needed`.
+#[derive(Clone, Copy, PartialEq, Message)]
+pub struct Expire {
+    #[prost(message, required, tag = "1")]
+    pub keep_from: Timestamp,
+    #[prost(message, required, tag = "2")]
+    pub replace_before: Timestamp,
+    #[prost(message, required, tag = "3")]
+    pub sweep_before: Timestamp,
+}
+
+/// Reads the first rows that a span of the system domicile has in a backup.
+#[derive(Clone, PartialEq, Message)]
+pub struct ReadCatalog {
+    #[prost(message, required, tag = "1")]
+    pub moment: Timestamp,
+    #[prost(message, required, tag = "2")]
+    pub span: Span,
+}
+
+/// Reads all files that a moment needs.
+#[derive(Clone, Copy, PartialEq, Message)]
+pub struct Verify {
+    #[prost(message, required, tag = "1")]
+    pub moment: Timestamp,
+    #[prost(bool, tag = "2")]
+    pub decodes: bool,
+}
+
+/// The rows of one domicile in a restore.
+#[derive(Clone, PartialEq, Message)]
+pub struct Part {
+    #[prost(message, required, tag = "1")]
+    pub moment: Timestamp,
+    #[prost(message, required, tag = "2")]
+    pub options: RestoreOptions,
+    #[prost(message, required, tag = "3")]
+    pub destination: Destination,
+    /// Its id in the backup.
+    #[prost(uint32, tag = "4")]
+    pub domicile_id: u32,
+    #[prost(uint64, tag = "5")]
+    pub job_id: u64,
+    /// The timestamp at which the new rows are written or read. It lies before the database opens, so a router that has lost the
+    /// job and still writes cannot cover what a client has written since.
+    #[prost(message, required, tag = "6")]
+    pub at: Timestamp,
+    /// `Work::roles`.
+    #[prost(btree_map = "uint32, uint32", tag = "7")]
+    pub roles: BTreeMap<u32, u32>,
+}
+
+/// CHECK TABLE in one domicile.
+#[derive(Clone, PartialEq, Message)]
+pub struct Check {
+    #[prost(uint32, tag = "1")]
+    pub domicile_id: u32,
+    #[prost(uint32, repeated, tag = "2")]
+    pub table_ids: Vec<u32>,
+    #[prost(message, required, tag = "3")]
+    pub at: Timestamp,
+}
+
+/// Each task fills the fields that concern it.
+#[derive(Clone, PartialEq, Message)]
+pub struct Answer {
+    /// The old versions that the task needs are gone.
+    #[prost(bool, tag = "1")]
+    pub is_collected: bool,
+    #[prost(message, repeated, tag = "2")]
+    pub found: Vec<Found>,
+    #[prost(message, repeated, tag = "3")]
+    pub layers: Vec<LayerRef>,
+    #[prost(uint64, tag = "4")]
+    pub rows: u64,
+    #[prost(uint64, tag = "5")]
+    pub bytes: u64,
+    #[prost(uint64, tag = "6")]
+    pub files: u64,
+    #[prost(message, repeated, tag = "7")]
+    pub entries: Vec<Entry>,
+    /// Where the next `ReadCatalog` begins.
+    #[prost(bytes = "bytes", optional, tag = "8")]
+    pub resume: Option<Bytes>,
+    /// The first few ways in which restored rows are not whole.
+    #[prost(string, repeated, tag = "9")]
+    pub problems: Vec<String>,
+    /// Rows that break a constraint, as they may have done before.
+    #[prost(uint64, tag = "10")]
+    pub violations: u64,
+}
+
+/// What a survey has found in one series. A time is zero where there is none.
+#[derive(Clone, PartialEq, Message)]
+pub struct Found {
+    #[prost(string, tag = "1")]
+    pub series: String,
+    /// The first and the last moment that can be restored at all.
+    #[prost(message, required, tag = "2")]
+    pub first: Timestamp,
+    #[prost(message, required, tag = "3")]
+    pub last: Timestamp,
+    /// The one that was wanted.
+    #[prost(message, required, tag = "4")]
+    pub moment: Timestamp,
+    /// Of the root that leads to `moment`, or else to `last`.
+    #[prost(message, optional, tag = "5")]
+    pub about: Option<About>,
+    /// Why that root cannot be read.
+    #[prost(string, tag = "6")]
+    pub problem: String,
+    /// The end of its newest root. If that lies after `last`, a root is missing.
+    #[prost(message, required, tag = "7")]
+    pub reached: Timestamp,
+}
+
+/// A row of the catalog.
+#[derive(Clone, PartialEq, Message)]
+pub struct Entry {
+    #[prost(bytes = "bytes", tag = "1")]
+    pub key: Bytes,
+    #[prost(bytes = "bytes", tag = "2")]
+    pub value: Bytes,
+}

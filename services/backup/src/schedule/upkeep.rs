@@ -1,0 +1,166 @@
+//! Keeps a series small: it writes one wide piece of the log for many small ones, and deletes what no kept moment needs.
+//!
+//! The wide piece is read from the ranges, like any other step, so nothing is ever merged from files. If that fails for long, the small
+//! pieces simply stay.
+
+use super::following::Following;
+use crate::moment::{self, HOUR_S, MINUTE_S, SECOND_NS};
+use crate::order::{Expire, Task, Wanted};
+use crate::records;
+use crate::sites::{Asker, Sites};
+use crate::step;
+use catalog::backup::{Schedule, Status, Work, WorkKind};
+use kv::Timestamp;
+use layers::{Kind, Window};
+use std::convert::Infallible;
+use std::time::Duration;
+use tables::error::SqlResult;
+use tokio::time::Instant;
+
+/// A wide piece is worth its writing if it replaces so many.
+const PIECES_MIN: u64 = 3;
+
+/// The length of a wide piece, and the time between two deletions: an hour, unless retention or hold are short.
+fn period_s(schedule: &Schedule) -> u64 {
+    (schedule.retention_s.min(schedule.hold_s) / 4).clamp(2, HOUR_S)
+}
+
+pub async fn run(following: &Following<'_>) -> Infallible {
+    let period = period_s(&following.schedule);
+    let (tick, mut expired) = (Duration::from_secs((period / 4).clamp(1, MINUTE_S)), None::<Instant>);
+    loop {
+        runtime::beat::pause(tick).await;
+        let is_due = expired.is_none_or(|at| at.elapsed().as_secs() >= period);
+
+        // A full bucket takes no wide piece, and deleting must go on all the same.
+        let merged = Box::pin(merge(following)).await;
+        let deleted = if is_due { Box::pin(expire(following)).await } else { Ok(()) };
+        if is_due && deleted.is_ok() {
+            expired = Some(Instant::now());
+        }
+
+        let cleared = match deleted.and(merged) {
+            Ok(()) => following.update(|status| status.retention_error.clear()).await,
+            Err(error) => Err(error),
+        };
+        if let Err(error) = cleared {
+            following.report(error.0.message, |status| &mut status.retention_error).await;
+        }
+    }
+}
+
+async fn sites<'a>(following: &Following<'a>) -> SqlResult<Sites<'a>> {
+    Sites::read(following.cx, following.worker, &following.schedule.location, Asker::Upkeep).await
+}
+
+/// Writes the next wide piece, if the log has come far enough.
+async fn merge(following: &Following<'_>) -> SqlResult<()> {
+    let (schedule, period) = (&following.schedule, period_s(&following.schedule));
+    let frontier = following.frontier.lock().clone();
+    let Some(frontier) = frontier else { return Ok(()) };
+    let (status, series) = (following.status().await?, frontier.subject.series());
+    let from = status.merged_until;
+    if status.series != series || from.is_zero() || moment::seconds_between(from, frontier.at) < period {
+        return Ok(());
+    }
+
+    let is_too_late = moment::seconds_between(from, following.cx.now()) > schedule.hold_s * 3 / 4;
+    let mut to = frontier.at;
+    if period >= PIECES_MIN * schedule.log_every_s && !is_too_late {
+        to = to.min(moment::rounded_down(from.add_ns(2 * period * SECOND_NS)));
+        let sites = sites(following).await?;
+        let step =
+            step::plan(&sites, frontier.subject, &schedule.database, Kind::Log, Window::history(from, to))
+                .await?;
+        if let Some(step) = step.filter(|step| step.about.continues(&frontier.about)) {
+            step::take(&sites, &series, &step).await?;
+        }
+    }
+
+    let move_on = |status: &mut Status| {
+        if status.merged_until == from {
+            status.merged_until = to;
+        }
+    };
+    following.update_of(&series, move_on).await
+}
+
+async fn expire(following: &Following<'_>) -> SqlResult<()> {
+    let (cx, schedule, status) = (following.cx, &following.schedule, following.status().await?);
+    let (series, now) = (status.series.as_str(), cx.now());
+    if series.is_empty() {
+        return Ok(());
+    }
+
+    // A site may have a later full backup than another, whose commit was cut off. That replaces nothing.
+    let sites = sites(following).await?;
+    let Some(full) = sites.newest_common(series, Wanted::OfFull, Timestamp::MAX).await? else {
+        return Ok(());
+    };
+    let mut asked = Expire {
+        keep_from: moment::seconds_before(now, schedule.retention_s).min(full.moment),
+        replace_before: moment::seconds_before(now, period_s(schedule)),
+        sweep_before: sweep_before(schedule, &status, now),
+    };
+
+    // A backup that begins from here on sees this mark, and one that has begun is among the open jobs.
+    let mark = asked.sweep_before;
+    following.update(|status| status.swept_before = status.swept_before.max(mark)).await?;
+    for job in cx.jobs.open().await? {
+        spare(&mut asked, schedule, series, &records::work_of(&job)?);
+    }
+    sites.ask_all(series, Task::Expire(asked)).await?;
+
+    let Some(left) = sites.newest_common(series, Wanted::Any, Timestamp::MAX).await? else { return Ok(()) };
+    following.update_of(series, |status| status.first_restorable = left.first).await
+}
+
+/// No step of the log writes a layer that ends before this, now or after it has looked for its base anew.
+fn sweep_before(schedule: &Schedule, status: &Status, now: Timestamp) -> Timestamp {
+    let of_log = if status.merged_until.is_zero() { status.last_backup } else { status.merged_until };
+    let by_age = moment::seconds_before(now, schedule.retention_s.min(HOUR_S));
+    if schedule.is_continuous { by_age.min(of_log) } else { by_age }
+}
+
+/// Keeps what an open job writes or reads.
+fn spare(asked: &mut Expire, schedule: &Schedule, series: &str, work: &Work) {
+    let at = [work.moment, work.asked_moment].into_iter().find(|at| !at.is_zero());
+    let may_be_own = work.series == series || (work.series.is_empty() && work.location == schedule.location);
+    let Some(at) = at.filter(|_| may_be_own) else { return };
+
+    match work.kind() {
+        WorkKind::Full | WorkKind::Incremental => asked.sweep_before = asked.sweep_before.min(at),
+        WorkKind::Restore | WorkKind::Verify => {
+            (asked.keep_from, asked.replace_before) = (asked.keep_from.min(at), Timestamp::ZERO)
+        }
+        WorkKind::Schedule => {}
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn open_jobs_keep_their_files_and_their_moments() {
+        let t = |seconds: u64| Timestamp::new(seconds * SECOND_NS, 0);
+        let schedule = Schedule { location: "main".into(), ..Default::default() };
+        let after = |kind: WorkKind, series: &str| {
+            let mut asked = Expire { keep_from: t(50), replace_before: t(60), sweep_before: t(70) };
+            let work = Work {
+                kind: kind as i32,
+                location: "main".into(),
+                series: series.into(),
+                moment: t(10),
+                ..Default::default()
+            };
+            spare(&mut asked, &schedule, "own", &work);
+            (asked.keep_from, asked.replace_before, asked.sweep_before)
+        };
+
+        assert_eq!(after(WorkKind::Full, "own"), (t(50), t(60), t(10)));
+        assert_eq!(after(WorkKind::Full, ""), (t(50), t(60), t(10)));
+        assert_eq!(after(WorkKind::Restore, "own"), (t(10), Timestamp::ZERO, t(70)));
+        assert_eq!(after(WorkKind::Restore, "other"), (t(50), t(60), t(70)));
+    }
+}

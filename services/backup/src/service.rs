@@ -1,0 +1,141 @@
+//! What a router calls: the statements, and the jobs and errands that the framework hands over.
+
+use crate::context::Context;
+use crate::definitions::{self, Notice};
+use crate::failure::malformed;
+use crate::options::{Given, Waiting};
+use crate::order::Order;
+use crate::{backup, listing, records, restore, schedule, site, submit, verify};
+use catalog::Feature;
+use catalog::backup::{Site, Work, WorkKind};
+use futures::future::BoxFuture;
+use kv::{Bytes, Timestamp};
+use layers::Connector;
+use planner::parse::ddl::backup::BackupStatement;
+use prost::Message;
+use schema::{
+    Backups, DdlOutcome, DdlSession, DomicileMaker, JobService, Report, ServiceJobs, ServiceWorker,
+};
+use std::sync::Arc;
+use tables::error::SqlResult;
+use txn::Db;
+
+/// The backups of one router.
+pub struct Service(Context);
+
+impl Service {
+    /// `region` is the router's. Give the result to its catalog and to its options.
+    pub fn new(
+        db: Db,
+        region: String,
+        jobs: ServiceJobs,
+        domiciles: Arc<dyn DomicileMaker>,
+        connector: Arc<dyn Connector>,
+    ) -> Arc<Service> {
+        Arc::new(Service(Context::new(db, region, jobs, domiciles, connector)))
+    }
+
+    async fn start(
+        &self,
+        session: &DdlSession,
+        job: (Work, Waiting),
+        as_of: Option<Timestamp>,
+    ) -> SqlResult<DdlOutcome> {
+        let work = Work { asked_moment: as_of.unwrap_or_default(), ..job.0 };
+        let row = Box::pin(submit::submit(&self.0, session, work, job.1)).await?;
+        Ok(DdlOutcome { rows: vec![row], ..Default::default() })
+    }
+
+    async fn carry_out(
+        &self,
+        session: &DdlSession,
+        statement: &BackupStatement,
+        as_of: Option<Timestamp>,
+    ) -> SqlResult<DdlOutcome> {
+        use BackupStatement as S;
+        let (cx, noted) =
+            (&self.0, |notice: Notice| DdlOutcome { notices: Vec::from_iter(notice), ..Default::default() });
+        let outcome = match statement {
+            S::Show { location } => return listing::show(cx, location).await,
+            S::Backup { scope, location, options } => {
+                self.start(session, Given::new(options)?.backup(scope, location)?, as_of).await?
+            }
+            S::Restore { scope, tables, location, options } => {
+                self.start(session, Given::new(options)?.restore(scope, tables, location)?, as_of).await?
+            }
+            S::Verify { scope, location, options } => {
+                self.start(session, Given::new(options)?.verify(scope, location)?, as_of).await?
+            }
+            S::CreateLocation { name, region, url, options, if_taken } => {
+                let options = options.iter().cloned().collect();
+                let site = Site { location: name.clone(), region: region.clone(), url: url.clone(), options };
+                noted(definitions::create_location(cx, site, *if_taken).await?)
+            }
+            S::DropLocation { name, region, if_exists } => {
+                noted(definitions::drop_location(cx, name, region.as_deref(), *if_exists).await?)
+            }
+            S::CreateSchedule { name, scope, location, options, if_taken } => {
+                let schedule = Given::new(options)?.schedule(name, scope, location)?;
+                noted(definitions::create_schedule(cx, session, schedule, *if_taken).await?)
+            }
+            S::DropSchedule { name, if_exists } => {
+                noted(definitions::drop_schedule(cx, name, *if_exists).await?)
+            }
+        };
+        Ok(DdlOutcome { tag: statement.tag().to_owned(), ..outcome })
+    }
+}
+
+impl Backups for Service {
+    fn execute<'a>(
+        &'a self,
+        session: &'a DdlSession,
+        statement: &'a BackupStatement,
+        as_of: Option<Timestamp>,
+    ) -> BoxFuture<'a, SqlResult<DdlOutcome>> {
+        Box::pin(async move {
+            // This router may not have heard yet that the upgrade is finished.
+            if !session.catalog.snapshot.cluster_version.allows(Feature::BACKUPS) {
+                schema::cluster_version(&self.0.db).await?.require(Feature::BACKUPS)?;
+            }
+            self.carry_out(session, statement, as_of).await
+        })
+    }
+}
+
+impl JobService for Service {
+    fn run<'a>(&'a self, worker: &'a ServiceWorker) -> BoxFuture<'a, SqlResult<()>> {
+        let cx = &self.0;
+        match records::work_of(&worker.job()) {
+            Err(error) => Box::pin(async move { Err(error) }),
+            Ok(work) => match work.kind() {
+                WorkKind::Full | WorkKind::Incremental => Box::pin(backup::run(cx, worker, work)),
+                WorkKind::Restore => Box::pin(restore::run(cx, worker, work)),
+                WorkKind::Verify => Box::pin(verify::run(cx, worker, work)),
+                WorkKind::Schedule => Box::pin(schedule::run(cx, worker, work)),
+            },
+        }
+    }
+
+    fn take_back<'a>(&'a self, worker: &'a ServiceWorker) -> BoxFuture<'a, SqlResult<()>> {
+        Box::pin(async move {
+            let (cx, job) = (&self.0, worker.job());
+            let work = records::work_of(&job)?;
+            match work.kind() {
+                WorkKind::Full | WorkKind::Incremental => backup::take_back(cx, worker, work).await,
+                WorkKind::Restore => restore::take_back(cx, worker, &work).await,
+                WorkKind::Verify => verify::take_back(cx, worker, work).await,
+                WorkKind::Schedule => {
+                    definitions::forget_schedule(cx, &work.schedule, Some(job.id)).await.map(drop)
+                }
+            }
+        })
+    }
+
+    fn work<'a>(&'a self, order: Bytes, report: &'a Report) -> BoxFuture<'a, SqlResult<Bytes>> {
+        Box::pin(async move {
+            let order = Order::decode(order).map_err(|error| malformed("the order to a site", error))?;
+            Ok(site::work(&self.0, &order, report).await?.encode_to_vec().into())
+        })
+    }
+}

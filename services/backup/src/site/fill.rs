@@ -1,0 +1,277 @@
+//! Restores the rows and the sequences of one domicile.
+//!
+//! ```text
+//! layers -> merged to the moment -> new ids -> sorted blocks -> ingested, some at a time
+//! ```
+
+use super::stored::Stored;
+use super::write::split_at;
+use crate::context::Context;
+use crate::failure::of_bucket;
+use crate::history::counters_span;
+use crate::moment::SECOND_NS;
+use crate::order::{Answer, Order, Part};
+use crate::records;
+use crate::transplant::Transplant;
+use catalog::{Descriptor, DescriptorKind, SequenceDescriptor, reserved};
+use kv::draw::Series;
+use kv::request::Ingest;
+use kv::{Bytes, DomicileId, Key, Timestamp, key};
+use layers::{Rows, Stack};
+use runtime::background::Priority;
+use schema::Report;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
+use std::time::Duration;
+use tables::error::{SqlError, SqlResult};
+use tokio::time::Instant;
+use tokio_util::task::AbortOnDropHandle;
+use txn::Db;
+
+/// Small tables are gathered to so many bytes, since each block becomes a table of each store.
+const LOT_BYTES_MIN: usize = 2 << 20;
+/// A block ends with the row that passes this. A row of more bytes is written by a transaction, so blocks stay below their limit.
+const BLOCK_BYTES: usize = 3 << 20;
+const LOTS_IN_FLIGHT_MAX: usize = 3;
+const KEEP_POSITION_EVERY: Duration = Duration::from_secs(5);
+/// Ranges are cut ahead at this size, if the domicile would have so many. A smaller one stays whole, as it would if it had grown.
+const RANGE_BYTES: u64 = 96 << 20;
+const RANGES_MIN: usize = 6;
+/// A transaction draws its values at most this long after its timestamp, because ranges close older timestamps.
+const DRAWN_WITHIN_NS: u64 = 15 * SECOND_NS;
+
+type Row = (Key, Bytes);
+
+/// Rows with their new keys.
+#[derive(Default)]
+struct Lot {
+    blocks: Vec<Ingest>,
+    large: Vec<Row>,
+}
+
+struct Filling<'a> {
+    cx: &'a Context,
+    part: &'a Part,
+    stored: Stored,
+    stack: Stack,
+    transplant: Arc<Transplant>,
+    /// In the backup, and here.
+    old: DomicileId,
+    new: DomicileId,
+}
+
+pub async fn fill(cx: &Context, order: &Order, part: &Part, report: &Report) -> SqlResult<Answer> {
+    let _turn = cx.turn_at(&order.site).await;
+    let stored = Stored::open(cx, order, part.moment).await?;
+    let (descriptors, transplant) = stored.transplant(part).await?;
+    let old = DomicileId(part.domicile_id);
+    let new = part
+        .destination
+        .domiciles
+        .get(&old.0)
+        .ok_or_else(|| SqlError::internal("a domicile without its new one"))?;
+
+    let layers = stored.layers_of(old);
+    report.set_left(layers.iter().map(|layer| layer.versions).sum());
+    let filling =
+        Filling { cx, part, stack: stored.stack(old).await?, stored, transplant, old, new: DomicileId(*new) };
+
+    cx.db.clock().reach(part.at).await;
+    let filled = async {
+        filling.counters(&descriptors).await?;
+        drop(descriptors);
+        filling.rows(report).await
+    };
+    let rows = txn::history::keep(&cx.db, part.at, Box::pin(filled)).await?;
+    report.set_left(0);
+    Ok(Answer { rows, bytes: layers.iter().map(|layer| layer.stored_bytes).sum(), ..Default::default() })
+}
+
+/// How far a restore has come with a domicile.
+#[derive(Clone, PartialEq, prost::Message)]
+struct Position {
+    /// All lesser keys of the backup are in.
+    #[prost(bytes = "bytes", tag = "1")]
+    next: Key,
+    #[prost(uint64, tag = "2")]
+    rows: u64,
+}
+
+impl Filling<'_> {
+    /// Returns their number.
+    async fn rows(&self, report: &Report) -> SqlResult<u64> {
+        let (db, position_key) = (&self.cx.db, records::position_key(self.new, self.part.job_id));
+        let mut position: Position = records::get(db, position_key.clone()).await?.unwrap_or_default();
+        let spans = self.transplant.spans(self.old);
+        let mut cuts =
+            VecDeque::from(self.stack.cuts(&spans, self.part.moment, RANGE_BYTES).map_err(of_bucket)?);
+        if cuts.len() + 1 < RANGES_MIN {
+            cuts.clear();
+        }
+        cuts.retain(|cut| *cut >= position.next);
+
+        let mut rows = self.stack.rows(split_at(spans, &position.next).1, self.part.moment);
+        let (mut writing, mut kept) = (VecDeque::new(), Instant::now());
+        loop {
+            let begun = Instant::now();
+            let gathered = self.gather(&mut rows).await?;
+            let is_last = gathered.is_none();
+            if let Some((old, end)) = gathered {
+                let (passed, count) = (cuts.partition_point(|cut| *cut <= old[0].0), old.len() as u64);
+                let (transplant, at) = (self.transplant.clone(), self.part.at);
+                let lot = Priority::Low.run(move || pack(&transplant, old, at)).await?;
+                if passed > 0 {
+                    cuts.drain(..passed);
+                    self.cut_before(&lot).await?;
+                }
+                let write = write(db.clone(), lot, at, self.part.destination.database_id, self.part.job_id);
+                writing.push_back((AbortOnDropHandle::new(tokio::spawn(write)), end, count));
+            }
+
+            let writing_max = if is_last { 1 } else { LOTS_IN_FLIGHT_MAX };
+            while writing.len() >= writing_max {
+                let Some((written, end, count)) = writing.pop_front() else { break };
+                written.await.map_err(SqlError::internal)??;
+                position = Position { next: end, rows: position.rows + count };
+                report.advance(count);
+            }
+            if kept.elapsed() >= KEEP_POSITION_EVERY {
+                db.put(position_key.clone(), prost::Message::encode_to_vec(&position)).await?;
+                kept = Instant::now();
+            }
+            if is_last {
+                return Ok(position.rows);
+            }
+            self.cx.jobs.rest(begun.elapsed()).await;
+        }
+    }
+
+    /// The next rows, at least one, and the key at which to go on after them.
+    async fn gather(&self, rows: &mut Rows) -> SqlResult<Option<(Vec<Row>, Key)>> {
+        let (mut gathered, mut bytes, mut end) = (Vec::new(), 0, Key::new());
+        while bytes < LOT_BYTES_MIN {
+            let page = rows.next().await;
+            let Some(page) = self.stored.explained(page).await? else { break };
+            bytes += page.rows.iter().map(|(key, value)| key.len() + value.len()).sum::<usize>();
+            gathered.extend(page.rows);
+            end = page.end;
+        }
+        Ok((!gathered.is_empty()).then_some((gathered, end)))
+    }
+
+    /// Lets a range begin with a lot. Tables of a group share their boundaries, which is left to the cells.
+    async fn cut_before(&self, lot: &Lot) -> SqlResult<()> {
+        let Some(first) = lot.blocks.first().map(|block| block.span.start.clone()) else { return Ok(()) };
+        let table_id = key::split_prefix(&first).map_or(0, |(_, table_id, _, _)| table_id);
+        let table =
+            self.transplant.descriptors.iter().find(|own| own.id == table_id).and_then(Descriptor::table);
+        if table.is_some_and(|table| table.group().is_none()) {
+            schema::cuts::split(&self.cx.db, &BTreeSet::from([first])).await?;
+        }
+        Ok(())
+    }
+
+    /// Gives each sequence the furthest value among that of the moment and two later ones, so that none comes again which a restored
+    /// row has. The value of the moment counts too, because the sequence may have been set back since.
+    async fn counters(&self, descriptors: &[Descriptor]) -> SqlResult<()> {
+        let sequences = self.sequences(descriptors);
+        if sequences.is_empty() {
+            return Ok(());
+        }
+        let moment = self.part.moment;
+        let last = self
+            .stored
+            .layers_of(self.old)
+            .iter()
+            .map(|layer| layer.window.to)
+            .max()
+            .unwrap_or(moment)
+            .max(moment);
+
+        let mut furthest = BTreeMap::<Key, (i128, Bytes)>::new();
+        for at in BTreeSet::from([moment, moment.add_ns(DRAWN_WITHIN_NS).min(last), last]) {
+            let mut rows = self.stack.rows(vec![counters_span(self.old)], at);
+            while let Some((counters, _)) = self.gather(&mut rows).await? {
+                for (key, value) in counters {
+                    let Some((new_key, series)) = sequences.get(&key) else { continue };
+                    let reach = series.next_after(Some(&value[..])) * i128::from(series.increment.signum());
+                    if furthest.get(new_key).is_none_or(|(known, _)| reach > *known) {
+                        furthest.insert(new_key.clone(), (reach, value));
+                    }
+                }
+            }
+        }
+
+        let lot =
+            blocks_of(furthest.into_iter().map(|(key, (_, value))| (key, value)).collect(), self.part.at);
+        write(self.cx.db.clone(), lot, self.part.at, self.part.destination.database_id, self.part.job_id)
+            .await
+    }
+
+    /// The new key and the values of each restored sequence of this domicile, by its old key.
+    fn sequences(&self, descriptors: &[Descriptor]) -> BTreeMap<Key, (Key, Series)> {
+        let restored: BTreeSet<u32> = self.transplant.descriptors.iter().map(|own| own.id).collect();
+        let mut sequences = BTreeMap::new();
+        for Descriptor { id, kind, .. } in descriptors {
+            let Some(DescriptorKind::Sequence(sequence)) = kind else { continue };
+            let new_id = self.transplant.new_id(*id).filter(|new_id| restored.contains(new_id));
+            let Some(new_id) = new_id.filter(|_| sequence.domicile_id == self.old.0) else { continue };
+
+            let SequenceDescriptor { start, increment, min, max, cycle, .. } = *sequence;
+            let series = Series { first: start, increment, min, max, cycles: cycle };
+            sequences.insert(
+                reserved::sequence_key(self.old, *id),
+                (reserved::sequence_key(self.new, new_id), series),
+            );
+        }
+        sequences
+    }
+}
+
+fn pack(transplant: &Transplant, old: Vec<Row>, at: Timestamp) -> SqlResult<Lot> {
+    let mut rows = Vec::with_capacity(old.len());
+    for (key, value) in &old {
+        rows.extend(transplant.row(key, value)?);
+        runtime::background::step();
+    }
+    rows.sort_by(|a: &Row, b: &Row| a.0.cmp(&b.0));
+    Ok(blocks_of(rows, at))
+}
+
+/// `rows` are sorted.
+fn blocks_of(mut rows: Vec<Row>, at: Timestamp) -> Lot {
+    let large = rows.extract_if(.., |(_, value)| value.len() > BLOCK_BYTES).collect();
+    let (mut blocks, mut start, mut bytes) = (Vec::new(), 0, 0);
+    for (position, (key, value)) in rows.iter().enumerate() {
+        bytes += key.len() + value.len();
+        if bytes >= BLOCK_BYTES || position + 1 == rows.len() {
+            let block = Ingest::new(rows[start..=position].iter().map(|(key, value)| (key, value)), at);
+            blocks.extend(block.map(|block| Ingest { is_uncontested: true, ..block }));
+            (start, bytes) = (position + 1, 0);
+        }
+    }
+    Lot { blocks, large }
+}
+
+async fn write(db: Db, lot: Lot, at: Timestamp, database_id: u32, job_id: u64) -> SqlResult<()> {
+    for block in lot.blocks {
+        db.ingest(block, at).await?;
+    }
+
+    // These get the timestamp of their commit, so it must come before the database opens.
+    for (key, value) in &lot.large {
+        records::transact(&db, |txn| {
+            Box::pin(async move {
+                let stored = txn.get(reserved::descriptor_key(database_id)).await?.unwrap_or_default();
+                match Descriptor::decode_checked(database_id, &stored)?.kind {
+                    Some(DescriptorKind::Database(database)) if database.restoring_job_id == job_id => {
+                        Ok(txn.put(key.clone(), value.clone()).await?)
+                    }
+                    _ => Err(crate::failure::not_now(format!("job {job_id} has ended"))),
+                }
+            })
+        })
+        .await?;
+    }
+    Ok(())
+}

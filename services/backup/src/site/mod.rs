@@ -1,0 +1,61 @@
+//! The work at a site: all that touches a bucket or a row. It runs in a router of the site's region, and every task may be repeated.
+//!
+//! ```text
+//! survey    which moments a bucket can restore
+//! write     layers and roots
+//! stored    the backups that lead to one moment: their catalog, and the check of their files
+//! fill      ingests the rows of a domicile
+//! compare   checks restored rows against their indexes, and against their originals
+//! ```
+
+mod survey;
+mod write;
+mod stored;
+mod fill;
+mod compare;
+
+use crate::context::Context;
+use crate::failure::{is_collected, of_bucket};
+use crate::order::{Answer, Expire, Order, Task};
+use futures::future::BoxFuture;
+use layers::{Retention, Series};
+use schema::Report;
+use tables::error::{SqlError, SqlResult};
+
+/// Carries an order out.
+pub fn work<'a>(cx: &'a Context, order: &'a Order, report: &'a Report) -> BoxFuture<'a, SqlResult<Answer>> {
+    Box::pin(async move {
+        let task =
+            order.task.as_ref().ok_or_else(|| SqlError::unsupported("this order needs a later release"))?;
+        let work: BoxFuture<'_, SqlResult<Answer>> = match task {
+            Task::Survey(asked) => Box::pin(survey::survey(cx, order, *asked)),
+            Task::Write(step) => Box::pin(write::write(cx, order, step, report)),
+            Task::Commit(commit) => Box::pin(write::commit(cx, order, commit, report)),
+            Task::Expire(asked) => {
+                Box::pin(async move { expire(&cx.series(&order.site, &order.series).await?, *asked).await })
+            }
+            Task::ReadCatalog(asked) => Box::pin(stored::read_catalog(cx, order, asked)),
+            Task::Verify(asked) => Box::pin(stored::verify(cx, order, *asked, report)),
+            Task::Fill(part) => Box::pin(fill::fill(cx, order, part, report)),
+            Task::Check(asked) => Box::pin(compare::check(cx, asked, report)),
+            Task::Compare(part) => Box::pin(compare::compare(cx, order, part, report)),
+        };
+
+        match work.await {
+            Err(error) if is_collected(&error) => Ok(Answer { is_collected: true, ..Default::default() }),
+            done => done,
+        }
+    })
+}
+
+/// Deletes the roots that no kept moment needs, and then the files that no root names. A site's roots name only its own files.
+async fn expire(series: &Series, asked: Expire) -> SqlResult<Answer> {
+    let retention =
+        Retention { keep_from: asked.keep_from, replace_before: asked.replace_before, in_use: Vec::new() };
+    let expired = series.timeline().await.map_err(of_bucket)?.expired(&retention);
+    series.delete_roots(&expired).await.map_err(of_bucket)?;
+
+    let needed = layers::needed(series, asked.sweep_before).await.map_err(of_bucket)?;
+    let swept = layers::sweep(series, &needed).await.map_err(of_bucket)?;
+    Ok(Answer { files: expired.len() as u64 + swept, ..Default::default() })
+}

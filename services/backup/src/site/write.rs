@@ -1,0 +1,356 @@
+//! Writes one site's share of a step: first the layers of its rows and of the catalog, and later those of its sequences and the root.
+//!
+//! Sequences come last, and are read up to the present. A transaction may draw a value after the timestamp at which it commits, and a
+//! restored sequence must not hand that value out again.
+
+use crate::context::Context;
+use crate::failure::of_bucket;
+use crate::history::{History, Life, Lives, counters_span};
+use crate::order::{Answer, Commit, Order, Step};
+use crate::records;
+use catalog::backup::Site;
+use catalog::reserved;
+use futures::future::try_join;
+use futures::{StreamExt, TryFutureExt, TryStreamExt, stream};
+use kv::changes::Version;
+use kv::key::INDEX_PREFIX_LEN;
+use kv::{DomicileId, Key, Span, Timestamp};
+use layers::{Kind, LayerRef, LayerWriter, Root, Series, Window};
+use prost::Message;
+use schema::Report;
+use std::collections::BTreeMap;
+use std::convert::Infallible;
+use std::time::Duration;
+use tables::error::{SqlError, SqlResult};
+use tokio::time::{Instant, sleep};
+use txn::{ChangesOptions, ChangesReader, ChangesSource, Hindered, ReaderOptions};
+
+const DOMICILES_AT_ONCE: usize = 8;
+const PAGE_BYTES: u64 = 2 << 20;
+/// How often a reader is asked what it waits for.
+const NOTE_EVERY: Duration = Duration::from_secs(1);
+/// A full backup that takes longer estimates how many rows it has.
+const ESTIMATE_AFTER: Duration = Duration::from_secs(2);
+
+/// How far a full backup has come with a domicile.
+#[derive(Clone, PartialEq, Message)]
+struct Position {
+    /// It counts only for this bucket and window.
+    #[prost(message, required, tag = "1")]
+    site: Site,
+    #[prost(message, required, tag = "2")]
+    window: Window,
+    /// The layers hold all lesser keys.
+    #[prost(bytes = "bytes", tag = "3")]
+    next: Key,
+    #[prost(message, repeated, tag = "4")]
+    layers: Vec<LayerRef>,
+}
+
+/// Sorted spans, and the time that is read of them. From zero it is a copy.
+struct Read {
+    spans: Vec<Span>,
+    from: Timestamp,
+    to: Timestamp,
+}
+
+struct Writing<'a> {
+    cx: &'a Context,
+    site: &'a Site,
+    series: Series,
+    step: &'a Step,
+    report: &'a Report,
+}
+
+pub async fn write(cx: &Context, order: &Order, step: &Step, report: &Report) -> SqlResult<Answer> {
+    let writing =
+        Writing { cx, site: &order.site, series: cx.series(&order.site, &order.series).await?, step, report };
+    let history = writing.history().await?;
+    let mut shares = writing.shares(&history);
+    for (domicile, lives) in &mut shares {
+        lives.remove(&counters_span(*domicile));
+    }
+    let spans: Vec<Span> = shares.iter().flat_map(|(_, lives)| lives.keys().cloned()).collect();
+
+    let writes: Vec<_> = shares.iter().map(|(domicile, lives)| writing.rows(*domicile, lives)).collect();
+    let written =
+        stream::iter(writes).buffer_unordered(DOMICILES_AT_ONCE).try_collect::<Vec<Vec<LayerRef>>>();
+    let mut layers = tokio::select! {
+        biased;
+        written = written => written?.concat(),
+        never = writing.estimate(spans) => match never {},
+    };
+    report.set_left(0);
+
+    let rows = layers.iter().map(|layer| layer.versions).sum();
+    layers.push(writing.catalog(&history).await?);
+    Ok(Answer { rows, layers, ..Default::default() })
+}
+
+pub async fn commit(cx: &Context, order: &Order, commit: &Commit, report: &Report) -> SqlResult<Answer> {
+    let step = &commit.step;
+    let writing =
+        Writing { cx, site: &order.site, series: cx.series(&order.site, &order.series).await?, step, report };
+    let (history, mut layers) = (writing.history().await?, commit.layers.clone());
+
+    for (domicile, mut lives) in writing.shares(&history) {
+        lives.retain(|span, _| *span == counters_span(domicile));
+        if step.window.is_copy() {
+            layers.extend(writing.spans(domicile, &lives, step.window, None).await?);
+        }
+        if step.start() < commit.counters_until {
+            let window = Window::history(step.start(), commit.counters_until);
+            layers.extend(writing.spans(domicile, &lives, window, None).await?);
+        }
+    }
+
+    let root = Root::new(step.name(), layers, step.about.encode_to_vec().into());
+    let standing = writing.series.commit(&root).await.map_err(of_bucket)?;
+    Ok(Answer { bytes: standing.layers.iter().map(|layer| layer.stored_bytes).sum(), ..Default::default() })
+}
+
+impl Writing<'_> {
+    async fn history(&self) -> SqlResult<std::sync::Arc<History>> {
+        let step = self.step;
+        self.cx.histories.read(&self.cx.db, step.about.database_id, step.start(), step.window.to).await
+    }
+
+    /// The domiciles of this site.
+    fn shares(&self, history: &History) -> Vec<(DomicileId, Lives)> {
+        let is_own =
+            |domicile: &DomicileId| self.step.about.homes.get(&domicile.0) == Some(&self.site.region);
+        history.lives_for(self.step.window).into_iter().filter(|(domicile, _)| is_own(domicile)).collect()
+    }
+
+    async fn rows(&self, domicile: DomicileId, lives: &Lives) -> SqlResult<Vec<LayerRef>> {
+        let is_large = !self.step.is_current && !lives.is_empty();
+        let _turn = if is_large { Some(self.cx.turn_at(self.site).await) } else { None };
+        let position_key =
+            (self.step.kind() == Kind::Full).then(|| records::position_key(domicile, self.step.job_id));
+        self.spans(domicile, lives, self.step.window, position_key).await
+    }
+
+    /// The layers that cover spans in a window. A span that is new in it begins with a copy.
+    async fn spans(
+        &self,
+        domicile: DomicileId,
+        lives: &Lives,
+        window: Window,
+        position_key: Option<Key>,
+    ) -> SqlResult<Vec<LayerRef>> {
+        let (mut copied, mut followed) = (BTreeMap::<Timestamp, Vec<Span>>::new(), Vec::new());
+        for (span, life) in lives {
+            let is_new = window.is_copy() || life.since > window.from;
+            if is_new {
+                copied
+                    .entry(if window.has_history { life.since } else { window.to })
+                    .or_default()
+                    .push(span.clone());
+            }
+            if !is_new || window.has_history {
+                followed.push(span.clone());
+            }
+        }
+
+        // No moment before a span's life asks for it. So the copies may all stand at the window's start, and share a layer.
+        let copies = Window::copy(if window.has_history { window.from } else { window.to });
+        let reads: Vec<Read> =
+            copied.into_iter().map(|(to, spans)| Read { spans, from: Timestamp::ZERO, to }).collect();
+        let date_back = |page: &mut Vec<Version>| {
+            page.iter_mut().for_each(|version| version.at = version.at.min(copies.to))
+        };
+        let mut layers = self.layers(domicile, copies, reads, &date_back, position_key).await?;
+
+        if !followed.is_empty() {
+            let is_short = |life: &Life| life.since > window.from || life.until != Timestamp::MAX;
+            let short: BTreeMap<Key, Life> = lives
+                .iter()
+                .filter(|(_, life)| is_short(life))
+                .map(|(span, life)| (span.start.clone(), *life))
+                .collect();
+            let is_alive = |version: &Version| {
+                let life = version.key.get(..INDEX_PREFIX_LEN).and_then(|prefix| short.get(prefix));
+                life.is_none_or(|life| life.since < version.at && version.at <= life.until)
+            };
+            let keep_alive = |page: &mut Vec<Version>| page.retain(&is_alive);
+
+            let reads = vec![Read { spans: followed, from: window.from, to: window.to }];
+            layers.extend(self.layers(domicile, window, reads, &keep_alive, None).await?);
+        }
+        Ok(layers)
+    }
+
+    /// Writes what `reads` yield, after `adjust`. With a `position_key` there is one read, and it goes on where an earlier one stood.
+    async fn layers(
+        &self,
+        domicile: DomicileId,
+        window: Window,
+        reads: Vec<Read>,
+        adjust: &(dyn Fn(&mut Vec<Version>) + Send + Sync),
+        position_key: Option<Key>,
+    ) -> SqlResult<Vec<LayerRef>> {
+        if reads.is_empty() {
+            return Ok(Vec::new());
+        }
+        let mut position = Position { site: self.site.clone(), window, ..Default::default() };
+        if let Some(key) = &position_key {
+            let stored: Option<Position> = records::get(&self.cx.db, key.clone()).await?;
+            position = stored
+                .filter(|stored| stored.site == *self.site && stored.window == window)
+                .unwrap_or(position);
+        }
+
+        let writer = LayerWriter::new(&self.series, domicile, window);
+        let mut sink = Sink { writing: self, domicile, writer, position, position_key };
+        let hindered = Hindered::default();
+        let written = async {
+            for read in reads {
+                sink.take(read, adjust, &hindered).await?;
+            }
+            Ok::<_, SqlError>(())
+        };
+        tokio::select! {
+            biased;
+            written = written => written?,
+            never = self.show(&hindered) => match never {},
+        }
+
+        self.report.set_note(String::new());
+        let Sink { writer, mut position, .. } = sink;
+        position.layers.push(writer.finish().await.map_err(of_bucket)?);
+        Ok(position.layers)
+    }
+
+    fn reader(&self, read: &Read, spans: Vec<Span>, window: Window, hindered: &Hindered) -> ChangesReader {
+        let is_near = self.step.is_current && read.to <= self.step.window.to;
+        let options = ReaderOptions {
+            source: if is_near { ChangesSource::NearReplicas } else { ChangesSource::Leaseholders },
+            newest_only: !window.has_history,
+            pages: ChangesOptions { bytes_max: PAGE_BYTES, ..Default::default() },
+            hindered: hindered.clone(),
+        };
+        ChangesReader::new(self.cx.db.clone(), spans, read.from, read.to, options)
+    }
+
+    /// Keeps the report's note in step with what a reader waits for.
+    async fn show(&self, hindered: &Hindered) -> Infallible {
+        let mut shown = None;
+        loop {
+            sleep(NOTE_EVERY).await;
+            let hindrance = hindered.get();
+            if hindrance.is_some() || shown.is_some() {
+                self.report.set_note(
+                    hindrance.map(|hindrance| format!("waits for {hindrance}")).unwrap_or_default(),
+                );
+            }
+            shown = hindrance;
+        }
+    }
+
+    /// Tells the report how many rows are left. Nothing depends on it, so an error only leaves the number open.
+    async fn estimate(&self, spans: Vec<Span>) -> Infallible {
+        if self.step.kind() == Kind::Full {
+            let (done_before, mut total) = (self.report.rows_done(), 0u64);
+            sleep(ESTIMATE_AFTER).await;
+            for span in spans {
+                total += Box::pin(schema::estimated_rows(&self.cx.db, span)).await.unwrap_or(0);
+            }
+            self.report.set_left((total + done_before).saturating_sub(self.report.rows_done()));
+        }
+        std::future::pending().await
+    }
+
+    /// Each site has the whole catalog, so that it can restore its rows without asking another.
+    async fn catalog(&self, history: &History) -> SqlResult<LayerRef> {
+        let Window { from, to, .. } = self.step.window;
+        let window = if from.is_zero() { Window::copy(to) } else { Window::history(from, to) };
+        let mut writer = LayerWriter::new(&self.series, DomicileId::SYSTEM, window);
+        writer.push(history.versions(from)).await.map_err(of_bucket)?;
+
+        for (sha256, at) in history.digests(from) {
+            let key = reserved::policy_code_key(&sha256);
+            let value = records::reader(&self.cx.db, at.max(history.from)).get(key.clone()).await?;
+            let code =
+                Vec::from_iter(value.map(|code| Version { key, at, value: Some(code), previous: None }));
+            writer.push(code).await.map_err(of_bucket)?;
+        }
+
+        writer.cover(reserved::descriptor_span());
+        writer.cover(reserved::policy_code_span());
+        writer.finish().await.map_err(of_bucket)
+    }
+}
+
+/// The layers of one window in one domicile, while they are written.
+struct Sink<'a> {
+    writing: &'a Writing<'a>,
+    domicile: DomicileId,
+    writer: LayerWriter,
+    position: Position,
+    position_key: Option<Key>,
+}
+
+impl Sink<'_> {
+    async fn take(
+        &mut self,
+        read: Read,
+        adjust: &(dyn Fn(&mut Vec<Version>) + Send + Sync),
+        hindered: &Hindered,
+    ) -> SqlResult<()> {
+        let Writing { cx, step, report, .. } = *self.writing;
+        let mut uncovered = split_at(read.spans.clone(), &self.position.next).1;
+        let mut reader = self.writing.reader(&read, uncovered.clone(), self.position.window, hindered);
+
+        let (mut next, mut last_key) = (reader.next_page().await?, Key::new());
+        while let Some(mut page) = next {
+            let begun = Instant::now();
+            // All versions of a key lie in one layer.
+            if let Some(first) = page.first().filter(|first| self.writer.is_full() && first.key > last_key) {
+                let (before, after) = split_at(uncovered, &first.key);
+                uncovered = after;
+                self.next_layer(before, &first.key).await?;
+            }
+            last_key = page.last().map(|version| version.key.clone()).unwrap_or_default();
+
+            adjust(&mut page);
+            report.advance(page.len() as u64);
+            let pushed = self.writer.push(page).map_err(of_bucket);
+            next = try_join(reader.next_page().map_err(SqlError::from), pushed).await?.0;
+            if !step.is_current {
+                cx.jobs.rest(begun.elapsed()).await;
+            }
+        }
+
+        uncovered.into_iter().for_each(|span| self.writer.cover(span));
+        self.position.next = Key::new();
+        Ok(())
+    }
+
+    /// Finishes the layer, which has all of `covered`, and begins another at `next`.
+    async fn next_layer(&mut self, covered: Vec<Span>, next: &Key) -> SqlResult<()> {
+        let new = LayerWriter::new(&self.writing.series, self.domicile, self.position.window);
+        let mut full = std::mem::replace(&mut self.writer, new);
+        covered.into_iter().for_each(|span| full.cover(span));
+        self.position.layers.push(full.finish().await.map_err(of_bucket)?);
+
+        self.position.next = Key::copy_from_slice(next);
+        if let Some(key) = &self.position_key {
+            self.writing.cx.db.put(key.clone(), self.position.encode_to_vec()).await?;
+        }
+        Ok(())
+    }
+}
+
+/// The parts of spans below a key, and from it on.
+pub fn split_at(spans: Vec<Span>, key: &Key) -> (Vec<Span>, Vec<Span>) {
+    let (mut before, mut after) = (Vec::new(), Vec::new());
+    for Span { start, end } in spans {
+        if start < *key {
+            before.push(Span::new(start.clone(), end.clone().min(key.clone())));
+        }
+        if end > *key {
+            after.push(Span::new(start.max(key.clone()), end));
+        }
+    }
+    (before, after)
+}

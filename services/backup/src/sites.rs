@@ -1,0 +1,181 @@
+//! How the worker of a job asks the sites of a location, and tells people what it waits for.
+
+use crate::context::Context;
+use crate::failure::{is_transient, malformed};
+use crate::order::{Answer, Found, Order, Survey, Task, Wanted};
+use crate::records;
+use catalog::backup::Site;
+use futures::future::{BoxFuture, try_join_all};
+use kv::{Bytes, Timestamp};
+use parking_lot::Mutex;
+use prost::Message;
+use schema::{Report, ServiceWorker};
+use std::collections::{BTreeMap, BTreeSet};
+use std::convert::Infallible;
+use std::time::Duration;
+use tables::error::{SqlError, SqlResult, SqlState};
+use tokio::time::{Instant, sleep};
+
+/// How long a job tries a task again that keeps failing.
+const PATIENCE: Duration = Duration::from_secs(600);
+/// An attempt that has made progress for so long begins that time anew.
+const LONG_ATTEMPT: Duration = Duration::from_secs(300);
+const PAUSE_FIRST: Duration = Duration::from_millis(200);
+const PAUSE_MAX: Duration = Duration::from_secs(10);
+const NOTE_EVERY: Duration = Duration::from_secs(1);
+/// Surveys by which sites agree on a moment. They differ only by a step that is being committed, or whose commit was cut off.
+pub const ROUNDS_MAX: usize = 8;
+
+/// Who asks.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Asker {
+    /// A job that ends. It tries again after transient errors, and SHOW JOBS shows its progress and its waits.
+    Job,
+    /// The parts of a schedule, which work side by side and begin anew after every error.
+    Log,
+    Upkeep,
+}
+
+pub struct Sites<'a> {
+    pub cx: &'a Context,
+    pub worker: &'a ServiceWorker,
+    /// The default site first.
+    pub all: Vec<Site>,
+    asker: Asker,
+    /// What each errand waits for, by region and slot.
+    notes: Mutex<BTreeMap<(String, u32), String>>,
+}
+
+impl<'a> Sites<'a> {
+    /// # Errors
+    /// 42704: there is no such location.
+    pub async fn read(
+        cx: &'a Context,
+        worker: &'a ServiceWorker,
+        location: &str,
+        asker: Asker,
+    ) -> SqlResult<Sites<'a>> {
+        Ok(Sites { cx, worker, all: records::sites(&cx.db, location).await?, asker, notes: Mutex::default() })
+    }
+
+    /// Has a router of the site's region do a task; this one, for the default site.
+    pub async fn ask(&self, site: &Site, series: &str, task: Task) -> SqlResult<Answer> {
+        let order = Order { site: site.clone(), series: series.to_owned(), task: Some(task) };
+        self.ask_in(&site.region, self.asker as u32, order).await
+    }
+
+    /// Asks all sites at once. `tasks` are in their order, and so are the answers.
+    pub async fn ask_each(&self, series: &str, tasks: Vec<Task>) -> SqlResult<Vec<Answer>> {
+        let asked: Vec<_> =
+            self.all.iter().zip(tasks).map(|(site, task)| self.ask(site, series, task)).collect();
+        try_join_all(asked).await
+    }
+
+    pub async fn ask_all(&self, series: &str, task: Task) -> SqlResult<Vec<Answer>> {
+        self.ask_each(series, vec![task; self.all.len()]).await
+    }
+
+    /// Orders that run side by side in one region need different slots. An empty region means this router.
+    pub fn ask_in<'s>(
+        &'s self,
+        region: &'s str,
+        slot: u32,
+        order: Order,
+    ) -> BoxFuture<'s, SqlResult<Answer>> {
+        Box::pin(self.ask_patiently(region, slot, order))
+    }
+
+    async fn ask_patiently(&self, region: &str, slot: u32, order: Order) -> SqlResult<Answer> {
+        let reads_rows = matches!(
+            order.task,
+            Some(Task::Write(_) | Task::Verify(_) | Task::Fill(_) | Task::Check(_) | Task::Compare(_))
+        );
+        let report =
+            if reads_rows && self.asker == Asker::Job { self.worker.new_report() } else { Report::default() };
+        let (order, place) = (Bytes::from(order.encode_to_vec()), (region.to_owned(), slot));
+
+        let (mut failing_since, mut pause, mut setback) = (None::<Instant>, PAUSE_FIRST, String::new());
+        loop {
+            let (begun, rows_before) = (Instant::now(), report.rows_done());
+            let done = tokio::select! {
+                biased;
+                done = Box::pin(self.worker.ask((!region.is_empty()).then_some(region), slot, order.clone(), &report)) => done,
+                never = self.watch(&place, &report, &setback) => match never {},
+            };
+            self.note(&place, String::new());
+
+            let error = match done {
+                Ok(answer) => {
+                    return Answer::decode(answer).map_err(|error| malformed("the answer of a site", error));
+                }
+                Err(error) if self.asker == Asker::Job && is_transient(&error) => error,
+                Err(error) => return Err(error),
+            };
+            if begun.elapsed() > LONG_ATTEMPT && report.rows_done() > rows_before {
+                (failing_since, pause) = (None, PAUSE_FIRST);
+            }
+            if failing_since.get_or_insert_with(Instant::now).elapsed() > PATIENCE {
+                let text = format!("{}; it was tried for {} s", error.0.message, PATIENCE.as_secs());
+                return Err(SqlError::new(SqlState::IO_ERROR, text));
+            }
+
+            setback = format!("tries again: {}", error.0.message);
+            self.note(&place, setback.clone());
+            sleep(pause).await;
+            pause = PAUSE_MAX.min(pause * 2);
+        }
+    }
+
+    /// Shows what an attempt waits for, or else the `setback` before it until it gets further.
+    async fn watch(&self, place: &(String, u32), report: &Report, setback: &str) -> Infallible {
+        let rows_before = report.rows_done();
+        loop {
+            sleep(NOTE_EVERY).await;
+            let note = report.note();
+            let is_stuck = note.is_empty() && report.rows_done() == rows_before;
+            self.note(place, if is_stuck { setback.to_owned() } else { note });
+        }
+    }
+
+    fn note(&self, place: &(String, u32), text: String) {
+        self.notes.lock().insert(place.clone(), text);
+        if self.asker == Asker::Job {
+            self.worker.set_trouble(self.waits());
+        }
+    }
+
+    /// What its errands wait for; empty: nothing.
+    pub fn waits(&self) -> String {
+        let notes = self.notes.lock();
+        let texts: BTreeSet<&str> =
+            notes.values().map(String::as_str).filter(|text| !text.is_empty()).collect();
+        Vec::from_iter(texts).join("; ")
+    }
+
+    /// The newest wanted moment that every site can restore. It has no `about` if one of them cannot read its root.
+    pub async fn newest_common(
+        &self,
+        series: &str,
+        wanted: Wanted,
+        mut up_to: Timestamp,
+    ) -> SqlResult<Option<Found>> {
+        for _ in 0..ROUNDS_MAX {
+            let answers = self.ask_all(series, Task::Survey(Survey { wanted: wanted as i32, up_to })).await?;
+            let found: Vec<Found> =
+                answers.into_iter().map(|mut answer| answer.found.pop().unwrap_or_default()).collect();
+
+            up_to = found.iter().map(|own| own.moment).min().unwrap_or_default();
+            if up_to.is_zero() {
+                break;
+            }
+            if found.iter().all(|own| own.moment == up_to) {
+                let first = found.iter().map(|own| own.first).min().unwrap_or_default();
+                return Ok(found
+                    .into_iter()
+                    .min_by_key(|own| own.about.is_some())
+                    .map(|own| Found { first, ..own }));
+            }
+        }
+        Ok(None)
+    }
+}

@@ -1,0 +1,263 @@
+//! Finds the backup that RESTORE or VERIFY BACKUP means: its series, its moment, its catalog, and the sites that hold its rows.
+//!
+//! Without AS OF it is the newest moment. If a file is missing on the way there, that is an error: an older moment is never taken in
+//! its place without a word.
+
+use crate::failure::not_now;
+use crate::history::{descriptor_id, domiciles_of, is_open};
+use crate::moment;
+use crate::order::{About, Entry, Found, ReadCatalog, Survey, Task, Wanted};
+use crate::placement::{site_name, site_near, site_of};
+use crate::selection::region_here;
+use crate::sites::{ROUNDS_MAX, Sites};
+use catalog::backup::{RestoreOptions, Site, Work};
+use catalog::{DatabaseDescriptor, Descriptor, DescriptorKind, reserved};
+use kv::{DomicileId, Span, Timestamp};
+use std::cmp::Reverse;
+use tables::error::{SqlError, SqlResult, SqlState};
+
+pub struct Source {
+    pub series: String,
+    pub moment: Timestamp,
+    pub about: About,
+    /// Where the catalog was read.
+    pub site: Site,
+    pub descriptors: Vec<Descriptor>,
+    /// Those that are meant, by their ids in the backup.
+    pub databases: Vec<(u32, DatabaseDescriptor)>,
+}
+
+impl Source {
+    /// After the first call the job keeps series and moment, so every worker finds the same.
+    ///
+    /// # Errors
+    /// 58P01: there is no backup. 55000: none of that moment, or several. XX001.
+    pub async fn choose(sites: &Sites<'_>, work: &Work) -> SqlResult<Source> {
+        let asked = [work.moment, work.asked_moment].into_iter().find(|at| !at.is_zero());
+        let near = site_near(&sites.all, &sites.cx.region);
+        let mut in_order: Vec<&Site> = sites.all.iter().collect();
+        in_order.sort_by_key(|site| Some(*site) != near);
+
+        for site in in_order {
+            let mut found = survey(sites, site, &work.series, asked.unwrap_or(Timestamp::MAX)).await?;
+            found.retain(|own| {
+                own.about
+                    .as_ref()
+                    .is_none_or(|about| about.database_id == 0 || about.database == work.database)
+            });
+            if !found.is_empty() {
+                let source = pick(sites, site, found, work, asked).await?;
+                return source.agreed(sites, work, asked).await;
+            }
+        }
+        Err(no_backup(work, None))
+    }
+
+    async fn read(
+        sites: &Sites<'_>,
+        site: &Site,
+        series: &str,
+        moment: Timestamp,
+        name: &str,
+    ) -> SqlResult<Source> {
+        let (series, site) = (series.to_owned(), site.clone());
+        let mut source = Source {
+            series,
+            moment,
+            about: About::default(),
+            site,
+            descriptors: Vec::new(),
+            databases: Vec::new(),
+        };
+        let (about, entries) = source.catalog(sites, reserved::descriptor_span()).await?;
+
+        for entry in entries {
+            let descriptor = Descriptor::decode_checked(descriptor_id(&entry.key), &entry.value)?;
+            if let Some(DescriptorKind::Database(database)) = &descriptor.kind
+                && is_open(database)
+                && (about.database_id != 0 || name.is_empty() || database.name == name)
+            {
+                source.databases.push((descriptor.id, database.clone()));
+            }
+            source.descriptors.push(descriptor);
+        }
+        Ok(Source { about, ..source })
+    }
+
+    /// The rows that a span of the system domicile has in the backup.
+    pub async fn catalog(&self, sites: &Sites<'_>, span: Span) -> SqlResult<(About, Vec<Entry>)> {
+        let (mut unread, mut about, mut entries) = (Some(span.start.clone()), About::default(), Vec::new());
+        while let Some(start) = unread {
+            let asked = ReadCatalog { moment: self.moment, span: Span::new(start, span.end_key()) };
+            let mut answer = sites.ask(&self.site, &self.series, Task::ReadCatalog(asked)).await?;
+            about = answer.found.pop().and_then(|found| found.about).unwrap_or(about);
+            entries.append(&mut answer.entries);
+            unread = answer.resume;
+        }
+        Ok((about, entries))
+    }
+
+    /// The site here that has the rows of a domicile. `None`: the backup has none of it.
+    ///
+    /// # Errors
+    /// 55000: the location lacks that site.
+    pub fn site_with<'a>(
+        &'a self,
+        all: &'a [Site],
+        options: &RestoreOptions,
+        domicile: DomicileId,
+    ) -> SqlResult<Option<&'a Site>> {
+        let Some(home) = self.about.homes.get(&domicile.0) else { return Ok(None) };
+        let region = region_here(options, home);
+        let is_one_bucket = self.about.homes.values().all(|other| other == home);
+
+        site_of(all, region).or(is_one_bucket.then_some(&self.site)).map(Some).ok_or_else(|| {
+            let site = if region.is_empty() { "default site".to_owned() } else { format!("site for region \"{region}\"") };
+            not_now(format!(
+                "backup location \"{}\" has no {site}, where a part of the backup lies; CREATE BACKUP LOCATION adds it",
+                self.site.location
+            ))
+        })
+    }
+
+    /// Each site that is needed, once.
+    pub fn sites(&self, all: &[Site], options: &RestoreOptions) -> SqlResult<Vec<Site>> {
+        let mut needed = vec![self.site.clone()];
+        for domicile in self.databases.iter().flat_map(|(_, database)| domiciles_of(database)) {
+            let site = self.site_with(all, options, domicile)?.filter(|site| !needed.contains(site));
+            needed.extend(site.cloned());
+        }
+        Ok(needed)
+    }
+
+    /// Goes back to a moment that all needed sites have. One may lack the last step, whose commit is under way or was cut off.
+    async fn agreed(mut self, sites: &Sites<'_>, work: &Work, asked: Option<Timestamp>) -> SqlResult<Source> {
+        for _ in 0..ROUNDS_MAX {
+            let mut least = self.moment;
+            for site in self.sites(&sites.all, &work.restore)?.into_iter().skip(1) {
+                let found = survey(sites, &site, &self.series, self.moment).await?.pop().unwrap_or_default();
+                if found.moment.is_zero() || (asked.is_some() && found.moment < self.moment) {
+                    return Err(not_covered(&site, self.moment, &[found]));
+                }
+                if found.moment < self.moment {
+                    require_whole(&site, &found)?;
+                }
+                least = least.min(found.moment);
+            }
+
+            if least == self.moment {
+                return Ok(self);
+            }
+            self = Source::read(sites, &self.site, &self.series, least, &work.database).await?;
+            if self.databases.is_empty() {
+                return Err(no_backup(work, Some(least)));
+            }
+        }
+        Err(not_now(
+            "the sites of the location have no recent moment in common; choose one with AS OF SYSTEM TIME",
+        ))
+    }
+}
+
+async fn survey(sites: &Sites<'_>, site: &Site, series: &str, up_to: Timestamp) -> SqlResult<Vec<Found>> {
+    Ok(sites.ask(site, series, Task::Survey(Survey { wanted: Wanted::Any as i32, up_to })).await?.found)
+}
+
+/// Chooses among the series of one site that may hold what is wanted.
+async fn pick(
+    sites: &Sites<'_>,
+    site: &Site,
+    mut found: Vec<Found>,
+    work: &Work,
+    asked: Option<Timestamp>,
+) -> SqlResult<Source> {
+    // A database's own series goes before that of its cluster, which has more to read.
+    let is_own = |found: &Found| found.about.as_ref().is_some_and(|about| about.database_id != 0);
+    found.sort_by_key(|own| Reverse((own.reached.min(asked.unwrap_or(Timestamp::MAX)), is_own(own))));
+
+    let (mut sources, mut tried) = (Vec::<Source>::new(), None);
+    for own in &found {
+        match asked {
+            Some(asked) if own.moment != asked => continue,
+            Some(_) => {}
+            None if sources.is_empty() => require_whole(site, own)?,
+            None => break,
+        }
+        if own.about.is_none() {
+            let text = format!("{} (series {}; the option series chooses another)", own.problem, own.series);
+            return Err(SqlError::new(SqlState::DATA_CORRUPTED, text));
+        }
+
+        let source = Source::read(sites, site, &own.series, own.moment, &work.database).await?;
+        tried.get_or_insert(own.moment);
+        if !source.databases.is_empty() && !sources.iter().any(|other| identity(other) == identity(&source)) {
+            sources.push(source);
+        }
+    }
+
+    if sources.len() > 1 {
+        let names: Vec<&str> = sources.iter().map(|source| source.series.as_str()).collect();
+        let names = names.join(" and ");
+        return Err(not_now(format!(
+            "the series {names} hold different databases of this name; the option series chooses one"
+        )));
+    }
+    sources.pop().ok_or_else(|| match asked.filter(|_| tried.is_none()) {
+        Some(asked) => not_covered(site, asked, &found),
+        None => no_backup(work, tried),
+    })
+}
+
+/// Series with the same hold the same rows.
+fn identity(source: &Source) -> (u64, Vec<u32>) {
+    (source.about.origin, source.databases.iter().map(|(id, _)| *id).collect())
+}
+
+/// # Errors
+/// XX001: the newest root builds on one that is missing.
+fn require_whole(site: &Site, found: &Found) -> SqlResult<()> {
+    if found.reached == found.last {
+        return Ok(());
+    }
+    let (site, series, reached) = (site_name(site), &found.series, moment::text(found.reached));
+    let text = match found.last.is_zero() {
+        true => format!(
+            "in {site}, the root of the full backup is missing on which series {series} builds; no moment is whole"
+        ),
+        false => format!(
+            "in {site}, series {series} reaches to {reached}, but the root that follows {0} is missing; \
+             that is the last whole moment, and AS OF SYSTEM TIME '{0}' takes it",
+            moment::text(found.last)
+        ),
+    };
+    Err(SqlError::new(SqlState::DATA_CORRUPTED, text))
+}
+
+fn not_covered(site: &Site, asked: Timestamp, found: &[Found]) -> SqlError {
+    let mut text = format!("{} cannot restore {}", site_name(site), moment::text(asked));
+    let before = found.iter().map(|own| own.moment).filter(|at| !at.is_zero()).max();
+    let first = found.iter().map(|own| own.first).filter(|at| !at.is_zero()).min();
+    text += &match (before, first) {
+        (Some(before), _) => format!("; the nearest moment before it is {}", moment::text(before)),
+        (None, Some(first)) => format!("; its first moment is {}", moment::text(first)),
+        (None, None) => "; it has no backup of this series".to_owned(),
+    };
+    not_now(text).with_hint("SHOW BACKUPS lists the moments. The log reaches the present within a minute.")
+}
+
+/// `tried` is the moment of a cluster's backup that lacks the database.
+fn no_backup(work: &Work, tried: Option<Timestamp>) -> SqlError {
+    let what = if work.database.is_empty() {
+        "a whole cluster".to_owned()
+    } else {
+        format!("database \"{}\"", work.database)
+    };
+    let mut text = format!("backup location \"{}\" has no backup of {what}", work.location);
+    if let Some(tried) = tried {
+        text += &format!(
+            " as of {}; AS OF SYSTEM TIME chooses a moment at which it existed",
+            moment::text(tried)
+        );
+    }
+    SqlError::new(SqlState::UNDEFINED_FILE, text)
+}

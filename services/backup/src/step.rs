@@ -1,0 +1,80 @@
+//! A step of a series: a full backup, an incremental one, or a piece of the log. All domiciles take it together.
+//!
+//! ```text
+//! plan      which site takes which domicile
+//! write     every site writes its layers          a crash leaves only files that no root names
+//! commit    then every site writes its root       a crash leaves a root in some buckets, which a restore does not rely on alone
+//! ```
+
+use crate::failure::is_collected;
+use crate::order::{About, Commit, Step, Task};
+use crate::placement::site_for;
+use crate::records::{self, Subject};
+use crate::sites::Sites;
+use kv::{DomicileDescriptor, DomicileId, key};
+use layers::{Kind, Window};
+use std::collections::BTreeMap;
+use tables::error::SqlResult;
+
+/// What a step has written.
+#[derive(Clone, Copy, Default)]
+pub struct Taken {
+    pub rows: u64,
+    pub bytes: u64,
+}
+
+/// Rows go where their domicile wants them now, whatever it wanted in the window. `None`: the old versions are gone.
+///
+/// # Errors
+/// 55000: a domicile has no site.
+pub async fn plan(
+    sites: &Sites<'_>,
+    subject: Subject,
+    database: &str,
+    kind: Kind,
+    window: Window,
+) -> SqlResult<Option<Step>> {
+    let (cx, Subject { origin, database_id }) = (sites.cx, subject);
+    let about = About { origin, database_id, database: database.to_owned(), homes: BTreeMap::new() };
+    let mut step =
+        Step { kind: kind as i32, window, about, job_id: sites.worker.job().id, is_current: false };
+
+    let history = match cx.histories.read(&cx.db, database_id, step.start(), window.to).await {
+        Err(error) if is_collected(&error) => return Ok(None),
+        history => history?,
+    };
+    let rows: Vec<DomicileDescriptor> =
+        records::scan(&cx.db, key::index_span(DomicileId::SYSTEM, key::TABLE_DOMICILE, 1)).await?;
+    let rows: BTreeMap<DomicileId, DomicileDescriptor> =
+        rows.into_iter().map(|row| (row.id(), row)).collect();
+
+    for (domicile, lives) in history.lives_for(window) {
+        match rows.get(&domicile).filter(|row| !row.abandoned) {
+            Some(row) => {
+                step.about.homes.insert(domicile.0, site_for(&sites.all, row)?.region.clone());
+            }
+            None if lives.is_empty() => {}
+            None => return Ok(None),
+        }
+    }
+    Ok(Some(step))
+}
+
+/// `None`: the old versions are gone.
+pub async fn take(sites: &Sites<'_>, series: &str, step: &Step) -> SqlResult<Option<Taken>> {
+    let written = sites.ask_all(series, Task::Write(step.clone())).await?;
+    if written.iter().any(|answer| answer.is_collected) {
+        return Ok(None);
+    }
+
+    // Without new rows no later value of a sequence matters, and reading the present would wake its range.
+    let rows: u64 = written.iter().map(|answer| answer.rows).sum();
+    let counters_until =
+        if step.is_current && rows == 0 { step.window.to } else { sites.cx.now().max(step.window.to) };
+    let commit = |layers| Task::Commit(Commit { step: step.clone(), layers, counters_until });
+    let commits: Vec<Task> = written.into_iter().map(|answer| commit(answer.layers)).collect();
+
+    let committed = sites.ask_each(series, commits).await?;
+    let bytes = committed.iter().map(|answer| answer.bytes).sum();
+    Ok(committed.iter().all(|answer| !answer.is_collected).then_some(Taken { rows, bytes }))
+}
