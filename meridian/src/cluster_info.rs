@@ -2,6 +2,8 @@
 
 use crate::traffic::Counted;
 use async_trait::async_trait;
+use backup::records;
+use catalog::backup::Work;
 use catalog::job::{Job, JobState};
 use catalog::{WatchedWrites, reserved};
 use control::view::{LocalCells, NEVER, View};
@@ -11,7 +13,7 @@ use kv::{CellDescriptor, RangeDescriptor, ReplicaDescriptor, StoreId};
 use prost::Message;
 use tables::query::QueryError;
 use txn::{Db, ScanOptions};
-use virtual_catalog::{CellRow, ClusterInfo, JobRow, RangeRow, TrafficRow, cluster::micros};
+use virtual_catalog::{BackupRows, CellRow, ClusterInfo, JobRow, RangeRow, TrafficRow, cluster::micros};
 
 /// How long one range may take to answer.
 const RANGE_ANSWER_MS: u64 = 2_000;
@@ -137,5 +139,19 @@ impl ClusterInfo for ClusterTables {
     }
     async fn traffic(&self) -> Vec<TrafficRow> {
         self.traffic.sum().await
+    }
+    async fn backups(&self) -> Result<BackupRows, QueryError> {
+        let db = &self.db;
+        let read =
+            tokio::try_join!(records::all_sites(db), records::all_schedules(db), records::all_statuses(db));
+        let (sites, schedules, statuses) = read.map_err(QueryError::Sql)?;
+        Ok(BackupRows { sites, schedules, statuses })
+    }
+    async fn backup_jobs(&self) -> Result<Vec<(Job, Work)>, QueryError> {
+        let mut jobs: Vec<Job> = registry::jobs(&self.db).await.map_err(query_error)?;
+        jobs.retain(|job| job.service().is_some());
+        jobs.into_iter()
+            .map(|job| records::work_of(&job).map(|work| (job, work)).map_err(QueryError::Sql))
+            .collect()
     }
 }

@@ -45,6 +45,9 @@ pub struct Options {
     /// Do not load the sample tables into a new database
     #[arg(long)]
     no_sample: bool,
+    /// Do not let a new demo back itself up; one without the sample never does
+    #[arg(long)]
+    no_backup: bool,
     /// Whether the routers analyse tables in the background
     #[arg(long, value_name = "on|off", env = "MERIDIAN_AUTO_ANALYZE", default_value = "on", hide_possible_values = true,
         action = clap::ArgAction::Set, value_parser = clap::builder::BoolishValueParser::new())]
@@ -73,6 +76,9 @@ struct Remembered {
     /// It has what `sample::TO_TRY` asks for.
     #[serde(default)]
     to_try: bool,
+    /// The directory that the location of its backups names. That follows when the directory is moved.
+    #[serde(default)]
+    backups_in: Option<PathBuf>,
 }
 
 /// Runs until `stop`.
@@ -164,9 +170,12 @@ async fn start(
         Ok(bytes) => {
             serde_json::from_slice(&bytes).with_context(|| format!("{} is damaged", path.display()))?
         }
-        Err(e) if e.kind() == std::io::ErrorKind::NotFound => {
-            Remembered { password: generate_password(), sampled: options.no_sample, to_try: false }
-        }
+        Err(e) if e.kind() == std::io::ErrorKind::NotFound => Remembered {
+            password: generate_password(),
+            sampled: options.no_sample,
+            to_try: false,
+            backups_in: None,
+        },
         Err(e) => return Err(e).with_context(|| format!("cannot read {}", path.display())),
     };
     remember(&path, &remembered)?;
@@ -214,6 +223,7 @@ async fn start(
     let (shown, closing) = (readiness.clone(), CancellationToken::new());
     let ready = Arc::new(move || shown.check());
     let http = health::serve(options.listen_http, registries, ready, closing.clone()).await?;
+    let wants_backups = !remembered.sampled && !options.no_backup;
     if !remembered.sampled {
         // Over its own protocol, as any client would.
         let (_, router, listener) = &routers[0];
@@ -222,6 +232,22 @@ async fn start(
             .context("the sample was not loaded")?;
         (remembered.sampled, remembered.to_try) = (true, true);
         remember(&path, &remembered)?;
+    }
+    let data_dir = std::fs::canonicalize(&options.data_dir)?;
+    if wants_backups || remembered.backups_in.as_ref().is_some_and(|earlier| *earlier != data_dir) {
+        let (_, router, listener) = &routers[0];
+        match sample::back_up(router, listener.local_addr()?, &remembered.password, &data_dir, &REGIONS).await
+        {
+            Ok(()) => {
+                println!(
+                    "each region backs itself up into {}",
+                    data_dir.join("REGION").join("backup").display()
+                );
+                remembered.backups_in = Some(data_dir);
+                remember(&path, &remembered)?;
+            }
+            Err(error) => println!("the demo makes no backups: {error:#}"),
+        }
     }
     wan::apply(cluster.peers.traffic(), options.wan_ms, options.tap_file.as_deref())?;
     let Remembered { password, to_try, .. } = remembered;

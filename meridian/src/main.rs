@@ -21,6 +21,7 @@ mod programs;
 mod fragment_reader;
 mod local_relays;
 mod own_relay;
+mod backup_metrics;
 mod sql;
 mod metrics;
 mod sample;

@@ -4,6 +4,8 @@ use anstream::println;
 use anyhow::Context;
 use router::Router;
 use std::net::SocketAddr;
+use std::path::Path;
+use tokio_util::task::AbortOnDropHandle;
 
 /// Statements, each with what it does.
 const STATEMENTS: &[(&str, &str)] = &[
@@ -72,27 +74,56 @@ pub const TO_TRY: [(&str, &str); 5] = [
     ),
 ];
 
-/// Serves the router for as long as the sample takes, and loads it.
+/// Loads the sample.
 ///
 /// # Errors
 /// A statement failed, or the router did not answer.
 pub async fn load(router: &Router, address: SocketAddr, password: &str) -> anyhow::Result<()> {
-    // A listener of its own: the one that people use opens when everything is there.
-    let listener = tokio::net::TcpListener::bind((address.ip(), 0)).await?;
-    let port = listener.local_addr()?.port();
-    let serving = router.clone();
-    let server = tokio::spawn(async move { serving.serve(listener).await });
-    let url = format!("postgresql://root:{password}@{}:{port}/app?sslmode=require", address.ip());
-    let loaded = statements(&url).await;
-    server.abort();
-    loaded
-}
-
-async fn statements(url: &str) -> anyhow::Result<()> {
-    let client = workload::postgres::connect(url).await.context("cannot connect to the new router")?;
+    let (client, _server) = connect(router, address, password).await?;
     for (i, (what, sql)) in STATEMENTS.iter().enumerate() {
         println!("sample {}/{}: {what}", i + 1, STATEMENTS.len());
         client.batch_execute(sql).await.with_context(|| format!("sample table {what}"))?;
     }
     Ok(())
+}
+
+/// Lets the cluster back itself up, each region into a folder below its own in `data_dir`, which is absolute.
+///
+/// # Errors
+/// A folder cannot be made, or a URL cannot name it.
+pub async fn back_up(
+    router: &Router,
+    address: SocketAddr,
+    password: &str,
+    data_dir: &Path,
+    regions: &[&str],
+) -> anyhow::Result<()> {
+    let (client, _server) = connect(router, address, password).await?;
+    for region in regions {
+        let folder = data_dir.join(region).join("backup");
+        cell::store::make_private_directory(&folder)
+            .with_context(|| format!("cannot make {}", folder.display()))?;
+        let path = folder.to_str().context("its path is not UTF-8")?.replace('\'', "''");
+        let location =
+            format!("CREATE OR REPLACE BACKUP LOCATION local FOR REGION '{region}' AT 'file://{path}'");
+        client.batch_execute(&location).await?;
+    }
+    let schedule =
+        "CREATE BACKUP SCHEDULE IF NOT EXISTS demo FOR CLUSTER INTO LOCATION local WITH retention = '1 day'";
+    Ok(client.batch_execute(schedule).await?)
+}
+
+/// A session over a listener of its own, which serves until the handle is dropped. The one that people use opens when everything is there.
+async fn connect(
+    router: &Router,
+    address: SocketAddr,
+    password: &str,
+) -> anyhow::Result<(tokio_postgres::Client, AbortOnDropHandle<std::io::Result<()>>)> {
+    let listener = tokio::net::TcpListener::bind((address.ip(), 0)).await?;
+    let port = listener.local_addr()?.port();
+    let serving = router.clone();
+    let server = AbortOnDropHandle::new(tokio::spawn(async move { serving.serve(listener).await }));
+
+    let url = format!("postgresql://root:{password}@{}:{port}/app?sslmode=require", address.ip());
+    Ok((workload::postgres::connect(&url).await.context("cannot connect to the new router")?, server))
 }

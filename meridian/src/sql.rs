@@ -1,5 +1,6 @@
-//! Wires a router: the catalog over KV, the executor of queries, the computed tables.
+//! Wires a router: the catalog over KV, the executor of queries, the computed tables, backups.
 
+use crate::backup_metrics;
 use crate::cluster_info::ClusterTables;
 use crate::domiciles::CatalogDomiciles;
 use crate::fragment_reader::FragmentReader;
@@ -38,9 +39,23 @@ pub struct Parts {
 pub fn router(parts: Parts, options: RouterOptions) -> (Router, impl Future<Output = ()> + Send + 'static) {
     let catalog = KvCatalogStore::new(
         parts.db.clone(),
-        parts.domiciles,
+        parts.domiciles.clone(),
         CatalogOptions::new(options.router_id, options.region.clone()),
     );
+    let buckets = Arc::new(connectors::Buckets::default());
+    let backups = backup::Service::new(
+        parts.db.clone(),
+        options.region.clone(),
+        catalog.service_jobs(),
+        parts.domiciles,
+        buckets,
+    );
+    catalog.serve(backups.clone());
+    let options = RouterOptions { backups: Some(backups), ..options };
+    let mut metrics = Metrics::new();
+    metrics.further = backup_metrics::gauges();
+    let gauges = backup_metrics::follow(parts.db.clone(), metrics.further.clone());
+
     let queries = Arc::new(Queries::new(parts.spill_directory, parts.query_memory));
     let cluster = ClusterTables {
         db: parts.db.clone(),
@@ -49,13 +64,13 @@ pub fn router(parts: Parts, options: RouterOptions) -> (Router, impl Future<Outp
         groups: Default::default(),
     };
     let virtuals = Arc::new(Virtuals::new(Arc::new(cluster)));
-    let router = Router::new(parts.db, catalog.clone(), queries, virtuals, Arc::new(Metrics::new()), options);
+    let router = Router::new(parts.db, catalog.clone(), queries, virtuals, Arc::new(metrics), options);
     let sweep = schema::sweep_temporary(catalog.publisher(), router.services().clone());
     let listen = backends::listen(router.services().clone(), parts.relays);
     let statistics = router::statistics::upkeep(router.services().clone());
     let notifications = router::delivery::upkeep(router.services().clone());
     let upkeep = async move {
-        tokio::join!(catalog.run(), sweep, listen, statistics, notifications);
+        tokio::join!(catalog.run(), sweep, listen, statistics, notifications, gauges);
     };
     (router, runtime::watch::watched("router upkeep", upkeep))
 }

@@ -9,6 +9,7 @@ mod advisory_locks;
 mod applications;
 mod auto_explain;
 mod backends;
+mod backups;
 mod binary;
 mod buckets;
 mod catalog_keys;
