@@ -1,11 +1,12 @@
 //! Leads a batch to the evaluator of its range. A split also needs the id of a new range.
 
-use super::{Cell, Inner, Slot, tallies::Part};
+use super::{Cell, Inner, RangeStatus, Slot, tallies::Part};
 use crate::transport::KvHandler;
 use futures::future::BoxFuture;
 use kv::{
     BatchReply, BatchRequest, KvError, RangeId, Reply, Request,
     error::{Message, RangeNotFound},
+    report::ReplicaPosition,
     request::{AdminSplit, Header, Increment},
 };
 use std::sync::Arc;
@@ -28,7 +29,8 @@ impl Inner {
             return Err(KvError::NotServing(Message::new(format!("{} is stopping", self.config.store_id))));
         }
         if kv_client::time::asks_for_time(&batch) {
-            return Ok(self.config.clock.tell_time());
+            let positions = if batch.header.wants_positions { self.positions() } else { Vec::new() };
+            return Ok(self.config.clock.tell_time(positions));
         }
         self.check_clock(&batch)?;
         if batch.header.range_id == 0 {
@@ -72,6 +74,17 @@ impl Inner {
         let stopped =
             |_| Err(KvError::Ambiguous(Message::new("the cell stopped with the request in flight")));
         task.await.unwrap_or_else(stopped)
+    }
+
+    fn positions(&self) -> Vec<ReplicaPosition> {
+        let position = |range: RangeStatus| ReplicaPosition {
+            range_id: range.descriptor.range_id,
+            applied_index: range.applied_index,
+            closed: range.closed,
+            is_leaseholder: range.leaseholder,
+            is_asleep: range.asleep,
+        };
+        self.ranges().into_iter().map(position).collect()
     }
 
     /// Evaluates one part of a staged commit, and counts its vote.

@@ -55,6 +55,11 @@ pub trait Sender: Send + Sync {
         true
     }
 
+    /// The way to single cells, for what `time` asks of them. A sender that knows no cells has none.
+    fn transport(&self) -> Option<&dyn CellTransport> {
+        None
+    }
+
     /// See `Db::missing_regions`. A sender that knows no regions misses none.
     async fn missing_regions(&self, _among: &[String]) -> Vec<String> {
         Vec::new()

@@ -4,6 +4,7 @@ use crate::{
     Bytes, CellDescriptor, ClockTimestamp, Key, Lease, RangeDescriptor, Span, Timestamp, Txn,
     changes::ChangesReply,
     draw::Drawn,
+    report::CellReport,
     staged::Vote,
     task::TaskReply,
     transaction::{SequenceRange, TxnStatus},
@@ -34,7 +35,7 @@ pub struct BatchReply {
 /// One reply, as prost wants a oneof to be wrapped.
 #[derive(Clone, PartialEq, Eq, Hash, prost::Message)]
 pub struct ReplyUnion {
-    #[prost(oneof = "Reply", tags = "1,2,3,4,5,6,7,8,9,45,240,270,900")]
+    #[prost(oneof = "Reply", tags = "1,2,3,4,5,6,7,8,9,45,240,270,700,900")]
     pub reply: Option<Reply>,
 }
 
@@ -66,6 +67,8 @@ pub enum Reply {
     Vote(Vote),
     #[prost(message, tag = "270")]
     Drawn(Drawn),
+    #[prost(message, tag = "700")]
+    Report(CellReport),
     #[prost(message, tag = "900")]
     Changes(ChangesReply),
 }

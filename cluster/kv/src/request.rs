@@ -115,6 +115,9 @@ pub struct Header {
     /// lock either way.
     #[prost(bool, tag = "470")]
     pub locks_only_absent: bool,
+    /// A batch that asks for a cell's time also asks how far its replicas have come. Cells before 0.9 skip it.
+    #[prost(bool, tag = "700")]
+    pub wants_positions: bool,
     /// The sender's span, if its trace is recorded. Cells before 0.9 skip it.
     #[prost(message, optional, boxed, tag = "527")]
     pub trace: Option<Box<crate::TraceParent>>,

@@ -13,6 +13,6 @@ pub mod clock;
 mod driven;
 pub mod background;
 
-pub use clock::{Clock, PhysicalClock, SystemClock};
+pub use clock::{Clock, ClockError, PhysicalClock, SystemClock};
 pub use driven::{attended, driven};
 pub use entropy::{Entropy, SeededEntropy, SystemEntropy};

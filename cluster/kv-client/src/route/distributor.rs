@@ -264,6 +264,10 @@ impl Sender for Distributor {
         row.ok().flatten().is_none_or(|row| row.is_hidden_from(region))
     }
 
+    fn transport(&self) -> Option<&dyn CellTransport> {
+        Some(&*self.transport)
+    }
+
     async fn missing_regions(&self, among: &[String]) -> Vec<String> {
         self.outages.missing_among(among).await
     }

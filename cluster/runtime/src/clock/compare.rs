@@ -2,6 +2,7 @@
 //!
 //! A cell reads its clock at some moment between question and answer, so an answer gives an interval for the offset. A cell
 //! disagrees only if the whole interval lies outside of the bound: a slow answer cannot fence a node, nor can a missing one.
+//! The same answers test the error that this node's source claims: two clocks that are both right lie within the sum of their errors.
 //!
 //! Source: Cristian, "Probabilistic clock synchronization", 1989.
 
@@ -12,7 +13,11 @@ use super::{
 };
 use futures::{StreamExt, future::BoxFuture, stream::FuturesUnordered};
 use kv::StoreId;
-use std::{collections::BTreeMap, mem::discriminant, sync::Arc};
+use std::{
+    collections::BTreeMap,
+    mem::discriminant,
+    sync::{Arc, atomic::Ordering},
+};
 use tokio::time::{Duration, Instant, sleep_until, timeout, timeout_at};
 
 /// The pause between two rounds while the clock is trusted.
@@ -30,7 +35,15 @@ pub trait Witnesses: Send + Sync {
     /// All cells that are known now, this process among them if it is one.
     fn stores(&self) -> Vec<StoreId>;
     /// Asks a cell for its wall clock. `None` if it does not answer.
-    fn wall_ns(&self, store: StoreId) -> BoxFuture<'_, Option<u64>>;
+    fn read(&self, store: StoreId) -> BoxFuture<'_, Option<Reading>>;
+}
+
+/// The wall clock of a cell.
+#[derive(Clone, Copy, Debug)]
+pub struct Reading {
+    pub wall_ns: u64,
+    /// The error that its source claims, if it has one.
+    pub claimed_ns: Option<u64>,
 }
 
 /// Gives the cells for one round, or `None` when the comparisons are to end.
@@ -41,6 +54,8 @@ pub type FindWitnesses = Box<dyn Fn() -> Option<Box<dyn Witnesses>> + Send>;
 struct Offset {
     min_ns: i64,
     max_ns: i64,
+    /// The sum of the errors that both clocks claim, if both do.
+    claimed_ns: Option<u64>,
 }
 
 impl Offset {
@@ -59,6 +74,9 @@ struct Votes {
     agreeing: usize,
     /// With how far this clock is ahead at least.
     disagreeing: BTreeMap<StoreId, i64>,
+    /// Of the cells that claim an error: those whose intervals meet this clock's, and the others.
+    overlapping: usize,
+    apart: usize,
 }
 
 pub(super) async fn run(clock: Arc<Clock>, find: FindWitnesses) {
@@ -123,6 +141,11 @@ impl Round<'_> {
         let mut votes = Votes::default();
         while let Some(answer) = answers.next().await {
             let Some((store, offset)) = answer else { continue };
+            match offset.claimed_ns.map(|claimed_ns| claimed_ns.saturating_add(PRECISION_NS)) {
+                Some(claimed_ns) if offset.closest_ns().unsigned_abs() > claimed_ns => votes.apart += 1,
+                Some(_) => votes.overlapping += 1,
+                None => {}
+            }
             if offset.closest_ns().unsigned_abs() > bound_ns {
                 votes.disagreeing.insert(store, offset.closest_ns());
             } else if !is_suspected || offset.furthest_ns() <= bound_ns.saturating_add(CLEARS_WITHIN_NS) {
@@ -134,16 +157,36 @@ impl Round<'_> {
                 break;
             }
         }
+
+        self.judge_claim(&votes);
         votes
+    }
+
+    /// A source can be wrong without knowing, as the kernel is after a live migration. One wrong cell among right ones slows only itself.
+    fn judge_claim(&self, votes: &Votes) {
+        if votes.overlapping + votes.apart == 0 {
+            return;
+        }
+
+        let is_contradicted = votes.apart > votes.overlapping;
+        match (self.clock.is_contradicted.swap(is_contradicted, Ordering::Relaxed), is_contradicted) {
+            (false, true) => tracing::warn!("most cells contradict the error of this node's clock: it goes by the maximum offset"),
+            (true, false) => tracing::info!("the cells agree with the error of this node's clock again"),
+            _ => {}
+        }
     }
 
     async fn ask(&self, store: StoreId) -> Option<(StoreId, Offset)> {
         let wall = || self.setting.wall_at(self.clock.physical.steady_ns());
 
         let asked = wall();
-        let answer = timeout(ANSWER_WAIT, self.witnesses.wall_ns(store));
+        let answer = timeout(ANSWER_WAIT, self.witnesses.read(store));
         let theirs = answer.await.ok()??;
-        Some((store, Offset { min_ns: difference(asked, theirs), max_ns: difference(wall(), theirs) }))
+        let (min_ns, max_ns) = (difference(asked, theirs.wall_ns), difference(wall(), theirs.wall_ns));
+
+        let claims = self.clock.physical.error().zip(theirs.claimed_ns);
+        let claimed_ns = claims.map(|(own, theirs_ns)| own.bound_ns.saturating_add(theirs_ns));
+        Some((store, Offset { min_ns, max_ns, claimed_ns }))
     }
 
     /// This node's own clock has a vote, too. A tie changes nothing, so one wrong clock cannot fence a right one.

@@ -5,16 +5,24 @@
 mod physical;
 mod guard;
 mod compare;
+mod interval;
 
-pub use compare::{FindWitnesses, Witnesses};
+pub use compare::{FindWitnesses, Reading, Witnesses};
 pub use guard::ClockFault;
 use guard::Guard;
-use kv::{BatchReply, ClockTimestamp, Header, StoreId, Timestamp};
+pub use interval::MAX_OFFSET_SOURCE;
+use kv::{
+    BatchReply, ClockTimestamp, Header, Reply, StoreId, Timestamp,
+    report::{CellReport, ReplicaPosition},
+};
 use parking_lot::Mutex;
-pub use physical::{PhysicalClock, SystemClock};
+pub use physical::{ClockError, PhysicalClock, SystemClock};
 use std::{
     collections::BTreeSet,
-    sync::{Arc, Once},
+    sync::{
+        Arc, Once,
+        atomic::{AtomicBool, AtomicU64},
+    },
 };
 use tokio::{
     sync::Notify,
@@ -37,6 +45,9 @@ pub struct Clock {
     /// Brings the next comparison forward.
     suspicion: Notify,
     comparing: Once,
+    /// Most cells that measure their errors have clocks that this one's claimed error excludes.
+    is_contradicted: AtomicBool,
+    outwaited_ns: AtomicU64,
 }
 
 struct State {
@@ -93,6 +104,8 @@ impl Clock {
             wrong_cells: Mutex::default(),
             suspicion: Notify::new(),
             comparing: Once::new(),
+            is_contradicted: AtomicBool::new(false),
+            outwaited_ns: AtomicU64::new(0),
         })
     }
 
@@ -219,8 +232,9 @@ impl Clock {
 
     /// The answer to a batch that asks for the time. It gives the wall clock, trusted or not, so that cells can confirm a step
     /// that all of them have made.
-    pub fn tell_time(&self) -> BatchReply {
-        BatchReply { now: ClockTimestamp::new(self.physical.wall_ns(), 0), ..Default::default() }
+    pub fn tell_time(&self, positions: Vec<ReplicaPosition>) -> BatchReply {
+        let replies = vec![Reply::Report(CellReport { clock: self.report(), positions }).into()];
+        BatchReply { replies, now: ClockTimestamp::new(self.physical.wall_ns(), 0), ..Default::default() }
     }
 
     /// Starts the task that compares a guarded clock with those of the cells. Only the first call counts.

@@ -19,6 +19,19 @@ pub trait PhysicalClock: Send + Sync {
     fn steady_ns(&self) -> u64 {
         self.wall_ns()
     }
+
+    /// How far the wall clock may be from true time now. `None`: no source says.
+    fn error(&self) -> Option<ClockError> {
+        None
+    }
+}
+
+/// A bound on the distance of a wall clock from true time, either way.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ClockError {
+    pub bound_ns: u64,
+    /// As `SHOW CLOCK` names it.
+    pub source: &'static str,
 }
 
 /// The kernel's real-time and monotonic clocks.
