@@ -44,10 +44,7 @@ impl Coordinator {
         Box::pin(runtime::trace::span("commit").run(async move {
             match self.try_commit().await {
                 Ok(info) => {
-                    // A commit in the future is acknowledged when its time has come; what it wrote has been on its way meanwhile.
-                    if self.options.start.is_none() {
-                        self.services.clock.reach(info.commit_ts).await;
-                    }
+                    self.await_acknowledgement(info.commit_ts).await;
                     self.await_release().await;
                     Ok(info)
                 }

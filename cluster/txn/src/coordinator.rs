@@ -66,7 +66,10 @@ impl Coordinator {
         let (read_ts, limit) = match options.start {
             Some(at) => (at, at),
             None => {
-                let at = now.to_timestamp().max(options.not_before);
+                let mut at = now.to_timestamp().max(options.not_before);
+                if options.is_external {
+                    at.forward(services.clock.latest());
+                }
                 (at, services.clock.uncertainty_limit(now).max(at))
             }
         };
@@ -164,6 +167,7 @@ impl Coordinator {
     ) -> Result<BatchReply, KvError> {
         {
             let state = &mut *self.state.lock();
+            state.has_sent = true;
             // Without either it holds nothing that an abort could take from it.
             if state.heartbeats || state.footprint.has_intents() {
                 state.footprint.note_needed_records(|| self.services.clock.now().to_timestamp());

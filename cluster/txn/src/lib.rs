@@ -24,6 +24,7 @@
 //!   release            an end that waits for its clean-up
 //!   staged             a commit over several ranges in one round
 //!   settle             a commit that is cut off: forbids it, or learns that it has happened
+//!   external           the wait that orders commits by real time
 //!   prepared           a transaction that leaves its coordinator before its commit
 //! changes              reads what has been committed between two timestamps
 //! changes_reader       the same for many spans, in the order of their keys
@@ -44,6 +45,7 @@ mod deferred;
 mod draw;
 pub mod error;
 mod export;
+mod external;
 mod flush;
 mod footprint;
 mod given_up;

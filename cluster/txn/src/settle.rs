@@ -101,7 +101,7 @@ impl Coordinator {
             self.rollback().await;
             return Err(TxnError::Cancelled);
         };
-        self.services.clock.reach(info.commit_ts).await;
+        self.await_acknowledgement(info.commit_ts).await;
         Ok(info)
     }
 

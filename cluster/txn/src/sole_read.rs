@@ -55,7 +55,7 @@ impl Coordinator {
             return Err(KvError::CommitTooLate(Message::new(text)).into());
         }
         // The range may have moved the read to a value of the future.
-        self.services.clock.reach(read_ts).await;
+        self.await_acknowledgement(read_ts).await;
         Ok(())
     }
 }

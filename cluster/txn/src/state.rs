@@ -53,6 +53,8 @@ pub struct TxnOptions {
     pub follower_read: bool,
     /// See `Header::is_background`.
     pub is_background: bool,
+    /// Its timestamp agrees with real time among the transactions that ask for that: see `external`. Of no effect with `start`.
+    pub is_external: bool,
 }
 
 /// How far it has come.
@@ -123,6 +125,8 @@ pub(crate) struct State {
     pub stored: crate::stored::Stored,
     pub release: crate::release::Release,
     pub heartbeats: bool,
+    /// Whether any request has left.
+    pub has_sent: bool,
     /// When the last heartbeat was sent that a domicile has answered.
     pub heard: std::collections::BTreeMap<kv::DomicileId, Timestamp>,
     pub tasks: Tasks,
@@ -166,6 +170,7 @@ impl State {
             stored: Default::default(),
             release: Default::default(),
             heartbeats: false,
+            has_sent: false,
             heard: Default::default(),
             tasks: Tasks::default(),
             deadline: None,

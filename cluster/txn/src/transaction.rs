@@ -91,6 +91,11 @@ impl Transaction {
         state.committed.and(state.number)
     }
 
+    /// Where it has committed its writes. `None` before that, or if it has written nothing.
+    pub fn commit_ts(&self) -> Option<Timestamp> {
+        self.inner.state.lock().committed.map(|info| info.commit_ts)
+    }
+
     pub fn id(&self) -> TxnId {
         self.inner.id
     }

@@ -23,6 +23,8 @@ pub struct Metrics {
     pub statement_seconds: Histogram,
     /// Statements and transactions that were tried again without the client's knowledge.
     pub retries: IntCounter,
+    /// Attempts that failed by a value within their uncertainty, seen by the client or not.
+    pub uncertainty_restarts: IntCounter,
     pub cancels: IntCounter,
     pub plan_cache_hits: IntCounter,
     pub plan_cache_misses: IntCounter,
@@ -66,6 +68,10 @@ impl Metrics {
             further: Vec::new(),
             caches: Arc::default(),
             retries: counter("meridian_sql_retries_total", "statements tried again by the server"),
+            uncertainty_restarts: counter(
+                "meridian_sql_uncertainty_restarts_total",
+                "attempts that failed because clocks could not tell whether a value was older",
+            ),
             cancels: counter("meridian_sql_cancels_total", "cancel requests that met a session"),
             plan_cache_hits: counter("meridian_sql_plan_cache_hits_total", "statements planned before"),
             plan_cache_misses: counter("meridian_sql_plan_cache_misses_total", "statements planned anew"),
@@ -87,6 +93,7 @@ impl Metrics {
         registry.register(Box::new(self.errors.clone()))?;
         registry.register(Box::new(self.statement_seconds.clone()))?;
         registry.register(Box::new(self.retries.clone()))?;
+        registry.register(Box::new(self.uncertainty_restarts.clone()))?;
         registry.register(Box::new(self.cancels.clone()))?;
         registry.register(Box::new(self.plan_cache_hits.clone()))?;
         registry.register(Box::new(self.plan_cache_misses.clone()))?;

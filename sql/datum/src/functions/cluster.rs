@@ -9,6 +9,10 @@ use crate::{Datum, DatumError, TypeId as T};
 pub static FUNCTIONS: &[Function] = &[
     fs(9900, "gateway_region", &[], T::TEXT, eval!(ctx, || session(ctx).map(|s| s.gateway_region()))),
     fv(9901, "unique_rowid", &[], T::INT8, eval!(ctx, || session(ctx).map(|s| s.unique_row_id()))),
+    fv(9906, "meridian_commit_timestamp", &[], T::NUMERIC, |ctx, args| {
+        session(ctx)?.catalog_function("meridian_commit_timestamp", args)
+    })
+    .since(crate::Release::V0_9),
     // Of a policy module's id and a row's values. Stable, for a module can be replaced.
     variadic(ns(9902, "policy_region", &[T::OID, T::ANY], T::TEXT, |ctx, args| {
         session(ctx)?.catalog_function("policy_region", args)

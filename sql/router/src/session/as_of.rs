@@ -143,7 +143,11 @@ impl Session {
             _ => ReadTime::At(time_of(&value(expr)?, now, &ctx)?),
         };
         let present = self.shared.clock.now().to_timestamp();
-        if time.oldest() > present {
+        let latest = match time {
+            ReadTime::At(_) => present,
+            ReadTime::NotBefore(_) => present.add_ns(self.shared.clock.max_offset_ns()),
+        };
+        if time.oldest() > latest {
             let ahead = (time.oldest().wall_ns - present.wall_ns).div_ceil(1_000_000);
             return Err(invalid(format!("the time lies {ahead} ms in the future")));
         }

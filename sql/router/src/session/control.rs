@@ -458,6 +458,7 @@ impl Session {
             return if self.in_block() { self.set_read_only(is_read_only) } else { Ok(()) };
         }
         self.shared.set(name, values.as_deref(), local)?;
+        self.check_consistency_in_time(name)?;
         self.settled();
         Ok(())
     }

@@ -76,6 +76,7 @@ mod as_of;
 mod backends;
 mod backup;
 mod connection;
+mod consistency;
 mod constraints;
 mod control;
 mod copy;
@@ -275,6 +276,8 @@ impl Session {
             shown_prepared: Default::default(),
             read_only: Default::default(),
             asks_read_only: Default::default(),
+            last_commit: Default::default(),
+            knows_of_assumed_error: Default::default(),
             settings: parking_lot::Mutex::new(settings),
             sequences: Default::default(),
             cursors: Default::default(),

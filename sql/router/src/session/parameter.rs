@@ -67,6 +67,8 @@ macro_rules! parameters {
     };
 }
 
+pub const CONSISTENCY: &str = "meridian.consistency";
+
 const MS: Kind = Kind::Int { min: 0, max: i32::MAX as i64, unit: Unit::Ms };
 const SECONDS: Kind = Kind::Int { min: 0, max: i32::MAX as i64, unit: Unit::Seconds };
 const KIB: Kind = Kind::Int { min: 0, max: i32::MAX as i64, unit: Unit::Kib };
@@ -185,12 +187,13 @@ parameters! {
     "max_parallel_workers_per_gather" = "2", COUNT, false, "Accepted; of no effect.";
     "max_prepared_transactions" = "1000", Kind::Fixed, false, "Sets the maximum number of simultaneously prepared transactions.";
     "max_stack_depth" = "2MB", KIB, false, "Accepted; of no effect.";
+    "meridian.consistency" = "standard", Kind::Enum(&["standard", "external"]), false, "With external, the order of commits agrees with real time, and each waits out the clock's error.";
     "meridian.exchanges" = "cost", Kind::Enum(&["cost", "off", "broadcast", "shuffle"]), false, "Says when a join or an aggregate runs in several cells at once.";
     "meridian.fragments" = "on", Kind::Bool, false, "Lets parts of a query run in the region that holds their rows.";
     "meridian.may_export" = "off", Kind::Bool, false, "In the SET clause of a trigger's function: lets it store values outside the region of its rows.";
     "meridian.plain_dump" = "off", Kind::Bool, false, "Lets pg_dump write tables without their localities and policies.";
     "meridian.query_memory" = "256MB", Kind::Int { min: 1024, max: i32::MAX as i64, unit: Unit::Kib }, false, "Sets the memory that the sorts, joins and groups of one query may hold together.";
-    "meridian.region_round_trip" = "50ms", Kind::Int { min: 1, max: 10_000, unit: Unit::Ms }, false, "Sets the planner's estimate of a round trip to another region.";
+    "meridian.region_round_trip" = "0", Kind::Int { min: 0, max: 10_000, unit: Unit::Ms }, false, "Sets the planner's estimate of a round trip to another region; 0 takes the measured ones.";
     "min_parallel_table_scan_size" = "8MB", BLOCKS, false, "Accepted; of no effect.";
     "parallel_setup_cost" = "1000", COST, false, "Accepted; of no effect.";
     "parallel_tuple_cost" = "0.1", COST, false, "Accepted; of no effect.";

@@ -243,6 +243,7 @@ impl Session {
                 Ok(Finished::Suspended(rest)) => return Ok(Some(rest)),
                 Err(e) => e,
             };
+            self.count_uncertainty(&error);
             if wire.sent_since_mark() || error.retry() == Retry::Never {
                 return Err(error);
             }
@@ -425,6 +426,10 @@ impl Session {
         // From here on a restart forgets what was read since: that must not be what earlier statements have read.
         self.begin_statement();
         let time = self.time_of(&bound.prepared)?;
+        if let Some(time) = time {
+            // A token may come from a router whose clock is ahead.
+            self.shared.clock.reach(time.oldest()).await;
+        }
         let (mut catalog, mut choice) = self.planned(&bound.prepared, Some(&bound.params), time).await?;
         if time.is_none() && self.catch_up_for(&choice.planned.compiled.plan, &catalog).await {
             (catalog, choice) = self.planned(&bound.prepared, Some(&bound.params), time).await?;

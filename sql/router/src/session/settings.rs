@@ -45,6 +45,8 @@ pub struct Derived {
     pub extra_float_digits: i32,
     pub default_read_only: bool,
     pub default_isolation: IsolationLevel,
+    /// New transactions ask for external consistency.
+    pub is_external: bool,
     /// Least severity of messages that go to the client: 0 all, 1 warnings, 2 errors only.
     pub min_messages: u8,
     pub log_statement: LogLevel,
@@ -427,6 +429,7 @@ impl Settings {
                 .lookup(isolation::DEFAULT)
                 .and_then(|name| IsolationLevel::named(name))
                 .unwrap_or_default(),
+            is_external: get(parameter::CONSISTENCY) == "external",
             log_statement: LogLevel::named(&self.get("log_statement").unwrap_or_default()),
             log_min_duration: u64::try_from(int("log_min_duration_statement"))
                 .ok()

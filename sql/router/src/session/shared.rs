@@ -102,6 +102,10 @@ pub struct SessionData {
     pub read_only: AtomicBool,
     /// The statement has made its transaction read-only by `set_config`.
     pub asks_read_only: AtomicBool,
+    /// Of the last transaction that has written.
+    pub(super) last_commit: Mutex<Option<kv::Timestamp>>,
+    /// The client has been told that the clock has no measured error.
+    pub(super) knows_of_assumed_error: AtomicBool,
     pub clock: Arc<runtime::Clock>,
     pub row_ids: Arc<RowIds>,
     /// After `setseed`.
@@ -290,6 +294,7 @@ impl SessionInfo for SessionShared {
                 Ok(self.settings.lock().transaction_id.map_or(Datum::Null, Datum::Int8))
             }
             "pg_export_snapshot" => self.export_snapshot(),
+            "meridian_commit_timestamp" => Ok(self.commit_timestamp()),
             "pg_trigger_depth" => Ok(Datum::Int4(self.within().depth)),
             "current_query" => Ok(Datum::Text(self.activity.lock().query.clone())),
             "pg_postmaster_start_time" | "pg_conf_load_time" => {

@@ -79,6 +79,11 @@ impl Session {
                 Some(self.shared.settings.lock().get(variable).ok_or_else(|| settings::unknown(variable))?)
             }
         };
+        if *variable == parameter::CONSISTENCY && text.is_some() {
+            // A router of 0.8 would take it for a placeholder, and promise nothing.
+            let version = self.shared.catalog().snapshot.cluster_version;
+            version.require(catalog::Feature::Of0_9("a stored meridian.consistency"))?;
+        }
         *value = Some(text.map_or(SetValue::Default, |text| SetValue::Values(vec![text])));
         Ok(())
     }

@@ -119,7 +119,11 @@ impl Session {
             start: self.txn.as_of,
             follower_read: self.txn.as_of.is_some(),
             is_background: false,
+            is_external: self.wants_external(),
         });
+        if txn.is_external() {
+            self.tell_of_assumed_error();
+        }
         let txn = txn.with_isolation(self.isolation());
         if self.frames.is_nested() {
             txn.set_nesting(self.frames.depth());
@@ -186,6 +190,10 @@ impl Session {
         };
         if let Some(notifying) = &mut notifying {
             result = Box::pin(self.end_notifying(notifying, txn.as_ref(), result)).await;
+        }
+
+        if let Some(at) = txn.as_ref().and_then(Transaction::commit_ts) {
+            self.shared.note_commit(at);
         }
 
         // The uses go first: the jobs of a schema change would wait for them.

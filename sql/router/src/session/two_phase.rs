@@ -238,6 +238,9 @@ impl Session {
         if !ended.map_err(|error| SqlError::from(error).with_retry(Retry::Never))? {
             return Err(missing());
         }
+        if verdict == Verdict::Commit {
+            self.acknowledge_prepared().await;
+        }
         if details.change.is_some() || !details.locks.is_empty() {
             Box::pin(self.follow_verdict(entry, verdict)).await;
         }

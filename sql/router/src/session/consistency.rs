@@ -1,0 +1,91 @@
+//! What a session adds to external consistency (`txn::TxnOptions::is_external`), and the timestamps of its commits as tokens.
+
+use super::Session;
+use super::parameter::CONSISTENCY;
+use super::shared::SessionShared;
+use datum::Datum;
+use datum::numeric::Numeric;
+use kv::{KvError, Timestamp};
+use runtime::clock::MAX_OFFSET_SOURCE;
+use std::sync::atomic::Ordering;
+use tables::error::{SqlError, SqlResult, SqlState};
+use txn::TxnError;
+
+/// Digits behind the point of a timestamp as a number: its logical part, as AS OF SYSTEM TIME reads it.
+const LOGICAL_DIGITS: u16 = 10;
+
+fn as_number(at: Timestamp) -> Numeric {
+    let digits = i128::from(at.wall_ns) * 10i128.pow(LOGICAL_DIGITS.into()) + i128::from(at.logical);
+    Numeric::new(digits, LOGICAL_DIGITS)
+}
+
+impl SessionShared {
+    /// `meridian_commit_timestamp()`.
+    pub(super) fn commit_timestamp(&self) -> Datum {
+        let last = *self.last_commit.lock();
+        last.map_or(Datum::Null, |at| Datum::Numeric(as_number(at)))
+    }
+
+    pub(super) fn note_commit(&self, at: Timestamp) {
+        *self.last_commit.lock() = Some(at);
+    }
+}
+
+impl Session {
+    pub(super) fn wants_external(&self) -> bool {
+        self.shared.settings.lock().derived().is_external
+    }
+
+    /// Tells the client once why its transactions are slow, if the clock has no measured error.
+    pub(super) fn tell_of_assumed_error(&mut self) {
+        let error = self.shared.clock.error();
+        let is_assumed = error.source == MAX_OFFSET_SOURCE && error.bound_ns > 0;
+        if is_assumed && !self.shared.knows_of_assumed_error.swap(true, Ordering::Relaxed) {
+            let wait_ms = 2 * error.bound_ns / 1_000_000;
+            let text = format!(
+                "each transaction with external consistency takes {wait_ms} ms or more, because this router does not know its clock's error"
+            );
+            self.notice(SqlError::notice(text).with_hint("SHOW CLOCK tells more. Give the router a --clock-source."));
+        }
+    }
+
+    /// Call it after a SET of `name`.
+    ///
+    /// # Errors
+    /// 25001: the transaction has chosen its timestamp without the setting, and the client may believe that it holds.
+    pub(super) fn check_consistency_in_time(&self, name: &str) -> SqlResult<()> {
+        let has_begun_without = self.txn.txn.as_ref().is_some_and(|txn| !txn.is_external() && !txn.reads_the_past());
+        if name.eq_ignore_ascii_case(CONSISTENCY) && has_begun_without && self.wants_external() {
+            let text = format!("{CONSISTENCY} must be set before any query or savepoint of the transaction");
+            return Err(SqlError::new(SqlState::ACTIVE_SQL_TRANSACTION, text));
+        }
+        Ok(())
+    }
+
+    /// Ends a COMMIT PREPARED, whose timestamp this router's clock has reached.
+    pub(super) async fn acknowledge_prepared(&self) {
+        let at = self.shared.clock.now().to_timestamp();
+        self.shared.note_commit(at);
+        if self.wants_external() {
+            self.shared.clock.outwait(at).await;
+        }
+    }
+
+    /// Counts an attempt that has failed by a value within its uncertainty.
+    pub(super) fn count_uncertainty(&self, error: &SqlError) {
+        if let Some(TxnError::Restart { source: KvError::UncertainRead(_), .. }) = &error.0.txn {
+            self.services.metrics.uncertainty_restarts.inc();
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_token_has_nanoseconds_before_the_point_and_the_logical_part_behind_it() {
+        let at = Timestamp::new(1_580_361_670_629_466_905, 7);
+        assert_eq!(as_number(at).to_string(), "1580361670629466905.0000000007");
+    }
+}
