@@ -1,6 +1,7 @@
 //! `meridian cell`: a storage process; with --listen-sql it carries a router too.
 
 use crate::clients::ClientOptions;
+use crate::clock::ClockOptions;
 use crate::cpu::CpuMeter;
 use crate::domiciles::CatalogDomiciles;
 use crate::health::{self, Readiness};
@@ -22,7 +23,7 @@ use kv::{Bytes, StoreId};
 use prometheus::Registry;
 use proto::{Dialer, Peers, TlsFiles, Traffic};
 use router::{Router, RouterOptions, backends::RelayCell};
-use runtime::{Clock, SystemClock, SystemEntropy};
+use runtime::SystemEntropy;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -96,6 +97,8 @@ pub struct Options {
     drain_timeout: u64,
     #[command(flatten)]
     clients: ClientOptions,
+    #[command(flatten)]
+    clock: ClockOptions,
     /// Room that must be left on the disk: below it writes are refused, and an alarm comes at twice as much
     /// [default: 512, or a quarter of a disk below 2 GiB]
     #[arg(long, value_name = "MIB")]
@@ -223,7 +226,7 @@ fn node_parts(
     disk_bytes: u64,
     stop: CancellationToken,
 ) -> NodeParts {
-    let clock = Clock::guarded(Arc::new(SystemClock), options.max_offset_ms * 1_000_000);
+    let clock = options.clock.start(options.max_offset_ms);
     let peers = Peers::new(dialer.clone(), StoreId(0), Bytes::new());
     NodeParts {
         network: remote::network(peers, &options.region, clock.clone()),

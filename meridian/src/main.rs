@@ -6,6 +6,7 @@ mod traces;
 mod telemetry;
 mod watchdog;
 mod cpu;
+mod clock;
 mod health;
 mod store;
 mod remote;

@@ -1,5 +1,6 @@
 //! What the process exports: counters of its cells and routers, as Prometheus metrics.
 
+use crate::clock::metrics::ClockMetrics;
 use crate::local::LocalCluster;
 use crate::traffic::Meter;
 use cell::node::{Cell, counts::Count};
@@ -34,11 +35,12 @@ pub fn of_demo<'a>(
     Ok(out)
 }
 
-/// Exports whether this process trusts its clock.
+/// Exports whether this process trusts its clock, and with what error.
 ///
 /// # Errors
 /// The registry has it already: a fault in this program.
 pub fn register_clock(registry: &Registry, clock: Arc<runtime::Clock>) -> prometheus::Result<()> {
+    registry.register(Box::new(ClockMetrics::new(clock.clone())?))?;
     let is_trusted = Box::new(move || f64::from(clock.check().is_ok()));
     let help = "1 while the clock agrees with those of the cells";
     registry.register(Box::new(PullingGauge::new("meridian_clock_trusted", help, is_trusted)?))

@@ -2,6 +2,7 @@
 
 use crate::cell_role::serve_router;
 use crate::clients::ClientOptions;
+use crate::clock::ClockOptions;
 use crate::domiciles::CatalogDomiciles;
 use crate::health::{self, Readiness};
 use crate::traffic::{Counted, Meter};
@@ -15,7 +16,7 @@ use kv_client::{CellTransport, Distributor, RemoteCells, RouteOptions, Sender};
 use prometheus::Registry;
 use proto::{AdminClient, Dialer, Peers, Traffic, wire};
 use router::RouterOptions;
-use runtime::{Clock, SystemClock, SystemEntropy};
+use runtime::SystemEntropy;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -59,6 +60,8 @@ pub struct Options {
     drain_timeout: u64,
     #[command(flatten)]
     clients: ClientOptions,
+    #[command(flatten)]
+    clock: ClockOptions,
     /// Round trip between regions, in milliseconds: as if they lay that far apart
     #[arg(long, value_name = "MS", default_value_t = 0, hide = true,
         value_parser = clap::value_parser!(u64).range(..=wan::ROUND_TRIP_MS_MAX))]
@@ -96,7 +99,7 @@ pub async fn run(options: Options, stop: CancellationToken) -> anyhow::Result<()
     }
     let Some(status) = wait_for_cells(&dialer, &options.join, &stop).await? else { return Ok(()) };
 
-    let clock = Clock::guarded(Arc::new(SystemClock), status.max_offset_ms * 1_000_000);
+    let clock = options.clock.start(status.max_offset_ms);
     readiness.needs_clock(&clock);
     crate::metrics::register_clock(&metrics, clock.clone())?;
     let peers = Peers::new(dialer, StoreId(0), status.cluster_id);
