@@ -10,10 +10,12 @@ use control::view::{LocalCells, NEVER, View};
 use control::{ControlError, registry};
 use futures::StreamExt as _;
 use kv::{CellDescriptor, RangeDescriptor, ReplicaDescriptor, StoreId};
+use kv_client::time::{self, Wanted};
 use prost::Message;
 use tables::query::QueryError;
 use txn::{Db, ScanOptions};
-use virtual_catalog::{BackupRows, CellRow, ClusterInfo, JobRow, RangeRow, TrafficRow, cluster::micros};
+use virtual_catalog::cluster::{CellAnswer, micros};
+use virtual_catalog::{BackupRows, CellRow, ClusterInfo, JobRow, RangeRow, TrafficRow};
 
 /// How long one range may take to answer.
 const RANGE_ANSWER_MS: u64 = 2_000;
@@ -153,5 +155,11 @@ impl ClusterInfo for ClusterTables {
         jobs.into_iter()
             .map(|job| records::work_of(&job).map(|work| (job, work)).map_err(QueryError::Sql))
             .collect()
+    }
+    async fn clocks(&self) -> Vec<CellAnswer> {
+        time::survey(&**self.db.sender(), Wanted::Clock).await
+    }
+    async fn positions(&self) -> Vec<CellAnswer> {
+        time::survey(&**self.db.sender(), Wanted::ClockAndPositions).await
     }
 }

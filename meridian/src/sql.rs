@@ -69,8 +69,10 @@ pub fn router(parts: Parts, options: RouterOptions) -> (Router, impl Future<Outp
     let listen = backends::listen(router.services().clone(), parts.relays);
     let statistics = router::statistics::upkeep(router.services().clone());
     let notifications = router::delivery::upkeep(router.services().clone());
+    let services = router.services().clone();
     let upkeep = async move {
-        tokio::join!(catalog.run(), sweep, listen, statistics, notifications, gauges);
+        let distances = services.distances.keep_measuring(&services.db, &services.options.region);
+        tokio::join!(catalog.run(), sweep, listen, statistics, notifications, gauges, distances);
     };
     (router, runtime::watch::watched("router upkeep", upkeep))
 }

@@ -88,7 +88,7 @@ pub struct Methods {
     pub index_scan: bool,
     /// Parts of a plan may run in the region of their rows.
     pub fragments: bool,
-    /// What the cost counts for a request to another region.
+    /// What the cost counts for a request to another region; 0: what was measured.
     pub region_round_trip_ms: u32,
 }
 
@@ -101,7 +101,7 @@ impl Default for Methods {
             seq_scan: true,
             index_scan: true,
             fragments: true,
-            region_round_trip_ms: 50,
+            region_round_trip_ms: 0,
         }
     }
 }
@@ -255,6 +255,10 @@ pub trait CatalogView {
     /// Whether reading all of a table takes a request to another region.
     fn is_remote(&self, _table: &TableRef) -> bool {
         false
+    }
+    /// The longest round trip to the regions of a remote table, if it is known.
+    fn measured_round_trip_ms(&self, _table: &TableRef) -> Option<u32> {
+        None
     }
     /// The id of the policy module of that name.
     fn policy_module(&self, _name: &str) -> Option<u32> {

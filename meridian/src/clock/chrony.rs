@@ -53,11 +53,14 @@ fn request(sequence: u32) -> [u8; REPLY_BYTES] {
 }
 
 fn error_in(reply: &[u8], sequence: u32) -> Result<u64, &'static str> {
-    let reply: &[u8; REPLY_BYTES] = reply.try_into().map_err(|_| "chronyd has refused the request; see its `cmdallow`")?;
+    let reply: &[u8; REPLY_BYTES] =
+        reply.try_into().map_err(|_| "chronyd has refused the request; see its `cmdallow`")?;
     let short = |at: usize| u16::from_be_bytes([reply[at], reply[at + 1]]);
     let long = |at: usize| u32::from_be_bytes([reply[at], reply[at + 1], reply[at + 2], reply[at + 3]]);
 
-    if (reply[0], reply[1], short(4), short(6), short(8), long(16)) != (VERSION, REPLY, TRACKING, TRACKING_FORM, 0, sequence) {
+    if (reply[0], reply[1], short(4), short(6), short(8), long(16))
+        != (VERSION, REPLY, TRACKING, TRACKING_FORM, 0, sequence)
+    {
         return Err("the answer is no tracking report");
     }
     if short(54) >= UNSYNCHRONISED || long(28) == LOCAL_REFERENCE {
@@ -84,7 +87,9 @@ mod tests {
         0001000000020000000000006b35c75c3a8481e1df475a6fdd63578ada81b8a0ff71a06af76a478a00de804ae29b16addc8f72a7fc83c0f6";
 
     fn captured() -> Vec<u8> {
-        (0..REPLY_BYTES).map(|at| u8::from_str_radix(&SYNCHRONISED[2 * at..2 * at + 2], 16).unwrap()).collect()
+        (0..REPLY_BYTES)
+            .map(|at| u8::from_str_radix(&SYNCHRONISED[2 * at..2 * at + 2], 16).unwrap())
+            .collect()
     }
 
     #[test]

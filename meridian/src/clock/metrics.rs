@@ -21,14 +21,20 @@ impl ClockMetrics {
     /// # Errors
     /// Names are malformed: a fault in this program.
     pub fn new(clock: Arc<Clock>) -> prometheus::Result<ClockMetrics> {
-        let error = Opts::new("meridian_clock_error_seconds", "how far the clock may be from true time, by the source that says so");
+        let error = Opts::new(
+            "meridian_clock_error_seconds",
+            "how far the clock may be from true time, by the source that says so",
+        );
         Ok(ClockMetrics {
             clock,
             collecting: Default::default(),
             error: GaugeVec::new(error, &["source"])?,
             earliest: Gauge::new("meridian_clock_earliest_seconds", "true time is no earlier; since 1970")?,
             latest: Gauge::new("meridian_clock_latest_seconds", "true time is no later; since 1970")?,
-            waited: Counter::new("meridian_commit_wait_seconds_total", "what external consistency has added to commits")?,
+            waited: Counter::new(
+                "meridian_commit_wait_seconds_total",
+                "what external consistency has added to commits",
+            )?,
         })
     }
 

@@ -34,7 +34,13 @@ const NS_PER_MS: u64 = 1_000_000;
 pub struct ClockOptions {
     /// Who tells the clock's error, separated by commas; the first that answers counts: clockbound[=FILE], chrony=IP[:PORT], kernel,
     /// fixed=MS (your own word for it), or none
-    #[arg(long, value_name = "SOURCES", env = "MERIDIAN_CLOCK_SOURCE", value_delimiter = ',', default_value = "clockbound,kernel")]
+    #[arg(
+        long,
+        value_name = "SOURCES",
+        env = "MERIDIAN_CLOCK_SOURCE",
+        value_delimiter = ',',
+        default_value = "clockbound,kernel"
+    )]
     clock_source: Vec<Source>,
 }
 
@@ -67,7 +73,8 @@ impl FromStr for Source {
             None if text == "none" => Some(Source::None),
             Some(("clockbound", path)) if !path.is_empty() => Some(Source::ClockBound(path.into())),
             Some(("chrony", address)) => {
-                let at_usual_port = address.parse::<IpAddr>().ok().map(|ip| SocketAddr::new(ip, chrony::USUAL_PORT));
+                let at_usual_port =
+                    address.parse::<IpAddr>().ok().map(|ip| SocketAddr::new(ip, chrony::USUAL_PORT));
                 at_usual_port.or_else(|| address.parse().ok()).map(Source::Chrony)
             }
             Some(("fixed", ms)) => {
@@ -76,7 +83,10 @@ impl FromStr for Source {
             }
             _ => None,
         };
-        source.ok_or_else(|| "a source is clockbound[=FILE], chrony=IP[:PORT], kernel, fixed=MS with 1 or more, or none".to_owned())
+        source.ok_or_else(|| {
+            "a source is clockbound[=FILE], chrony=IP[:PORT], kernel, fixed=MS with 1 or more, or none"
+                .to_owned()
+        })
     }
 }
 
@@ -128,7 +138,8 @@ impl Sample {
     fn error_at(&self, now: Moment) -> ClockError {
         let passed_ns = now.steady_ns.saturating_sub(self.asked.steady_ns);
         let stepped_ns = now.wall_ns.abs_diff(self.asked.wall_ns.saturating_add(passed_ns));
-        let bound_ns = self.error.bound_ns.saturating_add(passed_ns / DRIFT_DIVISOR).saturating_add(stepped_ns);
+        let bound_ns =
+            self.error.bound_ns.saturating_add(passed_ns / DRIFT_DIVISOR).saturating_add(stepped_ns);
         ClockError { bound_ns, ..self.error }
     }
 }
@@ -166,11 +177,18 @@ async fn keep_asking(clock: Weak<MeasuredClock>, sources: Vec<Source>, max_offse
             Ok(sample) => {
                 *clock.last.lock() = Some(sample);
                 if is_news {
-                    tracing::info!(source, error_us = sample.error.bound_ns / 1_000, "the clock's error is known");
+                    tracing::info!(
+                        source,
+                        error_us = sample.error.bound_ns / 1_000,
+                        "the clock's error is known"
+                    );
                 }
             }
             Err(why) if is_news => {
-                tracing::info!(why = why.as_str(), "no source tells the clock's error, which grows to the maximum offset");
+                tracing::info!(
+                    why = why.as_str(),
+                    "no source tells the clock's error, which grows to the maximum offset"
+                );
             }
             Err(_) => {}
         }
@@ -186,7 +204,9 @@ async fn ask(sources: &[Source], max_offset_ns: u64) -> Result<Sample, String> {
     for source in sources {
         let (asked, name) = (Moment::now(), source.name());
         match source.error_ns().await {
-            Ok(bound_ns) if bound_ns < max_offset_ns => return Ok(Sample { asked, error: ClockError { bound_ns, source: name } }),
+            Ok(bound_ns) if bound_ns < max_offset_ns => {
+                return Ok(Sample { asked, error: ClockError { bound_ns, source: name } });
+            }
             Ok(bound_ns) => reasons.push(format!("{name}: an error of {} ms", bound_ns / NS_PER_MS)),
             Err(error) => reasons.push(format!("{name}: {error}")),
         }

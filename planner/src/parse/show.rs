@@ -24,6 +24,9 @@ impl Parser<'_> {
             "SELECT name, kind, owner, bytes, sha256, settings, used_by FROM meridian_catalog.policy_modules \
              WHERE database = current_database() ORDER BY name"
                 .to_owned()
+        } else if self.eat_all(&["show", "clock"]) {
+            "SELECT kind, id, region, earliest, latest, error_ms, source, trouble FROM meridian_catalog.clocks ORDER BY kind, id"
+                .to_owned()
         } else if self.eat_all(&["show", "ranges"]) {
             self.show_ranges()?
         } else {

@@ -336,8 +336,8 @@ pub(crate) struct Rules<'b, 'a> {
     /// Columns of the tree at hand that somebody asks for: an index need not hold the others.
     pub needed: HashSet<usize>,
     methods: Methods,
-    /// The round trip to a table in another region; `None`: the joins run there.
-    far_ns: Option<f64>,
+    /// As `Methods::region_round_trip_ms`; `None`: the joins run there.
+    round_trip_ms: Option<u32>,
     tables: estimate::cost::Tables,
     /// The columns and rows of common table expressions, by number.
     cte_profiles: HashMap<usize, (Vec<Scalar>, estimate::Profile)>,
@@ -516,7 +516,7 @@ pub(crate) fn finish(
     let is_near = methods.fragments && estimate::joins_run_near_rows(&mut kind, ctes, b.view);
     let mut r = Rules {
         methods,
-        far_ns: (!is_near).then_some(f64::from(methods.region_round_trip_ms) * 1e6),
+        round_trip_ms: (!is_near).then_some(methods.region_round_trip_ms),
         binder: &mut b,
         slots: vec![],
         inlined: HashMap::new(),

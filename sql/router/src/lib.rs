@@ -10,6 +10,7 @@
 //! notifications  LISTEN and NOTIFY over all routers
 //! delivery       reads notifications for this router's listeners
 //! statistics  of tables: in memory, and renewed in the background
+//! distances the round trips to other regions
 //! history   the statements that have run, by fingerprint
 //! copy      COPY data in and out
 //! wire      bytes <-> messages                      (pgwire is named only here)
@@ -21,6 +22,7 @@ pub mod admission;
 pub mod auth;
 pub mod backends;
 pub mod copy;
+pub mod distances;
 mod history;
 pub mod metrics;
 mod notifications;

@@ -3,6 +3,7 @@
 use crate::admission::{Admission, RESERVED_SLOTS};
 use crate::auth;
 use crate::backends::{Backend, Relays, Signal, ask};
+use crate::distances::Distances;
 use crate::history::History;
 use crate::metrics::Metrics;
 use crate::session::Session;
@@ -19,6 +20,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 use tables::VirtualCatalog;
+use tables::activity::RouterReport;
 use tables::activity::statistics::Statistics;
 use tables::compiled::row_ids::RowIds;
 use tables::policy::Monitor;
@@ -87,6 +89,7 @@ pub struct Services {
     pub metrics: Arc<Metrics>,
     pub monitor: Monitor,
     pub statistics: Statistics,
+    pub distances: Distances,
     pub(crate) history: History,
     pub row_ids: Arc<RowIds>,
     pub(crate) analyses: Arc<crate::statistics::Cache>,
@@ -165,6 +168,17 @@ const SECRET_BYTES: usize = 24;
 const RELEASE_WAIT: Duration = Duration::from_secs(1);
 
 impl Services {
+    /// What a survey learns of this router itself.
+    pub(crate) fn report(&self) -> RouterReport {
+        let micros = |(region, took): (String, Duration)| (region, took.as_micros() as u64);
+        RouterReport {
+            router_id: self.options.router_id,
+            region: self.options.region.clone(),
+            clock: self.db.clock().report(),
+            round_trips_us: self.distances.measured().into_iter().map(micros).collect(),
+        }
+    }
+
     /// Makes a session known. `minor`: of the protocol, which decides how long a cancel key may be.
     pub fn register(
         self: &Arc<Self>,
@@ -314,6 +328,7 @@ impl Router {
                 metrics,
                 monitor,
                 statistics: Statistics::default(),
+                distances: Distances::default(),
                 history: History::new(started_micros),
                 row_ids,
                 analyses: Arc::default(),

@@ -105,6 +105,25 @@ pub struct SettingRow {
 const VIRTUAL_SCHEMAS: [&str; 3] = ["pg_catalog", "information_schema", "meridian_catalog"];
 
 impl SessionCatalog {
+    /// The regions besides the gateway's that a read of all of a table asks.
+    fn other_regions_of<'a>(&'a self, table: &'a catalog::TableDescriptor) -> Vec<&'a str> {
+        let mut regions: Vec<&str> = match table.locality.kind() {
+            LocalityKind::Global => Vec::new(),
+            LocalityKind::ByRow => table.primary.partitions.iter().map(|part| part.region.as_str()).collect(),
+            LocalityKind::ByTable if table.locality.region.is_empty() => self
+                .snapshot
+                .database_by_id(self.database_id)
+                .map(|d| d.primary_region.as_str())
+                .into_iter()
+                .collect(),
+            LocalityKind::ByTable => vec![table.locality.region.as_str()],
+        };
+        regions.retain(|region| {
+            !region.is_empty() && !self.gateway_region.is_empty() && *region != &*self.gateway_region
+        });
+        regions
+    }
+
     /// The session, unless it has ended.
     pub fn session(&self) -> Option<Arc<dyn SessionState>> {
         self.session.as_ref()?.upgrade()
@@ -250,18 +269,14 @@ impl CatalogView for SessionCatalog {
     }
 
     fn is_remote(&self, table: &planner::TableRef) -> bool {
-        let table = &table.descriptor;
-        let is_other = |region: &str| !region.is_empty() && region != &*self.gateway_region;
-        !self.gateway_region.is_empty()
-            && match table.locality.kind() {
-                LocalityKind::Global => false,
-                LocalityKind::ByRow => table.primary.partitions.iter().any(|part| is_other(&part.region)),
-                LocalityKind::ByTable if table.locality.region.is_empty() => self
-                    .snapshot
-                    .database_by_id(self.database_id)
-                    .is_some_and(|d| is_other(&d.primary_region)),
-                LocalityKind::ByTable => is_other(&table.locality.region),
-            }
+        !self.other_regions_of(&table.descriptor).is_empty()
+    }
+    fn measured_round_trip_ms(&self, table: &planner::TableRef) -> Option<u32> {
+        let router = self.session.as_ref()?.upgrade()?.router()?;
+        self.other_regions_of(&table.descriptor)
+            .into_iter()
+            .filter_map(|region| router.round_trip_ms(region))
+            .max()
     }
     fn schema_exists(&self, name: &str) -> bool {
         VIRTUAL_SCHEMAS.contains(&name) || self.snapshot.schema(self.database_id, name).is_some()

@@ -35,6 +35,14 @@ pub trait ClusterInfo: Send + Sync {
     async fn counter(&self, key: kv::Key) -> Result<Option<kv::Bytes>, QueryError>;
     /// What went between regions, as far as the processes that answer know.
     async fn traffic(&self) -> Vec<TrafficRow>;
+    /// The clock of each cell.
+    async fn clocks(&self) -> Vec<CellAnswer> {
+        Vec::new()
+    }
+    /// As `clocks`, with the positions of their replicas.
+    async fn positions(&self) -> Vec<CellAnswer> {
+        Vec::new()
+    }
     /// # Errors
     /// The system domicile cannot be read.
     async fn backups(&self) -> Result<BackupRows, QueryError> {
@@ -62,6 +70,9 @@ impl BackupRows {
             .find(|own| own.database == schedule.database && own.location == schedule.location)
     }
 }
+
+/// A cell, and what it has told just now, if anything.
+pub type CellAnswer = (kv::CellDescriptor, Option<kv::report::CellReport>);
 
 /// A cell as it last reported.
 #[derive(Clone, Debug, Default)]

@@ -33,6 +33,7 @@
 //! sizes               of tables, indexes and databases
 //! statements          what has run, how long it took, and by which plan
 //! storage             storage parameters and their kin
+//! time                meridian_catalog: clocks, round trips, the lag of replicas
 //! time_zones          their names and abbreviations
 //! together            buckets and groups of tables
 //! information_schema  the standard's views
@@ -102,6 +103,7 @@ mod statistics;
 mod statistics_objects;
 mod statements;
 mod storage;
+mod time;
 mod time_zones;
 mod together;
 mod types;
@@ -182,6 +184,16 @@ impl VirtualCatalog for Virtuals {
                 "cluster" => cluster::versions(&mut rows, catalog.snapshot.cluster_version),
                 "ranges" => {
                     cluster::ranges(&mut rows, audience::ranges(catalog, self.cluster.ranges().await?))
+                }
+                "clocks" => {
+                    let cells = self.cluster.clocks().await;
+                    time::clocks(&mut rows, &cells, &(catalog.survey)().routers)
+                }
+                "round_trips" => time::round_trips(&mut rows, &(catalog.survey)().routers),
+                "replica_lag" => {
+                    let ranges = audience::ranges(catalog, self.cluster.ranges().await?);
+                    let cells = self.cluster.positions().await;
+                    time::replica_lag(&mut rows, &ranges, &cells)
                 }
                 "databases" => regions::databases(&mut rows, catalog),
                 "regions" => regions::regions(&mut rows, catalog),

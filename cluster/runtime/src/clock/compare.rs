@@ -170,7 +170,9 @@ impl Round<'_> {
 
         let is_contradicted = votes.apart > votes.overlapping;
         match (self.clock.is_contradicted.swap(is_contradicted, Ordering::Relaxed), is_contradicted) {
-            (false, true) => tracing::warn!("most cells contradict the error of this node's clock: it goes by the maximum offset"),
+            (false, true) => tracing::warn!(
+                "most cells contradict the error of this node's clock: it goes by the maximum offset"
+            ),
             (true, false) => tracing::info!("the cells agree with the error of this node's clock again"),
             _ => {}
         }

@@ -67,10 +67,18 @@ impl Clock {
         let claimed_ns = self.physical.error().map(|claimed| claimed.bound_ns);
         let trouble = match self.check() {
             Err(fault) => fault.to_string(),
-            Ok(()) if claimed_ns.is_some() && self.is_contradicted.load(Ordering::Relaxed) => CONTRADICTED.to_owned(),
+            Ok(()) if claimed_ns.is_some() && self.is_contradicted.load(Ordering::Relaxed) => {
+                CONTRADICTED.to_owned()
+            }
             Ok(()) => String::new(),
         };
-        ClockReport { wall_ns, error_ns: error.bound_ns, source: error.source.to_owned(), claimed_ns, trouble }
+        ClockReport {
+            wall_ns,
+            error_ns: error.bound_ns,
+            source: error.source.to_owned(),
+            claimed_ns,
+            trouble,
+        }
     }
 
     /// The error is read second, so that it covers a step of the wall clock before the reading.
@@ -147,7 +155,9 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_claim_that_most_cells_contradict_is_not_believed() {
-        for (ahead_ms, source) in [([0, 1, 2], "test"), ([0, 0, 40], "test"), ([0, 40, 40], MAX_OFFSET_SOURCE)] {
+        for (ahead_ms, source) in
+            [([0, 1, 2], "test"), ([0, 0, 40], "test"), ([0, 40, 40], MAX_OFFSET_SOURCE)]
+        {
             let physical = paused(Some(1));
             let clock = Clock::guarded(physical.clone(), MAX_OFFSET_NS);
             clock.start_comparing(Box::new(move || Some(Box::new(Cells(physical.clone(), ahead_ms)))));

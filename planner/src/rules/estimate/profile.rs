@@ -12,6 +12,8 @@ use datum::{SqlType, TypeId};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+/// To a region whose distance has not been measured.
+const ASSUMED_ROUND_TRIP_MS: u32 = 50;
 /// Rows of a table of which nothing is known.
 const TABLE_ROWS: f64 = 1000.0;
 /// Distinct values of a column of which nothing is known.
@@ -48,12 +50,13 @@ pub struct ComputedIndex {
 }
 
 impl TableFacts {
-    /// `used`: ids and versions of the statement's descriptors.
+    /// `used`: ids and versions of the statement's descriptors. `round_trip_ms`: as `Methods::region_round_trip_ms`; `None`: the
+    /// operators run near their rows.
     pub fn of(
         table: &TableRef,
         view: &dyn CatalogView,
         used: &[(u32, u64)],
-        far_ns: Option<f64>,
+        round_trip_ms: Option<u32>,
     ) -> TableFacts {
         let statistics = visible_statistics(view, table, used).filter(|known| known.rows >= 1.0);
         let of_partitions = || {
@@ -70,10 +73,15 @@ impl TableFacts {
             let bound = BoundIndex::new(view, &table.descriptor, index).ok()?;
             Some(Arc::new(ComputedIndex { id: index.id, bound }))
         });
+
+        let far_ms = round_trip_ms.filter(|_| view.is_remote(table)).map(|set_ms| match set_ms {
+            0 => view.measured_round_trip_ms(table).unwrap_or(ASSUMED_ROUND_TRIP_MS),
+            _ => set_ms,
+        });
         TableFacts {
             statistics,
             rows,
-            far_ns: far_ns.filter(|_| view.is_remote(table)),
+            far_ns: far_ms.map(|ms| f64::from(ms) * 1e6),
             is_assumed: false,
             computed_indexes: computed_indexes.collect(),
         }

@@ -100,7 +100,9 @@ impl Rules<'_, '_> {
     pub(super) fn facts(&mut self, table: &TableRef) -> TableFacts {
         self.tables
             .entry(table.id)
-            .or_insert_with(|| TableFacts::of(table, self.binder.view, &self.binder.versions, self.far_ns))
+            .or_insert_with(|| {
+                TableFacts::of(table, self.binder.view, &self.binder.versions, self.round_trip_ms)
+            })
             .clone()
     }
 

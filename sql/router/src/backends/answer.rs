@@ -72,7 +72,10 @@ async fn answer(services: &Services, question: Question, via: &RelayCell) -> Ans
         answer.past.insert(services.history.report()).shorten(PAST_BYTES_MAX);
     }
     match wish {
-        Some(Wish::Backends(region)) => answer.backends = backends_for(services, [&region, &via.region]),
+        Some(Wish::Backends(region)) => {
+            answer.backends = backends_for(services, [&region, &via.region]);
+            answer.router = Some(services.report());
+        }
         Some(Wish::Cancel(secret)) if is_in_time => answer.is_delivered = services.cancel_here(pid, &secret),
         Some(Wish::Signal(signal)) if is_in_time => {
             answer.is_delivered = Signal::try_from(signal).is_ok_and(|signal| services.signal(pid, signal));

@@ -122,14 +122,15 @@ async fn survey_by(services: &Services, question: Question) -> Survey {
     let Gathered { answers, waits, silent } =
         gather(send_request(services, &request_of(services, to, question))).await;
 
-    let (mut backends, mut pasts) = (services.backends(), Vec::new());
+    let (mut backends, mut pasts, mut routers) = (services.backends(), Vec::new(), vec![services.report()]);
     for answer in answers.into_values() {
         backends.extend(answer.backends);
         pasts.extend(answer.past);
+        routers.extend(answer.router);
     }
 
     let mut survey = Survey::new(backends, waits, taken_micros);
-    survey.silent = silent;
+    (survey.silent, survey.routers) = (silent, routers);
     if let Some(own) = own_past {
         survey.past = Report::sum(pasts.into_iter().chain([own]));
     }

@@ -3,8 +3,8 @@
 use bytes::Bytes;
 use prost::{Enumeration, Message, Oneof};
 use std::collections::BTreeMap;
-use tables::activity::Backend;
 use tables::activity::past::{Report, StatementKey};
+use tables::activity::{Backend, RouterReport};
 
 /// What one session may do to another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Enumeration)]
@@ -93,4 +93,7 @@ pub(super) struct Answer {
     pub catalog: Option<Bytes>,
     #[prost(message, optional, tag = 120)]
     pub past: Option<Report>,
+    /// Comes with the sessions. Routers before 0.9 send none.
+    #[prost(message, optional, tag = 700)]
+    pub router: Option<RouterReport>,
 }

@@ -45,7 +45,9 @@ impl Session {
             let text = format!(
                 "each transaction with external consistency takes {wait_ms} ms or more, because this router does not know its clock's error"
             );
-            self.notice(SqlError::notice(text).with_hint("SHOW CLOCK tells more. Give the router a --clock-source."));
+            self.notice(
+                SqlError::notice(text).with_hint("SHOW CLOCK tells more. Give the router a --clock-source."),
+            );
         }
     }
 
@@ -54,7 +56,8 @@ impl Session {
     /// # Errors
     /// 25001: the transaction has chosen its timestamp without the setting, and the client may believe that it holds.
     pub(super) fn check_consistency_in_time(&self, name: &str) -> SqlResult<()> {
-        let has_begun_without = self.txn.txn.as_ref().is_some_and(|txn| !txn.is_external() && !txn.reads_the_past());
+        let has_begun_without =
+            self.txn.txn.as_ref().is_some_and(|txn| !txn.is_external() && !txn.reads_the_past());
         if name.eq_ignore_ascii_case(CONSISTENCY) && has_begun_without && self.wants_external() {
             let text = format!("{CONSISTENCY} must be set before any query or savepoint of the transaction");
             return Err(SqlError::new(SqlState::ACTIVE_SQL_TRANSACTION, text));

@@ -122,6 +122,11 @@ impl CatalogView for Recorder<'_> {
         self.ask(("is_remote", None, &id), move |c, _, _| c.is_remote(&table), PartialEq::eq)
     }
 
+    fn measured_round_trip_ms(&self, table: &TableRef) -> Option<u32> {
+        let (id, table) = (table.id.to_string(), table.clone());
+        self.ask(("round_trip", None, &id), move |c, _, _| c.measured_round_trip_ms(&table), PartialEq::eq)
+    }
+
     fn schema_exists(&self, name: &str) -> bool {
         self.ask(("schema_exists", None, name), |c, _, name| c.schema_exists(name), PartialEq::eq)
     }

@@ -96,6 +96,10 @@ impl RouterState for Services {
     fn started_micros(&self) -> i64 {
         self.started_micros
     }
+
+    fn round_trip_ms(&self, region: &str) -> Option<u32> {
+        self.distances.settled_ms(region)
+    }
 }
 
 impl TemporarySchemas for Services {

@@ -10,4 +10,4 @@ mod state;
 
 pub use backend::Backend;
 pub use state::{Connection, Encryption, RouterState, SessionState, ShownStatistics};
-pub use survey::Survey;
+pub use survey::{RouterReport, Survey};

@@ -35,6 +35,8 @@ pub trait RouterState: Send + Sync {
     fn counters(&self, database_id: u32) -> Arc<DatabaseCounters>;
     /// Microseconds since 2000-01-01.
     fn started_micros(&self) -> i64;
+    /// To another region, if it has been measured.
+    fn round_trip_ms(&self, region: &str) -> Option<u32>;
 }
 
 /// How much of a table's statistics a statement shows.

@@ -4,7 +4,21 @@ use super::Backend;
 use super::past::Report;
 use bytes::Bytes;
 use proto::wire::LockWait;
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+
+/// What a router tells of itself.
+#[derive(Clone, PartialEq, prost::Message)]
+pub struct RouterReport {
+    #[prost(uint64, tag = 1)]
+    pub router_id: u64,
+    #[prost(string, tag = 2)]
+    pub region: String,
+    #[prost(message, required, tag = 3)]
+    pub clock: kv::report::ClockReport,
+    /// To each other region, as last measured.
+    #[prost(btree_map = "string, uint64", tag = 4)]
+    pub round_trips_us: BTreeMap<String, u64>,
+}
 
 /// What one statement knows of the sessions of the cluster.
 #[derive(Default)]
@@ -20,6 +34,7 @@ pub struct Survey {
     pub silent: usize,
     /// Empty unless the statement reads `pg_stat_statements` or its kin.
     pub past: Report,
+    pub routers: Vec<RouterReport>,
 }
 
 impl Survey {
@@ -31,7 +46,7 @@ impl Survey {
         for wait in waits {
             waits_by_txn.entry(wait.waiter.clone()).or_default().push(wait);
         }
-        Survey { backends, pid_by_txn, waits_by_txn, taken_micros, silent: 0, past: Report::default() }
+        Survey { backends, pid_by_txn, waits_by_txn, taken_micros, ..Survey::default() }
     }
 
     pub fn backends(&self) -> &[Backend] {
