@@ -14,6 +14,7 @@ pub mod buffer;
 pub mod cache;
 pub mod paged;
 pub mod faults;
+pub mod injected;
 pub mod dead;
 pub mod trail;
 pub mod mvcc;

@@ -8,9 +8,10 @@ use crate::health::{self, Readiness};
 use crate::own_relay::OwnRelay;
 use crate::traffic::{Counted, Meter};
 use crate::wiring::{CellSettings, SqlCatalog};
-use crate::{cell_tasks, metrics, remote, sql, store, wan};
+use crate::{cell_tasks, faults, metrics, remote, sql, store, wan};
 use anyhow::Context;
 use cell::{
+    injected::InjectedFaults,
     log::LogOptions,
     node::Blocking,
     node::SplitSizes,
@@ -131,6 +132,9 @@ pub struct Options {
 /// # Errors
 /// The store, an address or the certificates cannot be used, or the cell does not fit the cluster.
 pub async fn run(mut options: Options, stop: CancellationToken) -> anyhow::Result<()> {
+    if options.clients.allow_faults && stop.run_until_cancelled(faults::stay_down()).await.is_none() {
+        return Ok(());
+    }
     options.memory = crate::memory::settle(options.memory, crate::memory::CELL_BYTES_MIN);
     let (dialer, tls) = remote::dialer(&options.certs)?;
     tls.claims().may_stand_in(&options.region).context("--region does not fit --certs")?;
@@ -226,7 +230,8 @@ fn node_parts(
     disk_bytes: u64,
     stop: CancellationToken,
 ) -> NodeParts {
-    let clock = options.clock.start(options.max_offset_ms);
+    let injected = options.clients.allow_faults.then(|| Arc::new(InjectedFaults::of_process(faults::crash)));
+    let clock = options.clock.start(options.max_offset_ms, injected.clone());
     let peers = Peers::new(dialer.clone(), StoreId(0), Bytes::new());
     NodeParts {
         network: remote::network(peers, &options.region, clock.clone()),
@@ -236,6 +241,7 @@ fn node_parts(
         blocking: Blocking::Threads,
         catalog: Arc::new(SqlCatalog { dialer, databases: Default::default() }),
         policies: Arc::new(CellSettings {
+            injected,
             disk_reserve_bytes: options
                 .disk_reserve
                 .map_or(cell::node::reserve::on_disk_of(disk_bytes), |mib| mib << 20),
@@ -356,7 +362,7 @@ async fn serve_sql(
         router_id: store.0,
         region: options.region.clone(),
         drain_timeout: Duration::from_secs(options.drain_timeout),
-        ..options.clients.router_options(tls.clone(), &node.peers.cluster_id())
+        ..options.clients.router_options(tls.clone(), &node.peers)
     };
     let (router, upkeep) = sql::router(parts, router_options);
     router.services().metrics.register(metrics)?;

@@ -1,9 +1,11 @@
 //! Options that say which SQL clients get in, and what is logged of them. Routers and cells with `--listen-sql` share them.
 
+use crate::faults::RemoteFaults;
 use clap::Args;
-use proto::TlsFiles;
+use proto::{Peers, TlsFiles};
 use router::RouterOptions;
 use router::admission::RESERVED_SLOTS;
+use router::faults::FaultInjector;
 use std::sync::Arc;
 
 const CONNECTIONS_MAX: u64 = 100_000;
@@ -32,10 +34,14 @@ pub struct ClientOptions {
     #[arg(long, value_name = "MS", env = "MERIDIAN_LOG_MIN_DURATION_STATEMENT",
         value_parser = clap::value_parser!(u32).range(..=i64::from(i32::MAX)))]
     log_min_duration_statement: Option<u32>,
+    /// Lets superusers crash, slow and cut off cells with meridian_inject_fault; the router and those cells all need it
+    #[arg(long)]
+    pub allow_faults: bool,
 }
 
 impl ClientOptions {
-    pub fn router_options(&self, tls: Arc<TlsFiles>, cluster_id: &[u8]) -> RouterOptions {
+    pub fn router_options(&self, tls: Arc<TlsFiles>, peers: &Arc<Peers>) -> RouterOptions {
+        let faults: Arc<dyn FaultInjector> = Arc::new(RemoteFaults(peers.clone()));
         RouterOptions {
             tls: Some(tls),
             tls_required: self.require_tls,
@@ -44,7 +50,8 @@ impl ClientOptions {
             auto_analyze: self.auto_analyze,
             slow_statement_ms: self.log_min_duration_statement,
             connections_max: self.max_connections,
-            salt_seed: cluster_id.to_vec(),
+            salt_seed: peers.cluster_id().to_vec(),
+            faults: self.allow_faults.then_some(faults),
             ..Default::default()
         }
     }

@@ -2,6 +2,7 @@
 //! lies in a directory and survives a restart.
 
 use crate::domiciles::CatalogDomiciles;
+use crate::faults::LocalFaults;
 use crate::health::{self, Readiness};
 use crate::local::{LocalCluster, Place};
 use crate::local_relays::LocalRelays;
@@ -205,6 +206,11 @@ async fn start(
             region: region.to_owned(),
             tls: Some(tls.clone()),
             auto_analyze: options.auto_analyze,
+            faults: Some(Arc::new(LocalFaults {
+                peers: cluster.peers.clone(),
+                cells: cluster.cells.clone(),
+                runtime: tokio::runtime::Handle::current(),
+            })),
             ..Default::default()
         };
         let (router, upkeep) = sql::router(parts, router_options);

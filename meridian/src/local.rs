@@ -128,6 +128,7 @@ impl LocalCluster {
             let db = client(senders[&place.region].clone(), &clock, &place.region);
             let mut config = CellConfig {
                 disk_reserve_bytes: DISK_RESERVE_BYTES,
+                injected: Some(Arc::default()),
                 travel: Some(policies[&place.region].clone()),
                 splits: Some(schema::cuts::GroupSplits::new(db.clone())),
                 programs: Some(Arc::new(crate::programs::Programs)),
@@ -214,10 +215,14 @@ impl LocalCluster {
 
     /// Descriptors of the cells with their counts now.
     pub fn local_cells(&self) -> control::view::LocalCells {
-        let (peers, cells) = (self.peers.clone(), self.cells.clone());
+        let (peers, cells, clock) = (self.peers.clone(), self.cells.clone(), self.clock.clone());
         Arc::new(move || {
+            let last_heard = |ago: Duration| clock.now().to_timestamp().saturating_sub_ns(ago.as_nanos() as u64);
             let counted = |row: CellDescriptor| match cells.get(&StoreId(row.store_id)) {
-                Some(cell) => control::registry::with_counts(row, cell),
+                Some(cell) => CellDescriptor {
+                    heartbeat: cell.unreachable_for().map_or(row.heartbeat, last_heard),
+                    ..control::registry::with_counts(row, cell)
+                },
                 None => row,
             };
             peers.cells().into_iter().map(counted).collect()

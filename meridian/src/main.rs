@@ -10,6 +10,7 @@ mod clock;
 mod health;
 mod store;
 mod remote;
+mod faults;
 mod domiciles;
 mod local;
 mod traffic;

@@ -99,7 +99,7 @@ pub async fn run(options: Options, stop: CancellationToken) -> anyhow::Result<()
     }
     let Some(status) = wait_for_cells(&dialer, &options.join, &stop).await? else { return Ok(()) };
 
-    let clock = options.clock.start(status.max_offset_ms);
+    let clock = options.clock.start(status.max_offset_ms, None);
     readiness.needs_clock(&clock);
     crate::metrics::register_clock(&metrics, clock.clone())?;
     let peers = Peers::new(dialer, StoreId(0), status.cluster_id);
@@ -128,7 +128,7 @@ pub async fn run(options: Options, stop: CancellationToken) -> anyhow::Result<()
         router_id: rand::random::<u64>() >> 1,
         region: options.region.clone(),
         drain_timeout: Duration::from_secs(options.drain_timeout),
-        ..options.clients.router_options(tls.clone(), &peers.cluster_id())
+        ..options.clients.router_options(tls.clone(), &peers)
     };
     if let Some(directory) = options.policy_cache {
         tables::policy::keep_compiled_in(directory);

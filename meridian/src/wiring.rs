@@ -2,6 +2,7 @@
 
 use crate::{sql, upgrade};
 use async_trait::async_trait;
+use cell::injected::InjectedFaults;
 use cell::node::{CellConfig, SplitSizes};
 use control::seam::{Catalog, CellPolicies, DomicileUsers, NamedDomiciles};
 use control::{ControlError, ControlResult, view::View};
@@ -107,6 +108,8 @@ pub struct CellSettings {
     pub query_memory: Arc<exec::SharedMemory>,
     /// Memory for the index builds that routers leave to the cell.
     pub build_bytes_max: usize,
+    /// `None`: faults on request are refused.
+    pub injected: Option<Arc<InjectedFaults>>,
 }
 
 impl CellPolicies for CellSettings {
@@ -115,6 +118,7 @@ impl CellPolicies for CellSettings {
             disk_reserve_bytes: self.disk_reserve_bytes,
             collect_after: self.collect_after,
             split_sizes: self.split_sizes,
+            injected: self.injected.clone(),
             travel: Some(TravelPolicies::new(db.clone())),
             splits: Some(schema::cuts::GroupSplits::new(db.clone())),
             programs: Some(Arc::new(crate::programs::Programs)),

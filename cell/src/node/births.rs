@@ -67,6 +67,9 @@ impl Inner {
         if self.is_stopping() {
             return Err(CellError::Start { range, why: "the cell is stopping".to_owned() });
         }
+        if self.is_out_of_order() {
+            return Err(CellError::Start { range, why: "the cell has a fault on request".to_owned() });
+        }
         if let Some(slot) = self.slot(range) {
             let same = slot.replica.descriptor().replicas == descriptor.replicas;
             return if same { Ok(()) } else { Err(CellError::Exists(range)) };

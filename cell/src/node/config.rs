@@ -5,6 +5,7 @@ use crate::{
     concurrency::{Concurrency, Pusher, SenderPusher},
     dead::DeadLimits,
     execute::{Executor, Faults, RangeReplica},
+    injected::InjectedFaults,
     seam::{LogStore, StateStore},
     transport::PeerTransport,
 };
@@ -103,6 +104,8 @@ pub struct CellConfig {
     pub dead_limits: DeadLimits,
     /// Runs parts of transactions of other regions; `None`: they are refused.
     pub task_host: Option<Arc<dyn kv_client::TaskServer>>,
+    /// `None`: faults on request are refused.
+    pub injected: Option<Arc<InjectedFaults>>,
 }
 
 impl CellConfig {
@@ -150,6 +153,7 @@ impl CellConfig {
             program_limits: ProgramLimits::default(),
             dead_limits: DeadLimits::default(),
             task_host: None,
+            injected: None,
         }
     }
 }

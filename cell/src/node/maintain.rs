@@ -5,7 +5,10 @@ use super::{
     large_ranges::Splits,
     quiet::{self, Quiet},
 };
-use crate::replica::{Host, Replica};
+use crate::{
+    injected::FaultKind,
+    replica::{Host, Replica},
+};
 use futures::FutureExt;
 use std::{
     collections::BTreeMap,
@@ -49,6 +52,9 @@ pub(super) async fn run(cell: Weak<Inner>) {
     loop {
         quiet::pause(&cell, EVERY).await;
         let Some(inner) = cell.upgrade() else { return };
+        if inner.config.injected.as_ref().is_some_and(|faults| faults.has(FaultKind::Crash)) {
+            continue;
+        }
         looks.advance(if inner.is_quiet() { quiet::EVERY } else { EVERY });
         let (awake, led_before) = (inner.awake_slots(), std::mem::take(&mut led));
         quiet.look(&inner, &awake);

@@ -18,6 +18,10 @@ const UNBORN_WAIT: Duration = Duration::from_millis(50);
 
 impl RaftHandler for Cell {
     fn handle(&self, request: RaftRequest) -> BoxFuture<'static, Result<Bytes, TransportError>> {
+        if self.unreachable_for().is_some() {
+            let (to, why) = (self.store_id(), "it is down or cut off on request".to_owned());
+            return Box::pin(std::future::ready(Err(TransportError::Unreachable { to, why })));
+        }
         let inner = self.inner.clone();
         match request.kind {
             kind::PRESENT => return Box::pin(std::future::ready(inner.says_if_present(&request))),

@@ -15,6 +15,7 @@
 //! reads from elsewhere  -> travel, before the executor
 //! scans with a program  -> programs, around the executor
 //! staged commits        -> tallies, behind the executor
+//! faults on request     -> injection
 //! a wrong clock         -> fence                         idle, roll_call: ranges that sleep
 //!                                                        quiet:    fewer looks while nothing happens
 //! ```
@@ -30,6 +31,7 @@ mod config;
 pub mod counts;
 mod fence;
 mod idle;
+mod injection;
 mod quiet;
 mod split_sizes;
 mod large_ranges;
@@ -49,6 +51,7 @@ mod travel;
 
 pub use crate::blocking::Blocking;
 pub use config::{CellConfig, DISK_RESERVE_BYTES, Evaluate, LateSender, MakeEvaluator, executors};
+pub use injection::FAULT_MAX;
 pub use programs::ProgramLimits;
 pub use slot::RangeStatus;
 pub(crate) use slot::Slot;
@@ -58,6 +61,7 @@ use crate::{
     concurrency::Concurrency,
     dead::{self, ScanCounters, WatchedStore},
     execute::Faults,
+    injected::{CutPeers, FaultyLog},
     raft::{log::write_synced, network},
     replica::{Counters, Host, Replica, Shared, install, state::LocalState},
     seam::{LogChange, StoreError},
@@ -147,7 +151,11 @@ impl Cell {
             let dead_spans = dead::Registry::new(config.dead_limits);
             config.state = Arc::new(WatchedStore::new(Arc::new(paged), dead_spans.clone()));
 
-            let shared = Shared::new(
+            if let Some(faults) = config.injected.clone() {
+                config.log = Arc::new(FaultyLog::new(config.log.clone(), faults.clone()));
+                config.peers = Arc::new(CutPeers { peers: config.peers.clone(), faults });
+            }
+            let mut shared = Shared::new(
                 config.store_id,
                 config.state.clone(),
                 config.log.clone(),
@@ -156,6 +164,7 @@ impl Cell {
                 config.seed,
                 config.blocking,
             )?;
+            shared.injected = config.injected.clone();
             let inner = Arc::new(Inner {
                 shared: Arc::new(shared),
                 dead_spans,

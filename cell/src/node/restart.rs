@@ -4,6 +4,7 @@
 
 use super::{Cell, CellError, Inner};
 use crate::{raft::log::write_synced, replica::Replica};
+use kv::RangeId;
 use std::{
     sync::{Arc, atomic::Ordering},
     time::Duration,
@@ -36,6 +37,13 @@ impl Inner {
         }
     }
 
+    /// Puts a new replica in the place of one that has stopped. The caller holds `births`.
+    pub(super) async fn load_again(&self, range: RangeId) -> Result<(), CellError> {
+        // The new group takes every entry that it can read for durable.
+        write_synced(&self.config.log, range, Vec::new()).await?;
+        self.load(range).await
+    }
+
     async fn restart(&self, old: &Replica) -> Result<(), CellError> {
         old.stop().await;
         old.end_reads();
@@ -44,12 +52,9 @@ impl Inner {
             return Ok(());
         }
 
-        // The new group takes every entry that it can read for durable.
         let range = old.range_id();
-        write_synced(&self.config.log, range, Vec::new()).await?;
-
         *self.last_restart_cause.lock() = old.fault();
-        self.load(range).await?;
+        self.load_again(range).await?;
         self.shared.counters.replicas_restarted.fetch_add(1, Ordering::Relaxed);
         tracing::warn!(%range, store = %self.config.store_id, "a stopped replica runs again");
         Ok(())

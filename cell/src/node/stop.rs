@@ -45,15 +45,23 @@ impl Cell {
             drop(task.await);
         }
 
-        // The second round stops the right halves of splits that were under way. Those start no further replica.
         let _no_births = self.inner.births.lock().await;
-        for _ in 0..2 {
-            futures::future::join_all(self.inner.slots().iter().map(|s| s.replica.stop())).await;
-        }
+        self.inner.stop_replicas().await;
     }
 }
 
 impl Inner {
+    /// Stops all groups, and the right halves of splits that were under way. The caller holds `births`.
+    pub(super) async fn stop_replicas(&self) {
+        loop {
+            let slots = self.slots();
+            futures::future::join_all(slots.iter().map(|slot| slot.replica.stop())).await;
+            if self.slots().iter().all(|slot| slot.replica.has_ended()) {
+                return;
+            }
+        }
+    }
+
     async fn leave(&self, to_others: bool) {
         self.shared.leaving.store(true, Ordering::Release);
         let all = self.slots().into_iter().map(|slot| async move {

@@ -33,6 +33,7 @@ use crate::raft::{RaftEntry, WatchReceiver};
 use crate::{
     blocking::{Blocking, StateWriter},
     concurrency::Concurrency,
+    injected::{self, FaultKind, InjectedFaults},
     panics,
     raft::{
         self, Entry, LogId, Raft, StoredMembership,
@@ -97,6 +98,7 @@ pub struct Shared {
     pub host: OnceLock<std::sync::Weak<dyn Host>>,
     /// Set by the simulator only.
     pub faults: OnceLock<Arc<crate::faults::Faults>>,
+    pub(crate) injected: Option<Arc<InjectedFaults>>,
     /// A replica has fallen asleep since the last roll call.
     pub(crate) has_new_sleepers: AtomicBool,
     /// All replicas that are awake, and those that have fallen asleep or gone since the last maintenance.
@@ -208,6 +210,7 @@ impl Shared {
             sending: tokio::sync::Mutex::default(),
             host: OnceLock::new(),
             faults: OnceLock::new(),
+            injected: None,
             has_new_sleepers: AtomicBool::new(false),
             woken: Mutex::default(),
             activity: watch::Sender::new(Activity::LastAt(tokio::time::Instant::now())),
@@ -594,6 +597,11 @@ impl Replica {
         self.shared.blocking.run_in_background(priority, move || before.judge(&entries)).await
     }
 
+    fn is_apply_paused(&self) -> bool {
+        let faults = self.shared.injected.as_ref();
+        faults.is_some_and(|faults| faults.has(FaultKind::PausedApply)) && !self.has_ended()
+    }
+
     fn apply_failed(&self, why: impl std::fmt::Display) -> io::Error {
         io::Error::other(self.fail_assertion(Suspect::Stores, why))
     }
@@ -717,6 +725,9 @@ impl Apply for Replica {
     }
     fn apply(&self, entries: Vec<Entry>) -> BoxFuture<'_, io::Result<()>> {
         Box::pin(self.apply_guarded(async move {
+            while self.is_apply_paused() {
+                tokio::time::sleep(injected::LOOK_EVERY).await;
+            }
             match self.pace_of_run(&entries) {
                 Some((priority, urgency)) => {
                     Box::pin(urgency.scope(self.apply_run(entries, Some(priority)))).await

@@ -52,6 +52,10 @@ pub trait AdminHandler: Send + Sync {
     async fn adopt_version(&self) -> Result<(), AdminError> {
         Err(no_registry())
     }
+    /// Refused by a cell that allows no faults.
+    async fn inject_fault(&self, _: wire::InjectFaultRequest) -> Result<(), AdminError> {
+        Err(AdminError::Refused("this cell allows no faults".into()))
+    }
     /// One that is part of another process cannot.
     async fn drain(&self) -> Result<(), AdminError> {
         Err(AdminError::Refused("this cell ends with its process only".into()))
@@ -162,6 +166,15 @@ impl Admin for AdminService {
         self.0.adopt_version().await.map_err(status)?;
         Ok(Response::new(wire::AdoptVersionReply {}))
     }
+    async fn inject_fault(
+        &self,
+        r: Request<wire::InjectFaultRequest>,
+    ) -> Result<Response<wire::InjectFaultReply>, Status> {
+        let request = from(r, Call::InjectFault)?;
+        self.0.inject_fault(request).await.map_err(status)?;
+        Ok(Response::new(wire::InjectFaultReply {}))
+    }
+
     async fn drain(&self, r: Request<wire::DrainRequest>) -> Result<Response<wire::DrainReply>, Status> {
         from(r, Call::Drain)?;
         self.0.drain().await.map_err(status)?;

@@ -8,6 +8,7 @@ mod hooked_store;
 mod assertions;
 mod collect;
 mod dead_rows;
+mod injected;
 mod placement;
 mod placement_leases;
 mod past_reads;

@@ -23,7 +23,7 @@ const READ_AT_ONCE: usize = 16;
 /// How long any of its replicas may take for the same.
 const LOOKUP_WAIT: Duration = Duration::from_secs(2);
 
-/// Cells of this process, whose word needs no heartbeat.
+/// Cells of this process, whose word needs no heartbeat. One that has a fault on request shows when it was last heard.
 pub type LocalCells = std::sync::Arc<dyn Fn() -> Vec<CellDescriptor> + Send + Sync>;
 
 /// What was read at one moment. Addressing rows may be a little old.
@@ -139,7 +139,7 @@ impl View {
         let now = db.clock().now().to_timestamp();
         let (mut descriptors, orders) = match local {
             Some(mut cells) => {
-                cells.iter_mut().for_each(|c| c.heartbeat = now);
+                cells.iter_mut().filter(|c| c.heartbeat.is_zero()).for_each(|c| c.heartbeat = now);
                 (cells, BTreeMap::new())
             }
             None => futures::try_join!(registry::cells(db), registry::orders(db))?,

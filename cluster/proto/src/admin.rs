@@ -126,6 +126,10 @@ impl AdminClient {
         let request = wire::AdoptVersionRequest {};
         within(self.way.with(&request), self.client.adopt_version(request)).await.map(|_| ())
     }
+    pub async fn inject_fault(&mut self, request: wire::InjectFaultRequest) -> Result<(), AdminError> {
+        within(self.way.with(&request), self.client.inject_fault(request)).await.map(|_| ())
+    }
+
     pub async fn drain(&mut self) -> Result<(), AdminError> {
         within(self.way.with(&wire::DrainRequest {}), self.client.drain(wire::DrainRequest {}))
             .await

@@ -86,6 +86,7 @@ pub enum Call {
     SetPassword,
     Drain,
     FinishUpgrade,
+    InjectFault,
 }
 
 /// Why a certificate that the CA has signed is not enough.
@@ -164,6 +165,8 @@ impl Claims {
             Call::Status | Call::Peers => &Identity::ALL,
             // A router that creates a database seeds the first range of its domicile.
             Call::Kv | Call::CreateRange => &[Cell, Router],
+            // The router has checked that a superuser asks.
+            Call::InjectFault => &[Cell, Router],
             Call::Enlist | Call::Join | Call::Raft | Call::AdoptVersion => &[Cell],
             Call::Overview => &[Admin, Cell],
             // Scripts for earlier releases may give these orders with a cell's certificate.

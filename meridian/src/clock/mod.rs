@@ -14,6 +14,7 @@ mod chrony;
 mod kernel;
 pub mod metrics;
 
+use cell::injected::{InjectedFaults, SkewedClock};
 use clap::Args;
 use parking_lot::Mutex;
 use runtime::{Clock, ClockError, PhysicalClock, SystemClock};
@@ -46,11 +47,14 @@ pub struct ClockOptions {
 
 impl ClockOptions {
     /// The clock of a process in a cluster. Call it within the runtime, on which its sources are then asked for as long as it lives.
-    pub fn start(&self, max_offset_ms: u64) -> Arc<Clock> {
+    pub fn start(&self, max_offset_ms: u64, faults: Option<Arc<InjectedFaults>>) -> Arc<Clock> {
         let (physical, max_offset_ns) = (Arc::new(MeasuredClock::default()), max_offset_ms * NS_PER_MS);
         let asking = keep_asking(Arc::downgrade(&physical), self.clock_source.clone(), max_offset_ns);
         runtime::watch::spawn("clock source", asking);
-        Clock::guarded(physical, max_offset_ns)
+        match faults {
+            Some(faults) => Clock::guarded(Arc::new(SkewedClock { clock: physical, faults }), max_offset_ns),
+            None => Clock::guarded(physical, max_offset_ns),
+        }
     }
 }
 

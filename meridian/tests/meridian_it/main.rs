@@ -29,6 +29,7 @@ mod dumps;
 mod exchanges;
 mod exclusions;
 mod extensions;
+mod faults;
 mod foreign_key_regions;
 mod foreign_keys;
 mod indexes;

@@ -11,7 +11,7 @@ use datum::functions::advisory::scope_of;
 use datum::{Datum, Function, TypeId};
 
 /// Beside the advisory locks and `nextval`.
-const ACTIONS: [&str; 10] = [
+const ACTIONS: [&str; 11] = [
     "set_config",
     "setval",
     "setseed",
@@ -22,6 +22,7 @@ const ACTIONS: [&str; 10] = [
     "pg_cancel_backend",
     "pg_terminate_backend",
     "pg_advisory_unlock_all",
+    "meridian_inject_fault",
 ];
 
 fn calls(scalar: &Scalar, test: impl Fn(&'static Function) -> bool) -> bool {

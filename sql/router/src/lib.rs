@@ -23,6 +23,7 @@ pub mod auth;
 pub mod backends;
 pub mod copy;
 pub mod distances;
+pub mod faults;
 mod history;
 pub mod metrics;
 mod notifications;

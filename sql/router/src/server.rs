@@ -4,6 +4,7 @@ use crate::admission::{Admission, RESERVED_SLOTS};
 use crate::auth;
 use crate::backends::{Backend, Relays, Signal, ask};
 use crate::distances::Distances;
+use crate::faults::FaultInjector;
 use crate::history::History;
 use crate::metrics::Metrics;
 use crate::session::Session;
@@ -58,6 +59,8 @@ pub struct RouterOptions {
     pub drain_timeout: Duration,
     /// Absent: statements on backups are refused.
     pub backups: Option<Arc<dyn schema::Backups>>,
+    /// `None`: `meridian_inject_fault` is refused.
+    pub faults: Option<Arc<dyn FaultInjector>>,
 }
 
 impl Default for RouterOptions {
@@ -76,6 +79,7 @@ impl Default for RouterOptions {
             authentication_timeout: Duration::from_secs(60),
             drain_timeout: Duration::from_secs(10),
             backups: None,
+            faults: None,
         }
     }
 }

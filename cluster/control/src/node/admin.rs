@@ -128,6 +128,10 @@ impl AdminHandler for Node {
         }
     }
 
+    async fn inject_fault(&self, request: wire::InjectFaultRequest) -> Result<(), AdminError> {
+        self.cell().ok_or(ControlError::NotMember)?.inject_fault(request)
+    }
+
     async fn drain(&self) -> Result<(), AdminError> {
         tracing::info!("asked to end");
         self.stop.cancel();

@@ -4,7 +4,7 @@ use super::{ASK_AGAIN, Node};
 use crate::error::{ControlError, ControlErrorKind, ControlResult};
 use crate::registry::{self, HEARTBEAT_EVERY, Order};
 use cell::node::Cell;
-use kv::{CellDescriptor, DomicileId, StoreId};
+use kv::{CellDescriptor, DomicileId, KvError, StoreId};
 use std::collections::BTreeMap;
 use tokio::time::{Duration, Instant, sleep, timeout, timeout_at};
 
@@ -56,6 +56,9 @@ impl Node {
 
     async fn heartbeat(&self, cell: &Cell, cpu_percent: u32, progress: &mut Progress) -> ControlResult<()> {
         let store = cell.store_id();
+        if cell.is_out_of_order() {
+            return Err(KvError::unavailable("this cell has a fault on request").into());
+        }
         self.note_root_range();
         check_replicas(cell, &mut progress.all_stopped_since)?;
 

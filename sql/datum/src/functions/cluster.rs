@@ -1,9 +1,9 @@
 //! What defaults and generated columns ask of the cluster. PostgreSQL has none of these; the first names are CockroachDB's.
 
 use super::args::{eval, session};
-use super::{fs, fv, ns, variadic};
+use super::{fs, fv, ns, optional, variadic};
 use crate::function::Function;
-use crate::{Datum, DatumError, TypeId as T};
+use crate::{Datum, DatumError, EvalContext, Release, TypeId as T};
 
 /// Their OIDs are of those that PostgreSQL keeps free for work in progress.
 pub static FUNCTIONS: &[Function] = &[
@@ -31,4 +31,15 @@ pub static FUNCTIONS: &[Function] = &[
             answer => answer,
         }
     })),
+    // Of the kind, a cell by its number or the cells of a zone or region, the duration, and an amount.
+    optional(1, fv(9970, INJECT_FAULT, &[T::TEXT, T::INT8, T::INTERVAL, T::INTERVAL], T::INT4, inject_fault))
+        .since(Release::V0_9),
+    optional(1, fv(9971, INJECT_FAULT, &[T::TEXT, T::TEXT, T::INTERVAL, T::INTERVAL], T::INT4, inject_fault))
+        .since(Release::V0_9),
 ];
+
+const INJECT_FAULT: &str = "meridian_inject_fault";
+
+fn inject_fault(ctx: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
+    session(ctx)?.catalog_function(INJECT_FAULT, args)
+}

@@ -3,12 +3,14 @@
 use super::Session;
 use super::shared::SessionShared;
 use crate::backends::{Backend, Signal, Survey, ask};
+use crate::faults;
 use crate::wire::Wire;
 use catalog::rights::Need;
 use datum::context::SessionInfo;
 use datum::{Datum, DatumError};
 use planner::Plan;
 use planner::rules::backends::STATEMENT_VIEWS;
+use proto::wire::InjectFaultRequest;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tables::activity::past::StatementKey;
@@ -24,6 +26,8 @@ pub struct Others {
     signals: BTreeMap<(i32, i32), JoinHandle<bool>>,
     /// The calls of `pg_stat_statements_reset` that other routers have not heard of.
     pub(super) resets: Vec<StatementKey>,
+    /// What the statement's calls of `meridian_inject_fault` have ordered: the last for each cell and kind.
+    faults: BTreeMap<(u64, i32), InjectFaultRequest>,
     /// The first `Waiter` of an attempt makes them, and the next attempt or the statement's end drops them.
     pub(super) waits: Option<Arc<schema::StatementWaits>>,
 }
@@ -55,15 +59,33 @@ impl Session {
         self.shared.others.lock().survey = Some(Arc::new(survey));
     }
 
+    /// Sends all orders at once, so that the cells of a zone or region fail together.
+    async fn inject_faults(&mut self, wire: &mut Wire, orders: Vec<InjectFaultRequest>) {
+        let Some(injector) = self.services.options.faults.clone() else { return };
+        let sent: Vec<_> = orders.iter().map(|order| injector.inject(*order)).collect();
+        let answers = futures::future::join_all(sent).await;
+        for (order, answer) in orders.iter().zip(answers) {
+            if let Err(error) = answer {
+                let text = format!("could not inject the fault into cell {}: {error}", order.store_id);
+                self.notice(SqlError::warning(SqlState::WARNING, text));
+            }
+        }
+        self.take_notices(wire);
+    }
+
     /// Waits for the signals and resets that a statement has sent, so that they arrive before anything that its client does next.
     pub(super) async fn await_signals(&mut self, wire: &mut Wire) {
-        let (signals, resets) = {
+        let (signals, resets, faults) = {
             let mut others = self.shared.others.lock();
-            if others.signals.is_empty() && others.resets.is_empty() {
+            if others.signals.is_empty() && others.resets.is_empty() && others.faults.is_empty() {
                 return;
             }
-            (std::mem::take(&mut others.signals), std::mem::take(&mut others.resets))
+            let faults = std::mem::take(&mut others.faults);
+            (std::mem::take(&mut others.signals), std::mem::take(&mut others.resets), faults)
         };
+        if !faults.is_empty() {
+            Box::pin(self.inject_faults(wire, faults.into_values().collect())).await;
+        }
 
         if !resets.is_empty() {
             Box::pin(self.spread_resets(wire, resets)).await;
@@ -151,6 +173,22 @@ impl SessionShared {
         let send = || tokio::spawn(async move { ask::signal(&services, router_id, pid, signal).await });
         self.others.lock().signals.entry((pid, signal.into())).or_insert_with(send);
         Ok(Datum::Bool(true))
+    }
+
+    /// meridian_inject_fault. Evaluation cannot wait, so the orders leave when the statement ends.
+    pub(super) fn order_fault(&self, args: &[Datum]) -> Result<Datum, DatumError> {
+        if self.catalog().may(Need::Superuser).is_err() {
+            return Err(DatumError::InsufficientPrivilege("must be a superuser to inject a fault".to_owned()));
+        }
+        let Some(injector) = self.services.upgrade().and_then(|services| services.options.faults.clone()) else {
+            let text = "this router allows no faults; start it and the cells with --allow-faults";
+            return Err(DatumError::ObjectNotInPrerequisiteState(text.to_owned()));
+        };
+
+        let orders = faults::orders(args, &injector.cells())?;
+        let count = i32::try_from(orders.len()).unwrap_or(i32::MAX);
+        self.others.lock().faults.extend(orders.into_iter().map(|order| ((order.store_id, order.kind), order)));
+        Ok(Datum::Int4(count))
     }
 
     fn may_signal(&self, user_id: u32, signal: Signal) -> Result<(), DatumError> {

@@ -273,6 +273,7 @@ impl SessionInfo for SessionShared {
             "pg_cancel_backend" => self.signal(args, Signal::Cancel),
             "pg_terminate_backend" => self.signal(args, Signal::Terminate),
             "pg_stat_statements_reset" => self.reset_statements(args),
+            "meridian_inject_fault" => self.order_fault(args),
             tables::policy::WRITTEN => {
                 if let Some(services) = self.services.upgrade() {
                     services.monitor.written(&self.catalog().snapshot, args);
