@@ -49,6 +49,8 @@ use std::collections::BTreeMap;
     .message("each region of a database needs as many cells as there are replicas, because all that vote lie in the region of their rows: add cells, name fewer regions in databases[].regions, or choose survive: Region"))]
 #[x_kube(validation = Rule::new("self.databases.all(d, !has(d.survive) || d.survive != 'Region' || self.regions.filter(r, !has(d.regions) || r.name in d.regions || (has(d.primaryRegion) && r.name == d.primaryRegion)).map(r, r.cells > 2 ? 2 : r.cells).sum() >= 5)")
     .message("survive: Region needs at least three regions, with room for five copies of which no region has more than two: add regions or cells, or choose survive: Zone"))]
+#[x_kube(validation = Rule::new("self.databases.all(d, !has(d.survive) || d.survive != 'ZoneAndNode' || self.regions.all(r, (r.cells >= 6 && has(r.zones) && size(r.zones) >= 3) || (has(d.regions) && !(r.name in d.regions) && has(d.primaryRegion) && r.name != d.primaryRegion)))")
+    .message("survive: ZoneAndNode needs six cells and three zones in each region of the database: add cells and zones, or choose survive: Zone"))]
 #[x_kube(validation = Rule::new("!has(self.schema) || self.schema.all(s, !has(s.database) || self.databases.exists(d, d.name == s.database))")
     .message("schema[].database must be one of databases[].name"))]
 #[x_kube(validation = Rule::new("!has(self.users) || self.users.all(u, !self.databases.exists(d, d.owner == u.name))")
@@ -62,9 +64,9 @@ pub struct DatabaseSpec {
     #[schemars(length(min = 1, max = 16))]
     pub regions: Vec<Region>,
 
-    /// Copies of each range of rows, each on another cell, spread over regions and zones: 3 survive the loss of one, 5 of two.
+    /// Copies of each range of rows, each on another cell, spread over regions and zones: 3 survive the loss of one, 5 of two; 6 also keep every commit when three are lost.
     #[serde(default = "three")]
-    #[x_kube(validation = Rule::new("self == 3 || self == 5").message("replicas must be 3 or 5: an even number survives no more than the odd one below it"))]
+    #[x_kube(validation = Rule::new("self == 3 || self == 5 || self == 6").message("replicas must be 3, 5 or 6: four survive no more than three"))]
     pub replicas: i32,
 
     /// SQL processes. They have no state: change their number as you like.

@@ -58,6 +58,8 @@ pub enum Survive {
     Zone,
     /// A whole region: each write waits for the nearest other one.
     Region,
+    /// A zone without a pause, and a zone and one more cell without the loss of a commit: six copies vote, two in each of three zones.
+    ZoneAndNode,
 }
 
 /// Whether other regions have copies.

@@ -68,7 +68,7 @@ pub enum Task {
     },
     /// Sets how many replicas each range has, from now on
     Replicas {
-        /// 3 survive the loss of one cell, 5 of two
+        /// 3 survive the loss of one cell, 5 of two; 6 also keep every commit when three are lost
         count: u32,
         #[command(flatten)]
         cluster: Cluster,

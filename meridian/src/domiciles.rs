@@ -26,7 +26,7 @@ impl DomicileMaker for CatalogDomiciles {
         let (cells, voters) = read.await.map_err(|e| {
             SqlError::new(SqlState::CANNOT_CONNECT_NOW, format!("the cells could not be listed: {e:#}"))
         })?;
-        Ok(Premises { regions: cells.into_iter().map(|c| c.region).collect(), voters })
+        Ok(Premises::of(cells, voters))
     }
 
     async fn missing_regions(&self, among: &[String]) -> Vec<String> {

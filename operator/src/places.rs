@@ -82,7 +82,8 @@ struct Found {
     regions: Vec<String>,
     /// A region comes or goes now.
     changing: bool,
-    survives_region: bool,
+    /// `None`: a zone.
+    survives: Option<Survive>,
     restricted: bool,
 }
 
@@ -108,7 +109,9 @@ fn changes(wanted: &[&str], database: &LogicalDatabase, found: &Found) -> Vec<St
     if is_new {
         out.push(format!("SET PRIMARY REGION {}", quoted(primary)));
     }
-    if database.survive == Some(Survive::Zone) && found.survives_region {
+    let new_goal = database.survive.filter(|goal| *goal != found.survives.unwrap_or(Survive::Zone));
+    // The old goal may forbid the placement or the regions that the new one comes with.
+    if new_goal.is_some() && found.survives.is_some() {
         out.push("SURVIVE ZONE FAILURE".to_owned());
     }
     if database.placement == Some(Placement::Restricted) && !found.restricted {
@@ -123,11 +126,14 @@ fn changes(wanted: &[&str], database: &LogicalDatabase, found: &Found) -> Vec<St
     if database.placement == Some(Placement::Default) && found.restricted {
         out.push("PLACEMENT DEFAULT".to_owned());
     }
-    if database.survive == Some(Survive::Region) && !found.survives_region {
+    if new_goal == Some(Survive::Region) {
         out.push("SURVIVE REGION FAILURE".to_owned());
     }
     let surplus = found.regions.iter().filter(|r| !wanted.contains(&r.as_str()));
     out.extend(surplus.map(|r| format!("DROP REGION {}", quoted(r))));
+    if new_goal == Some(Survive::ZoneAndNode) {
+        out.push("SURVIVE ZONE AND NODE FAILURE".to_owned());
+    }
     out
 }
 
@@ -259,7 +265,11 @@ async fn found(admin: &Client) -> Result<BTreeMap<String, Found>, tokio_postgres
     for row in admin.query(sql, &[]).await? {
         let found = out.entry(row.get(0)).or_default();
         found.primary = row.get(1);
-        found.survives_region = row.get::<_, Option<&str>>(2) == Some("region");
+        found.survives = match row.get::<_, Option<&str>>(2) {
+            Some("region") => Some(Survive::Region),
+            Some("zone and node") => Some(Survive::ZoneAndNode),
+            _ => None,
+        };
         found.restricted = row.get::<_, Option<&str>>(3) == Some("restricted");
         found.regions.push(row.get(4));
         found.changing |= row.get::<_, &str>(5) == "changing";

@@ -175,7 +175,7 @@ impl Map<'_> {
     /// What the best set of voters lacks, in words.
     fn lack(&self, domicile: &DomicileDescriptor, voters: &[StoreId]) -> Option<String> {
         let (flaws, wanted) = (self.flaws(domicile, voters), voters_wanted(domicile));
-        let is_home = domicile.survival() == SurvivalGoal::Zone && !domicile.home_region.is_empty();
+        let is_home = domicile.survival() != SurvivalGoal::Region && !domicile.home_region.is_empty();
         let place = match () {
             () if is_home => format!(" in {}", domicile.home_region),
             () if domicile.regions.is_empty() => String::new(),
@@ -200,6 +200,9 @@ impl Map<'_> {
         }
         if flaws.of(Flaw::Crowded) == 0 {
             return None;
+        }
+        if domicile.survival() == SurvivalGoal::ZoneAndNode {
+            return Some(format!("a zone may hold two of its {wanted} voters, and too few zones{place} have live cells"));
         }
         if is_home {
             let (out, home) = (flaws.of(Flaw::Away), &domicile.home_region);
@@ -253,6 +256,9 @@ pub fn place(
         SurvivalGoal::Region => format!(
             "to survive the loss of a region, at most {} of {count} voters may lie in one, and the cells that have room and answer are {found}; start more cells, or add a region",
             room(wanted, home)
+        ),
+        SurvivalGoal::ZoneAndNode => format!(
+            "to survive the loss of a zone and a node, at most two of {count} voters may lie in a zone, and the cells that have room and answer are {found}; start two cells in each of three zones"
         ),
         SurvivalGoal::Zone => format!(
             "a range needs {count} cells that have room and answer, and there are {found}; start more cells"

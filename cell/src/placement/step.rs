@@ -294,6 +294,9 @@ impl Map<'_> {
             Some(Flaw::Crowded) if domicile.survival() == SurvivalGoal::Zone => {
                 format!("its voters belong in {home}")
             }
+            Some(Flaw::Crowded) if domicile.survival() == SurvivalGoal::ZoneAndNode => {
+                "one zone holds too many of its voters, or they lie away from home".to_owned()
+            }
             Some(Flaw::Crowded) => "one region holds too many of its voters".to_owned(),
             _ if has != needs => format!("it has {has} voters and needs {needs}"),
             Some(Flaw::Away) => format!("{home}, its home, may have more of its voters"),

@@ -15,7 +15,7 @@ pub(super) enum Flaw {
     Lost,
     /// In a region that may not hold it.
     Forbidden,
-    /// Beyond what the survival goal lets its region hold.
+    /// Beyond what the survival goal lets its region or its zone hold.
     Crowded,
     /// On a cell that is to be empty.
     Leaving,
@@ -74,8 +74,8 @@ pub(super) fn room(domicile: &DomicileDescriptor, region: &str) -> usize {
     let voters = voters_wanted(domicile);
     match domicile.survival() {
         SurvivalGoal::Region => ((voters - 1) / 2).max(1),
-        SurvivalGoal::Zone if domicile.home_region.is_empty() || domicile.home_region == region => voters,
-        SurvivalGoal::Zone => 0,
+        _ if domicile.home_region.is_empty() || domicile.home_region == region => voters,
+        SurvivalGoal::Zone | SurvivalGoal::ZoneAndNode => 0,
     }
 }
 
@@ -129,11 +129,12 @@ impl<'a> Map<'a> {
         let here = || chosen.iter().filter(|s| self.region(**s) == region);
         let in_region = here().count();
         let in_zone = here().filter(|s| self.cell(**s).map(|c| &c.zone) == zone).count();
+        let is_zone_full = domicile.survival().voters_in_zone_max().is_some_and(|max| in_zone >= max);
         let is = usize::from;
         Flaws([
             is(standing == Standing::Lost),
             is(!may_hold(domicile, region)),
-            is(in_region >= room(domicile, region)),
+            is(in_region >= room(domicile, region) || is_zone_full),
             is(standing == Standing::Leaving),
             is(!domicile.home_region.is_empty() && domicile.home_region != region),
             in_region,

@@ -370,7 +370,7 @@ proptest! {
             prop_assert_eq!(all, world.domicile.voters as usize);
             match world.domicile.survival() {
                 SurvivalGoal::Region => prop_assert!(all == 1 || regions.values().all(|n| n * 2 < all)),
-                SurvivalGoal::Zone => prop_assert!(home.is_empty() || regions.get(home.as_str()) == Some(&all)),
+                SurvivalGoal::Zone | SurvivalGoal::ZoneAndNode => prop_assert!(home.is_empty() || regions.get(home.as_str()) == Some(&all)),
             }
         }
     }

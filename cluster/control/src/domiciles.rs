@@ -309,4 +309,25 @@ mod tests {
             assert!(pick(&cells(), turn, &zone).unwrap().iter().all(|s| region(s) == 2));
         }
     }
+
+    #[test]
+    fn six_voters_lie_two_in_each_zone_or_nowhere() {
+        let cell = |(store_id, zone): (u64, char)| CellDescriptor {
+            store_id,
+            region: "a".to_owned(),
+            zone: zone.to_string(),
+            ..Default::default()
+        };
+        let in_zones = |zones: &str| (1..).zip(zones.chars()).map(cell).collect::<Vec<_>>();
+        let survival = SurvivalGoal::ZoneAndNode as i32;
+        let wanted = DomicileDescriptor { voters: 6, survival, ..Default::default() };
+
+        for turn in 0..8 {
+            let mut stores = pick(&in_zones("xxxxyyzz"), turn, &wanted).unwrap();
+            stores.sort();
+            assert_eq!(stores[2..], [5, 6, 7, 8].map(StoreId));
+        }
+        let refusal = pick(&in_zones("xxxxyyyz"), 0, &wanted).unwrap_err().to_string();
+        assert!(refusal.contains("two cells in each of three zones"), "{refusal}");
+    }
 }

@@ -7,6 +7,7 @@ use crate::groups::Groups;
 use crate::leases::Held;
 use crate::pins;
 use crate::registry::{self, KnownDomiciles, Order};
+use crate::system_goal;
 use crate::view::{LocalCells, NEVER, View};
 use cell::{
     node::Cell,
@@ -115,6 +116,7 @@ impl Driver {
                 (view.ranges, view.matching) = (last.ranges, last.matching)
             }
             last => {
+                system_goal::follow(db, &view).await?;
                 view.read_ranges(db).await?;
                 self.groups.match_ranges(db, &mut view).await;
                 let is_same = |last: View| last.ranges == view.ranges && last.matching == view.matching;

@@ -94,7 +94,7 @@ pub enum ControlError {
         "{0} is decommissioned already, and its store is not used again; start the cell with an empty --store"
     )]
     CancelTooLate(StoreId),
-    #[error("{0} replicas: choose 3 or 5")]
+    #[error("{0} replicas: choose 3, 5 or 6")]
     InvalidVoters(u32),
     #[error("no database has the range {0}; SHOW RANGES lists them")]
     UnknownRange(RangeId),

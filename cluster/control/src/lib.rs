@@ -9,6 +9,7 @@
 //! leases        sends leases back to their home region
 //! pins          leases that an administrator wants in certain cells
 //! groups        which tables belong together
+//! system_goal   how many voters the catalog needs for the databases
 //! driver        carries out the advice of `cell::placement`
 //! lineage       refuses old copies of a store
 //! seam          what the binary supplies: the catalog, upgrades, the cells' policies
@@ -28,6 +29,7 @@ pub mod view;
 mod leases;
 mod pins;
 pub mod groups;
+mod system_goal;
 pub mod driver;
 mod lineage;
 pub mod seam;

@@ -212,6 +212,10 @@ impl View {
         advise(&self.cells, &self.ranges, &self.matching, |r| self.domicile(r))
     }
 
+    pub fn domiciles(&self) -> impl Iterator<Item = &DomicileDescriptor> {
+        self.domiciles.values()
+    }
+
     /// What is wanted of a range.
     pub fn domicile(&self, range: &RangeDescriptor) -> &DomicileDescriptor {
         self.domiciles.get(&range.domicile()).unwrap_or(&self.unknown)

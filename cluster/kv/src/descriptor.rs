@@ -30,6 +30,26 @@ pub enum SurvivalGoal {
     Zone = 0,
     /// A whole region: no region holds so many voters that the others are no majority.
     Region = 1,
+    /// As `Zone`, with six voters of which no zone holds more than two. Each commit is on four, so it outlasts a zone and one more
+    /// cell, though writes stop then. Since release 0.9.
+    ZoneAndNode = 2,
+}
+
+impl SurvivalGoal {
+    /// The voters that it needs; `None`: as many as the cluster says.
+    pub fn voters(self) -> Option<u32> {
+        match self {
+            SurvivalGoal::Zone => None,
+            // With three, one lost region and one lost cell would be a majority.
+            SurvivalGoal::Region => Some(5),
+            SurvivalGoal::ZoneAndNode => Some(6),
+        }
+    }
+
+    /// How many of them a zone may hold; `None`: any number, if there is no better place.
+    pub fn voters_in_zone_max(self) -> Option<usize> {
+        (self == SurvivalGoal::ZoneAndNode).then_some(2)
+    }
 }
 
 #[derive(Clone, PartialEq, Eq, Hash, prost::Message)]

@@ -65,10 +65,12 @@ fn what_is_left_out_is_left_alone_and_what_excludes_each_other_is_never_there_at
     assert_eq!(done(json!({ "primaryRegion": "eu" }), &found), "");
     let region = json!({ "primaryRegion": "eu", "survive": "Region", "placement": "Default" });
     assert_eq!(done(region.clone(), &found), "PLACEMENT DEFAULT; SURVIVE REGION FAILURE");
-    let found = Found { survives_region: true, ..has("eu", &["eu", "us", "ap"]) };
+    let found = Found { survives: Some(crds::Survive::Region), ..has("eu", &["eu", "us", "ap"]) };
     assert_eq!(done(region, &found), "");
     let restricted = json!({ "primaryRegion": "eu", "survive": "Zone", "placement": "Restricted" });
     assert_eq!(done(restricted, &found), "SURVIVE ZONE FAILURE; PLACEMENT RESTRICTED");
+    let six = json!({ "primaryRegion": "eu", "survive": "ZoneAndNode", "placement": "Restricted" });
+    assert_eq!(done(six, &found), "SURVIVE ZONE FAILURE; PLACEMENT RESTRICTED; SURVIVE ZONE AND NODE FAILURE");
 }
 
 #[test]

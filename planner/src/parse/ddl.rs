@@ -50,8 +50,7 @@ impl ObjectName {
 pub struct RegionOptions {
     pub primary: Option<String>,
     pub regions: Vec<String>,
-    /// SURVIVE REGION FAILURE rather than ZONE.
-    pub survive_region: Option<bool>,
+    pub survival: Option<kv::SurvivalGoal>,
     /// PLACEMENT RESTRICTED rather than DEFAULT.
     pub restricted: Option<bool>,
 }
@@ -61,7 +60,7 @@ pub enum RegionChange {
     Add { name: String, if_not_exists: bool },
     Drop { name: String, if_exists: bool },
     SetPrimary(String),
-    Survive { region: bool },
+    Survive(kv::SurvivalGoal),
     Place { restricted: bool },
 }
 

@@ -4,6 +4,7 @@
 use super::ddl::{Ddl, LocalityClause, RegionChange, RegionOptions};
 use super::parser::Parser;
 use crate::error::{PlanError, Result};
+use kv::SurvivalGoal;
 
 impl Parser<'_> {
     /// One clause of CREATE DATABASE, if one comes; they may come in any order.
@@ -15,7 +16,7 @@ impl Parser<'_> {
             self.eat_op("=");
             options.regions = self.comma_list(Self::region)?;
         } else if self.is("survive") {
-            options.survive_region = Some(self.survive()?);
+            options.survival = Some(self.survive()?);
         } else if self.is("placement") {
             options.restricted = Some(self.placement()?);
         } else {
@@ -36,7 +37,7 @@ impl Parser<'_> {
             self.eat_op("=");
             RegionChange::SetPrimary(self.region()?)
         } else if self.is("survive") {
-            RegionChange::Survive { region: self.survive()? }
+            RegionChange::Survive(self.survive()?)
         } else if self.is("placement") {
             RegionChange::Place { restricted: self.placement()? }
         } else if self.is_any(&["add", "drop", "set", "alter"])
@@ -65,18 +66,22 @@ impl Parser<'_> {
         }
         Ok(LocalityClause::ByTable { region: Some(self.region()?) })
     }
-    /// `SURVIVE REGION FAILURE` rather than `SURVIVE [AVAILABILITY] ZONE FAILURE`.
-    fn survive(&mut self) -> Result<bool> {
+    /// `SURVIVE REGION FAILURE`, or `SURVIVE [AVAILABILITY] ZONE [AND NODE] FAILURE`.
+    fn survive(&mut self) -> Result<SurvivalGoal> {
         self.expect("survive")?;
         self.eat_op("=");
-        let region = self.eat("region");
-        if !region {
+
+        let goal = if self.eat("region") {
+            SurvivalGoal::Region
+        } else {
             self.eat("availability");
             self.expect("zone")?;
-        }
+            if self.eat_all(&["and", "node"]) { SurvivalGoal::ZoneAndNode } else { SurvivalGoal::Zone }
+        };
         self.expect("failure")?;
-        Ok(region)
+        Ok(goal)
     }
+
     /// `PLACEMENT RESTRICTED` rather than `PLACEMENT DEFAULT`.
     fn placement(&mut self) -> Result<bool> {
         self.expect("placement")?;

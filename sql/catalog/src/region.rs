@@ -11,8 +11,6 @@ use kv::{DomicileDescriptor, DomicileId, SurvivalGoal};
 
 /// Regions that a database must have to survive the loss of one.
 pub const SURVIVE_REGION_MIN: usize = 3;
-/// Voters that survive the loss of a region: with three, one lost region and one lost cell would be a majority.
-const VOTERS_SURVIVE_REGION: u32 = 5;
 
 /// Which of a database's domiciles.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,12 +43,12 @@ impl DatabaseDescriptor {
             Home::Global => (self.global_domicile_id, &*self.primary_region, "global"),
         };
         let name = format!("{}/{part}", self.name);
+        let (survival, voters) = (self.survival, self.survival_goal().voters().unwrap_or(voters));
         if self.regions.is_empty() {
-            return DomicileDescriptor { domicile_id, voters, ..DomicileDescriptor::anywhere(name) };
+            return DomicileDescriptor { domicile_id, voters, survival, ..DomicileDescriptor::anywhere(name) };
         }
         // GLOBAL tables are for all regions, whatever the placement of the others.
         let confined = self.restricted && home != Home::Global;
-        let survives_region = self.survival_goal() == SurvivalGoal::Region;
         let regions = match confined {
             true => vec![region.to_owned()],
             false => self.regions.iter().map(|r| r.name.clone()).collect(),
@@ -60,10 +58,10 @@ impl DatabaseDescriptor {
             name,
             regions,
             home_region: region.to_owned(),
-            voters: if survives_region { VOTERS_SURVIVE_REGION } else { voters },
+            voters,
             hides_keys: confined,
             version: 0,
-            survival: self.survival,
+            survival,
             non_voters: !confined,
             global: home == Home::Global,
             abandoned: false,

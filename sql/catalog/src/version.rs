@@ -223,6 +223,9 @@ pub fn descriptor_features(kind: &DescriptorKind) -> Vec<Feature> {
             extensions.any(|own| own.since == Release::V0_9).then_some(Feature::Of0_9("this extension")),
         );
         used.extend((!database.default_privileges.is_empty()).then_some(Feature::DefaultPrivileges));
+        if database.survival_goal() == kv::SurvivalGoal::ZoneAndNode {
+            used.push(Feature::Of0_9("SURVIVE ZONE AND NODE FAILURE"));
+        }
         if !database.other_language_grants.is_empty() {
             used.push(Feature::Of0_9("privileges on this language"));
         }

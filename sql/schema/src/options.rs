@@ -2,7 +2,7 @@
 
 use async_trait::async_trait;
 use kv::{DomicileDescriptor, DomicileId};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tables::error::SqlResult;
 
@@ -33,8 +33,22 @@ pub trait DomicileMaker: Send + Sync {
 pub struct Premises {
     /// Regions with cells.
     pub regions: BTreeSet<String>,
+    /// The number of cells in each zone, by region and zone.
+    pub zones: BTreeMap<(String, String), usize>,
     /// Voters of a range that survives the failure of a zone.
     pub voters: u32,
+}
+
+impl Premises {
+    /// Of the cells that may get new ranges.
+    pub fn of(cells: Vec<kv::CellDescriptor>, voters: u32) -> Premises {
+        let mut premises = Premises { voters, ..Default::default() };
+        for cell in cells {
+            premises.regions.insert(cell.region.clone());
+            *premises.zones.entry((cell.region, cell.zone)).or_default() += 1;
+        }
+        premises
+    }
 }
 
 #[derive(Clone, Debug)]

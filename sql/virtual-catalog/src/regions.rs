@@ -15,6 +15,7 @@ fn survival_goal(d: &DatabaseDescriptor) -> &'static str {
     match d.survival_goal() {
         SurvivalGoal::Zone => "zone",
         SurvivalGoal::Region => "region",
+        SurvivalGoal::ZoneAndNode => "zone and node",
     }
 }
 
@@ -22,11 +23,12 @@ fn survival_goal(d: &DatabaseDescriptor) -> &'static str {
 pub fn databases(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for (_, d) in catalog.snapshot.databases() {
         let has_regions = !d.regions.is_empty();
+        let has_goal = has_regions || d.survival_goal() != SurvivalGoal::Zone;
         let placement = if d.restricted { "restricted" } else { "default" };
         row!(rows, {
             name: &d.name, primary_region: has_regions.then_some(&d.primary_region),
             regions: texts(d.regions.iter().map(|r| r.name.clone())),
-            survival_goal: has_regions.then(|| survival_goal(d)), placement: has_regions.then_some(placement),
+            survival_goal: has_goal.then(|| survival_goal(d)), placement: has_regions.then_some(placement),
         });
     }
 }

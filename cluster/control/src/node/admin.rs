@@ -9,7 +9,7 @@ use crate::{decommission, domiciles, pins};
 use async_trait::async_trait;
 use cell::server::AdminHandler;
 use kv::{
-    Bytes, CellDescriptor, DomicileDescriptor, DomicileId, RangeDescriptor, RangeId, StoreId, SurvivalGoal,
+    Bytes, CellDescriptor, DomicileDescriptor, DomicileId, RangeDescriptor, RangeId, StoreId,
 };
 use proto::{admin::AdminError, wire};
 
@@ -142,14 +142,13 @@ impl AdminHandler for Node {
 impl Node {
     /// Sets the number of voters for all domiciles, and for those that are made later.
     async fn set_voters(&self, voters: u32) -> ControlResult<()> {
-        if !matches!(voters, 3 | 5) {
+        if !matches!(voters, 3 | 5 | 6) {
             return Err(ControlError::InvalidVoters(voters));
         }
         registry::cluster(&self.db).await?.ok_or(ControlError::InitIncomplete)?;
 
         let with_voters = move |row: DomicileDescriptor| async move {
-            // To survive the loss of a region takes a number of its own.
-            let differs = row.voters != voters && row.survival() != SurvivalGoal::Region;
+            let differs = row.voters != voters && row.survival().voters().is_none();
             Ok::<_, ControlError>(differs.then_some(DomicileDescriptor { voters, ..row }))
         };
         for domicile in registry::domiciles(&self.db).await? {

@@ -48,6 +48,14 @@ pub async fn create(
         database.domicile_id = domiciles.make(wanted).await?.0;
         return Ok(());
     }
+    if *options == (RegionOptions { survival: Some(SurvivalGoal::ZoneAndNode), ..Default::default() }) {
+        database.survival = SurvivalGoal::ZoneAndNode as i32;
+        let premises = domiciles.premises().await?;
+        must_have_zones(&premises, database)?;
+        database.domicile_id = domiciles.make(database.domicile(Home::Primary, premises.voters)).await?.0;
+        return Ok(());
+    }
+
     let Some(primary) = options.primary.clone() else {
         let text = "PRIMARY REGION must be specified if REGIONS, SURVIVE or PLACEMENT are";
         return Err(SqlError::new(SqlState::INVALID_DATABASE_DEFINITION, text));
@@ -71,8 +79,9 @@ pub async fn create(
     database.regions = names.into_iter().map(|name| DatabaseRegion { name, ..Default::default() }).collect();
     database.primary_region = primary;
     database.restricted = options.restricted.unwrap_or(false);
-    set_survival(database, options.survive_region.unwrap_or(false));
+    database.survival = options.survival.unwrap_or(SurvivalGoal::Zone) as i32;
     check(database)?;
+    must_have_zones(&premises, database)?;
     make_missing(domiciles, database, premises.voters).await
 }
 
@@ -99,8 +108,31 @@ pub async fn name_regions(
     Ok(())
 }
 
-fn set_survival(database: &mut DatabaseDescriptor, region: bool) {
-    database.survival = if region { SurvivalGoal::Region } else { SurvivalGoal::Zone } as i32;
+/// Checks that each region of a database, or the cluster if it has none, has the zones that its survival goal needs.
+///
+/// # Errors
+/// 55000.
+fn must_have_zones(premises: &Premises, database: &DatabaseDescriptor) -> SqlResult<()> {
+    let goal = database.survival_goal();
+    let (Some(voters), Some(in_zone_max)) = (goal.voters(), goal.voters_in_zone_max()) else { return Ok(()) };
+    let mut homes: Vec<Option<&str>> = database.regions.iter().map(|region| Some(&*region.name)).collect();
+    if homes.is_empty() {
+        homes.push(None);
+    }
+
+    for home in homes {
+        let zones = premises.zones.iter().filter(|((region, _), _)| home.is_none_or(|home| home == region));
+        let places: usize = zones.map(|(_, cells)| in_zone_max.min(*cells)).sum();
+        if places < voters as usize {
+            let name = home.map_or("the cluster".to_owned(), |home| format!("region \"{home}\""));
+            let text = format!(
+                "SURVIVE ZONE AND NODE FAILURE needs {voters} cells, at most {in_zone_max} of them in one zone, and {name} has {places}"
+            );
+            return Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text)
+                .with_hint("Start two cells in each of three zones there."));
+        }
+    }
+    Ok(())
 }
 
 fn check(database: &DatabaseDescriptor) -> SqlResult<()> {
@@ -157,7 +189,12 @@ pub async fn alter(
 
     let mut database = (*old).clone();
     let premises = domiciles.premises().await?;
-    if database.regions.is_empty() && !matches!(change, RegionChange::SetPrimary(_)) {
+    let needs_regions = match change {
+        RegionChange::SetPrimary(_) | RegionChange::Survive(SurvivalGoal::ZoneAndNode) => false,
+        RegionChange::Survive(SurvivalGoal::Zone) => database.survival_goal() == SurvivalGoal::Zone,
+        _ => true,
+    };
+    if database.regions.is_empty() && needs_regions {
         let text = format!("database \"{name}\" has no regions");
         return Err(SqlError::new(SqlState::INVALID_DATABASE_DEFINITION, text)
             .with_hint(format!("ALTER DATABASE {name} SET PRIMARY REGION \"...\" gives it the first one.")));
@@ -215,7 +252,9 @@ pub async fn alter(
                 // The tables stay where they are, and may live anywhere.
                 database.primary_region.clear();
                 database.restricted = false;
-                set_survival(&mut database, false);
+                if database.survival_goal() == SurvivalGoal::Region {
+                    database.survival = SurvivalGoal::Zone as i32;
+                }
             }
         }
         RegionChange::SetPrimary(region) => {
@@ -231,7 +270,10 @@ pub async fn alter(
             database.primary_region.clone_from(region);
             make_missing(domiciles, &mut database, premises.voters).await?;
         }
-        RegionChange::Survive { region } => set_survival(&mut database, *region),
+        RegionChange::Survive(goal) => {
+            database.survival = *goal as i32;
+            must_have_zones(&premises, &database)?;
+        }
         RegionChange::Place { restricted } => {
             database.restricted = *restricted;
             if *restricted {

@@ -114,7 +114,7 @@ impl DomicileMaker for Places {
     async fn premises(&self) -> SqlResult<Premises> {
         let cells = self.0.usable_cells().await.map_err(unavailable)?;
         let voters = self.0.usual_voters().await.map_err(unavailable)?;
-        Ok(Premises { regions: cells.into_iter().map(|cell| cell.region).collect(), voters })
+        Ok(Premises::of(cells, voters))
     }
 
     async fn missing_regions(&self, among: &[String]) -> Vec<String> {

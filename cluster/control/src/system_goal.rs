@@ -1,0 +1,79 @@
+//! The system domicile follows the highest goal of the databases: their rows are of no use without the catalog.
+
+use crate::domiciles::VOTERS;
+use crate::error::{ControlError, ControlResult};
+use crate::registry;
+use crate::view::View;
+use cell::placement::CellState;
+use kv::{DomicileDescriptor, DomicileId, SurvivalGoal};
+use std::collections::BTreeMap;
+use txn::Db;
+
+/// Rewrites the row of the system domicile if its goal is not the one that the view calls for.
+///
+/// # Errors
+/// The system domicile does not answer.
+pub(crate) async fn follow(db: &Db, view: &View) -> ControlResult<()> {
+    let (mut has, mut goals) = (None, Vec::new());
+    for domicile in view.domiciles() {
+        match domicile.id() {
+            DomicileId::SYSTEM => has = Some(domicile.survival()),
+            _ if goals.contains(&domicile.survival()) => {}
+            _ => goals.push(domicile.survival()),
+        }
+    }
+    let goal = wanted(&goals, &view.cells);
+    if has.is_none_or(|has| has == goal) {
+        return Ok(());
+    }
+
+    let usual = registry::cluster(db).await?.map(|cluster| cluster.voters).filter(|voters| *voters > 0);
+    let voters = goal.voters().or(usual).unwrap_or(VOTERS as u32);
+    let change = move |row: DomicileDescriptor| async move {
+        Ok::<_, ControlError>(Some(DomicileDescriptor { voters, survival: goal as i32, ..row }))
+    };
+    registry::change_domicile(db, DomicileId::SYSTEM, change).await?;
+    tracing::info!(?goal, voters, "the system domicile has a new survival goal");
+    Ok(())
+}
+
+/// Six voters survive a region only if none holds more than two. A database that must survive one never loses that for them.
+fn wanted(goals: &[SurvivalGoal], cells: &[CellState]) -> SurvivalGoal {
+    let mut by_region: BTreeMap<&str, usize> = BTreeMap::new();
+    for cell in cells {
+        *by_region.entry(&cell.region).or_default() += 1;
+    }
+    let six_survive_a_region = by_region.values().map(|cells| (*cells).min(2)).sum::<usize>() >= 6;
+
+    let may_have_six = six_survive_a_region || !goals.contains(&SurvivalGoal::Region);
+    if goals.contains(&SurvivalGoal::ZoneAndNode) && may_have_six {
+        SurvivalGoal::ZoneAndNode
+    } else {
+        SurvivalGoal::Zone
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use SurvivalGoal::{Region, Zone, ZoneAndNode};
+    use cell::placement::Standing;
+
+    fn cells(regions: &str) -> Vec<CellState> {
+        let cell = |(store, region): (u64, char)| CellState {
+            store: kv::StoreId(store),
+            region: region.to_string(),
+            zone: store.to_string(),
+            standing: Standing::Live,
+        };
+        (1..).zip(regions.chars()).map(cell).collect()
+    }
+
+    #[test]
+    fn the_catalog_gets_six_voters_unless_that_costs_it_the_survival_of_a_region() {
+        assert_eq!(wanted(&[Zone, Region], &cells("aaabbbccc")), Zone);
+        assert_eq!(wanted(&[Zone, ZoneAndNode], &cells("aaaaaa")), ZoneAndNode);
+        assert_eq!(wanted(&[Region, ZoneAndNode], &cells("aaaaaabbcc")), ZoneAndNode);
+        assert_eq!(wanted(&[Region, ZoneAndNode], &cells("aaaaaabbc")), Zone);
+    }
+}
