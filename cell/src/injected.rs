@@ -191,7 +191,13 @@ impl LogStore for FaultyLog {
         self.log.queued_bytes()
     }
 
-    fn read(&self, group: RangeId, start: u64, end: u64, bytes_max: usize) -> Result<Vec<LogEntry>, StoreError> {
+    fn read(
+        &self,
+        group: RangeId,
+        start: u64,
+        end: u64,
+        bytes_max: usize,
+    ) -> Result<Vec<LogEntry>, StoreError> {
         self.log.read(group, start, end, bytes_max)
     }
 

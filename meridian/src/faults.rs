@@ -60,9 +60,11 @@ pub fn crash(down_for: Duration) {
     let mut arguments = std::env::args_os();
     let name = arguments.next().unwrap_or_default();
     let error = match std::env::current_exe() {
-        Ok(program) => {
-            Command::new(program).arg0(name).args(arguments).env(DOWN_FOR, down_for.as_millis().to_string()).exec()
-        }
+        Ok(program) => Command::new(program)
+            .arg0(name)
+            .args(arguments)
+            .env(DOWN_FOR, down_for.as_millis().to_string())
+            .exec(),
         Err(error) => error,
     };
     tracing::error!(%error, "the process does not crash, because it could not start again");

@@ -217,7 +217,8 @@ impl LocalCluster {
     pub fn local_cells(&self) -> control::view::LocalCells {
         let (peers, cells, clock) = (self.peers.clone(), self.cells.clone(), self.clock.clone());
         Arc::new(move || {
-            let last_heard = |ago: Duration| clock.now().to_timestamp().saturating_sub_ns(ago.as_nanos() as u64);
+            let last_heard =
+                |ago: Duration| clock.now().to_timestamp().saturating_sub_ns(ago.as_nanos() as u64);
             let counted = |row: CellDescriptor| match cells.get(&StoreId(row.store_id)) {
                 Some(cell) => CellDescriptor {
                     heartbeat: cell.unreachable_for().map_or(row.heartbeat, last_heard),

@@ -26,7 +26,10 @@ impl KvHandler for Cell {
 impl Inner {
     pub(super) async fn handle(self: Arc<Self>, mut batch: BatchRequest) -> Result<BatchReply, KvError> {
         if self.unreachable_for().is_some() {
-            return Err(KvError::unavailable(format!("{} is down or cut off on request", self.config.store_id)));
+            return Err(KvError::unavailable(format!(
+                "{} is down or cut off on request",
+                self.config.store_id
+            )));
         }
         if self.is_stopping() {
             return Err(KvError::NotServing(Message::new(format!("{} is stopping", self.config.store_id))));

@@ -72,7 +72,13 @@ impl Inner {
         self.unreachable_for().is_some() || self.config.injected.as_ref().is_some_and(|f| f.is_disk_broken())
     }
 
-    fn begin_fault(self: &Arc<Self>, faults: Arc<InjectedFaults>, kind: FaultKind, duration: Duration, amount_ms: i64) {
+    fn begin_fault(
+        self: &Arc<Self>,
+        faults: Arc<InjectedFaults>,
+        kind: FaultKind,
+        duration: Duration,
+        amount_ms: i64,
+    ) {
         let was_lasting = faults.has(kind);
         faults.order(kind, duration, amount_ms);
         if was_lasting || duration.is_zero() {

@@ -4,7 +4,7 @@
 //! has missed entries, was never born, or was removed. After a restart a cell thus wakes only what has changed without it.
 //!
 //! Non-voters call every few seconds, because they must serve the recent past should the voters die with their region. So do voters
-//! whose changes somebody follows. If a majority of the voters still sleeps at the same entry, the next lease is applied later than
+//! that are one of six, or whose changes somebody follows. If a majority of the voters still sleeps at the same entry, the next lease is applied later than
 //! now, and its holder writes nothing more than `CLOSED_LAG_NS` before that (`Replica::lease_applied`).
 
 use super::{Inner, quiet};
@@ -204,7 +204,7 @@ impl Inner {
 
 /// Whether a replica needs timestamps closed while it sleeps.
 fn serves_the_past(replica: &Replica) -> bool {
-    !replica.votes() || replica.has_changes_reader()
+    !replica.votes() || replica.has_changes_reader() || replica.descriptor().outlasts_its_majority()
 }
 
 /// A voter on the `own` store counts for its majority: `close_asleep` does nothing unless it still sleeps.

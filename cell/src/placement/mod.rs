@@ -202,7 +202,9 @@ impl Map<'_> {
             return None;
         }
         if domicile.survival() == SurvivalGoal::ZoneAndNode {
-            return Some(format!("a zone may hold two of its {wanted} voters, and too few zones{place} have live cells"));
+            return Some(format!(
+                "a zone may hold two of its {wanted} voters, and too few zones{place} have live cells"
+            ));
         }
         if is_home {
             let (out, home) = (flaws.of(Flaw::Away), &domicile.home_region);

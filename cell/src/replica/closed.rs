@@ -9,7 +9,7 @@
 
 use super::Replica;
 use crate::execute::Proposal;
-use kv::{KvError, Lease, ReplicaKind, Timestamp, timestamp::CLOSED_LAG_NS};
+use kv::{KvError, Lease, RangeDescriptor, ReplicaKind, Timestamp, timestamp::CLOSED_LAG_NS};
 use std::{
     sync::{Arc, atomic::Ordering},
     time::Duration,
@@ -21,7 +21,7 @@ use tokio::time::Instant;
 /// in a GLOBAL domicile waits, together with the greatest offset between clocks.
 const REPLICATION_NS: u64 = 350_000_000;
 
-/// In a range with non-voters, or whose changes are followed, the log closes the past at least up to so long ago.
+/// In a range with non-voters or six voters, or whose changes are followed, the log closes the past at least up to so long ago.
 const IDLE_CLOSED_LAG_NS: u64 = 10_000_000_000;
 /// A follower that is further behind concludes that its leader does not know of the reader of changes.
 const UNTOLD_CLOSED_LAG_NS: u64 = IDLE_CLOSED_LAG_NS + 1_000_000_000;
@@ -49,6 +49,10 @@ impl Announced {
             self.next = (lease_index, closed);
         }
     }
+}
+
+fn serves_past_without_majority(range: &RangeDescriptor) -> bool {
+    range.outlasts_its_majority() || range.replicas.iter().any(|replica| replica.is(ReplicaKind::NonVoter))
 }
 
 impl Replica {
@@ -98,8 +102,7 @@ impl Replica {
         let now = self.shared.clock.now().to_timestamp();
         self.is_raft_leader()
             && self.applied().closed.add_ns(IDLE_CLOSED_LAG_NS) < now
-            && (self.has_changes_reader()
-                || self.descriptor().replicas.iter().any(|replica| replica.is(ReplicaKind::NonVoter)))
+            && (self.has_changes_reader() || serves_past_without_majority(&self.descriptor()))
     }
 
     /// Whether closed changes were read here lately. That keeps no range awake: the log closes the past while the range is awake,

@@ -157,6 +157,10 @@ impl RangeDescriptor {
     pub fn replica_on(&self, store: StoreId) -> Option<&ReplicaDescriptor> {
         self.replicas.iter().find(|r| r.store_id == store.0)
     }
+    /// Whether it has the six voters of `SurvivalGoal::ZoneAndNode`. Half of them then serve the past when the others are lost.
+    pub fn outlasts_its_majority(&self) -> bool {
+        self.replicas.iter().filter(|r| r.votes()).count() >= 6
+    }
     /// Whether replicas are coming, going, or changing what they count for.
     pub fn is_changing(&self) -> bool {
         self.replicas.iter().any(|r| !r.is_any(&[ReplicaKind::Voter, ReplicaKind::NonVoter]))

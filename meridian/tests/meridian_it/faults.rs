@@ -16,7 +16,11 @@ async fn only_superusers_inject_faults_and_no_row_is_lost() {
         ("'crash', 10, '1 s'", "42704"),
         ("'crash', 'atlantis', '1 s'", "42704"),
     ] {
-        assert_eq!(answer(&root, &format!("select meridian_inject_fault({arguments})")).await, state, "{arguments}");
+        assert_eq!(
+            answer(&root, &format!("select meridian_inject_fault({arguments})")).await,
+            state,
+            "{arguments}"
+        );
     }
     run(&root, "create role guest; set role guest").await;
     assert_eq!(answer(&root, "select meridian_inject_fault('crash', 1, '1 s')").await, "42501");

@@ -70,7 +70,10 @@ fn what_is_left_out_is_left_alone_and_what_excludes_each_other_is_never_there_at
     let restricted = json!({ "primaryRegion": "eu", "survive": "Zone", "placement": "Restricted" });
     assert_eq!(done(restricted, &found), "SURVIVE ZONE FAILURE; PLACEMENT RESTRICTED");
     let six = json!({ "primaryRegion": "eu", "survive": "ZoneAndNode", "placement": "Restricted" });
-    assert_eq!(done(six, &found), "SURVIVE ZONE FAILURE; PLACEMENT RESTRICTED; SURVIVE ZONE AND NODE FAILURE");
+    assert_eq!(
+        done(six, &found),
+        "SURVIVE ZONE FAILURE; PLACEMENT RESTRICTED; SURVIVE ZONE AND NODE FAILURE"
+    );
 }
 
 #[test]

@@ -45,7 +45,12 @@ impl DatabaseDescriptor {
         let name = format!("{}/{part}", self.name);
         let (survival, voters) = (self.survival, self.survival_goal().voters().unwrap_or(voters));
         if self.regions.is_empty() {
-            return DomicileDescriptor { domicile_id, voters, survival, ..DomicileDescriptor::anywhere(name) };
+            return DomicileDescriptor {
+                domicile_id,
+                voters,
+                survival,
+                ..DomicileDescriptor::anywhere(name)
+            };
         }
         // GLOBAL tables are for all regions, whatever the placement of the others.
         let confined = self.restricted && home != Home::Global;

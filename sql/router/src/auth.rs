@@ -139,13 +139,13 @@ async fn log_in(
     let database = parameter("database").unwrap_or(user);
     let mut snapshot = match services.catalog.current() {
         Some(s) => s,
-        None => services.catalog.refresh().await?,
+        None => services.catalog.refresh_or_last().await?,
     };
     if snapshot.database(database).is_none_or(|(_, own)| own.restoring_job_id != 0)
         || snapshot.role_by_id(user_id).is_none()
     {
         // It may have been made or opened a moment ago, elsewhere.
-        snapshot = services.catalog.refresh().await?;
+        snapshot = services.catalog.refresh_or_last().await?;
     }
     if options.superuser_certificate_required && can_become_superuser(&snapshot, user_id) {
         require_admin_certificate(services, wire, user)?;

@@ -35,7 +35,10 @@ const FAULT_MS_MAX: i64 = 3_600_000;
 ///
 /// # Errors
 /// 22023, or 42704 if they name no cell.
-pub(crate) fn orders(args: &[Datum], cells: &[CellDescriptor]) -> Result<Vec<InjectFaultRequest>, DatumError> {
+pub(crate) fn orders(
+    args: &[Datum],
+    cells: &[CellDescriptor],
+) -> Result<Vec<InjectFaultRequest>, DatumError> {
     let invalid = DatumError::InvalidParameterValue;
     let name = args.first().and_then(Datum::as_str).unwrap_or_default();
     let Some((_, kind)) = KINDS.into_iter().find(|(known, _)| *known == name) else {
@@ -44,9 +47,12 @@ pub(crate) fn orders(args: &[Datum], cells: &[CellDescriptor]) -> Result<Vec<Inj
     };
 
     let duration_ms = u64::try_from(milliseconds(args.get(2))?.unwrap_or(0));
-    let duration_ms = duration_ms.map_err(|_| invalid("the duration of a fault cannot be negative".to_owned()))?;
+    let duration_ms =
+        duration_ms.map_err(|_| invalid("the duration of a fault cannot be negative".to_owned()))?;
     let amount_ms = match (kind, milliseconds(args.get(3))?) {
-        (FaultKind::SlowDisk, Some(..0)) => return Err(invalid("a slow disk cannot add a negative time".to_owned())),
+        (FaultKind::SlowDisk, Some(..0)) => {
+            return Err(invalid("a slow disk cannot add a negative time".to_owned()));
+        }
         (FaultKind::SlowDisk | FaultKind::ClockSkew, Some(amount_ms)) => amount_ms,
         (FaultKind::SlowDisk | FaultKind::ClockSkew, None) if duration_ms > 0 => {
             return Err(invalid(format!("the fault \"{name}\" needs a fourth argument, such as '200 ms'")));
@@ -78,7 +84,8 @@ fn stores_named(target: &Datum, cells: &[CellDescriptor]) -> Result<Vec<u64>, Da
     let labels: [fn(&CellDescriptor) -> String; 3] =
         [|cell| cell.store_id.to_string(), |cell| cell.region.clone(), |cell| cell.zone.clone()];
     for label in labels {
-        let stores: Vec<u64> = cells.iter().filter(|cell| label(cell) == name).map(|cell| cell.store_id).collect();
+        let stores: Vec<u64> =
+            cells.iter().filter(|cell| label(cell) == name).map(|cell| cell.store_id).collect();
         if !stores.is_empty() {
             return Ok(stores);
         }

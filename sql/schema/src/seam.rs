@@ -101,6 +101,17 @@ pub trait CatalogStore: Send + Sync {
     /// # Errors
     /// The system domicile cannot be read.
     fn refresh(&self) -> BoxFuture<'_, SqlResult<Arc<CatalogSnapshot>>>;
+    /// As `refresh`, but the last catalog will do while the system domicile stands still: see `Lease::refresh_or_last`.
+    ///
+    /// # Errors
+    /// The system domicile cannot be read.
+    fn refresh_or_last(&self) -> BoxFuture<'_, SqlResult<Arc<CatalogSnapshot>>> {
+        match self.lease() {
+            Some(lease) => Box::pin(async move { Ok(lease.refresh_or_last().await?.0) }),
+            None => self.refresh(),
+        }
+    }
+
     /// The catalog by which rows are read as of `time`, with the privileges of now.
     ///
     /// # Errors

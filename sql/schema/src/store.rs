@@ -122,7 +122,10 @@ impl CatalogStore for KvCatalogStore {
         Box::pin(async move {
             // The privileges are those of the present, for which the router needs its lease.
             if self.current().is_none() {
-                self.refresh().await?;
+                let (_, complete_up_to) = self.lease.refresh_or_last().await?;
+                if time > complete_up_to {
+                    self.refresh().await?;
+                }
             }
             self.cache.at(time, parts).await
         })
@@ -234,7 +237,7 @@ impl CatalogStore for KvCatalogStore {
         name: &'a str,
     ) -> BoxFuture<'a, SqlResult<Option<(u32, Arc<RoleDescriptor>)>>> {
         Box::pin(async move {
-            let snapshot = self.refresh().await?;
+            let snapshot = self.refresh_or_last().await?;
             Ok(snapshot.role(name).map(|(id, r)| (id, r.clone())))
         })
     }

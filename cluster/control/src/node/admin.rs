@@ -8,9 +8,7 @@ use crate::view::{Health, NEVER, View};
 use crate::{decommission, domiciles, pins};
 use async_trait::async_trait;
 use cell::server::AdminHandler;
-use kv::{
-    Bytes, CellDescriptor, DomicileDescriptor, DomicileId, RangeDescriptor, RangeId, StoreId,
-};
+use kv::{Bytes, CellDescriptor, DomicileDescriptor, DomicileId, RangeDescriptor, RangeId, StoreId};
 use proto::{admin::AdminError, wire};
 
 #[async_trait]

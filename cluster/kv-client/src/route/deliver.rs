@@ -75,17 +75,25 @@ impl Distributor {
         let present = !header.follower_read
             && self.domiciles.is_global(range.domicile())
             && reads_as_others_do(header, pieces);
+        let is_stranded = self.lost_majority(range).is_some();
         // Addressing rows are hints, so any replica may tell them where no leaseholder can.
         let is_hint = pieces.iter().all(|p| matches!(p.request, Request::LookupRange(_)))
-            && self.outages.disabling(range).is_some();
+            && (is_stranded || self.outages.disabling(range).is_some());
         let follower_read = header.follower_read || present || is_hint;
+        if is_stranded && !follower_read {
+            self.cache.forget(range.id(), range.generation);
+            self.check_majority(call, range)?;
+            return Ok(Sent::Reroute);
+        }
 
         let (mut search, mut last) = (Search { tried: Vec::new(), lease: cached.lease.clone() }, None);
         // The nearest replica is asked once. If it is not up to date, it names the leaseholder.
         let mut near = if follower_read { self.nearest(range) } else { None };
         while let Some(store) = near.or_else(|| self.choose(cached, search.lease.as_ref(), &search.tried)) {
             let was_near = near.take().is_some();
-            if self.outages.missing_region(store).is_some() {
+            if self.outages.missing_region(store).is_some()
+                || is_stranded && self.silences.silent_for(store).is_some()
+            {
                 search.tried.push(store);
                 continue;
             }
@@ -127,6 +135,10 @@ impl Distributor {
 
         call.waits_for(range.id().into());
         self.cache.forget(range.id(), range.generation);
+        // A read of the past may fail where a majority would serve the present.
+        if !header.follower_read && !is_hint {
+            self.note_unserved(range);
+        }
         self.check_majority(call, range)?;
         let last =
             last.map_or_else(|| KvError::unavailable("the range has no replica that can be asked"), |e| *e);
@@ -168,10 +180,14 @@ impl Distributor {
         Ok(())
     }
 
-    /// Ends a call whose range has lost its majority with a region, once a look-up has brought the same descriptor again.
+    /// Ends a call whose range has lost its majority, once a look-up has brought the same descriptor again.
     fn check_majority(&self, call: &Call, range: &RangeDescriptor) -> Result<(), KvError> {
-        let Some(regions) = self.outages.disabling(range).filter(|_| call.confirms_disabled(range)) else {
+        let (regions, silent) = (self.outages.disabling(range), self.lost_majority(range));
+        if regions.is_none() && silent.is_none() || !call.confirms_disabled(range) {
             return Ok(());
+        }
+        let Some(regions) = regions else {
+            return Err(call.give_up(self.without_majority(range, &silent.unwrap_or_default())));
         };
         let name = self.domiciles.name(range.domicile());
         let consequence = format!(

@@ -5,6 +5,7 @@ use super::{
     domicile::DomicileCache,
     outage::Outages,
     retry::Call,
+    silence::Silences,
     split::{self, Gathered, Piece},
 };
 use crate::{CellTransport, Cost, Sender};
@@ -50,6 +51,9 @@ pub struct Distributor {
     lookups: Mutex<BTreeMap<DomicileId, Arc<tokio::sync::Mutex<()>>>>,
     pub(super) avoided: Mutex<BTreeMap<StoreId, Instant>>,
     pub(super) outages: Arc<Outages>,
+    pub(super) silences: Arc<Silences>,
+    /// When no replica of a range of six voters has last served a request, by range and generation.
+    pub(super) unserved: Mutex<BTreeMap<(RangeId, u64), Instant>>,
     /// Which of several replicas near by this process reads from.
     pub(super) favourite: usize,
 }
@@ -80,6 +84,8 @@ impl Distributor {
         Arc::new(Distributor {
             favourite,
             outages: Outages::new(transport.clone()),
+            silences: Silences::new(transport.clone()),
+            unserved: Mutex::default(),
             transport,
             clock,
             entropy,

@@ -147,6 +147,9 @@ impl Distributor {
     /// Reads a row of the system domicile; the outer `None`: ask again.
     async fn system_row(&self, call: &Call, key: Key) -> Result<Option<Option<Bytes>>, KvError> {
         let range = self.locate(call, &key).await?;
+        if self.lost_majority(&range.range).is_some() {
+            return Box::pin(self.last_known_row(call, &range, key)).await;
+        }
         Ok(match self.ask(call, &range, Request::Get(Get { key, lock: 0 })).await? {
             Some(Reply::Get(r)) => Some(r.value),
             _ => None,
@@ -159,7 +162,17 @@ impl Distributor {
         range: &CachedRange,
         request: Request,
     ) -> Result<Option<Reply>, KvError> {
-        let header = Header { principal: kv::request::SYSTEM_PRINCIPAL.into(), ..Default::default() };
+        self.ask_with(call, range, Header::default(), request).await
+    }
+
+    pub(super) async fn ask_with(
+        &self,
+        call: &Call,
+        range: &CachedRange,
+        header: Header,
+        request: Request,
+    ) -> Result<Option<Reply>, KvError> {
+        let header = Header { principal: kv::request::SYSTEM_PRINCIPAL.into(), ..header };
         let piece = [Piece { index: 0, request }];
         match self.send_to_range(call, range, &header, &piece).await? {
             Sent::Reply(mut reply) => Ok(reply.replies.pop().and_then(|r| r.reply)),

@@ -17,10 +17,13 @@ mod lookup;
 mod outage;
 mod retry;
 mod scans;
+mod silence;
 mod split;
 mod stage;
+mod standstill;
 
 pub use cache::{CachedRange, RangeCache};
 pub use distributor::{Distributor, RouteOptions};
 pub(crate) use lookup::no_domicile;
 pub use outage::names_missing_region;
+pub use standstill::names_system_standstill;

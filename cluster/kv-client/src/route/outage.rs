@@ -174,7 +174,7 @@ async fn watch_region(outages: Weak<Outages>, region: String) {
 }
 
 /// Whether a transport gives this error for a cell that does not answer.
-fn is_silence(error: &KvError) -> bool {
+pub(super) fn is_silence(error: &KvError) -> bool {
     matches!(error, KvError::Unavailable(_) | KvError::Ambiguous(_))
 }
 

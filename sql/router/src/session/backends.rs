@@ -178,16 +178,22 @@ impl SessionShared {
     /// meridian_inject_fault. Evaluation cannot wait, so the orders leave when the statement ends.
     pub(super) fn order_fault(&self, args: &[Datum]) -> Result<Datum, DatumError> {
         if self.catalog().may(Need::Superuser).is_err() {
-            return Err(DatumError::InsufficientPrivilege("must be a superuser to inject a fault".to_owned()));
+            return Err(DatumError::InsufficientPrivilege(
+                "must be a superuser to inject a fault".to_owned(),
+            ));
         }
-        let Some(injector) = self.services.upgrade().and_then(|services| services.options.faults.clone()) else {
+        let Some(injector) = self.services.upgrade().and_then(|services| services.options.faults.clone())
+        else {
             let text = "this router allows no faults; start it and the cells with --allow-faults";
             return Err(DatumError::ObjectNotInPrerequisiteState(text.to_owned()));
         };
 
         let orders = faults::orders(args, &injector.cells())?;
         let count = i32::try_from(orders.len()).unwrap_or(i32::MAX);
-        self.others.lock().faults.extend(orders.into_iter().map(|order| ((order.store_id, order.kind), order)));
+        self.others
+            .lock()
+            .faults
+            .extend(orders.into_iter().map(|order| ((order.store_id, order.kind), order)));
         Ok(Datum::Int4(count))
     }
 

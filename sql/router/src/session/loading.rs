@@ -58,7 +58,7 @@ impl Session {
     pub(super) async fn newest_snapshot(&self) -> SqlResult<Arc<CatalogSnapshot>> {
         let newest = match self.services.catalog.current() {
             Some(current) => current,
-            None => self.services.catalog.refresh().await?,
+            None => self.services.catalog.refresh_or_last().await?,
         };
 
         let mut parts = self.parts();

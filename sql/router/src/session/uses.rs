@@ -96,6 +96,13 @@ impl Session {
         if self.txn.as_of.is_some() {
             return Ok(());
         }
+        if self.services.catalog.lease().is_some_and(|lease| lease.stands_still()) {
+            // `SELECT 1` needs no lease. Any other statement fails here, unless the majority is back.
+            if uses.is_empty() && self.txn.uses.held().is_empty() {
+                return Ok(());
+            }
+            self.services.catalog.refresh().await?;
+        }
         if self.is_long_read() {
             return Box::pin(self.keep_catalog(snapshot)).await;
         }

@@ -6,6 +6,7 @@
 //! newest    the current snapshot, and how it catches up
 //! demand    loads what a snapshot lacks, and evicts what nobody uses
 //! past      snapshots for AS OF SYSTEM TIME
+//! standstill  the last catalog of a system domicile without a majority
 //! ```
 
 mod load;
@@ -13,6 +14,7 @@ mod log;
 mod newest;
 mod demand;
 mod past;
+mod standstill;
 
 pub use log::{Appended, CatalogUpdate, append};
 pub use newest::CatalogCache;

@@ -82,6 +82,8 @@ pub(super) struct State {
     last_used: Timestamp,
     /// When this router has learnt that the upgrade is finished, and that no router has a promise any more.
     pub promises_ended: Option<Timestamp>,
+    /// Since the last renewal, a catalog was handed out without a lease.
+    was_standing_still: bool,
 }
 
 impl State {
@@ -157,6 +159,28 @@ impl Lease {
                 None => self.renew(&self.writing.lock().await).await?,
             }
         }
+    }
+
+    /// As `refresh`. While the system domicile stands still it gives the last catalog instead, without a lease, and the time up to
+    /// which that is known to be complete. It serves for log-ins and for reads of the past; see `stands_still`.
+    ///
+    /// # Errors
+    /// The system domicile cannot be reached, and may go on elsewhere.
+    pub async fn refresh_or_last(&self) -> SqlResult<(Arc<CatalogSnapshot>, Timestamp)> {
+        match self.refresh().await {
+            Err(error) if kv_client::route::names_system_standstill(&error.0.message) => {
+                let last = Box::pin(self.cache.last_closed()).await.map_err(|_| error)?;
+                self.state.lock().was_standing_still = true;
+                Ok(last)
+            }
+            leased => Ok((leased?, Timestamp::MAX)),
+        }
+    }
+
+    /// Whether sessions may have a catalog without a lease. A statement of the present must then `refresh` before it uses objects.
+    pub fn stands_still(&self) -> bool {
+        let was_standing_still = self.state.lock().was_standing_still;
+        was_standing_still && self.current().is_none()
     }
 
     /// The objects that are being switched. Another router may have acknowledged that to its client already.
@@ -243,6 +267,7 @@ impl Lease {
         let newest = to_promise(&*self.cache.refresh().await?);
 
         let new = Arc::new(Term { promised, expiration: Mutex::new(expiration) });
+        self.state.lock().was_standing_still = false;
         match term {
             Some(term) if newest == promised => *term.expiration.lock() = expiration,
             _ if newest.is_some() == promised.is_some() => self.state.lock().replace_term(Some(new)),
