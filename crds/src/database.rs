@@ -115,6 +115,11 @@ pub struct DatabaseSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub traces: Option<Traces>,
 
+    /// Who tells cells and routers the error of their clocks, for external consistency. Without it, the node's kernel. A change
+    /// restarts them, one after the other.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub clock_source: Option<ClockSource>,
+
     /// What becomes of volumes, CA and passwords when this resource is deleted. Retain: they stay, and a Database of the same name
     /// takes them up again. Delete: nothing is left.
     #[serde(default)]
@@ -329,6 +334,13 @@ pub struct Traces {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 1))]
     pub sample: Option<f64>,
+}
+
+/// `NodeChrony` asks the chronyd of the pod's node on UDP port 323, and the kernel while that does not answer.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ClockSource {
+    Kernel,
+    NodeChrony,
 }
 
 /// What becomes of data when the resource is deleted.

@@ -1,6 +1,6 @@
 //! Cells: one StatefulSet for each zone, a name for each pod, and one budget over all of them.
 
-use super::{Input, container_security, nodes_of, owned, pod_security, probe, with_traces};
+use super::{Input, container_security, nodes_of, owned, pod_security, probe, with_clock_source, with_traces};
 use crate::names::{LABEL_REGION, LABEL_ZONE, Names};
 use crate::ports;
 use crate::zones::Zone;
@@ -107,7 +107,7 @@ pub fn stateful_set(input: &Input<'_>, names: &Names, zone: &Zone<'_>) -> Value 
                             format!("--listen-http=0.0.0.0:{}", ports::HTTP),
                             "--memory=$(MEMORY_BYTES)",
                         ],
-                        "env": with_traces(variables, input, region),
+                        "env": with_traces(with_clock_source(variables, input), input, region),
                         "ports": [
                             { "name": "cell", "containerPort": ports::CELL },
                             { "name": "http", "containerPort": ports::HTTP },

@@ -130,6 +130,20 @@ fn with_traces(mut own: Vec<Value>, input: &Input<'_>, region: &Region) -> Vec<V
     own
 }
 
+/// A container's `own` variables, and those that name the source of its clock's error.
+fn with_clock_source(mut own: Vec<Value>, input: &Input<'_>) -> Vec<Value> {
+    let source = match input.database.spec.clock_source {
+        None => return own,
+        Some(crds::ClockSource::Kernel) => "kernel",
+        Some(crds::ClockSource::NodeChrony) => {
+            own.push(json!({ "name": "NODE_IP", "valueFrom": { "fieldRef": { "fieldPath": "status.hostIP" } } }));
+            "chrony=$(NODE_IP),kernel"
+        }
+    };
+    own.push(json!({ "name": "MERIDIAN_CLOCK_SOURCE", "value": source }));
+    own
+}
+
 /// `GET path` on the port for probes.
 fn probe(path: &str, period_seconds: i32, failures: i32) -> Value {
     json!({

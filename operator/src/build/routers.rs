@@ -1,7 +1,7 @@
 //! Routers: a Deployment for each region, whose name they know, so that rows can live where their clients are. All are behind the Service
 //! that SQL clients know, and those of a region behind one of its own.
 
-use super::{Input, container_security, nodes_of, owned, pod_security, probe, with_traces};
+use super::{Input, container_security, nodes_of, owned, pod_security, probe, with_clock_source, with_traces};
 use crate::names::{LABEL_REGION, Names};
 use crate::{ports, sites};
 use crds::{Region, Routers, ServiceType};
@@ -141,7 +141,7 @@ pub fn deployment(input: &Input<'_>, names: &Names, region: &Region, replicas: i
                             "--spill-dir=/tmp/spill",
                             format!("--drain-timeout={DRAIN_SECONDS}"),
                         ],
-                        "env": with_traces(environment(&spec.routers), input, region),
+                        "env": with_traces(with_clock_source(environment(&spec.routers), input), input, region),
                         "ports": [
                             { "name": "postgresql", "containerPort": ports::SQL },
                             { "name": "http", "containerPort": ports::HTTP },

@@ -54,10 +54,11 @@ fn every_object_of_a_database_is_as_it_was() {
 }
 
 #[test]
-fn cells_and_routers_are_told_where_traces_go() {
+fn cells_and_routers_are_told_where_traces_go_and_who_knows_the_time() {
     let mut database: crds::Database = serde_saphyr::from_str(include_str!("../scripts/small.yaml")).unwrap();
     database.spec.traces =
         Some(crds::Traces { endpoint: "http://collector:4317".to_owned(), sample: Some(0.5) });
+    database.spec.clock_source = Some(crds::ClockSource::NodeChrony);
     let input = Input {
         database: &database,
         cell_image: "meridian:1",
@@ -78,5 +79,7 @@ fn cells_and_routers_are_told_where_traces_go() {
         assert_eq!(variables[at("OTEL_EXPORTER_OTLP_ENDPOINT")]["value"], "http://collector:4317");
         assert_eq!(variables[at("OTEL_TRACES_SAMPLER_ARG")]["value"], "0.5");
         assert!(at("POD_NAME") < at("OTEL_RESOURCE_ATTRIBUTES"), "Kubernetes expands only earlier variables");
+        assert_eq!(variables[at("MERIDIAN_CLOCK_SOURCE")]["value"], "chrony=$(NODE_IP),kernel");
+        assert!(at("NODE_IP") < at("MERIDIAN_CLOCK_SOURCE"));
     }
 }
