@@ -384,7 +384,16 @@ impl Coordinator {
         requests.iter().filter(|r| r.is_write()).for_each(|r| state.footprint.lock(r.span(), false));
         self.check_start(state)?;
 
-        let mut header = self.header_without_deadline(state, view.sequence(state), wait);
+        // A follower serves only reads of sequence 0. Leaves and readers from `Db::begin_as` may not know where the intents are.
+        let knows_intents = self.options.start.is_none() && !state.tasks.is_leaf();
+        let may_meet_own = |request: &Request| request.is_write() || state.has_intents_near(&request.span().start);
+        let sequence = match view.sequence(state) {
+            0 => 0,
+            sequence if !knows_intents || requests.iter().any(may_meet_own) => sequence,
+            _ => 0,
+        };
+
+        let mut header = self.header_without_deadline(state, sequence, wait);
         if view.is_of_current_statement(state) {
             header.timeout_ms = state.timeout_ms()?;
         }
