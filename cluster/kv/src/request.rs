@@ -602,7 +602,7 @@ impl Request {
     pub fn suits_followers(&self) -> bool {
         match self {
             Request::Get(_) | Request::Scan(_) | Request::Presence(_) => !self.is_write(),
-            Request::Refresh(r) => r.presence_only,
+            Request::Refresh(_) => true,
             _ => false,
         }
     }

@@ -180,7 +180,8 @@ impl Db {
         Box::pin(async move {
             let reader =
                 Coordinator::new(self.services.clone(), TxnOptions { start: Some(to), ..Default::default() });
-            let mut header = reader.header_without_deadline(&reader.state.lock(), 0, WaitPolicy::Error);
+            // Any sequence but 0 keeps it from followers, which would have to look at the rows.
+            let mut header = reader.header_without_deadline(&reader.state.lock(), 1, WaitPolicy::Error);
             if let Some(txn) = &mut header.txn {
                 // The range learns from it how far clocks may differ.
                 txn.uncertainty_limit = to.add_ns(self.services.clock.max_offset_ns());
