@@ -237,7 +237,11 @@ impl CatalogStore for KvCatalogStore {
         name: &'a str,
     ) -> BoxFuture<'a, SqlResult<Option<(u32, Arc<RoleDescriptor>)>>> {
         Box::pin(async move {
-            let snapshot = self.refresh_or_last().await?;
+            // A change of a role is acknowledged only when every router with a lease has it. A new role waits for nobody.
+            let snapshot = match self.current().filter(|known| known.role(name).is_some()) {
+                Some(known) => known,
+                None => self.refresh_or_last().await?,
+            };
             Ok(snapshot.role(name).map(|(id, r)| (id, r.clone())))
         })
     }
