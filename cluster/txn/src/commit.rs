@@ -4,7 +4,7 @@
 //! nothing written           locks are let go, nothing is decided
 //! all writes buffered       one batch (`one_batch`), or one round over several ranges (`staged`); if a range refuses, two phases follow
 //! one domicile              flush, refresh reads to the write timestamp, EndTxn(Committed) at /D/txn/id
-//! several                   the same, then EndTxn(Delegated) at each /D/txn/id, then EndTxn(Committed) at /system/txn/id
+//! several                   the same, with EndTxn(Delegated) at each /D/txn/id, then EndTxn(Committed) at /system/txn/id
 //! ```
 //! The caller hears of the commit when the deciding record is there; intents are resolved afterwards.
 
@@ -12,11 +12,11 @@ use crate::{
     TxnError,
     coordinator::{Coordinator, REFRESHES_MAX},
     settle::Decision,
-    state::Phase,
+    state::{Phase, State},
 };
 use futures::future::BoxFuture;
 use kv::{
-    DomicileId, Header, KvError, Reply, Request, Timestamp, TxnStatus,
+    DomicileId, Header, KvError, Reply, Request, Span, Timestamp, TxnStatus,
     error::{ErrorKind, Message, TxnRetry},
     key,
     reply::TxnReply,
@@ -36,6 +36,27 @@ pub struct CommitInfo {
     pub one_phase: bool,
     /// Domiciles with writes.
     pub domiciles: usize,
+}
+
+impl State {
+    /// Notes the buffered writes as intents, if they are the last locks that the commit takes. Returns the domiciles whose records can
+    /// be delegated then: none if one domicile decides for itself.
+    fn note_last_intents(&mut self) -> Vec<DomicileId> {
+        let may_lock_more = self.buffer.is_packed()
+            || self.counter.is_some()
+            || self.dated.is_some()
+            || !self.required.is_empty()
+            || self.weak.as_ref().is_some_and(|weak| weak.has_proofs());
+        if may_lock_more || self.buffer.is_empty() || self.usable().is_err() {
+            return Vec::new();
+        }
+
+        for write in self.buffer.writes() {
+            self.footprint.lock(Span::point(write.key.clone()), true);
+        }
+        let deciding = self.footprint.deciding_domicile();
+        self.footprint.written().filter(|domicile| *domicile != deciding).collect()
+    }
 }
 
 impl Coordinator {
@@ -94,9 +115,34 @@ impl Coordinator {
         }
 
         self.state.lock().footprint.decide_stored_locks();
-        self.flush().await?;
+        let delegated = Box::pin(self.flush_and_delegate()).await?;
         self.check_required().await?;
-        self.commit_in_two_phases().await
+        self.commit_in_two_phases(&delegated).await
+    }
+
+    /// Lays the last intents. If nothing can add a lock afterwards, the local records are delegated in the same round trip; returns
+    /// those that are. A delegated record only lists the keys and says who decides, so it may come before its intents.
+    async fn flush_and_delegate(self: &Arc<Self>) -> Result<Vec<DomicileId>, TxnError> {
+        let local = if self.allows_fast_writes() { self.state.lock().note_last_intents() } else { Vec::new() };
+        if local.is_empty() {
+            return self.flush().await.map(|()| Vec::new());
+        }
+
+        self.start_heartbeat();
+        self.ensure_records().await?;
+        let delegations = local.iter().map(|domicile| self.end(*domicile, TxnStatus::Delegated, &[]));
+        let (flushed, records) = futures::future::join(self.flush(), futures::future::join_all(delegations)).await;
+        flushed?;
+
+        // A delegation that has failed is sent again before the decision, which then deals with its error.
+        let mut delegated = Vec::new();
+        for (domicile, record) in local.into_iter().zip(records) {
+            if let Ok(record) = record {
+                self.state.lock().write_ts.forward(record.write_ts);
+                delegated.push(domicile);
+            }
+        }
+        Ok(delegated)
     }
 
     /// Ends a transaction that has written nothing. It must have read below `below`, unless that is zero.
@@ -117,7 +163,7 @@ impl Coordinator {
         Ok(CommitInfo { commit_ts: read_ts, one_phase: false, domiciles: 0 })
     }
 
-    async fn commit_in_two_phases(self: &Arc<Self>) -> Result<CommitInfo, TxnError> {
+    async fn commit_in_two_phases(self: &Arc<Self>, delegated: &[DomicileId]) -> Result<CommitInfo, TxnError> {
         self.ensure_records().await?;
         for _ in 0..REFRESHES_MAX {
             if self.state.lock().weak.is_some() {
@@ -129,7 +175,7 @@ impl Coordinator {
                 Box::pin(self.date_anew()).await?;
                 continue;
             }
-            match self.decide().await {
+            match self.decide(delegated).await {
                 Ok(info) => return Ok(info),
                 Err(error) => {
                     self.undecided(&error);
@@ -165,14 +211,14 @@ impl Coordinator {
         }
         Ok(())
     }
-    /// Local records first, then the deciding one.
-    async fn decide(&self) -> Result<CommitInfo, KvError> {
+    /// Local records first, unless they are `delegated` already, then the deciding one.
+    async fn decide(&self, delegated: &[DomicileId]) -> Result<CommitInfo, KvError> {
         let (deciding, local) = {
             let state = self.state.lock();
             let deciding = state.footprint.deciding_domicile();
             (deciding, state.footprint.written().filter(|d| *d != deciding).collect::<Vec<_>>())
         };
-        let delegations = local.iter().map(|d| self.end(*d, TxnStatus::Delegated, &[]));
+        let delegations = local.iter().filter(|d| !delegated.contains(d)).map(|d| self.end(*d, TxnStatus::Delegated, &[]));
         let mut pushed = Timestamp::ZERO;
         for result in futures::future::join_all(delegations).await {
             pushed.forward(result?.write_ts);

@@ -72,6 +72,10 @@ impl State {
 const KINDS: [Kind; 3] = [Kind::Value, Kind::Presence, Kind::Search];
 
 impl super::WeakState {
+    pub(crate) fn has_proofs(&self) -> bool {
+        !self.proofs.is_empty()
+    }
+
     pub(crate) fn all_proofs(&self) -> Vec<Refresh> {
         self.proofs.of_keys().chain(KINDS.iter().flat_map(|kind| self.proofs.of_spans(*kind))).collect()
     }
