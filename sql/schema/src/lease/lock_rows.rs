@@ -12,10 +12,12 @@ use kv::{Bytes, DomicileId, Key, Span, encoding, key, mvcc::LockStrength, reques
 use prost::Message;
 use std::collections::BTreeSet;
 use tables::error::{SqlError, SqlResult, came_of};
-use txn::{Db, ScanOptions, Transaction, Values};
+use txn::{Db, ScanOptions, Transaction, TxnError, TxnErrorKind, Values};
 
 const INDEX_LOCKS: u32 = 360;
 const PAGE_ROWS: u64 = 1_000;
+/// A change without a read commits within this time or never.
+const UNREAD_WITHIN_NS: u64 = 2_000_000_000;
 
 fn prefix(kind: LockKind) -> Vec<u8> {
     let mut out = key::index_prefix(DomicileId::SYSTEM, TABLE_ROSTER, INDEX_LOCKS);
@@ -108,6 +110,45 @@ pub async fn change(
         Ok(changed)
     };
     db.run(Default::default(), |txn| async move { came_of(change(txn).await) }).await?
+}
+
+/// As `change` of one lock, but without a read: it commits only if the row is as `expected`. `None`: nothing was written.
+///
+/// # Errors
+/// As `change`. After 40003 the write can no longer land above a later one.
+pub async fn change_if(
+    db: &Db,
+    expected: &Queue,
+    edit: &(dyn Fn(&mut Queue) + Sync),
+) -> SqlResult<Option<Changed>> {
+    let mut queue = expected.clone();
+    edit(&mut queue);
+    let served = queue.grant();
+    if queue == *expected {
+        return Ok(None);
+    }
+
+    // No read pins this write, so a late copy would commit whenever the row looks as expected again.
+    let (txn, key) = (db.begin(Default::default()), key_of(expected.tag));
+    let limit = txn.start_ts().add_ns(UNREAD_WITHIN_NS);
+    txn.set_commit_below(limit);
+
+    let old = (!expected.claims.is_empty()).then(|| Bytes::from(expected.encode_to_vec()));
+    txn.cput(key.clone(), queue.encode_to_vec(), old, 0).await?;
+    if queue.claims.is_empty() {
+        txn.delete(key).await?;
+    }
+
+    match txn.commit().await {
+        Ok(_) => Ok(Some(Changed { queues: vec![queue], served })),
+        Err(error @ TxnError::Ambiguous { .. }) => {
+            db.clock().reach(limit).await;
+            Err(error.into())
+        }
+        Err(TxnError::ConditionFailed { .. } | TxnError::CommitTooLate { .. }) => Ok(None),
+        Err(error) if error.kind() == TxnErrorKind::Restart => Ok(None),
+        Err(error) => Err(error.into()),
+    }
 }
 
 /// Drops the claims of routers that are gone, from locks that nobody asks for. `members`: the roster of a moment ago.

@@ -61,6 +61,8 @@ pub(super) struct State {
     stale: BTreeSet<LockTag>,
     /// A commit of unknown outcome may happen until then, so no lock is given up before.
     in_doubt_below: Timestamp,
+    /// The row of its last change, as that left it.
+    last_row: Option<Queue>,
 }
 
 impl Locker {
@@ -174,9 +176,27 @@ impl Locker {
         write: Write,
         edit: &(dyn Fn(&mut Queue) + Sync),
     ) -> SqlResult<Changed> {
-        let changed = Box::pin(lock_rows::change(&self.lease.db, tags, suspects, write, edit)).await?;
+        let db = &self.lease.db;
+        let guessed = match self.likely_row(tags, write).filter(|_| suspects.is_empty()) {
+            Some(row) => Box::pin(lock_rows::change_if(db, &row, edit)).await?,
+            None => None,
+        };
+        let changed = match guessed {
+            Some(changed) => changed,
+            None => Box::pin(lock_rows::change(db, tags, suspects, write, edit)).await?,
+        };
+
+        self.state.lock().last_row = changed.queues.last().cloned();
         wake(&self.lease, changed.served.iter().filter(|owner| **owner != self.owner));
         Ok(changed)
+    }
+
+    /// What the row of a single lock probably holds, which spares its change a round trip: most locks have no rival.
+    fn likely_row(&self, tags: &[LockTag], write: Write) -> Option<Queue> {
+        let &[tag] = tags else { return None };
+        let mut state = self.state.lock();
+        let is_new = write == Write::IfChanged && !state.granted.contains_key(&tag);
+        state.last_row.take().filter(|row| row.tag == tag).or_else(|| is_new.then(|| Queue { tag, claims: Vec::new() }))
     }
 
     async fn outwait_doubt(&self) {
