@@ -407,6 +407,11 @@ impl LockTable {
         self.state.lock().stored.at_marker_of(lock).cloned()
     }
 
+    /// Whether a lock in memory is certain to be kept. The other half is for the batches that are being evaluated meanwhile.
+    pub fn has_room(&self) -> bool {
+        self.state.lock().counts.unreplicated < UNREPLICATED_MAX / 2
+    }
+
     /// The numbers of stored locks: of rows, and of spans.
     pub fn stored_counts(&self) -> (usize, usize) {
         self.state.lock().stored.counts()

@@ -26,7 +26,7 @@ use waits::Waits;
 
 /// Unreplicated locks go with the leaseholder. For so long the next one grants them only to who had them: coordinators say so
 /// at every interval, and several such messages may be lost or late.
-const FORMER_LOCKS: Duration = Duration::from_millis(5 * LOCK_AGAIN_INTERVAL_MS);
+pub(crate) const FORMER_LOCKS: Duration = Duration::from_millis(5 * LOCK_AGAIN_INTERVAL_MS);
 
 /// The concurrency state of one range on one store. Shared by the range's executor and its replica, which tells it what
 /// becomes of the lease.

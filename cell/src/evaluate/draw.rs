@@ -40,7 +40,7 @@ impl Evaluator<'_> {
                 }
             }
         }
-        Ok(Reply::Get(GetReply { value: exact, skipped: false }))
+        Ok(Reply::Get(GetReply { value: exact, skipped: false, deferral: None }))
     }
 
     fn take_values(

@@ -73,6 +73,8 @@ pub struct Input<'a> {
     pub has_lease: bool,
     /// No heartbeat could be heard here before.
     pub lease_start: Timestamp,
+    /// The locks that the batch wants stored stay in memory, under this promise.
+    pub deferral: Option<kv::stored_lock::Deferral>,
     pub locks: &'a LockTable,
     pub asker: Asker,
     pub waits: &'a Waits,

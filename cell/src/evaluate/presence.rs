@@ -23,7 +23,7 @@ impl Evaluator<'_> {
         let is_present = match found {
             Ok(is_present) => is_present,
             Err(MvccError::Conflict(_)) if self.skips() && kind == PresenceKind::Lock => {
-                return Ok(Reply::Get(GetReply { value: None, skipped: true }));
+                return Ok(Reply::Get(GetReply { value: None, skipped: true, deferral: None }));
             }
             Err(e) => return Err(self.stop(e, strength)),
         };
@@ -42,6 +42,6 @@ impl Evaluator<'_> {
         if is_present && kind == PresenceKind::Lock {
             self.out.locks.push(LockChange::Locked(r.key.clone(), strength));
         }
-        Ok(Reply::Get(GetReply { value: is_present.then(Bytes::new), skipped: false }))
+        Ok(Reply::Get(GetReply { value: is_present.then(Bytes::new), skipped: false, deferral: None }))
     }
 }

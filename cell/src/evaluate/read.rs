@@ -85,7 +85,7 @@ impl<'a> Evaluator<'a> {
             Ok(value) => value,
             Err(MvccError::Conflict(met)) if met.iter().all(|c| self.leaves_out(c, strength)) => {
                 met.iter().for_each(|conflict| note_skipped(&mut self.out.skipped, conflict));
-                return Ok(Reply::Get(GetReply { value: None, skipped: true }));
+                return Ok(Reply::Get(GetReply { value: None, skipped: true, deferral: None }));
             }
             Err(e) => return Err(self.stop(e, strength)),
         };
@@ -101,7 +101,7 @@ impl<'a> Evaluator<'a> {
         // Who has the lock already has read the value.
         let value = value.filter(|_| !header.locks_again);
         let value = if header.shows_values() { value } else { value.map(|_| Bytes::new()) };
-        Ok(Reply::Get(GetReply { value, skipped: false }))
+        Ok(Reply::Get(GetReply { value, skipped: false, deferral: None }))
     }
 
     pub(super) fn scan(&mut self, r: &Scan) -> Result<Reply, Stop> {

@@ -22,8 +22,17 @@ use std::collections::BTreeMap;
 const DELETION_BYTES: usize = 256;
 
 impl Evaluator<'_> {
-    /// Stores the locks that the requests of the batch have taken.
+    /// Stores the locks that the requests of the batch have taken, or says in their replies that this is deferred.
     pub(super) fn store_row_locks(&mut self) -> Result<(), Stop> {
+        if self.input.deferral.is_some() {
+            for union in &mut self.out.replies {
+                if let Some(Reply::Get(got)) = &mut union.reply {
+                    got.deferral = self.input.deferral;
+                }
+            }
+            return Ok(());
+        }
+
         let mut rows: BTreeMap<Key, LockStrength> = BTreeMap::new();
         // A key may be a slice of a whole page of rows, which must not stay in memory.
         let mut add = |key: &[u8], strength: LockStrength| {

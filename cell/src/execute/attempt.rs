@@ -69,6 +69,9 @@ impl Executor {
             let restored = self.concurrency.locks().restore(lease.sequence, read);
             restored.map_err(|e| KvError::Corrupt(kv::error::Message::new(e.to_string())))?;
         }
+        if let Some(lease) = &lease {
+            self.check_deferred(passage, lease)?;
+        }
         if passage.batch.iter().any(takes_lock)
             && let Some(at) = self.locks_from(passage)?
         {
@@ -167,6 +170,7 @@ impl Executor {
             now: self.clock.now().to_timestamp(),
             has_lease: lease.is_some(),
             lease_start: lease.map_or(Timestamp::ZERO, |l| l.start),
+            deferral: self.deferral(passage, lease),
             locks: self.concurrency.locks(),
             asker: passage.asker,
             waits: self.concurrency.waits(),

@@ -1,19 +1,54 @@
-//! Lets others past the stored locks of a transaction that has ended.
+//! Lets others past the stored locks of a transaction that has ended, and vouches for locks whose storing is deferred.
 //!
 //! Invariant: whoever writes where such a lock was, writes above its holder's commit. A prepared transaction has proved its reads
 //! only up to an earlier timestamp. So the lock becomes a read at the commit, under a write latch, before it stops nobody.
 
 use super::{Executor, Passage};
 use crate::{
-    concurrency::{latches::Access, stored_locks::SPANS_MAX},
+    concurrency::{FORMER_LOCKS, latches::Access, stored_locks::SPANS_MAX},
     evaluate::LockChange,
 };
 use kv::{
-    Key, KvError, Span, Timestamp, TxnId, TxnStatus, mvcc::LockStrength, reply::TxnReply,
-    stored_lock::StoredLock,
+    Key, KvError, Lease, Request, Span, Timestamp, TxnId, TxnStatus,
+    error::TxnRetry,
+    mvcc::LockStrength,
+    reply::TxnReply,
+    stored_lock::{Deferral, StoredLock},
 };
 
 impl Executor {
+    /// The promise under which the locks of a batch stay in memory; `None`: they are stored if the batch asks for that.
+    ///
+    /// A successor grants no new lock for `FORMER_LOCKS`, or begins when this lease has expired. Its clock may be behind this one.
+    pub(super) fn deferral(&self, passage: &Passage, lease: Option<&Lease>) -> Option<Deferral> {
+        let lease = lease.filter(|_| passage.batch.header.may_defer_locks)?;
+        let is_of_one_key = |request: &Request| matches!(request, Request::Get(_) | Request::Presence(_));
+        if !passage.batch.iter().all(is_of_one_key) || !self.concurrency.locks().has_room() {
+            return None;
+        }
+
+        let safe_ns = (FORMER_LOCKS.as_nanos() as u64).saturating_sub(self.clock.max_offset_ns());
+        let safe_below = self.clock.now().to_timestamp().add_ns(safe_ns).min(lease.expiration);
+        Some(Deferral { lease_sequence: lease.sequence, safe_below })
+    }
+
+    /// For a batch that stores deferred locks. Within one lease the lock table loses none, and the next lease grants none at first.
+    ///
+    /// # Errors
+    /// A rival may have had one of them meanwhile.
+    pub(super) fn check_deferred(&self, passage: &Passage, lease: &Lease) -> Result<(), KvError> {
+        let under = passage.batch.header.deferred_under;
+        let is_unbroken = under == 0
+            || lease.sequence == under
+            || Some(lease.sequence) == under.checked_add(1) && self.concurrency.locks_from().is_some();
+        if is_unbroken || self.faults.forget_stored_locks() {
+            return Ok(());
+        }
+
+        let reason = "its range has changed hands before a lock was stored".to_owned();
+        Err(KvError::TxnRetry(TxnRetry { retry_at: passage.write_ts, reason, key: Key::new() }))
+    }
+
     /// Notes the reads behind the locks that an evaluation deletes for committed transactions.
     pub(super) fn note_deleted_locks(&self, changes: &[LockChange]) {
         for change in changes {

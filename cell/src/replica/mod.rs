@@ -666,8 +666,9 @@ impl Replica {
             let now = self.shared.clock.now().to_timestamp();
             self.concurrency.tracker().restore(now.saturating_sub_ns(CLOSED_LAG_NS));
 
-            let just_now =
-                lease.start < before.expiration.add_ns(LEASE.as_nanos() as u64) && !self.has_just_woken();
+            // The lease with which a range has slept leaves no locks. One since its waking may.
+            let has_slept = self.has_just_woken() && before.sequence == *self.sleep.woke_under.lock();
+            let just_now = lease.start < before.expiration.add_ns(LEASE.as_nanos() as u64) && !has_slept;
             if before.sequence > 0 && !held && just_now {
                 self.concurrency.on_locks_lost();
             }

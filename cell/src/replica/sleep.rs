@@ -63,6 +63,8 @@ pub(super) struct Sleep {
     is_asleep: AtomicBool,
     pub rest: Mutex<Option<Rest>>,
     pub woke: Mutex<Option<Instant>>,
+    /// The sequence of the lease with which it has slept.
+    pub woke_under: Mutex<u64>,
     /// Requests set the flag, and the maintenance turns it into a time.
     is_needed: AtomicBool,
     needed: Mutex<Instant>,
@@ -75,6 +77,7 @@ impl Default for Sleep {
             is_asleep: AtomicBool::new(false),
             rest: Mutex::default(),
             woke: Mutex::default(),
+            woke_under: Mutex::default(),
             is_needed: AtomicBool::new(false),
             needed: Mutex::new(Instant::now()),
         }

@@ -67,6 +67,7 @@ impl Replica {
         self.hear_leader();
         self.note_need();
         *self.sleep.woke.lock() = Some(Instant::now());
+        *self.sleep.woke_under.lock() = self.lease().sequence;
         self.end_sleep();
         if let Err(error) = self.start_group().await {
             return self.set_fault(format!("range {} does not wake: {error}", self.range_id));

@@ -56,9 +56,11 @@ impl Plain {
         let done = Reply::Done(DoneReply::default());
         self.check(&range, &request.span().start)?;
         Ok(match request {
-            Request::Get(r) => {
-                Reply::Get(GetReply { value: self.newest(&r.key).map(|v| v.1), skipped: false })
-            }
+            Request::Get(r) => Reply::Get(GetReply {
+                value: self.newest(&r.key).map(|v| v.1),
+                skipped: false,
+                deferral: None,
+            }),
             Request::Put(r) => self.put(&lease, &r.key, &r.value).await.map(|()| done)?,
             Request::ConditionalPut(r) => {
                 let actual = self.newest(&r.key).map(|v| v.1);

@@ -6,6 +6,7 @@ use crate::{
     draw::Drawn,
     report::CellReport,
     staged::Vote,
+    stored_lock::Deferral,
     task::TaskReply,
     transaction::{SequenceRange, TxnStatus},
 };
@@ -80,6 +81,9 @@ pub struct GetReply {
     /// Left out because of SKIP LOCKED.
     #[prost(bool, tag = "2")]
     pub skipped: bool,
+    /// The lock was to be stored, and is only in memory.
+    #[prost(message, optional, tag = "701")]
+    pub deferral: Option<Deferral>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, prost::Message)]
 pub struct Row {

@@ -115,6 +115,14 @@ pub struct Header {
     /// lock either way.
     #[prost(bool, tag = "470")]
     pub locks_only_absent: bool,
+    /// With `lock_generation`: the locks of single keys may stay in memory for now, which their replies then say. Cells before 0.9
+    /// store them.
+    #[prost(bool, tag = "701")]
+    pub may_defer_locks: bool,
+    /// Not 0: the batch stores locks that were deferred under the lease of this sequence. It fails unless the range knows that nobody
+    /// else can have had them since. Cells before 0.9 do not check that, so it waits for the upgrade.
+    #[prost(uint64, tag = "702")]
+    pub deferred_under: u64,
     /// A batch that asks for a cell's time also asks how far its replicas have come. Cells before 0.9 skip it.
     #[prost(bool, tag = "700")]
     pub wants_positions: bool,

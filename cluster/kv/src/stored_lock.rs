@@ -13,6 +13,17 @@ use prost::Message;
 
 const SPAN_PADDING: [u8; 32] = [0; 32];
 
+/// What a leaseholder promises of a lock that it keeps in memory for now (`Header::may_defer_locks`). Since release 0.9.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Message)]
+pub struct Deferral {
+    /// For `Header::deferred_under`, when the lock is to be stored.
+    #[prost(uint64, tag = "1")]
+    pub lease_sequence: u64,
+    /// A rival that gets the lock from a later leaseholder reads at or above it from then on.
+    #[prost(message, required, tag = "2")]
+    pub safe_below: Timestamp,
+}
+
 /// The lock of one transaction. It ends when its transaction is resolved there, as an intent does.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct StoredLock {

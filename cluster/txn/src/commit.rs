@@ -92,7 +92,10 @@ impl Coordinator {
         }
         let dated_until = self.write_dated().await?;
         self.buffer_number().await?;
-        let limit = self.confirm_stored_locks().await?.into_iter().chain(dated_until).min();
+        let has_deferred = self.state.lock().stored.storing.is_some();
+        let promised_until = if has_deferred { Box::pin(self.store_before_commit()).await? } else { None };
+        let limit =
+            self.confirm_stored_locks().await?.into_iter().chain(dated_until).chain(promised_until).min();
 
         let (nothing_written, all_buffered, below) = {
             let state = self.state.lock();
@@ -114,6 +117,7 @@ impl Coordinator {
             }
         }
 
+        Box::pin(self.store_all_deferred()).await?;
         self.state.lock().footprint.decide_stored_locks();
         let delegated = Box::pin(self.flush_and_delegate()).await?;
         self.check_required().await?;
@@ -123,7 +127,8 @@ impl Coordinator {
     /// Lays the last intents. If nothing can add a lock afterwards, the local records are delegated in the same round trip; returns
     /// those that are. A delegated record only lists the keys and says who decides, so it may come before its intents.
     async fn flush_and_delegate(self: &Arc<Self>) -> Result<Vec<DomicileId>, TxnError> {
-        let local = if self.allows_fast_writes() { self.state.lock().note_last_intents() } else { Vec::new() };
+        let local =
+            if self.allows_fast_writes() { self.state.lock().note_last_intents() } else { Vec::new() };
         if local.is_empty() {
             return self.flush().await.map(|()| Vec::new());
         }
@@ -131,7 +136,8 @@ impl Coordinator {
         self.start_heartbeat();
         self.ensure_records().await?;
         let delegations = local.iter().map(|domicile| self.end(*domicile, TxnStatus::Delegated, &[]));
-        let (flushed, records) = futures::future::join(self.flush(), futures::future::join_all(delegations)).await;
+        let (flushed, records) =
+            futures::future::join(self.flush(), futures::future::join_all(delegations)).await;
         flushed?;
 
         // A delegation that has failed is sent again before the decision, which then deals with its error.
@@ -163,7 +169,10 @@ impl Coordinator {
         Ok(CommitInfo { commit_ts: read_ts, one_phase: false, domiciles: 0 })
     }
 
-    async fn commit_in_two_phases(self: &Arc<Self>, delegated: &[DomicileId]) -> Result<CommitInfo, TxnError> {
+    async fn commit_in_two_phases(
+        self: &Arc<Self>,
+        delegated: &[DomicileId],
+    ) -> Result<CommitInfo, TxnError> {
         self.ensure_records().await?;
         for _ in 0..REFRESHES_MAX {
             if self.state.lock().weak.is_some() {
@@ -218,7 +227,8 @@ impl Coordinator {
             let deciding = state.footprint.deciding_domicile();
             (deciding, state.footprint.written().filter(|d| *d != deciding).collect::<Vec<_>>())
         };
-        let delegations = local.iter().filter(|d| !delegated.contains(d)).map(|d| self.end(*d, TxnStatus::Delegated, &[]));
+        let delegations =
+            local.iter().filter(|d| !delegated.contains(d)).map(|d| self.end(*d, TxnStatus::Delegated, &[]));
         let mut pushed = Timestamp::ZERO;
         for result in futures::future::join_all(delegations).await {
             pushed.forward(result?.write_ts);

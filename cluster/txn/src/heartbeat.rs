@@ -91,6 +91,7 @@ impl Coordinator {
     }
     /// Sends for the unreplicated locks once more; says whether there may be a next time.
     fn lock_again(self: &Arc<Self>) -> bool {
+        self.begin_storing();
         let (header, requests, watched, under_way) = {
             let state = self.state.lock();
             if matches!(state.phase, Phase::Aborted(_) | Phase::Ended) {

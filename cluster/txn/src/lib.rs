@@ -11,6 +11,7 @@
 //!   view               what a cursor sees
 //!   unlock             frees the locks that were taken since a savepoint
 //!   stored             locks that outlive their leaseholder
+//!   store_later        such locks of a short transaction, which need no replication
 //!   footprint          where locks may be, and where a record is
 //!   refresh            read spans: moves the read timestamp instead of restarting
 //!   export             settles the timestamp of the reads, so that others can read the same
@@ -69,6 +70,7 @@ mod settle;
 mod sole_read;
 mod staged;
 mod state;
+mod store_later;
 mod stored;
 mod task;
 mod transaction;

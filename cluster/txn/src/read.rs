@@ -139,8 +139,10 @@ impl Coordinator {
         let asked_keys: Vec<Key> = asked.iter().map(|at| keys[*at].clone()).collect();
         let read = self.get_at_ranges(&asked_keys, lock, wait, view, values).await?;
 
-        let mut replies: Vec<_> =
-            own.iter().map(|own| GetReply { value: own.clone().flatten(), skipped: false }).collect();
+        let mut replies: Vec<_> = own
+            .iter()
+            .map(|own| GetReply { value: own.clone().flatten(), skipped: false, deferral: None })
+            .collect();
         for (at, reply) in asked.into_iter().zip(read) {
             if own[at].is_none() || reply.skipped {
                 replies[at] = reply;
@@ -355,7 +357,9 @@ impl Coordinator {
                         if locking {
                             let mut granted = locked_keys(&requests, &reply);
                             granted.retain(|(_, lock)| *lock != LockStrength::None);
-                            self.state.lock().note_granted(granted, generation);
+                            let mut state = self.state.lock();
+                            state.note_granted(granted, generation);
+                            state.note_deferrals(&requests, &reply);
                         }
                         self.track(&requests, &limits, &reply, wait, view);
                         if self.state.lock().footprint.has_intents() {
@@ -386,7 +390,8 @@ impl Coordinator {
 
         // A follower serves only reads of sequence 0. Leaves and readers from `Db::begin_as` may not know where the intents are.
         let knows_intents = self.options.start.is_none() && !state.tasks.is_leaf();
-        let may_meet_own = |request: &Request| request.is_write() || state.has_intents_near(&request.span().start);
+        let may_meet_own =
+            |request: &Request| request.is_write() || state.has_intents_near(&request.span().start);
         let sequence = match view.sequence(state) {
             0 => 0,
             sequence if !knows_intents || requests.iter().any(may_meet_own) => sequence,
@@ -403,6 +408,7 @@ impl Coordinator {
         }
 
         header.lock_generation = state.store_locks_of(requests, view.basis);
+        header.may_defer_locks = header.lock_generation != 0 && state.may_defer_locks(requests);
         header.locks_only_absent = limits.locks_only_absent;
         header.skips_newer = limits.skips_newer;
         header.keys_max = limits.keys_max;

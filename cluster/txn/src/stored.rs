@@ -10,11 +10,27 @@
 //! ```
 
 use crate::{TxnError, coordinator::Coordinator, state::State, weak::Basis};
-use kv::{DomicileId, Request, Timestamp, key, transaction::HEARTBEAT_EXPIRY_MS};
-use std::{collections::BTreeSet, sync::Arc};
+use kv::{
+    BatchReply, DomicileId, Key, Reply, Request, Timestamp, key, mvcc::LockStrength, stored_lock::Deferral,
+    transaction::HEARTBEAT_EXPIRY_MS,
+};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 /// A statement that has so many locks keeps further ones in memory, where the commit proves them.
 const STATEMENT_LOCKS_MAX: usize = 10_000;
+/// Locks of one transaction that wait to be stored. Further ones are stored at once.
+const DEFERRED_LOCKS_MAX: usize = 256;
+
+/// A lock that waits to be stored: see `store_later`.
+#[derive(Clone, Copy)]
+pub(crate) struct DeferredLock {
+    pub strength: LockStrength,
+    /// Of its first grant. A later one may follow a loss.
+    pub deferral: Deferral,
+}
 
 /// What a coordinator knows of its stored locks.
 #[derive(Default)]
@@ -25,6 +41,15 @@ pub(crate) struct Stored {
     pub rollbacks: u32,
     /// The locks of the running statement.
     pub of_statement: usize,
+    /// See `Transaction::store_locks_later`.
+    pub may_defer: bool,
+    pub deferred: BTreeMap<Key, DeferredLock>,
+    /// Held while deferred locks are stored. Made with the first of them.
+    pub storing: Option<Arc<tokio::sync::Mutex<()>>>,
+    /// A rival may have had a deferred lock.
+    pub has_lost_one: bool,
+    /// The commit has taken the deferred locks over from the reminders.
+    pub is_committing: bool,
 }
 
 impl Stored {
@@ -51,8 +76,35 @@ impl State {
         self.stored.generation()
     }
 
+    /// `Header::may_defer_locks`. A lock under a savepoint is stored at once, so that no rollback races with its storing.
+    pub fn may_defer_locks(&self, requests: &[Request]) -> bool {
+        self.stored.may_defer
+            && !self.stored.is_committing
+            && self.footprint.layers.is_none()
+            && self.stored.deferred.len() + requests.len() <= DEFERRED_LOCKS_MAX
+    }
+
+    /// Notes the locks that ranges have granted without storing them.
+    pub fn note_deferrals(&mut self, requests: &[Request], reply: &BatchReply) {
+        for (request, union) in requests.iter().zip(&reply.replies) {
+            let Some(Reply::Get(got)) = &union.reply else { continue };
+            let Some(deferral) = got.deferral.filter(|_| request.is_write() && !got.skipped) else {
+                continue;
+            };
+            let (key, strength) = match request {
+                Request::Get(get) => (&get.key, get.lock()),
+                Request::Presence(asked) if got.value.is_some() => (&asked.key, LockStrength::KeyShare),
+                _ => continue,
+            };
+
+            self.stored.storing.get_or_insert_default();
+            let lock = self.stored.deferred.entry(key.clone()).or_insert(DeferredLock { strength, deferral });
+            lock.strength = lock.strength.strongest(strength);
+        }
+    }
+
     /// Notes the locks that a batch with this `Header::lock_generation` has got.
-    pub fn note_granted(&mut self, locks: Vec<(kv::Key, kv::mvcc::LockStrength)>, generation: u32) {
+    pub fn note_granted(&mut self, locks: Vec<(Key, LockStrength)>, generation: u32) {
         match generation {
             0 => self.footprint.granted(locks),
             _ => self.stored.of_statement += locks.len(),

@@ -1,6 +1,8 @@
 //! Cells: one StatefulSet for each zone, a name for each pod, and one budget over all of them.
 
-use super::{Input, container_security, nodes_of, owned, pod_security, probe, with_clock_source, with_traces};
+use super::{
+    Input, container_security, nodes_of, owned, pod_security, probe, with_clock_source, with_traces,
+};
 use crate::names::{LABEL_REGION, LABEL_ZONE, Names};
 use crate::ports;
 use crate::zones::Zone;

@@ -136,7 +136,9 @@ fn with_clock_source(mut own: Vec<Value>, input: &Input<'_>) -> Vec<Value> {
         None => return own,
         Some(crds::ClockSource::Kernel) => "kernel",
         Some(crds::ClockSource::NodeChrony) => {
-            own.push(json!({ "name": "NODE_IP", "valueFrom": { "fieldRef": { "fieldPath": "status.hostIP" } } }));
+            own.push(
+                json!({ "name": "NODE_IP", "valueFrom": { "fieldRef": { "fieldPath": "status.hostIP" } } }),
+            );
             "chrony=$(NODE_IP),kernel"
         }
     };

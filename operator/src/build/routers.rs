@@ -1,7 +1,9 @@
 //! Routers: a Deployment for each region, whose name they know, so that rows can live where their clients are. All are behind the Service
 //! that SQL clients know, and those of a region behind one of its own.
 
-use super::{Input, container_security, nodes_of, owned, pod_security, probe, with_clock_source, with_traces};
+use super::{
+    Input, container_security, nodes_of, owned, pod_security, probe, with_clock_source, with_traces,
+};
 use crate::names::{LABEL_REGION, Names};
 use crate::{ports, sites};
 use crds::{Region, Routers, ServiceType};

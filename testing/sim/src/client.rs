@@ -125,6 +125,9 @@ impl SimClient {
         let txn = self.process.db.begin(options).with_isolation(level);
         if txn.id().0[0].is_multiple_of(2) {
             txn.store_locks(); // as in a transaction block
+            if txn.allows_fast_writes() {
+                txn.store_locks_later();
+            }
         }
         SimTransaction {
             txn,

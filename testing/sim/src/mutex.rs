@@ -1,4 +1,4 @@
-//! Rows that are locked and never written, as mutexes under READ COMMITTED.
+//! Rows that never have a value, as mutexes under READ COMMITTED. Some holders have their locks stored later, and some delete the row.
 //!
 //! The holder reads the last ticket of its mutex, and adds the next under a key of its own. The tickets lie in another domicile, and
 //! no commit proves that read, so only the lock keeps two transactions from drawing the same number.
@@ -62,6 +62,9 @@ impl Mutex {
         let options = TxnOptions { statement_timeout_ms: STATEMENT_TIMEOUT_MS, ..Default::default() };
         let txn = client.process.db.begin(options).with_isolation(Isolation::ReadCommitted);
         txn.store_locks();
+        if rng.random_ratio(1, 2) {
+            txn.store_locks_later();
+        }
 
         let drawn = self.add_ticket(&txn, rng, unique).await;
         let has_committed = match drawn {
@@ -100,6 +103,9 @@ impl Mutex {
         sleep(Duration::from_millis(rng.random_range(0..think_ms_max))).await;
         txn.begin_statement();
         let ticket = [&self.tickets().start[..], &next.to_be_bytes(), &unique.to_be_bytes()].concat();
+        if rng.random_ratio(1, 4) {
+            txn.delete(self.row()).await?;
+        }
         txn.put(ticket, Vec::new()).await
     }
 

@@ -435,5 +435,7 @@ fn batch_of(header: &Header, range_id: u64, range_generation: u64, pieces: &[Pie
 
 /// Whether a transaction reads without locks, and nothing that it has written itself.
 fn reads_as_others_do(header: &Header, pieces: &[Piece]) -> bool {
-    header.txn.as_ref().is_some_and(|t| t.sequence == 0) && header.lock_generation == 0 && pieces.iter().all(|p| p.request.suits_followers())
+    header.txn.as_ref().is_some_and(|t| t.sequence == 0)
+        && header.lock_generation == 0
+        && pieces.iter().all(|p| p.request.suits_followers())
 }

@@ -311,7 +311,11 @@ mod tests {
                 &right,
                 reply(vec![
                     rows(&r),
-                    Reply::Get(GetReply { value: Some(Bytes::from_static(b"v")), skipped: false }),
+                    Reply::Get(GetReply {
+                        value: Some(Bytes::from_static(b"v")),
+                        skipped: false,
+                        deferral: None,
+                    }),
                 ]),
             )
             .unwrap();

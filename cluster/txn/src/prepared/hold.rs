@@ -150,6 +150,9 @@ impl Coordinator {
         self.end_statement().await?;
         self.prepare_weak_commit().await?;
         self.store_remembered_locks().await?;
+        // Its proofs may take more locks, and nobody would store those later.
+        self.state.lock().stored.may_defer = false;
+        self.store_all_deferred().await?;
 
         // A key with a buffered write will be kept by its intent.
         let mut held = {

@@ -212,6 +212,7 @@ impl Coordinator {
             let state = &mut *self.state.lock();
             if reads.are_locking() {
                 state.note_granted(locked_keys(requests, &reply), generation);
+                state.note_deferrals(requests, &reply);
                 state.note_locks(requests, &reply, at);
             }
             if !matches!(aim, Aim::Newest(_)) {

@@ -22,6 +22,7 @@ mod silence;
 mod staged;
 mod sole_read;
 mod statements;
+mod store_later;
 mod strengths;
 mod summing;
 mod tasks;

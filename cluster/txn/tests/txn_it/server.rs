@@ -176,14 +176,14 @@ impl Eval<'_> {
                     && lock.timestamp <= self.limit.max(self.at));
             if !self.is_own(lock) && blocks {
                 if self.skip {
-                    return Ok(GetReply { value: None, skipped: true });
+                    return Ok(GetReply { value: None, skipped: true, deferral: None });
                 }
                 return Err(Stop::Locked { key: key.clone(), lock: lock.clone() });
             }
             if self.is_own(lock)
                 && let Some(own) = self.txn.as_ref().and_then(|t| lock.value_at(t.sequence, &t.ignored))
             {
-                return Ok(GetReply { value: own.value.clone(), skipped: false });
+                return Ok(GetReply { value: own.value.clone(), skipped: false, deferral: None });
             }
         }
         if locking {
@@ -210,7 +210,7 @@ impl Eval<'_> {
             .into());
         }
         let value = versions.and_then(|v| v.range(..=self.at).next_back()).and_then(|(_, v)| v.clone());
-        Ok(GetReply { value, skipped: false })
+        Ok(GetReply { value, skipped: false, deferral: None })
     }
     fn remember(&mut self, span: Span) {
         let by = self.id();

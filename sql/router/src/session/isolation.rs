@@ -120,8 +120,12 @@ impl Session {
 
     /// A statement outside of a block runs again if it has lost a lock, so only a block pays for stored ones.
     pub(super) fn store_locks_in_block(&self, txn: &Transaction, catalog: &tables::SessionCatalog) {
-        if self.in_block() && catalog.snapshot.cluster_version.allows(catalog::Feature::ReplicatedLocks) {
+        let version = catalog.snapshot.cluster_version;
+        if self.in_block() && version.allows(catalog::Feature::ReplicatedLocks) {
             txn.store_locks();
+            if version.allows(catalog::Feature::Of0_9("locks that are stored later")) {
+                txn.store_locks_later();
+            }
         }
     }
 

@@ -196,7 +196,11 @@ impl Locker {
         let &[tag] = tags else { return None };
         let mut state = self.state.lock();
         let is_new = write == Write::IfChanged && !state.granted.contains_key(&tag);
-        state.last_row.take().filter(|row| row.tag == tag).or_else(|| is_new.then(|| Queue { tag, claims: Vec::new() }))
+        state
+            .last_row
+            .take()
+            .filter(|row| row.tag == tag)
+            .or_else(|| is_new.then(|| Queue { tag, claims: Vec::new() }))
     }
 
     async fn outwait_doubt(&self) {

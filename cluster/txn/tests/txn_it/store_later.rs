@@ -1,0 +1,125 @@
+//! Locks that are stored only if their transaction lasts: what they spare, and that no holder commits after a rival has had one.
+
+use crate::{
+    bytes,
+    cells::Cells,
+    faults::Faults,
+    presence::{begin, parent, with_parent},
+    row,
+};
+use kv::{
+    Key, Request, Timestamp,
+    request::{AdminTransferLease, RangeInfo, WaitPolicy},
+    transaction::LOCK_AGAIN_INTERVAL_MS,
+};
+use std::{sync::Arc, time::Duration};
+use txn::{Db, Isolation, Transaction, TxnErrorKind};
+
+fn holder(db: &Db) -> Transaction {
+    let txn = begin(db).with_isolation(Isolation::ReadCommitted);
+    txn.store_locks();
+    txn.store_locks_later();
+    txn
+}
+
+async fn lock(txn: &Transaction, key: Key) {
+    txn.begin_statement();
+    txn.clone().at_snapshot(Timestamp::ZERO).get_for_update(key, WaitPolicy::Block).await.unwrap();
+    txn.fix_snapshot();
+}
+
+async fn range_info(db: &Db) -> kv::reply::RangeInfoReply {
+    let mut reply = db.send(vec![Request::RangeInfo(RangeInfo { key: parent() })], 30_000).await.unwrap();
+    let Some(kv::Reply::RangeInfo(info)) = reply.replies.pop().unwrap().reply else {
+        panic!("no range info")
+    };
+    info
+}
+
+async fn move_lease_once(db: &Db) {
+    let target_store = range_info(db).await.lease.unwrap().store_id % 3 + 1;
+    let transfer = AdminTransferLease { key: parent(), target_store };
+    db.send(vec![Request::AdminTransferLease(transfer)], 30_000).await.unwrap();
+}
+
+/// A holder of `parent()`, whose requests for locks no longer get through.
+async fn silenced_holder(cells: &Cells, locked_for: Duration) -> (Transaction, Arc<Faults>) {
+    let faults = Faults::new(cells.transport(), 1, 0, 0);
+    let txn = holder(&cells.db_over(faults.clone()));
+    lock(&txn, parent()).await;
+    tokio::time::sleep(locked_for).await;
+    *faults.filter.lock() = Some(Box::new(|r| !matches!(r, Request::Get(get) if get.lock != 0)));
+    (txn, faults)
+}
+
+async fn is_locked(db: &Db) -> bool {
+    let rival = begin(db);
+    let got = rival.get_for_update(parent(), WaitPolicy::Skip).await.unwrap();
+    rival.commit().await.unwrap();
+    got.skipped
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_short_transaction_replicates_its_locks_together_or_not_at_all() {
+    const ROWS: u64 = 20;
+    let (_cells, db) = with_parent().await;
+    let before = range_info(&db).await.applied_index;
+
+    let txn = holder(&db);
+    for n in 100..100 + ROWS {
+        lock(&txn, row(16, n)).await;
+        if n % 2 == 0 {
+            txn.delete(row(16, n)).await.unwrap();
+        }
+    }
+    txn.await_release_at_end();
+    txn.commit().await.unwrap();
+
+    // The locks of the rows that are not written, the commit, the release, and perhaps an extension of the lease.
+    let commands = range_info(&db).await.applied_index - before;
+    assert!(commands <= 4, "{commands} commands for {ROWS} locks");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_lock_that_lasts_is_stored_and_then_needs_no_reminder() {
+    let (cells, db) = with_parent().await;
+    let (txn, _faults) = silenced_holder(&cells, Duration::from_millis(3 * LOCK_AGAIN_INTERVAL_MS)).await;
+    txn.put(row(17, 1), bytes(1)).await.unwrap();
+
+    move_lease_once(&db).await;
+    assert!(is_locked(&db).await);
+    txn.commit().await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_next_leaseholder_stores_a_deferred_lock_before_any_rival_gets_it() {
+    let (_cells, db) = with_parent().await;
+    let txn = holder(&db);
+    lock(&txn, parent()).await;
+    txn.put(row(17, 1), bytes(1)).await.unwrap();
+
+    move_lease_once(&db).await;
+    assert!(is_locked(&db).await);
+    txn.commit().await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_holder_does_not_commit_after_a_rival_has_had_its_lock_and_left_no_trace() {
+    for writes_the_row in [false, true] {
+        let (cells, db) = with_parent().await;
+        let (txn, faults) = silenced_holder(&cells, Duration::ZERO).await;
+        if writes_the_row {
+            txn.delete(parent()).await.unwrap();
+        } else {
+            txn.put(row(17, 1), bytes(1)).await.unwrap();
+        }
+
+        move_lease_once(&db).await;
+        assert!(!is_locked(&db).await, "the lock is lost");
+        *faults.filter.lock() = None;
+
+        assert_eq!(txn.commit().await.unwrap_err().kind(), TxnErrorKind::Restart);
+        assert_eq!(db.get(parent()).await.unwrap(), Some(bytes(0)));
+        assert_eq!(db.get(row(17, 1)).await.unwrap(), None);
+    }
+}
