@@ -115,6 +115,12 @@ pub struct Options {
     /// After so many seconds of silence a cell's replicas are made anew on others
     #[arg(long, value_name = "SECONDS", default_value_t = 300)]
     lost_after: u64,
+    /// Replicas that may move at once in the cluster, and eight times as many for ranges that lack a copy; the same for all cells
+    #[arg(long, value_name = "N", default_value_t = 4, value_parser = clap::value_parser!(u16).range(1..=1_024))]
+    changes_max: u16,
+    /// What the cell sends each second at most to make copies of ranges on others
+    #[arg(long, value_name = "MIB", default_value_t = 64, value_parser = clap::value_parser!(u32).range(1..))]
+    snapshot_rate: u32,
     /// Ranges with more bytes than this are cut in two; for tests
     #[arg(long, value_name = "BYTES", hide = true)]
     split_bytes: Option<u64>,
@@ -242,6 +248,8 @@ fn node_parts(
         catalog: Arc::new(SqlCatalog { dialer, databases: Default::default() }),
         policies: Arc::new(CellSettings {
             injected,
+            changes_max: options.changes_max.into(),
+            snapshot_bytes_per_second: u64::from(options.snapshot_rate) << 20,
             disk_reserve_bytes: options
                 .disk_reserve
                 .map_or(cell::node::reserve::on_disk_of(disk_bytes), |mib| mib << 20),

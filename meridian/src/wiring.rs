@@ -103,6 +103,8 @@ pub struct CellSettings {
     /// Versions that were replaced longer ago are collected.
     pub collect_after: Duration,
     pub split_sizes: SplitSizes,
+    pub changes_max: usize,
+    pub snapshot_bytes_per_second: u64,
     /// The directory of its store.
     pub store: std::path::PathBuf,
     pub query_memory: Arc<exec::SharedMemory>,
@@ -118,6 +120,8 @@ impl CellPolicies for CellSettings {
             disk_reserve_bytes: self.disk_reserve_bytes,
             collect_after: self.collect_after,
             split_sizes: self.split_sizes,
+            changes_max: self.changes_max,
+            snapshot_bytes_per_second: self.snapshot_bytes_per_second,
             injected: self.injected.clone(),
             travel: Some(TravelPolicies::new(db.clone())),
             splits: Some(schema::cuts::GroupSplits::new(db.clone())),

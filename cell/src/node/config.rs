@@ -94,6 +94,10 @@ pub struct CellConfig {
     pub collect_every: Duration,
     /// A range without a request for so long goes to sleep; see `Cell::allow_sleep`.
     pub sleep_after: Duration,
+    /// What all snapshots that the cell sends take together of the network and of the receivers' disks, at most. Not 0.
+    pub snapshot_bytes_per_second: u64,
+    /// See `placement::Budget::of`. It counts while the cell drives the placement.
+    pub changes_max: usize,
     /// Says which rows may leave their region; `None`: all.
     pub travel: Option<Arc<dyn TravelPolicy>>,
     /// Says where a large range is cut; `None`: in its middle.
@@ -147,6 +151,8 @@ impl CellConfig {
             collect_after: collect::AFTER,
             collect_every: collect::EVERY,
             sleep_after: idle::SLEEP_AFTER,
+            snapshot_bytes_per_second: crate::replica::snapshot::BYTES_PER_SECOND,
+            changes_max: crate::placement::CHANGES_MAX,
             travel: None,
             splits: None,
             programs: None,

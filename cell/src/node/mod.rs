@@ -165,6 +165,7 @@ impl Cell {
                 config.blocking,
             )?;
             shared.injected = config.injected.clone();
+            shared.snapshot_bytes_per_second = config.snapshot_bytes_per_second;
             let inner = Arc::new(Inner {
                 shared: Arc::new(shared),
                 dead_spans,
@@ -288,6 +289,10 @@ impl Cell {
     /// The estimated size of all replicas.
     pub fn replica_bytes(&self) -> u64 {
         self.inner.slots.read().values().map(|slot| slot.replica.applied().bytes).sum()
+    }
+
+    pub fn changes_max(&self) -> usize {
+        self.inner.config.changes_max
     }
 
     /// For how long the past can be read.

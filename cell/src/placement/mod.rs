@@ -29,6 +29,21 @@ use target::{Flaw, Map, may_hold, room, voters_wanted};
 /// Changes at a time in the whole cluster. A replica that is copied counts as one: each is a snapshot.
 pub const CHANGES_MAX: usize = 4;
 
+/// How many changes may be under way in the whole cluster when another begins.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Budget {
+    pub changes_max: usize,
+    /// For a range that lacks a voter or has lost a replica.
+    pub rebuilds_max: usize,
+}
+
+impl Budget {
+    /// A range that is short of a copy is one failure nearer to a standstill, so many more of those move at once.
+    pub fn of(changes_max: usize) -> Budget {
+        Budget { changes_max, rebuilds_max: changes_max.saturating_mul(8) }
+    }
+}
+
 /// What may be expected of a cell.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Standing {
@@ -85,6 +100,17 @@ pub fn advise<'a>(
     matching: &[Vec<RangeId>],
     domicile: impl Fn(&RangeDescriptor) -> &'a DomicileDescriptor,
 ) -> Vec<Advice> {
+    advise_within(Budget { changes_max: CHANGES_MAX, rebuilds_max: CHANGES_MAX }, cells, ranges, matching, domicile)
+}
+
+/// As [`advise`], with other bounds.
+pub fn advise_within<'a>(
+    budget: Budget,
+    cells: &[CellState],
+    ranges: &[RangeDescriptor],
+    matching: &[Vec<RangeId>],
+    domicile: impl Fn(&RangeDescriptor) -> &'a DomicileDescriptor,
+) -> Vec<Advice> {
     let mut replicas: BTreeMap<StoreId, usize> = BTreeMap::new();
     for store in ranges.iter().flat_map(|r| &r.replicas).map(|r| r.store()) {
         *replicas.entry(store).or_default() += 1;
@@ -102,11 +128,15 @@ pub fn advise<'a>(
     order.extend(rest);
     for balance in [false, true] {
         for n in order.iter().copied() {
-            let (range, free) = (&ranges[n], CHANGES_MAX.saturating_sub(under_way));
+            let (range, wanted) = (&ranges[n], domicile(&ranges[n]));
+            let voters = range.replicas.iter().filter(|r| r.votes()).count();
+            let is_short = voters < voters_wanted(wanted)
+                || range.replicas.iter().any(|r| map.standing(r.store()) == Standing::Lost);
+            let changes_max = if is_short && !balance { budget.rebuilds_max } else { budget.changes_max };
+            let free = changes_max.saturating_sub(under_way);
             if balance && all[n].as_ref().is_some_and(|a| a.is_change() || a.has_no_place || free == 0) {
                 continue;
             }
-            let wanted = domicile(range);
             let step = match balance {
                 false => map.next_step(range, wanted, free.max(1)),
                 true => match sets.step(&map, range, wanted) {
@@ -117,7 +147,7 @@ pub fn advise<'a>(
             let mut advice = map.advice(range, wanted, step);
             if advice.is_change() && !range.is_changing() {
                 if free == 0 {
-                    advice.why = format!("waits for {CHANGES_MAX} other changes; then: {}", advice.why);
+                    advice.why = format!("waits for {changes_max} other changes; then: {}", advice.why);
                     advice.changes.clear();
                 } else {
                     under_way += map.note(range, &advice.changes);

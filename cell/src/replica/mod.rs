@@ -95,6 +95,7 @@ pub struct Shared {
     pub stopping: watch::Sender<bool>,
     /// Snapshots are sent one at a time.
     pub sending: tokio::sync::Mutex<()>,
+    pub(crate) snapshot_bytes_per_second: u64,
     pub host: OnceLock<std::sync::Weak<dyn Host>>,
     /// Set by the simulator only.
     pub faults: OnceLock<Arc<crate::faults::Faults>>,
@@ -208,6 +209,7 @@ impl Shared {
             leaving: AtomicBool::new(false),
             stopping: watch::Sender::new(false),
             sending: tokio::sync::Mutex::default(),
+            snapshot_bytes_per_second: snapshot::BYTES_PER_SECOND,
             host: OnceLock::new(),
             faults: OnceLock::new(),
             injected: None,

@@ -21,8 +21,8 @@ use std::{
 
 /// Bytes of one part, about: a message that does not hold up others for long.
 const PART_BYTES: usize = 256 << 10;
-/// What all snapshots of a cell together take of the network and of the receiver's disk, at most.
-const BYTES_PER_SECOND: u64 = 64 << 20;
+/// What all snapshots of a cell together take of the network and of the receiver's disk, unless it is set otherwise.
+pub const BYTES_PER_SECOND: u64 = 64 << 20;
 /// How long the receiver may take for a part, and for the installation at the end.
 const PART_WAIT: Duration = Duration::from_secs(10);
 const INSTALL_WAIT: Duration = Duration::from_secs(120);
@@ -75,7 +75,7 @@ impl Replica {
             let late =
                 || TransportError::Lost { to: store, why: format!("no answer within {} s", wait.as_secs()) };
             let answer = tokio::time::timeout(wait, answer).await.map_err(|_| late())??;
-            tokio::time::sleep(Duration::from_micros(bytes * 1_000_000 / BYTES_PER_SECOND)).await;
+            tokio::time::sleep(Duration::from_micros(bytes * 1_000_000 / self.shared.snapshot_bytes_per_second)).await;
             Ok::<Bytes, TransportError>(answer)
         };
         send(SnapshotPart::new(snapshot, number, local.encode_head()), PART_WAIT).await?;

@@ -11,7 +11,7 @@ use crate::system_goal;
 use crate::view::{LocalCells, NEVER, View};
 use cell::{
     node::Cell,
-    placement::{Advice, LeaseMove, advise_leases_together},
+    placement::{Advice, Budget, LeaseMove, advise_leases_together},
 };
 use kv::{
     RangeDescriptor, RangeId, Request, StoreId,
@@ -51,7 +51,8 @@ pub async fn run(cell: &Cell, db: &Db, lost_after: Duration, observe: impl Fn(Op
         let watched = if drives { since.get_or_insert_with(Instant::now).elapsed() } else { Duration::ZERO };
         let lost_after = if watched < lost_after { NEVER } else { lost_after };
         let look = async {
-            let view = View::read_cells(db, &mut known, None, lost_after).await?;
+            let mut view = View::read_cells(db, &mut known, None, lost_after).await?;
+            view.budget = Budget::of(cell.changes_max());
             if sends_home {
                 held.send_home(cell, db, &view).await;
             }

@@ -2,7 +2,7 @@
 
 use crate::error::ControlResult;
 use crate::registry::{self, DomicilesById, KnownDomiciles, Order};
-use cell::placement::{Advice, CellState, HeldLease, Standing, advise, leaders};
+use cell::placement::{Advice, Budget, CHANGES_MAX, CellState, HeldLease, Standing, advise_within, leaders};
 use futures::StreamExt as _;
 use kv::{CellDescriptor, DomicileDescriptor, DomicileId, RangeDescriptor, RangeId, StoreId, Timestamp, key};
 use std::collections::BTreeMap;
@@ -39,6 +39,8 @@ pub struct View {
     steady: Vec<CellState>,
     /// Domiciles that do not answer: of their ranges only the first is known.
     pub silent: Vec<DomicileId>,
+    /// Of `advise`. The driver puts that of its cell here.
+    pub budget: Budget,
     orders: BTreeMap<StoreId, Order>,
     domiciles: DomicilesById,
     /// What is wanted of a range whose domicile has no row yet.
@@ -197,6 +199,7 @@ impl View {
             cells,
             steady,
             silent: Vec::new(),
+            budget: Budget::of(CHANGES_MAX),
             matching: Vec::new(),
             descriptors,
             ranges,
@@ -209,7 +212,7 @@ impl View {
 
     /// What should happen to each range, in their order.
     pub fn advise(&self) -> Vec<Advice> {
-        advise(&self.cells, &self.ranges, &self.matching, |r| self.domicile(r))
+        advise_within(self.budget, &self.cells, &self.ranges, &self.matching, |r| self.domicile(r))
     }
 
     pub fn domiciles(&self) -> impl Iterator<Item = &DomicileDescriptor> {
