@@ -170,6 +170,9 @@ impl Inner {
         if self.slot(range.id()).is_none() && LocalState::exists(state, range.id()).map_err(refused)? {
             return Err(refused(format_args!("range {} is being born here, or does not load", range.id())));
         }
+        if self.damage.touches(&range.span) {
+            return Err(refused(format_args!("damaged rows lie in the span of range {} here", range.id())));
+        }
         let buried = state::tombstone(state, range.id()).map_err(refused)?;
         if buried.is_some_and(|t| replica.0 < t.next_replica_id) {
             return Err(refused(format_args!("{replica} of range {} was here and is gone", range.id())));

@@ -1,7 +1,7 @@
 //! Starts the replicas of a cell: those that its store has, and new ones.
 //!
-//! A range that fails to start is never retired, and the store takes no other range in its span. One whose local rows do not
-//! decode has no known span, and so blocks none.
+//! The store takes no other range in the span of one that fails to start, until that is replaced (`rebuild`). One whose descriptor
+//! does not decode has no known span: it blocks none, and stays.
 
 use super::{CellError, Inner, Slot};
 use crate::{

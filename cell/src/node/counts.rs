@@ -40,6 +40,7 @@ impl Cell {
             writes_shed: "writes turned away because the store was behind",
             assertions_failed: "safety checks that failed and stopped a replica",
             replicas_restarted: "stopped replicas that were started again",
+            replicas_given_up: "damaged replicas that left their ranges to be made anew",
             sleeps: "times that a replica fell asleep",
             wakes: "times that a replica woke",
         });

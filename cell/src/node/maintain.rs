@@ -86,7 +86,7 @@ pub(super) async fn run(cell: Weak<Inner>) {
         inner.look_at_clock();
         if looks.is_due(FORGOTTEN_EVERY, 0) {
             let inner = inner.clone();
-            tokio::spawn(async move { inner.retire_forgotten().await });
+            tokio::spawn(async move { tokio::join!(inner.retire_forgotten(), inner.rebuild()) });
         }
         if looks.is_due(SIZES_EVERY, 0) {
             splits.forget_gone(&inner);

@@ -15,7 +15,7 @@
 //! reads from elsewhere  -> travel, before the executor
 //! scans with a program  -> programs, around the executor
 //! staged commits        -> tallies, behind the executor
-//! faults on request     -> injection
+//! faults on request     -> injection                     rebuild:  replicas that are damaged
 //! a wrong clock         -> fence                         idle, roll_call: ranges that sleep
 //!                                                        quiet:    fewer looks while nothing happens
 //! ```
@@ -41,6 +41,7 @@ mod outsiders;
 pub mod persist;
 mod programs;
 pub mod publish;
+mod rebuild;
 pub mod reserve;
 mod restart;
 mod retire;
@@ -63,7 +64,7 @@ use crate::{
     execute::Faults,
     injected::{CutPeers, FaultyLog},
     raft::{log::write_synced, network},
-    replica::{Counters, Host, Replica, Shared, install, state::LocalState},
+    replica::{Counters, Host, Replica, Shared, install, state::{self, LocalState}},
     seam::{LogChange, StoreError},
 };
 use futures::future::BoxFuture;
@@ -109,6 +110,7 @@ pub(crate) struct Inner {
     slots: RwLock<BTreeMap<RangeId, Slot>>,
     /// Ranges whose rows do not load: named, not served.
     broken: Mutex<BTreeMap<RangeId, String>>,
+    damage: rebuild::Damage,
     born: Notify,
     births: tokio::sync::Mutex<()>,
     arrivals: Mutex<BTreeMap<RangeId, arrivals::Arrival>>,
@@ -171,6 +173,7 @@ impl Cell {
                 dead_spans,
                 slots: RwLock::default(),
                 broken: Mutex::default(),
+                damage: rebuild::Damage::default(),
                 born: Notify::new(),
                 births: tokio::sync::Mutex::default(),
                 arrivals: Mutex::default(),
@@ -198,11 +201,17 @@ impl Cell {
             let state = inner.config.state.clone();
             for removed in inner.config.blocking.run(move || install::recover(&*state)).await? {
                 write_synced(&inner.config.log, removed, vec![LogChange::Remove]).await?;
+                if let Some(span) = install::uncleared(&*inner.config.state, removed)? {
+                    inner.note_uncleared(removed, span, "they did not read back at the start");
+                }
             }
             for range in LocalState::list(&*inner.config.state)? {
                 if let Err(e) = inner.load(range).await {
                     tracing::error!(%range, store = %inner.config.store_id, "range is not served: {e}");
                     inner.broken.lock().insert(range, e.to_string());
+                    if let Ok(Some(stored)) = state::descriptor(&*inner.config.state, range) {
+                        inner.shared.unstarted.lock().insert(range, stored.span);
+                    }
                 }
             }
             inner.look_at_clock();

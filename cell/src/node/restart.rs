@@ -14,7 +14,7 @@ use std::{
 const PAUSE: Duration = Duration::from_secs(5);
 
 impl Cell {
-    /// The fault of the replica that was restarted last, if any was.
+    /// The fault of the replica that was restarted last, or else of the first that was given up.
     pub fn last_restart_cause(&self) -> Option<String> {
         self.inner.last_restart_cause.lock().clone()
     }

@@ -6,13 +6,13 @@
 use super::{Cell, CellError, Inner};
 use crate::{
     raft::log::write_synced,
-    replica::{install, state::LocalState},
+    replica::{install, state},
     seam::{LogChange, StoreError},
     transport::TransportError,
 };
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use kv::{BatchRequest, DomicileId, RangeDescriptor, RangeId, ReplicaId, Reply, Request, request::RangeInfo};
+use kv::{BatchRequest, DomicileId, RangeDescriptor, RangeId, ReplicaId, Reply, Request, Span, request::RangeInfo};
 use std::{sync::Arc, time::Duration};
 
 /// A replica that no leader speaks to for so long asks whether it is still one.
@@ -62,25 +62,42 @@ impl Inner {
             return Err(StoreError::Refused("the cell is stopping".to_owned()));
         }
 
-        let Some(slot) = self.slot(range).filter(|s| s.replica.replica_id() < below) else { return Ok(()) };
-        slot.replica.stop().await;
-        slot.replica.end_reads();
+        let Some(span) = self.stop_for_good(range, below).await? else { return Ok(()) };
 
-        // A replica that failed between two splits still shows the span of a right half.
-        let state = self.config.state.clone();
-        let stored = LocalState::load(&*state, range).ok().flatten();
-        let span =
-            stored.map_or_else(|| slot.replica.descriptor().span.clone(), |local| local.descriptor.span);
-        self.config.blocking.run(move || install::bury(&*state, range, &span, below.0)).await?;
+        let (state, buried) = (self.config.state.clone(), span.clone());
+        self.config.blocking.run(move || install::bury(&*state, range, &buried, below.0)).await?;
         write_synced(&self.config.log, range, vec![LogChange::Remove]).await?;
-        let state = self.config.state.clone();
-        self.config.blocking.run(move || install::clear_buried(&*state, range)).await?;
+        self.clear_buried(range, span).await?;
+
         // Only now may another replica get the span.
         self.slots.write().remove(&range);
         self.shared.unstarted.lock().remove(&range);
+        self.broken.lock().remove(&range);
         tracing::info!(%range, store = %self.config.store_id, "a replica that is no member any more is gone");
         Ok(())
     }
+    /// Stops this store's replica of a range if its id is `below`, and returns the span of its rows.
+    async fn stop_for_good(&self, range: RangeId, below: ReplicaId) -> Result<Option<Span>, StoreError> {
+        let stored = || state::descriptor(&*self.config.state, range).ok().flatten();
+        if let Some(slot) = self.slot(range) {
+            if slot.replica.replica_id() >= below {
+                return Ok(None);
+            }
+            slot.replica.stop().await;
+            slot.replica.end_reads();
+            // A replica that failed between two splits still shows the span of a right half.
+            return Ok(Some(stored().map_or_else(|| slot.replica.descriptor().span.clone(), |own| own.span)));
+        }
+
+        let is_broken = self.broken.lock().contains_key(&range);
+        let is_meant = |own: &RangeDescriptor| own.replica_on(self.config.store_id).is_some_and(|r| r.replica() < below);
+        let Some(own) = stored().filter(|own| is_broken && is_meant(own)) else { return Ok(None) };
+        match self.ranges_within(&own.span).into_iter().find(|other| *other != range) {
+            Some(other) => Err(StoreError::Refused(format!("range {range} does not load, and overlaps {other}"))),
+            None => Ok(Some(own.span)),
+        }
+    }
+
     /// Asks for each replica without a leader, or without followers, whether its range has gone on without it. For the maintenance of the cell.
     pub(super) async fn retire_forgotten(&self) {
         let (Some(sender), Ok(_one)) = (self.sender(), self.asking.try_lock()) else { return };

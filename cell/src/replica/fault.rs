@@ -41,7 +41,7 @@ impl Replica {
         self.group_stopped(&stopped)
     }
 
-    /// Stops the replica until the process restarts, because a store failed or holds something wrong.
+    /// Stops the replica until it is replaced (`node::rebuild`) or the process restarts, because a store failed or holds something wrong.
     pub(crate) fn set_fault(&self, text: String) {
         self.halt(Suspect::Stores, text);
     }
@@ -61,6 +61,12 @@ impl Replica {
     pub(crate) async fn guarded<T>(&self, work: impl Future<Output = T>) -> Result<T, KvError> {
         let outcome = panics::catch_async(work).await;
         outcome.map_err(|why| KvError::bug(self.fail_assertion(Suspect::Memory, why)))
+    }
+
+    /// Why the replica has stopped, if only a copy from its peers can mend it.
+    pub(crate) fn damage(&self) -> Option<String> {
+        let text = self.fault()?;
+        self.restartable_since().is_none().then_some(text)
     }
 
     /// When the replica stopped, if a start from its stores would mend it.

@@ -154,14 +154,23 @@ pub fn bury(
 /// The store failed.
 pub fn clear_buried(store: &dyn StateStore, range: RangeId) -> Result<(), StoreError> {
     let marker = row(range, TAG_CLEARING);
-    let Some(span) = store.get(Keyspace::Local, &marker)? else { return Ok(()) };
-    clear(store, &Span::decode(span).map_err(|e| corrupt("span of a removed replica", e))?)?;
+    let Some(span) = uncleared(store, range)? else { return Ok(()) };
+    clear(store, &span)?;
     let mut batch = WriteBatch::default();
     batch.delete(Keyspace::Local, &marker);
     store.write(&[&batch])?;
 
     // A cell whose other ranges sleep would keep the deletions in memory for ever.
     store.persist()
+}
+
+/// The span of a buried replica, as long as not all of its rows are deleted.
+///
+/// # Errors
+/// The store failed.
+pub fn uncleared(store: &dyn StateStore, range: RangeId) -> Result<Option<Span>, StoreError> {
+    let span = store.get(Keyspace::Local, &row(range, TAG_CLEARING))?;
+    span.map(Span::decode).transpose().map_err(|e| corrupt("span of a removed replica", e))
 }
 
 /// Takes up what a crash cut off: before any replica starts. Returns the ranges whose replicas were removed; their logs
@@ -180,8 +189,11 @@ pub fn recover(store: &dyn StateStore) -> Result<Vec<RangeId>, StoreError> {
                 finish_install(store, range, &install)?;
             }
             TAG_CLEARING => {
-                clear_buried(store, range)?;
-                removed.push(range);
+                // `uncleared` still lists rows that do not read back.
+                match clear_buried(store, range) {
+                    Ok(()) | Err(StoreError::Corrupt(_)) => removed.push(range),
+                    Err(error) => return Err(error),
+                }
             }
             _ => {}
         }

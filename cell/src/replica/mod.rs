@@ -153,6 +153,8 @@ pub struct Counters {
     pub assertions_failed: AtomicU64,
     /// Stopped replicas that were started again from their stores.
     pub replicas_restarted: AtomicU64,
+    /// Damaged replicas that were ordered out of their ranges.
+    pub replicas_given_up: AtomicU64,
     pub sleeps: AtomicU64,
     pub wakes: AtomicU64,
 }

@@ -293,6 +293,16 @@ pub fn newest_version(reader: &dyn StateReader, range: RangeId) -> Option<Timest
     applied.newest.or_else(|| applied.newest_under(&LeaseState::decode(get(TAG_LEASE)?).ok()?.lease))
 }
 
+/// The descriptor of a range whose other rows may not load.
+///
+/// # Errors
+/// The store failed, or the descriptor is corrupt too.
+pub fn descriptor(reader: &dyn StateReader, range: RangeId) -> Result<Option<RangeDescriptor>, StoreError> {
+    let bytes = reader.get(Keyspace::Local, &row(range, TAG_DESCRIPTOR))?;
+    let corrupt = |e| StoreError::Corrupt(format!("descriptor of range {range} in the local keyspace: {e}"));
+    bytes.map(RangeDescriptor::decode).transpose().map_err(corrupt)
+}
+
 pub fn put_descriptor(batch: &mut WriteBatch, descriptor: &RangeDescriptor) {
     batch.put(Keyspace::Local, &row(descriptor.id(), TAG_DESCRIPTOR), &descriptor.encode_to_vec());
 }

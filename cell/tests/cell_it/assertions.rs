@@ -62,7 +62,7 @@ async fn a_bad_command_stops_its_proposer_and_never_reaches_the_log() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_replica_whose_state_differs_stops_at_apply_and_stays_down() {
+async fn a_replica_whose_state_differs_stops_at_apply_and_leaves_its_range() {
     let (c, client) = cluster().await;
     client.put(1, "x").await.unwrap();
     let follower = c.leaseholder(FIRST).unwrap() % 3 + 1;
@@ -76,9 +76,11 @@ async fn a_replica_whose_state_differs_stops_at_apply_and_stays_down() {
     c.start(follower).await;
     client.put(9, "y").await.unwrap();
 
-    tokio::time::sleep(std::time::Duration::from_secs(30)).await;
     assert!(only_fault(&c, follower).await.contains("outside the range"));
-    assert_eq!(c.cell(follower).last_restart_cause(), None);
+
+    until("the replica is gone", 60, || !c.statuses(FIRST).contains_key(&follower)).await;
+    assert_eq!(c.cell(follower).counters().replicas_restarted.load(Ordering::Relaxed), 0);
+    assert!(c.cell(follower).last_restart_cause().unwrap().contains("outside the range"));
     assert_eq!(client.get(9).await.unwrap(), "y");
 }
 

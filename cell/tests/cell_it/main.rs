@@ -20,5 +20,6 @@ mod raft_members;
 mod raft_restart;
 mod raft_splits;
 mod raft_stops;
+mod rebuild;
 mod sleep;
 mod slow_disks;
