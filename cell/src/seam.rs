@@ -148,6 +148,18 @@ pub(crate) fn seek_version(
 /// While it lives, the `ingest` of an equal block is quick. It must not outlive its store.
 pub type Draft = std::sync::Arc<dyn Send + Sync>;
 
+/// A file of versions that was read in full and held against its checksum.
+#[derive(Clone, Debug)]
+pub struct CheckedFile {
+    /// Later files have higher numbers.
+    pub number: u64,
+    pub bytes: u64,
+    /// Of its stored keys.
+    pub span: kv::Span,
+    /// `None`: it is sound.
+    pub damage: Option<String>,
+}
+
 /// The state of all ranges of one cell. Reads see the newest writes.
 pub trait StateStore: StateReader {
     /// A reader that later writes do not change.
@@ -179,6 +191,17 @@ pub trait StateStore: StateReader {
     }
     /// Reads again what the caches have dropped for lack of room. It may take seconds.
     fn reload_caches(&self) {}
+    /// Checks the first file of versions from number `from` on that has keys in `within`. It may take seconds. `None`: there is none.
+    fn check_file(&self, _within: &kv::Span, _from: u64) -> Option<CheckedFile> {
+        None
+    }
+
+    /// Drops the files of versions that lie wholly in a span, without reading them. Versions that were deleted may come back there,
+    /// so no replica may hold a part of the span.
+    fn drop_files(&self, _within: &kv::Span) -> Result<(), StoreError> {
+        Ok(())
+    }
+
     /// Bytes on the disk.
     fn used_bytes(&self) -> u64;
     /// What the file system has left; the log store writes to the same one.

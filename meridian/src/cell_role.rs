@@ -121,6 +121,9 @@ pub struct Options {
     /// What the cell sends each second at most to make copies of ranges on others
     #[arg(long, value_name = "MIB", default_value_t = 64, value_parser = clap::value_parser!(u32).range(1..))]
     snapshot_rate: u32,
+    /// Pause between two passes that check all files of rows against their checksums, in seconds
+    #[arg(long, value_name = "SECONDS", default_value_t = 86_400, value_parser = clap::value_parser!(u32).range(1..))]
+    scrub_every: u32,
     /// Ranges with more bytes than this are cut in two; for tests
     #[arg(long, value_name = "BYTES", hide = true)]
     split_bytes: Option<u64>,
@@ -248,6 +251,7 @@ fn node_parts(
         catalog: Arc::new(SqlCatalog { dialer, databases: Default::default() }),
         policies: Arc::new(CellSettings {
             injected,
+            scrub_every: Duration::from_secs(options.scrub_every.into()),
             changes_max: options.changes_max.into(),
             snapshot_bytes_per_second: u64::from(options.snapshot_rate) << 20,
             disk_reserve_bytes: options

@@ -103,6 +103,7 @@ pub struct CellSettings {
     /// Versions that were replaced longer ago are collected.
     pub collect_after: Duration,
     pub split_sizes: SplitSizes,
+    pub scrub_every: Duration,
     pub changes_max: usize,
     pub snapshot_bytes_per_second: u64,
     /// The directory of its store.
@@ -120,6 +121,7 @@ impl CellPolicies for CellSettings {
             disk_reserve_bytes: self.disk_reserve_bytes,
             collect_after: self.collect_after,
             split_sizes: self.split_sizes,
+            scrub_every: self.scrub_every,
             changes_max: self.changes_max,
             snapshot_bytes_per_second: self.snapshot_bytes_per_second,
             injected: self.injected.clone(),

@@ -223,6 +223,14 @@ impl<S: StateStore> StateStore for BufferedStore<S> {
         self.inner.store.table_bytes_min()
     }
 
+    fn check_file(&self, within: &kv::Span, from: u64) -> Option<crate::seam::CheckedFile> {
+        self.inner.store.check_file(within, from)
+    }
+
+    fn drop_files(&self, within: &kv::Span) -> Result<(), StoreError> {
+        self.inner.store.drop_files(within)
+    }
+
     fn used_bytes(&self) -> u64 {
         self.inner.store.used_bytes()
     }

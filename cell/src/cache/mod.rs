@@ -181,6 +181,16 @@ impl<S: StateStore> StateStore for CachedStore<S> {
         self.markers.reload(&self.store);
     }
 
+    fn check_file(&self, within: &kv::Span, from: u64) -> Option<crate::seam::CheckedFile> {
+        self.store.check_file(within, from)
+    }
+
+    fn drop_files(&self, within: &kv::Span) -> Result<(), StoreError> {
+        let dropped = self.store.drop_files(within);
+        self.newest.forget_all();
+        dropped
+    }
+
     fn used_bytes(&self) -> u64 {
         self.store.used_bytes()
     }

@@ -120,6 +120,14 @@ impl NewestVersions {
         Ok(newest)
     }
 
+    /// For a store that has lost versions without a write.
+    pub fn forget_all(&self) {
+        for shard in &self.shards {
+            let mut shard = shard.lock();
+            *shard = Shard { bytes_max: shard.bytes_max, writes: shard.writes + 1, ..Shard::default() };
+        }
+    }
+
     /// Follows a write that the store has done; `None` removes the version `at`.
     pub fn note(&self, key: &[u8], at: Timestamp, version: Option<&[u8]>) {
         if self.read_indexes.may_hold(key) {

@@ -41,6 +41,8 @@ impl Cell {
             assertions_failed: "safety checks that failed and stopped a replica",
             replicas_restarted: "stopped replicas that were started again",
             replicas_given_up: "damaged replicas that left their ranges to be made anew",
+            bytes_scrubbed: "bytes of files that were held against their checksums",
+            files_damaged: "files that did not match their checksums",
             sleeps: "times that a replica fell asleep",
             wakes: "times that a replica woke",
         });

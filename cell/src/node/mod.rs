@@ -15,7 +15,7 @@
 //! reads from elsewhere  -> travel, before the executor
 //! scans with a program  -> programs, around the executor
 //! staged commits        -> tallies, behind the executor
-//! faults on request     -> injection                     rebuild:  replicas that are damaged
+//! faults on request     -> injection                     rebuild, scrub: what is damaged
 //! a wrong clock         -> fence                         idle, roll_call: ranges that sleep
 //!                                                        quiet:    fewer looks while nothing happens
 //! ```
@@ -46,6 +46,7 @@ pub mod reserve;
 mod restart;
 mod retire;
 mod roll_call;
+pub mod scrub;
 mod slot;
 mod stop;
 mod travel;
@@ -222,6 +223,7 @@ impl Cell {
                 runtime::watch::spawn("collect", collect::run(Arc::downgrade(&inner))),
                 runtime::watch::spawn("closing", closing::run(Arc::downgrade(&inner))),
                 runtime::watch::spawn("roll call", roll_call::run(Arc::downgrade(&inner))),
+                runtime::watch::spawn("scrub", scrub::run(Arc::downgrade(&inner))),
             ];
             inner.tasks.lock().push(runtime::watch::spawn("reserve", reserve::run(Arc::downgrade(&inner))));
             inner.tasks.lock().extend(tasks);

@@ -1,4 +1,5 @@
-//! Replaces replicas that are damaged: those that have stopped for what is in their stores, and those that do not load.
+//! Replaces replicas that are damaged: those that have stopped for what is in their stores, those that do not load, and those
+//! with rows in a damaged file (`scrub`).
 //!
 //! ```text
 //! damaged -> asks its range to let it go -> the others commit that -> retired -> the placement driver adds a new replica
@@ -36,12 +37,21 @@ pub(super) struct Damage {
     treating: tokio::sync::Mutex<()>,
     /// The spans of removed replicas whose rows could not be read, and so not deleted.
     pub uncleared: Mutex<BTreeMap<RangeId, Span>>,
+    /// Spans whose files are to be checked at the next look.
+    pub suspects: Mutex<Vec<Span>>,
+    /// The span of each damaged file and what is wrong with it, by its number.
+    pub files: Mutex<BTreeMap<u64, (Span, String)>>,
 }
 
 impl Damage {
     /// Whether no replica may come to the span yet.
     pub fn touches(&self, span: &Span) -> bool {
-        self.uncleared.lock().values().any(|left| left.overlaps(span))
+        let is_uncleared = self.uncleared.lock().values().any(|left| left.overlaps(span));
+        is_uncleared || self.of_files_in(span).is_some()
+    }
+
+    fn of_files_in(&self, span: &Span) -> Option<String> {
+        self.files.lock().values().find(|(damaged, _)| damaged.overlaps(span)).map(|(_, why)| why.clone())
     }
 }
 
@@ -50,12 +60,15 @@ struct Damaged {
     /// As the replica knows it.
     range: Arc<RangeDescriptor>,
     why: String,
+    /// It still votes and serves.
+    runs: bool,
 }
 
 impl Inner {
     /// Takes each damaged replica one step towards its replacement. For the maintenance of the cell.
     pub(super) async fn rebuild(&self) {
         let (Some(sender), Ok(_one)) = (self.sender(), self.damage.treating.try_lock()) else { return };
+        self.check_suspects().await;
         let damaged = self.damaged_replicas();
         if let Some(first) = damaged.first()
             && self.do_stores_work(first.range.id()).await
@@ -65,18 +78,26 @@ impl Inner {
                 join_all(steps).await;
             }
         }
+        self.drop_damaged_files().await;
         self.clear_leftovers().await;
     }
 
     fn damaged_replicas(&self) -> Vec<Damaged> {
         let mut all = Vec::new();
         for slot in self.awake_slots() {
-            all.extend(slot.replica.damage().map(|why| Damaged { range: slot.replica.descriptor(), why }));
+            all.extend(slot.replica.damage().map(|why| Damaged { range: slot.replica.descriptor(), why, runs: false }));
         }
         let broken = self.broken.lock().clone();
         for (range, why) in broken {
             let stored = state::descriptor(&*self.config.state, range).ok().flatten();
-            all.extend(stored.map(|range| Damaged { range: Arc::new(range), why }));
+            all.extend(stored.map(|range| Damaged { range: Arc::new(range), why, runs: false }));
+        }
+
+        if !self.damage.files.lock().is_empty() {
+            for slot in self.slots().into_iter().filter(|slot| slot.replica.fault().is_none()) {
+                let range = slot.replica.descriptor();
+                all.extend(self.damage.of_files_in(&range.span).map(|why| Damaged { range, why, runs: true }));
+            }
         }
         all
     }
@@ -112,7 +133,10 @@ impl Inner {
             let retired = self.retire(known.id(), ReplicaId(mine.0 + 1)).await;
             return retired.map_err(|error| KvError::unavailable(error.to_string()));
         };
-        if member.goes() {
+        // Most of its rows are sound, so one that runs is better than none.
+        let voters = now.replicas.iter().filter(|replica| replica.votes()).count();
+        let is_needed = damaged.runs && (now.is_changing() || member.votes() && voters < 3);
+        if member.goes() || is_needed {
             return Ok(());
         }
 
@@ -136,7 +160,8 @@ impl Inner {
     }
 
     pub(super) fn note_uncleared(&self, range: RangeId, span: Span, why: &str) {
-        if self.damage.uncleared.lock().insert(range, span).is_none() {
+        if self.damage.uncleared.lock().insert(range, span.clone()).is_none() {
+            self.damage.suspects.lock().push(span);
             tracing::error!(%range, store = %self.config.store_id, why, "rows of a removed replica cannot be deleted");
         }
     }

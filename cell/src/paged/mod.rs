@@ -164,6 +164,14 @@ impl StateStore for PagedStore {
         self.inner.reload_caches();
     }
 
+    fn check_file(&self, within: &kv::Span, from: u64) -> Option<crate::seam::CheckedFile> {
+        self.inner.check_file(within, from)
+    }
+
+    fn drop_files(&self, within: &kv::Span) -> Result<(), StoreError> {
+        self.inner.drop_files(within)
+    }
+
     fn used_bytes(&self) -> u64 {
         self.inner.used_bytes()
     }

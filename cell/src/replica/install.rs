@@ -203,6 +203,15 @@ pub fn recover(store: &dyn StateStore) -> Result<Vec<RangeId>, StoreError> {
     Ok(removed)
 }
 
+/// Deletes the versions of a span that no replica holds.
+///
+/// # Errors
+/// The store failed.
+pub fn clear_versions(store: &dyn StateStore, span: &Span) -> Result<(), StoreError> {
+    delete(store, Keyspace::Versions, span.start.clone(), &span.end)?;
+    store.persist()
+}
+
 fn clear(store: &dyn StateStore, span: &Span) -> Result<(), StoreError> {
     DATA.iter().try_for_each(|keyspace| delete(store, *keyspace, span.start.clone(), &span.end))
 }

@@ -155,6 +155,8 @@ pub struct Counters {
     pub replicas_restarted: AtomicU64,
     /// Damaged replicas that were ordered out of their ranges.
     pub replicas_given_up: AtomicU64,
+    pub bytes_scrubbed: AtomicU64,
+    pub files_damaged: AtomicU64,
     pub sleeps: AtomicU64,
     pub wakes: AtomicU64,
 }

@@ -17,6 +17,7 @@ mod rows;
 mod snapshot;
 mod drafts;
 mod tables;
+mod scrub;
 
 pub use directory::{make_private_directory, room_at};
 pub use options::StoreOptions;
@@ -302,6 +303,14 @@ impl StateStore for FjallStore {
     fn table_bytes_min(&self) -> usize {
         tables::TABLE_BYTES_MIN
     }
+    fn check_file(&self, within: &kv::Span, from: u64) -> Option<crate::seam::CheckedFile> {
+        self.check_table(within, from)
+    }
+
+    fn drop_files(&self, within: &kv::Span) -> Result<(), StoreError> {
+        self.drop_tables(within)
+    }
+
     fn used_bytes(&self) -> u64 {
         self.database().disk_space().unwrap_or(0)
     }
