@@ -1,6 +1,6 @@
-//! `meridian cell list|drain|decommission|pin|unpin|password|replicas`: what people do to cells that run. The cells answer; the tool asks them.
+//! `meridian cell list|drain|decommission|pin|unpin|password|replicas|repair`: what people do to cells that run. The cells answer; the tool asks them.
 
-use crate::remote;
+use crate::{remote, repair_task};
 use anstream::println;
 use anyhow::Context;
 use clap::{Args, Subcommand};
@@ -66,6 +66,8 @@ pub enum Task {
         #[command(flatten)]
         cluster: Cluster,
     },
+    /// Brings back ranges whose majority was on cells that are gone for good; shows first what it would do
+    Repair(repair_task::Options),
     /// Sets how many replicas each range has, from now on
     Replicas {
         /// 3 survive the loss of one cell, 5 of two; 6 also keep every commit when three are lost
@@ -139,6 +141,7 @@ pub async fn run(task: Task) -> anyhow::Result<()> {
             println!("{role} has a new password");
             Ok(())
         }
+        Task::Repair(options) => repair_task::run(options).await,
         Task::Replicas { count, cluster } => {
             cluster.connect().await?.configure(wire::ConfigureRequest { voters: count }).await?;
             println!("ranges get {count} replicas each");

@@ -31,6 +31,7 @@ mod wan;
 mod upgrade;
 mod demo;
 mod wiring;
+mod repair_task;
 mod cell_tasks;
 mod cell_role;
 mod init_role;

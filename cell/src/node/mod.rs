@@ -16,6 +16,7 @@
 //! scans with a program  -> programs, around the executor
 //! staged commits        -> tallies, behind the executor
 //! faults on request     -> injection                     rebuild, scrub: what is damaged
+//! meridian cell repair  -> repair
 //! a wrong clock         -> fence                         idle, roll_call: ranges that sleep
 //!                                                        quiet:    fewer looks while nothing happens
 //! ```
@@ -42,6 +43,7 @@ pub mod persist;
 mod programs;
 pub mod publish;
 mod rebuild;
+mod repair;
 pub mod reserve;
 mod restart;
 mod retire;
@@ -65,7 +67,10 @@ use crate::{
     execute::Faults,
     injected::{CutPeers, FaultyLog},
     raft::{log::write_synced, network},
-    replica::{Counters, Host, Replica, Shared, install, state::{self, LocalState}},
+    replica::{
+        Counters, Host, Replica, Shared, install,
+        state::{self, LocalState},
+    },
     seam::{LogChange, StoreError},
 };
 use futures::future::BoxFuture;

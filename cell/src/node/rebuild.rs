@@ -15,7 +15,8 @@ use crate::{
 };
 use futures::future::join_all;
 use kv::{
-    BatchRequest, KvError, RangeDescriptor, RangeId, ReplicaChange, ReplicaId, ReplicaKind, Reply, Request, Span,
+    BatchRequest, KvError, RangeDescriptor, RangeId, ReplicaChange, ReplicaId, ReplicaKind, Reply, Request,
+    Span,
     request::{AdminChangeReplicas, Header, RangeInfo},
 };
 use kv_client::Sender;
@@ -74,7 +75,8 @@ impl Inner {
             && self.do_stores_work(first.range.id()).await
         {
             for batch in damaged.chunks(ASKED_AT_ONCE) {
-                let steps: Vec<_> = batch.iter().map(|damaged| self.replace_damaged(&*sender, damaged)).collect();
+                let steps: Vec<_> =
+                    batch.iter().map(|damaged| self.replace_damaged(&*sender, damaged)).collect();
                 join_all(steps).await;
             }
         }
@@ -85,7 +87,11 @@ impl Inner {
     fn damaged_replicas(&self) -> Vec<Damaged> {
         let mut all = Vec::new();
         for slot in self.awake_slots() {
-            all.extend(slot.replica.damage().map(|why| Damaged { range: slot.replica.descriptor(), why, runs: false }));
+            all.extend(slot.replica.damage().map(|why| Damaged {
+                range: slot.replica.descriptor(),
+                why,
+                runs: false,
+            }));
         }
         let broken = self.broken.lock().clone();
         for (range, why) in broken {
@@ -96,7 +102,11 @@ impl Inner {
         if !self.damage.files.lock().is_empty() {
             for slot in self.slots().into_iter().filter(|slot| slot.replica.fault().is_none()) {
                 let range = slot.replica.descriptor();
-                all.extend(self.damage.of_files_in(&range.span).map(|why| Damaged { range, why, runs: true }));
+                all.extend(self.damage.of_files_in(&range.span).map(|why| Damaged {
+                    range,
+                    why,
+                    runs: true,
+                }));
             }
         }
         all
@@ -119,7 +129,8 @@ impl Inner {
         let Some(mine) = known.replica_on(store).map(|replica| replica.replica()) else { return Ok(()) };
         let batch = |request| BatchRequest::new(Header { timeout_ms: ANSWER_MS, ..self.header() }, [request]);
 
-        let reply = sender.send(batch(Request::RangeInfo(RangeInfo { key: known.span.start.clone() }))).await?;
+        let reply =
+            sender.send(batch(Request::RangeInfo(RangeInfo { key: known.span.start.clone() }))).await?;
         let Some(Some(Reply::RangeInfo(info))) = reply.replies.into_iter().next().map(|r| r.reply) else {
             return Err(KvError::bug("a RangeInfo was answered by something else"));
         };
@@ -141,7 +152,8 @@ impl Inner {
         }
 
         let changes = vec![ReplicaChange::new(store, ReplicaKind::Leaving)];
-        let order = AdminChangeReplicas { key: known.span.start.clone(), generation: now.generation, changes };
+        let order =
+            AdminChangeReplicas { key: known.span.start.clone(), generation: now.generation, changes };
         sender.send(batch(Request::AdminChangeReplicas(order))).await?;
         self.shared.counters.replicas_given_up.fetch_add(1, Ordering::Relaxed);
         tracing::warn!(range = %known.id(), %store, why = damaged.why, "a damaged replica leaves, and will be made anew");

@@ -12,7 +12,9 @@ use crate::{
 };
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use kv::{BatchRequest, DomicileId, RangeDescriptor, RangeId, ReplicaId, Reply, Request, Span, request::RangeInfo};
+use kv::{
+    BatchRequest, DomicileId, RangeDescriptor, RangeId, ReplicaId, Reply, Request, Span, request::RangeInfo,
+};
 use std::{sync::Arc, time::Duration};
 
 /// A replica that no leader speaks to for so long asks whether it is still one.
@@ -90,10 +92,13 @@ impl Inner {
         }
 
         let is_broken = self.broken.lock().contains_key(&range);
-        let is_meant = |own: &RangeDescriptor| own.replica_on(self.config.store_id).is_some_and(|r| r.replica() < below);
+        let is_meant =
+            |own: &RangeDescriptor| own.replica_on(self.config.store_id).is_some_and(|r| r.replica() < below);
         let Some(own) = stored().filter(|own| is_broken && is_meant(own)) else { return Ok(None) };
         match self.ranges_within(&own.span).into_iter().find(|other| *other != range) {
-            Some(other) => Err(StoreError::Refused(format!("range {range} does not load, and overlaps {other}"))),
+            Some(other) => {
+                Err(StoreError::Refused(format!("range {range} does not load, and overlaps {other}")))
+            }
             None => Ok(Some(own.span)),
         }
     }

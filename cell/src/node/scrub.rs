@@ -48,7 +48,11 @@ impl Inner {
     /// See `StateStore::check_file`. It notes what is damaged.
     async fn check_file(&self, within: Span, from: u64) -> Option<CheckedFile> {
         let state = self.config.state.clone();
-        let file = self.config.blocking.run_in_background(Priority::Low, move || state.check_file(&within, from)).await?;
+        let file = self
+            .config
+            .blocking
+            .run_in_background(Priority::Low, move || state.check_file(&within, from))
+            .await?;
         self.shared.counters.bytes_scrubbed.fetch_add(file.bytes, Ordering::Relaxed);
 
         if let Some(why) = &file.damage
@@ -81,7 +85,8 @@ impl Inner {
             }
 
             let (state, within) = (self.config.state.clone(), span.clone());
-            let dropping = move || state.drop_files(&within).and_then(|()| install::clear_versions(&*state, &within));
+            let dropping =
+                move || state.drop_files(&within).and_then(|()| install::clear_versions(&*state, &within));
             match self.config.blocking.run(dropping).await {
                 Ok(()) => tracing::warn!(store = %self.config.store_id, why, "a damaged file is gone"),
                 // Another file has stopped the clearing.

@@ -100,7 +100,13 @@ pub fn advise<'a>(
     matching: &[Vec<RangeId>],
     domicile: impl Fn(&RangeDescriptor) -> &'a DomicileDescriptor,
 ) -> Vec<Advice> {
-    advise_within(Budget { changes_max: CHANGES_MAX, rebuilds_max: CHANGES_MAX }, cells, ranges, matching, domicile)
+    advise_within(
+        Budget { changes_max: CHANGES_MAX, rebuilds_max: CHANGES_MAX },
+        cells,
+        ranges,
+        matching,
+        domicile,
+    )
 }
 
 /// As [`advise`], with other bounds.

@@ -269,6 +269,8 @@ pub mod kind {
     pub const WAKE: u8 = 12;
     /// Where the sender's sleeping replicas have stopped: `node::roll_call::Call`.
     pub const ROLL_CALL: u8 = 13;
+    /// For a repair: the spans of the receiver's ranges in some domiciles (`node::repair::SpansWanted`).
+    pub const SPANS: u8 = 14;
 }
 
 /// What a message of that kind is for. Of appends [`traffic_of_append`] knows more.

@@ -153,6 +153,10 @@ impl Applying {
             return Err(ApplyError::OtherRange { index, got: c.range_id });
         }
         let broken = |why| ApplyError::Violation { index, why };
+        if let Some(Change::Repair(repair)) = &c.change {
+            self.describe(repair.applied_to(&self.descriptor), run);
+            return Ok(());
+        }
         let current = c.lease_sequence == self.lease.lease.sequence;
         if let Some(Change::Lease(change)) = c.change {
             if current && may_follow(&self.lease.lease, &self.descriptor, &change) {

@@ -99,7 +99,7 @@ pub(super) fn command(command: &Command, range: &RangeDescriptor) -> Result<(), 
             );
             require!(new.next_replica_id >= range.next_replica_id, "replica ids would be used again");
         }
-        Some(Change::Descriptor(_) | Change::Lease(_)) | None => {}
+        Some(Change::Descriptor(_) | Change::Lease(_) | Change::Repair(_)) | None => {}
     }
     if command.is_compressed { Ok(()) } else { writes(&command.writes, &range.span) }
 }

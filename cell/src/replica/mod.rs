@@ -22,6 +22,7 @@ pub mod members;
 pub mod proposals;
 pub mod propose;
 pub mod range_replica;
+mod repair;
 mod sleep;
 pub mod snapshot;
 pub mod split;
@@ -541,6 +542,10 @@ impl Replica {
 
     pub(crate) fn note_published(&self, generation: u64) {
         *self.published.lock() = Some(generation);
+    }
+
+    pub(crate) fn forget_published(&self) {
+        *self.published.lock() = None;
     }
 
     /// Whether the addressing rows are known to have the present descriptor.

@@ -52,7 +52,7 @@ pub(super) enum Taken {
 fn is_urgent_for_followers(command: &Command) -> bool {
     match &command.change {
         Some(Change::Lease(change)) => change.transfer,
-        Some(Change::Split(_) | Change::Descriptor(_)) => true,
+        Some(Change::Split(_) | Change::Descriptor(_) | Change::Repair(_)) => true,
         None => false,
     }
 }

@@ -75,7 +75,10 @@ impl Replica {
             let late =
                 || TransportError::Lost { to: store, why: format!("no answer within {} s", wait.as_secs()) };
             let answer = tokio::time::timeout(wait, answer).await.map_err(|_| late())??;
-            tokio::time::sleep(Duration::from_micros(bytes * 1_000_000 / self.shared.snapshot_bytes_per_second)).await;
+            tokio::time::sleep(Duration::from_micros(
+                bytes * 1_000_000 / self.shared.snapshot_bytes_per_second,
+            ))
+            .await;
             Ok::<Bytes, TransportError>(answer)
         };
         send(SnapshotPart::new(snapshot, number, local.encode_head()), PART_WAIT).await?;

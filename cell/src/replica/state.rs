@@ -323,6 +323,22 @@ pub(super) fn remove_rows(batch: &mut WriteBatch, range: RangeId, next_replica_i
     let tombstone = Tombstone { next_replica_id };
     batch.put(Keyspace::Local, &row(range, TAG_TOMBSTONE), &tombstone.encode_to_vec());
 }
+/// All tombstones of a store.
+///
+/// # Errors
+/// The store failed or is corrupt.
+pub fn tombstones(reader: &dyn StateReader) -> Result<Vec<(RangeId, Tombstone)>, StoreError> {
+    let mut all = Vec::new();
+    for pair in reader.range(Keyspace::Local, &[], &[], false) {
+        let (key, _) = pair?;
+        if let Some((range, [TAG_TOMBSTONE])) = key.split_first_chunk::<8>() {
+            let range = RangeId(u64::from_be_bytes(*range));
+            all.extend(tombstone(reader, range)?.map(|tombstone| (range, tombstone)));
+        }
+    }
+    Ok(all)
+}
+
 /// The tombstone of a range, if a replica of it was removed here.
 ///
 /// # Errors

@@ -52,6 +52,10 @@ pub trait AdminHandler: Send + Sync {
     async fn adopt_version(&self) -> Result<(), AdminError> {
         Err(no_registry())
     }
+    /// Refused by a cell without a registry.
+    async fn repair(&self, _: wire::RepairRequest) -> Result<wire::RepairReply, AdminError> {
+        Err(no_registry())
+    }
     /// Refused by a cell that allows no faults.
     async fn inject_fault(&self, _: wire::InjectFaultRequest) -> Result<(), AdminError> {
         Err(AdminError::Refused("this cell allows no faults".into()))
@@ -173,6 +177,11 @@ impl Admin for AdminService {
         let request = from(r, Call::InjectFault)?;
         self.0.inject_fault(request).await.map_err(status)?;
         Ok(Response::new(wire::InjectFaultReply {}))
+    }
+
+    async fn repair(&self, r: Request<wire::RepairRequest>) -> Result<Response<wire::RepairReply>, Status> {
+        let request = from(r, Call::Repair)?;
+        self.0.repair(request).await.map(Response::new).map_err(status)
     }
 
     async fn drain(&self, r: Request<wire::DrainRequest>) -> Result<Response<wire::DrainReply>, Status> {

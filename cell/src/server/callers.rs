@@ -4,7 +4,7 @@
 
 use parking_lot::Mutex;
 use proto::wire::Hello;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use tokio_util::sync::CancellationToken;
 
@@ -18,6 +18,7 @@ pub struct Callers(Arc<Mutex<State>>);
 #[derive(Default)]
 struct State {
     rule: Option<Rule>,
+    lost_stores: BTreeSet<u64>,
     streams: BTreeMap<u64, (Hello, CancellationToken)>,
     last_id: u64,
 }
@@ -47,9 +48,21 @@ impl Callers {
         state.rule = Some(Box::new(rule));
     }
 
+    /// Ends the streams of stores that a repair has given up, and admits none of them again.
+    pub fn refuse_stores(&self, stores: &[u64]) {
+        let mut state = self.0.lock();
+        state.lost_stores.extend(stores);
+        for (_, closing) in state.streams.values().filter(|(hello, _)| stores.contains(&hello.store_id)) {
+            closing.cancel();
+        }
+    }
+
     /// Lists a new stream, which ends when `closing` is cancelled.
     pub(super) fn admit(&self, hello: Hello, closing: CancellationToken) -> Result<Admitted, String> {
         let mut state = self.0.lock();
+        if state.lost_stores.contains(&hello.store_id) {
+            return Err(format!("s{} was given up by `meridian cell repair`", hello.store_id));
+        }
         if let Some(rule) = &state.rule {
             rule(&hello.version)?;
         }

@@ -20,7 +20,8 @@ impl FjallStore {
         // The clone keeps the file, also if a compaction replaces it meanwhile.
         let table = {
             let version = self.keyspace(Keyspace::Versions).tree.current_version();
-            let due = version.iter_tables().filter(|table| table.id() >= from && span_of(table).overlaps(within));
+            let due =
+                version.iter_tables().filter(|table| table.id() >= from && span_of(table).overlaps(within));
             due.min_by_key(|table| table.id())?.clone()
         };
 
@@ -44,7 +45,8 @@ impl FjallStore {
     pub(super) fn drop_tables(&self, within: &Span) -> Result<(), StoreError> {
         self.check()?;
         let tree = &self.keyspace(Keyspace::Versions).tree;
-        tree.drop_range::<&[u8], _>(&within.start[..]..&within.end[..]).map_err(|error| store_error(error.into()))
+        tree.drop_range::<&[u8], _>(&within.start[..]..&within.end[..])
+            .map_err(|error| store_error(error.into()))
     }
 }
 
@@ -93,8 +95,10 @@ mod tests {
         assert_eq!((&first.damage, &second.damage), (&None, &None));
         assert!(store.check_file(&all, second.number + 1).is_none());
 
-        let folder = standard(store.keyspace(Keyspace::Versions)).config.path.join(lsm_tree::file::TABLES_FOLDER);
-        let file = File::options().read(true).write(true).open(folder.join(first.number.to_string())).unwrap();
+        let folder =
+            standard(store.keyspace(Keyspace::Versions)).config.path.join(lsm_tree::file::TABLES_FOLDER);
+        let file =
+            File::options().read(true).write(true).open(folder.join(first.number.to_string())).unwrap();
         let flip = |at: u64| {
             let mut byte = [0];
             file.read_exact_at(&mut byte, at).unwrap();
@@ -108,7 +112,8 @@ mod tests {
 
         flip(40);
         store.drop_files(&first.span).unwrap();
-        let left: Vec<u8> = store.range(Keyspace::Versions, &[], &[], false).map(|row| row.unwrap().0[0]).collect();
+        let left: Vec<u8> =
+            store.range(Keyspace::Versions, &[], &[], false).map(|row| row.unwrap().0[0]).collect();
         assert_eq!(left, b"xyz");
     }
 }

@@ -29,7 +29,10 @@ fn rows(c: &Cluster, store: u64) -> usize {
 /// Does what the placement driver would.
 async fn add_voter(c: &Cluster, client: &Client, store: u64) {
     let changes = vec![ReplicaChange::new(StoreId(store), ReplicaKind::Voter)];
-    client.send(Request::AdminChangeReplicas(AdminChangeReplicas { key: key(0), generation: 0, changes })).await.unwrap();
+    client
+        .send(Request::AdminChangeReplicas(AdminChangeReplicas { key: key(0), generation: 0, changes }))
+        .await
+        .unwrap();
     let votes = || c.statuses(FIRST).get(&store).is_some_and(|own| !own.descriptor.is_changing());
     until("the new replica votes", 60, votes).await;
 }

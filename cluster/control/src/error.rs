@@ -78,6 +78,11 @@ pub enum ControlError {
     LiveCopy { store: StoreId, address: String },
     #[error("{0} was decommissioned; start this cell with an empty --store")]
     Decommissioned(StoreId),
+    #[error("{0} was given up by `meridian cell repair`; start this cell with an empty --store")]
+    GivenUp(StoreId),
+    /// The text says what the administrator has to change.
+    #[error("{0}")]
+    CannotRepair(String),
     #[error("every replica has stopped; the first: {0}")]
     ReplicasStopped(String),
 
@@ -126,6 +131,8 @@ impl ControlError {
             | OldCopy { .. }
             | LiveCopy { .. }
             | Decommissioned(_)
+            | GivenUp(_)
+            | CannotRepair(_)
             | ReplicasStopped(_)
             | NoPlace(_)
             | NoMajority { .. }

@@ -15,6 +15,7 @@
 //! seam          what the binary supplies: the catalog, upgrades, the cells' policies
 //! decommission  empties a cell for good
 //! removal       removes domiciles that no database uses
+//! repair        brings back ranges that have lost their majority for good
 //! node          a cell's process: founding, joining, heartbeats, admin calls
 //! ```
 //! The simulator runs all of it. Time is `tokio::time` and `runtime::Clock`, randomness is `runtime::Entropy`, the disk is `cell::seam`, and
@@ -35,6 +36,7 @@ mod lineage;
 pub mod seam;
 mod decommission;
 pub mod removal;
+pub mod repair;
 pub mod node;
 
 pub use error::{ControlError, ControlErrorKind, ControlResult};

@@ -62,6 +62,9 @@ impl Claim<'_> {
                 }
                 continue;
             }
+            if reply.lost_stores.contains(&self.store.0) {
+                return Err(ControlError::GivenUp(self.store));
+            }
             let cells = reply.cells.into_iter().filter_map(|c| CellDescriptor::decode(c).ok());
             for cell in cells.filter(|c| c.store_id == self.store.0) {
                 self.judge(&cell)?;

@@ -4,7 +4,7 @@
 //! WriteBatch bytes:  op*   op = keyspace u8 | delete bit 0x80, key length u32 LE, key, [value length u32 LE, value]
 //! ```
 
-use crate::{Bytes, DecodeError, Lease, RangeDescriptor, Timestamp};
+use crate::{Bytes, DecodeError, Lease, RangeDescriptor, ReplicaDescriptor, Timestamp};
 
 /// Version of the command's format that this build proposes.
 pub const COMMAND_VERSION: u32 = 1;
@@ -176,7 +176,7 @@ pub struct Command {
     /// Flat form of [`WriteBatch`].
     #[prost(bytes = "bytes", tag = "6")]
     pub writes: Bytes,
-    #[prost(oneof = "Change", tags = "7,8,9")]
+    #[prost(oneof = "Change", tags = "7,8,9,720")]
     pub change: Option<Change>,
     /// Bytes that the range gained (negative: lost), an estimate for splits.
     #[prost(sint64, tag = "10")]
@@ -207,6 +207,36 @@ pub enum Change {
     Split(Split),
     #[prost(message, tag = "9")]
     Descriptor(RangeDescriptor),
+    /// Since release 0.9.
+    #[prost(message, tag = "720")]
+    Repair(Repair),
+}
+
+/// Gives a range that has lost its majority other replicas. No leaseholder proposes it, and it is applied under any lease.
+#[derive(Clone, PartialEq, Eq, Hash, prost::Message)]
+pub struct Repair {
+    #[prost(message, repeated, tag = "1")]
+    pub replicas: Vec<ReplicaDescriptor>,
+    /// Another range begins here, by a split that this log may have lost. Empty: none does.
+    #[prost(bytes = "bytes", tag = "2")]
+    pub end_max: Bytes,
+}
+
+impl Repair {
+    /// Generation and replica ids leap by so much, past all that the lost replicas may have given out.
+    pub const LEAP: u64 = 1 << 20;
+
+    /// What it makes of a range's descriptor.
+    pub fn applied_to(&self, range: &RangeDescriptor) -> RangeDescriptor {
+        let mut repaired = range.clone();
+        repaired.replicas.clone_from(&self.replicas);
+        repaired.generation += Repair::LEAP;
+        repaired.next_replica_id += Repair::LEAP;
+        if range.span.start < self.end_max && self.end_max < range.span.end {
+            repaired.span.end = self.end_max.clone();
+        }
+        repaired
+    }
 }
 
 /// A new, extended or transferred lease.

@@ -87,6 +87,7 @@ pub enum Call {
     Drain,
     FinishUpgrade,
     InjectFault,
+    Repair,
 }
 
 /// Why a certificate that the CA has signed is not enough.
@@ -176,6 +177,7 @@ impl Claims {
             | Call::Configure
             | Call::SetPassword
             | Call::Drain
+            | Call::Repair
             | Call::FinishUpgrade => &[Admin],
         };
 

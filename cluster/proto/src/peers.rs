@@ -12,7 +12,11 @@ use futures::future::BoxFuture;
 use kv::{CellDescriptor, RangeDescriptor, StoreId};
 use parking_lot::{Mutex, RwLock};
 use prost::Message;
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 use tokio::runtime::Handle;
 
 /// For one cell to say who is there.
@@ -23,6 +27,8 @@ pub struct Peers {
     dialer: Dialer,
     me: Arc<RwLock<Hello>>,
     cells: RwLock<BTreeMap<StoreId, CellDescriptor>>,
+    /// Given up by a repair, and never in `cells`, whose lock comes first.
+    lost: RwLock<BTreeSet<StoreId>>,
     root_range: RwLock<Option<RangeDescriptor>>,
     streams: Mutex<BTreeMap<(StoreId, Class), Arc<StreamClient>>>,
     /// Runs the connections. Their first caller may be on the threads for long queries.
@@ -42,6 +48,7 @@ impl Peers {
             dialer,
             me: Arc::new(RwLock::new(me)),
             cells: RwLock::default(),
+            lost: RwLock::default(),
             root_range: RwLock::default(),
             streams: Mutex::default(),
             runtime: Handle::try_current().ok(),
@@ -70,11 +77,30 @@ impl Peers {
         let mut cells = self.cells.write();
         match cells.get(&store) {
             Some(known) if known.heartbeat > cell.heartbeat => {}
+            None if self.is_lost(store) => {}
             _ => {
                 cells.insert(store, cell);
             }
         }
     }
+    /// Forgets stores for good, and sends them nothing more.
+    pub fn give_up(&self, stores: &[u64]) {
+        for store in stores.iter().copied().map(StoreId) {
+            let mut cells = self.cells.write();
+            self.lost.write().insert(store);
+            cells.remove(&store);
+            self.streams.lock().retain(|(to, _), _| *to != store);
+        }
+    }
+
+    pub fn is_lost(&self, store: StoreId) -> bool {
+        self.lost.read().contains(&store)
+    }
+
+    pub fn lost_stores(&self) -> Vec<u64> {
+        self.lost.read().iter().map(|store| store.0).collect()
+    }
+
     pub fn cells(&self) -> Vec<CellDescriptor> {
         self.cells.read().values().cloned().collect()
     }
@@ -139,6 +165,7 @@ impl Peers {
         }
         let bad =
             |e: prost::DecodeError| AdminError::Failed(format!("answer of {address} does not decode: {e}"));
+        self.give_up(&reply.lost_stores);
         for cell in reply.cells {
             self.learn(CellDescriptor::decode(cell).map_err(bad)?);
         }

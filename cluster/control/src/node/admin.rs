@@ -59,7 +59,12 @@ impl AdminHandler for Node {
 
         // A member that knows the root range can complete the founding, even if a crash takes its replica.
         let root_range = if range.domicile() == DomicileId::SYSTEM { request.range } else { Bytes::new() };
-        let book = wire::PeersReply { cluster_id: request.cluster_id, cells: request.cells, root_range };
+        let book = wire::PeersReply {
+            cluster_id: request.cluster_id,
+            cells: request.cells,
+            root_range,
+            lost_stores: Vec::new(),
+        };
         let cell = self.become_member(StoreId(request.store_id), book).await?;
         cell.create_range(range).await.map_err(ControlError::from)?;
         Ok(self.save_book().await?)
@@ -128,6 +133,10 @@ impl AdminHandler for Node {
 
     async fn inject_fault(&self, request: wire::InjectFaultRequest) -> Result<(), AdminError> {
         self.cell().ok_or(ControlError::NotMember)?.inject_fault(request)
+    }
+
+    async fn repair(&self, request: wire::RepairRequest) -> Result<wire::RepairReply, AdminError> {
+        self.take_repair_step(request).await
     }
 
     async fn drain(&self) -> Result<(), AdminError> {

@@ -38,6 +38,7 @@ impl Node {
 
         if let Some(book) = stores.book()? {
             self.learn(&book.cells, &book.root_range)?;
+            self.give_up(&book.lost_stores);
         }
         if let Some(row) = stores.cluster()? {
             self.set_cluster(row);
@@ -55,6 +56,12 @@ impl Node {
         Ok(())
     }
 
+    /// Neither speaks nor listens to these stores any more. The next `save_book` makes that last.
+    pub(super) fn give_up(&self, stores: &[u64]) {
+        self.peers.give_up(stores);
+        self.callers.refuse_stores(stores);
+    }
+
     /// The system domicile's first range moves on where a replica of it is.
     pub fn note_root_range(&self) {
         if let Some(root) = self.cell().and_then(|cell| cell.replica(RangeId(ROOT_RANGE))) {
@@ -66,6 +73,7 @@ impl Node {
         self.note_root_range();
         wire::PeersReply {
             cluster_id: self.peers.cluster_id(),
+            lost_stores: self.peers.lost_stores(),
             cells: self.peers.cells().iter().map(|c| c.encode_to_vec().into()).collect(),
             root_range: self.peers.root_range().map(|r| r.encode_to_vec().into()).unwrap_or_default(),
         }

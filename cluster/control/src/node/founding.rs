@@ -64,6 +64,7 @@ impl Node {
             cluster_id: Bytes::copy_from_slice(&self.entropy.txn_id().0),
             cells: cells.iter().map(|cell| cell.encode_to_vec().into()).collect(),
             root_range: range.encode_to_vec().into(),
+            lost_stores: Vec::new(),
         };
         self.become_member(FOUNDER, book).await.map(drop)
     }

@@ -56,6 +56,9 @@ impl Node {
 
     async fn heartbeat(&self, cell: &Cell, cpu_percent: u32, progress: &mut Progress) -> ControlResult<()> {
         let store = cell.store_id();
+        if self.peers.is_lost(store) {
+            return Err(ControlError::GivenUp(store));
+        }
         if cell.is_out_of_order() {
             return Err(KvError::unavailable("this cell has a fault on request").into());
         }

@@ -65,8 +65,8 @@ impl Node {
 
             registry::compatible(registry::binary_version(), &reply.cluster_version)
                 .map_err(ControlError::Incompatible)?;
-            let wire::JoinReply { cluster_id, store_id, cells, root_range, .. } = reply;
-            let book = wire::PeersReply { cluster_id, cells, root_range };
+            let wire::JoinReply { cluster_id, store_id, cells, root_range, lost_stores, .. } = reply;
+            let book = wire::PeersReply { cluster_id, cells, root_range, lost_stores };
             return match self.become_member(StoreId(store_id), book).await {
                 // A founder has chosen this store meanwhile.
                 Ok(_) | Err(ControlError::HasIdentity { .. }) => Ok(()),
@@ -96,9 +96,16 @@ impl Node {
             async move {
                 match self.ask_to_join(address, request).await {
                     Ok(reply) => {
+                        self.give_up(&reply.lost_stores);
                         if let Err(error) = self.learn(&reply.cells, &reply.root_range) {
                             tracing::warn!(address, %error, "the answer does not decode");
                         }
+                    }
+                    Err(AdminError::Refused(why))
+                        if why == ControlError::GivenUp(cell.store_id()).to_string() =>
+                    {
+                        // The next heartbeat ends the process.
+                        self.peers.give_up(&[cell.store_id().0]);
                     }
                     Err(AdminError::Refused(why)) => {
                         tracing::warn!(address, why, "another cell refuses this one")
@@ -148,6 +155,9 @@ impl Node {
             }
         };
 
+        if self.peers.is_lost(StoreId(store_id)) {
+            return Err(ControlError::GivenUp(StoreId(store_id)));
+        }
         self.peers.learn(CellDescriptor { store_id, ..cell });
         let book = self.book();
         Ok(wire::JoinReply {
@@ -156,6 +166,7 @@ impl Node {
             cluster_version: cluster.map(|c| c.version).unwrap_or_default(),
             cells: book.cells,
             root_range: book.root_range,
+            lost_stores: book.lost_stores,
         })
     }
 }

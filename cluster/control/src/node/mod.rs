@@ -12,6 +12,7 @@ mod book;
 mod founding;
 mod joining;
 mod heartbeat;
+mod repair;
 mod admin;
 
 use crate::domiciles::{Domiciles, RemoteSeeder};
@@ -187,6 +188,7 @@ impl Node {
         self.write_stores(take).await?;
 
         self.learn(&book.cells, &book.root_range)?;
+        self.give_up(&book.lost_stores);
         self.start().await
     }
 
@@ -308,6 +310,10 @@ impl KvHandler for Node {
 impl RaftHandler for Node {
     fn handle(&self, request: RaftRequest) -> BoxFuture<'static, Result<Bytes, TransportError>> {
         match self.cell.get() {
+            Some(_) if self.peers.is_lost(request.from_store) => {
+                let refusal = TransportError::Refused(ControlError::GivenUp(request.from_store).to_string());
+                Box::pin(std::future::ready(Err(refusal)))
+            }
             Some(cell) => RaftHandler::handle(cell, request),
             None => Box::pin(async {
                 Err(TransportError::Refused("this cell is not part of a cluster yet".into()))

@@ -6,10 +6,12 @@
 //! members    a cell is decommissioned, or started on an old copy of its disk; it is refused, and joins anew with an empty one
 //! death      a region dies and domiciles are sent there; the region comes back, or its cells are decommissioned
 //! ```
+//! `six` is a story of its own with the same means.
 
 mod rows;
 mod members;
 mod death;
+pub mod six;
 
 use crate::{
     calls,

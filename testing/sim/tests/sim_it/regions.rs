@@ -34,3 +34,18 @@ fn finds_a_range_that_is_handed_to_dead_voters() {
     println!("found by seed {seed}");
     assert_eq!(symptom(seed), Some(failure), "a seed repeats");
 }
+
+/// Thirteen seeds in a row cover every loss; CI takes two.
+#[test]
+fn six_voters_lose_no_row_with_a_zone_and_a_cell() {
+    let fails = |seed: &u64| {
+        let outcome = sim::regions::six::run(*seed);
+        match &outcome {
+            Ok(report) => println!("seed {seed}: {report:?}"),
+            Err(failure) => println!("seed {seed} FAILED (again: make sim SEED={seed}): {failure}"),
+        }
+        outcome.is_err()
+    };
+    let failed: Vec<u64> = seeds::asked(2).filter(fails).collect();
+    assert!(failed.is_empty(), "failed seeds: {failed:?}");
+}

@@ -1,0 +1,124 @@
+//! `meridian cell repair`: shows what `control::repair` would do, and does it if told so.
+
+use crate::remote;
+use anstream::println;
+use anyhow::Context;
+use async_trait::async_trait;
+use clap::Args;
+use control::repair::{Cells, Loss, Plan, RangeRepair, Repair, Verdict};
+use kv::StoreId;
+use proto::{AdminClient, Dialer, admin::AdminError, wire};
+use std::path::PathBuf;
+use std::time::Duration;
+
+/// For a cell to survey or revive all its ranges.
+const ANSWER: Duration = Duration::from_secs(120);
+/// Ranges that are shown one by one.
+const SHOWN_MAX: usize = 50;
+
+#[derive(Args)]
+pub struct Options {
+    /// The numbers of the cells that are gone for good, separated by commas; they can never come back
+    #[arg(long, value_delimiter = ',', required = true)]
+    lost: Vec<u64>,
+    /// Carries the repair out; without it, it is only shown
+    #[arg(long)]
+    yes: bool,
+    /// Also if acknowledged commits may be lost
+    #[arg(long)]
+    accept_loss: bool,
+    /// Addresses of some surviving cells, separated by commas
+    #[arg(long, value_delimiter = ',', required = true)]
+    join: Vec<String>,
+    /// Directory with ca.crt, node.crt and node.key of an admin
+    #[arg(long)]
+    certs: PathBuf,
+}
+
+struct Dialed(Dialer);
+
+#[async_trait]
+impl Cells for Dialed {
+    async fn ask(
+        &self,
+        address: &str,
+        request: wire::RepairRequest,
+    ) -> Result<wire::RepairReply, AdminError> {
+        AdminClient::connect(&self.0, address, ANSWER).await?.repair(request).await
+    }
+}
+
+/// # Errors
+/// The repair is refused or was interrupted; the text says which.
+pub async fn run(options: Options) -> anyhow::Result<()> {
+    let cells = Dialed(remote::dialer(&options.certs)?.0);
+    let (join, lost) =
+        (remote::resolve(&options.join).await, options.lost.iter().copied().map(StoreId).collect());
+    let repair = Repair::find(&cells, &join, lost).await.context("nothing was changed")?;
+    let plan = repair.plan().await.context("nothing was changed")?;
+    show(&plan);
+
+    if !options.yes {
+        let flags = if plan.may_lose_commits() { "--yes --accept-loss" } else { "--yes" };
+        println!("nothing was changed; {flags} carries this out, and refuses the lost cells for good");
+        return Ok(());
+    }
+    let loss = if options.accept_loss { Loss::Accepted } else { Loss::Refused };
+    let left = repair.carry_out(&plan, loss).await.context("the repair is not complete")?;
+    for range in &left {
+        println!("{}", describe(&plan, range));
+    }
+    anyhow::ensure!(
+        left.is_empty(),
+        "{} ranges have no majority yet; run it again when those replicas run",
+        left.len()
+    );
+    println!(
+        "repaired: the lost cells are refused for good, and the ranges get new replicas where there are cells for them"
+    );
+    Ok(())
+}
+
+fn show(plan: &Plan) {
+    println!("{} ranges have no majority", plan.ranges.len());
+    for range in plan.ranges.iter().take(SHOWN_MAX) {
+        println!("  {}", describe(plan, range));
+    }
+    if plan.ranges.len() > SHOWN_MAX {
+        println!("  and {} more", plan.ranges.len() - SHOWN_MAX);
+    }
+
+    let mut at_risk: Vec<_> =
+        plan.ranges.iter().filter(|r| r.may_lose_commits()).map(|r| r.domicile).collect();
+    at_risk.dedup();
+    for domicile in at_risk {
+        println!("{}: ACKNOWLEDGED COMMITS MAY BE LOST, also a part of a transaction", plan.name(domicile));
+    }
+    for domicile in &plan.uncovered {
+        println!("{}: SOME OR ALL ROWS HAVE NO COPY LEFT, and stay unavailable", plan.name(*domicile));
+    }
+    if !plan.may_lose_commits() {
+        println!("no acknowledged commit is lost");
+    }
+}
+
+fn describe(plan: &Plan, repair: &RangeRepair) -> String {
+    let list = |stores: Vec<u64>| stores.iter().map(u64::to_string).collect::<Vec<_>>().join(",");
+    let what = match &repair.verdict {
+        Verdict::Revive { store, revival, .. } => {
+            let voters = revival.members.iter().filter(|member| member.votes).map(|member| member.store_id);
+            format!(
+                "goes on from the log of cell {}, with voters in cells {}",
+                store.0,
+                list(voters.collect())
+            )
+        }
+        Verdict::Leave { waits_for } => {
+            let stores = list(waits_for.iter().map(|store| store.0).collect());
+            format!(
+                "is left as it is: its replicas in cells {stores} do not run, and may again; restart these cells"
+            )
+        }
+    };
+    format!("range {} of {} {what}", repair.range.0, plan.name(repair.domicile))
+}

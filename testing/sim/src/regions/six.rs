@@ -1,0 +1,260 @@
+//! The story of six voters, on three zones of two cells. Rows are written all along, and every acknowledged one is counted.
+//!
+//! ```text
+//! turmoil    crashes, partitions and splits
+//! a zone     is lost: writes go on
+//! one more   is lost: writes are refused by name, and the past is read
+//! repair     while survivors crash around its steps and the tool loses answers; then writes go on, and no row is missing
+//! return     the lost cells start again, and are refused
+//! ```
+//! Twelve seeds in a row lose each zone with each further cell. The thirteenth loses four cells, and needs `--accept-loss`.
+
+use super::{PATIENCE, REQUEST_MS, Report, Story, TURMOIL, rows, text};
+use crate::{
+    calls,
+    clock::Time,
+    cluster::{Cluster, HOME, Layout, OPEN},
+    conductor::{Act, Phase},
+    disk::Life,
+    network::{Network, Port},
+    steps::Crash,
+    story::{CLIENTS, Failure},
+    trace::Trace,
+    wires::{FIRST_CLIENT, Host},
+};
+use async_trait::async_trait;
+use cell::server::AdminHandler;
+use control::repair::{Cells, Loss, Repair};
+use kv::{
+    DomicileDescriptor, RangeDescriptor, Request, StoreId, SurvivalGoal, Timestamp, key, request::AdminSplit,
+};
+use proto::{
+    admin::AdminError,
+    wire::{RepairReply, RepairRequest, RepairStep},
+};
+use rand::{RngExt, SeedableRng, rngs::StdRng};
+use std::{
+    collections::BTreeSet,
+    sync::{
+        Arc,
+        atomic::{AtomicU32, Ordering},
+    },
+    time::Duration,
+};
+use tokio::time::{Instant, sleep, timeout};
+
+const LAYOUT: Layout = Layout {
+    regions: &[HOME; 6],
+    lost_after: Duration::from_secs(3_600),
+    collect_after: Duration::from_secs(3_600),
+};
+const ZONES: [[u64; 2]; 3] = [[1, 4], [2, 5], [3, 6]];
+/// The survivors serve what is so much older than the loss of the majority.
+const READABLE_BEFORE: Duration = Duration::from_secs(20);
+/// Steps of a repair that are disturbed, in each run.
+const DISTURBED_STEPS: u32 = 4;
+const STEP_WAIT: Duration = Duration::from_secs(20);
+
+/// Runs one seed.
+///
+/// # Errors
+/// What was wrong.
+pub fn run(seed: u64) -> Result<Report, Failure> {
+    calls::in_virtual_time(seed, async move {
+        let mut rng = StdRng::seed_from_u64(seed ^ 0xC0_91_E5);
+        let time = Time::OneRuntime(Instant::now());
+        let trace = Trace::new(time.clone());
+        let cluster = Cluster::new(rng.random(), LAYOUT, seed % 2 == 1, time, trace.clone());
+        let (network, act) = (Network::new(rng.random(), trace), Act::default());
+        let conducting = calls::conduct(cluster.clone(), network.clone(), act.clone(), rng.random());
+
+        let admin = cluster.process(&network, CLIENTS, HOME);
+        let story = Story { cluster: cluster.clone(), network, admin, rows: Arc::default(), doomed: HOME };
+        story.tell_of_six(seed, &act, &mut rng).await?;
+
+        act.set(Phase::End);
+        let harm = conducting.await.map_err(|e| Failure::Wrong(format!("the conductor panicked: {e}")))?;
+        Ok(Report {
+            trace: cluster.trace.take(),
+            virtual_s: cluster.time().elapsed().as_secs(),
+            crashes: harm.crashes,
+            counts: cluster.tally.counts(),
+        })
+    })
+}
+
+impl Story {
+    async fn tell_of_six(&self, seed: u64, act: &Act, rng: &mut StdRng) -> Result<(), Failure> {
+        self.found_six().await?;
+        let writer = self.cluster.process(&self.network, 0, HOME);
+        tokio::spawn(self.rows.clone().keep_writing(writer.db, OPEN));
+        act.set(Phase::Faults);
+        drop(timeout(TURMOIL, self.keep_splitting(rng)).await);
+        act.set(Phase::Peace);
+        self.eventually("not every range has its six voters", async || self.check_six()).await?;
+
+        let turn = (seed % 13) as usize;
+        let zone = ZONES[turn / 4 % 3].map(Host);
+        let rest: Vec<Host> = self.cluster.hosts().into_iter().filter(|host| !zone.contains(host)).collect();
+        let further = if turn == 12 { &rest[..2] } else { std::slice::from_ref(&rest[turn % 4]) };
+        zone.into_iter().for_each(|host| self.cluster.lose(host));
+        self.await_writes("without a zone").await?;
+        sleep(READABLE_BEFORE).await;
+
+        // A split may be on its way when the majority goes.
+        let (db, split) = (self.admin.db.clone(), self.split_at_the_end());
+        tokio::spawn(async move { drop(db.send(vec![split], REQUEST_MS).await) });
+        sleep(Duration::from_micros(rng.random_range(0..20_000))).await;
+        let past =
+            self.admin.db.clock().now().to_timestamp().saturating_sub_ns(READABLE_BEFORE.as_nanos() as u64);
+        further.iter().for_each(|host| self.cluster.lose(*host));
+
+        let loss = if further.len() > 1 { Loss::Accepted } else { Loss::Refused };
+        if loss == Loss::Refused {
+            self.check_standstill(past).await?;
+        }
+        let lost: Vec<Host> = zone.iter().chain(further).copied().collect();
+        self.repair(&lost, loss).await?;
+        self.await_writes("after the repair").await?;
+        let kept = async || match loss {
+            Loss::Refused => self.rows.check_present(&self.admin.db, OPEN).await,
+            Loss::Accepted => self.rows.check_past(&self.admin.db, OPEN, past).await,
+        };
+        self.eventually("rows are lost", kept).await?;
+        self.eventually("the ranges do not hold each key once", async || self.check_cover()).await?;
+        if let Some(failure) = self.cluster.failure() {
+            return Err(Failure::Wrong(failure));
+        }
+
+        self.cluster.bring_back();
+        let refused = async || self.cluster.take_failure().ok_or_else(|| "it runs".to_owned());
+        let refusal = self.eventually("a lost cell is not refused", refused).await?;
+        if refusal.contains("was given up") { Ok(()) } else { Err(Failure::Wrong(refusal)) }
+    }
+
+    async fn found_six(&self) -> Result<(), Failure> {
+        let six = DomicileDescriptor {
+            domicile_id: OPEN.0,
+            name: "ledger/primary".to_owned(),
+            voters: 6,
+            survival: SurvivalGoal::ZoneAndNode as i32,
+            ..Default::default()
+        };
+        let booted = timeout(PATIENCE, self.cluster.boot(&self.network, &self.admin, vec![six])).await;
+        booted.map_err(|_| self.stuck("the cluster does not come up"))?.map_err(Failure::Wrong)
+    }
+
+    fn split_at_the_end(&self) -> Request {
+        Request::AdminSplit(AdminSplit { key: rows::key(OPEN, self.rows.acknowledged(OPEN) as u64) })
+    }
+
+    async fn keep_splitting(&self, rng: &mut StdRng) {
+        loop {
+            sleep(Duration::from_millis(rng.random_range(1_000..6_000))).await;
+            drop(self.admin.db.send(vec![self.split_at_the_end()], REQUEST_MS).await);
+        }
+    }
+
+    /// The system domicile is among them.
+    fn check_six(&self) -> Result<(), String> {
+        let ranges = self.cluster.newest_ranges();
+        match ranges.values().find(|range| range.is_changing() || !range.outlasts_its_majority()) {
+            Some(range) => Err(format!("{} has {:?}", range.id(), range.replicas)),
+            None if self.cluster.all_serve() && self.cluster.is_whole() => Ok(()),
+            None => Err("a replica is missing".to_owned()),
+        }
+    }
+
+    async fn await_writes(&self, when: &str) -> Result<(), Failure> {
+        // One may have been on its way.
+        let enough = self.rows.acknowledged(OPEN) + 2;
+        let go_on =
+            async || if self.rows.acknowledged(OPEN) >= enough { Ok(()) } else { Err("none".to_owned()) };
+        self.eventually(&format!("no writes {when}"), go_on).await
+    }
+
+    async fn check_standstill(&self, past: Timestamp) -> Result<(), Failure> {
+        let refused = async || match self.admin.db.put(rows::key(OPEN, u64::MAX), vec![1]).await.map_err(text)
+        {
+            Err(why) if why.contains("stands still") => Ok(()),
+            other => Err(format!("{other:?}")),
+        };
+        self.eventually("a write is not refused by name", refused).await?;
+
+        // A new process knows no range and no domicile.
+        let db = self.cluster.process(&self.network, CLIENTS, HOME).db;
+        self.eventually("the past is not served", async || self.rows.check_past(&db, OPEN, past).await).await
+    }
+
+    /// Runs the tool until it succeeds, as an administrator would.
+    async fn repair(&self, lost: &[Host], loss: Loss) -> Result<(), Failure> {
+        let port = self.network.seen_from(FIRST_CLIENT, Life::default(), self.cluster.book.clone());
+        let tool = Tool { cluster: self.cluster.clone(), port, disturbed: AtomicU32::new(0) };
+        let join: Vec<String> = self.cluster.hosts().iter().map(Host::to_string).collect();
+        let stores: BTreeSet<StoreId> = lost.iter().filter_map(|host| self.cluster.store(*host)).collect();
+
+        let find = async || Repair::find(&tool, &join, stores.clone()).await.map_err(text);
+        let plan =
+            self.eventually("there is no plan", async || find().await?.plan().await.map_err(text)).await?;
+        if plan.ranges.is_empty() || plan.may_lose_commits() != (loss == Loss::Accepted) {
+            return Err(Failure::Wrong(format!("{} cells are lost, and the plan is {plan:?}", lost.len())));
+        }
+
+        let attempt = async || {
+            let repair = find().await?;
+            let left = repair.carry_out(&repair.plan().await.map_err(text)?, loss).await.map_err(text)?;
+            if left.is_empty() { Ok(()) } else { Err(format!("{left:?}")) }
+        };
+        self.eventually("the repair does not end", attempt).await?;
+        self.cluster.tally.count("repairs");
+        Ok(())
+    }
+
+    fn check_cover(&self) -> Result<(), String> {
+        let ranges = self.cluster.newest_ranges();
+        let mut ranges: Vec<&Arc<RangeDescriptor>> =
+            ranges.values().filter(|range| range.domicile() == OPEN).collect();
+        ranges.sort_by(|a, b| a.span.start.cmp(&b.span.start));
+
+        let whole = key::domicile_span(OPEN);
+        let mut end = &whole.start;
+        for range in ranges {
+            if range.span.start != *end {
+                return Err(format!("{} does not begin where the range before it ends", range.id()));
+            }
+            end = &range.span.end;
+        }
+        if *end == whole.end { Ok(()) } else { Err("the last keys have no range".to_owned()) }
+    }
+}
+
+/// The administrator's way to the cells, on which some steps that change something go wrong.
+struct Tool {
+    cluster: Arc<Cluster>,
+    port: Arc<Port>,
+    disturbed: AtomicU32,
+}
+
+#[async_trait]
+impl Cells for Tool {
+    async fn ask(&self, address: &str, request: RepairRequest) -> Result<RepairReply, AdminError> {
+        let host = Host::at(address);
+        let is_disturbed = !matches!(request.step(), RepairStep::Survey | RepairStep::Cover)
+            && self.cluster.draw(|rng| rng.random_ratio(1, 4))
+            && self.disturbed.fetch_add(1, Ordering::Relaxed) < DISTURBED_STEPS;
+        let call =
+            self.port.admin(host, "repair", STEP_WAIT, move |node| async move { node.repair(request).await });
+        if !is_disturbed {
+            return call.await;
+        }
+
+        // The power fails before the step, within it or after it. Either way the tool hears no answer.
+        let (after_us, writes, submissions) = self
+            .cluster
+            .draw(|rng| (rng.random_range(0..15_000), rng.random_range(0..4), rng.random_range(0..4)));
+        drop(timeout(Duration::from_micros(after_us), call).await);
+        self.cluster.crash(host, Crash::Power { writes, submissions });
+        self.cluster.tally.count("steps of repairs cut short");
+        Err(AdminError::Failed(format!("{host} has crashed")))
+    }
+}
