@@ -4,7 +4,7 @@ use super::{Cell, Inner, RangeStatus, Slot, tallies::Part};
 use crate::transport::KvHandler;
 use futures::future::BoxFuture;
 use kv::{
-    BatchReply, BatchRequest, KvError, RangeId, Reply, Request,
+    BatchReply, BatchRequest, KvError, RangeId, Reply, Request, StoreId,
     error::{Message, RangeNotFound},
     report::ReplicaPosition,
     request::{AdminSplit, Header, Increment},
@@ -52,6 +52,10 @@ impl Inner {
         };
         if let Some(fault) = slot.replica.fault() {
             return Err(KvError::NotServing(Message::new(fault)));
+        }
+        let holder = StoreId(std::mem::take(&mut batch.header.forward_to));
+        if holder.0 != 0 && self.forwards(&slot.replica, holder) {
+            return Box::pin(self.forward(&slot.replica, holder, batch)).await;
         }
         let run = self.start_program(&mut batch)?;
         if !batch.iter().any(Request::is_admin) {

@@ -36,6 +36,7 @@ impl Cell {
             versions_collected: "old versions removed",
             follower_reads_served: "reads served without the lease",
             follower_reads_missed: "reads sent on to the leaseholder",
+            batches_forwarded: "requests passed on for a sender that cannot reach the leaseholder",
             persists: "times that the state was made durable",
             writes_shed: "writes turned away because the store was behind",
             assertions_failed: "safety checks that failed and stopped a replica",

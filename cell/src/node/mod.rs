@@ -16,7 +16,7 @@
 //! scans with a program  -> programs, around the executor
 //! staged commits        -> tallies, behind the executor
 //! faults on request     -> injection                     rebuild, scrub: what is damaged
-//! meridian cell repair  -> repair
+//! meridian cell repair  -> repair                        forward:  for who cannot reach the leaseholder
 //! a wrong clock         -> fence                         idle, roll_call: ranges that sleep
 //!                                                        quiet:    fewer looks while nothing happens
 //! ```
@@ -31,6 +31,7 @@ pub mod collect;
 mod config;
 pub mod counts;
 mod fence;
+mod forward;
 mod idle;
 mod injection;
 mod quiet;

@@ -16,6 +16,7 @@ mod fault;
 pub mod install;
 pub mod invariants;
 mod large_runs;
+mod missed;
 pub mod lease;
 mod quorum;
 pub mod members;
@@ -147,6 +148,7 @@ pub struct Counters {
     pub follower_reads_served: AtomicU64,
     /// Reads that were sent on to the leaseholder, because not enough was closed or an intent lay in the way.
     pub follower_reads_missed: AtomicU64,
+    pub batches_forwarded: AtomicU64,
     pub persists: AtomicU64,
     /// Writes that were sent back because the disk was behind.
     pub writes_shed: AtomicU64,

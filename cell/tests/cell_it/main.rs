@@ -6,6 +6,7 @@ mod raft_evaluator;
 mod hooked_store;
 
 mod assertions;
+mod back_sooner;
 mod collect;
 mod dead_rows;
 mod injected;

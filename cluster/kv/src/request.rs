@@ -126,6 +126,10 @@ pub struct Header {
     /// A batch that asks for a cell's time also asks how far its replicas have come. Cells before 0.9 skip it.
     #[prost(bool, tag = "700")]
     pub wants_positions: bool,
+    /// Not 0: the sender cannot reach this store. A replica that hears it as its leader passes the batch on, and names it in the reply's
+    /// `lease`. Cells before 0.9 answer as ever.
+    #[prost(uint64, tag = "720")]
+    pub forward_to: u64,
     /// The sender's span, if its trace is recorded. Cells before 0.9 skip it.
     #[prost(message, optional, boxed, tag = "527")]
     pub trace: Option<Box<crate::TraceParent>>,

@@ -15,6 +15,7 @@
 
 use super::{
     cache::CachedRange,
+    detour::Patience,
     distributor::{Distributor, Sent, Target},
     outage,
     retry::Call,
@@ -42,9 +43,14 @@ enum Next {
 }
 
 /// What the search for a range's leaseholder has found so far.
+#[derive(Default)]
 struct Search {
     tried: Vec<StoreId>,
     lease: Option<Lease>,
+    /// Where the present attempt asks to be forwarded.
+    forward_to: Option<StoreId>,
+    /// Replicas that got a second turn, to forward.
+    asked_again: Vec<StoreId>,
 }
 
 impl Distributor {
@@ -86,12 +92,13 @@ impl Distributor {
             return Ok(Sent::Reroute);
         }
 
-        let (mut search, mut last) = (Search { tried: Vec::new(), lease: cached.lease.clone() }, None);
+        let (mut search, mut last) = (Search { lease: cached.lease.clone(), ..Default::default() }, None);
         // The nearest replica is asked once. If it is not up to date, it names the leaseholder.
         let mut near = if follower_read { self.nearest(range) } else { None };
         while let Some(store) = near.or_else(|| self.choose(cached, search.lease.as_ref(), &search.tried)) {
             let was_near = near.take().is_some();
             if self.outages.missing_region(store).is_some()
+                || self.passes_over(range, store)
                 || is_stranded && self.silences.silent_for(store).is_some()
             {
                 search.tried.push(store);
@@ -100,9 +107,20 @@ impl Distributor {
 
             let mut batch = batch_of(header, range.range_id, range.generation, pieces);
             batch.header.follower_read = follower_read;
-            match self.attempt(call, store, batch, pieces).await {
+            let holder = search.lease.as_ref().map(Lease::store).filter(|holder| *holder != store && !was_near);
+            search.forward_to = holder.filter(|holder| self.needs_detour(range, *holder));
+            batch.header.forward_to = search.forward_to.map_or(0, |holder| holder.0);
+            match self.attempt_among(call, store, range.replicas.len(), batch, pieces).await {
                 Next::Done(reply) => {
                     self.learn(range.id(), &reply);
+                    if let Some(holder) = search.forward_to {
+                        if reply.lease.as_ref().is_some_and(|lease| lease.store() == holder) {
+                            self.silences.note_way(holder, store);
+                        } else {
+                            self.cache.forget_lease(range.id(), holder);
+                            search.lease = None;
+                        }
+                    }
                     if search.lease.as_ref().is_none_or(|l| l.store() != store) && !follower_read {
                         // A guess: whoever served it holds the lease. Any real lease has a higher sequence.
                         let guess = Lease { store_id: store.0, ..Default::default() };
@@ -170,8 +188,14 @@ impl Distributor {
             return Ok(());
         };
         self.cache.learn_lease(range.id(), named);
-        if search.tried.contains(&named.store()) {
-            // The named store has just refused, so the lease is still on its way.
+        if self.needs_detour(range, named.store()) {
+            if search.forward_to != Some(named.store()) && !search.asked_again.contains(&store) {
+                search.asked_again.push(store);
+                search.tried.retain(|s| *s != store);
+            }
+        } else if search.tried.contains(&named.store()) {
+            // The named store has just refused, so the lease is still on its way; or only this process cannot reach it.
+            self.silences.watch(named.store());
             call.waits_for(range.id().into());
             call.backoff(&*self.entropy, refusal).await?;
             search.tried.retain(|s| *s != named.store());
@@ -211,7 +235,8 @@ impl Distributor {
         loop {
             let mut gateways: Vec<_> =
                 self.transport.cells().into_iter().filter(|c| domicile.regions.contains(&c.region)).collect();
-            gateways.sort_by_key(|c| (c.region != domicile.home_region, c.store_id));
+            let is_silent = |cell: &CellDescriptor| self.silences.silent_for(StoreId(cell.store_id)).is_some();
+            gateways.sort_by_cached_key(|c| (is_silent(c), c.region != domicile.home_region, c.store_id));
 
             let missing = |cell: &CellDescriptor| self.outages.missing_region(StoreId(cell.store_id));
             if !gateways.is_empty()
@@ -223,9 +248,9 @@ impl Distributor {
             }
             gateways.retain(|cell| missing(cell).is_none());
 
-            for cell in gateways {
-                match self.attempt(call, StoreId(cell.store_id), batch_of(header, 0, 0, pieces), pieces).await
-                {
+            for cell in &gateways {
+                let batch = batch_of(header, 0, 0, pieces);
+                match self.attempt_among(call, StoreId(cell.store_id), gateways.len(), batch, pieces).await {
                     Next::Done(reply) => return Ok(reply),
                     Next::Failed(e) => return Err(e),
                     Next::Elsewhere(e) | Next::Later(e) => last = e,
@@ -328,6 +353,26 @@ impl Distributor {
         Err(last)
     }
 
+    /// An attempt at one of so many cells that could take the batch. If that one falls silent, it may end without the answer.
+    async fn attempt_among(&self, call: &Call, store: StoreId, cells: usize, batch: BatchRequest, pieces: &[Piece]) -> Next {
+        let in_txn = batch.header.txn.is_some();
+        let is_light = !batch.header.is_background && !pieces.iter().any(|piece| piece.request.is_admin());
+        let may_leave = cells > 1 && is_light && split::resend_is_safe(in_txn, pieces);
+        let patience = if may_leave { Patience::Leaves } else { Patience::Stays };
+        tokio::select! {
+            biased;
+            next = self.attempt(call, store, batch, pieces) => return next,
+            () = self.until_silent(call, store, patience) => {}
+        }
+
+        if split::fate_matters(in_txn, pieces) {
+            call.doubt_commit();
+        }
+        let error = KvError::Ambiguous(Message::new(format!("store {store} has fallen silent")));
+        self.outages.note_failure(store, &error);
+        Next::Elsewhere(error)
+    }
+
     /// Sends once, and reads the answer as what to do next.
     async fn attempt(&self, call: &Call, store: StoreId, mut batch: BatchRequest, pieces: &[Piece]) -> Next {
         batch.header.now = self.clock.now();
@@ -381,7 +426,7 @@ impl Distributor {
         }
     }
 
-    /// The next replica to ask: the leaseholder, then the near ones, then the others.
+    /// The next replica to ask: the leaseholder, one that has forwarded to it, the near ones, then the others.
     fn choose(&self, cached: &CachedRange, lease: Option<&Lease>, tried: &[StoreId]) -> Option<StoreId> {
         let holder =
             lease.map(Lease::store).filter(|s| cached.range.replica_on(*s).is_some() && !tried.contains(s));
@@ -390,12 +435,13 @@ impl Distributor {
         }
         let cells = self.transport.cells();
         let near = |s: StoreId| cells.iter().any(|c| c.store_id == s.0 && c.region == self.options.region);
+        let way = lease.and_then(|lease| self.silences.way_to(lease.store()));
         cached
             .range
             .replicas
             .iter()
             .filter(|r| !tried.contains(&r.store()))
-            .min_by_key(|r| (!near(r.store()), r.kind, r.replica_id))
+            .min_by_key(|r| (Some(r.store()) != way, !near(r.store()), r.kind, r.replica_id))
             .map(|r| r.store())
     }
 

@@ -11,6 +11,7 @@
 mod cache;
 mod commit;
 mod deliver;
+mod detour;
 mod distributor;
 mod domicile;
 mod lookup;

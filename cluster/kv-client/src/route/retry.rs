@@ -19,6 +19,8 @@ pub const ROUTE_TIMEOUT_MS: u64 = 30_000;
 pub const PROMPT_TIMEOUT_MS: u64 = 3_000;
 const BACKOFF_FIRST_MS: u64 = 5;
 const BACKOFF_MAX_MS: u64 = 250;
+/// Attempts that one batch leaves because their cell seems silent. On an overloaded machine every cell may.
+const LEAVES_MAX: u32 = 2;
 
 /// One batch under way.
 pub(super) struct Call {
@@ -26,6 +28,7 @@ pub(super) struct Call {
     /// Whether the deadline is the sender's (or this module's own bound).
     from_sender: bool,
     rounds: AtomicU32,
+    leaves: AtomicU32,
     /// A commit has been sent whose answer never came.
     commit_in_doubt: AtomicBool,
     /// Descriptors, by range and generation, that had no majority outside of missing regions.
@@ -46,6 +49,7 @@ impl Call {
             deadline: Instant::now() + Duration::from_millis(ms),
             from_sender,
             rounds: AtomicU32::new(0),
+            leaves: AtomicU32::new(0),
             commit_in_doubt: AtomicBool::new(false),
             disabled: Mutex::default(),
             given_up: OnceLock::new(),
@@ -71,6 +75,10 @@ impl Call {
     }
     pub fn is_over(&self) -> bool {
         self.remaining().is_zero()
+    }
+    /// Says whether one more attempt may end without its answer.
+    pub fn take_leave(&self) -> bool {
+        self.leaves.fetch_add(1, Ordering::Relaxed) < LEAVES_MAX
     }
     pub fn doubt_commit(&self) {
         self.commit_in_doubt.store(true, Ordering::Relaxed);

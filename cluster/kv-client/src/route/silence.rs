@@ -36,6 +36,8 @@ pub(super) struct Silences {
 struct Watched {
     silent_since: Option<Instant>,
     needed_at: Instant,
+    /// The cell that has last forwarded a batch to it.
+    way: Option<StoreId>,
 }
 
 impl Silences {
@@ -47,7 +49,7 @@ impl Silences {
     /// Probes a cell until it answers.
     pub fn watch(self: &Arc<Self>, store: StoreId) {
         if let Entry::Vacant(entry) = self.watched.lock().entry(store) {
-            entry.insert(Watched { silent_since: None, needed_at: Instant::now() });
+            entry.insert(Watched { silent_since: None, needed_at: Instant::now(), way: None });
             let _entered = self.runtime.as_ref().map(Handle::enter);
             runtime::watch::spawn("cell probe", keep_probing(Arc::downgrade(self), store));
         }
@@ -59,6 +61,14 @@ impl Silences {
         let cell = watched.get_mut(&store)?;
         cell.needed_at = Instant::now();
         cell.silent_since.map(|since| since.elapsed())
+    }
+
+    pub fn way_to(&self, store: StoreId) -> Option<StoreId> {
+        self.watched.lock().get(&store)?.way
+    }
+
+    pub fn note_way(&self, store: StoreId, way: StoreId) {
+        self.watched.lock().entry(store).and_modify(|cell| cell.way = Some(way));
     }
 
     /// Says whether the cell has answered.

@@ -1,0 +1,109 @@
+//! What clients notice when a leaseholder is lost, to everybody or only to them.
+
+use crate::raft_cluster::{Cluster, FIRST, first_range, key};
+use async_trait::async_trait;
+use cell::transport::{LocalPeers, Verdict};
+use kv::{BatchReply, BatchRequest, CellDescriptor, KvError, RangeDescriptor, StoreId, error::Message};
+use kv_client::{CellTransport, Distributor, RouteOptions};
+use runtime::SeededEntropy;
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+    time::Duration,
+};
+use tokio::time::{Instant, sleep};
+use txn::{Db, DbOptions, Transaction, TxnOptions};
+
+/// When a connection is given up whose packets vanish.
+const KEEP_ALIVE: Duration = Duration::from_secs(3);
+
+/// The network of a client, on which the packets for one store vanish.
+struct Blind {
+    cells: LocalPeers,
+    to: AtomicU64,
+}
+
+#[async_trait]
+impl CellTransport for Blind {
+    async fn send(&self, store: StoreId, batch: BatchRequest) -> Result<BatchReply, KvError> {
+        if store.0 != self.to.load(Ordering::Relaxed) {
+            return self.cells.send(store, batch).await;
+        }
+        sleep(KEEP_ALIVE).await;
+        Err(KvError::Ambiguous(Message::new("the keep-alive is missing")))
+    }
+
+    fn cells(&self) -> Vec<CellDescriptor> {
+        self.cells.cells()
+    }
+
+    fn root_range(&self) -> Option<RangeDescriptor> {
+        Some(first_range())
+    }
+}
+
+/// Three cells, a client that has written, and the leaseholder.
+async fn started() -> (Arc<Cluster>, Arc<Blind>, Db, u64) {
+    let mut c = Cluster::new();
+    c.plain = false;
+    let c = Arc::new(c);
+    c.begin().await;
+
+    let network = Arc::new(Blind { cells: c.peers.clone(), to: AtomicU64::new(0) });
+    let (clock, entropy) = (c.clock(), Arc::new(SeededEntropy::new(9)));
+    let sender = Distributor::new(network.clone(), clock.clone(), entropy.clone(), RouteOptions::default());
+    let db = Db::new(sender, clock, entropy, DbOptions::default());
+    write(&db, 0).await;
+    let holder = c.leaseholder(FIRST).unwrap();
+    (c, network, db, holder)
+}
+
+async fn write(db: &Db, n: u64) {
+    db.run(TxnOptions::default(), |txn: Transaction| async move { txn.put(key(n), vec![1]).await }).await.unwrap();
+}
+
+/// Loses the messages between cells for which `is_cut` holds. Clients are not touched.
+fn cut(c: &Cluster, is_cut: impl Fn(u64, u64) -> bool + Send + Sync + 'static) {
+    let judge = move |from: StoreId, to: StoreId| {
+        if from.0 != 0 && is_cut(from.0, to.0) { Verdict::Drop } else { Verdict::Deliver }
+    };
+    c.peers.set_hook(Some(Arc::new(judge)));
+}
+
+fn forwarded(c: &Cluster, store: u64) -> u64 {
+    c.cell(store).counters().batches_forwarded.load(Ordering::Relaxed)
+}
+
+#[tokio::test(start_paused = true)]
+async fn with_one_link_cut_requests_go_by_the_third_cell() {
+    for step in [1, 2] {
+        let (c, network, db, holder) = started().await;
+        let apart = (holder + step - 1) % 3 + 1;
+        let third = 6 - holder - apart;
+        let lease = c.statuses(FIRST)[&holder].lease.sequence;
+        cut(&c, move |from, to| [from, to] == [holder, apart] || [from, to] == [apart, holder]);
+        sleep(KEEP_ALIVE).await;
+        network.to.store(holder, Ordering::Relaxed);
+
+        // In virtual time: no write waits for the connection to break.
+        for n in 1..=120 {
+            let began = Instant::now();
+            write(&db, n).await;
+            assert!(began.elapsed() < KEEP_ALIVE, "write {n} took {:?}", began.elapsed());
+            assert!(db.get(key(n)).await.unwrap().is_some());
+            sleep(Duration::from_millis(500)).await;
+        }
+        assert_eq!(c.statuses(FIRST)[&holder].lease.sequence, lease, "the lease has stayed");
+        assert_eq!(forwarded(&c, apart), 0);
+        assert!(forwarded(&c, third) >= 240);
+
+        network.to.store(0, Ordering::Relaxed);
+        c.peers.set_hook(None);
+        sleep(2 * KEEP_ALIVE).await;
+        let before = forwarded(&c, third);
+        write(&db, 0).await;
+        assert_eq!(forwarded(&c, third), before, "the direct way is taken again");
+    }
+}
