@@ -31,6 +31,7 @@ impl Cell {
             leases_acquired: "leases acquired",
             leases_extended: "leases extended",
             leases_transferred: "leases given to another store",
+            early_elections: "elections called because a majority missed the leader",
             splits: "ranges split",
             snapshots_installed: "snapshots installed",
             versions_collected: "old versions removed",

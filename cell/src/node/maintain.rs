@@ -109,6 +109,7 @@ fn begin(chore: impl Future<Output = ()> + Send + 'static) {
 /// collects no tasks.
 async fn tend(replica: &Replica) {
     if let Ok(_one) = replica.tending.try_lock() {
+        replica.elect_if_missed().await;
         replica.elect_if_silent().await;
         replica.extend_if_due().await;
         replica.follow_lease().await;

@@ -119,6 +119,7 @@ fn deliver(
             let followed = at.map(|at| replica.follow_to_sleep(at));
             Box::pin(std::future::ready(followed.map(|()| Bytes::new())))
         }
+        (kind::MISSED, _) => Box::pin(std::future::ready(replica.says_if_missed(request))),
         (kind::WAKE, _) => Box::pin(replica.clone().told_to_wake()),
         (_, Some(raft)) => network::receive(raft, request.kind, request.payload),
         (_, None) => Box::pin(replica.clone().wake_for_message(request)),

@@ -271,6 +271,8 @@ pub mod kind {
     pub const ROLL_CALL: u8 = 13;
     /// For a repair: the spans of the receiver's ranges in some domiciles (`node::repair::SpansWanted`).
     pub const SPANS: u8 = 14;
+    /// Whether a voter misses the leader too, and would vote for the sender: `encode_standing`. One byte, 0 or 1.
+    pub const MISSED: u8 = 15;
 }
 
 /// What a message of that kind is for. Of appends [`traffic_of_append`] knows more.
@@ -278,7 +280,7 @@ pub fn traffic_of(kind: u8) -> TrafficClass {
     match kind {
         kind::SNAPSHOT => TrafficClass::Snapshots,
         kind::VOTE | kind::PRE_VOTE | kind::TRANSFER | kind::CLOSED | kind::PAST_READ => TrafficClass::Leases,
-        kind::SLEEP | kind::WAKE | kind::ROLL_CALL => TrafficClass::Leases,
+        kind::SLEEP | kind::WAKE | kind::ROLL_CALL | kind::MISSED => TrafficClass::Leases,
         _ => TrafficClass::Replication,
     }
 }
@@ -506,6 +508,16 @@ pub fn decode_vote_request(bytes: Bytes, own: Option<Vote>) -> Result<VoteReques
     let p: AskVoteProto = decode_shared("vote message", bytes)?;
     let leadership_transfer_from = p.transfer_from.as_ref().map(Vote::from).or(own.filter(|_| p.transfer));
     Ok(VoteRequest { vote: (&p.vote).into(), last_log_id: id(&p.last), leadership_transfer_from })
+}
+
+/// Whom a follower follows, and where its log ends.
+pub fn encode_standing(vote: Vote, last: Option<LogId>) -> Bytes {
+    encode_vote_request(&VoteRequest { vote, last_log_id: last, leadership_transfer_from: None })
+}
+/// # Errors
+/// `CodecError`: refuse the message.
+pub fn decode_standing(bytes: Bytes) -> Result<(Vote, Option<LogId>), CodecError> {
+    decode_vote_request(bytes, None).map(|request| (request.vote, request.last_log_id))
 }
 
 pub fn encode_vote_reply(r: &VoteResponse<Types>) -> Bytes {

@@ -36,6 +36,7 @@ use openraft::{
     AnyError, Config, ConfigError, SnapshotPolicy, alias,
     error::{RPCError, RaftError, Unreachable},
     impls::leader_id_adv,
+    raft::TransferLeaderRequest,
     vote::RaftLeaderId,
 };
 use std::{
@@ -75,6 +76,12 @@ pub(crate) fn send_heartbeat(raft: &Raft) {
     if raft.is_leader() {
         drop(tokio::task::unconstrained(raft.trigger().heartbeat()).now_or_never());
     }
+}
+
+/// Asks for votes as if the leader of the vote `of` had handed over, so that its followers grant them at once. That overrides
+/// openraft's leader lease, on which no read depends. Nothing happens if the replica follows another leader by now.
+pub(crate) async fn take_over(raft: &Raft, of: Vote, own_replica: u64) {
+    drop(raft.handle_transfer_leader(TransferLeaderRequest::new(of, own_replica, None)).await);
 }
 
 /// Starts or stops a group's own heartbeats and elections.

@@ -30,7 +30,7 @@ const LEADER_WAIT: Duration = Duration::from_millis(1_000);
 pub(super) const ELECT_EVERY: Duration = Duration::from_millis(600);
 /// After so long without a leader's message the other followers have not heard it either, and may vote: what openraft has
 /// them wait, and a heartbeat's way.
-const LEADER_SILENT: Duration = Duration::from_millis(raft::ELECTION_MAX_MS + 50);
+pub(super) const LEADER_SILENT: Duration = Duration::from_millis(raft::ELECTION_MAX_MS + 50);
 /// How long a follower lets another one be first.
 const ELECTION_TURN: Duration = Duration::from_millis(300);
 /// How long one lease command may take.

@@ -1,13 +1,36 @@
-//! When a follower misses its leader.
+//! When a follower misses its leader, and the early election that follows.
+//!
+//! ```text
+//! a heartbeat is late -> the leader's cell is asked     it answers: the leader is only slow
+//!                        this cell wakes late itself    the machine is busy
+//!                     -> the voters are asked           a majority misses the leader too, and has no better log: elect
+//! ```
+//! In every other case the usual election comes after its time (`lease`). Nothing here bears on safety: it only decides when
+//! votes are asked for.
 
-use super::Replica;
-use crate::raft::HEARTBEAT_MS;
-use kv::{DomicileId, StoreId};
-use std::time::Duration;
+use super::{Replica, lease::LEADER_SILENT};
+use crate::{
+    raft::{
+        self, Group, HEARTBEAT_MS, LogId, Raft, Vote, WatchReceiver,
+        codec::{self, kind},
+    },
+    transport::{RaftRequest, TransportError},
+};
+use futures::{FutureExt, StreamExt, stream::FuturesUnordered};
+use kv::{Bytes, DomicileId, ReplicaId, StoreId};
+use std::{collections::BTreeSet, sync::atomic::Ordering, time::Duration};
+use tokio::time::{Instant, sleep, timeout};
 
 const HEARTBEAT: Duration = Duration::from_millis(HEARTBEAT_MS);
 /// A leader is missed when its heartbeat is so late.
 const MISSED: Duration = Duration::from_millis(250);
+/// Its cell is asked when the heartbeat is so late, and gets `LEADER_WAIT` to answer. Together they outlast `MISSED` at all voters.
+const DOUBTED: Duration = Duration::from_millis(100);
+const LEADER_WAIT: Duration = Duration::from_millis(200);
+/// A cell whose own timer is later than this does not judge another's.
+const OWN_DELAY_MAX: Duration = Duration::from_millis(40);
+/// A round trip over an ocean.
+const VOTERS_WAIT: Duration = Duration::from_millis(300);
 
 impl Replica {
     /// How late the leader's heartbeat is. A leader of the system may be in a quiet cell, which leaves out every other one.
@@ -19,5 +42,74 @@ impl Replica {
     /// Whether the group's leader is on that store, and is not missed.
     pub(crate) fn hears(&self, store: StoreId) -> bool {
         self.raft_leader_store() == Some(store) && self.overdue() < MISSED
+    }
+
+    /// For the maintenance of the cell.
+    pub(crate) async fn elect_if_missed(&self) {
+        if self.silent_for() >= LEADER_SILENT || self.overdue() < DOUBTED || !self.may_stand() {
+            return;
+        }
+        let Some(raft) = self.raft() else { return };
+        let Some((vote, last)) = self.standing(&raft) else { return };
+        let group = Group::of(&raft);
+        if !self.is_leader_gone(&group, vote.leader_id.node_id).await {
+            return;
+        }
+
+        if timeout(VOTERS_WAIT, self.has_support(&group, vote, last)).await == Ok(true) && self.overdue() >= MISSED {
+            self.shared.counters.early_elections.fetch_add(1, Ordering::Relaxed);
+            raft::take_over(&raft, vote, self.replica_id.0).await;
+        }
+    }
+
+    /// The vote for another replica that leads, and the end of the log. `None`: this replica follows nobody.
+    fn standing(&self, raft: &Raft) -> Option<(Vote, Option<LogId>)> {
+        let vote = raft.metrics().borrow_watched().vote;
+        self.leader().filter(|leader| *leader == vote.leader_id.node_id && *leader != self.replica_id.0)?;
+        Some((vote, self.log.last().ok()?))
+    }
+
+    async fn is_leader_gone(&self, group: &Group, leader: u64) -> bool {
+        let Some(store) = group.nodes.get(&leader).copied().map(StoreId) else { return false };
+        let asked = Instant::now();
+        let answer = self.network.call(store, ReplicaId(leader), kind::PRESENT, Bytes::new());
+        let (answer, ()) = tokio::join!(timeout(LEADER_WAIT, answer), sleep(LEADER_WAIT));
+
+        !matches!(answer, Ok(Ok(_))) && asked.elapsed() <= LEADER_WAIT + OWN_DELAY_MAX && self.overdue() >= MISSED
+    }
+
+    async fn has_support(&self, group: &Group, vote: Vote, last: Option<LogId>) -> bool {
+        let (own, question) = (self.replica_id.0, codec::encode_standing(vote, last));
+        let mut answers = FuturesUnordered::new();
+        for voter in group.voters() {
+            if let Some(store) = group.nodes.get(&voter)
+                && ![own, vote.leader_id.node_id].contains(&voter)
+            {
+                let answer = self.network.call(StoreId(*store), ReplicaId(voter), kind::MISSED, question.clone());
+                answers.push(answer.map(move |answer| (voter, answer)));
+            }
+        }
+
+        let mut agreed = BTreeSet::from([own]);
+        while let Some((voter, answer)) = answers.next().await {
+            if answer.is_ok_and(|agrees| agrees.first() == Some(&1)) {
+                agreed.insert(voter);
+            }
+            if group.voters.iter().all(|set| set.intersection(&agreed).count() * 2 > set.len()) {
+                return true;
+            }
+        }
+        false
+    }
+
+    /// Answers `kind::MISSED`. Of two that ask each other only one is agreed with, because they would take each other's votes.
+    pub(crate) fn says_if_missed(&self, request: RaftRequest) -> Result<Bytes, TransportError> {
+        let (vote, last) =
+            codec::decode_standing(request.payload).map_err(|error| TransportError::Refused(error.to_string()))?;
+        let is_first = request.from_replica < self.replica_id || !self.may_stand();
+        let own = self.raft().and_then(|raft| self.standing(&raft));
+        let agrees = self.overdue() >= MISSED
+            && own.is_some_and(|(own_vote, own_last)| own_vote == vote && (last > own_last || last == own_last && is_first));
+        Ok(Bytes::copy_from_slice(&[u8::from(agrees)]))
     }
 }

@@ -141,6 +141,7 @@ pub struct Counters {
     pub leases_acquired: AtomicU64,
     pub leases_extended: AtomicU64,
     pub leases_transferred: AtomicU64,
+    pub early_elections: AtomicU64,
     pub splits: AtomicU64,
     pub snapshots_installed: AtomicU64,
     pub versions_collected: AtomicU64,

@@ -79,7 +79,7 @@ impl Replica {
         }
     }
 
-    fn may_stand(&self) -> bool {
+    pub(super) fn may_stand(&self) -> bool {
         self.votes() && !self.is_leaving() && self.shared.clock.check().is_ok()
     }
 

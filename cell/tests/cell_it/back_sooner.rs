@@ -1,6 +1,6 @@
 //! What clients notice when a leaseholder is lost, to everybody or only to them.
 
-use crate::raft_cluster::{Cluster, FIRST, first_range, key};
+use crate::raft_cluster::{Cluster, FIRST, first_range, key, until};
 use async_trait::async_trait;
 use cell::transport::{LocalPeers, Verdict};
 use kv::{BatchReply, BatchRequest, CellDescriptor, KvError, RangeDescriptor, StoreId, error::Message};
@@ -106,4 +106,48 @@ async fn with_one_link_cut_requests_go_by_the_third_cell() {
         write(&db, 0).await;
         assert_eq!(forwarded(&c, third), before, "the direct way is taken again");
     }
+}
+
+fn early_elections(c: &Cluster) -> u64 {
+    c.cells().iter().map(|cell| cell.counters().early_elections.load(Ordering::Relaxed)).sum()
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_leader_that_nobody_hears_is_replaced_by_one_early_election() {
+    for still_hears in [false, true] {
+        let (c, _, db, holder) = started().await;
+        sleep(Duration::from_millis(100)).await;
+        if still_hears {
+            let judge = move |from: StoreId, to: StoreId| match () {
+                () if from.0 == holder => Verdict::Drop,
+                () if to.0 == holder && from.0 != 0 => Verdict::DropReply,
+                () => Verdict::Deliver,
+            };
+            c.peers.set_hook(Some(Arc::new(judge)));
+        } else {
+            c.crash(holder).await;
+        }
+
+        let other_leads = || c.statuses(FIRST).iter().any(|(store, range)| *store != holder && range.raft_leader);
+        until("another leads", 2, other_leads).await;
+        assert_eq!(early_elections(&c), 1);
+        c.peers.set_hook(None);
+        write(&db, 1).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_leader_that_answers_or_that_a_majority_hears_is_not_replaced_early() {
+    let (c, _, _, holder) = started().await;
+    let apart = holder % 3 + 1;
+    cut(&c, move |from, to| [from, to] == [holder, apart] || [from, to] == [apart, holder]);
+    sleep(Duration::from_secs(10)).await;
+    c.peers.set_hook(None);
+    sleep(Duration::from_secs(2)).await;
+    assert!(c.statuses(FIRST)[&holder].raft_leader);
+
+    // Its heartbeats stay away, and its cell answers.
+    cut(&c, move |from, _| from == holder);
+    sleep(Duration::from_secs(10)).await;
+    assert_eq!(early_elections(&c), 0);
 }
