@@ -20,7 +20,12 @@ impl Inner {
 
     /// # Errors
     /// The leaseholder's. `Ambiguous`: it has fallen silent here too.
-    pub(super) async fn forward(&self, replica: &Replica, to: StoreId, batch: BatchRequest) -> Result<BatchReply, KvError> {
+    pub(super) async fn forward(
+        &self,
+        replica: &Replica,
+        to: StoreId,
+        batch: BatchRequest,
+    ) -> Result<BatchReply, KvError> {
         let sender = self.sender();
         let transport = sender.as_ref().and_then(|sender| sender.transport());
         let transport = transport.ok_or_else(|| KvError::unavailable("the cell cannot route yet"))?;

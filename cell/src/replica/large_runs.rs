@@ -24,6 +24,7 @@ impl Replica {
     /// For work that holds up the leader's apply. The next change of the lease is applied behind it, and if that came late, all reads
     /// of the range would wait.
     pub(super) fn before_lease_ends(&self, urgency: Urgency) -> Urgency {
+        self.tenure.lock().note_large_command();
         let clock = &self.shared.clock;
         urgency.due_in(spare_time(&self.lease(), clock.now().to_timestamp(), clock.max_offset_ns()))
     }

@@ -8,10 +8,11 @@
 use super::{
     LEASE, Replica,
     propose::{Refused, Taken},
+    tenure::Term,
 };
 use crate::raft::{self, Group, Instant as _, WatchReceiver};
 use kv::{
-    KvError, Lease, ReplicaDescriptor, ReplicaKind, StoreId, Timestamp,
+    DomicileId, KvError, Lease, ReplicaDescriptor, ReplicaKind, StoreId, Timestamp,
     command::{COMMAND_VERSION, Change, Command, LeaseChange},
     error::Message,
 };
@@ -40,6 +41,9 @@ const RETRY: Duration = Duration::from_millis(10);
 const RETRY_WAKING: Duration = Duration::from_millis(1);
 /// A follower that answered within this time is alive: three heartbeats, or more than one of a quiet cell.
 const HEARD_LATELY: Duration = Duration::from_millis(3 * raft::HEARTBEAT_MS);
+
+/// A cell with more replicas awake keeps long leases: short ones would cost it too many commands.
+const SHORT_LEASES_AWAKE_MAX: usize = 128;
 
 fn lease_ns() -> u64 {
     u64::try_from(LEASE.as_nanos()).expect("three seconds")
@@ -270,7 +274,7 @@ impl Replica {
         }
         self.elect().await;
     }
-    /// Extends the lease when half of it is used and the range was in use. For the maintenance of the cell.
+    /// Extends the lease of a range in use before it ends. For the maintenance of the cell.
     pub(crate) async fn extend_if_due(&self) {
         let lease = self.lease();
         if self.granted.load(Ordering::Acquire) != lease.sequence || lease.sequence == 0 {
@@ -284,15 +288,30 @@ impl Replica {
             return;
         }
         let now = self.shared.clock.now().to_timestamp();
-        // What closes the future must know that it will still hold the lease then.
-        let left_min = if self.closes_future() { lease_ns() / 3 * 2 } else { lease_ns() / 2 };
-        if now.add_ns(left_min) < lease.expiration || !self.used.swap(false, Ordering::Relaxed) {
-            return;
-        }
+        let left = Duration::from_nanos(lease.expiration.wall_ns.saturating_sub(now.wall_ns));
+        let (was_used, term) = (self.used.swap(false, Ordering::Relaxed), self.term());
+        let Some(length) = self.tenure.lock().look(was_used, left, term) else { return };
         let Ok(_one) = self.acquiring.try_lock() else { return };
-        let longer = Lease { expiration: now.add_ns(lease_ns()).max(lease.expiration), ..(*lease).clone() };
+
+        let (expiration, began) =
+            (now.add_ns(length.as_nanos() as u64).max(lease.expiration), Instant::now());
+        let longer = Lease { expiration, ..(*lease).clone() };
         drop(self.ask(&lease, LeaseChange { lease: longer, read_summary: None, transfer: false }).await);
+        self.tenure.lock().note_extension(began.elapsed());
     }
+
+    fn term(&self) -> Term {
+        if self.closes_future() {
+            return Term::Ahead;
+        }
+        // The system's ranges are in use in an idle cluster too.
+        let is_system = self.descriptor().domicile() == DomicileId::SYSTEM;
+        if is_system || self.shared.woken.lock().len() > SHORT_LEASES_AWAKE_MAX {
+            return Term::Long;
+        }
+        Term::MayBeShort { max_offset: Duration::from_nanos(self.shared.clock.max_offset_ns()) }
+    }
+
     /// See `RangeReplica::transfer_lease`.
     pub(super) async fn give_lease(&self, target: StoreId) -> Result<(), KvError> {
         if target == self.shared.store_id {

@@ -56,7 +56,9 @@ impl Replica {
             return;
         }
 
-        if timeout(VOTERS_WAIT, self.has_support(&group, vote, last)).await == Ok(true) && self.overdue() >= MISSED {
+        if timeout(VOTERS_WAIT, self.has_support(&group, vote, last)).await == Ok(true)
+            && self.overdue() >= MISSED
+        {
             self.shared.counters.early_elections.fetch_add(1, Ordering::Relaxed);
             raft::take_over(&raft, vote, self.replica_id.0).await;
         }
@@ -75,7 +77,9 @@ impl Replica {
         let answer = self.network.call(store, ReplicaId(leader), kind::PRESENT, Bytes::new());
         let (answer, ()) = tokio::join!(timeout(LEADER_WAIT, answer), sleep(LEADER_WAIT));
 
-        !matches!(answer, Ok(Ok(_))) && asked.elapsed() <= LEADER_WAIT + OWN_DELAY_MAX && self.overdue() >= MISSED
+        !matches!(answer, Ok(Ok(_)))
+            && asked.elapsed() <= LEADER_WAIT + OWN_DELAY_MAX
+            && self.overdue() >= MISSED
     }
 
     async fn has_support(&self, group: &Group, vote: Vote, last: Option<LogId>) -> bool {
@@ -85,7 +89,8 @@ impl Replica {
             if let Some(store) = group.nodes.get(&voter)
                 && ![own, vote.leader_id.node_id].contains(&voter)
             {
-                let answer = self.network.call(StoreId(*store), ReplicaId(voter), kind::MISSED, question.clone());
+                let answer =
+                    self.network.call(StoreId(*store), ReplicaId(voter), kind::MISSED, question.clone());
                 answers.push(answer.map(move |answer| (voter, answer)));
             }
         }
@@ -104,12 +109,14 @@ impl Replica {
 
     /// Answers `kind::MISSED`. Of two that ask each other only one is agreed with, because they would take each other's votes.
     pub(crate) fn says_if_missed(&self, request: RaftRequest) -> Result<Bytes, TransportError> {
-        let (vote, last) =
-            codec::decode_standing(request.payload).map_err(|error| TransportError::Refused(error.to_string()))?;
+        let (vote, last) = codec::decode_standing(request.payload)
+            .map_err(|error| TransportError::Refused(error.to_string()))?;
         let is_first = request.from_replica < self.replica_id || !self.may_stand();
         let own = self.raft().and_then(|raft| self.standing(&raft));
         let agrees = self.overdue() >= MISSED
-            && own.is_some_and(|(own_vote, own_last)| own_vote == vote && (last > own_last || last == own_last && is_first));
+            && own.is_some_and(|(own_vote, own_last)| {
+                own_vote == vote && (last > own_last || last == own_last && is_first)
+            });
         Ok(Bytes::copy_from_slice(&[u8::from(agrees)]))
     }
 }

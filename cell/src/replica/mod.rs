@@ -29,6 +29,7 @@ pub mod snapshot;
 pub mod split;
 mod stall;
 pub mod state;
+mod tenure;
 mod wake;
 
 use crate::raft::{RaftEntry, WatchReceiver};
@@ -73,7 +74,7 @@ use std::{
 };
 use tokio::sync::watch;
 
-/// Length of an expiration lease.
+/// Length of an expiration lease. That of a range in constant use is shorter (`tenure`).
 pub const LEASE: Duration = Duration::from_secs(3);
 
 /// What all replicas of a cell share.
@@ -292,6 +293,7 @@ pub struct Replica {
     proposals: Proposals,
     /// The lease was asked for since the maintenance last looked.
     used: AtomicBool,
+    tenure: Mutex<tenure::Tenure>,
     /// When somebody last read the past here, without a lease or in vain.
     past_read: Mutex<Option<tokio::time::Instant>>,
     /// When closed changes were last read here.
@@ -383,6 +385,7 @@ impl Replica {
             settling: tokio::sync::Mutex::default(),
             proposals: Proposals::default(),
             used: AtomicBool::new(false),
+            tenure: Mutex::default(),
             past_read: Mutex::default(),
             changes_read: Mutex::default(),
             trail: Trail::new(shared.trails.clone(), local.applied.newest_under(&local.lease.lease)),

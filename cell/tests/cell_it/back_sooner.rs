@@ -61,7 +61,9 @@ async fn started() -> (Arc<Cluster>, Arc<Blind>, Db, u64) {
 }
 
 async fn write(db: &Db, n: u64) {
-    db.run(TxnOptions::default(), |txn: Transaction| async move { txn.put(key(n), vec![1]).await }).await.unwrap();
+    db.run(TxnOptions::default(), |txn: Transaction| async move { txn.put(key(n), vec![1]).await })
+        .await
+        .unwrap();
 }
 
 /// Loses the messages between cells for which `is_cut` holds. Clients are not touched.
@@ -128,7 +130,8 @@ async fn a_leader_that_nobody_hears_is_replaced_by_one_early_election() {
             c.crash(holder).await;
         }
 
-        let other_leads = || c.statuses(FIRST).iter().any(|(store, range)| *store != holder && range.raft_leader);
+        let other_leads =
+            || c.statuses(FIRST).iter().any(|(store, range)| *store != holder && range.raft_leader);
         until("another leads", 2, other_leads).await;
         assert_eq!(early_elections(&c), 1);
         c.peers.set_hook(None);

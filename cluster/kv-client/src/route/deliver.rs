@@ -107,7 +107,8 @@ impl Distributor {
 
             let mut batch = batch_of(header, range.range_id, range.generation, pieces);
             batch.header.follower_read = follower_read;
-            let holder = search.lease.as_ref().map(Lease::store).filter(|holder| *holder != store && !was_near);
+            let holder =
+                search.lease.as_ref().map(Lease::store).filter(|holder| *holder != store && !was_near);
             search.forward_to = holder.filter(|holder| self.needs_detour(range, *holder));
             batch.header.forward_to = search.forward_to.map_or(0, |holder| holder.0);
             match self.attempt_among(call, store, range.replicas.len(), batch, pieces).await {
@@ -235,7 +236,8 @@ impl Distributor {
         loop {
             let mut gateways: Vec<_> =
                 self.transport.cells().into_iter().filter(|c| domicile.regions.contains(&c.region)).collect();
-            let is_silent = |cell: &CellDescriptor| self.silences.silent_for(StoreId(cell.store_id)).is_some();
+            let is_silent =
+                |cell: &CellDescriptor| self.silences.silent_for(StoreId(cell.store_id)).is_some();
             gateways.sort_by_cached_key(|c| (is_silent(c), c.region != domicile.home_region, c.store_id));
 
             let missing = |cell: &CellDescriptor| self.outages.missing_region(StoreId(cell.store_id));
@@ -354,7 +356,14 @@ impl Distributor {
     }
 
     /// An attempt at one of so many cells that could take the batch. If that one falls silent, it may end without the answer.
-    async fn attempt_among(&self, call: &Call, store: StoreId, cells: usize, batch: BatchRequest, pieces: &[Piece]) -> Next {
+    async fn attempt_among(
+        &self,
+        call: &Call,
+        store: StoreId,
+        cells: usize,
+        batch: BatchRequest,
+        pieces: &[Piece],
+    ) -> Next {
         let in_txn = batch.header.txn.is_some();
         let is_light = !batch.header.is_background && !pieces.iter().any(|piece| piece.request.is_admin());
         let may_leave = cells > 1 && is_light && split::resend_is_safe(in_txn, pieces);

@@ -45,7 +45,8 @@ impl Distributor {
         let until = Instant::now() + WATCHED_FOR;
         while Instant::now() < until {
             self.silences.watch(store);
-            if patience == Patience::Leaves && self.silences.silent_for(store).is_some() && call.take_leave() {
+            if patience == Patience::Leaves && self.silences.silent_for(store).is_some() && call.take_leave()
+            {
                 return;
             }
             sleep(LOOK_EVERY).await;
