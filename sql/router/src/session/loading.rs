@@ -5,6 +5,7 @@
 
 use super::Session;
 use super::as_of::ReadTime;
+use super::known_objects::Asked;
 use datum::{Datum, TypeId};
 use planner::parse::ddl::{Ddl, Session as Command, TEMPORARY_SCHEMA};
 use planner::plan::Search;
@@ -91,7 +92,7 @@ impl Session {
 
     /// Catches up before a statement that shows the catalog or misses a table, because another router may have changed it a moment
     /// ago. Says whether the statement must be planned again.
-    pub(super) async fn catch_up_for(&self, plan: &Plan, catalog: &SessionCatalog) -> bool {
+    pub(super) async fn catch_up_for(&self, plan: &Plan, catalog: &SessionCatalog, parameters: &[Datum]) -> bool {
         if self.txn.as_of.is_some() || self.txn.kept_catalog.is_some() {
             return false;
         }
@@ -101,9 +102,18 @@ impl Session {
         if !is_block && !shows_catalog(plan, catalog) && !truncates_unknown_table(plan, catalog) {
             return false;
         }
+        if self.needs_no_new_object(plan, catalog, parameters) {
+            return false;
+        }
 
         let newest = Box::pin(tokio::time::timeout(NEWEST_WAIT_MAX, self.services.catalog.refresh())).await;
         matches!(newest, Ok(Ok(newest)) if newest.version != catalog.snapshot.version)
+    }
+
+    fn needs_no_new_object(&self, plan: &Plan, catalog: &SessionCatalog, parameters: &[Datum]) -> bool {
+        let asked = Asked { snapshot: &catalog.snapshot, parameters, ctx: &self.eval_context() };
+        plan.lookups.names.iter().all(|name| relation_named(catalog, name).is_some())
+            && asked.is_about_known_objects(plan)
     }
 
     pub(super) fn notice_migration(&mut self, ddl: &Ddl, catalog: &SessionCatalog) {

@@ -40,6 +40,7 @@
 //! portal_view  what a cursor sees of its own transaction
 //! listen       LISTEN, UNLISTEN and NOTIFY
 //! loading      the parts of the catalog that a statement lacks
+//! known_objects  questions to the system views that need no newer catalog
 //! recent_catalogs  the catalogs that the session goes back to
 //! dependencies when a cached plan still holds
 //! lock_counts  which advisory and table locks the session has
@@ -93,6 +94,7 @@ pub mod identity;
 mod interrupt;
 mod isolation;
 mod keys_read;
+mod known_objects;
 mod listen;
 mod loading;
 mod lock_counts;

@@ -431,7 +431,8 @@ impl Session {
             self.shared.clock.reach(time.oldest()).await;
         }
         let (mut catalog, mut choice) = self.planned(&bound.prepared, Some(&bound.params), time).await?;
-        if time.is_none() && self.catch_up_for(&choice.planned.compiled.plan, &catalog).await {
+        let parameters = choice.constants.as_ref().unwrap_or(&bound.params);
+        if time.is_none() && self.catch_up_for(&choice.planned.compiled.plan, &catalog, parameters).await {
             (catalog, choice) = self.planned(&bound.prepared, Some(&bound.params), time).await?;
         }
         self.note_choice(&bound.prepared, &choice);
