@@ -606,6 +606,8 @@ pub struct Explain {
     pub costs: bool,
     /// EXPLAIN (DISTSQL).
     pub distsql: bool,
+    /// EXPLAIN (CONSISTENCY).
+    pub consistency: bool,
     /// FORMAT JSON.
     pub json: bool,
     pub timing: bool,

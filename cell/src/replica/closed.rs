@@ -9,17 +9,13 @@
 
 use super::Replica;
 use crate::execute::Proposal;
-use kv::{KvError, Lease, RangeDescriptor, ReplicaKind, Timestamp, timestamp::CLOSED_LAG_NS};
+use kv::timestamp::{CLOSED_LAG_NS, REPLICATION_NS};
+use kv::{KvError, Lease, RangeDescriptor, ReplicaKind, Timestamp};
 use std::{
     sync::{Arc, atomic::Ordering},
     time::Duration,
 };
 use tokio::time::Instant;
-
-/// What is closed in the future is known to the furthest replica after this time: a quorum over oceans for the write before it
-/// (100 ms), the time between two messages (100 ms), the message's way (100 ms), and slack (50 ms, 16 of them for `raft::pace`). It is also what a commit
-/// in a GLOBAL domicile waits, together with the greatest offset between clocks.
-const REPLICATION_NS: u64 = 350_000_000;
 
 /// In a range with non-voters or six voters, or whose changes are followed, the log closes the past at least up to so long ago.
 const IDLE_CLOSED_LAG_NS: u64 = 10_000_000_000;

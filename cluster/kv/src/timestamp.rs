@@ -9,6 +9,10 @@ pub const CLOSED_LAG_NS: u64 = 3_000_000_000;
 /// What was read so long ago any replica can serve, while it is in use: the lag, the time between two closings, and the way to
 /// the furthest replica. Nanoseconds.
 pub const FOLLOWER_READ_LAG_NS: u64 = 4_500_000_000;
+/// What is closed in the future is known to the furthest replica after this time: a quorum over oceans for the write before it
+/// (100 ms), the time between two messages (100 ms), the message's way (100 ms), and slack (50 ms, 16 of them for the pace of Raft).
+/// It is also what a commit in a GLOBAL domicile waits, together with the greatest offset between clocks.
+pub const REPLICATION_NS: u64 = 350_000_000;
 
 /// A point in hybrid logical time: transactions and versions carry it. It may lie in the future and never moves a clock.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, prost::Message)]

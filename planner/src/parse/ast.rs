@@ -41,6 +41,7 @@ pub enum StatementKind {
         verbose: bool,
         costs: bool,
         distsql: bool,
+        consistency: bool,
         json: bool,
         timing: bool,
         statement: Box<Statement>,

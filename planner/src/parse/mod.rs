@@ -238,7 +238,7 @@ impl Parser<'_> {
             return self.explain_residency();
         }
         let (mut analyze, mut verbose, mut costs, mut distsql) = (false, false, true, false);
-        let mut json = false;
+        let (mut json, mut consistency) = (false, false);
         let mut timing = true;
         if self.is_punct('(') && !self.is_query_ahead() {
             self.pos += 1;
@@ -261,6 +261,7 @@ impl Parser<'_> {
                     "verbose" => verbose = on,
                     "costs" => costs = on,
                     "distsql" => distsql = on,
+                    "consistency" => consistency = on,
                     "timing" => timing = on,
                     "buffers" | "summary" | "settings" | "wal" => {}
                     "format" if value.as_deref() == Some("text") => json = false,
@@ -284,7 +285,7 @@ impl Parser<'_> {
             verbose = self.eat("verbose");
         }
         let statement = Box::new(self.inner_statement()?);
-        Ok(StatementKind::Explain { analyze, verbose, costs, distsql, json, timing, statement })
+        Ok(StatementKind::Explain { analyze, verbose, costs, distsql, consistency, json, timing, statement })
     }
 }
 

@@ -11,6 +11,7 @@
 //! delivery       reads notifications for this router's listeners
 //! statistics  of tables: in memory, and renewed in the background
 //! distances the round trips to other regions
+//! trips     how many of them a plan takes
 //! history   the statements that have run, by fingerprint
 //! copy      COPY data in and out
 //! wire      bytes <-> messages                      (pgwire is named only here)
@@ -32,6 +33,7 @@ pub mod server;
 pub mod session;
 mod signals;
 pub mod statistics;
+mod trips;
 pub mod wire;
 
 pub use auth::make_verifier;

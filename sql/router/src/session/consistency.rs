@@ -1,13 +1,21 @@
-//! What a session adds to external consistency (`txn::TxnOptions::is_external`), and the timestamps of its commits as tokens.
+//! What a session adds to external consistency (`txn::TxnOptions::is_external`), the timestamps of its commits as tokens, and the lines
+//! of EXPLAIN (CONSISTENCY).
 
 use super::Session;
 use super::parameter::CONSISTENCY;
 use super::shared::SessionShared;
+use crate::trips::{Forecast, Gateway, Level};
 use datum::Datum;
 use datum::numeric::Numeric;
+use kv::timestamp::REPLICATION_NS;
 use kv::{KvError, Timestamp};
+use planner::Plan;
+use planner::explain::Value;
 use runtime::clock::MAX_OFFSET_SOURCE;
+use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
+use tables::SessionCatalog;
 use tables::error::{SqlError, SqlResult, SqlState};
 use txn::TxnError;
 
@@ -17,6 +25,21 @@ const LOGICAL_DIGITS: u16 = 10;
 fn as_number(at: Timestamp) -> Numeric {
     let digits = i128::from(at.wall_ns) * 10i128.pow(LOGICAL_DIGITS.into()) + i128::from(at.logical);
     Numeric::new(digits, LOGICAL_DIGITS)
+}
+
+/// `wait_ns`: from the transaction's beginning, or from its write to a GLOBAL table.
+fn worded(forecast: &Forecast, wait_ns: u64, distances: &BTreeMap<String, Duration>) -> String {
+    let Forecast { trips, regions, .. } = forecast;
+    let named = |region: &String| match distances.get(region) {
+        Some(trip) => format!("{region} ({} ms)", trip.as_millis()),
+        None => region.clone(),
+    };
+    let regions: Vec<String> = regions.iter().map(named).collect();
+    let to = if regions.is_empty() { String::new() } else { format!(", to {}", regions.join(", ")) };
+    match wait_ns.div_ceil(1_000_000) {
+        0 => format!("{trips}{to}; no wait"),
+        wait_ms => format!("{trips}{to}; meanwhile a wait of {wait_ms} ms"),
+    }
 }
 
 impl SessionShared {
@@ -72,6 +95,35 @@ impl Session {
         if self.wants_external() {
             self.shared.clock.outwait(at).await;
         }
+    }
+
+    /// What a plan costs at each level, as a transaction of its own.
+    pub(super) fn costs_by_level(&self, plan: &Plan, catalog: &SessionCatalog) -> Vec<(String, Value)> {
+        let Some(database) = catalog.snapshot.database_by_id(catalog.database_id) else { return Vec::new() };
+        let (distances, ctx) = (self.services.distances.measured(), self.eval_context());
+        let region = self.services.options.region.as_str();
+        let is_alone = distances.keys().all(|other| other == region);
+        let gateway = Gateway { region, is_alone, database, snapshot: &catalog.snapshot, ctx: &ctx };
+
+        let clock = &self.shared.clock;
+        let (error_ns, lead_ns) = (clock.error().bound_ns, clock.max_offset_ns() + REPLICATION_NS);
+        let line = |level: Level, is_external: bool| {
+            let Some(forecast) = gateway.forecast(plan, level) else {
+                return "only for queries that lock nothing".to_owned();
+            };
+            let ahead_ns = if forecast.writes_global { lead_ns } else { 0 };
+            let has_rows = !plan.versions.is_empty();
+            let wait_ns = if is_external && has_rows { ahead_ns.max(error_ns) + error_ns } else { ahead_ns };
+            worded(&forecast, wait_ns, &distances)
+        };
+        let snapshot = if database.has_isolation_levels { Level::Snapshot } else { Level::Serializable };
+        let lines = [
+            ("External", line(Level::Serializable, true)),
+            ("Serializable", line(Level::Serializable, false)),
+            ("Snapshot", line(snapshot, false)),
+            ("Bounded Staleness", line(Level::BoundedStaleness, false)),
+        ];
+        lines.into_iter().map(|(name, text)| (name.to_owned(), Value::Text(text))).collect()
     }
 
     /// Counts an attempt that has failed by a value within its uncertainty.

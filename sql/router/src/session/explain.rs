@@ -45,7 +45,7 @@ impl Session {
                 (Bound { prepared, params: bound.params.clone(), formats: Vec::new() }, planned)
             }
         };
-        let summary =
+        let mut summary =
             if explain.analyze { self.analyze(wire, &inner, mode, &profile).await? } else { Vec::new() };
 
         // The statement that is analysed is planned by itself.
@@ -54,6 +54,9 @@ impl Session {
             ran.as_deref().or(planned.as_deref()).unwrap_or(&explain.statement),
             &self.eval_context(),
         );
+        if explain.consistency {
+            summary.extend(self.costs_by_level(&plan, catalog));
+        }
         let costs = if explain.costs { Costs::Shown } else { Costs::Hidden };
         let fragments = if explain.distsql { self.fragments(&plan, catalog) } else { None };
         let mut root = planner::explain::tree(&plan, costs, &mut |rel, node| {
