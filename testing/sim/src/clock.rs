@@ -55,7 +55,11 @@ struct SkewedClock {
     time: Time,
     skew: Skew,
     error_ms: Arc<AtomicI64>,
+    claimed_ms: Claim,
 }
+
+/// The error that a node's source of time reports, if it has one.
+type Claim = Arc<Mutex<Option<u64>>>;
 
 impl runtime::PhysicalClock for SkewedClock {
     fn wall_ns(&self) -> u64 {
@@ -67,12 +71,18 @@ impl runtime::PhysicalClock for SkewedClock {
     fn steady_ns(&self) -> u64 {
         self.time.elapsed_ns()
     }
+
+    fn error(&self) -> Option<runtime::ClockError> {
+        let claimed_ms = *self.claimed_ms.lock();
+        claimed_ms.map(|ms| runtime::ClockError { bound_ns: ms * 1_000_000, source: "simulated" })
+    }
 }
 
 /// Makes the clocks of processes, and sets those of a node wrong beyond the bound.
 #[derive(Default)]
 pub struct Clocks {
     errors_ms: Mutex<BTreeMap<u64, Arc<AtomicI64>>>,
+    claims: Mutex<BTreeMap<u64, Claim>>,
     is_unguarded: AtomicBool,
 }
 
@@ -80,7 +90,8 @@ impl Clocks {
     /// The clock of a new process on `node`, off by `skew`.
     pub fn make(&self, node: u64, time: Time, skew: Skew) -> Arc<runtime::Clock> {
         let error_ms = self.errors_ms.lock().entry(node).or_default().clone();
-        let physical = Arc::new(SkewedClock { time, skew, error_ms });
+        let claimed_ms = self.claims.lock().entry(node).or_default().clone();
+        let physical = Arc::new(SkewedClock { time, skew, error_ms, claimed_ms });
         match self.is_unguarded.load(Ordering::Relaxed) {
             true => runtime::Clock::new(physical, MAX_OFFSET_NS),
             false => runtime::Clock::guarded(physical, MAX_OFFSET_NS),
@@ -89,6 +100,11 @@ impl Clocks {
 
     pub fn set_error_ms(&self, node: u64, ms: i64) {
         self.errors_ms.lock().entry(node).or_default().store(ms, Ordering::Relaxed);
+    }
+
+    /// What the node's source of time says of its error from now on. `None`: it is silent.
+    pub fn claim_ms(&self, node: u64, ms: Option<u64>) {
+        *self.claims.lock().entry(node).or_default().lock() = ms;
     }
 
     /// Planted fault: processes believe their wall clocks.

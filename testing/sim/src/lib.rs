@@ -7,6 +7,7 @@
 //! streams    network of turmoil, with the product's streams           clock      virtual time with skews that jump
 //! member     a cell's process, with the product's control plane       boot       founds the cluster, makes the domiciles
 //! regions    another story: cells join and leave, domiciles change, a region dies
+//! external   a third: transactions on distinct keys, whose timestamps must agree with real time
 //! load       what clients do and how it is judged: `client`, `ledger`, `past`, `family`, `orphans`, `mutex`, `counters`, `sessions`
 //! strain     wrong clocks, tasks that run late, disks that hang       recovery   how soon all answers afterwards
 //! lossy      answers that are lost on live connections                planted    faults that the simulator must find
@@ -48,5 +49,6 @@ pub mod story;
 pub mod calls;
 pub mod streams;
 pub mod regions;
+pub mod external;
 pub mod scenario;
 pub mod seeds;

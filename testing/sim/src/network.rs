@@ -56,6 +56,9 @@ struct State {
     /// Messages from the first to the second are lost.
     parted: BTreeSet<(Node, Node)>,
     links: BTreeMap<(Node, Node), mpsc::UnboundedSender<Job>>,
+    /// A message between two of these that differ takes `ocean` longer.
+    regions: BTreeMap<Node, &'static str>,
+    ocean: Duration,
 }
 
 /// Clones share the network.
@@ -88,6 +91,8 @@ impl Network {
             hosts: BTreeMap::new(),
             parted: BTreeSet::new(),
             links: BTreeMap::new(),
+            regions: BTreeMap::new(),
+            ocean: Duration::ZERO,
         };
         Network { state: Arc::new(Mutex::new(state)), pauses: Arc::default(), trace }
     }
@@ -99,6 +104,11 @@ impl Network {
 
     pub fn set_weather(&self, weather: Weather) {
         self.state.lock().weather = weather;
+    }
+    /// From now on a message takes so much longer between these nodes, if their regions differ.
+    pub fn set_ocean(&self, one_way: Duration, regions: BTreeMap<Node, &'static str>) {
+        let mut state = self.state.lock();
+        (state.ocean, state.regions) = (one_way, regions);
     }
     /// Messages from the first to the second are lost from now on.
     pub fn part(&self, from: Node, to: Node) {
@@ -127,7 +137,9 @@ impl Network {
             let zero = Duration::ZERO;
             return Fate::Delivered { after: zero, answer_after: zero, answer_lost: false };
         }
-        let mut delay = || Duration::from_micros(rng.random_range(200..=weather.delay_max_us));
+        let is_far = state.regions.get(&from).zip(state.regions.get(&to)).is_some_and(|(a, b)| a != b);
+        let ocean = if is_far { state.ocean } else { Duration::ZERO };
+        let mut delay = || ocean + Duration::from_micros(rng.random_range(200..=weather.delay_max_us));
         let (after, answer_after) = (delay(), delay());
         let lost = rng.random_range(0..10_000) < weather.lost;
         let answer_lost = rng.random_range(0..10_000) < weather.lost || state.parted.contains(&(to, from));

@@ -36,3 +36,4 @@ mod service_jobs;
 mod exported;
 mod listening;
 mod listening_faults;
+mod round_trips;

@@ -191,6 +191,13 @@ impl World {
         self.routers.lock().insert(number, (router, life));
     }
 
+    /// From now on a round trip between two regions takes so much longer.
+    pub fn set_round_trip(&self, round_trip: Duration) {
+        let regions = self.cluster.layout.regions.iter().copied();
+        let nodes = (1..).zip(regions.clone()).chain((FIRST_CLIENT..FIRST_CLIENT + ROUTERS).zip(regions));
+        self.network.set_ocean(round_trip / 2, nodes.collect());
+    }
+
     pub fn router(&self, number: u64) -> (Router, Life) {
         self.routers.lock()[&number].clone()
     }

@@ -1,6 +1,7 @@
 //! Seeds of the simulator on the fast network. See `sim::seeds` for how to run others.
 
 mod counters;
+mod external;
 mod isolation;
 mod pauses;
 mod regions;

@@ -1,0 +1,195 @@
+//! Counts the round trips between regions that everyday work takes, on the simulator's clock. `docs/consistency.md` has the same table.
+
+use crate::client::Client;
+use crate::world::{ROUTERS, THREE_REGIONS, World, in_peace};
+use sim::wires::FIRST_CLIENT;
+use std::ops::RangeInclusive;
+use std::time::Duration;
+use tokio::time::{Instant, sleep};
+
+/// Far longer than all that a statement does within regions.
+const ROUND_TRIP: Duration = Duration::from_millis(120);
+/// The router in `ap`.
+const HOME: u64 = 2;
+/// The first tries find cold caches, sleeping ranges and replicas that are still on their way.
+const TRIES_MAX: u32 = 40;
+const BETWEEN_TRIES: Duration = Duration::from_secs(1);
+
+const SCHEMA: [&str; 12] = [
+    "ALTER DATABASE app SET PRIMARY REGION eu",
+    "ALTER DATABASE app ADD REGION ap",
+    "ALTER DATABASE app ADD REGION us",
+    "CREATE TABLE away (id int PRIMARY KEY, v int) LOCALITY REGIONAL BY TABLE IN eu",
+    "CREATE TABLE everywhere (id int PRIMARY KEY, v int) LOCALITY GLOBAL",
+    "CREATE TABLE by_row (id int PRIMARY KEY, v int) LOCALITY REGIONAL BY ROW",
+    "CREATE TABLE child (id uuid PRIMARY KEY DEFAULT gen_random_uuid(), parent int REFERENCES everywhere) \
+     LOCALITY REGIONAL BY ROW",
+    "INSERT INTO away VALUES (1, 0)",
+    "INSERT INTO everywhere VALUES (1, 0)",
+    "INSERT INTO by_row (id, v, meridian_region) VALUES (1, 0, 'eu')",
+    "INSERT INTO by_row (id, v, meridian_region) VALUES (2, 0, 'ap')",
+    "INSERT INTO child (parent) VALUES (1)",
+];
+const UPDATE_AT_HOME: &str = "UPDATE by_row SET v = v + 1 WHERE id = 2";
+const UPDATE_ABROAD: &str = "UPDATE away SET v = v + 1 WHERE id = 1";
+
+/// A statement, what it takes at SERIALIZABLE, and what EXPLAIN says of that. `#` stands for a new key.
+const STATEMENTS: [(&str, u32, &str); 13] = [
+    ("SELECT v FROM everywhere WHERE id = 1", 0, "0 round trips"),
+    ("SELECT v FROM away WHERE id = 1", 1, "1 round trip"),
+    ("SELECT v FROM by_row WHERE id = 2", 0, "0 to 1 round trips"),
+    ("SELECT v FROM by_row WHERE id = 1", 1, "0 to 1 round trips"),
+    ("SELECT v FROM by_row WHERE v < 0", 1, "1 or more round trips"),
+    (UPDATE_AT_HOME, 0, "0 to 3 round trips"),
+    ("UPDATE by_row SET v = v + 1 WHERE id = 1", 3, "0 to 3 round trips"),
+    ("UPDATE by_row SET v = v + 1 WHERE meridian_region = 'eu' AND id = 1", 2, "2 round trips"),
+    (UPDATE_ABROAD, 2, "2 round trips"),
+    ("SELECT v FROM away WHERE id = 1 FOR UPDATE", 2, "1 to 2 round trips"),
+    ("INSERT INTO away VALUES (#, 0)", 1, "1 round trip"),
+    ("INSERT INTO by_row VALUES (#, 0)", 1, "1 round trip"),
+    ("INSERT INTO child (parent) VALUES (1)", 0, "0 round trips"),
+];
+
+async fn far_apart(world: &World) -> Client {
+    let client = world.connect(HOME, "client").await;
+    for sql in SCHEMA {
+        client.lines(sql).await;
+    }
+    world.set_round_trip(ROUND_TRIP);
+    client
+}
+
+async fn count<T>(work: impl Future<Output = T>) -> u32 {
+    let began = Instant::now();
+    work.await;
+    began.elapsed().div_duration_f64(ROUND_TRIP) as u32
+}
+
+/// Tries until one takes no more than `wanted`, and returns the count of the last try.
+async fn settled(wanted: u32, mut try_once: impl AsyncFnMut() -> u32) -> u32 {
+    let mut trips = try_once().await;
+    for _ in 1..TRIES_MAX {
+        if trips <= wanted {
+            break;
+        }
+        sleep(BETWEEN_TRIES).await;
+        trips = try_once().await;
+    }
+    trips
+}
+
+/// Holds `step` to at most `wanted` round trips.
+async fn assert_step(client: &Client, [before, step, after]: [&str; 3], wanted: u32) {
+    let trips = settled(wanted, async || {
+        client.lines(before).await;
+        let trips = count(client.lines(step)).await;
+        client.lines(after).await;
+        trips
+    })
+    .await;
+    assert!(trips <= wanted, "{step} takes {trips} round trips after {before}");
+}
+
+/// The round trips in the line of a level.
+async fn explained(client: &Client, sql: &str, level: &str) -> String {
+    let lines = client.lines(&format!("EXPLAIN (CONSISTENCY) {sql}")).await;
+    let line = lines.iter().find_map(|line| line.strip_prefix(level)?.strip_prefix(": "));
+    line.unwrap_or_else(|| panic!("{lines:?}")).split([',', ';']).next().unwrap().to_owned()
+}
+
+fn bounds(said: &str) -> RangeInclusive<u32> {
+    let number = |word: &str| word.parse::<u32>().unwrap();
+    match said.split(' ').collect::<Vec<_>>()[..] {
+        [least, "to", most, ..] => number(least)..=number(most),
+        [least, "or", "more", ..] => number(least)..=u32::MAX,
+        [exactly, ..] => number(exactly)..=number(exactly),
+        [] => unreachable!("a split has a part"),
+    }
+}
+
+#[test]
+fn statements_take_what_explain_says_at_each_level() {
+    in_peace(THREE_REGIONS, async |world| {
+        let client = far_apart(world).await;
+        world.cluster.clocks.claim_ms(FIRST_CLIENT + HOME, Some(1));
+        let mut new_key = 100;
+
+        for (level, setting) in [
+            ("Serializable", "RESET meridian.consistency"),
+            ("External", "SET meridian.consistency = 'external'"),
+            ("Snapshot", "RESET meridian.consistency; SET default_transaction_isolation = 'repeatable read'"),
+        ] {
+            client.lines(setting).await;
+            for (sql, takes, says) in STATEMENTS {
+                let said = explained(&client, &sql.replace('#', "0"), level).await;
+                let wanted = if level == "Snapshot" { *bounds(&said).end() } else { takes };
+                let trips = settled(wanted, async || {
+                    new_key += 1;
+                    count(client.lines(&sql.replace('#', &new_key.to_string()))).await
+                })
+                .await;
+
+                assert!(bounds(&said).contains(&trips), "{level}: {sql} takes {trips}, not {said}");
+                assert!(level == "Snapshot" || (trips <= takes && said == says), "{level}: {sql}: {trips}, {said}");
+            }
+        }
+
+        let stale = "SELECT v FROM away AS OF SYSTEM TIME with_max_staleness('20s') WHERE id = 1";
+        assert_eq!(settled(0, async || count(client.lines(stale)).await).await, 0);
+        assert_eq!(explained(&client, stale, "Bounded Staleness").await, "0 round trips");
+    });
+}
+
+#[test]
+fn steps_of_blocks_and_of_sessions_stay_within_their_round_trips() {
+    in_peace(THREE_REGIONS, async |world| {
+        let client = far_apart(world).await;
+        for level in ["SERIALIZABLE", "REPEATABLE READ", "READ COMMITTED"] {
+            let begin = format!("BEGIN ISOLATION LEVEL {level}");
+            let block = format!("{UPDATE_AT_HOME}; SELECT v FROM everywhere WHERE id = 1; COMMIT");
+            assert_step(&client, [&begin, &block, ""], 0).await;
+        }
+
+        let abroad = format!("BEGIN; {UPDATE_ABROAD}");
+        assert_step(&client, [&abroad, UPDATE_AT_HOME, "ROLLBACK"], 0).await;
+        assert_step(&client, [&format!("{abroad}; {UPDATE_AT_HOME}"), "COMMIT", ""], 3).await;
+
+        let (lock, unlock) = ("SELECT pg_advisory_lock(7)", "SELECT pg_advisory_unlock(7)");
+        assert_step(&client, ["", lock, unlock], 2).await;
+        assert_step(&client, [lock, unlock, ""], 2).await;
+
+        // At most one router stands beside the catalog's leaseholder.
+        for router in 0..ROUTERS {
+            assert_eq!(settled(0, async || count(world.connect(router, "new")).await).await, 0, "a log-in");
+            let driver = world.connect(router, "driver").await;
+            for question in [
+                "SELECT typname FROM pg_type WHERE oid IN (23, 25)",
+                "SELECT attname, atttypid FROM pg_attribute WHERE attrelid = 'away'::regclass AND attnum > 0",
+            ] {
+                assert_step(&driver, ["", question, ""], 0).await;
+            }
+        }
+    });
+}
+
+#[test]
+fn what_is_answered_near_by_is_not_stale() {
+    in_peace(THREE_REGIONS, async |world| {
+        let (changer, client) = (world.connect(0, "changer").await, world.connect(HOME, "client").await);
+        changer.lines("CREATE TABLE t (id int PRIMARY KEY)").await;
+        world.set_round_trip(ROUND_TRIP);
+
+        let columns = "SELECT count(*) FROM pg_attribute WHERE attrelid = 't'::regclass AND attnum > 0";
+        for added in 1..=3 {
+            assert_eq!(client.lines(columns).await, [added.to_string()]);
+            changer.lines(&format!("ALTER TABLE t ADD COLUMN c{added} int")).await;
+        }
+        changer.lines("DROP TABLE t; CREATE TABLE t (id int PRIMARY KEY, v int)").await;
+        assert_eq!(client.lines(columns).await, ["2"]);
+
+        changer.lines("ALTER ROLE root PASSWORD 'another'").await;
+        let (router, life) = world.router(HOME);
+        let log_in = Client::connect(world.cluster.clone(), &router, &life, "late".to_owned()).await;
+        assert_eq!(log_in.err().map(|error| error.code).as_deref(), Some("28P01"));
+    });
+}
