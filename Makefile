@@ -11,7 +11,7 @@ CARGO := scripts/cargo.sh
 
 .PHONY: help demo bin/meridian check test test-sql test-all sim sim-schema test-release test-dist test-root test-starvation test-queries \
 	test-mix test-backup test-work test-upgrade test-apps test-drivers test-regress accept e2e generate release dist bench bench-queries bench-schema bench-policies \
-	bench-foreign-keys bench-code bench-backup fmt lint clean
+	bench-foreign-keys bench-code bench-backup bench-commit-wait test-chrony fmt lint clean
 
 help: ## lists the targets
 	@grep -hE '^[a-zA-Z/_-]+:.*##' Makefile | sed 's/:.*## /\t/' | expand -t 16
@@ -53,6 +53,9 @@ test-root: ## tests that need root: power loss on loop devices, a full disk
 
 test-starvation: bin/meridian ## starves three cells of processor and disk, and floods them; needs root; ARGS=--short takes a minute
 	@scripts/test-starvation.sh $(ARGS)
+
+test-chrony: $(if $(MERIDIAN),,bin/meridian) ## three cells take their clocks' error from a chronyd on loopback, which is then stopped
+	@MERIDIAN="$(or $(MERIDIAN),bin/meridian)" scripts/test-chrony.sh
 
 test-queries: $(if $(MERIDIAN),,bin/meridian) ## random queries beside PostgreSQL 15 while ranges split and cells die; ARGS=--help
 	@scripts/test-queries.sh $(ARGS)
@@ -110,6 +113,10 @@ bench-code: ## functions, triggers, notifications and search beside PostgreSQL 1
 bench-backup: ## backup and restore of 2 GB beside pg_dump and pg_restore, release build or MERIDIAN=binary; ARGS="--megabytes 200"
 	@$(if $(MERIDIAN),,scripts/release.sh)
 	@MERIDIAN="$$(realpath $(or $(MERIDIAN),$(TARGET_DIR)/release/meridian))" scripts/bench-backup.sh $(ARGS)
+
+bench-commit-wait: ## what external consistency costs at errors of 1 to 40 ms, with a plot; release build or MERIDIAN=binary
+	@$(if $(MERIDIAN),,scripts/release.sh)
+	@MERIDIAN="$$(realpath $(or $(MERIDIAN),$(TARGET_DIR)/release/meridian))" scripts/bench-commit-wait.sh $(ARGS)
 
 bench-policies: ## what a shard key by a policy module costs, against the same table without; release build
 	@scripts/release.sh

@@ -318,7 +318,7 @@ async fn nothing_of_a_restricted_region_leaves_it_and_planted_leaks_are_found() 
     becomes_true(&client, "select bool_and(state in ('succeeded', 'failed')) from meridian_catalog.jobs")
         .await;
     analyze_everywhere(&place, homes).await;
-    for table in ["ranges", "table_ranges", "jobs", "cells", "traffic"] {
+    for table in ["ranges", "table_ranges", "jobs", "cells", "traffic", "replica_lag"] {
         run(&client, &format!("select * from meridian_catalog.{table}")).await;
     }
     let of_homes = "select count(*) >= 2 from pg_stat_statements where query like 'update notes%'";

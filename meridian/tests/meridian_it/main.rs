@@ -72,6 +72,7 @@ mod statistics;
 mod statements;
 mod table_locks;
 mod text;
+mod time;
 mod together;
 mod tpcc;
 mod traces;
