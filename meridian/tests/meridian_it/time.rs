@@ -62,7 +62,10 @@ async fn a_token_shows_its_commit_at_every_router_and_the_views_tell_of_time() {
         run(writer, &format!("update t set v = {v} where id = 1")).await;
         let token = rows(writer, "select meridian_commit_timestamp()").await;
         for time in [format!("with_min_timestamp({token})"), token] {
-            assert_eq!(rows(reader, &format!("select v from t as of system time {time}")).await, v.to_string());
+            assert_eq!(
+                rows(reader, &format!("select v from t as of system time {time}")).await,
+                v.to_string()
+            );
         }
     }
 

@@ -163,7 +163,16 @@ impl Binder<'_> {
             StatementKind::Merge(m) => self.merge(m)?,
             StatementKind::Refill(view_id, half) => self.refill(*view_id, *half)?,
             StatementKind::Copy(c) => self.copy(c)?,
-            StatementKind::Explain { analyze, verbose, costs, distsql, consistency, json, timing, statement } => {
+            StatementKind::Explain {
+                analyze,
+                verbose,
+                costs,
+                distsql,
+                consistency,
+                json,
+                timing,
+                statement,
+            } => {
                 let inner = bind(statement, self.view, types)?;
                 self.parameters = inner.parameters.iter().map(|t| Some(*t)).collect();
                 PlanKind::Explain(Box::new(Explain {

@@ -179,7 +179,8 @@ impl Gateway<'_> {
         let at = insert.columns.iter().position(|id| *id == primary.region_column_id);
         let named = at.and_then(|at| self.parts_for(primary, values_of(&insert.source, at)?));
         // An upsert may find its row elsewhere.
-        let reach = match named.filter(|_| insert.on_conflict.is_none() || !primary.is_unique_over_regions()) {
+        let reach = match named.filter(|_| insert.on_conflict.is_none() || !primary.is_unique_over_regions())
+        {
             Some(domiciles) => Reach { domiciles, is_certain: true },
             None => Reach::anywhere_in(primary.domiciles()),
         };
@@ -205,7 +206,8 @@ impl Count<'_> {
     /// One request to each of these leaseholders at once.
     fn ask(&mut self, domiciles: impl IntoIterator<Item = DomicileId>, is_certain: bool) -> Trips {
         let gateway = self.gateway;
-        let abroad: Vec<&str> = domiciles.into_iter().filter_map(|domicile| gateway.abroad(domicile)).collect();
+        let abroad: Vec<&str> =
+            domiciles.into_iter().filter_map(|domicile| gateway.abroad(domicile)).collect();
         self.regions.extend(abroad.iter().map(|region| (*region).to_owned()));
         if abroad.is_empty() { Trips::NONE } else { Trips::between(is_certain.into(), 1) }
     }
@@ -231,7 +233,8 @@ impl Count<'_> {
             && scan.limit.is_none()
             && scan.first_rows.is_none()
             && scan.all_spans().all(|span| span.region.is_none() && !is_whole_key(scan, span));
-        let is_asked = |domicile: &DomicileId| scan.lock.is_some() || !gateway.is_served_near(*domicile, level);
+        let is_asked =
+            |domicile: &DomicileId| scan.lock.is_some() || !gateway.is_served_near(*domicile, level);
 
         let first = self.ask(reach.domiciles.into_iter().filter(is_asked), reach.is_certain || reads_all);
         if first == Trips::NONE {
@@ -317,10 +320,12 @@ impl Count<'_> {
 
     fn checks_of_update(&mut self, update: &Update) -> Trips {
         let table = &*update.table.descriptor;
-        let positions = update.assignments.iter().map(|(at, _)| *at).chain(update.generated.iter().map(|g| g.column));
+        let positions =
+            update.assignments.iter().map(|(at, _)| *at).chain(update.generated.iter().map(|g| g.column));
         let changed: BTreeSet<u32> = positions.map(|at| update.columns[at]).collect();
         let is_changed = |index: &IndexDescriptor| {
-            let is_computed = index.predicate.is_some() || index.columns.iter().any(|key| key.expression.is_some());
+            let is_computed =
+                index.predicate.is_some() || index.columns.iter().any(|key| key.expression.is_some());
             (index.unique || index.is_exclusion || index.id == table.primary.id)
                 && (is_computed || index.columns.iter().any(|key| changed.contains(&key.column_id)))
         };
@@ -357,7 +362,11 @@ impl Count<'_> {
         for child in table.referenced_by.iter().filter_map(|id| snapshot.table(*id)) {
             self.ask(child.descriptor.domiciles(), false);
         }
-        if table.referenced_by.is_empty() && table.referenced_above().is_empty() { Trips::NONE } else { Trips::ANY }
+        if table.referenced_by.is_empty() && table.referenced_above().is_empty() {
+            Trips::NONE
+        } else {
+            Trips::ANY
+        }
     }
 }
 
@@ -368,14 +377,16 @@ fn must_be_unique_abroad(table: &TableDescriptor, index: &IndexDescriptor) -> bo
 /// Whether a span names whole keys of a unique index.
 fn is_whole_key(scan: &Scan, span: &IndexSpan) -> bool {
     let is_named = |constraint: &ColumnConstraint| !constraint.is_range() && !constraint.admits_null();
-    scan.index().is_some_and(|index| index.is_always_unique() && span.columns.len() == index.key_columns().count())
+    scan.index()
+        .is_some_and(|index| index.is_always_unique() && span.columns.len() == index.key_columns().count())
         && span.columns.iter().all(is_named)
 }
 
 fn finds_one_row(scan: &Scan) -> bool {
     let [span] = &scan.spans[..] else { return false };
-    let is_in_one_region = scan.index().is_some_and(|index| index.partitions.len() <= 1 || index.is_unique_over_regions())
-        || span.region.as_ref().is_some_and(|region| region.scalars().len() == 1);
+    let is_in_one_region =
+        scan.index().is_some_and(|index| index.partitions.len() <= 1 || index.is_unique_over_regions())
+            || span.region.as_ref().is_some_and(|region| region.scalars().len() == 1);
     scan.others.is_empty()
         && is_in_one_region
         && is_whole_key(scan, span)

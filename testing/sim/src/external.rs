@@ -83,8 +83,10 @@ async fn tell(seed: u64, wait: Wait) -> Result<Vec<String>, Failure> {
     let admin = cluster.process(&network, clients, HOME);
     cluster.boot(&network, &admin, (0..DOMICILES).map(domicile).collect()).await.map_err(Failure::Wrong)?;
 
-    let processes: Vec<Process> = (0..clients).map(|number| cluster.process(&network, number, HOME)).collect();
-    let story = Story { cluster: &cluster, wait, acknowledged: Mutex::default(), violations: Mutex::default() };
+    let processes: Vec<Process> =
+        (0..clients).map(|number| cluster.process(&network, number, HOME)).collect();
+    let story =
+        Story { cluster: &cluster, wait, acknowledged: Mutex::default(), violations: Mutex::default() };
     let lanes = processes.chunks(PROCESSES_PER_LANE as usize).zip(0..);
     try_join_all(lanes.map(|(processes, lane)| story.lane(lane, processes))).await?;
 

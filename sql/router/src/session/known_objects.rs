@@ -46,7 +46,9 @@ impl Asked<'_> {
         };
         let confines = |search: &Search| {
             pin(search, |value| self.value_of(value)).is_some_and(|pin| {
-                pin.values.iter().all(|value| matches!(value, (OID_COLUMN, Sought::Oid(oid)) if is_known(*oid)))
+                pin.values
+                    .iter()
+                    .all(|value| matches!(value, (OID_COLUMN, Sought::Oid(oid)) if is_known(*oid)))
             })
         };
         searches(scan).iter().any(confines)

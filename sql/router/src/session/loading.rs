@@ -92,7 +92,12 @@ impl Session {
 
     /// Catches up before a statement that shows the catalog or misses a table, because another router may have changed it a moment
     /// ago. Says whether the statement must be planned again.
-    pub(super) async fn catch_up_for(&self, plan: &Plan, catalog: &SessionCatalog, parameters: &[Datum]) -> bool {
+    pub(super) async fn catch_up_for(
+        &self,
+        plan: &Plan,
+        catalog: &SessionCatalog,
+        parameters: &[Datum],
+    ) -> bool {
         if self.txn.as_of.is_some() || self.txn.kept_catalog.is_some() {
             return false;
         }

@@ -130,7 +130,10 @@ fn statements_take_what_explain_says_at_each_level() {
                 .await;
 
                 assert!(bounds(&said).contains(&trips), "{level}: {sql} takes {trips}, not {said}");
-                assert!(level == "Snapshot" || (trips <= takes && said == says), "{level}: {sql}: {trips}, {said}");
+                assert!(
+                    level == "Snapshot" || (trips <= takes && said == says),
+                    "{level}: {sql}: {trips}, {said}"
+                );
             }
         }
 
