@@ -115,6 +115,9 @@ pub struct Options {
     /// After so many seconds of silence a cell's replicas are made anew on others
     #[arg(long, value_name = "SECONDS", default_value_t = 300)]
     lost_after: u64,
+    /// Votes for databases that survive a region and keeps their log, but not their rows; for a small third region
+    #[arg(long)]
+    witness: bool,
     /// Replicas that may move at once in the cluster, and eight times as many for ranges that lack a copy; the same for all cells
     #[arg(long, value_name = "N", default_value_t = 4, value_parser = clap::value_parser!(u16).range(1..=1_024))]
     changes_max: u16,
@@ -183,6 +186,7 @@ pub async fn run(mut options: Options, stop: CancellationToken) -> anyhow::Resul
             zone: options.zone.clone(),
             join: options.join.clone(),
             max_offset_ms: options.max_offset_ms,
+            is_witness: options.witness,
         },
         node_parts(&options, dialer, stores, disk_bytes, stop.clone()),
     );

@@ -128,7 +128,9 @@ impl Inner {
                 return Err(refused(format_args!("{ARRIVALS_MAX} snapshots are coming in")));
             }
 
-            let (span, bytes) = (head.descriptor.span.clone(), head.applied.bytes);
+            let is_witness = head.descriptor.replica_on(store).is_some_and(|own| own.is_witness);
+            let (span, bytes) =
+                (head.descriptor.span.clone(), if is_witness { 0 } else { head.applied.bytes });
             let others = arrivals.iter().filter(|(other, _)| **other != range).map(|(_, a)| a.bytes);
             self.check_room(others.fold(bytes, u64::saturating_add))?;
             let arrival = Arrival {

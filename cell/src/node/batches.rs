@@ -57,6 +57,9 @@ impl Inner {
         if holder.0 != 0 && self.forwards(&slot.replica, holder) {
             return Box::pin(self.forward(&slot.replica, holder, batch)).await;
         }
+        if slot.replica.is_witness() {
+            return Err(slot.replica.not_leaseholder());
+        }
         let run = self.start_program(&mut batch)?;
         if !batch.iter().any(Request::is_admin) {
             self.check_travel(&batch).await?;

@@ -115,6 +115,7 @@ async fn tend(replica: &Replica) {
         replica.follow_lease().await;
         replica.yield_if_stalled().await;
         replica.yield_if_fenced().await;
+        replica.yield_if_witness().await;
     }
     replica.settle_members().await;
 }

@@ -305,7 +305,12 @@ impl Cell {
 
     /// The estimated size of all replicas.
     pub fn replica_bytes(&self) -> u64 {
-        self.inner.slots.read().values().map(|slot| slot.replica.applied().bytes).sum()
+        let slots = self.inner.slots.read();
+        slots
+            .values()
+            .filter(|slot| !slot.replica.is_witness())
+            .map(|slot| slot.replica.applied().bytes)
+            .sum()
     }
 
     pub fn changes_max(&self) -> usize {

@@ -14,6 +14,7 @@ use crate::{
     seam::StoreError,
 };
 use bytes::Bytes;
+use kv::ReplicaDescriptor;
 use std::{
     sync::{Arc, Weak, atomic::Ordering},
     time::Duration,
@@ -64,13 +65,16 @@ pub(super) async fn once(inner: &Arc<Inner>) -> Result<(), StoreError> {
     }
 
     // All ranges at once: a cell or a group that hangs costs one wait, not one for each range.
-    let entries_min = if inner.is_short_of_room() { 1 } else { inner.config.purge_entries_min };
+    let is_short = inner.is_short_of_room();
+    let entries_min = if is_short { 1 } else { inner.config.purge_entries_min };
     let purges = replicas.into_iter().map(|replica| async move {
         if replica.is_asleep() {
-            return replica.purge_asleep(entries_min, KEPT_FOR_SILENT).await;
+            let kept = if replica.is_witness() && !is_short { Duration::MAX } else { KEPT_FOR_SILENT };
+            return replica.purge_asleep(entries_min, kept).await;
         }
         replica.learn_matched(entries_min).await;
-        let _ = tokio::time::timeout(PURGE_WAIT, replica.purge_matched()).await;
+        let limit = if is_short { u64::MAX } else { replica.needless_through() };
+        let _ = tokio::time::timeout(PURGE_WAIT, replica.purge_matched(limit)).await;
         Ok(())
     });
     futures::future::join_all(purges).await.into_iter().collect()
@@ -106,19 +110,21 @@ impl Replica {
         }
         self.matched_everywhere.fetch_max(matched, Ordering::Relaxed);
 
-        let payload = Bytes::copy_from_slice(&matched.to_be_bytes());
+        let by_full = self.matched_by_full_voters(&raft.metrics().borrow_watched());
+        let both = Bytes::from([matched.to_be_bytes(), by_full.to_be_bytes()].concat());
+        let payload = |to: &ReplicaDescriptor| if to.is_witness { both.clone() } else { both.slice(..8) };
         let range = self.descriptor();
         let others = range.replicas.iter().filter(|r| r.replica() != self.replica_id());
-        let calls: Vec<_> = others
-            .map(|r| self.network().call(r.store(), r.replica(), kind::PURGE, payload.clone()))
-            .collect();
+        let calls: Vec<_> =
+            others.map(|r| self.network().call(r.store(), r.replica(), kind::PURGE, payload(r))).collect();
         // One that does not hear it hears the next.
         drop(tokio::time::timeout(TELL_WAIT, futures::future::join_all(calls)).await);
     }
 
-    /// Purges the log up to what all replicas have, but not above what is durable here.
-    async fn purge_matched(&self) {
-        let through = self.matched_everywhere.load(Ordering::Relaxed).min(self.log().durable_index());
+    /// Purges the log up to what all replicas have, but not above what is durable here, nor above `limit`.
+    async fn purge_matched(&self, limit: u64) {
+        let through =
+            self.matched_everywhere.load(Ordering::Relaxed).min(self.log().durable_index()).min(limit);
         let Some(raft) = self.raft() else { return };
         if through <= self.log().purged().map_or(0, |p| p.index) {
             return;

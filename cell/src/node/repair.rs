@@ -50,8 +50,9 @@ struct Spans {
 struct Held {
     #[prost(message, required, tag = "1")]
     range: RangeDescriptor,
+    /// It has stopped, or is a witness.
     #[prost(bool, tag = "2")]
-    has_stopped: bool,
+    lacks_rows: bool,
 }
 
 fn failed(error: impl std::fmt::Display) -> AdminError {
@@ -76,7 +77,7 @@ impl Cell {
         let held = self.inner.gather_spans(&domicile_ids, survivors).await?;
         // A replica that has missed a split still shows the keys of both halves.
         let mut newest: BTreeMap<RangeId, &RangeDescriptor> = BTreeMap::new();
-        for range in held.iter().filter(|held| !held.has_stopped).map(|held| &held.range) {
+        for range in held.iter().filter(|held| !held.lacks_rows).map(|held| &held.range) {
             let known = newest.entry(range.id()).or_insert(range);
             if known.generation < range.generation {
                 *known = range;
@@ -182,7 +183,7 @@ impl Inner {
             .filter(|replica| wanted.contains(&replica.descriptor().domicile_id))
             .map(|replica| Held {
                 range: (*replica.descriptor()).clone(),
-                has_stopped: replica.fault().is_some(),
+                lacks_rows: replica.fault().is_some() || replica.is_witness(),
             })
             .collect()
     }

@@ -66,6 +66,8 @@ pub struct CellState {
     pub region: String,
     pub zone: String,
     pub standing: Standing,
+    /// It takes only witnesses, and replicas of the system domicile.
+    pub is_witness: bool,
 }
 
 /// What should happen to a range.
@@ -167,7 +169,10 @@ pub fn advise_within<'a>(
 
 impl Map<'_> {
     fn advice(&self, range: &RangeDescriptor, domicile: &DomicileDescriptor, step: Step) -> Advice {
-        let Step { changes, why, is_blocked } = step;
+        let Step { mut changes, why, is_blocked } = step;
+        for change in changes.iter_mut().filter(|change| range.replica_on(change.store()).is_none()) {
+            change.is_witness = self.is_witness(domicile, change.store());
+        }
         let mut advice = Advice {
             range: range.id(),
             generation: range.generation,
@@ -268,10 +273,11 @@ pub fn place(
     wanted: &DomicileDescriptor,
 ) -> Result<Vec<StoreId>, String> {
     let map = Map::new(cells, replicas);
-    let voters = map.target(&RangeDescriptor::default(), wanted).voters;
+    let mut voters = map.target(&RangeDescriptor::default(), wanted).voters;
+    voters.sort_by_key(|store| map.is_witness(wanted, *store));
     let (count, home) = (voters_wanted(wanted), &wanted.home_region);
-    let live =
-        |region: &str| cells.iter().filter(|c| c.standing == Standing::Live && c.region == region).count();
+    let takes_one = |c: &&CellState| c.standing == Standing::Live && map.may_vote(wanted, c.store);
+    let live = |region: &str| cells.iter().filter(takes_one).filter(|c| c.region == region).count();
     let flaws = map.flaws(wanted, &voters);
     if voters.len() == count && flaws.of(Flaw::Crowded) == 0 {
         return Ok(voters);
@@ -306,7 +312,7 @@ pub fn place(
 
 /// The voters that should lead a range: those on live cells of its home region, or all on live cells if there is none.
 pub fn leaders(cells: &[CellState], range: &RangeDescriptor, domicile: &DomicileDescriptor) -> Vec<StoreId> {
-    let votes = |c: &&CellState| range.replica_on(c.store).is_some_and(|r| r.is(ReplicaKind::Voter));
+    let votes = |c: &&CellState| range.replica_on(c.store).is_some_and(|r| r.is_heir());
     let live = || cells.iter().filter(|c| c.standing == Standing::Live).filter(votes);
     let at_home: Vec<StoreId> =
         live().filter(|c| c.region == domicile.home_region).map(|c| c.store).collect();

@@ -107,7 +107,7 @@ impl Map<'_> {
     pub(super) fn is_held_up(&self, range: &RangeDescriptor) -> bool {
         let answers = |r: &ReplicaDescriptor| self.answers(r.store());
         let mut coming = range.replicas.iter().filter(|r| r.is_coming());
-        let mut heirs = range.replicas.iter().filter(|r| r.is(ReplicaKind::Voter));
+        let mut heirs = range.replicas.iter().filter(|r| r.is_heir());
         coming.any(|r| !answers(r)) || !heirs.any(answers) || !self.can_decide(range)
     }
     /// Looks after a change that goes on. If it cannot be completed, or rows would go where they may not any more, everything
@@ -133,7 +133,7 @@ impl Map<'_> {
             Standing::Live | Standing::Waiting => None,
         };
         let coming = || range.replicas.iter().filter(|r| r.is_coming());
-        let mut heirs = range.replicas.iter().filter(|r| r.is(ReplicaKind::Voter));
+        let mut heirs = range.replicas.iter().filter(|r| r.is_heir());
         let goes = range.replicas.iter().any(|r| r.votes() && !r.is(ReplicaKind::Voter));
         let why = match coming().find_map(|r| refusal(r.store())) {
             Some(why) => why,
@@ -176,7 +176,7 @@ impl Map<'_> {
         if missing.len() > copies {
             return missing.iter().take(copies).map(|s| to(*s, ReplicaKind::NonVoter)).collect();
         }
-        let next = self.with_an_heir(voters, &target.voters);
+        let next = self.with_an_heir(range, voters, &target.voters);
         let mut changes: Vec<ReplicaChange> =
             next.iter().filter(|s| !voters.contains(s)).map(|s| to(*s, ReplicaKind::Voter)).collect();
         for old in voters.iter().filter(|s| !next.contains(s)) {
@@ -186,9 +186,9 @@ impl Map<'_> {
         changes
     }
     /// The next voters on the way to `wanted`: one that votes now stays, for only such a one can take the lease over.
-    fn with_an_heir(&self, voters: &[StoreId], wanted: &[StoreId]) -> Vec<StoreId> {
-        let answers = |s: &&StoreId| self.answers(**s);
-        let heirs: Vec<StoreId> = voters.iter().filter(answers).copied().collect();
+    fn with_an_heir(&self, range: &RangeDescriptor, voters: &[StoreId], wanted: &[StoreId]) -> Vec<StoreId> {
+        let is_able = |s: &&StoreId| self.answers(**s) && range.replica_on(**s).is_some_and(|r| r.is_heir());
+        let heirs: Vec<StoreId> = voters.iter().filter(is_able).copied().collect();
         if heirs.iter().any(|s| wanted.contains(s)) {
             return wanted.to_vec();
         }
@@ -251,7 +251,11 @@ impl Map<'_> {
                 voter_gap.is_some_and(|gap| evens(r.store(), *new, gap))
                     && self.may_swap(domicile, &voters, r.store(), *new)
             }
-            false => evens(r.store(), *new, UNEQUAL) && self.region(r.store()) == self.region(*new),
+            false => {
+                evens(r.store(), *new, UNEQUAL)
+                    && self.region(r.store()) == self.region(*new)
+                    && !self.is_witness(domicile, *new)
+            }
         });
         let (old, new) = moves.max_by_key(|(r, new)| self.count(r.store()) - self.count(*new))?;
         let kind = if old.votes() { ReplicaKind::Voter } else { ReplicaKind::NonVoter };

@@ -5,7 +5,7 @@
 //! the best one, and what lies as well as it can stays where it is.
 
 use super::{CellState, Standing};
-use kv::{DomicileDescriptor, RangeDescriptor, StoreId, SurvivalGoal};
+use kv::{DomicileDescriptor, DomicileId, RangeDescriptor, StoreId, SurvivalGoal};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// What speaks against a set of voters, the worst first.
@@ -15,7 +15,7 @@ pub(super) enum Flaw {
     Lost,
     /// In a region that may not hold it.
     Forbidden,
-    /// Beyond what the survival goal lets its region or its zone hold.
+    /// Beyond what the survival goal lets its region or its zone hold, or a witness too many.
     Crowded,
     /// On a cell that is to be empty.
     Leaving,
@@ -93,6 +93,16 @@ impl<'a> Map<'a> {
         self.cell(store).map_or(Standing::Lost, |c| c.standing)
     }
 
+    /// Whether a new replica on the store would be a witness. The catalog is small, and every cell may need it.
+    pub(super) fn is_witness(&self, domicile: &DomicileDescriptor, store: StoreId) -> bool {
+        domicile.id() != DomicileId::SYSTEM && self.cell(store).is_some_and(|cell| cell.is_witness)
+    }
+
+    /// A witness is of use only to survive a region.
+    pub(super) fn may_vote(&self, domicile: &DomicileDescriptor, store: StoreId) -> bool {
+        domicile.survival() == SurvivalGoal::Region || !self.is_witness(domicile, store)
+    }
+
     pub(super) fn answers(&self, store: StoreId) -> bool {
         !matches!(self.standing(store), Standing::Waiting | Standing::Lost)
     }
@@ -130,11 +140,13 @@ impl<'a> Map<'a> {
         let in_region = here().count();
         let in_zone = here().filter(|s| self.cell(**s).map(|c| &c.zone) == zone).count();
         let is_zone_full = domicile.survival().voters_in_zone_max().is_some_and(|max| in_zone >= max);
+        let is_witness_too_many = self.is_witness(domicile, store)
+            && (!self.may_vote(domicile, store) || chosen.iter().any(|s| self.is_witness(domicile, *s)));
         let is = usize::from;
         Flaws([
             is(standing == Standing::Lost),
             is(!may_hold(domicile, region)),
-            is(in_region >= room(domicile, region) || is_zone_full),
+            is(in_region >= room(domicile, region) || is_zone_full || is_witness_too_many),
             is(standing == Standing::Leaving),
             is(!domicile.home_region.is_empty() && domicile.home_region != region),
             in_region,
@@ -161,7 +173,9 @@ impl<'a> Map<'a> {
             |c: &&CellState| c.standing == Standing::Live && may_hold(domicile, &c.region) && !votes(c.store);
         // A voter is a candidate wherever it lies: it goes only when there is something better.
         let mut free: Vec<StoreId> = range.replicas.iter().filter(|r| r.votes()).map(|r| r.store()).collect();
-        free.extend(self.cells.iter().filter(is_free).map(|c| c.store));
+        free.extend(
+            self.cells.iter().filter(is_free).map(|c| c.store).filter(|s| self.may_vote(domicile, *s)),
+        );
         let mut chosen = Vec::new();
         while chosen.len() < voters_wanted(domicile) {
             // To copy costs more than to change a role, and that more than to change nothing.
@@ -174,7 +188,9 @@ impl<'a> Map<'a> {
             let against =
                 |s: &StoreId| (self.adds(domicile, &chosen, *s), change(*s), waits(*s), self.count(*s));
             let Some(best) = free.iter().copied().min_by_key(against) else { break };
-            free.retain(|s| *s != best);
+            let is_second_witness =
+                |s: StoreId| self.is_witness(domicile, best) && self.is_witness(domicile, s);
+            free.retain(|s| *s != best && !is_second_witness(*s));
             chosen.push(best);
         }
         chosen
@@ -190,7 +206,7 @@ impl<'a> Map<'a> {
         let without =
             |r: &&str| may_hold(domicile, r) && !r.is_empty() && voters.iter().all(|s| self.region(*s) != *r);
         let best = |region: &str| {
-            let here = self.cells.iter().filter(|c| c.region == region);
+            let here = self.cells.iter().filter(|c| c.region == region && !c.is_witness);
             let may = here.filter(|c| match c.standing {
                 Standing::Live => true,
                 // It is still there when the cell comes back.

@@ -251,7 +251,7 @@ pub mod kind {
     pub const VOTE: u8 = 2;
     pub const PRE_VOTE: u8 = 3;
     pub const TRANSFER: u8 = 4;
-    /// The leader says up to which index all replicas have the log: u64 BE.
+    /// The leader says up to which index all replicas have the log: u64 BE. A witness gets a second one, of all full voters.
     pub const PURGE: u8 = 5;
     /// Whether the store has the replica: one byte, 0 or 1. For the cell, not the group, as those below.
     pub const PRESENT: u8 = 6;

@@ -39,7 +39,8 @@ pub fn may_follow(current: &Lease, range: &RangeDescriptor, change: &LeaseChange
     let new = &change.lease;
     let holder = |r: &ReplicaDescriptor| r.replica_id == new.replica_id && r.store_id == new.store_id;
     // A learner may vote already: the group is ahead of the descriptor until the change is complete.
-    if !range.replicas.iter().any(|r| holder(r) && (r.votes() || r.is(ReplicaKind::Learner))) {
+    if !range.replicas.iter().any(|r| holder(r) && !r.is_witness && (r.votes() || r.is(ReplicaKind::Learner)))
+    {
         return false;
     }
     if new.expiration <= new.start {
@@ -274,7 +275,12 @@ mod tests {
             generation: 1,
             span: Span::new(&b"a"[..], &b"z"[..]),
             replicas: replicas
-                .map(|(replica_id, store_id)| ReplicaDescriptor { replica_id, store_id, kind: 0 })
+                .map(|(replica_id, store_id)| ReplicaDescriptor {
+                    replica_id,
+                    store_id,
+                    kind: 0,
+                    is_witness: false,
+                })
                 .into(),
             next_replica_id: 14,
             domicile_id: 16,

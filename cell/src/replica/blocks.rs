@@ -145,7 +145,7 @@ mod tests {
         assert!(store(&state, &block, &span).unwrap().is_none(), "it is a table");
         assert_eq!(versions(), 1);
 
-        let replicas = vec![ReplicaDescriptor { replica_id: 4, store_id: 1, kind: 0 }];
+        let replicas = vec![ReplicaDescriptor { replica_id: 4, store_id: 1, kind: 0, is_witness: false }];
         let range = RangeDescriptor { range_id: 7, span: span.clone(), replicas, ..Default::default() };
         let head = LocalState::new(range, ReplicaId(4), Default::default(), Timestamp::ZERO, 0);
         install::stage(&state, RangeId(7), 0, &head.encode_head()).unwrap();

@@ -13,9 +13,14 @@ impl Replica {
     pub(crate) fn control(&self, kind: u8, payload: &Bytes) -> Result<Bytes, TransportError> {
         match kind {
             kind::PURGE => {
-                let index =
-                    payload.as_ref().try_into().map_err(|_| refused("a purge message of another length"))?;
-                self.matched_everywhere.fetch_max(u64::from_be_bytes(index), Ordering::Relaxed);
+                let (indexes, []) = payload.as_chunks::<8>() else {
+                    return Err(refused("a purge message of another length"));
+                };
+                for (known, index) in
+                    [&self.matched_everywhere, &self.matched_by_full].into_iter().zip(indexes)
+                {
+                    known.fetch_max(u64::from_be_bytes(*index), Ordering::Relaxed);
+                }
                 Ok(Bytes::new())
             }
             _ => Err(refused(format!("unknown kind {kind} of a control message"))),

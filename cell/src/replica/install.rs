@@ -242,7 +242,7 @@ mod tests {
             range_id: 7,
             generation: 3,
             span: Span::new(&b"b"[..], end.as_bytes()),
-            replicas: vec![ReplicaDescriptor { replica_id: 4, store_id: 1, kind: 0 }],
+            replicas: vec![ReplicaDescriptor { replica_id: 4, store_id: 1, kind: 0, is_witness: false }],
             next_replica_id: 5,
             domicile_id: 1,
         };

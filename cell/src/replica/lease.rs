@@ -12,7 +12,7 @@ use super::{
 };
 use crate::raft::{self, Group, Instant as _, WatchReceiver};
 use kv::{
-    DomicileId, KvError, Lease, ReplicaDescriptor, ReplicaKind, StoreId, Timestamp,
+    DomicileId, KvError, Lease, ReplicaDescriptor, StoreId, Timestamp,
     command::{COMMAND_VERSION, Change, Command, LeaseChange},
     error::Message,
 };
@@ -115,7 +115,7 @@ impl Replica {
             if let Some(fault) = self.fault() {
                 return Err(self.stopped(fault));
             }
-            if self.is_leaving() {
+            if self.is_leaving() || self.is_witness {
                 return self.look_at_lease(at);
             }
             self.wake_for_request().await?;
@@ -261,7 +261,7 @@ impl Replica {
         let Some(raft) = self.raft() else { return };
         let leader = self.leader();
         // One after the other: two that ask at once take the votes from each other, again and again.
-        let before_me = |id: &&u64| **id < self.replica_id.0 && Some(**id) != leader;
+        let before_me = |id: &&u64| (self.is_witness || **id < self.replica_id.0) && Some(**id) != leader;
         let turn = Group::of(&raft).voters().iter().filter(before_me).count() as u32;
         let patience = LEADER_SILENT + ELECTION_TURN * turn;
         {
@@ -325,6 +325,12 @@ impl Replica {
         if !to.votes() {
             let text = format!("the replica on {target} does not vote in range {}", self.range_id);
             return Err(KvError::invalid(text));
+        }
+        if to.is_witness {
+            return Err(KvError::invalid(format!(
+                "{target} is a witness of range {}, and has no rows",
+                self.range_id
+            )));
         }
         // One that cannot use it would hold up the range until it expires.
         if !self.raft().is_some_and(|raft| is_heard(&raft.metrics().borrow_watched(), &to)) {
@@ -426,7 +432,7 @@ impl Replica {
         let metrics = self.raft()?.metrics();
         let metrics = metrics.borrow_watched();
         let range = self.descriptor();
-        let voters = range.replicas.iter().filter(|r| r.is(ReplicaKind::Voter) && among.contains(&r.store()));
+        let voters = range.replicas.iter().filter(|r| r.is_heir() && among.contains(&r.store()));
         let ready = voters.filter(|r| is_heard(&metrics, r) && self.is_close(&metrics, r));
         let ready = ready.filter(|r| self.has_sound_clock(r));
         ready.map(|r| r.store()).find(|heir| self.has_stand_in(&metrics, *heir))
@@ -437,7 +443,7 @@ impl Replica {
         let metrics = metrics.borrow_watched();
         let matched = metrics.replication.as_ref()?;
         let range = self.descriptor();
-        let heirs = range.replicas.iter().filter(|r| r.is(ReplicaKind::Voter) && is_heard(&metrics, r));
+        let heirs = range.replicas.iter().filter(|r| r.is_heir() && is_heard(&metrics, r));
         let heirs = heirs.filter(|r| r.replica_id != self.replica_id.0 && self.has_sound_clock(r));
         heirs.max_by_key(|r| matched.get(&r.replica_id).copied().flatten().map(|l| l.index)).cloned()
     }

@@ -31,6 +31,7 @@ mod stall;
 pub mod state;
 mod tenure;
 mod wake;
+mod witness;
 
 use crate::raft::{RaftEntry, WatchReceiver};
 use crate::{
@@ -271,6 +272,7 @@ pub struct Replica {
     pub(crate) shared: Arc<Shared>,
     range_id: RangeId,
     replica_id: ReplicaId,
+    is_witness: bool,
     shown: RwLock<Shown>,
     /// Touched only by apply.
     applying: Mutex<Applying>,
@@ -309,6 +311,8 @@ pub struct Replica {
     spoken_to: Mutex<tokio::time::Instant>,
     /// The leader says that all replicas have the log up to here.
     pub(crate) matched_everywhere: AtomicU64,
+    /// The same of the voters that keep rows, silent ones included. Only a witness is told.
+    matched_by_full: AtomicU64,
     concurrency: Arc<Concurrency>,
     log: GroupLog,
     network: Network,
@@ -360,6 +364,7 @@ impl Replica {
             pace: Arc::new(Pace::new(shared.pace.clone())),
             snapshots: Arc::default(),
         };
+        let is_witness = local.descriptor.replica_on(shared.store_id).is_some_and(|own| own.is_witness);
         let applying = Applying::of(&local);
         let shown = Shown {
             descriptor: applying.descriptor.clone(),
@@ -372,6 +377,7 @@ impl Replica {
             this: this.clone(),
             range_id,
             replica_id,
+            is_witness,
             shown: RwLock::new(shown),
             order: tokio::sync::Mutex::new(local.applied.lease_index + 1),
             order_floor: AtomicU64::new(0),
@@ -394,6 +400,7 @@ impl Replica {
             heard: Mutex::new(tokio::time::Instant::now()),
             spoken_to: Mutex::new(tokio::time::Instant::now()),
             matched_everywhere: AtomicU64::new(0),
+            matched_by_full: AtomicU64::new(0),
             concurrency,
             log,
             network,
@@ -564,6 +571,10 @@ impl Replica {
         let count = entries.len() as u64;
         let (next, mut run) = self.judge(entries, priority).await.map_err(|e| self.apply_failed(e))?;
         self.note_in_trail(&next, &run);
+        if self.is_witness {
+            run.batches.clear();
+            run.blocks.clear();
+        }
         if !run.blocks.is_empty() {
             let blocks = std::mem::take(&mut run.blocks);
             let small = self.store_blocks(blocks, priority.unwrap_or(Priority::Usual)).await?;

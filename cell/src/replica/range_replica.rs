@@ -34,7 +34,7 @@ impl RangeReplica for Replica {
     fn snapshot(&self) -> Option<Box<dyn StateReader>> {
         // Held meanwhile: rows go only after `end_reads`, so a snapshot has all of them or is none.
         let shown = self.shown.read();
-        (!shown.reads_ended).then(|| self.shared.state.snapshot())
+        (!shown.reads_ended && !self.is_witness).then(|| self.shared.state.snapshot())
     }
     fn closed(&self) -> Timestamp {
         self.closed_up_to()

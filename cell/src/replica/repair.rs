@@ -75,6 +75,8 @@ impl Replica {
             replica_id: member.replica_id,
             store_id: member.store_id,
             kind: if member.votes { ReplicaKind::Voter } else { ReplicaKind::NonVoter } as i32,
+            // The apply of the command knows better.
+            is_witness: false,
         };
         let replicas: Vec<ReplicaDescriptor> = revival.members.iter().map(replica).collect();
         if !replicas.iter().any(|member| member.replica() == self.replica_id && member.votes()) {

@@ -63,6 +63,9 @@ impl Replica {
     ) -> Result<Vote, TransportError> {
         let failed =
             |e: &dyn std::fmt::Display| TransportError::Refused(format!("the snapshot was not read: {e}"));
+        if self.is_witness {
+            return Err(failed(&"a witness has no rows"));
+        }
         let state = self.shared.state.snapshot();
         let local = LocalState::load(&*state, self.range_id).map_err(|e| failed(&e))?;
         let local = local.ok_or_else(|| failed(&"the range is gone"))?;
@@ -83,7 +86,9 @@ impl Replica {
         };
         send(SnapshotPart::new(snapshot, number, local.encode_head()), PART_WAIT).await?;
         let span = &local.descriptor.span;
-        for keyspace in DATA {
+        let is_for_witness =
+            local.descriptor.replica_on(store).is_some_and(|r| r.replica() == replica && r.is_witness);
+        for keyspace in DATA.into_iter().filter(|_| !is_for_witness) {
             let mut from = span.start.clone();
             loop {
                 let mut rows = WriteBatch::default();

@@ -260,7 +260,7 @@ impl Replica {
             .replicas
             .iter()
             .zip(1u64..)
-            .map(|(r, n)| ReplicaDescriptor { replica_id: n, store_id: r.store_id, kind: r.kind })
+            .map(|(r, n)| ReplicaDescriptor { replica_id: n, ..r.clone() })
             .collect();
         let right_leader =
             replicas.iter().find(|r| r.store_id == self.shared.store_id.0).map_or(0, |r| r.replica_id);

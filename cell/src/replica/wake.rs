@@ -80,7 +80,7 @@ impl Replica {
     }
 
     pub(super) fn may_stand(&self) -> bool {
-        self.votes() && !self.is_leaving() && self.shared.clock.check().is_ok()
+        self.votes() && !self.is_witness && !self.is_leaving() && self.shared.clock.check().is_ok()
     }
 
     /// Whether the election that has woken this replica may still be under way.

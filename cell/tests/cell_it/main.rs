@@ -24,3 +24,4 @@ mod raft_stops;
 mod rebuild;
 mod sleep;
 mod slow_disks;
+mod witnesses;

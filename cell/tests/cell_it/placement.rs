@@ -39,7 +39,12 @@ fn range(id: u64, voters: &[u64], readers: &[u64]) -> RangeDescriptor {
     let all = voters.chain(readers.iter().map(|s| replica((*s, ReplicaKind::NonVoter))));
     let replicas: Vec<ReplicaDescriptor> = (1..)
         .zip(all)
-        .map(|(replica_id, (store_id, kind))| ReplicaDescriptor { replica_id, store_id, kind })
+        .map(|(replica_id, (store_id, kind))| ReplicaDescriptor {
+            replica_id,
+            store_id,
+            kind,
+            is_witness: false,
+        })
         .collect();
     let next_replica_id = replicas.len() as u64 + 1;
     RangeDescriptor { range_id: id, generation: 1, next_replica_id, replicas, ..Default::default() }
@@ -144,6 +149,7 @@ impl World {
                         region: words[1].into(),
                         zone: format!("{}-{zone}", words[1]),
                         standing: Standing::Live,
+                        is_witness: false,
                     });
                 }
             }
@@ -272,6 +278,7 @@ prop_compose! {
             region: REGIONS[*region].into(),
             zone: format!("{}-{zone}", REGIONS[*region]),
             standing: self::standing(*standing),
+            is_witness: false,
         }).collect();
         let on = |picks: &Vec<usize>| {
             let mut on: Vec<u64> = picks.iter().map(|p| cells[p % cells.len()].store.0).collect();

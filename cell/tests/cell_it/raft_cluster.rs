@@ -188,7 +188,9 @@ pub fn first_range() -> RangeDescriptor {
         range_id: FIRST.0,
         generation: 1,
         span: key::domicile_span(DomicileId::SYSTEM),
-        replicas: (1..=3).map(|s| ReplicaDescriptor { replica_id: s + 10, store_id: s, kind: 0 }).collect(),
+        replicas: (1..=3)
+            .map(|s| ReplicaDescriptor { replica_id: s + 10, store_id: s, kind: 0, is_witness: false })
+            .collect(),
         next_replica_id: 14,
         domicile_id: DomicileId::SYSTEM.0,
     }

@@ -67,6 +67,7 @@ fn first_range(range_id: u64, domicile: DomicileId, stores: &[StoreId]) -> Range
             replica_id,
             store_id: store.0,
             kind: ReplicaKind::Voter as i32,
+            is_witness: false,
         })
         .collect();
     RangeDescriptor {
@@ -101,6 +102,7 @@ fn in_turn(cells: &[CellDescriptor], turn: usize) -> Vec<CellState> {
         region: c.region.clone(),
         zone: c.zone.clone(),
         standing: Standing::Live,
+        is_witness: c.is_witness,
     };
     lists.into_iter().flatten().map(state).collect()
 }
@@ -227,7 +229,11 @@ impl Domiciles {
         let id = DomicileId(number + DomicileId::FIRST_USER.0 - 1);
         let range_id =
             registry::next_number::<u64>(&self.db, key::range_id_counter()).await? + key::RANGE_ID_FIRST - 1;
-        let range = first_range(range_id, id, &stores);
+        let mut range = first_range(range_id, id, &stores);
+        for replica in &mut range.replicas {
+            replica.is_witness =
+                cells.iter().any(|cell| cell.store_id == replica.store_id && cell.is_witness);
+        }
         seed_everywhere(&*self.seeder, &range).await?;
 
         // The leaseholder publishes the row too; it is written here so that the domicile can be used at once.

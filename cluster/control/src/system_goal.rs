@@ -65,6 +65,7 @@ mod tests {
             region: region.to_string(),
             zone: store.to_string(),
             standing: Standing::Live,
+            is_witness: false,
         };
         (1..).zip(regions.chars()).map(cell).collect()
     }

@@ -184,6 +184,7 @@ impl View {
             region: c.region.clone(),
             zone: c.zone.clone(),
             standing: standing(c),
+            is_witness: c.is_witness,
         };
         let cells: Vec<CellState> = descriptors.iter().map(state).collect();
         let is_steady = |c: &CellDescriptor| {
@@ -393,7 +394,7 @@ mod tests {
     }
 
     fn view(cells: Vec<CellDescriptor>) -> View {
-        let replica = |n| ReplicaDescriptor { replica_id: n, store_id: n, kind: 0 };
+        let replica = |n| ReplicaDescriptor { replica_id: n, store_id: n, kind: 0, is_witness: false };
         let range = RangeDescriptor {
             range_id: 7,
             generation: 1,

@@ -230,6 +230,10 @@ impl Repair {
     pub fn applied_to(&self, range: &RangeDescriptor) -> RangeDescriptor {
         let mut repaired = range.clone();
         repaired.replicas.clone_from(&self.replicas);
+        for replica in &mut repaired.replicas {
+            replica.is_witness =
+                range.replicas.iter().any(|old| old.replica_id == replica.replica_id && old.is_witness);
+        }
         repaired.generation += Repair::LEAP;
         repaired.next_replica_id += Repair::LEAP;
         if range.span.start < self.end_max && self.end_max < range.span.end {

@@ -60,6 +60,9 @@ pub struct ReplicaDescriptor {
     pub store_id: u64,
     #[prost(enumeration = "ReplicaKind", tag = "3")]
     pub kind: i32,
+    /// It keeps the log and no rows, from its birth to its end. Since release 0.9.
+    #[prost(bool, tag = "720")]
+    pub is_witness: bool,
 }
 
 impl ReplicaDescriptor {
@@ -78,6 +81,10 @@ impl ReplicaDescriptor {
     /// It counts for the majority, also while it is on its way out.
     pub fn votes(&self) -> bool {
         self.is_any(&[ReplicaKind::Voter, ReplicaKind::Leaving, ReplicaKind::Demoted])
+    }
+    /// It may be given the lease.
+    pub fn is_heir(&self) -> bool {
+        self.is(ReplicaKind::Voter) && !self.is_witness
     }
     /// It is being copied, or has been and is not counted yet.
     pub fn is_coming(&self) -> bool {
@@ -101,11 +108,14 @@ pub struct ReplicaChange {
     /// `Voter`, `NonVoter`, or `Leaving`: the store has none any more.
     #[prost(enumeration = "ReplicaKind", tag = "2")]
     pub to: i32,
+    /// Of a replica that the store does not have yet.
+    #[prost(bool, tag = "720")]
+    pub is_witness: bool,
 }
 
 impl ReplicaChange {
     pub fn new(store: StoreId, to: ReplicaKind) -> ReplicaChange {
-        ReplicaChange { store_id: store.0, to: to as i32 }
+        ReplicaChange { store_id: store.0, to: to as i32, is_witness: false }
     }
     pub fn store(&self) -> StoreId {
         StoreId(self.store_id)
@@ -118,6 +128,7 @@ impl ReplicaChange {
 impl fmt::Display for ReplicaChange {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let becomes = match ReplicaKind::try_from(self.to) {
+            Ok(ReplicaKind::Voter) if self.is_witness => "votes as a witness",
             Ok(ReplicaKind::Voter) => "votes",
             Ok(ReplicaKind::NonVoter) => "reads",
             _ => "goes",
@@ -185,8 +196,13 @@ impl RangeDescriptor {
                     ReplicaKind::NonVoter => ReplicaKind::Filling,
                     _ => return Err(format!("range {id} has no replica on {store}")),
                 };
-                let replica_id = next.next_replica_id;
-                next.replicas.push(ReplicaDescriptor { replica_id, store_id: store.0, kind: kind as i32 });
+                let (replica_id, is_witness) = (next.next_replica_id, change.is_witness);
+                next.replicas.push(ReplicaDescriptor {
+                    replica_id,
+                    store_id: store.0,
+                    kind: kind as i32,
+                    is_witness,
+                });
                 next.next_replica_id += 1;
                 continue;
             };
@@ -204,9 +220,13 @@ impl RangeDescriptor {
             }
             replica.kind = kind as i32;
         }
-        if !next.replicas.iter().any(|r| r.is(ReplicaKind::Voter)) {
+        if !next.replicas.iter().any(ReplicaDescriptor::is_heir) {
             // Only a voter that stays can take the lease from one that goes.
             return Err(format!("range {id} would keep none of its voters; change them in two steps"));
+        }
+        let voters = || next.replicas.iter().filter(|r| r.will_vote());
+        if voters().filter(|r| r.is_witness).count() * 2 >= voters().count() {
+            return Err(format!("half of the voters of range {id} would be witnesses, which keep no rows"));
         }
         *self = next;
         Ok(())
@@ -267,6 +287,9 @@ pub struct CellDescriptor {
     /// Ranges whose lease it holds; not all if they are very many. Empty before 0.5.
     #[prost(uint64, repeated, tag = "15")]
     pub leased_ranges: Vec<u64>,
+    /// The replicas that it gets are witnesses, but for those of the system domicile. Said only once the cluster is of release 0.9.
+    #[prost(bool, tag = "720")]
+    pub is_witness: bool,
 }
 
 /// Where rows may live, and how many copies there are.

@@ -79,6 +79,7 @@ impl Cluster {
             zone: format!("zone-{}", host.0),
             join: self.hosts().iter().map(Host::to_string).collect(),
             max_offset_ms: MAX_OFFSET_NS / 1_000_000,
+            is_witness: false,
         };
         let settings = Settings {
             faults: self.faults.clone(),

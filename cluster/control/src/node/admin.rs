@@ -29,6 +29,7 @@ impl AdminHandler for Node {
             ready: self.cell().is_some() && cluster.is_some(),
             cluster_version: cluster.map(|c| c.version).unwrap_or_default(),
             max_offset_ms: self.options.max_offset_ms,
+            is_witness: self.options.is_witness,
             router_versions: self.callers.router_versions(),
             traffic: traffic_counts(self.peers.dialer().traffic()),
         })

@@ -95,6 +95,7 @@ impl Node {
             zone: status.zone,
             version: status.version,
             sql_address: status.sql_address,
+            is_witness: status.is_witness,
             heartbeat: self.clock.now().to_timestamp(),
             ..Default::default()
         })

@@ -59,6 +59,7 @@ pub struct NodeOptions {
     pub zone: String,
     pub join: Vec<String>,
     pub max_offset_ms: u64,
+    pub is_witness: bool,
 }
 
 /// Everything through which a node touches the world.
@@ -240,6 +241,9 @@ impl Node {
     }
 
     fn newcomer(&self) -> CellDescriptor {
+        // The previous release would drop the mark from a descriptor, and give the lease to a replica without rows.
+        let version = self.cluster().and_then(|row| ClusterVersion::parse(&row.version));
+        let has_witnesses = version.is_some_and(|version| version.allows(Feature::Of0_9("witnesses")));
         CellDescriptor {
             address: self.options.address.clone(),
             region: self.options.region.clone(),
@@ -248,6 +252,7 @@ impl Node {
             heartbeat: self.clock.now().to_timestamp(),
             sql_address: self.options.sql_address.clone(),
             epoch: self.starts.this,
+            is_witness: self.options.is_witness && has_witnesses,
             ..Default::default()
         }
     }

@@ -171,7 +171,7 @@ mod tests {
     use kv::{Span, StoreId, descriptor::ReplicaDescriptor};
 
     fn range(id: u64, generation: u64, start: &'static str, end: &'static str) -> RangeDescriptor {
-        let replicas = vec![ReplicaDescriptor { replica_id: 1, store_id: 1, kind: 0 }];
+        let replicas = vec![ReplicaDescriptor { replica_id: 1, store_id: 1, kind: 0, is_witness: false }];
         RangeDescriptor {
             range_id: id,
             generation,

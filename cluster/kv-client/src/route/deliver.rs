@@ -450,7 +450,7 @@ impl Distributor {
             .replicas
             .iter()
             .filter(|r| !tried.contains(&r.store()))
-            .min_by_key(|r| (Some(r.store()) != way, !near(r.store()), r.kind, r.replica_id))
+            .min_by_key(|r| (Some(r.store()) != way, r.is_witness, !near(r.store()), r.kind, r.replica_id))
             .map(|r| r.store())
     }
 
@@ -461,7 +461,8 @@ impl Distributor {
         let near = |s: StoreId| cells.iter().any(|c| c.store_id == s.0 && c.region == self.options.region);
         let avoided = self.avoided.lock();
         let is_avoided = |s: StoreId| avoided.get(&s).is_some_and(|until| Instant::now() < *until);
-        let able = range.replicas.iter().filter(|r| !r.is_coming() && !is_avoided(r.store()));
+        let able =
+            range.replicas.iter().filter(|r| !r.is_coming() && !r.is_witness && !is_avoided(r.store()));
         let able: Vec<StoreId> = able.map(|r| r.store()).filter(|s| near(*s)).collect();
         able.get(self.favourite % able.len().max(1)).copied()
     }

@@ -171,7 +171,9 @@ impl Cells {
 fn first_range(domicile: u32, range_id: u64) -> RangeDescriptor {
     // The first replica leads first: another one for each range.
     let stores = (0..3).map(|n| 1 + (range_id + n) % 3);
-    let replicas = stores.map(|s| ReplicaDescriptor { replica_id: s, store_id: s, kind: 0 }).collect();
+    let replicas = stores
+        .map(|s| ReplicaDescriptor { replica_id: s, store_id: s, kind: 0, is_witness: false })
+        .collect();
     let span = key::domicile_span(DomicileId(domicile));
     RangeDescriptor { range_id, generation: 1, span, replicas, next_replica_id: 4, domicile_id: domicile }
 }

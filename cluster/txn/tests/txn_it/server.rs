@@ -125,8 +125,9 @@ impl World {
     fn add_range(&mut self, span: Span, domicile_id: u32) -> RangeDescriptor {
         self.next_range += 1;
         let range_id = self.next_range;
-        let replicas =
-            (1..=STORES).map(|s| ReplicaDescriptor { replica_id: s, store_id: s, kind: 0 }).collect();
+        let replicas = (1..=STORES)
+            .map(|s| ReplicaDescriptor { replica_id: s, store_id: s, kind: 0, is_witness: false })
+            .collect();
         let range = RangeDescriptor {
             range_id,
             generation: 1,
