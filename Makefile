@@ -10,7 +10,7 @@ TARGET_DIR := $(or $(CARGO_TARGET_DIR),target)
 CARGO := scripts/cargo.sh
 
 .PHONY: help demo bin/meridian check test test-sql test-all sim sim-schema test-release test-dist test-root test-starvation test-queries \
-	test-mix test-backup test-work test-upgrade test-apps test-drivers test-regress accept e2e generate release dist bench bench-queries bench-schema bench-policies \
+	test-copies test-cuts bench-copies test-mix test-backup test-work test-upgrade test-apps test-drivers test-regress accept e2e generate release dist bench bench-queries bench-schema bench-policies \
 	bench-foreign-keys bench-code bench-backup bench-commit-wait test-chrony fmt lint clean
 
 help: ## lists the targets
@@ -50,6 +50,12 @@ test-dist: $(if $(MERIDIAN),,bin/meridian) ## installs tarball and package outsi
 
 test-root: ## tests that need root: power loss on loop devices, a full disk
 	@scripts/test-root.sh
+
+test-copies: bin/meridian ## six cells: a damaged file, a zone and one more cell lost under load, and the repair
+	@scripts/test-copies.sh
+
+test-cuts: bin/meridian ## three cells in network namespaces, whose leaseholder loses its links for a minute each
+	@scripts/test-cuts.sh
 
 test-starvation: bin/meridian ## starves three cells of processor and disk, and floods them; needs root; ARGS=--short takes a minute
 	@scripts/test-starvation.sh $(ARGS)
@@ -117,6 +123,10 @@ bench-backup: ## backup and restore of 2 GB beside pg_dump and pg_restore, relea
 bench-commit-wait: ## what external consistency costs at errors of 1 to 40 ms, with a plot; release build or MERIDIAN=binary
 	@$(if $(MERIDIAN),,scripts/release.sh)
 	@MERIDIAN="$$(realpath $(or $(MERIDIAN),$(TARGET_DIR)/release/meridian))" scripts/bench-commit-wait.sh $(ARGS)
+
+bench-copies: ## bytes replicated beside PostgreSQL, and the start after a crash with a long log; release build or MERIDIAN=binary
+	@$(if $(MERIDIAN),,scripts/release.sh)
+	@MERIDIAN="$$(realpath $(or $(MERIDIAN),$(TARGET_DIR)/release/meridian))" scripts/bench-copies.sh $(ARGS)
 
 bench-policies: ## what a shard key by a policy module costs, against the same table without; release build
 	@scripts/release.sh

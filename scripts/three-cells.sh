@@ -5,6 +5,7 @@
 # BASE_PORT (26300): cells listen on BASE_PORT+1..3, their metrics on BASE_PORT+11..13, SQL on BASE_PORT+21..23 (embedded routers),
 # the router's SQL on BASE_PORT+20 and its metrics on BASE_PORT+10. CELL_ARGS: more options for each cell. ROUTER=none: only the cells.
 # CELL_REGIONS: up to nine cells in place of the three in `local`: the region of each, separated by spaces.
+# CELL_ZONES: the zone of each, likewise; without it each has its own.
 set -euo pipefail
 
 usage() { echo "usage: $0 start|stop DIR" >&2; exit 2; }
@@ -13,6 +14,7 @@ dir=$2
 base=${BASE_PORT:-26300}
 bin=${MERIDIAN:-$(dirname "$0")/../bin/meridian}
 read -ra regions <<<"${CELL_REGIONS:-local local local}"
+read -ra zones <<<"${CELL_ZONES:-}"
 password_file=$dir/password
 numbers=($(seq ${#regions[@]}))
 names=("${numbers[@]/#/cell}")
@@ -58,7 +60,7 @@ start() {
   done
   local i
   for i in "${numbers[@]}"; do
-    launch "cell$i" cell --store "$dir/cell$i" --region "${regions[i - 1]}" --zone "zone-$i" --join "$cells" --certs "$dir/certs/cell$i" \
+    launch "cell$i" cell --store "$dir/cell$i" --region "${regions[i - 1]}" --zone "${zones[i - 1]:-zone-$i}" --join "$cells" --certs "$dir/certs/cell$i" \
       --listen "127.0.0.1:$((base + i))" --listen-http "127.0.0.1:$((base + 10 + i))" --listen-sql "127.0.0.1:$((base + 20 + i))" ${CELL_ARGS:-}
   done
   if [ ! -e "$dir/initialized" ]; then
