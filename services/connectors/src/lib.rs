@@ -4,8 +4,6 @@
 
 mod secrets;
 mod bucket;
-#[cfg_attr(feature = "clouds", path = "cloud/mod.rs")]
-#[cfg_attr(not(feature = "clouds"), path = "cloud/absent.rs")]
 mod cloud;
 mod buckets;
 

@@ -1,7 +1,6 @@
 //! Buckets on a folder, and on a scripted S3 server on loopback.
 
 mod folder;
-#[cfg(feature = "clouds")]
 mod s3;
 
 use layers::Location;
