@@ -5,6 +5,7 @@
 
 use crate::error::{OperatorError, Problem};
 use crate::names::Names;
+use crate::places;
 use crate::sql::{Server, SqlProblem, explain, literal, quoted};
 use crds::{BackupLocation, BackupSource, BackupSpec, CONDITION_READY, DatabaseSpec, RestoreSpec};
 use k8s_openapi::jiff::Timestamp;
@@ -209,6 +210,25 @@ impl Session<'_> {
         Ok(Some(Problem { reason: "LocationNotReady", message }))
     }
 
+    /// Why a restore from this BackupLocation must wait.
+    ///
+    /// # Errors
+    /// Kubernetes or SQL does not answer.
+    pub async fn restore_hindrance(&self, location: &str) -> Result<Option<Problem>, SqlProblem> {
+        if let Some(problem) = self.location_hindrance(location).await? {
+            return Ok(Some(problem));
+        }
+        if let Some(region) = places::region_without_cells(self.admin, self.spec).await.map_err(not_now)? {
+            let message = format!("the cells of {region} have not all come yet");
+            return Ok(Some(Problem { reason: "CellsMissing", message }));
+        }
+
+        // A restore makes a missing role without a login, and the operator never undoes that.
+        let rows = self.admin.query("select rolname from pg_roles", &[]).await.map_err(not_now)?;
+        let roles: Vec<&str> = rows.iter().map(|row| row.get(0)).collect();
+        Ok(missing_role(self.spec, &roles).map(|role| Problem { reason: "RoleMissing", message: format!("role {role} of the spec has not been made yet") }))
+    }
+
     /// Why a statement that backs this database up must wait; `None` for a database stands for the cluster.
     ///
     /// # Errors
@@ -237,10 +257,25 @@ impl Session<'_> {
     }
 }
 
+fn missing_role<'a>(spec: &'a DatabaseSpec, roles: &[&str]) -> Option<&'a str> {
+    let owners = spec.databases.iter().map(|database| database.owner.as_str());
+    let users = spec.users.iter().flatten().map(|user| user.name.as_str());
+    owners.chain(users).find(|wanted| roles.iter().all(|role| role != wanted))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
     use serde_json::{from_value, json};
+
+    #[test]
+    fn a_restore_waits_for_every_owner_and_user_of_the_spec() {
+        let spec = json!({ "regions": [], "databases": [{ "name": "shop", "owner": "keeper" }], "users": [{ "name": "reader" }] });
+        let spec: DatabaseSpec = from_value(spec).unwrap();
+        assert_eq!(missing_role(&spec, &["meridian"]), Some("keeper"));
+        assert_eq!(missing_role(&spec, &["keeper"]), Some("reader"));
+        assert_eq!(missing_role(&spec, &["keeper", "reader"]), None);
+    }
 
     #[test]
     fn every_field_of_a_backup_and_a_restore_is_in_its_statement() {

@@ -1,11 +1,10 @@
 //! Databases of the spec that begin from a backup (`restoreFrom`), exactly once.
 //!
 //! Such a database is never made empty, because a schedule would then back up nothing under its name. Once it has been seen open,
-//! the cluster records that. If it is dropped later it stays away: an old backup must not come back by itself.
+//! or its job has succeeded, the cluster records that. If it is dropped later it stays away: an old backup must not come back by itself.
 
 use crate::backup_sql::{self, FoundJob, Presence, Session, not_now};
 use crate::error::Problem;
-use crate::places;
 use crate::sql::{MAINTENANCE, SqlProblem, explain, literal, passes};
 use crds::{BackupSource, RestoreSpec};
 use sha2::{Digest, Sha256};
@@ -19,7 +18,6 @@ const RETRY_MAX: Duration = Duration::from_secs(3_600);
 pub struct Closed {
     pub name: String,
     from: BackupSource,
-    presence: Presence,
     was_open: bool,
 }
 
@@ -48,24 +46,31 @@ pub async fn closed(session: &Session<'_>) -> Result<Vec<Closed>, SqlProblem> {
     let mut closed = Vec::new();
     for database in &session.spec.databases {
         let Some(from) = &database.restore_from else { continue };
-        let (name, record) = (database.name.clone(), format!("restoreFrom/{}", database.name));
+        let (name, record) = (database.name.clone(), record_name(&database.name));
         let sql = "select 1 from meridian_catalog.scripts where database = $1 and name = $2";
         let was_open = !session.admin.query(sql, &[&MAINTENANCE, &record]).await.map_err(not_now)?.is_empty();
 
         match session.presence(&name).await? {
             Presence::Open if was_open => {}
-            Presence::Open => {
-                let (hash, record) = (hex::encode(Sha256::digest(&record)), literal(&record));
-                let sql = format!("alter database {MAINTENANCE} record script {record} hash '{hash}'");
-                session.admin.batch_execute(&sql).await.map_err(not_now)?;
-            }
-            presence => closed.push(Closed { name, from: from.clone(), presence, was_open }),
+            Presence::Open => record_open(session, &name).await?,
+            Presence::BeingRestored | Presence::Absent => closed.push(Closed { name, from: from.clone(), was_open }),
         }
     }
     Ok(closed)
 }
 
-/// Starts the restores that are due. The roles of the spec must exist, or a restore would make them without a login.
+fn record_name(database: &str) -> String {
+    format!("restoreFrom/{database}")
+}
+
+async fn record_open(session: &Session<'_>, database: &str) -> Result<(), SqlProblem> {
+    let record = record_name(database);
+    let (hash, record) = (hex::encode(Sha256::digest(&record)), literal(&record));
+    let sql = format!("alter database {MAINTENANCE} record script {record} hash '{hash}'");
+    session.admin.batch_execute(&sql).await.map_err(not_now)
+}
+
+/// Starts the restores that are due.
 ///
 /// # Errors
 /// `Busy`: to be tried again soon.
@@ -75,9 +80,16 @@ pub async fn begin(session: &Session<'_>, closed: &[Closed]) -> Result<Restores,
         let (name, spec) = (&database.name, restore_of(database, &session.names.database));
         let of_database = format!("kubernetes/restoreFrom/{name}/");
         let digest = hex::encode(&Sha256::digest(backup_sql::restore(&spec, ""))[..4]);
-        let jobs = session.jobs(&of_database).await?;
 
-        let (why, reason) = match next(database, &jobs, &format!("{of_database}{digest}/")) {
+        // Jobs first: one that succeeds meanwhile must not look like one whose database was dropped.
+        let jobs = session.jobs(&of_database).await?;
+        let presence = session.presence(name).await?;
+        // A job is forgotten after a week.
+        if !database.was_open && jobs.iter().any(FoundJob::has_succeeded) {
+            record_open(session, name).await?;
+        }
+
+        let (why, reason) = match next(database, presence, &jobs, &format!("{of_database}{digest}/")) {
             Next::Start(label) => start(session, &spec, &label).await?,
             Next::Wait(why) => (why, None),
             Next::Pause(why) => (why, Some("RestoreFailed")),
@@ -110,12 +122,14 @@ fn restore_of(database: &Closed, database_ref: &str) -> RestoreSpec {
 }
 
 /// `jobs`: all that were started for this database, the newest last. `prefix`: of the labels of those for the present spec.
-fn next(database: &Closed, jobs: &[FoundJob], prefix: &str) -> Next {
+fn next(database: &Closed, presence: Presence, jobs: &[FoundJob], prefix: &str) -> Next {
     if let Some(running) = jobs.iter().find(|job| job.ended_ago.is_none()) {
         return Next::Wait(running.describe());
     }
-    if database.presence == Presence::BeingRestored {
-        return Next::Wait("it does not take connections yet".to_owned());
+    match presence {
+        Presence::Open => return Next::Wait("it has just opened".to_owned()),
+        Presence::BeingRestored => return Next::Wait("it does not take connections yet".to_owned()),
+        Presence::Absent => {}
     }
     if database.was_open || jobs.iter().any(FoundJob::has_succeeded) {
         return Next::StayAway;
@@ -138,11 +152,8 @@ async fn start(
     spec: &RestoreSpec,
     label: &str,
 ) -> Result<(String, Option<&'static str>), SqlProblem> {
-    if let Some(problem) = session.location_hindrance(&spec.from.location).await? {
+    if let Some(problem) = session.restore_hindrance(&spec.from.location).await? {
         return Ok((problem.message, (problem.reason == "LocationMissing").then_some(problem.reason)));
-    }
-    if let Some(region) = places::region_without_cells(session.admin, session.spec).await.map_err(not_now)? {
-        return Ok((format!("the cells of {region} have not all come yet"), None));
     }
 
     let sql = backup_sql::restore(spec, label);
@@ -158,9 +169,10 @@ async fn start(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::backup_sql::Presence::{Absent, BeingRestored, Open};
 
-    fn database(presence: Presence, was_open: bool) -> Closed {
-        Closed { name: "app".to_owned(), from: BackupSource::default(), presence, was_open }
+    fn database(was_open: bool) -> Closed {
+        Closed { name: "app".to_owned(), from: BackupSource::default(), was_open }
     }
 
     fn job(label: &str, state: &str, ended_ago_s: Option<u64>) -> FoundJob {
@@ -175,18 +187,20 @@ mod tests {
 
     #[test]
     fn a_database_is_restored_once() {
-        let absent = database(Presence::Absent, false);
-        assert_eq!(next(&absent, &[], "a/"), Next::Start("a/first".to_owned()));
+        let absent = database(false);
+        assert_eq!(next(&absent, Absent, &[], "a/"), Next::Start("a/first".to_owned()));
 
         let running = [job("a/first", "running", None)];
         let waits = Next::Wait("job 7 is running at 40 %".to_owned());
-        assert_eq!(next(&absent, &running, "a/"), waits);
-        assert_eq!(next(&absent, &running, "b/"), waits, "another spec starts no second job");
-        assert!(matches!(next(&database(Presence::BeingRestored, true), &[], "a/"), Next::Wait(_)));
+        assert_eq!(next(&absent, Absent, &running, "a/"), waits);
+        assert_eq!(next(&absent, Absent, &running, "b/"), waits, "another spec starts no second job");
+        assert!(matches!(next(&database(true), BeingRestored, &[], "a/"), Next::Wait(_)));
 
-        assert_eq!(next(&absent, &[job("a/first", "succeeded", Some(1))], "b/"), Next::StayAway);
+        let succeeded = [job("a/first", "succeeded", Some(1))];
+        assert!(matches!(next(&absent, Open, &succeeded, "a/"), Next::Wait(_)), "it has opened during the look");
+        assert_eq!(next(&absent, Absent, &succeeded, "b/"), Next::StayAway);
         assert_eq!(
-            next(&database(Presence::Absent, true), &[], "a/"),
+            next(&database(true), Absent, &[], "a/"),
             Next::StayAway,
             "also when its job is forgotten"
         );
@@ -194,14 +208,14 @@ mod tests {
 
     #[test]
     fn a_failed_restore_is_tried_again_ever_later_and_at_once_for_another_spec() {
-        let absent = database(Presence::Absent, false);
+        let absent = database(false);
         let failed = |count: usize, ago_s: u64| vec![job("a/x", "failed", Some(ago_s)); count];
         let again = Next::Start("a/after-7".to_owned());
 
-        assert!(matches!(next(&absent, &failed(1, 29), "a/"), Next::Pause(_)));
-        assert_eq!(next(&absent, &failed(1, 30), "a/"), again);
-        assert!(matches!(next(&absent, &failed(2, 30), "a/"), Next::Pause(_)));
-        assert_eq!(next(&absent, &failed(100, 3_600), "a/"), again);
-        assert_eq!(next(&absent, &failed(100, 0), "b/"), Next::Start("b/first".to_owned()));
+        assert!(matches!(next(&absent, Absent, &failed(1, 29), "a/"), Next::Pause(_)));
+        assert_eq!(next(&absent, Absent, &failed(1, 30), "a/"), again);
+        assert!(matches!(next(&absent, Absent, &failed(2, 30), "a/"), Next::Pause(_)));
+        assert_eq!(next(&absent, Absent, &failed(100, 3_600), "a/"), again);
+        assert_eq!(next(&absent, Absent, &failed(100, 0), "b/"), Next::Start("b/first".to_owned()));
     }
 }

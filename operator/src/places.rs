@@ -241,7 +241,7 @@ fn has_cells(spec: &DatabaseSpec, live: &BTreeMap<String, i64>, region: &str) ->
     live.get(region).is_some_and(|count| *count >= i64::from(wanted))
 }
 
-/// The first region of the spec that cannot take rows yet.
+/// The first region of the spec whose cells have not joined yet. A cell that is down has joined: a restore must not wait for it.
 ///
 /// # Errors
 /// As of the query.
@@ -249,8 +249,9 @@ pub async fn region_without_cells(
     admin: &Client,
     spec: &DatabaseSpec,
 ) -> Result<Option<String>, tokio_postgres::Error> {
-    let live = live_cells(admin).await?;
-    Ok(spec.regions.iter().map(|region| region.name.clone()).find(|region| !has_cells(spec, &live, region)))
+    let sql = "select region, count(*) from meridian_catalog.cells where state <> 'decommissioned' group by region";
+    let joined: BTreeMap<String, i64> = admin.query(sql, &[]).await?.iter().map(|row| (row.get(0), row.get(1))).collect();
+    Ok(spec.regions.iter().map(|region| region.name.clone()).find(|region| !has_cells(spec, &joined, region)))
 }
 
 async fn live_cells(admin: &Client) -> Result<BTreeMap<String, i64>, tokio_postgres::Error> {

@@ -1,9 +1,7 @@
 //! Backups and Restores. Each starts one job, whose label is the resource's uid.
 
 use super::kind::{Kind, Outcome};
-use crate::backup_sql::{self, Session, not_now};
-use crate::error::Problem;
-use crate::places;
+use crate::backup_sql::{self, Session};
 use crate::sql::SqlProblem;
 use crds::{Backup, JobStatus, Restore};
 use futures::future::BoxFuture;
@@ -51,14 +49,8 @@ impl Kind for Restore {
             if let Some(outcome) = begun(&self.said(), session, &label).await? {
                 return Ok(outcome);
             }
-            if let Some(problem) = session.location_hindrance(&spec.from.location).await? {
+            if let Some(problem) = session.restore_hindrance(&spec.from.location).await? {
                 return Ok(Outcome::Waits(problem));
-            }
-            if let Some(region) =
-                places::region_without_cells(session.admin, session.spec).await.map_err(not_now)?
-            {
-                let message = format!("the cells of {region} have not all come yet");
-                return Ok(Outcome::Waits(Problem { reason: "CellsMissing", message }));
             }
             start(session, &backup_sql::restore(spec, &label), &label).await
         })
