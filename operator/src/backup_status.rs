@@ -18,12 +18,13 @@ use tokio_postgres::Row;
 const ASKING: Duration = Duration::from_secs(10);
 /// The last restorable moment may be this old, beyond the interval of the log.
 const LAG_MAX: Duration = Duration::from_secs(50);
-/// A backup may begin this late.
-const OVERDUE_MAX: Duration = Duration::from_secs(3_600);
+/// A backup may be due for so long without success, as in the chart's alert.
+const OVERDUE_MAX: Duration = Duration::from_secs(3 * 3_600);
 
 const QUERY: &str = "select s.database, s.location, s.first_restorable, s.last_restorable, s.held_back_by, s.error,
         s.verified_moment, s.verify_level as verified_level, s.verify_error,
-        c.name, c.paused, c.continuous, c.log_every_seconds, c.next_full, c.next_incremental, c.verify_cron, c.verify_level, now()
+        c.name, c.paused, c.continuous, c.log_every_seconds, c.verify_cron, c.verify_level,
+        least(c.due_since, c.next_full, c.next_incremental) as due, now()
     from meridian_catalog.backup_status s left join meridian_catalog.backup_schedules c on c.name = s.schedule
     order by s.database, s.location";
 
@@ -54,7 +55,7 @@ struct Schedule {
     held_back_by: Option<String>,
     /// `None`: it has no continuous log.
     log_every: Option<Duration>,
-    /// For how long its next backup has been due.
+    /// For how long a backup has been due without success. A turn that has passed counts even if no worker has noticed it.
     overdue: Duration,
     /// It restores its backups from time to time.
     verifies: bool,
@@ -83,7 +84,7 @@ impl Schedule {
             last: moment(last).zip(last.map(age)),
             held_back_by: text("held_back_by")?,
             log_every: row.try_get::<_, bool>("continuous")?.then_some(log_every),
-            overdue: time("next_full")?.map(age).max(time("next_incremental")?.map(age)).unwrap_or_default(),
+            overdue: time("due")?.map(age).unwrap_or_default(),
             verifies: text("verify_cron")?.is_some() && is_restore(text("verify_level")?),
             proven: moment(time("verified_moment")?).filter(|_| was_restore),
             verify_error: text("verify_error")?,

@@ -46,7 +46,7 @@ pub(super) fn schedules(rows: &mut Rows<'_>, all: &BackupRows) {
             incremental_cron: text(&s.incremental_cron), verify_cron: text(&s.verify_cron), verify_level: s.verify_level().name(),
             continuous: s.is_continuous, log_every_seconds: bigint(s.log_every_s), retention_seconds: bigint(s.retention_s),
             hold_seconds: bigint(s.hold_s), paused: s.is_paused, job_id: bigint(s.job_id), next_full: time(turns.next_full),
-            next_incremental: time(turns.next_incremental), error: text(&error),
+            next_incremental: time(turns.next_incremental), due_since: turns.due_since().and_then(time), error: text(&error),
         });
     }
 }
