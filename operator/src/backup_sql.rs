@@ -226,7 +226,10 @@ impl Session<'_> {
         // A restore makes a missing role without a login, and the operator never undoes that.
         let rows = self.admin.query("select rolname from pg_roles", &[]).await.map_err(not_now)?;
         let roles: Vec<&str> = rows.iter().map(|row| row.get(0)).collect();
-        Ok(missing_role(self.spec, &roles).map(|role| Problem { reason: "RoleMissing", message: format!("role {role} of the spec has not been made yet") }))
+        Ok(missing_role(self.spec, &roles).map(|role| Problem {
+            reason: "RoleMissing",
+            message: format!("role {role} of the spec has not been made yet"),
+        }))
     }
 
     /// Why a statement that backs this database up must wait; `None` for a database stands for the cluster.

@@ -21,7 +21,8 @@ const LAG_MAX: Duration = Duration::from_secs(50);
 /// A backup may be due for so long without success, as in the chart's alert.
 const OVERDUE_MAX: Duration = Duration::from_secs(3 * 3_600);
 
-const QUERY: &str = "select s.database, s.location, s.first_restorable, s.last_restorable, s.held_back_by, s.error,
+const QUERY: &str =
+    "select s.database, s.location, s.first_restorable, s.last_restorable, s.held_back_by, s.error,
         s.verified_moment, s.verify_level as verified_level, s.verify_error,
         c.name, c.paused, c.continuous, c.log_every_seconds, c.verify_cron, c.verify_level,
         least(c.due_since, c.next_full, c.next_incremental) as due, now()

@@ -53,7 +53,9 @@ pub async fn closed(session: &Session<'_>) -> Result<Vec<Closed>, SqlProblem> {
         match session.presence(&name).await? {
             Presence::Open if was_open => {}
             Presence::Open => record_open(session, &name).await?,
-            Presence::BeingRestored | Presence::Absent => closed.push(Closed { name, from: from.clone(), was_open }),
+            Presence::BeingRestored | Presence::Absent => {
+                closed.push(Closed { name, from: from.clone(), was_open })
+            }
         }
     }
     Ok(closed)
@@ -197,7 +199,10 @@ mod tests {
         assert!(matches!(next(&database(true), BeingRestored, &[], "a/"), Next::Wait(_)));
 
         let succeeded = [job("a/first", "succeeded", Some(1))];
-        assert!(matches!(next(&absent, Open, &succeeded, "a/"), Next::Wait(_)), "it has opened during the look");
+        assert!(
+            matches!(next(&absent, Open, &succeeded, "a/"), Next::Wait(_)),
+            "it has opened during the look"
+        );
         assert_eq!(next(&absent, Absent, &succeeded, "b/"), Next::StayAway);
         assert_eq!(
             next(&database(true), Absent, &[], "a/"),

@@ -249,8 +249,10 @@ pub async fn region_without_cells(
     admin: &Client,
     spec: &DatabaseSpec,
 ) -> Result<Option<String>, tokio_postgres::Error> {
-    let sql = "select region, count(*) from meridian_catalog.cells where state <> 'decommissioned' group by region";
-    let joined: BTreeMap<String, i64> = admin.query(sql, &[]).await?.iter().map(|row| (row.get(0), row.get(1))).collect();
+    let sql =
+        "select region, count(*) from meridian_catalog.cells where state <> 'decommissioned' group by region";
+    let joined: BTreeMap<String, i64> =
+        admin.query(sql, &[]).await?.iter().map(|row| (row.get(0), row.get(1))).collect();
     Ok(spec.regions.iter().map(|region| region.name.clone()).find(|region| !has_cells(spec, &joined, region)))
 }
 
