@@ -50,9 +50,44 @@ struct Spans {
 struct Held {
     #[prost(message, required, tag = "1")]
     range: RangeDescriptor,
-    /// It has stopped, or is a witness.
     #[prost(bool, tag = "2")]
-    lacks_rows: bool,
+    has_stopped: bool,
+    #[prost(bool, tag = "3")]
+    is_witness: bool,
+}
+
+/// Where the ranges begin whose rows a survivor has. A range that has only a witness left never serves again.
+fn starts(held: &[Held]) -> BTreeSet<Key> {
+    held.iter().filter(|held| !held.is_witness).map(|held| held.range.span.start.clone()).collect()
+}
+
+/// Where a range ends that has missed a split.
+fn next_start(span: &Span, starts: &BTreeSet<Key>) -> Option<Key> {
+    starts.range(key::next(&span.start)..).next().filter(|start| **start < span.end).cloned()
+}
+
+/// Those of the domiciles that have keys which no replica would serve after the revivals.
+fn uncovered(domicile_ids: Vec<u32>, held: &[Held]) -> Vec<u32> {
+    let mut newest: BTreeMap<RangeId, &RangeDescriptor> = BTreeMap::new();
+    for range in held.iter().filter(|held| !held.has_stopped && !held.is_witness).map(|held| &held.range) {
+        let known = newest.entry(range.id()).or_insert(range);
+        if known.generation < range.generation {
+            *known = range;
+        }
+    }
+
+    let mut ranges: Vec<&RangeDescriptor> = newest.into_values().collect();
+    ranges.sort_by(|a, b| a.span.start.cmp(&b.span.start));
+    let (starts, mut covered_to) = (starts(held), BTreeMap::<u32, Key>::new());
+    for range in ranges {
+        let end =
+            covered_to.entry(range.domicile_id).or_insert_with(|| key::domicile_span(range.domicile()).start);
+        if range.span.start == *end {
+            *end = next_start(&range.span, &starts).unwrap_or_else(|| range.span.end.clone());
+        }
+    }
+    let is_whole = |id: &u32| covered_to.get(id) == Some(&key::domicile_span(DomicileId(*id)).end);
+    domicile_ids.into_iter().filter(|id| !is_whole(id)).collect()
 }
 
 fn failed(error: impl std::fmt::Display) -> AdminError {
@@ -75,28 +110,7 @@ impl Cell {
     /// A survivor does not answer, or this store has no replica in one of the domiciles.
     pub async fn uncovered(&self, domicile_ids: Vec<u32>, survivors: &[u64]) -> Result<Vec<u32>, AdminError> {
         let held = self.inner.gather_spans(&domicile_ids, survivors).await?;
-        // A replica that has missed a split still shows the keys of both halves.
-        let mut newest: BTreeMap<RangeId, &RangeDescriptor> = BTreeMap::new();
-        for range in held.iter().filter(|held| !held.lacks_rows).map(|held| &held.range) {
-            let known = newest.entry(range.id()).or_insert(range);
-            if known.generation < range.generation {
-                *known = range;
-            }
-        }
-
-        let mut spans: Vec<&RangeDescriptor> = newest.into_values().collect();
-        spans.sort_by(|a, b| a.span.start.cmp(&b.span.start));
-        let mut covered_to: BTreeMap<u32, Key> = BTreeMap::new();
-        for range in spans {
-            let end = covered_to
-                .entry(range.domicile_id)
-                .or_insert_with(|| key::domicile_span(range.domicile()).start);
-            if range.span.start <= *end && *end < range.span.end {
-                *end = range.span.end.clone();
-            }
-        }
-        let is_whole = |id: &u32| covered_to.get(id) == Some(&key::domicile_span(DomicileId(*id)).end);
-        Ok(domicile_ids.into_iter().filter(|id| !is_whole(id)).collect())
+        Ok(uncovered(domicile_ids, &held))
     }
 
     /// Gives ranges new members, on top of the logs here. It goes on without its caller.
@@ -107,9 +121,8 @@ impl Cell {
         let slots = revivals.iter().filter_map(|revival| self.inner.slot(RangeId(revival.range_id)));
         let domicile_ids: BTreeSet<u32> = slots.map(|slot| slot.replica.descriptor().domicile_id).collect();
         let held = self.inner.gather_spans(&Vec::from_iter(domicile_ids), survivors).await?;
-        let starts: BTreeSet<Key> = held.into_iter().map(|held| held.range.span.start).collect();
 
-        let reviving = tokio::spawn(self.inner.clone().revive_all(revivals, starts));
+        let reviving = tokio::spawn(self.inner.clone().revive_all(revivals, starts(&held)));
         reviving.await.map_err(failed)?.map_err(failed)
     }
 
@@ -183,7 +196,8 @@ impl Inner {
             .filter(|replica| wanted.contains(&replica.descriptor().domicile_id))
             .map(|replica| Held {
                 range: (*replica.descriptor()).clone(),
-                lacks_rows: replica.fault().is_some() || replica.is_witness(),
+                has_stopped: replica.fault().is_some(),
+                is_witness: replica.is_witness(),
             })
             .collect()
     }
@@ -234,10 +248,8 @@ impl Inner {
         old.stop().await;
         old.end_reads();
 
-        let span = old.descriptor().span.clone();
-        let next_start =
-            starts.range(key::next(&span.start)..).next().filter(|start| **start < span.end).cloned();
-        let written = old.write_revival(revival, next_start.unwrap_or_default()).await;
+        let end_max = next_start(&old.descriptor().span, starts).unwrap_or_default();
+        let written = old.write_revival(revival, end_max).await;
         if let Err(error) = self.load_again(range).await {
             old.set_fault(format!("range {range} does not start again: {error}"));
             return Err(error);
@@ -270,5 +282,35 @@ impl Inner {
             }
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const DOMICILE: DomicileId = DomicileId(16);
+
+    /// Of the range that begins at the border `from`. The borders 0 and 3 are those of the domicile.
+    fn held(from: usize, to: usize) -> Held {
+        let (whole, within) = (key::domicile_span(DOMICILE), |table| key::index_span(DOMICILE, table, 1).start);
+        let borders = [whole.start, within(100), within(101), whole.end];
+        let range = RangeDescriptor {
+            range_id: from as u64,
+            span: Span::new(borders[from].clone(), borders[to].clone()),
+            domicile_id: DOMICILE.0,
+            ..Default::default()
+        };
+        Held { range, has_stopped: false, is_witness: false }
+    }
+
+    #[test]
+    fn a_replica_that_has_missed_splits_covers_only_what_a_revival_leaves_it() {
+        let is_whole = |held: &[Held]| uncovered(vec![DOMICILE.0], held).is_empty();
+        assert!(is_whole(&[held(0, 3), held(1, 3)]));
+        assert!(is_whole(&[held(0, 3), Held { is_witness: true, ..held(1, 2) }]));
+        assert!(!is_whole(&[held(0, 3), held(1, 2)]));
+        assert!(!is_whole(&[held(0, 3), Held { has_stopped: true, ..held(1, 3) }]));
+        assert!(!is_whole(&[held(0, 1), Held { is_witness: true, ..held(1, 3) }]));
     }
 }

@@ -50,6 +50,8 @@ impl Replica {
             membership_index: stored.log_id().as_ref().map_or(0, |entry| entry.index),
             voters: sets.iter().map(|set| VoterSet { replica_ids: set.iter().copied().collect() }).collect(),
             members: membership.nodes().map(member).collect(),
+            is_witness: self.is_witness,
+            purged: self.log.purged().map(position),
         })
     }
 

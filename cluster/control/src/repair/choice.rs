@@ -6,10 +6,14 @@
 //! Source: Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm", 5.4.1.
 
 use kv::{DomicileId, RangeId, StoreId};
-use proto::wire::{GroupMember, RepairReply, ReplicaReport, Revival, VoterSet};
+use proto::wire::{GroupMember, LogPosition, RepairReply, ReplicaReport, Revival, VoterSet};
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) type Surveys = BTreeMap<StoreId, RepairReply>;
+
+/// More elections than the unseen voters can have held among themselves. One of them that has only stopped may run again, and with
+/// a later term it would overwrite what the new group has committed.
+const TERM_LEAP: u64 = 1 << 20;
 
 /// A range without a majority.
 #[derive(Clone, Debug, PartialEq)]
@@ -46,7 +50,7 @@ enum Fate {
     Runs,
     /// Its store has never had it, so it has acknowledged nothing. A split may yet give birth to it.
     Unborn,
-    /// Its log cannot be seen, and it may run again.
+    /// Its log cannot be seen or cannot be used, and it may run again.
     Stopped,
     /// Its store is lost, or has removed it.
     Gone,
@@ -58,6 +62,31 @@ struct Found<'a> {
     reports: BTreeMap<StoreId, &'a ReplicaReport>,
     stopped: BTreeSet<StoreId>,
     removed_below: BTreeMap<StoreId, u64>,
+}
+
+/// Raft's order of entries.
+fn order(entry: Option<LogPosition>) -> (u64, u64, u64) {
+    entry.map_or((0, 0, 0), |entry| (entry.term, entry.leader, entry.index))
+}
+
+impl<'a> Found<'a> {
+    /// The best replica with rows that has the log of a witness, or can get it. A witness sends no snapshot, so the logs must meet.
+    fn heir_of(&self, witness: &ReplicaReport) -> Option<&'a ReplicaReport> {
+        let can_follow = |full: &ReplicaReport| {
+            let is_member = witness.members.iter().any(|member| member.replica_id == full.replica_id);
+            order(full.last) >= order(if is_member { witness.purged } else { witness.last })
+        };
+        let able = self.reports.values().copied().filter(|report| !report.is_witness && can_follow(report));
+        able.max_by_key(|report| order(report.last))
+    }
+
+    /// The commits in the log of a witness without an heir are as good as lost.
+    fn set_witnesses_without_heir_aside(&mut self) {
+        let useless = self.reports.iter().filter(|(_, r)| r.is_witness && self.heir_of(r).is_none());
+        let stores: BTreeSet<StoreId> = useless.map(|(store, _)| *store).collect();
+        self.reports.retain(|store, _| !stores.contains(store));
+        self.stopped.extend(stores);
+    }
 }
 
 pub(super) fn judge(surveys: &Surveys, lost: &BTreeSet<StoreId>) -> Judged {
@@ -77,6 +106,8 @@ pub(super) fn judge(surveys: &Surveys, lost: &BTreeSet<StoreId>) -> Judged {
                 .insert(*store, removed.below_replica_id);
         }
     }
+
+    by_range.values_mut().for_each(Found::set_witnesses_without_heir_aside);
 
     let mut judged = Judged { ranges: Vec::new(), are_members_applied: true };
     for found in by_range.values() {
@@ -105,10 +136,10 @@ impl<'a> Group<'a> {
         // A log of a later term may lack what another replica has applied, if the entries that committed it are lost.
         let applied = found.reports.values().map(|report| report.applied_index).max()?;
         let rank = |report: &ReplicaReport| {
-            let last = report.last.unwrap_or_default();
             let votes =
                 report.members.iter().any(|member| member.replica_id == report.replica_id && member.votes);
-            (last.index >= applied, last.term, last.leader, last.index, votes)
+            let has_all_applied = report.last.unwrap_or_default().index >= applied;
+            (has_all_applied, order(report.last), !report.is_witness, votes)
         };
         let (store, best) =
             found.reports.iter().map(|(store, report)| (*store, *report)).max_by_key(|(_, r)| rank(r))?;
@@ -161,6 +192,11 @@ impl<'a> Group<'a> {
         let mut members: Vec<GroupMember> = others.copied().collect();
         members.push(GroupMember { replica_id: own, store_id: self.store.0, votes: true });
         members.sort_by_key(|member| member.replica_id);
+        // Only a voter can take the range over from a witness.
+        let heir = found.heir_of(self.best).filter(|_| self.best.is_witness).map(|heir| heir.replica_id);
+        for member in &mut members {
+            member.votes |= Some(member.replica_id) == heir;
+        }
 
         // The new voters that a commit of the new group can do without still obey the old one, and so do all who come later.
         let unaware = (members.iter().filter(|member| member.votes).count() - 1) / 2;
@@ -175,7 +211,7 @@ impl<'a> Group<'a> {
             });
         }
 
-        let term = found.reports.values().map(|report| report.vote_term).max().unwrap_or(0) + 1;
+        let term = found.reports.values().map(|report| report.vote_term).max().unwrap_or(0) + TERM_LEAP;
         let revival =
             Revival { range_id: self.best.range_id, replica_id: own, term, last: self.best.last, members };
         let may_lose_commits = sets.iter().any(|set| self.is_majority(set, &UNSEEN));
@@ -186,24 +222,28 @@ impl<'a> Group<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use proto::wire::LogPosition;
 
     /// One letter for each voter: a digit is the last index of a log, and `L`ost, `S`topped and `U`nborn have none to show.
+    /// A `W`itness has the entries 4 to 8.
     fn verdict(voters: &str) -> Option<Verdict> {
         let ids = || 1..=voters.len() as u64;
+        let at = |index: u32| Some(LogPosition { term: 1, leader: 1, index: index.into() });
         let (mut surveys, mut lost) = (Surveys::new(), BTreeSet::new());
         for (id, letter) in ids().zip(voters.chars()) {
             let report = |index: u32| ReplicaReport {
                 range_id: 7,
                 replica_id: id,
                 vote_term: id,
-                last: Some(LogPosition { term: 1, leader: 1, index: index.into() }),
+                last: at(index),
+                purged: at(3),
+                is_witness: letter == 'W',
                 voters: vec![VoterSet { replica_ids: ids().collect() }],
                 members: ids().map(|id| GroupMember { replica_id: id, store_id: id, votes: true }).collect(),
                 ..Default::default()
             };
+            let last = if letter == 'W' { Some(8) } else { letter.to_digit(10) };
             let survey = RepairReply {
-                replicas: letter.to_digit(10).map(report).into_iter().collect(),
+                replicas: last.map(report).into_iter().collect(),
                 stopped_ranges: if letter == 'S' { vec![7] } else { Vec::new() },
                 ..Default::default()
             };
@@ -216,12 +256,12 @@ mod tests {
         judge(&surveys, &lost).ranges.pop().map(|repair| repair.verdict)
     }
 
-    /// The chosen store, the new term, the new voters, and whether commits may be lost.
+    /// The chosen store, the term before the leap, the new voters, and whether commits may be lost.
     fn revived(voters: &str) -> (u64, u64, Vec<u64>, bool) {
         match verdict(voters) {
             Some(Verdict::Revive { store, revival, may_lose_commits }) => (
                 store.0,
-                revival.term,
+                revival.term - TERM_LEAP,
                 revival.members.iter().map(|m| m.store_id).collect(),
                 may_lose_commits,
             ),
@@ -231,15 +271,25 @@ mod tests {
 
     #[test]
     fn three_of_six_have_every_commit_and_the_longest_log_goes_on() {
-        assert_eq!(revived("5L9L7L"), (3, 6, vec![1, 3, 5], false));
-        assert_eq!(revived("5L9LUL"), (3, 4, vec![1, 3], false));
+        assert_eq!(revived("5L9L7L"), (3, 5, vec![1, 3, 5], false));
+        assert_eq!(revived("5L9LUL"), (3, 3, vec![1, 3], false));
     }
 
     #[test]
     fn commits_may_be_lost_if_the_unseen_logs_are_a_majority() {
-        assert_eq!(revived("L4L"), (2, 3, vec![2], true));
-        assert_eq!(revived("S4L"), (2, 3, vec![2], true));
-        assert_eq!(revived("5L9LSL"), (3, 4, vec![1, 3], true));
+        assert_eq!(revived("L4L"), (2, 2, vec![2], true));
+        assert_eq!(revived("S4L"), (2, 2, vec![2], true));
+        assert_eq!(revived("5L9LSL"), (3, 3, vec![1, 3], true));
+    }
+
+    #[test]
+    fn the_log_of_a_witness_counts_only_if_a_replica_with_rows_can_get_it() {
+        assert_eq!(revived("LLL3W"), (5, 5, vec![4, 5], true));
+        assert_eq!(revived("LLL8W"), (4, 5, vec![4, 5], true));
+        assert_eq!(revived("LLL2W"), (4, 4, vec![4], true));
+        assert_eq!(verdict("LL23W"), None);
+        assert_eq!(revived("LL12W"), (4, 4, vec![3, 4], true), "a majority runs, and can never serve");
+        assert_eq!(verdict("LLLLW"), None);
     }
 
     #[test]
