@@ -293,7 +293,8 @@ mod tests {
 
     /// Of the range that begins at the border `from`. The borders 0 and 3 are those of the domicile.
     fn held(from: usize, to: usize) -> Held {
-        let (whole, within) = (key::domicile_span(DOMICILE), |table| key::index_span(DOMICILE, table, 1).start);
+        let (whole, within) =
+            (key::domicile_span(DOMICILE), |table| key::index_span(DOMICILE, table, 1).start);
         let borders = [whole.start, within(100), within(101), whole.end];
         let range = RangeDescriptor {
             range_id: from as u64,

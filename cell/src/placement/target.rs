@@ -60,6 +60,8 @@ pub(super) struct Map<'a> {
     pub cells: &'a [CellState],
     by_store: BTreeMap<StoreId, &'a CellState>,
     pub replicas: BTreeMap<StoreId, usize>,
+    /// The regions that have only witness cells.
+    without_rows: BTreeSet<&'a str>,
 }
 
 pub(super) fn may_hold(domicile: &DomicileDescriptor, region: &str) -> bool {
@@ -81,7 +83,11 @@ pub(super) fn room(domicile: &DomicileDescriptor, region: &str) -> usize {
 
 impl<'a> Map<'a> {
     pub(super) fn new(cells: &'a [CellState], replicas: BTreeMap<StoreId, usize>) -> Map<'a> {
-        Map { cells, by_store: cells.iter().map(|c| (c.store, c)).collect(), replicas }
+        let regions = |is_witness: bool| -> BTreeSet<&'a str> {
+            cells.iter().filter(|c| c.is_witness == is_witness).map(|c| c.region.as_str()).collect()
+        };
+        let without_rows = &regions(true) - &regions(false);
+        Map { cells, by_store: cells.iter().map(|c| (c.store, c)).collect(), replicas, without_rows }
     }
     pub(super) fn cell(&self, store: StoreId) -> Option<&'a CellState> {
         self.by_store.get(&store).copied()
@@ -142,11 +148,14 @@ impl<'a> Map<'a> {
         let is_zone_full = domicile.survival().voters_in_zone_max().is_some_and(|max| in_zone >= max);
         let is_witness_too_many = self.is_witness(domicile, store)
             && (!self.may_vote(domicile, store) || chosen.iter().any(|s| self.is_witness(domicile, *s)));
+        // A database gets the region of its witness before it can ask to survive a region. That region's rows lie in the others.
+        let home = domicile.home_region.as_str();
+        let room = room(domicile, if self.without_rows.contains(home) { home } else { region });
         let is = usize::from;
         Flaws([
             is(standing == Standing::Lost),
             is(!may_hold(domicile, region)),
-            is(in_region >= room(domicile, region) || is_zone_full || is_witness_too_many),
+            is(in_region >= room || is_zone_full || is_witness_too_many),
             is(standing == Standing::Leaving),
             is(!domicile.home_region.is_empty() && domicile.home_region != region),
             in_region,

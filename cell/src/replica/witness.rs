@@ -5,7 +5,7 @@
 //! leads     if it alone has the newest log; it catches a full replica up, and hands over
 //! purges    what every full voter has, also a silent one; while its disk is short, as any replica does
 //! ```
-//! Fewer than half of the voters are witnesses (`RangeDescriptor::order`), so every commit is in the log of a full replica too.
+//! No majority of the voters are witnesses (`RangeDescriptor::order`), so every commit is in the log of a full replica too.
 
 use super::Replica;
 use crate::raft::{Metrics, WatchReceiver};

@@ -145,8 +145,26 @@ fn a_range_has_one_witness_while_it_must_survive_a_region() {
 
     settle(&mut range, &domicile("a", SurvivalGoal::Zone));
     assert!(in_third(&range).is_empty());
-    assert!(place(&cells(), BTreeMap::new(), &domicile("w", SurvivalGoal::Zone)).is_err());
 
-    let refusal = range.order(&[witness_on(7), witness_on(8), witness_on(9)]).unwrap_err();
+    let refusal = range.order(&[7, 8, 9, 10].map(witness_on)).unwrap_err();
     assert!(refusal.contains("witnesses"), "{refusal}");
+}
+
+#[test]
+fn a_region_of_witnesses_is_added_before_the_goal_is_set() {
+    let added = domicile("w", SurvivalGoal::Zone);
+    let voters = place(&cells(), BTreeMap::new(), &added).unwrap();
+    assert!(voters.len() == 3 && voters.iter().all(|store| store.0 <= 6), "{voters:?}");
+
+    let restricted = DomicileDescriptor { regions: vec!["w".to_owned()], ..added };
+    assert!(place(&cells(), BTreeMap::new(), &restricted).is_err());
+}
+
+#[test]
+fn a_full_voter_and_a_witness_that_a_repair_has_left_take_copies() {
+    let voter =
+        |n| ReplicaDescriptor { replica_id: n, store_id: n, is_witness: n == 7, ..Default::default() };
+    let replicas = vec![voter(1), voter(7)];
+    let mut range = RangeDescriptor { domicile_id: 16, next_replica_id: 8, replicas, ..Default::default() };
+    range.order(&[ReplicaChange::new(StoreId(2), ReplicaKind::NonVoter)]).unwrap();
 }

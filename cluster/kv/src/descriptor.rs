@@ -225,8 +225,10 @@ impl RangeDescriptor {
             return Err(format!("range {id} would keep none of its voters; change them in two steps"));
         }
         let voters = || next.replicas.iter().filter(|r| r.will_vote());
-        if voters().filter(|r| r.is_witness).count() * 2 >= voters().count() {
-            return Err(format!("half of the voters of range {id} would be witnesses, which keep no rows"));
+        if voters().filter(|r| r.is_witness).count() * 2 > voters().count() {
+            return Err(format!(
+                "a majority of the voters of range {id} would be witnesses, which keep no rows"
+            ));
         }
         *self = next;
         Ok(())
