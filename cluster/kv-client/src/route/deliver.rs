@@ -107,6 +107,8 @@ impl Distributor {
 
             let mut batch = batch_of(header, range.range_id, range.generation, pieces);
             batch.header.follower_read = follower_read;
+            // Storing a lock later would take another round trip between regions, which costs more than its replication.
+            batch.header.may_defer_locks = header.may_defer_locks && !self.is_abroad(store);
             let holder =
                 search.lease.as_ref().map(Lease::store).filter(|holder| *holder != store && !was_near);
             search.forward_to = holder.filter(|holder| self.needs_detour(range, *holder));
@@ -465,6 +467,12 @@ impl Distributor {
             range.replicas.iter().filter(|r| !r.is_coming() && !r.is_witness && !is_avoided(r.store()));
         let able: Vec<StoreId> = able.map(|r| r.store()).filter(|s| near(*s)).collect();
         able.get(self.favourite % able.len().max(1)).copied()
+    }
+
+    /// Whether a store is known to lie in another region than this process.
+    fn is_abroad(&self, store: StoreId) -> bool {
+        let own = &self.options.region;
+        !own.is_empty() && self.transport.cells().iter().any(|c| c.store_id == store.0 && c.region != *own)
     }
 
     /// Reads that any replica may serve go past `store` for a while: it did not answer, and each would wait for it anew.

@@ -92,6 +92,21 @@ async fn a_lock_that_lasts_is_stored_and_then_needs_no_reminder() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_lock_in_another_region_is_stored_at_once() {
+    let (cells, db) = with_parent().await;
+    let region = format!("r{}", range_info(&db).await.lease.unwrap().store_id % 3 + 1);
+    let faults = Faults::new(cells.transport(), 1, 0, 0);
+    let txn = holder(&cells.db_in(&region, faults.clone()));
+    lock(&txn, parent()).await;
+    *faults.filter.lock() = Some(Box::new(|r| !matches!(r, Request::Get(get) if get.lock != 0)));
+    txn.put(row(17, 1), bytes(1)).await.unwrap();
+
+    move_lease_once(&db).await;
+    assert!(is_locked(&db).await);
+    txn.commit().await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
 async fn the_next_leaseholder_stores_a_deferred_lock_before_any_rival_gets_it() {
     let (_cells, db) = with_parent().await;
     let txn = holder(&db);

@@ -153,6 +153,9 @@ fn steps_of_blocks_and_of_sessions_stay_within_their_round_trips() {
             assert_step(&client, [&begin, &block, ""], 0).await;
         }
 
+        let under_parent = "BEGIN ISOLATION LEVEL READ COMMITTED; INSERT INTO child (parent) VALUES (1)";
+        assert_step(&client, ["", &format!("{under_parent}; COMMIT"), ""], 1).await;
+
         let abroad = format!("BEGIN; {UPDATE_ABROAD}");
         assert_step(&client, [&abroad, UPDATE_AT_HOME, "ROLLBACK"], 0).await;
         assert_step(&client, [&format!("{abroad}; {UPDATE_AT_HOME}"), "COMMIT", ""], 3).await;
