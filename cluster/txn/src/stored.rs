@@ -92,6 +92,8 @@ impl State {
                 continue;
             };
             let (key, strength) = match request {
+                // FOR KEY SHARE keeps nobody from inserting the key, so storing it could only meet that intent and fail.
+                Request::Get(get) if get.lock() == LockStrength::KeyShare && got.value.is_none() => continue,
                 Request::Get(get) => (&get.key, get.lock()),
                 Request::Presence(asked) if got.value.is_some() => (&asked.key, LockStrength::KeyShare),
                 _ => continue,

@@ -9,11 +9,12 @@ use crate::{
 };
 use kv::{
     Key, Request, Timestamp,
+    mvcc::LockStrength,
     request::{AdminTransferLease, RangeInfo, WaitPolicy},
     transaction::LOCK_AGAIN_INTERVAL_MS,
 };
 use std::{sync::Arc, time::Duration};
-use txn::{Db, Isolation, Transaction, TxnErrorKind};
+use txn::{Db, Isolation, Transaction, TxnErrorKind, Values};
 
 fn holder(db: &Db) -> Transaction {
     let txn = begin(db).with_isolation(Isolation::ReadCommitted);
@@ -104,6 +105,23 @@ async fn a_lock_in_another_region_is_stored_at_once() {
     move_lease_once(&db).await;
     assert!(is_locked(&db).await);
     txn.commit().await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_key_that_was_absent_under_key_share_may_be_inserted_meanwhile() {
+    let (_cells, db) = with_parent().await;
+    let (txn, absent) = (holder(&db), [row(16, 50)]);
+    txn.begin_statement();
+    let reader = txn.clone().at_snapshot(Timestamp::ZERO);
+    reader.lock_many(&absent, Values::All, LockStrength::KeyShare, WaitPolicy::Block).await.unwrap();
+    txn.fix_snapshot();
+    txn.put(row(17, 1), bytes(1)).await.unwrap();
+
+    let inserter = begin(&db);
+    inserter.put(row(16, 50), bytes(1)).await.unwrap();
+    inserter.flush().await.unwrap();
+    txn.commit().await.unwrap();
+    inserter.commit().await.unwrap();
 }
 
 #[tokio::test(start_paused = true)]
