@@ -18,6 +18,12 @@ impl Transaction {
     pub fn is_external(&self) -> bool {
         self.inner.options.is_external && !self.reads_the_past()
     }
+
+    /// Whether it has read or written anything of the present without asking for external consistency.
+    pub fn has_worked_without_external(&self) -> bool {
+        let has_sent = self.inner.state.lock().has_sent;
+        !self.inner.options.is_external && !self.reads_the_past() && (has_sent || self.has_writes())
+    }
 }
 
 impl Coordinator {

@@ -263,6 +263,10 @@ impl Coordinator {
                 return Ok(None);
             }
             reply.reads.indexes.into_iter().for_each(|span| snapshot.reads.insert(span));
+            if self.options.is_external {
+                // As the reply of a range does, so that the end waits out all that was seen.
+                state.write_ts.forward(at);
+            }
             state.footprint.has_intents()
         };
         if has_intents {

@@ -17,7 +17,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tables::SessionCatalog;
 use tables::error::{SqlError, SqlResult, SqlState};
-use txn::TxnError;
+use txn::{Transaction, TxnError};
 
 /// Digits behind the point of a timestamp as a number: its logical part, as AS OF SYSTEM TIME reads it.
 const LOGICAL_DIGITS: u16 = 10;
@@ -40,6 +40,11 @@ fn worded(forecast: &Forecast, wait_ns: u64, distances: &BTreeMap<String, Durati
         0 => format!("{trips}{to}; no wait"),
         wait_ms => format!("{trips}{to}; meanwhile a wait of {wait_ms} ms"),
     }
+}
+
+fn set_too_late() -> SqlError {
+    let text = format!("{CONSISTENCY} must be set before any query or savepoint of the transaction");
+    SqlError::new(SqlState::ACTIVE_SQL_TRANSACTION, text)
 }
 
 impl SessionShared {
@@ -82,48 +87,30 @@ impl Session {
         let has_begun_without =
             self.txn.txn.as_ref().is_some_and(|txn| !txn.is_external() && !txn.reads_the_past());
         if name.eq_ignore_ascii_case(CONSISTENCY) && has_begun_without && self.wants_external() {
-            let text = format!("{CONSISTENCY} must be set before any query or savepoint of the transaction");
-            return Err(SqlError::new(SqlState::ACTIVE_SQL_TRANSACTION, text));
+            return Err(set_too_late());
         }
         Ok(())
     }
 
-    /// Ends a COMMIT PREPARED, whose timestamp this router's clock has reached.
-    pub(super) async fn acknowledge_prepared(&self) {
-        let at = self.shared.clock.now().to_timestamp();
-        self.shared.note_commit(at);
-        if self.wants_external() {
-            self.shared.clock.outwait(at).await;
+    /// The same check before a commit, for what has changed the setting without a SET, as `set_config` does.
+    ///
+    /// # Errors
+    /// 25001: the commit would be acknowledged under a setting that it has not kept.
+    pub(super) fn check_consistency_kept(&self) -> SqlResult<()> {
+        if self.wants_external() && self.txn.txn.as_ref().is_some_and(Transaction::has_worked_without_external) {
+            return Err(set_too_late());
         }
+        Ok(())
     }
 
-    /// What a plan costs at each level, as a transaction of its own.
-    pub(super) fn costs_by_level(&self, plan: &Plan, catalog: &SessionCatalog) -> Vec<(String, Value)> {
-        let Some(database) = catalog.snapshot.database_by_id(catalog.database_id) else { return Vec::new() };
-        let (distances, ctx) = (self.services.distances.measured(), self.eval_context());
-        let region = self.services.options.region.as_str();
-        let is_alone = distances.keys().all(|other| other == region);
-        let gateway = Gateway { region, is_alone, database, snapshot: &catalog.snapshot, ctx: &ctx };
-
-        let clock = &self.shared.clock;
-        let (error_ns, lead_ns) = (clock.error().bound_ns, clock.max_offset_ns() + REPLICATION_NS);
-        let line = |level: Level, is_external: bool| {
-            let Some(forecast) = gateway.forecast(plan, level) else {
-                return "only for queries that lock nothing".to_owned();
-            };
-            let ahead_ns = if forecast.writes_global { lead_ns } else { 0 };
-            let has_rows = !plan.versions.is_empty();
-            let wait_ns = if is_external && has_rows { ahead_ns.max(error_ns) + error_ns } else { ahead_ns };
-            worded(&forecast, wait_ns, &distances)
-        };
-        let snapshot = if database.has_isolation_levels { Level::Snapshot } else { Level::Serializable };
-        let lines = [
-            ("External", line(Level::Serializable, true)),
-            ("Serializable", line(Level::Serializable, false)),
-            ("Snapshot", line(snapshot, false)),
-            ("Bounded Staleness", line(Level::BoundedStaleness, false)),
-        ];
-        lines.into_iter().map(|(name, text)| (name.to_owned(), Value::Text(text))).collect()
+    /// Ends a statement whose last commit was not the session's own: a COMMIT PREPARED, or a schema change with jobs. This router's
+    /// clock has reached that commit.
+    pub(super) async fn acknowledge_present(&self, is_external: bool) {
+        let at = self.shared.clock.now().to_timestamp();
+        self.shared.note_commit(at);
+        if is_external {
+            self.shared.clock.outwait(at).await;
+        }
     }
 
     /// Counts an attempt that has failed by a value within its uncertainty.

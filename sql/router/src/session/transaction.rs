@@ -231,7 +231,12 @@ impl Session {
             self.catalog = None;
             // It has committed: whatever its jobs say, the statement is not run again.
             self.settle_locks().await;
+            let has_jobs = !schema.jobs().is_empty();
             let done = Box::pin(self.await_schema_change(schema, committed, waiter)).await;
+            if has_jobs {
+                let is_external = txn.as_ref().is_some_and(Transaction::is_external);
+                Box::pin(self.acknowledge_present(is_external)).await;
+            }
             done.map_err(|e| match block {
                 Block::None => e,
                 _ => e.with_context(
@@ -275,6 +280,7 @@ impl Session {
         let no_retry = |error: SqlError| error.with_retry(Retry::Never);
         let is_explicit = self.txn.block == Block::Explicit;
         let final_in_block = |error: SqlError| if is_explicit { no_retry(error) } else { error };
+        self.check_consistency_kept()?;
         if self.portals.values().any(|p| p.hold && !p.is_held()) {
             Box::pin(self.hold_cursors()).await.map_err(no_retry)?;
         }

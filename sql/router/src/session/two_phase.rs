@@ -239,7 +239,7 @@ impl Session {
             return Err(missing());
         }
         if verdict == Verdict::Commit {
-            self.acknowledge_prepared().await;
+            self.acknowledge_present(self.wants_external()).await;
         }
         if details.change.is_some() || !details.locks.is_empty() {
             Box::pin(self.follow_verdict(entry, verdict)).await;
