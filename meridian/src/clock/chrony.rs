@@ -26,8 +26,10 @@ const UNSYNCHRONISED: u16 = 3;
 /// The reference of a chronyd that follows nothing but its own clock (`local`), and reports no error for it.
 const LOCAL_REFERENCE: u32 = 0x7F7F_0101;
 
+/// `u64::MAX`: it is not synchronised.
+///
 /// # Errors
-/// It does not answer, or is not synchronised.
+/// It does not answer, or refuses.
 pub async fn error_ns(chronyd: SocketAddr) -> io::Result<u64> {
     let own = match chronyd.ip() {
         ip if ip.is_loopback() => ip,
@@ -64,7 +66,7 @@ fn error_in(reply: &[u8], sequence: u32) -> Result<u64, &'static str> {
         return Err("the answer is no tracking report");
     }
     if short(54) >= UNSYNCHRONISED || long(28) == LOCAL_REFERENCE {
-        return Err("chronyd is not synchronised to a source");
+        return Ok(u64::MAX);
     }
 
     let seconds = float(long(68)).abs() + float(long(96)).abs() + float(long(92)).abs() / 2.0;
@@ -98,14 +100,14 @@ mod tests {
     }
 
     #[test]
-    fn a_report_that_vouches_for_nothing_is_refused() {
+    fn a_report_that_vouches_for_nothing_has_no_bound() {
         let with = |at: usize, bytes: &[u8]| {
             let mut reply = captured();
             reply[at..at + bytes.len()].copy_from_slice(bytes);
             error_in(&reply, 7)
         };
-        assert!(with(54, &UNSYNCHRONISED.to_be_bytes()).is_err());
-        assert!(with(28, &LOCAL_REFERENCE.to_be_bytes()).is_err());
+        assert_eq!(with(54, &UNSYNCHRONISED.to_be_bytes()), Ok(u64::MAX));
+        assert_eq!(with(28, &LOCAL_REFERENCE.to_be_bytes()), Ok(u64::MAX));
         assert!(error_in(&captured(), 8).is_err(), "the answer to another request");
     }
 

@@ -22,8 +22,10 @@ const NS_PER_SECOND: i128 = 1_000_000_000;
 
 type Segment = [u8; SEGMENT_BYTES];
 
+/// `u64::MAX`: the daemon vouches for nothing, as after a live migration.
+///
 /// # Errors
-/// There is no such segment, it is being written, or the daemon vouches for nothing.
+/// There is no such segment, or it is being written.
 pub fn error_ns(path: &Path) -> io::Result<u64> {
     // Opening a pipe would block.
     if !path.metadata()?.is_file() {
@@ -59,7 +61,7 @@ fn error_in(segment: &Segment, now_ns: i128) -> Result<u64, &'static str> {
         return Err("the segment is being written");
     }
     if ![SYNCHRONISED, FREE_RUNNING].contains(&long(68)) || !(time_ns(16)..time_ns(32)).contains(&now_ns) {
-        return Err("the daemon vouches for nothing now");
+        return Ok(u64::MAX);
     }
 
     let drifted_ns = (now_ns - time_ns(16)).saturating_mul(i128::from(long(64))) / NS_PER_SECOND;
@@ -101,19 +103,19 @@ mod tests {
 
     #[test]
     fn the_bound_grows_by_the_daemons_drift_until_it_is_void() {
-        let at = |seconds: i128| error_in(&written(50), seconds * NS_PER_SECOND).ok();
-        assert_eq!([49, 50, 60, 1_050].map(at), [None, Some(100_000), Some(250_000), None]);
+        let at = |seconds: i128| error_in(&written(50), seconds * NS_PER_SECOND).unwrap();
+        assert_eq!([49, 50, 60, 1_050].map(at), [u64::MAX, 100_000, 250_000, u64::MAX]);
     }
 
     #[test]
-    fn a_segment_that_is_being_written_or_disrupted_is_refused() {
+    fn a_segment_that_is_being_written_is_refused_and_a_disrupted_one_has_no_bound() {
         let with = |at: usize, bytes: &[u8]| {
             let mut segment = written(50);
             segment[at..at + bytes.len()].copy_from_slice(bytes);
             error_in(&segment, 50 * NS_PER_SECOND)
         };
         assert!(with(14, &5u16.to_ne_bytes()).is_err());
-        assert!(with(68, &3u32.to_ne_bytes()).is_err());
+        assert_eq!(with(68, &3u32.to_ne_bytes()), Ok(u64::MAX));
         assert!(with(48, &(-1i64).to_ne_bytes()).is_err());
     }
 

@@ -6,8 +6,10 @@
 
 use std::io;
 
+/// `u64::MAX`: no daemon keeps the clock, or it was stepped since.
+///
 /// # Errors
-/// No daemon has set it, or the call is forbidden here.
+/// The call is forbidden here.
 #[cfg(target_os = "linux")]
 #[allow(unsafe_code)]
 pub fn error_ns() -> io::Result<u64> {
@@ -25,7 +27,7 @@ pub fn error_ns() -> io::Result<u64> {
 
     // No daemon claims an error of nothing; a sandbox that only imitates the call does.
     let known_us = u64::try_from(time.maxerror).ok().filter(|us| (1..UNKNOWN_US).contains(us));
-    known_us.map(|us| us * 1_000 + UNCOUNTED_NS).ok_or_else(|| io::Error::other("no daemon keeps the clock"))
+    Ok(known_us.map_or(u64::MAX, |us| us * 1_000 + UNCOUNTED_NS))
 }
 
 /// The kernel adds its tolerance only at each full second.

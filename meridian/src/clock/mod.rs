@@ -7,7 +7,8 @@
 //! metrics      what is exported of the clock
 //! ```
 //! Between two answers the error grows as fast as a clock can drift, and by every step of the wall clock. So a source that goes away
-//! makes the error grow until the maximum offset takes over, and never leaves a figure that is too small.
+//! makes the error grow until the maximum offset takes over. One that answers, and no longer vouches for the clock, takes its last
+//! figure back at once.
 
 mod clockbound;
 mod chrony;
@@ -105,7 +106,7 @@ impl Source {
         }
     }
 
-    /// The error at some moment during the call.
+    /// The error at some moment during the call; `u64::MAX` if the source answers that it knows no bound.
     async fn error_ns(&self) -> io::Result<u64> {
         match self {
             Source::ClockBound(path) => clockbound::error_ns(path),
@@ -148,9 +149,27 @@ impl Sample {
     }
 }
 
+/// Why no source has given a sample.
+#[derive(Default)]
+struct NoSample {
+    reasons: Vec<String>,
+    /// The sources that have answered with no bound below the maximum offset.
+    doubting: Vec<&'static str>,
+}
+
 #[derive(Default)]
 struct MeasuredClock {
     last: Mutex<Option<Sample>>,
+}
+
+impl MeasuredClock {
+    fn learn(&self, asked: &Result<Sample, NoSample>) {
+        let mut last = self.last.lock();
+        match asked {
+            Ok(sample) => *last = Some(*sample),
+            Err(none) => *last = last.filter(|sample| !none.doubting.contains(&sample.error.source)),
+        }
+    }
 }
 
 impl PhysicalClock for MeasuredClock {
@@ -177,24 +196,18 @@ async fn keep_asking(clock: Weak<MeasuredClock>, sources: Vec<Source>, max_offse
 
         let source = asked.as_ref().ok().map(|sample| sample.error.source);
         let is_news = logged.replace(source) != Some(source);
+        clock.learn(&asked);
         match asked {
-            Ok(sample) => {
-                *clock.last.lock() = Some(sample);
-                if is_news {
-                    tracing::info!(
-                        source,
-                        error_us = sample.error.bound_ns / 1_000,
-                        "the clock's error is known"
-                    );
-                }
+            Ok(sample) if is_news => {
+                tracing::info!(source, error_us = sample.error.bound_ns / 1_000, "the clock's error is known");
             }
-            Err(why) if is_news => {
+            Err(none) if is_news => {
                 tracing::info!(
-                    why = why.as_str(),
+                    why = none.reasons.join("; ").as_str(),
                     "no source tells the clock's error, which grows to the maximum offset"
                 );
             }
-            Err(_) => {}
+            _ => {}
         }
 
         drop(clock);
@@ -203,19 +216,22 @@ async fn keep_asking(clock: Weak<MeasuredClock>, sources: Vec<Source>, max_offse
 }
 
 /// The first answer that is better than the maximum offset, or why each source has none.
-async fn ask(sources: &[Source], max_offset_ns: u64) -> Result<Sample, String> {
-    let mut reasons = Vec::new();
+async fn ask(sources: &[Source], max_offset_ns: u64) -> Result<Sample, NoSample> {
+    let mut none = NoSample::default();
     for source in sources {
         let (asked, name) = (Moment::now(), source.name());
-        match source.error_ns().await {
+        let answer = source.error_ns().await;
+        none.doubting.extend(answer.is_ok().then_some(name));
+        none.reasons.push(match answer {
             Ok(bound_ns) if bound_ns < max_offset_ns => {
                 return Ok(Sample { asked, error: ClockError { bound_ns, source: name } });
             }
-            Ok(bound_ns) => reasons.push(format!("{name}: an error of {} ms", bound_ns / NS_PER_MS)),
-            Err(error) => reasons.push(format!("{name}: {error}")),
-        }
+            Ok(u64::MAX) => format!("{name}: not synchronised"),
+            Ok(bound_ns) => format!("{name}: an error of {} ms", bound_ns / NS_PER_MS),
+            Err(error) => format!("{name}: {error}"),
+        });
     }
-    Err(reasons.join("; "))
+    Err(none)
 }
 
 #[cfg(test)]
@@ -252,9 +268,18 @@ mod tests {
         let fixed = |ms: u64| Source::Fixed { error_ns: ms * NS_PER_MS };
         let sources = [Source::None, fixed(300), fixed(7), fixed(1)];
 
-        let sample = ask(&sources, 250 * NS_PER_MS).await.unwrap();
+        let sample = ask(&sources, 250 * NS_PER_MS).await.ok().unwrap();
         assert_eq!(sample.error.bound_ns, 7 * NS_PER_MS);
-        let why = ask(&sources[..2], 250 * NS_PER_MS).await.err().unwrap();
-        assert_eq!(why, "none: no source is wanted; fixed: an error of 300 ms");
+        let none = ask(&sources[..2], 250 * NS_PER_MS).await.err().unwrap();
+        assert_eq!(none.reasons, ["none: no source is wanted", "fixed: an error of 300 ms"]);
+    }
+
+    #[tokio::test]
+    async fn a_source_that_doubts_the_clock_takes_its_figure_back_and_a_silent_one_does_not() {
+        let (clock, fixed) = (MeasuredClock::default(), |ms: u64| Source::Fixed { error_ns: ms * NS_PER_MS });
+        for (source, is_known) in [(fixed(1), true), (Source::None, true), (fixed(300), false)] {
+            clock.learn(&ask(&[source], 250 * NS_PER_MS).await);
+            assert_eq!(clock.error().is_some(), is_known);
+        }
     }
 }
