@@ -199,7 +199,11 @@ async fn keep_asking(clock: Weak<MeasuredClock>, sources: Vec<Source>, max_offse
         clock.learn(&asked);
         match asked {
             Ok(sample) if is_news => {
-                tracing::info!(source, error_us = sample.error.bound_ns / 1_000, "the clock's error is known");
+                tracing::info!(
+                    source,
+                    error_us = sample.error.bound_ns / 1_000,
+                    "the clock's error is known"
+                );
             }
             Err(none) if is_news => {
                 tracing::info!(

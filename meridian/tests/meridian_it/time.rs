@@ -72,13 +72,15 @@ async fn a_token_shows_its_commit_at_every_router_and_the_views_tell_of_time() {
     run(writer, "begin; select * from t").await;
     refused(writer, "set meridian.consistency = 'external'", "25001", "before any query").await;
     run(writer, "rollback").await;
-    run(writer, "begin; select set_config('meridian.consistency', 'external', true); update t set v = 0").await;
+    run(writer, "begin; select set_config('meridian.consistency', 'external', true); update t set v = 0")
+        .await;
     refused(writer, "commit", "25001", "before any query").await;
 
     // The jobs of a schema change commit after its transaction.
     run(writer, "create index concurrently by_v on t (v)").await;
     let token = rows(writer, "select meridian_commit_timestamp()").await;
-    let is_valid = "select indisvalid from pg_index as of system time TOKEN where indexrelid = 'by_v'::regclass";
+    let is_valid =
+        "select indisvalid from pg_index as of system time TOKEN where indexrelid = 'by_v'::regclass";
     assert_eq!(rows(writer, &is_valid.replace("TOKEN", &token)).await, "t");
 
     assert_eq!(rows(writer, "show clock").await.lines().filter(|line| line.starts_with("cell|")).count(), 9);

@@ -97,7 +97,9 @@ impl Session {
     /// # Errors
     /// 25001: the commit would be acknowledged under a setting that it has not kept.
     pub(super) fn check_consistency_kept(&self) -> SqlResult<()> {
-        if self.wants_external() && self.txn.txn.as_ref().is_some_and(Transaction::has_worked_without_external) {
+        if self.wants_external()
+            && self.txn.txn.as_ref().is_some_and(Transaction::has_worked_without_external)
+        {
             return Err(set_too_late());
         }
         Ok(())

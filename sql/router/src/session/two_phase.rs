@@ -61,6 +61,7 @@ impl Session {
 
     /// All that may wait for others.
     async fn hold_for_prepare(&mut self, name: &str) -> SqlResult<()> {
+        self.check_consistency_kept()?;
         if self.txn.deferred.has_events() {
             Box::pin(self.fire_before_commit()).await?;
         }
