@@ -30,6 +30,8 @@ use txn::{Db, DbOptions};
 pub const HOME: &str = "home";
 /// Region of clients that may not learn the keys of [`HIDDEN`].
 pub const AWAY: &str = "away";
+/// Cells of this region are started with `--witness`.
+pub const WITNESS_REGION: &str = "small";
 /// A domicile whose keys anybody may learn. Lower ids are left to the attempts of `init`.
 pub const OPEN: DomicileId = DomicileId(116);
 /// A domicile that shows its keys to nobody outside of [`HOME`].

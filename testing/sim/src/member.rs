@@ -2,7 +2,7 @@
 
 use crate::{
     clock::MAX_OFFSET_NS,
-    cluster::{Cluster, FIRST_UNCLAIMED},
+    cluster::{Cluster, FIRST_UNCLAIMED, WITNESS_REGION},
     disk::{Access, Life, LogOfLife, StateOfLife},
     programs::{self, Lister},
     wires::Host,
@@ -79,7 +79,7 @@ impl Cluster {
             zone: format!("zone-{}", host.0),
             join: self.hosts().iter().map(Host::to_string).collect(),
             max_offset_ms: MAX_OFFSET_NS / 1_000_000,
-            is_witness: false,
+            is_witness: self.region(host) == WITNESS_REGION,
         };
         let settings = Settings {
             faults: self.faults.clone(),

@@ -6,12 +6,13 @@
 //! members    a cell is decommissioned, or started on an old copy of its disk; it is refused, and joins anew with an empty one
 //! death      a region dies and domiciles are sent there; the region comes back, or its cells are decommissioned
 //! ```
-//! `six` is a story of its own with the same means.
+//! `six` and `witness` are stories of their own with the same means.
 
 mod rows;
 mod members;
 mod death;
 pub mod six;
+pub mod witness;
 
 use crate::{
     calls,
@@ -111,6 +112,36 @@ pub fn run(seed: u64, planted: Planted) -> Result<Report, Failure> {
 }
 
 impl Story {
+    /// Runs one seed of a story whose cells all found the cluster. The administrator stands in `region`.
+    fn play(
+        seed: u64,
+        layout: Layout,
+        region: &'static str,
+        tell: impl AsyncFnOnce(&Story, &Act, &mut StdRng) -> Result<(), Failure>,
+    ) -> Result<Report, Failure> {
+        calls::in_virtual_time(seed, async move {
+            let mut rng = StdRng::seed_from_u64(seed ^ 0xC0_91_E5);
+            let time = Time::OneRuntime(Instant::now());
+            let trace = Trace::new(time.clone());
+            let cluster = Cluster::new(rng.random(), layout, seed % 2 == 1, time, trace.clone());
+            let (network, act) = (Network::new(rng.random(), trace), Act::default());
+            let conducting = calls::conduct(cluster.clone(), network.clone(), act.clone(), rng.random());
+
+            let admin = cluster.process(&network, CLIENTS, region);
+            let story = Story { cluster: cluster.clone(), network, admin, rows: Arc::default(), doomed: region };
+            tell(&story, &act, &mut rng).await?;
+
+            act.set(Phase::End);
+            let harm = conducting.await.map_err(|e| Failure::Wrong(format!("the conductor panicked: {e}")))?;
+            Ok(Report {
+                trace: cluster.trace.take(),
+                virtual_s: cluster.time().elapsed().as_secs(),
+                crashes: harm.crashes,
+                counts: cluster.tally.counts(),
+            })
+        })
+    }
+
     /// Six seeds in a row pair each fate of a cell with each fate of the region.
     async fn tell(&self, seed: u64, act: &Act, rng: &mut StdRng) -> Result<(), Failure> {
         let first = DOMICILES.map(|id| domicile(id, self.doomed, SurvivalGoal::Region));

@@ -4,22 +4,19 @@
 //! turmoil    crashes, partitions and splits
 //! a zone     is lost: writes go on
 //! one more   is lost: writes are refused by name, and the past is read
-//! repair     while survivors crash around its steps and the tool loses answers; then writes go on, and no row is missing
+//! repair     while a survivor crashes before, within or after each of its steps; then writes go on, and no row is missing
 //! return     the lost cells start again, and are refused
 //! ```
 //! Twelve seeds in a row lose each zone with each further cell. The thirteenth loses four cells, and needs `--accept-loss`.
 
 use super::{PATIENCE, REQUEST_MS, Report, Story, TURMOIL, rows, text};
 use crate::{
-    calls,
-    clock::Time,
     cluster::{Cluster, HOME, Layout, OPEN},
     conductor::{Act, Phase},
     disk::Life,
-    network::{Network, Port},
+    network::Port,
     steps::Crash,
     story::{CLIENTS, Failure},
-    trace::Trace,
     wires::{FIRST_CLIENT, Host},
 };
 use async_trait::async_trait;
@@ -28,20 +25,14 @@ use control::repair::{Cells, Loss, Repair};
 use kv::{
     DomicileDescriptor, RangeDescriptor, Request, StoreId, SurvivalGoal, Timestamp, key, request::AdminSplit,
 };
+use parking_lot::Mutex;
 use proto::{
     admin::AdminError,
     wire::{RepairReply, RepairRequest, RepairStep},
 };
-use rand::{RngExt, SeedableRng, rngs::StdRng};
-use std::{
-    collections::BTreeSet,
-    sync::{
-        Arc,
-        atomic::{AtomicU32, Ordering},
-    },
-    time::Duration,
-};
-use tokio::time::{Instant, sleep, timeout};
+use rand::{RngExt, rngs::StdRng};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use tokio::time::{sleep, timeout};
 
 const LAYOUT: Layout = Layout {
     regions: &[HOME; 6],
@@ -51,8 +42,6 @@ const LAYOUT: Layout = Layout {
 const ZONES: [[u64; 2]; 3] = [[1, 4], [2, 5], [3, 6]];
 /// The survivors serve what is so much older than the loss of the majority.
 const READABLE_BEFORE: Duration = Duration::from_secs(20);
-/// Steps of a repair that are disturbed, in each run.
-const DISTURBED_STEPS: u32 = 4;
 const STEP_WAIT: Duration = Duration::from_secs(20);
 
 /// Runs one seed.
@@ -60,27 +49,7 @@ const STEP_WAIT: Duration = Duration::from_secs(20);
 /// # Errors
 /// What was wrong.
 pub fn run(seed: u64) -> Result<Report, Failure> {
-    calls::in_virtual_time(seed, async move {
-        let mut rng = StdRng::seed_from_u64(seed ^ 0xC0_91_E5);
-        let time = Time::OneRuntime(Instant::now());
-        let trace = Trace::new(time.clone());
-        let cluster = Cluster::new(rng.random(), LAYOUT, seed % 2 == 1, time, trace.clone());
-        let (network, act) = (Network::new(rng.random(), trace), Act::default());
-        let conducting = calls::conduct(cluster.clone(), network.clone(), act.clone(), rng.random());
-
-        let admin = cluster.process(&network, CLIENTS, HOME);
-        let story = Story { cluster: cluster.clone(), network, admin, rows: Arc::default(), doomed: HOME };
-        story.tell_of_six(seed, &act, &mut rng).await?;
-
-        act.set(Phase::End);
-        let harm = conducting.await.map_err(|e| Failure::Wrong(format!("the conductor panicked: {e}")))?;
-        Ok(Report {
-            trace: cluster.trace.take(),
-            virtual_s: cluster.time().elapsed().as_secs(),
-            crashes: harm.crashes,
-            counts: cluster.tally.counts(),
-        })
-    })
+    Story::play(seed, LAYOUT, HOME, async |story, act, rng| story.tell_of_six(seed, act, rng).await)
 }
 
 impl Story {
@@ -114,7 +83,7 @@ impl Story {
             self.check_standstill(past).await?;
         }
         let lost: Vec<Host> = zone.iter().chain(further).copied().collect();
-        self.repair(&lost, loss).await?;
+        self.repair(&lost, loss, cuts(seed, rng)).await?;
         self.await_writes("after the repair").await?;
         let kept = async || match loss {
             Loss::Refused => self.rows.check_present(&self.admin.db, OPEN).await,
@@ -144,11 +113,11 @@ impl Story {
         booted.map_err(|_| self.stuck("the cluster does not come up"))?.map_err(Failure::Wrong)
     }
 
-    fn split_at_the_end(&self) -> Request {
+    pub(super) fn split_at_the_end(&self) -> Request {
         Request::AdminSplit(AdminSplit { key: rows::key(OPEN, self.rows.acknowledged(OPEN) as u64) })
     }
 
-    async fn keep_splitting(&self, rng: &mut StdRng) {
+    pub(super) async fn keep_splitting(&self, rng: &mut StdRng) {
         loop {
             sleep(Duration::from_millis(rng.random_range(1_000..6_000))).await;
             drop(self.admin.db.send(vec![self.split_at_the_end()], REQUEST_MS).await);
@@ -165,7 +134,7 @@ impl Story {
         }
     }
 
-    async fn await_writes(&self, when: &str) -> Result<(), Failure> {
+    pub(super) async fn await_writes(&self, when: &str) -> Result<(), Failure> {
         // One may have been on its way.
         let enough = self.rows.acknowledged(OPEN) + 2;
         let go_on =
@@ -187,9 +156,9 @@ impl Story {
     }
 
     /// Runs the tool until it succeeds, as an administrator would.
-    async fn repair(&self, lost: &[Host], loss: Loss) -> Result<(), Failure> {
+    async fn repair(&self, lost: &[Host], loss: Loss, cuts: Vec<Cut>) -> Result<(), Failure> {
         let port = self.network.seen_from(FIRST_CLIENT, Life::default(), self.cluster.book.clone());
-        let tool = Tool { cluster: self.cluster.clone(), port, disturbed: AtomicU32::new(0) };
+        let tool = Tool { cluster: self.cluster.clone(), port, cuts: Mutex::new(cuts) };
         let join: Vec<String> = self.cluster.hosts().iter().map(Host::to_string).collect();
         let stores: BTreeSet<StoreId> = lost.iter().filter_map(|host| self.cluster.store(*host)).collect();
 
@@ -206,6 +175,9 @@ impl Story {
             if left.is_empty() { Ok(()) } else { Err(format!("{left:?}")) }
         };
         self.eventually("the repair does not end", attempt).await?;
+        if let Some(cut) = tool.cuts.lock().pop() {
+            return Err(Failure::Wrong(format!("the repair has ended without {cut:?}")));
+        }
         self.cluster.tally.count("repairs");
         Ok(())
     }
@@ -228,31 +200,69 @@ impl Story {
     }
 }
 
-/// The administrator's way to the cells, on which some steps that change something go wrong.
+/// When the power of a survivor fails, measured by a step that it is asked to take.
+#[derive(Clone, Copy, Debug)]
+enum Moment {
+    Before,
+    Within,
+    After,
+}
+
+/// A crash that is still to come.
+#[derive(Debug)]
+struct Cut {
+    step: RepairStep,
+    moment: Moment,
+    /// Calls of the step that pass first, so that other survivors have taken it.
+    spared: u32,
+}
+
+/// One cut for each step that changes something. Three seeds in a row give each step each moment.
+fn cuts(seed: u64, rng: &mut StdRng) -> Vec<Cut> {
+    let steps = [RepairStep::Seal, RepairStep::Revive, RepairStep::Record, RepairStep::Publish];
+    let cut = |(turn, step): (u64, RepairStep)| {
+        let is_for_all = matches!(step, RepairStep::Seal | RepairStep::Publish);
+        let moment = [Moment::Before, Moment::Within, Moment::After][(turn % 3) as usize];
+        Cut { step, moment, spared: if is_for_all { rng.random_range(0..2) } else { 0 } }
+    };
+    (seed % 3..).zip(steps).map(cut).collect()
+}
+
+/// The administrator's way to the cells. The tool hears no answer to a step that is cut, and is run again.
 struct Tool {
     cluster: Arc<Cluster>,
     port: Arc<Port>,
-    disturbed: AtomicU32,
+    cuts: Mutex<Vec<Cut>>,
+}
+
+impl Tool {
+    fn take_cut(&self, step: RepairStep) -> Option<Moment> {
+        let mut cuts = self.cuts.lock();
+        let place = cuts.iter().position(|cut| cut.step == step)?;
+        if cuts[place].spared > 0 {
+            cuts[place].spared -= 1;
+            return None;
+        }
+        Some(cuts.remove(place).moment)
+    }
 }
 
 #[async_trait]
 impl Cells for Tool {
     async fn ask(&self, address: &str, request: RepairRequest) -> Result<RepairReply, AdminError> {
-        let host = Host::at(address);
-        let is_disturbed = !matches!(request.step(), RepairStep::Survey | RepairStep::Cover)
-            && self.cluster.draw(|rng| rng.random_ratio(1, 4))
-            && self.disturbed.fetch_add(1, Ordering::Relaxed) < DISTURBED_STEPS;
+        let (host, cut) = (Host::at(address), self.take_cut(request.step()));
         let call =
             self.port.admin(host, "repair", STEP_WAIT, move |node| async move { node.repair(request).await });
-        if !is_disturbed {
-            return call.await;
-        }
+        let Some(moment) = cut else { return call.await };
 
-        // The power fails before the step, within it or after it. Either way the tool hears no answer.
         let (after_us, writes, submissions) = self
             .cluster
             .draw(|rng| (rng.random_range(0..15_000), rng.random_range(0..4), rng.random_range(0..4)));
-        drop(timeout(Duration::from_micros(after_us), call).await);
+        match moment {
+            Moment::Before => drop(call),
+            Moment::Within => drop(timeout(Duration::from_micros(after_us), call).await),
+            Moment::After => drop(call.await),
+        }
         self.cluster.crash(host, Crash::Power { writes, submissions });
         self.cluster.tally.count("steps of repairs cut short");
         Err(AdminError::Failed(format!("{host} has crashed")))

@@ -1,24 +1,33 @@
 //! The control plane over three regions, one of which dies.
 
-use sim::{planted::Planted, regions::run, seeds};
+use sim::{
+    planted::Planted,
+    regions::{Report, run, six, witness},
+    seeds,
+    story::Failure,
+};
 
 /// Enough for each fate of a cell and each fate of the region.
 const SEEDS: u64 = 3;
 /// Seeds within which the planted fault must be found.
 const FOUND_WITHIN: u64 = 20;
 
-#[test]
-fn seeds_of_the_control_plane_lose_no_row() {
+fn assert_seeds_pass(count: u64, run: impl Fn(u64) -> Result<Report, Failure>) {
     let fails = |seed: &u64| {
-        let outcome = run(*seed, Planted::Nothing);
+        let outcome = run(*seed);
         match &outcome {
             Ok(report) => println!("seed {seed}: {report:?}"),
             Err(failure) => println!("seed {seed} FAILED (again: make sim SEED={seed}): {failure}"),
         }
         outcome.is_err()
     };
-    let failed: Vec<u64> = seeds::asked(SEEDS).filter(fails).collect();
+    let failed: Vec<u64> = seeds::asked(count).filter(fails).collect();
     assert!(failed.is_empty(), "failed seeds: {failed:?}");
+}
+
+#[test]
+fn seeds_of_the_control_plane_lose_no_row() {
+    assert_seeds_pass(SEEDS, |seed| run(seed, Planted::Nothing));
 }
 
 #[test]
@@ -35,17 +44,13 @@ fn finds_a_range_that_is_handed_to_dead_voters() {
     assert_eq!(symptom(seed), Some(failure), "a seed repeats");
 }
 
-/// Thirteen seeds in a row cover every loss; CI takes two.
+/// Three seeds cut each step of a repair at each moment. Thirteen cover every loss, as `make sim` does.
 #[test]
-fn six_voters_lose_no_row_with_a_zone_and_a_cell() {
-    let fails = |seed: &u64| {
-        let outcome = sim::regions::six::run(*seed);
-        match &outcome {
-            Ok(report) => println!("seed {seed}: {report:?}"),
-            Err(failure) => println!("seed {seed} FAILED (again: make sim SEED={seed}): {failure}"),
-        }
-        outcome.is_err()
-    };
-    let failed: Vec<u64> = seeds::asked(2).filter(fails).collect();
-    assert!(failed.is_empty(), "failed seeds: {failed:?}");
+fn seeds_of_six_voters_lose_no_row_with_a_zone_and_a_cell() {
+    assert_seeds_pass(3, six::run);
+}
+
+#[test]
+fn seeds_of_a_witness_lose_no_row_with_a_region() {
+    assert_seeds_pass(2, witness::run);
 }
