@@ -102,6 +102,7 @@ impl ClusterInfo for ClusterTables {
                 generation: range.generation,
                 replicas: stores(|_| true),
                 non_voters: stores(|r| !r.votes()),
+                witnesses: stores(|r| r.is_witness),
                 leaseholder: leaseholder.map(|l| l.to_string()),
                 bytes,
                 state: view.health(range).name().to_owned(),

@@ -91,7 +91,7 @@ impl Parser<'_> {
             condition = format!("database = {}", self.shown_database()?);
         }
         let details =
-            if self.eat_all(&["with", "details"]) { ", domicile, bytes, state, placement" } else { "" };
+            if self.eat_all(&["with", "details"]) { ", domicile, bytes, state, placement, witnesses" } else { "" };
         Ok(format!(
             "SELECT table_name, index_name, region, range_id, leaseholder, leaseholder_region, replicas, \
              replica_regions, start_key, end_key{details} \

@@ -33,7 +33,7 @@ pub trait DomicileMaker: Send + Sync {
 pub struct Premises {
     /// Regions with cells.
     pub regions: BTreeSet<String>,
-    /// The number of cells in each zone, by region and zone.
+    /// The number of cells that keep rows in each zone, by region and zone.
     pub zones: BTreeMap<(String, String), usize>,
     /// Voters of a range that survives the failure of a zone.
     pub voters: u32,
@@ -45,7 +45,7 @@ impl Premises {
         let mut premises = Premises { voters, ..Default::default() };
         for cell in cells {
             premises.regions.insert(cell.region.clone());
-            *premises.zones.entry((cell.region, cell.zone)).or_default() += 1;
+            *premises.zones.entry((cell.region, cell.zone)).or_default() += usize::from(!cell.is_witness);
         }
         premises
     }

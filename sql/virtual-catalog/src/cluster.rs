@@ -102,6 +102,8 @@ pub struct RangeRow {
     pub replica_regions: Vec<String>,
     /// Those of them that only read.
     pub non_voters: Vec<String>,
+    /// Those of them that keep the log and no rows.
+    pub witnesses: Vec<String>,
     pub leaseholder: Option<String>,
     pub leaseholder_region: Option<String>,
     pub bytes: u64,
@@ -182,7 +184,7 @@ pub(super) fn ranges(rows: &mut Rows<'_>, ranges: Vec<RangeRow>) {
             end_key: Redacted(&r.span.end).to_string(), leaseholder_region: r.leaseholder_region,
             replica_regions: texts(r.replica_regions), non_voters: texts(r.non_voters),
             generation: bigint(r.generation), replicas: texts(r.replicas), leaseholder: r.leaseholder,
-            bytes: bigint(r.bytes), state: r.state, placement: r.placement,
+            bytes: bigint(r.bytes), state: r.state, placement: r.placement, witnesses: texts(r.witnesses),
         });
     }
 }

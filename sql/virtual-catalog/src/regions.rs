@@ -112,6 +112,7 @@ pub fn table_ranges(rows: &mut Rows<'_>, catalog: &SessionCatalog, ranges: &[Ran
                             replicas: texts(r.replicas.clone()), replica_regions: texts(r.replica_regions.clone()),
                             start_key: Redacted(&r.span.start).to_string(), end_key: Redacted(&r.span.end).to_string(),
                             bytes: i64::try_from(r.bytes).unwrap_or(i64::MAX), state: &r.state, placement: &r.placement,
+                            witnesses: texts(r.witnesses.clone()),
                         });
                     }
                 }
