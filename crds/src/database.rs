@@ -35,7 +35,7 @@ use std::collections::BTreeMap;
     validation = Rule::new("self.metadata.name.size() <= 20 && self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')")
         .message("metadata.name must have at most 20 characters, begin with a letter and contain no dot: names of pods begin with it"),
 )]
-#[x_kube(validation = Rule::new("self.regions.map(r, r.cells).sum() >= self.replicas")
+#[x_kube(validation = Rule::new("self.regions.map(r, has(r.witness) && r.witness ? 0 : r.cells).sum() >= self.replicas")
     .message("regions have fewer cells than replicas: each copy of a range needs a cell of its own; add cells"))]
 #[x_kube(validation = Rule::new("self.regions.all(a, self.regions.all(b, a.name == b.name || !(has(a.zones) ? a.zones : [a.name]).exists(z, z in (has(b.zones) ? b.zones : [b.name]))))")
     .message("a zone belongs to one region: name each zone once (a region without zones is a zone of its own name)"))]
@@ -47,7 +47,7 @@ use std::collections::BTreeMap;
     .message("databases[].tables[].region must be one of the database's regions"))]
 #[x_kube(validation = Rule::new("self.databases.all(d, !has(d.primaryRegion) || (has(d.survive) && d.survive == 'Region') || self.regions.all(r, r.cells >= self.replicas || (has(d.regions) && !(r.name in d.regions) && r.name != d.primaryRegion)))")
     .message("each region of a database needs as many cells as there are replicas, because all that vote lie in the region of their rows: add cells, name fewer regions in databases[].regions, or choose survive: Region"))]
-#[x_kube(validation = Rule::new("self.databases.all(d, !has(d.survive) || d.survive != 'Region' || self.regions.filter(r, !has(d.regions) || r.name in d.regions || (has(d.primaryRegion) && r.name == d.primaryRegion)).map(r, r.cells > 2 ? 2 : r.cells).sum() >= 5)")
+#[x_kube(validation = Rule::new("self.databases.all(d, !has(d.survive) || d.survive != 'Region' || self.regions.filter(r, !has(d.regions) || r.name in d.regions || (has(d.primaryRegion) && r.name == d.primaryRegion)).map(r, has(r.witness) && r.witness ? 1 : r.cells > 2 ? 2 : r.cells).sum() >= 5)")
     .message("survive: Region needs at least three regions, with room for five copies of which no region has more than two: add regions or cells, or choose survive: Zone"))]
 #[x_kube(validation = Rule::new("self.databases.all(d, !has(d.survive) || d.survive != 'ZoneAndNode' || self.regions.all(r, (r.cells >= 6 && has(r.zones) && size(r.zones) >= 3) || (has(d.regions) && !(r.name in d.regions) && has(d.primaryRegion) && r.name != d.primaryRegion)))")
     .message("survive: ZoneAndNode needs six cells and three zones in each region of the database: add cells and zones, or choose survive: Zone"))]
@@ -141,6 +141,8 @@ fn app() -> Vec<LogicalDatabase> {
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[x_kube(validation = Rule::new("!has(self.zones) || self.zones.size() <= self.cells")
     .message("a region needs at least as many cells as zones: add cells or name fewer zones"))]
+#[x_kube(validation = Rule::new("(has(self.witness) && self.witness) == (has(oldSelf.witness) && oldSelf.witness)")
+    .message("witness cannot change for cells that exist: add another region, then remove this one"))]
 #[serde(rename_all = "camelCase")]
 pub struct Region {
     /// As SQL names it, such as eu-west. Without `nodeSelector` its cells run on nodes whose label topology.kubernetes.io/region
@@ -152,6 +154,11 @@ pub struct Region {
     /// Storage processes, each with a volume of its own, spread over the zones. Fewer than before: their rows move to others first.
     #[schemars(range(min = 1, max = 100))]
     pub cells: i32,
+
+    /// Its cells vote and keep the log, but no rows: one small cell lets databases of two other regions say `survive: Region`.
+    /// The log holds rows, so for residency the region has a copy.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub witness: Option<bool>,
 
     /// Failure domains within the region: values of the nodes' label topology.kubernetes.io/zone. Without them the region is one.
     #[serde(default, skip_serializing_if = "Option::is_none")]

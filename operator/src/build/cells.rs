@@ -41,6 +41,25 @@ pub fn budget(input: &Input<'_>, names: &Names) -> Value {
     })
 }
 
+fn arguments(names: &Names, zone: &Zone<'_>) -> Vec<String> {
+    let mut all = vec![
+        "cell".to_owned(),
+        "--store=/data/store".to_owned(),
+        format!("--listen=0.0.0.0:{}", ports::CELL),
+        format!("--advertise={}", names.cell_address("$(POD_NAME)")),
+        format!("--region={}", zone.region.name),
+        format!("--zone={}", zone.name),
+        format!("--join={}", names.join()),
+        "--certs=/certs".to_owned(),
+        format!("--listen-http=0.0.0.0:{}", ports::HTTP),
+        "--memory=$(MEMORY_BYTES)".to_owned(),
+    ];
+    if zone.region.witness == Some(true) {
+        all.push("--witness".to_owned());
+    }
+    all
+}
+
 pub fn stateful_set(input: &Input<'_>, names: &Names, zone: &Zone<'_>) -> Value {
     let spec = &input.database.spec;
     let (region, set) = (zone.region, names.cells_of(&zone.name));
@@ -61,7 +80,6 @@ pub fn stateful_set(input: &Input<'_>, names: &Names, zone: &Zone<'_>) -> Value 
     if let Some(class) = &region.storage.storage_class_name {
         claim["storageClassName"] = class.clone().into();
     }
-    let address = names.cell_address("$(POD_NAME)");
     let variables = vec![
         json!({ "name": "POD_NAME", "valueFrom": { "fieldRef": { "fieldPath": "metadata.name" } } }),
         json!({ "name": "MEMORY_BYTES", "valueFrom": { "resourceFieldRef": { "resource": "requests.memory" } } }),
@@ -97,18 +115,7 @@ pub fn stateful_set(input: &Input<'_>, names: &Names, zone: &Zone<'_>) -> Value 
                     "containers": [{
                         "name": "cell",
                         "image": input.cell_image,
-                        "args": [
-                            "cell",
-                            "--store=/data/store",
-                            format!("--listen=0.0.0.0:{}", ports::CELL),
-                            format!("--advertise={address}"),
-                            format!("--region={}", region.name),
-                            format!("--zone={}", zone.name),
-                            format!("--join={}", names.join()),
-                            "--certs=/certs",
-                            format!("--listen-http=0.0.0.0:{}", ports::HTTP),
-                            "--memory=$(MEMORY_BYTES)",
-                        ],
+                        "args": arguments(names, zone),
                         "env": with_traces(with_clock_source(variables, input), input, region),
                         "ports": [
                             { "name": "cell", "containerPort": ports::CELL },

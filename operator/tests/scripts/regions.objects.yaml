@@ -586,6 +586,7 @@ spec:
         - --certs=/certs
         - --listen-http=0.0.0.0:8080
         - --memory=$(MEMORY_BYTES)
+        - --witness
         env:
         - name: POD_NAME
           valueFrom:

@@ -11,5 +11,5 @@ spec:
       zones: [eu-west-a, eu-west-b]
       storage: { size: 100Gi, storageClassName: fast }
       resources: { requests: { cpu: "2", memory: 8Gi }, limits: { memory: 8Gi } }
-    - { name: us-east, cells: 3 }
+    - { name: us-east, cells: 3, witness: true }
   routers: { replicas: 4, serviceType: LoadBalancer, resources: { limits: { memory: 1Gi } } }

@@ -90,8 +90,11 @@ impl Parser<'_> {
         } else if self.is("from") {
             condition = format!("database = {}", self.shown_database()?);
         }
-        let details =
-            if self.eat_all(&["with", "details"]) { ", domicile, bytes, state, placement, witnesses" } else { "" };
+        let details = if self.eat_all(&["with", "details"]) {
+            ", domicile, bytes, state, placement, witnesses"
+        } else {
+            ""
+        };
         Ok(format!(
             "SELECT table_name, index_name, region, range_id, leaseholder, leaseholder_region, replicas, \
              replica_regions, start_key, end_key{details} \

@@ -128,11 +128,13 @@ impl Story {
             let conducting = calls::conduct(cluster.clone(), network.clone(), act.clone(), rng.random());
 
             let admin = cluster.process(&network, CLIENTS, region);
-            let story = Story { cluster: cluster.clone(), network, admin, rows: Arc::default(), doomed: region };
+            let story =
+                Story { cluster: cluster.clone(), network, admin, rows: Arc::default(), doomed: region };
             tell(&story, &act, &mut rng).await?;
 
             act.set(Phase::End);
-            let harm = conducting.await.map_err(|e| Failure::Wrong(format!("the conductor panicked: {e}")))?;
+            let harm =
+                conducting.await.map_err(|e| Failure::Wrong(format!("the conductor panicked: {e}")))?;
             Ok(Report {
                 trace: cluster.trace.take(),
                 virtual_s: cluster.time().elapsed().as_secs(),

@@ -52,14 +52,16 @@ impl Story {
 
         self.lose_region(AWAY);
         self.await_writes("with one large region").await?;
-        let split = async || self.admin.db.send(vec![self.split_at_the_end()], REQUEST_MS).await.map_err(text);
+        let split =
+            async || self.admin.db.send(vec![self.split_at_the_end()], REQUEST_MS).await.map_err(text);
         self.eventually("a range is not split", split).await?;
         sleep(Duration::from_secs(rng.random_range(0..AWAY_SECONDS_MAX))).await;
 
         self.cluster.bring_back();
         self.lose_region(LOST);
         self.await_writes("from the log of the witness").await?;
-        self.eventually("rows are lost", async || self.rows.check_present(&self.admin.db, OPEN).await).await?;
+        self.eventually("rows are lost", async || self.rows.check_present(&self.admin.db, OPEN).await)
+            .await?;
         self.check_witness_has_no_rows()?;
         self.cluster.failure().map_or(Ok(()), |failure| Err(Failure::Wrong(failure)))
     }
@@ -83,7 +85,8 @@ impl Story {
     fn check_witness_has_no_rows(&self) -> Result<(), Failure> {
         let (first, last) = (rows::key(OPEN, 0), rows::key(OPEN, u64::MAX));
         for host in self.hosts_in(WITNESS_REGION) {
-            if self.cluster.disk(host).state.range(Keyspace::Versions, &first, &last, false).next().is_some() {
+            if self.cluster.disk(host).state.range(Keyspace::Versions, &first, &last, false).next().is_some()
+            {
                 return Err(Failure::Wrong(format!("the witness on {host} keeps rows")));
             }
         }
