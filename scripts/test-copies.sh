@@ -5,6 +5,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 # shellcheck source=scripts/checks.sh
 . scripts/checks.sh
+bin=${MERIDIAN:-bin/meridian}
 work=$(mktemp -d)
 dir=$work/six
 export BASE_PORT=${BASE_PORT:-$((27000 + RANDOM % 100 * 30))}
@@ -70,7 +71,7 @@ stands_still() { { sql "$url" "insert into entries values (0)" 2>&1 || true; } |
 until_true "a write is refused by name" 120 stands_still
 is "a new client reads the past" t "$(sql "$url" "select count(*) >= 20 from entries as of system time '$past'")"
 
-repair() { bin/meridian cell repair --lost "$lost" --join "$join" --certs "$dir/certs/admin" "$@" >"$work/said" 2>&1; }
+repair() { "$bin" cell repair --lost "$lost" --join "$join" --certs "$dir/certs/admin" "$@" >"$work/said" 2>&1; }
 repair || fail "a repair is planned"
 is "the plan loses no commit" 1 "$(grep -c "no acknowledged commit is lost" "$work/said")"
 repair --yes || fail "the cluster is repaired"
@@ -79,7 +80,7 @@ touch "$work/enough"
 wait $writer
 is "every acknowledged row is there" "" "$(comm -23 <(sort "$work/acknowledged") <(sql "$url" "select id from entries" | sort))"
 
-timeout 60 bin/meridian cell --store "$dir/cell1" --region local --zone a --join "$join" --certs "$dir/certs/cell1" \
+timeout 60 "$bin" cell --store "$dir/cell1" --region local --zone a --join "$join" --certs "$dir/certs/cell1" \
   --listen "127.0.0.1:$((BASE_PORT + 1))" >"$work/said" 2>&1 || true
 grep -q "was given up" "$work/said" || fail "a lost cell is refused"
 ok "a lost cell is refused"
