@@ -206,6 +206,25 @@ async fn mistakes_and_damage_are_named_and_leave_nothing_behind() {
     job(&admin, restore).await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_backup_builds_on_one_that_was_made_while_there_was_no_sequence() {
+    let (demo, folder) = (Demo::start(), tempfile::tempdir().unwrap());
+    let (admin, shop) = shop(&demo, folder.path()).await;
+    let backup = "backup database shop into location vault";
+    job(&admin, backup).await;
+
+    run(&shop, "drop table customers, orders cascade").await;
+    let between = rows(&shop, "select clock_timestamp()").await;
+    run(&shop, "create table notes (id serial primary key)").await;
+    run(&shop, "insert into notes default values").await;
+    job(&admin, &format!("{backup} with incremental")).await;
+    job(&admin, &format!("{backup} as of system time '{between}'")).await;
+
+    job(&admin, "restore database shop from location vault with new_db_name = 'again'").await;
+    let again = session(&demo, 0, "again").await.0;
+    assert_eq!(rows(&again, "insert into notes default values returning id > 1").await, "t");
+}
+
 /// From the headers of the data files.
 fn domiciles_in(folder: &Path) -> BTreeSet<Vec<u8>> {
     data_files(folder).into_iter().map(|path| std::fs::read(path).unwrap()[8..12].to_vec()).collect()

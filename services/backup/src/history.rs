@@ -38,12 +38,33 @@ impl Stage {
 }
 
 /// When the keys of a span belong to the subject, within a window.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Life {
     /// The start of the window, unless they begin to belong later.
     pub since: Timestamp,
     /// `Timestamp::MAX` if they still do at its end.
     pub until: Timestamp,
+    /// When they belong again after a break, the oldest first. The span of sequences has one while its domicile has no sequence.
+    pub returns: Vec<Timestamp>,
+}
+
+impl Life {
+    fn unbroken(since: Timestamp, until: Timestamp) -> Life {
+        Life { since, until, returns: Vec::new() }
+    }
+
+    /// From when on the keys belong without a break.
+    pub fn last_start(&self) -> Timestamp {
+        self.returns.last().copied().unwrap_or(self.since)
+    }
+
+    /// Adds a time that begins no earlier than those that it has.
+    fn prolong(&mut self, since: Timestamp, until: Timestamp) {
+        if since > self.until {
+            self.returns.push(since);
+        }
+        self.until = self.until.max(until);
+    }
 }
 
 pub type Lives = BTreeMap<Span, Life>;
@@ -120,8 +141,8 @@ impl History {
         self.objects.iter().flat_map(move |(id, stages)| {
             stages.iter().enumerate().filter_map(move |(position, stage)| {
                 let until = stages.get(position + 1).map_or(Timestamp::MAX, |next| next.at);
-                let life = Life { since: stage.at.max(self.from), until };
-                Some((*id, stage.kind()?, life)).filter(|_| life.since < until)
+                let since = stage.at.max(self.from);
+                Some((*id, stage.kind()?, Life::unbroken(since, until))).filter(|_| since < until)
             })
         })
     }
@@ -148,15 +169,17 @@ impl History {
         let temporary: BTreeSet<u32> =
             self.stages().filter(|(_, kind, _)| is_temporary(kind)).map(|(id, ..)| id).collect();
 
-        for (id, kind, life) in self.stages() {
+        let mut stages: Vec<_> = self.stages().collect();
+        stages.sort_by_key(|(_, _, life)| life.since);
+        for (id, kind, life) in stages {
             let Some((database_id, schema_id, spans)) = stored_in(id, kind) else { continue };
             let Some(opened) = opened.get(&database_id).filter(|_| !temporary.contains(&schema_id)) else {
                 continue;
             };
-            let life = Life { since: life.since.max(*opened), ..life };
-            for (domicile, span) in spans.into_iter().filter(|_| life.since < life.until) {
-                let known = all.entry(domicile).or_default().entry(span).or_insert(life);
-                *known = Life { since: known.since.min(life.since), until: known.until.max(life.until) };
+            let (since, until) = (life.since.max(*opened), life.until);
+            for (domicile, span) in spans.into_iter().filter(|_| since < until) {
+                let of_domicile = all.entry(domicile).or_default();
+                of_domicile.entry(span).or_insert(Life::unbroken(since, until)).prolong(since, until);
             }
         }
         all
@@ -306,7 +329,7 @@ impl Histories {
 mod tests {
     use super::*;
     use catalog::descriptor::{ElementState, TemporarySession};
-    use catalog::{IndexDescriptor, SchemaDescriptor, TableDescriptor};
+    use catalog::{IndexDescriptor, SchemaDescriptor, SequenceDescriptor, TableDescriptor};
 
     const DATABASE: u32 = 20_000;
     const TABLE: u32 = 20_010;
@@ -353,7 +376,7 @@ mod tests {
     }
 
     fn life_of(history: &History, index: u32) -> Option<Life> {
-        history.lives().get(&HOME)?.get(&key::index_span(HOME, TABLE, index)).copied()
+        history.lives().get(&HOME)?.get(&key::index_span(HOME, TABLE, index)).cloned()
     }
 
     #[test]
@@ -367,8 +390,27 @@ mod tests {
                 (TABLE, 60, table(None)),
             ],
         );
-        assert_eq!(life_of(&history, 1), Some(Life { since: t(10), until: Timestamp::MAX }));
-        assert_eq!(life_of(&history, 2), Some(Life { since: t(30), until: t(60) }));
+        assert_eq!(life_of(&history, 1), Some(Life::unbroken(t(10), Timestamp::MAX)));
+        assert_eq!(life_of(&history, 2), Some(Life::unbroken(t(30), t(60))));
+    }
+
+    #[test]
+    fn the_span_of_sequences_has_a_break_while_there_is_none() {
+        let sequence = |dropped| {
+            DescriptorKind::Sequence(SequenceDescriptor {
+                database_id: DATABASE,
+                domicile_id: HOME.0,
+                dropped,
+                ..Default::default()
+            })
+        };
+        let mut versions = vec![(DATABASE, 1, database("shop", 0))];
+        for (id, made, dropped) in [(TABLE, 60, 80), (TABLE + 1, 2, 30), (TABLE + 2, 30, 40)] {
+            versions.extend([(id, made, sequence(false)), (id, dropped, sequence(true))]);
+        }
+
+        let lives = history(DATABASE, versions).lives();
+        assert_eq!(lives[&HOME][&counters_span(HOME)], Life { since: t(10), until: t(80), returns: vec![t(60)] });
     }
 
     #[test]
@@ -377,7 +419,7 @@ mod tests {
         assert!(history(0, closed.clone()).lives().is_empty());
 
         let opened = history(0, [closed, vec![(DATABASE, 40, database("shop", 0))]].concat());
-        assert_eq!(life_of(&opened, 1), Some(Life { since: t(40), until: Timestamp::MAX }));
+        assert_eq!(life_of(&opened, 1), Some(Life::unbroken(t(40), Timestamp::MAX)));
     }
 
     #[test]

@@ -95,11 +95,16 @@ pub async fn commit(cx: &Context, order: &Order, commit: &Commit, report: &Repor
 
     for (domicile, mut lives) in writing.shares(&history) {
         lives.retain(|span, _| *span == counters_span(domicile));
-        if step.window.is_copy() {
-            layers.extend(writing.spans(domicile, &lives, step.window, None).await?);
+
+        // A backup dates no copy back, because retention spares only those of its layers that reach to its moment.
+        let is_new = lives.values().any(|life| life.last_start() > step.window.from);
+        let mut from = step.start();
+        if is_new && !step.window.has_history {
+            from = step.window.to;
+            layers.extend(writing.spans(domicile, &lives, Window::copy(from), None).await?);
         }
-        if step.start() < commit.counters_until {
-            let window = Window::history(step.start(), commit.counters_until);
+        if from < commit.counters_until {
+            let window = Window::history(from, commit.counters_until);
             layers.extend(writing.spans(domicile, &lives, window, None).await?);
         }
     }
@@ -140,10 +145,11 @@ impl Writing<'_> {
     ) -> SqlResult<Vec<LayerRef>> {
         let (mut copied, mut followed) = (BTreeMap::<Timestamp, Vec<Span>>::new(), Vec::new());
         for (span, life) in lives {
-            let is_new = window.is_copy() || life.since > window.from;
+            let since = if window.has_history { life.since } else { life.last_start() };
+            let is_new = window.is_copy() || since > window.from;
             if is_new {
                 copied
-                    .entry(if window.has_history { life.since } else { window.to })
+                    .entry(if window.has_history { since } else { window.to })
                     .or_default()
                     .push(span.clone());
             }
@@ -160,13 +166,16 @@ impl Writing<'_> {
             page.iter_mut().for_each(|version| version.at = version.at.min(copies.to))
         };
         let mut layers = self.layers(domicile, copies, reads, &date_back, position_key).await?;
+        if window.has_history {
+            layers.extend(self.copies_after_breaks(domicile, lives, window.from).await?);
+        }
 
         if !followed.is_empty() {
             let is_short = |life: &Life| life.since > window.from || life.until != Timestamp::MAX;
-            let short: BTreeMap<Key, Life> = lives
+            let short: BTreeMap<Key, &Life> = lives
                 .iter()
                 .filter(|(_, life)| is_short(life))
-                .map(|(span, life)| (span.start.clone(), *life))
+                .map(|(span, life)| (span.start.clone(), life))
                 .collect();
             let is_alive = |version: &Version| {
                 let life = version.key.get(..INDEX_PREFIX_LEN).and_then(|prefix| short.get(prefix));
@@ -176,6 +185,28 @@ impl Writing<'_> {
 
             let reads = vec![Read { spans: followed, from: window.from, to: window.to }];
             layers.extend(self.layers(domicile, window, reads, &keep_alive, None).await?);
+        }
+        Ok(layers)
+    }
+
+    /// A restore may build on a backup that was made during a break, and so lacks the span.
+    async fn copies_after_breaks(
+        &self,
+        domicile: DomicileId,
+        lives: &Lives,
+        after: Timestamp,
+    ) -> SqlResult<Vec<LayerRef>> {
+        let mut returning = BTreeMap::<Timestamp, Vec<Span>>::new();
+        for (span, life) in lives {
+            for at in life.returns.iter().filter(|at| **at > after) {
+                returning.entry(*at).or_default().push(span.clone());
+            }
+        }
+
+        let (mut layers, unchanged) = (Vec::new(), |_: &mut Vec<Version>| {});
+        for (to, spans) in returning {
+            let reads = vec![Read { spans, from: Timestamp::ZERO, to }];
+            layers.extend(self.layers(domicile, Window::copy(to), reads, &unchanged, None).await?);
         }
         Ok(layers)
     }
