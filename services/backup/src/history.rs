@@ -118,10 +118,23 @@ impl History {
     }
 
     fn add(&mut self, id: u32, at: Timestamp, stored: Option<Descriptor>) {
-        let descriptor = stored.and_then(|stored| self.own_part(stored)).map(Arc::new);
+        let lasting = stored.filter(|stored| !self.is_surely_temporary(stored));
+        let descriptor = lasting.and_then(|stored| self.own_part(stored)).map(Arc::new);
         if descriptor.is_some() || self.objects.contains_key(&id) {
             self.objects.entry(id).or_default().push(Stage { at, descriptor });
         }
+    }
+
+    /// Sessions can make temporary tables by the million, so a history does not keep them. Descriptors are read in the order of their
+    /// ids, and only a schema with a lesser id is known to every reader. The other temporary objects are left out later.
+    fn is_surely_temporary(&self, stored: &Descriptor) -> bool {
+        let schema_id = match &stored.kind {
+            Some(DescriptorKind::Table(own)) => own.schema_id,
+            Some(DescriptorKind::Sequence(own)) => own.schema_id,
+            _ => return false,
+        };
+        let schema = self.objects.get(&schema_id).and_then(|stages| stages.first()?.kind());
+        schema_id < stored.id && schema.is_some_and(is_temporary)
     }
 
     /// What the subject's backup holds of a descriptor. That of a database knows roles by name, and has no password.
@@ -164,8 +177,6 @@ impl History {
                 all.entry(domicile).or_default();
             }
         }
-        let is_temporary =
-            |kind: &DescriptorKind| matches!(kind, DescriptorKind::Schema(own) if own.temporary.is_some());
         let temporary: BTreeSet<u32> =
             self.stages().filter(|(_, kind, _)| is_temporary(kind)).map(|(id, ..)| id).collect();
 
@@ -234,6 +245,10 @@ impl History {
 
 pub fn descriptor_id(key: &[u8]) -> u32 {
     key.last_chunk::<4>().map_or(0, |bytes| u32::from_be_bytes(*bytes))
+}
+
+fn is_temporary(kind: &DescriptorKind) -> bool {
+    matches!(kind, DescriptorKind::Schema(own) if own.temporary.is_some())
 }
 
 pub fn is_open(database: &DatabaseDescriptor) -> bool {
@@ -432,7 +447,9 @@ mod tests {
         });
         let versions =
             vec![(DATABASE, 1, database("shop", 0)), (DATABASE + 1, 20, schema), (TABLE, 20, table(None))];
-        assert_eq!(life_of(&history(DATABASE, versions), 1), None);
+        let history = history(DATABASE, versions);
+        assert_eq!(life_of(&history, 1), None);
+        assert!(!history.objects.contains_key(&TABLE));
     }
 
     #[test]
