@@ -21,7 +21,8 @@ use schema::Report;
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::time::Duration;
-use tables::error::{SqlError, SqlResult};
+use tables::error::{SqlError, SqlResult, SqlState};
+use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::{Instant, sleep};
 use txn::{ChangesOptions, ChangesReader, ChangesSource, Hindered, ReaderOptions};
 
@@ -29,6 +30,8 @@ const DOMICILES_AT_ONCE: usize = 8;
 const PAGE_BYTES: u64 = 2 << 20;
 /// How often a reader is asked what it waits for.
 const NOTE_EVERY: Duration = Duration::from_secs(1);
+/// A large task that waits longer for one thing gives up its attempt, and with it its turn. An open transaction is passed sooner.
+const HINDERED_MAX: Duration = Duration::from_secs(20);
 /// A full backup that takes longer estimates how many rows it has.
 const ESTIMATE_AFTER: Duration = Duration::from_secs(2);
 
@@ -60,11 +63,13 @@ struct Writing<'a> {
     series: Series,
     step: &'a Step,
     report: &'a Report,
+    /// Each of its layers may be large, and so needs a turn at the site.
+    takes_turns: bool,
 }
 
 pub async fn write(cx: &Context, order: &Order, step: &Step, report: &Report) -> SqlResult<Answer> {
-    let writing =
-        Writing { cx, site: &order.site, series: cx.series(&order.site, &order.series).await?, step, report };
+    let series = cx.series(&order.site, &order.series).await?;
+    let writing = Writing { cx, site: &order.site, series, step, report, takes_turns: !step.is_current };
     let history = writing.history().await?;
     let mut shares = writing.shares(&history);
     for (domicile, lives) in &mut shares {
@@ -88,9 +93,8 @@ pub async fn write(cx: &Context, order: &Order, step: &Step, report: &Report) ->
 }
 
 pub async fn commit(cx: &Context, order: &Order, commit: &Commit, report: &Report) -> SqlResult<Answer> {
-    let step = &commit.step;
-    let writing =
-        Writing { cx, site: &order.site, series: cx.series(&order.site, &order.series).await?, step, report };
+    let (step, series) = (&commit.step, cx.series(&order.site, &order.series).await?);
+    let writing = Writing { cx, site: &order.site, series, step, report, takes_turns: false };
     let (history, mut layers) = (writing.history().await?, commit.layers.clone());
 
     for (domicile, mut lives) in writing.shares(&history) {
@@ -128,8 +132,6 @@ impl Writing<'_> {
     }
 
     async fn rows(&self, domicile: DomicileId, lives: &Lives) -> SqlResult<Vec<LayerRef>> {
-        let is_large = !self.step.is_current && !lives.is_empty();
-        let _turn = if is_large { Some(self.cx.turn_at(self.site).await) } else { None };
         let position_key =
             (self.step.kind() == Kind::Full).then(|| records::position_key(domicile, self.step.job_id));
         self.spans(domicile, lives, self.step.window, position_key).await
@@ -232,7 +234,8 @@ impl Writing<'_> {
         }
 
         let writer = LayerWriter::new(&self.series, domicile, window);
-        let mut sink = Sink { writing: self, domicile, writer, position, position_key };
+        let turn = self.turn().await;
+        let mut sink = Sink { writing: self, domicile, writer, position, position_key, turn };
         let hindered = Hindered::default();
         let written = async {
             for read in reads {
@@ -243,13 +246,17 @@ impl Writing<'_> {
         tokio::select! {
             biased;
             written = written => written?,
-            never = self.show(&hindered) => match never {},
+            error = self.watch(&hindered) => return Err(error),
         }
 
         self.report.set_note(String::new());
-        let Sink { writer, mut position, .. } = sink;
+        let Sink { writer, mut position, turn: _turn, .. } = sink;
         position.layers.push(writer.finish().await.map_err(of_bucket)?);
         Ok(position.layers)
+    }
+
+    async fn turn(&self) -> Option<OwnedSemaphorePermit> {
+        if self.takes_turns { Some(self.cx.turn_at(self.site).await) } else { None }
     }
 
     fn reader(&self, read: &Read, spans: Vec<Span>, window: Window, hindered: &Hindered) -> ChangesReader {
@@ -263,9 +270,9 @@ impl Writing<'_> {
         ChangesReader::new(self.cx.db.clone(), spans, read.from, read.to, options)
     }
 
-    /// Keeps the report's note in step with what a reader waits for.
-    async fn show(&self, hindered: &Hindered) -> Infallible {
-        let mut shown = None;
+    /// Keeps the report's note in step with what a reader waits for. It returns if that has kept a turn unused for too long.
+    async fn watch(&self, hindered: &Hindered) -> SqlError {
+        let (mut shown, mut since) = (None, Instant::now());
         loop {
             sleep(NOTE_EVERY).await;
             let hindrance = hindered.get();
@@ -274,7 +281,12 @@ impl Writing<'_> {
                     hindrance.map(|hindrance| format!("waits for {hindrance}")).unwrap_or_default(),
                 );
             }
-            shown = hindrance;
+
+            if hindrance != shown {
+                (shown, since) = (hindrance, Instant::now());
+            } else if let Some(hindrance) = hindrance.filter(|_| self.takes_turns && since.elapsed() > HINDERED_MAX) {
+                return SqlError::new(SqlState::SERIALIZATION_FAILURE, format!("the backup waits for {hindrance}"));
+            }
         }
     }
 
@@ -319,6 +331,7 @@ struct Sink<'a> {
     writer: LayerWriter,
     position: Position,
     position_key: Option<Key>,
+    turn: Option<OwnedSemaphorePermit>,
 }
 
 impl Sink<'_> {
@@ -357,7 +370,7 @@ impl Sink<'_> {
         Ok(())
     }
 
-    /// Finishes the layer, which has all of `covered`, and begins another at `next`.
+    /// Finishes the layer, which has all of `covered`, and begins another at `next`. Tasks that wait for a turn go first.
     async fn next_layer(&mut self, covered: Vec<Span>, next: &Key) -> SqlResult<()> {
         let new = LayerWriter::new(&self.writing.series, self.domicile, self.position.window);
         let mut full = std::mem::replace(&mut self.writer, new);
@@ -368,6 +381,9 @@ impl Sink<'_> {
         if let Some(key) = &self.position_key {
             self.writing.cx.db.put(key.clone(), self.position.encode_to_vec()).await?;
         }
+
+        drop(self.turn.take());
+        self.turn = self.writing.turn().await;
         Ok(())
     }
 }
