@@ -1,6 +1,7 @@
 //! The job of VERIFY BACKUP. It reads all files that a moment needs, or restores a database that never opens and compares it.
 
 use crate::context::Context;
+use crate::history::domiciles_of;
 use crate::moment::{self, HOUR_S};
 use crate::order::{Task, Verify};
 use crate::records;
@@ -11,8 +12,9 @@ use catalog::job::JobState;
 use futures::future::try_join_all;
 use schema::ServiceWorker;
 use tables::error::{SqlError, SqlResult, SqlState};
+use txn::history::AGE_MAX;
 
-/// The originals of an older moment are not held for the comparison, since a hold would keep the whole cluster from collecting.
+/// The originals of an older moment are not held for the comparison, since they may be collected before a hold is seen.
 const HELD_AGE_MAX_S: u64 = 3 * HOUR_S;
 
 pub async fn run(cx: &Context, worker: &ServiceWorker, mut work: Work) -> SqlResult<()> {
@@ -21,7 +23,7 @@ pub async fn run(cx: &Context, worker: &ServiceWorker, mut work: Work) -> SqlRes
         let sites = Sites::read(cx, worker, &work.location, Asker::Job).await?;
         let mut restore = Restore::begin(&sites, work).await?;
         match restore.work.level() {
-            VerifyLevel::Restore => rehearse(cx, &mut restore).await?,
+            VerifyLevel::Restore => rehearse(&sites, &mut restore).await?,
             VerifyLevel::Hashes | VerifyLevel::Decode => read_files(&sites, &mut restore).await?,
         }
         work = Work { is_checked: true, ..restore.work };
@@ -72,25 +74,21 @@ async fn read_files(sites: &Sites<'_>, restore: &mut Restore<'_>) -> SqlResult<(
     Ok(())
 }
 
-async fn rehearse(cx: &Context, restore: &mut Restore<'_>) -> SqlResult<()> {
-    let (at, is_own) = (restore.source.moment, restore.source.about.origin == records::origin(&cx.db).await?);
-    let rehearsed = async {
-        restore.build().await?;
-        let verdict = if is_own {
-            compare(restore).await?
-        } else {
-            "not compared: another cluster has made the backup"
-        };
-        let remarks = std::mem::take(&mut restore.work.detail);
-        restore.work.detail =
-            format!("restored, checked and {verdict}{}{remarks}", if remarks.is_empty() { "" } else { "; " });
-        Ok::<_, SqlError>(())
-    };
-
-    match is_own && moment::seconds_between(at, cx.now()) < HELD_AGE_MAX_S {
-        true => txn::history::keep(&cx.db, at, Box::pin(rehearsed)).await,
-        false => Box::pin(rehearsed).await,
+async fn rehearse(sites: &Sites<'_>, restore: &mut Restore<'_>) -> SqlResult<()> {
+    let (cx, source) = (sites.cx, &restore.source);
+    let is_own = source.about.origin == records::origin(&cx.db).await?;
+    if is_own && moment::seconds_between(source.moment, cx.now()) < HELD_AGE_MAX_S {
+        let originals: Vec<_> = source.databases.iter().flat_map(|(_, database)| domiciles_of(database)).collect();
+        sites.worker.hold(&originals, source.moment, AGE_MAX).await?;
     }
+
+    Box::pin(restore.build()).await?;
+    let verdict =
+        if is_own { Box::pin(compare(restore)).await? } else { "not compared: another cluster has made the backup" };
+    let remarks = std::mem::take(&mut restore.work.detail);
+    restore.work.detail =
+        format!("restored, checked and {verdict}{}{remarks}", if remarks.is_empty() { "" } else { "; " });
+    Ok(())
 }
 
 /// # Errors
