@@ -135,7 +135,9 @@ impl Filling<'_> {
                 position = Position { next: end, rows: position.rows + count };
                 report.advance(count);
             }
-            if kept.elapsed() >= KEEP_POSITION_EVERY {
+
+            // Replicas of GLOBAL rows that lack the blocks may still serve the present. The last write returns when that time has passed.
+            if is_last || kept.elapsed() >= KEEP_POSITION_EVERY {
                 db.put(position_key.clone(), prost::Message::encode_to_vec(&position)).await?;
                 kept = Instant::now();
             }
