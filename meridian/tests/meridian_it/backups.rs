@@ -236,7 +236,8 @@ async fn backups_that_wait_for_a_prepared_transaction_let_another_pass() {
     let backup = "backup database shop into location vault";
     let (one, other) = (session(&demo, 0, "app").await.0, session(&demo, 0, "app").await.0);
     let passes = async {
-        let waiting = "select count(*) from meridian_catalog.backup_jobs where error like '%waits for transaction%'";
+        let waiting =
+            "select count(*) from meridian_catalog.backup_jobs where error like '%waits for transaction%'";
         until(&admin, waiting, "2").await;
         job(&admin, "backup database app into location vault").await;
         run(&shop, "commit prepared 'open'").await;

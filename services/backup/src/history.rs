@@ -425,7 +425,10 @@ mod tests {
         }
 
         let lives = history(DATABASE, versions).lives();
-        assert_eq!(lives[&HOME][&counters_span(HOME)], Life { since: t(10), until: t(80), returns: vec![t(60)] });
+        assert_eq!(
+            lives[&HOME][&counters_span(HOME)],
+            Life { since: t(10), until: t(80), returns: vec![t(60)] }
+        );
     }
 
     #[test]

@@ -78,13 +78,17 @@ async fn rehearse(sites: &Sites<'_>, restore: &mut Restore<'_>) -> SqlResult<()>
     let (cx, source) = (sites.cx, &restore.source);
     let is_own = source.about.origin == records::origin(&cx.db).await?;
     if is_own && moment::seconds_between(source.moment, cx.now()) < HELD_AGE_MAX_S {
-        let originals: Vec<_> = source.databases.iter().flat_map(|(_, database)| domiciles_of(database)).collect();
+        let originals: Vec<_> =
+            source.databases.iter().flat_map(|(_, database)| domiciles_of(database)).collect();
         sites.worker.hold(&originals, source.moment, AGE_MAX).await?;
     }
 
     Box::pin(restore.build()).await?;
-    let verdict =
-        if is_own { Box::pin(compare(restore)).await? } else { "not compared: another cluster has made the backup" };
+    let verdict = if is_own {
+        Box::pin(compare(restore)).await?
+    } else {
+        "not compared: another cluster has made the backup"
+    };
     let remarks = std::mem::take(&mut restore.work.detail);
     restore.work.detail =
         format!("restored, checked and {verdict}{}{remarks}", if remarks.is_empty() { "" } else { "; " });

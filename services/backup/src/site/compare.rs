@@ -3,6 +3,7 @@
 
 use super::stored::Stored;
 use crate::context::Context;
+use crate::failure::{is_collected, is_transient};
 use crate::order::{Answer, Check, Order, Part};
 use crate::transplant::Transplant;
 use catalog::Descriptor;
@@ -28,7 +29,8 @@ pub async fn check(cx: &Context, asked: &Check, report: &Report) -> SqlResult<An
     let checked = async {
         let mut answer = Answer::default();
         for id in &asked.table_ids {
-            let findings = schema::check_here(&cx.db, *id, DomicileId(asked.domicile_id), asked.at).await?;
+            let findings = schema::check_here(&cx.db, *id, DomicileId(asked.domicile_id), asked.at).await;
+            let findings = findings.map_err(|error| without_values(*id, error))?;
             report.advance(findings.first().map_or(0, |rows| rows.checked));
             for finding in findings {
                 let Finding { name, kind, missing, dangling, wrong, duplicate, violating, .. } = finding;
@@ -43,6 +45,15 @@ pub async fn check(cx: &Context, asked: &Check, report: &Report) -> SqlResult<An
         Ok::<_, SqlError>(answer)
     };
     txn::history::keep(&cx.db, asked.at, Box::pin(checked)).await
+}
+
+/// What a module or an expression says about a row may name its values, and the row of a job lies in all regions.
+fn without_values(table_id: u32, error: SqlError) -> SqlError {
+    if is_transient(&error) || is_collected(&error) || error.code().as_str().starts_with("XX") {
+        return error;
+    }
+    let text = format!("the check of restored table {table_id} has failed with SQLSTATE {}", error.code());
+    SqlError::new(error.code(), text)
 }
 
 /// The originals are read by plain scans, so that no fault of the read of changes can hide on both sides.
@@ -128,4 +139,17 @@ fn add(mut sums: Sums, rows: Vec<Row>, transplant: Option<&Transplant>) -> SqlRe
         runtime::background::step();
     }
     Ok(sums)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tables::error::SqlState;
+
+    #[test]
+    fn a_failed_check_names_no_value() {
+        let said = |code| without_values(7, SqlError::new(code, "SECRET")).0.message;
+        assert!(!said(SqlState::INVALID_PARAMETER_VALUE).contains("SECRET"));
+        assert_eq!(said(SqlState::SERIALIZATION_FAILURE), "SECRET");
+    }
 }

@@ -284,8 +284,13 @@ impl Writing<'_> {
 
             if hindrance != shown {
                 (shown, since) = (hindrance, Instant::now());
-            } else if let Some(hindrance) = hindrance.filter(|_| self.takes_turns && since.elapsed() > HINDERED_MAX) {
-                return SqlError::new(SqlState::SERIALIZATION_FAILURE, format!("the backup waits for {hindrance}"));
+            } else if let Some(hindrance) =
+                hindrance.filter(|_| self.takes_turns && since.elapsed() > HINDERED_MAX)
+            {
+                return SqlError::new(
+                    SqlState::SERIALIZATION_FAILURE,
+                    format!("the backup waits for {hindrance}"),
+                );
             }
         }
     }
