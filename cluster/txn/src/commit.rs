@@ -136,8 +136,9 @@ impl Coordinator {
         self.start_heartbeat();
         self.ensure_records().await?;
         let delegations = local.iter().map(|domicile| self.end(*domicile, TxnStatus::Delegated, &[]));
-        let (flushed, records) =
-            futures::future::join(self.flush(), futures::future::join_all(delegations)).await;
+        let (delegating, proving) =
+            (futures::future::join_all(delegations), Box::pin(self.prove_deferred_early()));
+        let (flushed, records, ()) = futures::future::join3(self.flush(), delegating, proving).await;
         flushed?;
 
         // A delegation that has failed is sent again before the decision, which then deals with its error.
@@ -149,6 +150,21 @@ impl Coordinator {
             }
         }
         Ok(delegated)
+    }
+
+    /// Proves the deferred reads up to the read timestamp, which spares the decision a round trip unless the writes are pushed. What
+    /// fails here is tried again before the decision, which then deals with the error.
+    async fn prove_deferred_early(&self) {
+        let (reads, at) = {
+            let state = self.state.lock();
+            (state.deferred_refreshes().collect::<Vec<_>>(), state.read_ts)
+        };
+        if matches!(self.are_unchanged(&reads, at).await, Ok(true)) {
+            // A commit defers no further reads.
+            for (_, proved_to) in &mut self.state.lock().deferred {
+                proved_to.forward(at);
+            }
+        }
     }
 
     /// Ends a transaction that has written nothing. It must have read below `below`, unless that is zero.

@@ -226,7 +226,7 @@ impl Coordinator {
     }
 
     /// Whether these reads are the same at `at`. If so, they stay so.
-    pub(super) async fn are_unchanged(&self, reads: &[Refresh], at: Timestamp) -> Result<bool, TxnError> {
+    pub(crate) async fn are_unchanged(&self, reads: &[Refresh], at: Timestamp) -> Result<bool, TxnError> {
         let behind: Vec<&Refresh> = reads.iter().filter(|read| read.from < at).collect();
         for lot in behind.chunks(REFRESH_SPANS_MAX) {
             let mut header = {

@@ -151,6 +151,8 @@ fn steps_of_blocks_and_of_sessions_stay_within_their_round_trips() {
             let begin = format!("BEGIN ISOLATION LEVEL {level}");
             let block = format!("{UPDATE_AT_HOME}; SELECT v FROM everywhere WHERE id = 1; COMMIT");
             assert_step(&client, [&begin, &block, ""], 0).await;
+            assert_step(&client, [&format!("{begin}; {UPDATE_ABROAD}; {UPDATE_AT_HOME}"), "COMMIT", ""], 3)
+                .await;
         }
 
         let under_parent = "BEGIN ISOLATION LEVEL READ COMMITTED; INSERT INTO child (parent) VALUES (1)";
@@ -158,7 +160,6 @@ fn steps_of_blocks_and_of_sessions_stay_within_their_round_trips() {
 
         let abroad = format!("BEGIN; {UPDATE_ABROAD}");
         assert_step(&client, [&abroad, UPDATE_AT_HOME, "ROLLBACK"], 0).await;
-        assert_step(&client, [&format!("{abroad}; {UPDATE_AT_HOME}"), "COMMIT", ""], 3).await;
 
         let (lock, unlock) = ("SELECT pg_advisory_lock(7)", "SELECT pg_advisory_unlock(7)");
         assert_step(&client, ["", lock, unlock], 2).await;
