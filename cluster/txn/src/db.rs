@@ -268,6 +268,17 @@ impl Db {
             Ok(closed)
         })
     }
+
+    /// A reader of what the surviving replicas have closed of `spans`, if the text of a read's `failure` says that the system domicile
+    /// stands still (`kv_client::route`). Nothing changes there meanwhile, but its last seconds may not be closed.
+    pub async fn reader_of_standstill(&self, failure: &str, spans: &[Span]) -> Option<Transaction> {
+        if !kv_client::route::names_system_standstill(failure) {
+            return None;
+        }
+        let (name, start) = ("the last closed state".to_owned(), Some(self.closed_near(spans).await.ok()?));
+        Some(self.begin(TxnOptions { name, start, follower_read: true, ..Default::default() }))
+    }
+
     /// Adds committed versions at `at`, below whatever writers have written since: see `kv::request::Ingest`. Returns the keys
     /// at which others have written.
     ///

@@ -16,8 +16,8 @@ use tokio::time::{Duration, Instant};
 
 /// Longer than a failover, and than most restarts of a process.
 const SILENT_MIN: Duration = Duration::from_secs(8);
-/// After so long the replicas that answer are asked again.
-const BELIEVED_FOR: Duration = Duration::from_secs(5);
+/// After so long the replicas that answer are asked again, which takes seconds. A silent one that answers ends the belief at once.
+const BELIEVED_FOR: Duration = Duration::from_secs(20);
 
 const STANDS_STILL: &str = "stands still";
 

@@ -9,7 +9,7 @@ use super::newest::{CatalogCache, Meanwhile, ROUNDS_MAX, apply_all};
 use crate::rows;
 use catalog::reserved;
 use futures::future::BoxFuture;
-use kv::Timestamp;
+use kv::{Span, Timestamp};
 use runtime::watch::{self, Kind};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -79,6 +79,27 @@ impl CatalogCache {
 
     /// Reads parts as of the version of `base`, and gives the reader too.
     async fn read_parts(&self, base: &CatalogSnapshot, parts: &[Lack]) -> SqlResult<(Loaded, Transaction)> {
+        let error = match self.read_parts_then_or_now(base, parts).await {
+            Err(error) => error,
+            loaded => return loaded,
+        };
+
+        // While the system domicile stands still, the time of `base` may be too new to be closed, or too old to be kept.
+        let spans = [reserved::descriptor_span(), Span::point(reserved::catalog_version_key())];
+        let Some(last) = self.db.reader_of_standstill(&error.0.message, &spans).await else {
+            return Err(error);
+        };
+        if rows::counter_value(last.get(reserved::catalog_version_key()).await?.as_deref())? != base.version {
+            return Err(error);
+        }
+        Ok((Box::pin(load::parts(&last, base, parts)).await?, last))
+    }
+
+    async fn read_parts_then_or_now(
+        &self,
+        base: &CatalogSnapshot,
+        parts: &[Lack],
+    ) -> SqlResult<(Loaded, Transaction)> {
         let then = self.near_reader(base.loaded_at);
         let error = match load::parts(&then, base, parts).await {
             Err(error) if is_collected(&error) => error,

@@ -135,10 +135,24 @@ impl TravelPolicies {
         verdict.map_err(KvError::TravelRefused)
     }
 
-    /// Reads what the catalog says of a table now.
+    /// Reads what the catalog says of a table now. While that stands still, its last closed state will do for rows that are no newer.
     async fn load(&self, journey: &Journey) -> Result<Known, KvError> {
+        let error = match self.load_by(&Reader::Db(&self.db), journey).await {
+            Err(error) => error,
+            known => return known,
+        };
+
+        let (failure, spans) = (error.to_string(), [reserved::descriptor_span()]);
+        let last = self.db.reader_of_standstill(&failure, &spans).await;
+        match last.filter(|last| !journey.read_ts.is_zero() && journey.read_ts <= last.read_ts()) {
+            Some(last) => Box::pin(self.load_by(&Reader::Transaction(&last), journey)).await,
+            None => Err(error),
+        }
+    }
+
+    async fn load_by(&self, reader: &Reader<'_>, journey: &Journey) -> Result<Known, KvError> {
         let (id, as_of) = (journey.table, journey.catalog_version);
-        let (found, is_current) = self.descriptor(id, journey.read_ts).await?;
+        let (found, is_current) = self.descriptor(reader, id, journey.read_ts).await?;
         let Some(DescriptorKind::Table(table)) = found else {
             // Only the transaction that makes it knows it.
             return Ok(Known { as_of, guarded: None });
@@ -147,7 +161,7 @@ impl TravelPolicies {
         else {
             return Ok(self.keep(id, Known { as_of, guarded: None }, is_current));
         };
-        let (found, _) = self.descriptor(module, journey.read_ts).await?;
+        let (found, _) = self.descriptor(reader, module, journey.read_ts).await?;
         let Some(DescriptorKind::PolicyModule(module)) = found else {
             let text = format!("policy module {module} of table \"{}\" does not exist", table.name);
             return Err(KvError::TravelRefused(no_answer(text, "")));
@@ -156,7 +170,7 @@ impl TravelPolicies {
         let module = match self.loaded(&module) {
             Some(module) => module,
             None => {
-                let read = read_module(&module, &Reader::Db(&self.db)).await;
+                let read = read_module(&module, reader).await;
                 PolicyModule::loaded(module, read.map_err(unasked)?)
             }
         };
@@ -185,16 +199,22 @@ impl TravelPolicies {
     /// of that time.
     async fn descriptor(
         &self,
+        reader: &Reader<'_>,
         id: u32,
         read_ts: Timestamp,
     ) -> Result<(Option<DescriptorKind>, bool), KvError> {
         let key = reserved::descriptor_key(id);
-        let now = self.db.get(key.clone()).await.map_err(unread)?;
-        let is_current = now.is_some();
+        let now = match reader {
+            Reader::Db(db) => db.get(key.clone()).await.map_err(unread)?,
+            Reader::Transaction(last) => last.get(key.clone()).await.map_err(unread)?,
+        };
+        let is_current = now.is_some() && matches!(reader, Reader::Db(_));
         let bytes = match now {
             None if !read_ts.is_zero() => {
                 let name = "a dropped table's policy".to_owned();
-                let then = self.db.begin(TxnOptions { name, start: Some(read_ts), ..Default::default() });
+                let options =
+                    TxnOptions { name, start: Some(read_ts), follower_read: true, ..Default::default() };
+                let then = self.db.begin(options);
                 then.get(key).await.map_err(unread)?
             }
             now => now,
