@@ -16,6 +16,7 @@ use kv::{
 };
 use parking_lot::Mutex;
 use std::{fmt, sync::Arc, time::Duration};
+use tokio::time::Instant;
 
 /// Of one request.
 const TIMEOUT_MS: u64 = 20_000;
@@ -26,6 +27,10 @@ const PAUSE_FIRST: Duration = Duration::from_millis(50);
 const PAUSE_MAX: Duration = Duration::from_secs(1);
 /// A replica that has not closed the wanted time after so long is cut off or behind, and its leaseholder is asked instead.
 const CLOSING_WAIT_MAX: Duration = Duration::from_secs(15);
+/// A range whose leader knows of a reader closes the past up to so long ago at least.
+const CLOSED_LAG_MAX_NS: u64 = 11_000_000_000;
+/// The least time between two announcements.
+const ANNOUNCE_EVERY: Duration = Duration::from_secs(5);
 
 /// Who answers a reader.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -107,7 +112,7 @@ pub struct ChangesReader {
     unread: Vec<Changes>,
     /// For the next request, so far.
     waited: Duration,
-    has_announced: bool,
+    announced: Option<Instant>,
 }
 
 impl ChangesReader {
@@ -142,7 +147,7 @@ impl ChangesReader {
                 _ => unread.push(Changes { span: span.clone(), ..any.clone() }),
             }
         }
-        ChangesReader { db, options, spans, to, unread, waited: Duration::ZERO, has_announced: false }
+        ChangesReader { db, options, spans, to, unread, waited: Duration::ZERO, announced: None }
     }
 
     /// All versions of lesser keys have been yielded; `None`: all have.
@@ -242,10 +247,14 @@ impl ChangesReader {
             None => self.show(range, &ask.span.start, Awaited::ClosedTimestamp),
         }
 
-        let has_closed_nothing = page.resolved == ask.from && page.undecided.is_empty();
-        if has_closed_nothing && self.source() == ChangesSource::NearReplicas && !self.has_announced {
-            self.has_announced = true;
+        // A follower that has closed a part of the window answers by itself, so its leader has never heard of this reader.
+        let now = self.db.clock().now().to_timestamp();
+        let is_untold = page.resolved == ask.from || page.resolved.add_ns(CLOSED_LAG_MAX_NS) < now;
+        let may_announce = self.source() == ChangesSource::NearReplicas
+            && self.announced.is_none_or(|at| at.elapsed() >= ANNOUNCE_EVERY);
+        if is_untold && page.undecided.is_empty() && may_announce {
             self.announce().await;
+            self.announced = Some(Instant::now());
         }
 
         let pause = self.waited.clamp(PAUSE_FIRST, PAUSE_MAX);

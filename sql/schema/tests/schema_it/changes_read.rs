@@ -366,6 +366,22 @@ fn a_reader_names_the_oldest_transaction_in_its_way_and_gets_past_any_number() {
 }
 
 #[test]
+fn a_range_that_falls_idle_within_a_window_closes_it_for_a_reader() {
+    in_peace(ONE_REGION, async |world| {
+        let (db, mut rows) = (&world.db, Rows::new());
+        let from = now(db);
+        sleep(Duration::from_secs(5)).await;
+        db.put(row(0), "value").await.unwrap();
+        sleep(Duration::from_secs(1)).await;
+
+        // After 15 s the reader would ask the leaseholder.
+        let read = replay_in_order(db, &mut rows, (from, now(db)), from_near_replicas());
+        timeout(Duration::from_secs(14), read).await.expect("the leader hears of the reader").unwrap();
+        assert!(rows.contains_key(&row(0)));
+    });
+}
+
+#[test]
 fn a_reader_waits_for_all_sleeping_ranges_at_once_and_wakes_none() {
     const RANGES: u32 = 16;
     in_peace(ONE_REGION, async |world| {
