@@ -226,23 +226,16 @@ async fn a_backup_builds_on_one_that_was_made_while_there_was_no_sequence() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn backups_that_wait_for_a_prepared_transaction_let_another_pass() {
+async fn a_backup_passes_a_prepared_transaction_and_the_next_has_its_rows() {
     let (demo, folder) = (Demo::start(), tempfile::tempdir().unwrap());
     let (admin, shop) = shop(&demo, folder.path()).await;
-    run(&admin, "create table other (id int primary key)").await;
+    let backup = "backup database shop into location vault with incremental";
     run(&shop, "begin; insert into scrap values (2); prepare transaction 'open'").await;
+    job(&admin, backup).await;
 
-    // Each statement's router works on its job, so the two take all turns there.
-    let backup = "backup database shop into location vault";
-    let (one, other) = (session(&demo, 0, "app").await.0, session(&demo, 0, "app").await.0);
-    let passes = async {
-        let waiting =
-            "select count(*) from meridian_catalog.backup_jobs where error like '%waits for transaction%'";
-        until(&admin, waiting, "2").await;
-        job(&admin, "backup database app into location vault").await;
-        run(&shop, "commit prepared 'open'").await;
-    };
-    tokio::join!(job(&one, backup), job(&other, backup), passes);
+    run(&shop, "commit prepared 'open'").await;
+    let next = job(&admin, backup).await;
+    assert_eq!((next.kind.as_str(), next.rows), ("incremental", 1));
 }
 
 /// From the headers of the data files.

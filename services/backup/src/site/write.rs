@@ -21,7 +21,7 @@ use schema::Report;
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::time::Duration;
-use tables::error::{SqlError, SqlResult, SqlState};
+use tables::error::{SqlError, SqlResult};
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::{Instant, sleep};
 use txn::{ChangesOptions, ChangesReader, ChangesSource, Hindered, ReaderOptions};
@@ -30,8 +30,6 @@ const DOMICILES_AT_ONCE: usize = 8;
 const PAGE_BYTES: u64 = 2 << 20;
 /// How often a reader is asked what it waits for.
 const NOTE_EVERY: Duration = Duration::from_secs(1);
-/// A large task that waits longer for one thing gives up its attempt, and with it its turn. An open transaction is passed sooner.
-const HINDERED_MAX: Duration = Duration::from_secs(20);
 /// A full backup that takes longer estimates how many rows it has.
 const ESTIMATE_AFTER: Duration = Duration::from_secs(2);
 
@@ -246,7 +244,7 @@ impl Writing<'_> {
         tokio::select! {
             biased;
             written = written => written?,
-            error = self.watch(&hindered) => return Err(error),
+            never = self.show(&hindered) => match never {},
         }
 
         self.report.set_note(String::new());
@@ -270,9 +268,9 @@ impl Writing<'_> {
         ChangesReader::new(self.cx.db.clone(), spans, read.from, read.to, options)
     }
 
-    /// Keeps the report's note in step with what a reader waits for. It returns if that has kept a turn unused for too long.
-    async fn watch(&self, hindered: &Hindered) -> SqlError {
-        let (mut shown, mut since) = (None, Instant::now());
+    /// Keeps the report's note in step with what a reader waits for.
+    async fn show(&self, hindered: &Hindered) -> Infallible {
+        let mut shown = None;
         loop {
             sleep(NOTE_EVERY).await;
             let hindrance = hindered.get();
@@ -281,17 +279,7 @@ impl Writing<'_> {
                     hindrance.map(|hindrance| format!("waits for {hindrance}")).unwrap_or_default(),
                 );
             }
-
-            if hindrance != shown {
-                (shown, since) = (hindrance, Instant::now());
-            } else if let Some(hindrance) =
-                hindrance.filter(|_| self.takes_turns && since.elapsed() > HINDERED_MAX)
-            {
-                return SqlError::new(
-                    SqlState::SERIALIZATION_FAILURE,
-                    format!("the backup waits for {hindrance}"),
-                );
-            }
+            shown = hindrance;
         }
     }
 
