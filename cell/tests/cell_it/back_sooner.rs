@@ -23,6 +23,8 @@ const KEEP_ALIVE: Duration = Duration::from_secs(3);
 struct Blind {
     cells: LocalPeers,
     to: AtomicU64,
+    /// Each begins at the root range.
+    lookups: AtomicU64,
 }
 
 #[async_trait]
@@ -40,6 +42,7 @@ impl CellTransport for Blind {
     }
 
     fn root_range(&self) -> Option<RangeDescriptor> {
+        self.lookups.fetch_add(1, Ordering::Relaxed);
         Some(first_range())
     }
 }
@@ -51,7 +54,8 @@ async fn started() -> (Arc<Cluster>, Arc<Blind>, Db, u64) {
     let c = Arc::new(c);
     c.begin().await;
 
-    let network = Arc::new(Blind { cells: c.peers.clone(), to: AtomicU64::new(0) });
+    let network =
+        Arc::new(Blind { cells: c.peers.clone(), to: AtomicU64::new(0), lookups: AtomicU64::new(0) });
     let (clock, entropy) = (c.clock(), Arc::new(SeededEntropy::new(9)));
     let sender = Distributor::new(network.clone(), clock.clone(), entropy.clone(), RouteOptions::default());
     let db = Db::new(sender, clock, entropy, DbOptions::default());
@@ -76,6 +80,17 @@ fn cut(c: &Cluster, is_cut: impl Fn(u64, u64) -> bool + Send + Sync + 'static) {
 
 fn forwarded(c: &Cluster, store: u64) -> u64 {
     c.cell(store).counters().batches_forwarded.load(Ordering::Relaxed)
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_client_waits_a_lost_lease_out_without_a_look_up() {
+    let (c, network, db, holder) = started().await;
+    let before = network.lookups.load(Ordering::Relaxed);
+    network.to.store(holder, Ordering::Relaxed);
+    c.crash(holder).await;
+
+    write(&db, 1).await;
+    assert_eq!(network.lookups.load(Ordering::Relaxed), before);
 }
 
 #[tokio::test(start_paused = true)]

@@ -51,6 +51,8 @@ struct Search {
     forward_to: Option<StoreId>,
     /// Replicas that got a second turn, to forward.
     asked_again: Vec<StoreId>,
+    /// A replica with the same descriptor has named a lease that still runs. So the descriptor is at most seconds old.
+    has_met_lease: bool,
 }
 
 impl Distributor {
@@ -155,10 +157,13 @@ impl Distributor {
         }
 
         call.waits_for(range.id().into());
-        self.cache.forget(range.id(), range.generation);
-        // A read of the past may fail where a majority would serve the present.
-        if !header.follower_read && !is_hint {
-            self.note_unserved(range);
+        // A look-up would wait for the system's lease, which is longer and may have been on the same cell.
+        if !search.has_met_lease {
+            self.cache.forget(range.id(), range.generation);
+            // A read of the past may fail where a majority would serve the present.
+            if !header.follower_read && !is_hint {
+                self.note_unserved(range);
+            }
         }
         self.check_majority(call, range)?;
         let last =
@@ -191,6 +196,8 @@ impl Distributor {
             return Ok(());
         };
         self.cache.learn_lease(range.id(), named);
+        search.has_met_lease |= descriptor.is_some_and(|theirs| theirs.generation == range.generation)
+            && self.clock.now().to_timestamp() < named.expiration;
         if self.needs_detour(range, named.store()) {
             if search.forward_to != Some(named.store()) && !search.asked_again.contains(&store) {
                 search.asked_again.push(store);
