@@ -71,7 +71,7 @@ impl StoreBucket {
         while let Some(cause) = link {
             if let Some(status) = (self.status_of)(cause) {
                 // 507 says that the bucket is full. A redirection says that it lies in another region.
-                return matches!(status, 300..500 | 501 | 507) && !matches!(status, 408 | 409 | 429);
+                return matches!(status, 300..=499 | 501 | 507) && !matches!(status, 408 | 409 | 429);
             }
             if let Some(error) = cause.downcast_ref::<io::Error>() {
                 let lasting =
