@@ -10,7 +10,7 @@ work=$(mktemp -d)
 export BASE_PORT=${BASE_PORT:-$((27000 + RANDOM % 100 * 30))}
 ntp_port=$((BASE_PORT + 28)) report_port=$((BASE_PORT + 29))
 cleanup() {
-  { jobs -p; cat "$work"/three/*.pid; } 2>/dev/null | xargs -r kill -9 2>/dev/null || true
+  for pid in $(jobs -p) $(cat "$work"/three/*.pid 2>/dev/null); do kill -9 "$pid" 2>/dev/null || true; done
   wait 2>/dev/null
   rm -rf "$work"
 }
