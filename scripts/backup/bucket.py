@@ -18,7 +18,8 @@ from xml.etree import ElementTree
 
 LOOPBACK = "127.0.0.1"
 S3_REGION = "us-east-1"
-POLL_S = 0.1
+# Most questions need a new session, and its log-in takes a router's time.
+POLL_S = 0.5
 REQUEST_TIMEOUT_S = 60
 
 

@@ -52,7 +52,8 @@ class Cluster:
             raise Failure("a cell does not come up")
 
     def process_id(self, cell: int) -> int | None:
-        with suppress(OSError):
+        # The file is empty for a moment while the cell is started again.
+        with suppress(OSError, ValueError):
             pid = int((self.home / f"cell{cell}.pid").read_text())
             if f"{self.home}/certs" in Path(f"/proc/{pid}/cmdline").read_text():
                 return pid

@@ -7,6 +7,8 @@ from dataclasses import dataclass
 from datetime import datetime
 from pathlib import Path
 
+import psycopg
+
 from .bucket import LOOPBACK, S3, S3_REGION, Failure, Folder, Store, until
 from .cluster import Cluster
 
@@ -119,8 +121,22 @@ def status(cluster: Cluster, database: str) -> Status:
     return Status(*rows[0]) if rows else Status(None, None, None, None)
 
 
-def await_restorable(cluster: Cluster, database: str, second: int) -> None:
+def log_reaches(cluster: Cluster, region: str, database: str, second: int) -> bool:
     try:
-        until("the log catches up", lambda: status(cluster, database).seconds().stop > second, JOB_TIMEOUT_S)
+        rows = cluster.ask(f"show backups in location {LOCATION}", region=region)
+    except psycopg.errors.IoError:
+        return False
+    return any((name, kind) == (database, "log") and last.timestamp() >= second for name, _, kind, _, last in rows)
+
+
+def await_restorable(cluster: Cluster, database: str, second: int) -> None:
+    """The last restorable moment may be that of a backup which is ahead of the log, so the buckets are asked too."""
+
+    def is_covered() -> bool:
+        regions = set(cluster.cells.values())
+        return status(cluster, database).seconds().stop > second and all(log_reaches(cluster, it, database, second) for it in regions)
+
+    try:
+        until("the log catches up", is_covered, JOB_TIMEOUT_S)
     except Failure as failure:
         raise Failure(f"{failure}: {status(cluster, database)}") from None

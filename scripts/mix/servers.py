@@ -105,7 +105,8 @@ class Servers:
             self.script("bench-postgres.sh", "stop", self.postgres_home)
 
     def process_id(self, cell: int) -> int | None:
-        with suppress(OSError):
+        # The file is empty for a moment while the cell is started again.
+        with suppress(OSError, ValueError):
             pid = int((self.cells / f"cell{cell}.pid").read_text())
             if f"{self.cells}/certs" in Path(f"/proc/{pid}/cmdline").read_text():
                 return pid
