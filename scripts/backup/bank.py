@@ -137,8 +137,13 @@ class Bank:
         return sum(transfer.acknowledged_at is not None for transfer in list(self.transfers.values()))
 
     def await_transfers(self, count: int) -> None:
+        """Fails if they stop, and not if a busy machine makes them slow."""
         wanted = self.acknowledged() + count
-        until(f"{count} more transfers are acknowledged", lambda: self.acknowledged() >= wanted)
+        while (seen := self.acknowledged()) < wanted:
+            until("another transfer is acknowledged", partial(self.has_more_than, seen))
+
+    def has_more_than(self, transfers: int) -> bool:
+        return self.acknowledged() > transfers
 
     def check(self, cluster: Cluster, database: str, moment: float) -> int:
         """The database is the bank as it was at that moment. Returns the number of its transfers."""
