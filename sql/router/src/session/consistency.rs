@@ -115,6 +115,35 @@ impl Session {
         }
     }
 
+    /// What a plan costs at each level, as a transaction of its own.
+    pub(super) fn costs_by_level(&self, plan: &Plan, catalog: &SessionCatalog) -> Vec<(String, Value)> {
+        let Some(database) = catalog.snapshot.database_by_id(catalog.database_id) else { return Vec::new() };
+        let (distances, ctx) = (self.services.distances.measured(), self.eval_context());
+        let region = self.services.options.region.as_str();
+        let is_alone = distances.keys().all(|other| other == region);
+        let gateway = Gateway { region, is_alone, database, snapshot: &catalog.snapshot, ctx: &ctx };
+
+        let clock = &self.shared.clock;
+        let (error_ns, lead_ns) = (clock.error().bound_ns, clock.max_offset_ns() + REPLICATION_NS);
+        let line = |level: Level, is_external: bool| {
+            let Some(forecast) = gateway.forecast(plan, level) else {
+                return "only for queries that lock nothing".to_owned();
+            };
+            let ahead_ns = if forecast.writes_global { lead_ns } else { 0 };
+            let has_rows = !plan.versions.is_empty();
+            let wait_ns = if is_external && has_rows { ahead_ns.max(error_ns) + error_ns } else { ahead_ns };
+            worded(&forecast, wait_ns, &distances)
+        };
+        let snapshot = if database.has_isolation_levels { Level::Snapshot } else { Level::Serializable };
+        let lines = [
+            ("External", line(Level::Serializable, true)),
+            ("Serializable", line(Level::Serializable, false)),
+            ("Snapshot", line(snapshot, false)),
+            ("Bounded Staleness", line(Level::BoundedStaleness, false)),
+        ];
+        lines.into_iter().map(|(name, text)| (name.to_owned(), Value::Text(text))).collect()
+    }
+
     /// Counts an attempt that has failed by a value within its uncertainty.
     pub(super) fn count_uncertainty(&self, error: &SqlError) {
         if let Some(TxnError::Restart { source: KvError::UncertainRead(_), .. }) = &error.0.txn {
