@@ -45,11 +45,13 @@ measure "PostgreSQL, from a checkpoint on" "$postgres_url" logged
 
 store=$(sql "$meridian_url" "select store_id from meridian_catalog.cells where region = 'c'")
 sql "$meridian_url" "create table piles (id uuid primary key default gen_random_uuid(), v text)"
+# Ten megabytes that compress no better than the rows above.
+sql "$meridian_url" "create table pile as select (select string_agg(md5(random()::text || i || j), '') from generate_series(1, 31) j) v from generate_series(1, 10000) i"
 is_ready() { curl -s "http://127.0.0.1:$((BASE_PORT + 13))/readyz" | grep -q "^ready"; }
 for megabytes in "$@"; do
   sql "$meridian_url" "select meridian_inject_fault('paused_apply', $store, '1 hour')" >/dev/null
   for _ in $(seq $((megabytes / 10))); do
-    sql "$meridian_url" "insert into piles (v) select (select string_agg(md5(random()::text || i), '') from generate_series(1, 31)) from generate_series(1, 10000) i"
+    sql "$meridian_url" "insert into piles (v) select v from pile"
   done
 
   pid=$(cat "$work/three/cell3.pid")
