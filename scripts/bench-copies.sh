@@ -44,7 +44,8 @@ measure Meridian "$meridian_url" replicated
 measure "PostgreSQL, from a checkpoint on" "$postgres_url" logged
 
 store=$(sql "$meridian_url" "select store_id from meridian_catalog.cells where region = 'c'")
-sql "$meridian_url" "create table piles (id uuid primary key default gen_random_uuid(), v text)"
+# A range that grew large would split, and the cell would then get snapshots instead of log.
+sql "$meridian_url" "create table piles (id uuid default gen_random_uuid(), v text, primary key (id hash)) split into 8 tablets"
 # Ten megabytes that compress no better than the rows above.
 sql "$meridian_url" "create table pile as select (select string_agg(md5(random()::text || i || j), '') from generate_series(1, 31) j) v from generate_series(1, 10000) i"
 is_ready() { curl -s "http://127.0.0.1:$((BASE_PORT + 13))/readyz" | grep -q "^ready"; }

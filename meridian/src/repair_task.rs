@@ -13,6 +13,8 @@ use std::time::Duration;
 
 /// For a cell to survey or revive all its ranges.
 const ANSWER: Duration = Duration::from_secs(120);
+/// A cell that is only busy must not pass for one that is gone.
+const DIALS_MAX: u32 = 4;
 /// Ranges that are shown one by one.
 const SHOWN_MAX: usize = 50;
 
@@ -44,7 +46,13 @@ impl Cells for Dialed {
         address: &str,
         request: wire::RepairRequest,
     ) -> Result<wire::RepairReply, AdminError> {
-        AdminClient::connect(&self.0, address, ANSWER).await?.repair(request).await
+        let mut connected = AdminClient::connect(&self.0, address, ANSWER).await;
+        for _ in 1..DIALS_MAX {
+            if connected.is_err() {
+                connected = AdminClient::connect(&self.0, address, ANSWER).await;
+            }
+        }
+        connected?.repair(request).await
     }
 }
 
