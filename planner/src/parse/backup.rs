@@ -7,9 +7,33 @@ use super::lexer::Tok;
 use super::parser::Parser;
 use crate::error::{PlanError, PlanErrorKind, Result};
 
+/// The first words of each statement, and its form for the hint of a syntax error. Other databases spell these statements otherwise.
+const FORMS: [(&[&str], &str); 6] = [
+    (&["backup"], "BACKUP { DATABASE name | CLUSTER } INTO LOCATION name"),
+    (&["restore"], "RESTORE { DATABASE name [ TABLES (name, ...) ] | CLUSTER } FROM LOCATION name"),
+    (&["verify", "backup"], "VERIFY BACKUP { DATABASE name | CLUSTER } IN LOCATION name"),
+    (&["show", "backups"], "SHOW BACKUPS IN LOCATION name"),
+    (&["create", "backup", "location"], "CREATE BACKUP LOCATION name [ FOR REGION \"name\" ] AT 'url'"),
+    (&["create", "backup", "schedule"], "CREATE BACKUP SCHEDULE name FOR { DATABASE name | CLUSTER } INTO LOCATION name"),
+];
+
 impl Parser<'_> {
     /// A statement on backups, if one begins here.
     pub(super) fn backup_statement(&mut self) -> Result<Option<Session>> {
+        let start = self.pos;
+        let error = match self.backup_command() {
+            Ok(command) => return Ok(command),
+            Err(error) => error,
+        };
+
+        self.pos = start;
+        Err(match FORMS.iter().find(|(words, _)| self.eat_all(words)) {
+            Some((_, form)) => error.with_hint(format!("The statement begins {form}.")),
+            None => error,
+        })
+    }
+
+    fn backup_command(&mut self) -> Result<Option<Session>> {
         let (statement, as_of) = if self.eat("backup") {
             let (scope, location) = (self.backup_scope()?, self.backup_location("into")?);
             let as_of = self.as_of()?;
@@ -182,6 +206,19 @@ mod tests {
         for region in ["'eu-west'", "\"eu-west\""] {
             let sql = format!("CREATE OR REPLACE BACKUP LOCATION main FOR REGION {region} AT 'file:///b'");
             assert_eq!(parsed(&sql), (wanted.clone(), false));
+        }
+    }
+
+    #[test]
+    fn a_syntax_error_shows_the_form() {
+        for (sql, form) in [
+            ("RESTORE TABLE orders FROM LOCATION main", "TABLES (name, ...)"),
+            ("BACKUP DATABASE shop INTO 'file:///b'", "INTO LOCATION name"),
+            ("SHOW BACKUPS", "IN LOCATION name"),
+            ("CREATE BACKUP LOCATION main FOR REGION eu-west AT 'file:///b'", "REGION \"name\""),
+        ] {
+            let error = crate::parse::parse(sql).unwrap_err();
+            assert!(error.0.hint.as_deref().is_some_and(|hint| hint.contains(form)), "{sql}: {error:?}");
         }
     }
 
