@@ -7,6 +7,8 @@ use kv::Timestamp;
 const SEARCHED_DAYS_MAX: u64 = 8 * 366;
 /// So that no time overflows.
 const SECONDS_MAX: u64 = 100 * 366 * DAY_S;
+const WEEKDAYS: [&str; 7] = ["sun", "mon", "tue", "wed", "thu", "fri", "sat"];
+const MONTHS: [&str; 12] = ["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Cron {
@@ -44,12 +46,12 @@ impl Cron {
         let words: Vec<&str> = text.split_whitespace().take(6).collect();
         let [minutes, hours, days, months, weekdays] = words[..] else { return None };
         // Sunday is 0 or 7.
-        let of_week = field(weekdays, 0, 7)?;
+        let of_week = field(&numbered(weekdays, &WEEKDAYS, 0), 0, 7)?;
         let fields = Fields {
             minutes: field(minutes, 0, 59)?,
             hours: field(hours, 0, 23)?,
             days: field(days, 1, 31)?,
-            months: field(months, 1, 12)?,
+            months: field(&numbered(months, &MONTHS, 1), 1, 12)?,
             weekdays: of_week | (of_week >> 7),
             takes_either_day: !days.starts_with('*') && !weekdays.starts_with('*'),
         };
@@ -97,6 +99,18 @@ fn month_and_day(day: u64) -> (u64, u64) {
     let of_year = of_era - (365 * year + year / 4 - year / 100);
     let from_march = (5 * of_year + 2) / 153;
     ((from_march + 2) % 12 + 1, of_year - (153 * from_march + 2) / 5 + 1)
+}
+
+/// A field with numbers for its names, of which the first stands for `least`.
+fn numbered(text: &str, names: &[&str], least: usize) -> String {
+    let number = |item: &str| {
+        let (word, separator) = item.split_at(item.trim_end_matches([',', '-', '/']).len());
+        match names.iter().position(|name| name.eq_ignore_ascii_case(word)) {
+            Some(index) => format!("{}{separator}", least + index),
+            None => item.to_owned(),
+        }
+    };
+    text.split_inclusive([',', '-', '/']).map(number).collect()
 }
 
 /// A list of `*`, `n` and `n-m`, each perhaps with `/step`.
@@ -157,6 +171,8 @@ mod tests {
             ("10-50/20 12 * * *", "2027-01-01 12:50:00+00"),
             ("0 3 * * 7", "2027-01-03 03:00:00+00"),
             ("0 0 15 * 1,2", "2027-01-04 00:00:00+00"),
+            ("0 2 * * SUN", "2027-01-03 02:00:00+00"),
+            ("0 2 * Mar,may mon-fri", "2027-03-01 02:00:00+00"),
             ("0 0 29 2 *", "2028-02-29 00:00:00+00"),
         ] {
             assert_eq!(moment::text(Cron::parse(text).unwrap().after(START)), next, "{text}");

@@ -85,8 +85,8 @@ impl<'a> Given<'a> {
     fn cron(&mut self, name: &'static str) -> SqlResult<Option<String>> {
         match self.take(name) {
             Some(value) if Cron::parse(value).is_none() => {
-                Err(invalid(format!("option {name} names no time that ever comes: \"{value}\""))
-                    .with_hint("Give cron's five fields in numbers, @hourly, @daily, @weekly, @monthly, or @every and a time."))
+                Err(invalid(format!("option {name} is no schedule, or one that is never due: \"{value}\""))
+                    .with_hint("Give cron's five fields, @hourly, @daily, @weekly, @monthly, or @every and a time."))
             }
             value => Ok(value.map(str::to_owned)),
         }
