@@ -14,7 +14,10 @@ const FORMS: [(&[&str], &str); 6] = [
     (&["verify", "backup"], "VERIFY BACKUP { DATABASE name | CLUSTER } IN LOCATION name"),
     (&["show", "backups"], "SHOW BACKUPS IN LOCATION name"),
     (&["create", "backup", "location"], "CREATE BACKUP LOCATION name [ FOR REGION \"name\" ] AT 'url'"),
-    (&["create", "backup", "schedule"], "CREATE BACKUP SCHEDULE name FOR { DATABASE name | CLUSTER } INTO LOCATION name"),
+    (
+        &["create", "backup", "schedule"],
+        "CREATE BACKUP SCHEDULE name FOR { DATABASE name | CLUSTER } INTO LOCATION name",
+    ),
 ];
 
 impl Parser<'_> {

@@ -8,7 +8,8 @@ const SEARCHED_DAYS_MAX: u64 = 8 * 366;
 /// So that no time overflows.
 const SECONDS_MAX: u64 = 100 * 366 * DAY_S;
 const WEEKDAYS: [&str; 7] = ["sun", "mon", "tue", "wed", "thu", "fri", "sat"];
-const MONTHS: [&str; 12] = ["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"];
+const MONTHS: [&str; 12] =
+    ["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Cron {

@@ -169,7 +169,8 @@ async fn put_schedule(
         return Err(no_location(&wanted.location));
     }
     if let Some(other) = others.iter().find(|other| is_for_same(other, wanted)) {
-        let text = format!("backup schedule \"{}\" already puts these backups into this location", other.name);
+        let text =
+            format!("backup schedule \"{}\" already puts these backups into this location", other.name);
         return Err(SqlError::new(SqlState::DUPLICATE_OBJECT, text));
     }
     if others.len() >= SCHEDULES_MAX {

@@ -86,7 +86,9 @@ impl<'a> Given<'a> {
         match self.take(name) {
             Some(value) if Cron::parse(value).is_none() => {
                 Err(invalid(format!("option {name} is no schedule, or one that is never due: \"{value}\""))
-                    .with_hint("Give cron's five fields, @hourly, @daily, @weekly, @monthly, or @every and a time."))
+                    .with_hint(
+                        "Give cron's five fields, @hourly, @daily, @weekly, @monthly, or @every and a time.",
+                    ))
             }
             value => Ok(value.map(str::to_owned)),
         }

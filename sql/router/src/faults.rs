@@ -75,14 +75,18 @@ fn milliseconds(argument: Option<&Datum>) -> Result<Option<i64>, DatumError> {
     }
 }
 
-/// The cell with a number, or else those of a region, or else those of a zone.
+/// The cell with a number, or else those of a region, or else those of a zone. Messages write a number as `s4`.
 fn stores_named(target: &Datum, cells: &[CellDescriptor]) -> Result<Vec<u64>, DatumError> {
     let name = match target.as_i64() {
         Some(number) => number.to_string(),
         None => target.as_str().unwrap_or_default().to_owned(),
     };
-    let labels: [fn(&CellDescriptor) -> String; 3] =
-        [|cell| cell.store_id.to_string(), |cell| cell.region.clone(), |cell| cell.zone.clone()];
+    let labels: [fn(&CellDescriptor) -> String; 4] = [
+        |cell| cell.store_id.to_string(),
+        |cell| cell.region.clone(),
+        |cell| cell.zone.clone(),
+        |cell| format!("s{}", cell.store_id),
+    ];
     for label in labels {
         let stores: Vec<u64> =
             cells.iter().filter(|cell| label(cell) == name).map(|cell| cell.store_id).collect();

@@ -149,7 +149,9 @@ impl Session {
         };
         if time.oldest() > latest {
             let ahead = (time.oldest().wall_ns - present.wall_ns).div_ceil(1_000_000);
-            return Err(invalid(format!("the time lies {ahead} ms in the future")));
+            let error = invalid(format!("the time lies {ahead} ms in the future"));
+            return Err(error
+                .with_hint("Compare it with now(). A time without a zone is in the session's time zone."));
         }
         Ok(time)
     }

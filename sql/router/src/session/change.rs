@@ -82,6 +82,9 @@ impl Session {
                 Box::pin(self.create_schema_with(wire, catalog, schema, elements, text)).await
             }
             Ddl::AlterRoleSet { .. } | Ddl::AlterDatabaseSet { .. } | Ddl::Routine(_) => {
+                if let Ddl::AlterRoleSet { variable, .. } | Ddl::AlterDatabaseSet { variable, .. } = ddl {
+                    self.warn_of_unknown_setting(variable);
+                }
                 let ddl = self.with_checked_setting(ddl)?;
                 Ok(Box::pin(self.ddl(catalog, text, &ddl)).await?.0)
             }

@@ -459,8 +459,20 @@ impl Session {
         }
         self.shared.set(name, values.as_deref(), local)?;
         self.check_consistency_in_time(name)?;
+        self.warn_of_unknown_setting(name);
         self.settled();
         Ok(())
+    }
+    /// Any name with a dot may be set, so a misspelt one of ours would pass unnoticed.
+    pub(super) fn warn_of_unknown_setting(&mut self, name: &str) {
+        let is_ours = name.split_once('.').is_some_and(|(prefix, _)| prefix.eq_ignore_ascii_case("meridian"));
+        if is_ours && super::parameter::find(name).is_none() {
+            let text = format!("\"{name}\" is no parameter of Meridian, and has no effect on it");
+            self.notice(
+                SqlError::warning(SqlState::UNDEFINED_OBJECT, text)
+                    .with_hint("SHOW ALL lists the parameters."),
+            );
+        }
     }
     /// Settings that were changed outside of a block stay.
     fn settled(&mut self) {
