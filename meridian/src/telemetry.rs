@@ -25,7 +25,7 @@ pub struct Options {
 
 /// Libraries speak of their own insides: only what is wrong there is of use. It is no fault that a replica that has stopped takes no
 /// messages, nor that a log ends in the middle of an entry after a crash.
-const LIBRARIES: [&str; 10] = [
+const LIBRARIES: [&str; 11] = [
     "openraft=error",
     "openraft::raft::raft_inner=off",
     "openraft::core::heartbeat::worker=off",
@@ -35,6 +35,7 @@ const LIBRARIES: [&str; 10] = [
     "raft_engine::file_pipe_log::pipe_builder=error",
     "h2=warn",
     "hyper=warn",
+    "object_store=warn",
     // Java ends every TLS connection with the alert `user_canceled`.
     "rustls::common_state=error",
 ];
