@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import contextmanager
 from dataclasses import dataclass, field
+from datetime import UTC
 from random import Random
 
 from . import markers
@@ -146,7 +147,9 @@ def no_row_abroad(trial: Trial) -> None:
 
 def damage(trial: Trial) -> None:
     """A file that is missing or damaged, and a wrong key, are errors that say so. Such a restore leaves nothing."""
-    site = trial.random.choice(trial.sites)
+    site, earlier = trial.random.choice(trial.sites), Job(trial.cluster, BACKUP).succeed().moment
+    assert earlier
+    last_whole = f"{earlier.astimezone(UTC):%Y-%m-%d %H:%M:%S}"
     file = trial.back_up(site)
     whole, file_name = site.store.get(file) or b"", file.rpartition("/")[2]
 
@@ -157,10 +160,10 @@ def damage(trial: Trial) -> None:
 
     middle = len(whole) // 2
     site.store.put(file, whole[:middle] + bytes([whole[middle] ^ 1]) + whole[middle + 1 :])
-    Job(trial.cluster, VERIFY).fail(DAMAGED, file_name)
+    Job(trial.cluster, VERIFY).fail(DAMAGED, file_name, last_whole)
     site.store.delete(file)
-    Job(trial.cluster, VERIFY).fail(DAMAGED, file_name)
-    restore_fails(file_name)
+    Job(trial.cluster, VERIFY).fail(DAMAGED, file_name, last_whole)
+    restore_fails(file_name, last_whole)
     site.store.put(file, whole)
 
     site.key_file.write_text(site.key[::-1])

@@ -134,7 +134,9 @@ def await_restorable(cluster: Cluster, database: str, second: int) -> None:
 
     def is_covered() -> bool:
         regions = set(cluster.cells.values())
-        return status(cluster, database).seconds().stop > second and all(log_reaches(cluster, it, database, second) for it in regions)
+        return status(cluster, database).seconds().stop > second and all(
+            log_reaches(cluster, it, database, second) for it in regions
+        )
 
     try:
         until("the log catches up", is_covered, JOB_TIMEOUT_S)
