@@ -48,6 +48,16 @@ spec:
 
               Names of pods and Services begin with its name, so that is short.
             properties:
+              clockSource:
+                description: >-
+                  Who tells cells and routers the error of their clocks, for external
+                  consistency. Without it, the node's kernel. A change restarts them, one after the other.
+                enum:
+                - Kernel
+                - NodeChrony
+                - null
+                nullable: true
+                type: string
               databases:
                 default:
                 - name: app
@@ -108,6 +118,47 @@ spec:
                       nullable: true
                       type: array
                       x-kubernetes-list-type: set
+                    restoreFrom:
+                      description: >-
+                        If the database does not exist, it is restored from this backup instead of
+                        being made empty; without `database` in it, from the backup of its own name. That
+                        happens once in the life of the cells' volumes, and never to a database that exists.
+                      nullable: true
+                      properties:
+                        asOf:
+                          description: >-
+                            The moment, such as 2027-01-05T14:02:00Z. Without it, the newest that can be
+                            restored.
+                          format: date-time
+                          maxLength: 40
+                          nullable: true
+                          type: string
+                        database:
+                          description: The name that the database had when it was backed up.
+                          maxLength: 63
+                          minLength: 1
+                          nullable: true
+                          type: string
+                        location:
+                          description: A BackupLocation of the Database that is restored into.
+                          maxLength: 63
+                          minLength: 1
+                          type: string
+                        regionMap:
+                          additionalProperties:
+                            type: string
+                          description: "For each region of the backup that is to become another: its name, and the new one. The new region's site must be the old region's bucket."
+                          type: object
+                        series:
+                          description: >-
+                            Says which one is meant, if several databases of that name were backed up
+                            there. `SHOW BACKUPS` lists the series.
+                          nullable: true
+                          pattern: ^[0-9a-f]{16}$
+                          type: string
+                      required:
+                      - location
+                      type: object
                     secretName:
                       description: >-
                         A Secret of yours whose key `password` is the owner's password. Without it, one
@@ -119,6 +170,7 @@ spec:
                       enum:
                       - Zone
                       - Region
+                      - ZoneAndNode
                       nullable: true
                       type: string
                     tables:
@@ -330,6 +382,10 @@ spec:
                         rule: >-
                           has(self.storageClassName) == has(oldSelf.storageClassName) &&
                           (!has(self.storageClassName) || self.storageClassName == oldSelf.storageClassName)
+                    witness:
+                      description: "Its cells vote and keep the log, but no rows: one small cell lets databases of two other regions say `survive: Region`. The log holds rows, so for residency the region has a copy."
+                      nullable: true
+                      type: boolean
                     zones:
                       description: "Failure domains within the region: values of the nodes' label topology.kubernetes.io/zone. Without them the region is one."
                       items:
@@ -352,6 +408,8 @@ spec:
                   x-kubernetes-validations:
                   - message: "a region needs at least as many cells as zones: add cells or name fewer zones"
                     rule: "!has(self.zones) || self.zones.size() <= self.cells"
+                  - message: "witness cannot change for cells that exist: add another region, then remove this one"
+                    rule: (has(self.witness) && self.witness) == (has(oldSelf.witness) && oldSelf.witness)
                 maxItems: 16
                 minItems: 1
                 type: array
@@ -360,12 +418,12 @@ spec:
                 x-kubernetes-list-type: map
               replicas:
                 default: 3
-                description: "Copies of each range of rows, each on another cell, spread over regions and zones: 3 survive the loss of one, 5 of two."
+                description: "Copies of each range of rows, each on another cell, spread over regions and zones: 3 survive the loss of one, 5 of two; 6 also keep every commit when three are lost."
                 format: int32
                 type: integer
                 x-kubernetes-validations:
-                - message: "replicas must be 3 or 5: an even number survives no more than the odd one below it"
-                  rule: self == 3 || self == 5
+                - message: "replicas must be 3, 5 or 6: four survive no more than three"
+                  rule: self == 3 || self == 5 || self == 6
               routers:
                 default:
                   replicas: 2
@@ -535,7 +593,7 @@ spec:
             type: object
             x-kubernetes-validations:
             - message: "regions have fewer cells than replicas: each copy of a range needs a cell of its own; add cells"
-              rule: self.regions.map(r, r.cells).sum() >= self.replicas
+              rule: "self.regions.map(r, has(r.witness) && r.witness ? 0 : r.cells).sum() >= self.replicas"
             - message: "a zone belongs to one region: name each zone once (a region without zones is a zone of its own name)"
               rule: "self.regions.all(a, self.regions.all(b, a.name == b.name || !(has(a.zones) ? a.zones : [a.name]).exists(z, z in (has(b.zones) ? b.zones : [b.name]))))"
             - message: "a zone cannot move to another region while its cells hold rows: add the region with new zones, then remove the old one"
@@ -553,7 +611,13 @@ spec:
                 'Region') || self.regions.all(r, r.cells >= self.replicas || (has(d.regions) &&
                 !(r.name in d.regions) && r.name != d.primaryRegion)))
             - message: "survive: Region needs at least three regions, with room for five copies of which no region has more than two: add regions or cells, or choose survive: Zone"
-              rule: "self.databases.all(d, !has(d.survive) || d.survive != 'Region' || self.regions.filter(r, !has(d.regions) || r.name in d.regions || (has(d.primaryRegion) && r.name == d.primaryRegion)).map(r, r.cells > 2 ? 2 : r.cells).sum() >= 5)"
+              rule: "self.databases.all(d, !has(d.survive) || d.survive != 'Region' || self.regions.filter(r, !has(d.regions) || r.name in d.regions || (has(d.primaryRegion) && r.name == d.primaryRegion)).map(r, has(r.witness) && r.witness ? 1 : r.cells > 2 ? 2 : r.cells).sum() >= 5)"
+            - message: "survive: ZoneAndNode needs six cells and three zones in each region of the database: add cells and zones, or choose survive: Zone"
+              rule: >-
+                self.databases.all(d, !has(d.survive) || d.survive != 'ZoneAndNode' ||
+                self.regions.all(r, (r.cells >= 6 && has(r.zones) && size(r.zones) >= 3) ||
+                (has(d.regions) && !(r.name in d.regions) && has(d.primaryRegion) && r.name !=
+                d.primaryRegion)))
             - message: schema[].database must be one of databases[].name
               rule: "!has(self.schema) || self.schema.all(s, !has(s.database) || self.databases.exists(d, d.name == s.database))"
             - message: "users[].name is the owner of a database already: remove it from users"
@@ -567,6 +631,32 @@ spec:
             description: What the operator last saw.
             nullable: true
             properties:
+              backups:
+                description: >-
+                  What can be restored, for each database and location that this cluster has
+                  backed up.
+                items:
+                  description: The moments that the backups of a database in one location cover.
+                  properties:
+                    database:
+                      description: Without it, the whole cluster.
+                      nullable: true
+                      type: string
+                    firstRestorable:
+                      description: The oldest moment. `SHOW BACKUPS` says whether all moments after it are covered.
+                      nullable: true
+                      type: string
+                    lastRestorable:
+                      description: The newest moment.
+                      nullable: true
+                      type: string
+                    location:
+                      description: The location's name in SQL.
+                      type: string
+                  required:
+                  - location
+                  type: object
+                type: array
               cells:
                 description: Ready cells of those wanted, such as 9/9.
                 nullable: true
@@ -578,7 +668,8 @@ spec:
               conditions:
                 description: >-
                   Ready, Progressing and Degraded, with a reason for programs and a message for
-                  people.
+                  people. With a BackupLocation or a BackupSchedule also BackupCurrent and
+                  RestoreProven.
                 items:
                   description: >-
                     Condition contains details for one aspect of the current state of this API
@@ -941,6 +1032,867 @@ spec:
         x-kubernetes-validations:
         - message: "metadata.name is the module's name in SQL, with underscores for hyphens: it must begin with a letter, have at most 63 characters and no dot"
           rule: self.metadata.name.matches('^[a-z]([-a-z0-9]{0,61}[a-z0-9])?$')
+    served: true
+    storage: true
+    subresources:
+      status: {}
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  annotations:
+    helm.sh/resource-policy: keep
+  name: backuplocations.meridiandb.dev
+spec:
+  group: meridiandb.dev
+  names:
+    categories:
+    - meridian
+    kind: BackupLocation
+    plural: backuplocations
+    singular: backuplocation
+  scope: Namespaced
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: .spec.databaseRef
+      name: Database
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].status
+      name: Ready
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].reason
+      name: Reason
+      type: string
+    - jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
+    name: v1alpha1
+    schema:
+      openAPIV3Schema:
+        description: >-
+          Where each region of a Database keeps its backups. Its name in SQL is
+          metadata.name with underscores for hyphens. Routers restart, one after the other, to mount
+          the Secrets and volumes of their region. Deleting it deletes no backup.
+        properties:
+          spec:
+            description: Buckets or volumes for backups.
+            properties:
+              databaseRef:
+                description: The Database, in the same namespace.
+                maxLength: 20
+                minLength: 1
+                type: string
+              sites:
+                description: "A bucket or a volume for each region. A region of a database with `placement: Restricted` must have one of its own."
+                items:
+                  description: A bucket or a volume.
+                  properties:
+                    account:
+                      description: "For Azure: the storage account."
+                      maxLength: 63
+                      minLength: 1
+                      nullable: true
+                      type: string
+                    ambientIdentity:
+                      default: false
+                      description: >-
+                        Uses the identity that the cloud gives to the routers' pods. Their
+                        ServiceAccount has the name of the Database.
+                      type: boolean
+                    bucketRegion:
+                      description: The cloud's name for the region of the bucket, such as eu-west-1.
+                      maxLength: 63
+                      minLength: 1
+                      nullable: true
+                      type: string
+                    ca:
+                      description: Certificates to trust for `endpoint`, as PEM.
+                      nullable: true
+                      properties:
+                        key:
+                          maxLength: 253
+                          pattern: ^[-_a-zA-Z0-9][-._a-zA-Z0-9]*$
+                          type: string
+                        name:
+                          maxLength: 253
+                          pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                          type: string
+                      required:
+                      - key
+                      - name
+                      type: object
+                    credentials:
+                      description: >-
+                        For S3, the lines `aws_access_key_id = ...` and `aws_secret_access_key = ...`;
+                        for GCS, the JSON key of a service account; for Azure, a line `account_key = ...`
+                        or `sas_token = ...`.
+                      nullable: true
+                      properties:
+                        key:
+                          maxLength: 253
+                          pattern: ^[-_a-zA-Z0-9][-._a-zA-Z0-9]*$
+                          type: string
+                        name:
+                          maxLength: 253
+                          pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                          type: string
+                      required:
+                      - key
+                      - name
+                      type: object
+                    encryptionKey:
+                      description: "Keys of at least 32 characters, one on each line. The first encrypts, and all decrypt. Keep a copy outside of this cluster: without it nothing can be restored. Without this field, backups are not encrypted."
+                      nullable: true
+                      properties:
+                        key:
+                          maxLength: 253
+                          pattern: ^[-_a-zA-Z0-9][-._a-zA-Z0-9]*$
+                          type: string
+                        name:
+                          maxLength: 253
+                          pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                          type: string
+                      required:
+                      - key
+                      - name
+                      type: object
+                    endpoint:
+                      description: >-
+                        The address of a server that is not the cloud's own, such as
+                        `https://minio.storage:9000`.
+                      maxLength: 500
+                      nullable: true
+                      pattern: ^https?://[^ @]+$
+                      type: string
+                    region:
+                      description: >-
+                        One of the Database's regions. Only its routers reach the site. Without it, the
+                        site takes the rows that have no site of their own and may leave their region,
+                        and all routers reach it.
+                      maxLength: 30
+                      minLength: 1
+                      nullable: true
+                      type: string
+                    url:
+                      description: "`s3://bucket/prefix`, `gs://bucket/prefix` or `az://container/prefix`."
+                      maxLength: 500
+                      nullable: true
+                      type: string
+                      x-kubernetes-validations:
+                      - message: "url begins with s3://, gs:// or az://, and has no user, password or query: those belong into the Secret of credentials"
+                        rule: self.matches('^(s3|gs|az)://[^ @?#]+$')
+                    volume:
+                      description: A folder on a volume, instead of a bucket.
+                      nullable: true
+                      properties:
+                        claimName:
+                          description: >-
+                            A PersistentVolumeClaim of yours. All routers of the site mount it, so on
+                            several nodes it must be ReadWriteMany.
+                          maxLength: 253
+                          pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                          type: string
+                        folder:
+                          description: Without it, the top of the volume.
+                          maxLength: 200
+                          nullable: true
+                          pattern: ^[-_a-zA-Z0-9]+(/[-_a-zA-Z0-9]+)*$
+                          type: string
+                      required:
+                      - claimName
+                      type: object
+                  type: object
+                  x-kubernetes-validations:
+                  - message: a site has either url or volume
+                    rule: has(self.url) != has(self.volume)
+                  - message: "a bucket needs either credentials or ambientIdentity: true"
+                    rule: "!has(self.url) || has(self.credentials) != self.ambientIdentity"
+                  - message: >-
+                      credentials, ambientIdentity, endpoint, bucketRegion, account and ca are for a
+                      url, not for a volume
+                    rule: "!has(self.volume) || !(has(self.credentials) || self.ambientIdentity || has(self.endpoint) || has(self.bucketRegion) || has(self.account) || has(self.ca))"
+                maxItems: 17
+                minItems: 1
+                type: array
+            required:
+            - databaseRef
+            - sites
+            type: object
+            x-kubernetes-validations:
+            - message: a region has one site, and only one site may be without a region
+              rule: "self.sites.all(a, self.sites.exists_one(b, has(a.region) ? has(b.region) && a.region == b.region : !has(b.region)))"
+          status:
+            description: What the operator last saw.
+            nullable: true
+            properties:
+              conditions:
+                description: "Ready: the database has it as the spec says. With a reason for programs and a message for people."
+                items:
+                  description: >-
+                    Condition contains details for one aspect of the current state of this API
+                    Resource.
+                  properties:
+                    lastTransitionTime:
+                      description: >-
+                        lastTransitionTime is the last time the condition transitioned from one status
+                        to another. This should be when the underlying condition changed.  If that is not
+                        known, then using the time when the API field changed is acceptable.
+                      format: date-time
+                      type: string
+                    message:
+                      description: >-
+                        message is a human readable message indicating details about the transition.
+                        This may be an empty string.
+                      type: string
+                    observedGeneration:
+                      description: >-
+                        observedGeneration represents the .metadata.generation that the condition was
+                        set based upon. For instance, if .metadata.generation is currently 12, but the
+                        .status.conditions[x].observedGeneration is 9, the condition is out of date with
+                        respect to the current state of the instance.
+                      format: int64
+                      type: integer
+                    reason:
+                      description: >-
+                        reason contains a programmatic identifier indicating the reason for the
+                        condition's last transition. Producers of specific condition types may define expected
+                        values and meanings for this field, and whether the values are considered a
+                        guaranteed API. The value should be a CamelCase string. This field may not be empty.
+                      type: string
+                    status:
+                      description: status of the condition, one of True, False, Unknown.
+                      type: string
+                    type:
+                      description: type of condition in CamelCase or in foo.example.com/CamelCase.
+                      type: string
+                  required:
+                  - lastTransitionTime
+                  - message
+                  - reason
+                  - status
+                  - type
+                  type: object
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+              observedGeneration:
+                description: The generation of the spec that all of this is about.
+                format: int64
+                nullable: true
+                type: integer
+            type: object
+        required:
+        - spec
+        title: BackupLocation
+        type: object
+        x-kubernetes-validations:
+        - message: "metadata.name is the location's name in SQL, with underscores for hyphens: it must begin with a letter, have at most 63 characters and no dot"
+          rule: self.metadata.name.matches('^[a-z]([-a-z0-9]{0,61}[a-z0-9])?$')
+    served: true
+    storage: true
+    subresources:
+      status: {}
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  annotations:
+    helm.sh/resource-policy: keep
+  name: backupschedules.meridiandb.dev
+spec:
+  group: meridiandb.dev
+  names:
+    categories:
+    - meridian
+    kind: BackupSchedule
+    plural: backupschedules
+    singular: backupschedule
+  scope: Namespaced
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: .spec.databaseRef
+      name: Database
+      type: string
+    - jsonPath: .spec.location
+      name: Location
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].status
+      name: Ready
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].reason
+      name: Reason
+      type: string
+    - jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
+    name: v1alpha1
+    schema:
+      openAPIV3Schema:
+        description: >-
+          Full and incremental backups, and a continuous log between them. The database
+          runs them itself, also while no operator does. Its name in SQL is k8s_ and
+          metadata.name with underscores for hyphens. Deleting it ends the schedule, and deletes
+          no backup. The status of the Database says what can be restored.
+        properties:
+          spec:
+            description: When a database is backed up, and for how long that is kept.
+            properties:
+              continuous:
+                default: true
+                description: Writes all changes between the backups too, so that any second can be restored.
+                type: boolean
+              database:
+                description: The database in it. Without it, all of them, with the roles.
+                maxLength: 63
+                minLength: 1
+                nullable: true
+                type: string
+              databaseRef:
+                description: The Database, in the same namespace.
+                maxLength: 20
+                minLength: 1
+                type: string
+              full:
+                default: "@daily"
+                description: "When a full backup begins: five fields of cron in UTC, `@hourly`, `@daily`, `@weekly`, `@monthly`, or such as `@every 6 h`. The first begins at once."
+                maxLength: 100
+                minLength: 1
+                type: string
+              hold:
+                default: 24h
+                description: >-
+                  For so long the cells keep old versions of rows for a bucket that takes
+                  nothing. After that the schedule begins anew with a full backup, and the time between
+                  cannot be restored.
+                pattern: ^[1-9][0-9]{0,5}[smhdw]$
+                type: string
+              incremental:
+                description: When an incremental backup begins, written like `full`.
+                maxLength: 100
+                minLength: 1
+                nullable: true
+                type: string
+              location:
+                description: A BackupLocation of the same Database.
+                maxLength: 63
+                minLength: 1
+                type: string
+              logEvery:
+                default: 10s
+                description: >-
+                  How often the continuous log is written, from 1s to 1h. Durations are a number
+                  and one of s, m, h, d and w.
+                pattern: ^[1-9][0-9]{0,5}[smhdw]$
+                type: string
+              paused:
+                default: false
+                description: Nothing is backed up while this is true.
+                type: boolean
+              retention:
+                default: 7d
+                description: Every moment of this long stays restorable. The newest full backup always stays.
+                pattern: ^[1-9][0-9]{0,5}[smhdw]$
+                type: string
+              verify:
+                description: >-
+                  When the newest backup is verified, written like `full`. The Database's
+                  condition RestoreProven says how that ended.
+                maxLength: 100
+                minLength: 1
+                nullable: true
+                type: string
+              verifyLevel:
+                description: How far a backup is verified.
+                enum:
+                - Hashes
+                - Decode
+                - Restore
+                nullable: true
+                type: string
+            required:
+            - databaseRef
+            - location
+            type: object
+            x-kubernetes-validations:
+            - message: verifyLevel needs verify, which says when
+              rule: "!has(self.verifyLevel) || has(self.verify)"
+            - message: "verifyLevel: Restore is for one database: name it, or choose Decode"
+              rule: "!has(self.verifyLevel) || self.verifyLevel != 'Restore' || has(self.database)"
+          status:
+            description: What the operator last saw.
+            nullable: true
+            properties:
+              conditions:
+                description: "Ready: the database has it as the spec says. With a reason for programs and a message for people."
+                items:
+                  description: >-
+                    Condition contains details for one aspect of the current state of this API
+                    Resource.
+                  properties:
+                    lastTransitionTime:
+                      description: >-
+                        lastTransitionTime is the last time the condition transitioned from one status
+                        to another. This should be when the underlying condition changed.  If that is not
+                        known, then using the time when the API field changed is acceptable.
+                      format: date-time
+                      type: string
+                    message:
+                      description: >-
+                        message is a human readable message indicating details about the transition.
+                        This may be an empty string.
+                      type: string
+                    observedGeneration:
+                      description: >-
+                        observedGeneration represents the .metadata.generation that the condition was
+                        set based upon. For instance, if .metadata.generation is currently 12, but the
+                        .status.conditions[x].observedGeneration is 9, the condition is out of date with
+                        respect to the current state of the instance.
+                      format: int64
+                      type: integer
+                    reason:
+                      description: >-
+                        reason contains a programmatic identifier indicating the reason for the
+                        condition's last transition. Producers of specific condition types may define expected
+                        values and meanings for this field, and whether the values are considered a
+                        guaranteed API. The value should be a CamelCase string. This field may not be empty.
+                      type: string
+                    status:
+                      description: status of the condition, one of True, False, Unknown.
+                      type: string
+                    type:
+                      description: type of condition in CamelCase or in foo.example.com/CamelCase.
+                      type: string
+                  required:
+                  - lastTransitionTime
+                  - message
+                  - reason
+                  - status
+                  - type
+                  type: object
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+              observedGeneration:
+                description: The generation of the spec that all of this is about.
+                format: int64
+                nullable: true
+                type: integer
+            type: object
+        required:
+        - spec
+        title: BackupSchedule
+        type: object
+        x-kubernetes-validations:
+        - message: "metadata.name becomes the schedule's name in SQL: it must begin with a letter, have at most 50 characters and no dot"
+          rule: self.metadata.name.matches('^[a-z]([-a-z0-9]{0,48}[a-z0-9])?$')
+    served: true
+    storage: true
+    subresources:
+      status: {}
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  annotations:
+    helm.sh/resource-policy: keep
+  name: backups.meridiandb.dev
+spec:
+  group: meridiandb.dev
+  names:
+    categories:
+    - meridian
+    kind: Backup
+    plural: backups
+    singular: backup
+  scope: Namespaced
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: .spec.databaseRef
+      name: Database
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].reason
+      name: State
+      type: string
+    - jsonPath: .status.job.percent
+      name: Percent
+      type: integer
+    - jsonPath: .status.job.moment
+      name: Moment
+      type: string
+    - jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
+    name: v1alpha1
+    schema:
+      openAPIV3Schema:
+        description: "One backup, made once. Deleting this resource neither stops the job nor deletes files: CANCEL JOB and a schedule's retention do that."
+        properties:
+          spec:
+            description: One backup.
+            properties:
+              database:
+                description: The database in it. Without it, all of them, with the roles.
+                maxLength: 63
+                minLength: 1
+                nullable: true
+                type: string
+              databaseRef:
+                description: The Database, in the same namespace.
+                maxLength: 20
+                minLength: 1
+                type: string
+              incremental:
+                default: false
+                description: >-
+                  Only what has changed since the last backup. Where there is none to build on,
+                  the backup is a full one.
+                type: boolean
+              location:
+                description: A BackupLocation of the same Database.
+                maxLength: 63
+                minLength: 1
+                type: string
+            required:
+            - databaseRef
+            - location
+            type: object
+            x-kubernetes-validations:
+            - message: "a Backup runs once, so its spec cannot change: make another"
+              rule: self == oldSelf
+          status:
+            description: What the operator last saw.
+            nullable: true
+            properties:
+              conditions:
+                description: "Ready: the job has succeeded. The reasons Succeeded, Failed and Cancelled are final; any other says what is waited for."
+                items:
+                  description: >-
+                    Condition contains details for one aspect of the current state of this API
+                    Resource.
+                  properties:
+                    lastTransitionTime:
+                      description: >-
+                        lastTransitionTime is the last time the condition transitioned from one status
+                        to another. This should be when the underlying condition changed.  If that is not
+                        known, then using the time when the API field changed is acceptable.
+                      format: date-time
+                      type: string
+                    message:
+                      description: >-
+                        message is a human readable message indicating details about the transition.
+                        This may be an empty string.
+                      type: string
+                    observedGeneration:
+                      description: >-
+                        observedGeneration represents the .metadata.generation that the condition was
+                        set based upon. For instance, if .metadata.generation is currently 12, but the
+                        .status.conditions[x].observedGeneration is 9, the condition is out of date with
+                        respect to the current state of the instance.
+                      format: int64
+                      type: integer
+                    reason:
+                      description: >-
+                        reason contains a programmatic identifier indicating the reason for the
+                        condition's last transition. Producers of specific condition types may define expected
+                        values and meanings for this field, and whether the values are considered a
+                        guaranteed API. The value should be a CamelCase string. This field may not be empty.
+                      type: string
+                    status:
+                      description: status of the condition, one of True, False, Unknown.
+                      type: string
+                    type:
+                      description: type of condition in CamelCase or in foo.example.com/CamelCase.
+                      type: string
+                  required:
+                  - lastTransitionTime
+                  - message
+                  - reason
+                  - status
+                  - type
+                  type: object
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+              job:
+                description: The job in the database, once it has begun.
+                nullable: true
+                properties:
+                  bytes:
+                    description: Bytes, once it has ended.
+                    format: int64
+                    nullable: true
+                    type: integer
+                  id:
+                    description: As `SHOW JOBS` and `CANCEL JOB` know it.
+                    type: string
+                  kind:
+                    description: full, incremental or restore.
+                    type: string
+                  moment:
+                    description: The moment that was backed up or restored.
+                    nullable: true
+                    type: string
+                  percent:
+                    description: How far it is.
+                    format: int32
+                    type: integer
+                  rows:
+                    description: Rows, once it has ended.
+                    format: int64
+                    nullable: true
+                    type: integer
+                  series:
+                    description: The series that it belongs to, as in `SHOW BACKUPS`.
+                    nullable: true
+                    type: string
+                required:
+                - id
+                - kind
+                - percent
+                type: object
+              observedGeneration:
+                description: The generation of the spec that all of this is about.
+                format: int64
+                nullable: true
+                type: integer
+            type: object
+        required:
+        - spec
+        title: Backup
+        type: object
+    served: true
+    storage: true
+    subresources:
+      status: {}
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  annotations:
+    helm.sh/resource-policy: keep
+  name: restores.meridiandb.dev
+spec:
+  group: meridiandb.dev
+  names:
+    categories:
+    - meridian
+    kind: Restore
+    plural: restores
+    singular: restore
+  scope: Namespaced
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: .spec.databaseRef
+      name: Database
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].reason
+      name: State
+      type: string
+    - jsonPath: .status.job.percent
+      name: Percent
+      type: integer
+    - jsonPath: .status.job.moment
+      name: Moment
+      type: string
+    - jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
+    name: v1alpha1
+    schema:
+      openAPIV3Schema:
+        description: >-
+          Makes a new database from a backup, once. It never overwrites one. Deleting
+          this resource neither stops the job nor drops the database.
+        properties:
+          spec:
+            description: One restore.
+            properties:
+              acceptProblems:
+                default: false
+                description: >-
+                  Opens the database although its check finds that rows, indexes and constraints
+                  disagree.
+                type: boolean
+              databaseRef:
+                description: The Database that gets the new database, in the same namespace.
+                maxLength: 20
+                minLength: 1
+                type: string
+              from:
+                description: >-
+                  The backup. Without `database` in it, all databases and roles of a backup of
+                  the whole cluster.
+                properties:
+                  asOf:
+                    description: >-
+                      The moment, such as 2027-01-05T14:02:00Z. Without it, the newest that can be
+                      restored.
+                    format: date-time
+                    maxLength: 40
+                    nullable: true
+                    type: string
+                  database:
+                    description: The name that the database had when it was backed up.
+                    maxLength: 63
+                    minLength: 1
+                    nullable: true
+                    type: string
+                  location:
+                    description: A BackupLocation of the Database that is restored into.
+                    maxLength: 63
+                    minLength: 1
+                    type: string
+                  regionMap:
+                    additionalProperties:
+                      type: string
+                    description: "For each region of the backup that is to become another: its name, and the new one. The new region's site must be the old region's bucket."
+                    type: object
+                  series:
+                    description: >-
+                      Says which one is meant, if several databases of that name were backed up
+                      there. `SHOW BACKUPS` lists the series.
+                    nullable: true
+                    pattern: ^[0-9a-f]{16}$
+                    type: string
+                required:
+                - location
+                type: object
+              newName:
+                description: The name of the new database. Without it, the name that it had.
+                maxLength: 63
+                minLength: 1
+                nullable: true
+                type: string
+              skipExisting:
+                default: false
+                description: A restore of all databases leaves out those that exist, instead of failing.
+                type: boolean
+              tables:
+                description: Only these tables, each as `orders` or `sales.orders`, without quotes.
+                items:
+                  maxLength: 127
+                  minLength: 1
+                  type: string
+                maxItems: 100
+                minItems: 1
+                nullable: true
+                type: array
+            required:
+            - databaseRef
+            - from
+            type: object
+            x-kubernetes-validations:
+            - message: "a Restore runs once, so its spec cannot change: make another"
+              rule: self == oldSelf
+            - message: newName and tables need from.database
+              rule: has(self.from.database) || !(has(self.newName) || has(self.tables))
+            - message: "skipExisting is for a restore of all databases: leave out from.database"
+              rule: "!has(self.from.database) || !self.skipExisting"
+          status:
+            description: What the operator last saw.
+            nullable: true
+            properties:
+              conditions:
+                description: "Ready: the job has succeeded. The reasons Succeeded, Failed and Cancelled are final; any other says what is waited for."
+                items:
+                  description: >-
+                    Condition contains details for one aspect of the current state of this API
+                    Resource.
+                  properties:
+                    lastTransitionTime:
+                      description: >-
+                        lastTransitionTime is the last time the condition transitioned from one status
+                        to another. This should be when the underlying condition changed.  If that is not
+                        known, then using the time when the API field changed is acceptable.
+                      format: date-time
+                      type: string
+                    message:
+                      description: >-
+                        message is a human readable message indicating details about the transition.
+                        This may be an empty string.
+                      type: string
+                    observedGeneration:
+                      description: >-
+                        observedGeneration represents the .metadata.generation that the condition was
+                        set based upon. For instance, if .metadata.generation is currently 12, but the
+                        .status.conditions[x].observedGeneration is 9, the condition is out of date with
+                        respect to the current state of the instance.
+                      format: int64
+                      type: integer
+                    reason:
+                      description: >-
+                        reason contains a programmatic identifier indicating the reason for the
+                        condition's last transition. Producers of specific condition types may define expected
+                        values and meanings for this field, and whether the values are considered a
+                        guaranteed API. The value should be a CamelCase string. This field may not be empty.
+                      type: string
+                    status:
+                      description: status of the condition, one of True, False, Unknown.
+                      type: string
+                    type:
+                      description: type of condition in CamelCase or in foo.example.com/CamelCase.
+                      type: string
+                  required:
+                  - lastTransitionTime
+                  - message
+                  - reason
+                  - status
+                  - type
+                  type: object
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+              job:
+                description: The job in the database, once it has begun.
+                nullable: true
+                properties:
+                  bytes:
+                    description: Bytes, once it has ended.
+                    format: int64
+                    nullable: true
+                    type: integer
+                  id:
+                    description: As `SHOW JOBS` and `CANCEL JOB` know it.
+                    type: string
+                  kind:
+                    description: full, incremental or restore.
+                    type: string
+                  moment:
+                    description: The moment that was backed up or restored.
+                    nullable: true
+                    type: string
+                  percent:
+                    description: How far it is.
+                    format: int32
+                    type: integer
+                  rows:
+                    description: Rows, once it has ended.
+                    format: int64
+                    nullable: true
+                    type: integer
+                  series:
+                    description: The series that it belongs to, as in `SHOW BACKUPS`.
+                    nullable: true
+                    type: string
+                required:
+                - id
+                - kind
+                - percent
+                type: object
+              observedGeneration:
+                description: The generation of the spec that all of this is about.
+                format: int64
+                nullable: true
+                type: integer
+            type: object
+        required:
+        - spec
+        title: Restore
+        type: object
     served: true
     storage: true
     subresources:
