@@ -286,6 +286,9 @@ async fn each_region_logs_into_its_own_folder_and_another_cluster_restores_any_m
     let admin = session(&other, 0, "app").await.0;
     add_site(&admin, "us-east", eu.path()).await;
     add_site(&admin, "eu-west", us.path()).await;
+    for sql in ["restore cluster from location vault", "verify backup database shop in location vault"] {
+        refused(&admin, sql, "55000", "holds the rows of region").await;
+    }
     let swapped = "region_map = 'eu-west=us-east, us-east=eu-west'";
     let restore = format!("restore cluster from location vault as of system time '{before}' with {swapped}");
     job(&admin, &restore).await;

@@ -244,6 +244,9 @@ pub struct Found {
     /// The end of its newest root. If that lies after `last`, a root is missing.
     #[prost(message, required, tag = "7")]
     pub reached: Timestamp,
+    /// The region of the site that wrote that root, as in `About::homes`. `None`: it has only the catalog.
+    #[prost(string, optional, tag = "8")]
+    pub home: Option<String>,
 }
 
 /// A row of the catalog.

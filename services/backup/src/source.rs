@@ -130,12 +130,35 @@ impl Source {
         Ok(needed)
     }
 
+    /// # Errors
+    /// 55000: the site names the bucket that another one has written.
+    fn require_own_rows(
+        &self,
+        all: &[Site],
+        options: &RestoreOptions,
+        site: &Site,
+        found: &Found,
+    ) -> SqlResult<()> {
+        let Some(held) = &found.home else { return Ok(()) };
+        for domicile in self.databases.iter().flat_map(|(_, database)| domiciles_of(database)) {
+            if let Some(home) = self.about.homes.get(&domicile.0).filter(|home| *home != held)
+                && self.site_with(all, options, domicile)? == Some(site)
+            {
+                let (name, held, home) = (site_name(site), rows_of(held), rows_of(home));
+                let error = not_now(format!("{name} at {} holds {held}, not {home}", site.url));
+                return Err(error.with_hint("Give each site the URL that it had when the backup was made."));
+            }
+        }
+        Ok(())
+    }
+
     /// Goes back to a moment that all needed sites have. One may lack the last step, whose commit is under way or was cut off.
     async fn agreed(mut self, sites: &Sites<'_>, work: &Work, asked: Option<Timestamp>) -> SqlResult<Source> {
         for _ in 0..ROUNDS_MAX {
             let mut least = self.moment;
-            for site in self.sites(&sites.all, &work.restore)?.into_iter().skip(1) {
+            for site in self.sites(&sites.all, &work.restore)? {
                 let found = survey(sites, &site, &self.series, self.moment).await?.pop().unwrap_or_default();
+                self.require_own_rows(&sites.all, &work.restore, &site, &found)?;
                 if found.moment.is_zero() || (asked.is_some() && found.moment < self.moment) {
                     return Err(not_covered(&site, self.moment, &[found]));
                 }
@@ -156,6 +179,13 @@ impl Source {
         Err(not_now(
             "the sites of the location have no recent moment in common; choose one with AS OF SYSTEM TIME",
         ))
+    }
+}
+
+fn rows_of(home: &str) -> String {
+    match home {
+        "" => "the rows of the default site".to_owned(),
+        region => format!("the rows of region \"{region}\""),
     }
 }
 
@@ -240,7 +270,10 @@ fn not_covered(site: &Site, asked: Timestamp, found: &[Found]) -> SqlError {
     text += &match (before, first) {
         (Some(before), _) => format!("; the nearest moment before it is {}", moment::text(before)),
         (None, Some(first)) => format!("; its first moment is {}", moment::text(first)),
-        (None, None) => "; it has no backup of this series".to_owned(),
+        (None, None) => {
+            let error = not_now(format!("{text}; {} has no backup of this series", site.url));
+            return error.with_hint("Check the site's URL.");
+        }
     };
     not_now(text).with_hint("SHOW BACKUPS lists the moments. The log reaches the present within a minute.")
 }

@@ -3,7 +3,7 @@
 use crate::context::Context;
 use crate::failure::{of_bucket, with_last_whole};
 use crate::order::{About, Answer, Found, Order, Survey, Wanted};
-use kv::Timestamp;
+use kv::{DomicileId, Timestamp};
 use layers::{ErrorKind, Kind, Series, Timeline};
 use tables::error::SqlResult;
 
@@ -38,7 +38,13 @@ async fn find(series: &Series, asked: Survey) -> SqlResult<Option<Found>> {
     let leading =
         timeline.chain(moment.unwrap_or(found.last)).and_then(|mut chain| chain.pop()).unwrap_or(newest);
     match series.root(leading).await {
-        Ok(root) => found.about = Some(About::of(&root)?),
+        Ok(root) => {
+            let about = About::of(&root)?;
+            let mut homes = about.homes.iter().filter(|(id, _)| **id != DomicileId::SYSTEM.0);
+            let own = homes.find(|(id, _)| !root.layers_of(DomicileId(**id)).is_empty());
+            found.home = own.map(|(_, home)| home.clone());
+            found.about = Some(about);
+        }
         Err(error) if error.root().is_some() && error.kind() != ErrorKind::Transient => {
             let whole = timeline.without(|name| *name == leading).newest_up_to(moment.unwrap_or(found.last));
             found.problem = with_last_whole(&error, whole);
