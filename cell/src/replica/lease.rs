@@ -261,7 +261,8 @@ impl Replica {
         let Some(raft) = self.raft() else { return };
         let leader = self.leader();
         // One after the other: two that ask at once take the votes from each other, again and again.
-        let before_me = |id: &&u64| (self.is_witness || **id < self.replica_id.0) && Some(**id) != leader;
+        let is_last = !self.could_serve();
+        let before_me = |id: &&u64| (is_last || **id < self.replica_id.0) && Some(**id) != leader;
         let turn = Group::of(&raft).voters().iter().filter(before_me).count() as u32;
         let patience = LEADER_SILENT + ELECTION_TURN * turn;
         {

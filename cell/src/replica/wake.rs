@@ -80,7 +80,12 @@ impl Replica {
     }
 
     pub(super) fn may_stand(&self) -> bool {
-        self.votes() && !self.is_witness && !self.is_leaving() && self.shared.clock.check().is_ok()
+        self.votes() && self.could_serve() && !self.is_leaving() && self.shared.clock.check().is_ok()
+    }
+
+    /// A leader without rows, or whose apply hangs, takes no lease: the range stands until it has handed over.
+    pub(super) fn could_serve(&self) -> bool {
+        !self.is_witness && !self.is_stalled()
     }
 
     /// Whether the election that has woken this replica may still be under way.

@@ -3,7 +3,10 @@
 use crate::raft_cluster::{Cluster, FIRST, until};
 use cell::injected::FaultKind;
 use proto::wire::InjectFaultRequest;
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
+};
 use tokio::time::Instant;
 
 const LASTS: Duration = Duration::from_secs(30);
@@ -39,6 +42,26 @@ async fn a_leaseholder_falls_behind_while_its_fault_lasts_and_catches_up_afterwa
         assert_eq!(c.get(1).await.unwrap(), "before");
         assert_eq!(c.get(2).await.unwrap(), "meanwhile");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_follower_whose_apply_hangs_calls_no_early_election() {
+    let c = cluster().await;
+    c.put(0, "before").await.unwrap();
+    let holder = c.leaseholder(FIRST).unwrap();
+    // Of two followers with equal logs, it would be the one to stand.
+    let victim = if holder == 1 { 2 } else { 1 };
+    c.cell(victim).inject_fault(order(victim, FaultKind::PausedApply, 0)).unwrap();
+    *c.avoid.lock() = Some(victim);
+    for n in 1..=6 {
+        c.put(n, "meanwhile").await.unwrap();
+        tokio::time::sleep(Duration::from_millis(500)).await;
+    }
+
+    c.crash(holder).await;
+    let other_leads = || c.statuses(FIRST).iter().any(|(store, range)| *store != holder && range.raft_leader);
+    until("another leads", 20, other_leads).await;
+    assert_eq!(c.cell(victim).counters().early_elections.load(Ordering::Relaxed), 0);
 }
 
 #[tokio::test(start_paused = true)]
