@@ -86,11 +86,15 @@ fn forwarded(c: &Cluster, store: u64) -> u64 {
 async fn a_client_waits_a_lost_lease_out_without_a_look_up() {
     let (c, network, db, holder) = started().await;
     let before = network.lookups.load(Ordering::Relaxed);
+    let ends = c.statuses(FIRST)[&holder].lease.expiration;
     network.to.store(holder, Ordering::Relaxed);
     c.crash(holder).await;
 
-    write(&db, 1).await;
-    assert_eq!(network.lookups.load(Ordering::Relaxed), before);
+    let lookups_within_lease = async {
+        sleep(Duration::from_nanos(ends.wall_ns - c.clock().now().to_timestamp().wall_ns) * 9 / 10).await;
+        network.lookups.load(Ordering::Relaxed) - before
+    };
+    assert_eq!(tokio::join!(write(&db, 1), lookups_within_lease).1, 0);
 }
 
 #[tokio::test(start_paused = true)]
