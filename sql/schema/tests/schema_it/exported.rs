@@ -2,8 +2,7 @@
 
 use crate::world::{ONE_REGION, in_peace};
 
-const TABLES: &str =
-    "CREATE TABLE a (id int PRIMARY KEY, v int); CREATE TABLE b (id int PRIMARY KEY, v int);
+const TABLES: &str = "CREATE TABLE a (id int PRIMARY KEY, v int); CREATE TABLE b (id int PRIMARY KEY, v int);
     INSERT INTO a VALUES (1, 0); INSERT INTO b VALUES (1, 0)";
 const BOTH: &str = "SELECT v FROM a WHERE id = 1; SELECT v FROM b WHERE id = 1";
 
@@ -18,7 +17,11 @@ fn an_importer_sees_what_the_exporter_does() {
         let levels =
             ["REPEATABLE READ, READ ONLY", "SERIALIZABLE, READ ONLY", "REPEATABLE READ", "SERIALIZABLE"];
         for (round, level) in (1..).zip(levels) {
-            writer.lines(&format!("UPDATE a SET v = {round} WHERE id = 1; UPDATE b SET v = {round} WHERE id = 1")).await;
+            writer
+                .lines(&format!(
+                    "UPDATE a SET v = {round} WHERE id = 1; UPDATE b SET v = {round} WHERE id = 1"
+                ))
+                .await;
             exporter.lines(&format!("BEGIN ISOLATION LEVEL {level}")).await;
             let name = exporter.lines("SELECT pg_export_snapshot()").await.concat();
 
@@ -50,7 +53,10 @@ fn a_snapshot_has_the_schema_of_its_time_and_none_of_the_exporters_writes() {
         exporter.lines("ALTER TABLE a ADD w int; DROP TABLE b").await;
 
         importer.lines(&format!("BEGIN; SET TRANSACTION SNAPSHOT '{name}'")).await;
-        assert_eq!(importer.lines("SELECT * FROM a WHERE id = 1; SELECT * FROM b WHERE id = 1").await, ["1|0", "1|0"]);
+        assert_eq!(
+            importer.lines("SELECT * FROM a WHERE id = 1; SELECT * FROM b WHERE id = 1").await,
+            ["1|0", "1|0"]
+        );
         assert!(importer.lines("SELECT * FROM a WHERE id = 2").await.is_empty());
         assert_eq!(importer.refusal("DELETE FROM a").await, "25006");
     });
