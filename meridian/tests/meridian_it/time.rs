@@ -105,3 +105,18 @@ async fn a_misspelt_setting_gives_a_warning() {
     let warning = "\"meridian.consistancy\" is no parameter of Meridian, and has no effect on it";
     assert_eq!(heard.try_iter().collect::<Vec<_>>(), [warning, warning]);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn columns_that_a_router_tells_by_itself_are_not_stale() {
+    let demo = Demo::start();
+    let (changer, client) = (connect(&demo.urls[0]).await, connect(&demo.urls[2]).await);
+    run(&changer, "create table t (id int primary key)").await;
+
+    let columns = "select count(*) from pg_attribute where attrelid = 't'::regclass and attnum > 0";
+    for added in 1..=3 {
+        assert_eq!(rows(&client, columns).await, added.to_string());
+        run(&changer, &format!("alter table t add column c{added} int")).await;
+    }
+    run(&changer, "drop table t; create table t (id int primary key, v int)").await;
+    assert_eq!(rows(&client, columns).await, "2");
+}
