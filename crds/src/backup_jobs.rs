@@ -1,5 +1,7 @@
 //! `Backup` and `Restore`: jobs that run once.
 
+#![allow(clippy::duplicated_attributes, reason = "two printed columns have the same type")]
+
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::{CustomResource, KubeSchema};
 use schemars::JsonSchema;

@@ -182,7 +182,8 @@ fn steps_of_blocks_and_of_sessions_stay_within_their_round_trips() {
             ] {
                 assert_eq!(settled(0, async || until_scan(question).await).await, 0, "{question}");
             }
-            by_name_most = by_name_most.max(until_scan("SELECT oid FROM pg_class WHERE relname = 'away'").await);
+            by_name_most =
+                by_name_most.max(until_scan("SELECT oid FROM pg_class WHERE relname = 'away'").await);
         }
         assert_eq!(by_name_most, 1);
     });
