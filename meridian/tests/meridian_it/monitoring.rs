@@ -8,8 +8,13 @@ use std::time::Duration;
 use workload::postgres::connect;
 
 /// Where metrics are declared. A demo does not show all: it has no operator, and a metric with labels appears with its first value.
-const DECLARED_IN: [&str; 5] =
-    ["src/metrics.rs", "src/clock/metrics.rs", "src/backup_metrics.rs", "../sql/router/src/metrics.rs", "../operator/src/metrics.rs"];
+const DECLARED_IN: [&str; 5] = [
+    "src/metrics.rs",
+    "src/clock/metrics.rs",
+    "src/backup_metrics.rs",
+    "../sql/router/src/metrics.rs",
+    "../operator/src/metrics.rs",
+];
 
 pub fn get(demo: &Demo, path: &str) -> String {
     let mut socket = std::net::TcpStream::connect(&demo.http).unwrap();
