@@ -71,6 +71,16 @@ impl Statement {
         };
         Statement { level: rng.random_range(0..levels), id: rng.random_range(1..=IDS), change }
     }
+
+    /// A child comes, the child goes, and its parent goes.
+    pub fn draw_short_life(rng: &mut StdRng) -> [Statement; 3] {
+        let (parent, child) = (rng.random_range(1..=IDS), rng.random_range(1..=IDS));
+        [
+            Statement { level: 1, id: child, change: Change::Upsert { parent, hold: None } },
+            Statement { level: 1, id: child, change: Change::Delete(Action::Cascade) },
+            Statement { level: 0, id: parent, change: Change::Delete(Action::Cascade) },
+        ]
+    }
 }
 
 /// A row as it is stored.
