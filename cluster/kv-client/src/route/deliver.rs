@@ -51,8 +51,6 @@ struct Search {
     forward_to: Option<StoreId>,
     /// Replicas that got a second turn, to forward.
     asked_again: Vec<StoreId>,
-    /// A replica with the same descriptor has named a lease that still runs. So the descriptor is at most seconds old.
-    has_met_lease: bool,
 }
 
 impl Distributor {
@@ -157,8 +155,13 @@ impl Distributor {
         }
 
         call.waits_for(range.id().into());
-        // A look-up would wait for the system's lease, which is longer and may have been on the same cell.
-        if !search.has_met_lease {
+        // While a replica holds a running lease, the descriptor names whom to wait for. A look-up would wait for the system's lease,
+        // which is longer and may have been on the same cell.
+        let now = self.clock.now().to_timestamp();
+        let is_leased = search
+            .lease
+            .is_some_and(|lease| now < lease.expiration && range.replica_on(lease.store()).is_some());
+        if !is_leased {
             self.cache.forget(range.id(), range.generation);
             // A read of the past may fail where a majority would serve the present.
             if !header.follower_read && !is_hint {
@@ -196,8 +199,6 @@ impl Distributor {
             return Ok(());
         };
         self.cache.learn_lease(range.id(), named);
-        search.has_met_lease |= descriptor.is_some_and(|theirs| theirs.generation == range.generation)
-            && self.clock.now().to_timestamp() < named.expiration;
         if self.needs_detour(range, named.store()) {
             if search.forward_to != Some(named.store()) && !search.asked_again.contains(&store) {
                 search.asked_again.push(store);
