@@ -113,6 +113,12 @@ impl Client {
         self.run(sql).await.unwrap_or_else(|error| panic!("{sql}: {error:?}")).iter().map(line).collect()
     }
 
+    /// Runs a question to the system views as far as the simulator can: the session has its catalog, and the scan is refused.
+    pub async fn run_until_scan(&self, sql: &str) {
+        let error = self.session.simple_query(sql).await.map_err(Error::from).expect_err(sql);
+        assert!(error.message.contains("only compiled plans"), "{sql}: {error:?}");
+    }
+
     /// The SQLSTATE of a statement that must fail.
     pub async fn refusal(&self, sql: &str) -> String {
         self.run(sql).await.expect_err(sql).code

@@ -172,10 +172,7 @@ fn steps_of_blocks_and_of_sessions_stay_within_their_round_trips() {
         for router in 0..ROUTERS {
             assert_eq!(settled(0, async || count(world.connect(router, "new")).await).await, 0, "a log-in");
             let driver = world.connect(router, "driver").await;
-            // The simulator has no system views. It refuses their scan, but only after the session has got its catalog.
-            let until_scan = async |question: &str| {
-                count(async { assert_eq!(driver.refusal(question).await, "XX000") }).await
-            };
+            let until_scan = async |question: &str| count(driver.run_until_scan(question)).await;
             for question in [
                 "SELECT typname FROM pg_type WHERE oid IN (23, 25)",
                 "SELECT attname, atttypid FROM pg_attribute WHERE attrelid = 'away'::regclass AND attnum > 0",
