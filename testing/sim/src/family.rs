@@ -72,14 +72,11 @@ impl Statement {
         Statement { level: rng.random_range(0..levels), id: rng.random_range(1..=IDS), change }
     }
 
-    /// A child comes, the child goes, and its parent goes.
-    pub fn draw_short_life(rng: &mut StdRng) -> [Statement; 3] {
-        let (parent, child) = (rng.random_range(1..=IDS), rng.random_range(1..=IDS));
-        [
-            Statement { level: 1, id: child, change: Change::Upsert { parent, hold: None } },
-            Statement { level: 1, id: child, change: Change::Delete(Action::Cascade) },
-            Statement { level: 0, id: parent, change: Change::Delete(Action::Cascade) },
-        ]
+    /// A parent comes, its child comes, the child goes, and the parent goes. Other statements do not name these rows.
+    pub fn draw_short_life(rng: &mut StdRng) -> [Statement; 4] {
+        let id = rng.random_range(IDS + 1..=u8::MAX);
+        let (comes, goes) = (Change::Upsert { parent: id, hold: None }, Change::Delete(Action::Cascade));
+        [(0, comes), (1, comes), (1, goes), (0, goes)].map(|(level, change)| Statement { level, id, change })
     }
 }
 

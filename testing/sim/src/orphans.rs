@@ -21,7 +21,7 @@ const STATEMENTS_MAX: u32 = 3;
 /// Longest time between the start of a transaction and its first statement. Audits lie further back, so they do not push it.
 const IDLE_MS_MAX: u64 = 800;
 /// How many transactions there are for one that waits for a child to come and go.
-const SHORT_LIFE_ONE_IN: u32 = 12;
+const SHORT_LIFE_ONE_IN: u32 = 24;
 /// How old a commit is before its snapshot is read.
 const AUDIT_AFTER_NS: u64 = 1_000_000_000;
 /// Longest time of an audit, milliseconds.
@@ -82,8 +82,11 @@ impl Orphans {
 
     async fn transact(&self, client: &mut SimClient, rng: &mut StdRng) -> Result<(), ClientError> {
         let family = Family::draw(rng);
+        if rng.random_ratio(1, SHORT_LIFE_ONE_IN) {
+            return self.short_life(&client.process.db, family, rng).await.map_err(|e| before_commit(&e));
+        }
+
         let is_faulty = client.planted == Planted::SearchInSnapshot;
-        let db = client.process.db.clone();
         let session = client.transaction();
         let txn = session.txn.clone();
         let txn = if is_faulty { txn.at_snapshot(Timestamp::ZERO) } else { txn.for_checks() };
@@ -93,12 +96,7 @@ impl Orphans {
         if rng.random_ratio(1, 4) {
             tokio::time::sleep(Duration::from_millis(rng.random_range(0..IDLE_MS_MAX))).await;
         }
-        let done = if rng.random_ratio(1, SHORT_LIFE_ONE_IN) {
-            self.delete_after_short_life(&db, &txn, family, rng).await
-        } else {
-            statements(&txn, family, rng).await
-        };
-        done.map_err(|e| before_commit(&e))?;
+        statements(&txn, family, rng).await.map_err(|e| before_commit(&e))?;
 
         let has_writes = txn.has_writes();
         Box::new(session).commit().await?;
@@ -109,21 +107,26 @@ impl Orphans {
         Ok(())
     }
 
-    /// Has `txn` delete a parent whose child has come and gone since `txn` began. Chance alone seldom brings that about.
-    async fn delete_after_short_life(&self, db: &Db, txn: &Transaction, family: Family, rng: &mut StdRng) -> Result<(), TxnError> {
-        let [comes, goes, parent_goes] = Statement::draw_short_life(rng);
-        for statement in [comes, goes] {
-            let other = db.begin(TxnOptions { statement_timeout_ms: AUDIT_MS, ..Default::default() }).for_checks();
-            other.allow_weak_locks();
-            other.begin_statement();
-            family.run(&other, statement).await?;
-            if other.commit().await.is_ok() {
-                self.unread.lock().push_back((family, other.write_ts()));
-            }
-        }
+    /// Deletes a parent in a transaction that began before its child came and went. Chance alone seldom brings that about.
+    async fn short_life(&self, db: &Db, family: Family, rng: &mut StdRng) -> Result<(), TxnError> {
+        let begin = || db.begin(TxnOptions { statement_timeout_ms: AUDIT_MS, ..Default::default() });
+        let commit = async |txn: Transaction, statement: Statement| {
+            txn.allow_weak_locks();
+            txn.begin_statement();
+            family.run(&txn, statement).await?;
+            txn.commit().await?;
+            self.unread.lock().push_back((family, txn.write_ts()));
+            Ok::<(), TxnError>(())
+        };
 
-        txn.begin_statement();
-        family.run(txn, parent_goes).await
+        let [parent_comes, child_comes, child_goes, parent_goes] = Statement::draw_short_life(rng);
+        commit(begin(), parent_comes).await?;
+        let slow = begin();
+        // The child lives beyond the slow transaction's uncertainty, so that it is not seen.
+        tokio::time::sleep(Duration::from_nanos(db.clock().max_offset_ns()) * 3 / 2).await;
+        commit(begin(), child_comes).await?;
+        commit(begin(), child_goes).await?;
+        commit(slow, parent_goes).await
     }
 
     async fn audit(
