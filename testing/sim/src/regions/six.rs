@@ -21,9 +21,10 @@ use crate::{
 };
 use async_trait::async_trait;
 use cell::server::AdminHandler;
-use control::repair::{Cells, Loss, Repair};
+use control::repair::{Cells, Loss, RangeRepair, Repair};
 use kv::{
-    DomicileDescriptor, RangeDescriptor, Request, StoreId, SurvivalGoal, Timestamp, key, request::AdminSplit,
+    DomicileDescriptor, DomicileId, RangeDescriptor, Request, StoreId, SurvivalGoal, Timestamp, key,
+    request::AdminSplit,
 };
 use parking_lot::Mutex;
 use proto::{
@@ -165,9 +166,14 @@ impl Story {
         let find = async || Repair::find(&tool, &join, stores.clone()).await.map_err(text);
         let plan =
             self.eventually("there is no plan", async || find().await?.plan().await.map_err(text)).await?;
-        if plan.ranges.is_empty() || plan.may_lose_commits() != (loss == Loss::Accepted) {
+        let mut of_six =
+            plan.ranges.iter().filter(|range| [DomicileId::SYSTEM, OPEN].contains(&range.domicile));
+        if plan.ranges.is_empty() || of_six.any(RangeRepair::may_lose_commits) != (loss == Loss::Accepted) {
             return Err(Failure::Wrong(format!("{} cells are lost, and the plan is {plan:?}", lost.len())));
         }
+
+        // What `init` has made beside them has three voters, of which two may be lost.
+        let loss = if plan.may_lose_commits() { Loss::Accepted } else { loss };
 
         let attempt = async || {
             let repair = find().await?;
