@@ -118,6 +118,9 @@ pub struct Options {
     /// Votes for databases that survive a region and keeps their log, but not their rows; for a small third region
     #[arg(long)]
     witness: bool,
+    /// Keeps the cell for the tables that ask for this class; a cell of the class `columnar` keeps columnar copies, and never votes
+    #[arg(long, value_name = "NAME", value_parser = class_name, conflicts_with = "witness")]
+    class: Option<String>,
     /// Replicas that may move at once in the cluster, and eight times as many for ranges that lack a copy; the same for all cells
     #[arg(long, value_name = "N", default_value_t = 4, value_parser = clap::value_parser!(u16).range(1..=1_024))]
     changes_max: u16,
@@ -137,6 +140,16 @@ pub struct Options {
     /// For tests only: appends every message to another region to this file, WITH THE ROWS IN IT, before it is encrypted
     #[arg(long, value_name = "FILE", hide = true)]
     tap_file: Option<PathBuf>,
+}
+
+fn class_name(text: &str) -> Result<String, String> {
+    use kv::wishes::{CLASS_BYTES_MAX, is_class_name};
+    match is_class_name(text) {
+        true => Ok(text.to_owned()),
+        false => {
+            Err(format!("a class has 1 to {CLASS_BYTES_MAX} lower-case letters, digits and inner hyphens"))
+        }
+    }
 }
 
 /// Runs until `stop`.
@@ -187,6 +200,7 @@ pub async fn run(mut options: Options, stop: CancellationToken) -> anyhow::Resul
             join: options.join.clone(),
             max_offset_ms: options.max_offset_ms,
             is_witness: options.witness,
+            class: options.class.clone().unwrap_or_default(),
         },
         node_parts(&options, dialer, stores, disk_bytes, stop.clone()),
     );

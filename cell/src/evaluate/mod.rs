@@ -359,7 +359,10 @@ impl<'a> Evaluator<'a> {
             Request::Ingest(r) => self.ingest(r),
             Request::Collect(r) => self.collect(r),
             Request::Task(_) => Err(KvError::invalid("a task is for a cell, not for a range").into()),
-            Request::AdminSplit(_) | Request::AdminTransferLease(_) | Request::AdminChangeReplicas(_) => {
+            Request::AdminSplit(_)
+            | Request::AdminTransferLease(_)
+            | Request::AdminChangeReplicas(_)
+            | Request::AdminWish(_) => {
                 Err(KvError::invalid("an admin request must be alone in its batch").into())
             }
         }

@@ -202,6 +202,7 @@ impl Executor {
             Request::AdminSplit(r) => self.replica.admin_split(&lease, &r.key).await?,
             Request::AdminTransferLease(r) => self.replica.transfer_lease(StoreId(r.target_store)).await?,
             Request::AdminChangeReplicas(r) => self.replica.change_replicas(&lease, r).await?,
+            Request::AdminWish(r) => self.replica.wish(&lease, r).await?,
             other => return Err(KvError::bug(format!("not an admin request: {:?}", other.span()))),
         }
         let done = Reply::Done(DoneReply::default());

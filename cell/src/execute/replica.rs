@@ -9,8 +9,10 @@
 use crate::{seam::StateReader, trail::Trail};
 use async_trait::async_trait;
 use kv::{
-    KvError, Lease, RangeDescriptor, StoreId, Timestamp, command::WriteBatch, reply::RangeInfoReply,
-    request::AdminChangeReplicas,
+    KvError, Lease, RangeDescriptor, StoreId, Timestamp,
+    command::WriteBatch,
+    reply::RangeInfoReply,
+    request::{AdminChangeReplicas, AdminWish},
 };
 use std::sync::Arc;
 
@@ -139,5 +141,9 @@ pub trait RangeReplica: Send + Sync {
     async fn transfer_lease(&self, target: StoreId) -> Result<(), KvError>;
     /// Writes into the descriptor what replicas are to become; see `kv::request::AdminChangeReplicas`.
     async fn change_replicas(&self, lease: &Lease, order: &AdminChangeReplicas) -> Result<(), KvError>;
+    /// Writes wishes into the descriptor.
+    async fn wish(&self, _lease: &Lease, _wish: &AdminWish) -> Result<(), KvError> {
+        Err(KvError::invalid("this replica takes no wishes"))
+    }
     fn range_info(&self) -> RangeInfoReply;
 }

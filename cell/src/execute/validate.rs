@@ -164,6 +164,7 @@ fn validate_request(request: &Request) -> Result<(), KvError> {
         Request::AdminSplit(r) => (&r.key, None),
         Request::AdminTransferLease(r) => (&r.key, None),
         Request::AdminChangeReplicas(r) => (&r.key, None),
+        Request::AdminWish(r) => (&r.key, None),
         Request::RangeInfo(r) => (&r.key, None),
         Request::LookupRange(r) => (&r.key, None),
         Request::Ingest(r) => (&r.span.start, Some(&r.span.end)),
@@ -223,6 +224,7 @@ pub fn latch(request: &Request, range: &RangeDescriptor) -> Option<(Span, Access
         Request::RegisterWait(_)
         | Request::RangeInfo(_)
         | Request::LookupRange(_)
+        | Request::AdminWish(_)
         | Request::AdminTransferLease(_)
         | Request::AdminChangeReplicas(_) => return None,
         Request::AdminSplit(r) => {

@@ -93,6 +93,7 @@ fn addressed(request: &mut Request) -> Option<&mut Key> {
         Request::RangeInfo(r) => Some(&mut r.key),
         Request::AdminTransferLease(r) => Some(&mut r.key),
         Request::AdminChangeReplicas(r) => Some(&mut r.key),
+        Request::AdminWish(r) => Some(&mut r.key),
         _ => None,
     }
 }

@@ -68,6 +68,14 @@ pub struct CellState {
     pub standing: Standing,
     /// It takes only witnesses, and replicas of the system domicile.
     pub is_witness: bool,
+    /// See `CellDescriptor::class`.
+    pub class: String,
+}
+
+impl CellState {
+    pub fn is_columnar(&self) -> bool {
+        self.class == kv::wishes::COLUMNAR_CLASS
+    }
 }
 
 /// What should happen to a range.
@@ -215,7 +223,7 @@ impl Map<'_> {
     }
     /// What the best set of voters lacks, in words.
     fn lack(&self, domicile: &DomicileDescriptor, voters: &[StoreId]) -> Option<String> {
-        let (flaws, wanted) = (self.flaws(domicile, voters), voters_wanted(domicile));
+        let (flaws, wanted) = (self.flaws(domicile, "", voters), voters_wanted(domicile));
         let is_home = domicile.survival() != SurvivalGoal::Region && !domicile.home_region.is_empty();
         let place = match () {
             () if is_home => format!(" in {}", domicile.home_region),
@@ -278,7 +286,7 @@ pub fn place(
     let (count, home) = (voters_wanted(wanted), &wanted.home_region);
     let takes_one = |c: &&CellState| c.standing == Standing::Live && map.may_vote(wanted, c.store);
     let live = |region: &str| cells.iter().filter(takes_one).filter(|c| c.region == region).count();
-    let flaws = map.flaws(wanted, &voters);
+    let flaws = map.flaws(wanted, "", &voters);
     if voters.len() == count && flaws.of(Flaw::Crowded) == 0 {
         return Ok(voters);
     }

@@ -74,7 +74,7 @@ impl Map<'_> {
             |new: &&StoreId| self.standing(**new) == Standing::Live && range.replica_on(**new).is_none();
         let surplus = own.iter().filter(|old| !wanted.contains(old));
         let mut swaps = surplus.flat_map(|old| wanted.iter().filter(can_come).map(move |new| (*old, *new)));
-        let (old, new) = swaps.find(|(old, new)| self.may_swap(domicile, &own, *old, *new))?;
+        let (old, new) = swaps.find(|(old, new)| self.may_swap(domicile, range.class(), &own, *old, *new))?;
         let changes = vec![to(new, ReplicaKind::Voter), to(old, ReplicaKind::Leaving)];
         Some(Step::change(changes, format!("it matches {}, which has a voter on {new}", first.id())))
     }

@@ -85,7 +85,7 @@ impl Map<'_> {
         if voters.len() == target.voters.len() && voters.iter().all(|s| target.voters.contains(s)) {
             return self.readers_step(range, &target, copies);
         }
-        let why = self.reason(domicile, &voters, &target.voters);
+        let why = self.reason(domicile, range.class(), &voters, &target.voters);
         let changes = self.voters_step(range, &voters, &target, copies);
         if self.has_majority(&target.voters) && !changes.is_empty() && self.keeps_majority(range, &changes) {
             return Step::change(changes, why);
@@ -214,7 +214,11 @@ impl Map<'_> {
             let mut changes: Vec<ReplicaChange> =
                 missing.iter().map(|s| to(*s, ReplicaKind::NonVoter)).collect();
             changes.extend(surplus().filter(comes_for).map(|s| to(*s, ReplicaKind::Leaving)));
-            return Step::change(changes, format!("{} has no replica for reads", self.region(*first)));
+            let why = match self.is_columnar(*first) {
+                true => format!("{first} is to keep a columnar copy"),
+                false => format!("{} has no replica for reads", self.region(*first)),
+            };
+            return Step::change(changes, why);
         }
         let changes: Vec<ReplicaChange> = surplus().map(|s| to(*s, ReplicaKind::Leaving)).collect();
         match changes.first() {
@@ -249,12 +253,14 @@ impl Map<'_> {
         let moves = moves.filter(|(r, new)| match r.votes() {
             true => {
                 voter_gap.is_some_and(|gap| evens(r.store(), *new, gap))
-                    && self.may_swap(domicile, &voters, r.store(), *new)
+                    && self.may_swap(domicile, range.class(), &voters, r.store(), *new)
             }
             false => {
                 evens(r.store(), *new, UNEQUAL)
                     && self.region(r.store()) == self.region(*new)
                     && !self.is_witness(domicile, *new)
+                    && self.class(r.store()) == self.class(*new)
+                    && !self.is_columnar(*new)
             }
         });
         let (old, new) = moves.max_by_key(|(r, new)| self.count(r.store()) - self.count(*new))?;
@@ -267,6 +273,7 @@ impl Map<'_> {
     pub(super) fn may_swap(
         &self,
         domicile: &DomicileDescriptor,
+        class: &str,
         voters: &[StoreId],
         old: StoreId,
         new: StoreId,
@@ -276,11 +283,18 @@ impl Map<'_> {
         // A single voter has nobody who could take its lease, and another region would want another non-voter.
         voters.len() > 1
             && (self.region(old) == self.region(new) || !domicile.non_voters)
-            && self.flaws(domicile, &swapped) <= self.flaws(domicile, voters)
+            && !self.is_columnar(new)
+            && self.flaws(domicile, class, &swapped) <= self.flaws(domicile, class, voters)
     }
     /// Why voters should lie elsewhere.
-    fn reason(&self, domicile: &DomicileDescriptor, voters: &[StoreId], wanted: &[StoreId]) -> String {
-        let cured = self.flaws(domicile, voters).cured_by(self.flaws(domicile, wanted));
+    fn reason(
+        &self,
+        domicile: &DomicileDescriptor,
+        class: &str,
+        voters: &[StoreId],
+        wanted: &[StoreId],
+    ) -> String {
+        let cured = self.flaws(domicile, class, voters).cured_by(self.flaws(domicile, class, wanted));
         let gone = |bad: &dyn Fn(StoreId) -> bool| {
             voters.iter().copied().find(|s| !wanted.contains(s) && bad(*s)).unwrap_or_default()
         };
@@ -304,6 +318,8 @@ impl Map<'_> {
             Some(Flaw::Crowded) => "one region holds too many of its voters".to_owned(),
             _ if has != needs => format!("it has {has} voters and needs {needs}"),
             Some(Flaw::Away) => format!("{home}, its home, may have more of its voters"),
+            Some(Flaw::Class) if class.is_empty() => "its voters leave cells that have a class".to_owned(),
+            Some(Flaw::Class) => format!("its voters belong on cells of the class {class}"),
             Some(Flaw::Region) => "its voters will lie in more regions".to_owned(),
             _ => "its voters will lie in more zones".to_owned(),
         }

@@ -21,6 +21,8 @@ pub(super) enum Flaw {
     Leaving,
     /// Not in the home region.
     Away,
+    /// On a cell of another class than the range wishes for.
+    Class,
     /// In a region with others.
     Region,
     /// In a zone with others.
@@ -28,8 +30,16 @@ pub(super) enum Flaw {
 }
 
 impl Flaw {
-    const ALL: [Flaw; 7] =
-        [Flaw::Lost, Flaw::Forbidden, Flaw::Crowded, Flaw::Leaving, Flaw::Away, Flaw::Region, Flaw::Zone];
+    const ALL: [Flaw; 8] = [
+        Flaw::Lost,
+        Flaw::Forbidden,
+        Flaw::Crowded,
+        Flaw::Leaving,
+        Flaw::Away,
+        Flaw::Class,
+        Flaw::Region,
+        Flaw::Zone,
+    ];
 }
 
 /// How much of each [`Flaw`] there is.
@@ -104,9 +114,18 @@ impl<'a> Map<'a> {
         domicile.id() != DomicileId::SYSTEM && self.cell(store).is_some_and(|cell| cell.is_witness)
     }
 
-    /// A witness is of use only to survive a region.
+    /// A witness is of use only to survive a region, and a columnar cell never votes.
     pub(super) fn may_vote(&self, domicile: &DomicileDescriptor, store: StoreId) -> bool {
-        domicile.survival() == SurvivalGoal::Region || !self.is_witness(domicile, store)
+        (domicile.survival() == SurvivalGoal::Region || !self.is_witness(domicile, store))
+            && !self.is_columnar(store)
+    }
+
+    pub(super) fn class(&self, store: StoreId) -> &'a str {
+        self.cell(store).map_or("", |c| &c.class)
+    }
+
+    pub(super) fn is_columnar(&self, store: StoreId) -> bool {
+        self.cell(store).is_some_and(CellState::is_columnar)
     }
 
     pub(super) fn answers(&self, store: StoreId) -> bool {
@@ -139,7 +158,7 @@ impl<'a> Map<'a> {
         self.replicas.get(&store).copied().unwrap_or(0)
     }
     /// What a further voter adds to those that are chosen.
-    fn adds(&self, domicile: &DomicileDescriptor, chosen: &[StoreId], store: StoreId) -> Flaws {
+    fn adds(&self, domicile: &DomicileDescriptor, class: &str, chosen: &[StoreId], store: StoreId) -> Flaws {
         let (region, standing) = (self.region(store), self.standing(store));
         let zone = self.cell(store).map(|c| &c.zone);
         let here = || chosen.iter().filter(|s| self.region(**s) == region);
@@ -158,24 +177,44 @@ impl<'a> Map<'a> {
             is(in_region >= room || is_zone_full || is_witness_too_many),
             is(standing == Standing::Leaving),
             is(!domicile.home_region.is_empty() && domicile.home_region != region),
+            is(self.class(store) != class) + is(self.is_columnar(store)),
             in_region,
             in_zone,
         ])
     }
-    /// What speaks against a set of voters.
-    pub(super) fn flaws(&self, domicile: &DomicileDescriptor, voters: &[StoreId]) -> Flaws {
+    /// What speaks against a set of voters of a range that wishes for `class`.
+    pub(super) fn flaws(&self, domicile: &DomicileDescriptor, class: &str, voters: &[StoreId]) -> Flaws {
         let mut sum = Flaws::default();
         for (n, store) in voters.iter().enumerate() {
-            let more = self.adds(domicile, &voters[..n], *store);
+            let more = self.adds(domicile, class, &voters[..n], *store);
             sum.0.iter_mut().zip(more.0).for_each(|(s, m)| *s += m);
         }
         sum
     }
     pub(super) fn target(&self, range: &RangeDescriptor, domicile: &DomicileDescriptor) -> Target {
         let voters = self.voters(range, domicile);
-        let readers = if domicile.non_voters { self.readers(range, domicile, &voters) } else { Vec::new() };
+        let mut readers =
+            if domicile.non_voters { self.readers(range, domicile, &voters) } else { Vec::new() };
+        let keepers = range.columnar().into_iter().flat_map(|wish| wish.keepers());
+        readers.extend(keepers.filter(|s| !voters.contains(s) && self.may_keep_apart(range, domicile, *s)));
         Target { voters, readers }
     }
+
+    /// Whether a cell may have a replica only for its columns. One whose disk is full gives it up, so that it holds up no write.
+    pub(super) fn may_keep_apart(
+        &self,
+        range: &RangeDescriptor,
+        domicile: &DomicileDescriptor,
+        store: StoreId,
+    ) -> bool {
+        let is_able = match self.standing(store) {
+            Standing::Live => true,
+            Standing::Waiting => range.replica_on(store).is_some(),
+            Standing::Full | Standing::Lost | Standing::Leaving => false,
+        };
+        is_able && self.is_columnar(store) && may_hold(domicile, self.region(store))
+    }
+
     fn voters(&self, range: &RangeDescriptor, domicile: &DomicileDescriptor) -> Vec<StoreId> {
         let votes = |s: StoreId| range.replica_on(s).is_some_and(|r| r.votes());
         let is_free =
@@ -194,8 +233,9 @@ impl<'a> Map<'a> {
                 None => 2,
             };
             let waits = |s: StoreId| matches!(self.standing(s), Standing::Waiting | Standing::Full);
-            let against =
-                |s: &StoreId| (self.adds(domicile, &chosen, *s), change(*s), waits(*s), self.count(*s));
+            let against = |s: &StoreId| {
+                (self.adds(domicile, range.class(), &chosen, *s), change(*s), waits(*s), self.count(*s))
+            };
             let Some(best) = free.iter().copied().min_by_key(against) else { break };
             let is_second_witness =
                 |s: StoreId| self.is_witness(domicile, best) && self.is_witness(domicile, s);
@@ -215,7 +255,7 @@ impl<'a> Map<'a> {
         let without =
             |r: &&str| may_hold(domicile, r) && !r.is_empty() && voters.iter().all(|s| self.region(*s) != *r);
         let best = |region: &str| {
-            let here = self.cells.iter().filter(|c| c.region == region && !c.is_witness);
+            let here = self.cells.iter().filter(|c| c.region == region && !c.is_witness && !c.is_columnar());
             let may = here.filter(|c| match c.standing {
                 Standing::Live => true,
                 // It is still there when the cell comes back.
@@ -223,7 +263,7 @@ impl<'a> Map<'a> {
                 Standing::Lost | Standing::Leaving => false,
             });
             let is_new = |s| range.replica_on(s).is_none();
-            may.map(|c| c.store).min_by_key(|s| (is_new(*s), self.count(*s)))
+            may.map(|c| c.store).min_by_key(|s| (is_new(*s), self.class(*s) != range.class(), self.count(*s)))
         };
         regions.into_iter().filter(without).filter_map(best).collect()
     }

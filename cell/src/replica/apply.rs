@@ -284,6 +284,7 @@ mod tests {
                 .into(),
             next_replica_id: 14,
             domicile_id: 16,
+            wishes: None,
         }
     }
     fn t(n: u64) -> Timestamp {

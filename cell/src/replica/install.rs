@@ -245,6 +245,7 @@ mod tests {
             replicas: vec![ReplicaDescriptor { replica_id: 4, store_id: 1, kind: 0, is_witness: false }],
             next_replica_id: 5,
             domicile_id: 1,
+            wishes: None,
         };
         LocalState::new(descriptor, ReplicaId(4), LeaseState::default(), Timestamp::ZERO, 9)
     }

@@ -18,7 +18,8 @@ use crate::{
 };
 use kv::{
     Bytes, KvError, Lease, RangeDescriptor, ReplicaDescriptor, ReplicaKind, StoreId, Timestamp,
-    command::Change, request::AdminChangeReplicas,
+    command::Change,
+    request::{AdminChangeReplicas, AdminWish},
 };
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use tokio::time::{Instant, timeout};
@@ -63,6 +64,28 @@ impl Replica {
         next.order(&order.changes).map_err(KvError::invalid)?;
         self.describe(lease, &range, |descriptor| *descriptor = next).await
     }
+
+    /// See `RangeReplica::wish`.
+    pub(super) async fn note_wish(&self, lease: &Lease, wish: &AdminWish) -> Result<(), KvError> {
+        let range = self.descriptor();
+        if wish.generation != range.generation {
+            return Err(KvError::invalid(format!(
+                "range {} is at generation {}, and the wish was made at {}",
+                range.id(),
+                range.generation,
+                wish.generation
+            )));
+        }
+
+        let change = |next: &mut RangeDescriptor| {
+            next.edit_wishes(|wishes| {
+                wishes.class.clone_from(&wish.class);
+                wishes.columnar.clone_from(&wish.columnar);
+            });
+        };
+        self.describe(lease, &range, change).await
+    }
+
     /// Proposes what follows the descriptor `from`.
     ///
     /// # Errors

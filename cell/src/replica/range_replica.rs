@@ -9,8 +9,10 @@ use crate::{
 };
 use async_trait::async_trait;
 use kv::{
-    DomicileId, KvError, Lease, RangeDescriptor, StoreId, Timestamp, error::Message, reply::RangeInfoReply,
-    request::AdminChangeReplicas,
+    DomicileId, KvError, Lease, RangeDescriptor, StoreId, Timestamp,
+    error::Message,
+    reply::RangeInfoReply,
+    request::{AdminChangeReplicas, AdminWish},
 };
 use std::sync::{Arc, atomic::Ordering};
 
@@ -61,7 +63,10 @@ impl RangeReplica for Replica {
         let full = self.shared.full.read();
         if !full.is_empty() {
             let range = Replica::descriptor(self);
-            let text = range.replicas.iter().find_map(|r| full.get(&r.store()));
+            // A replica that is there only for its columns is taken away instead (`placement`).
+            let mut counted =
+                range.replicas.iter().filter(|r| r.votes() || !range.keeps_columns_on(r.store()));
+            let text = counted.find_map(|r| full.get(&r.store()));
             // The system domicile goes on: without heartbeats and the catalog's leases nothing could be read either.
             if let Some(text) = text.filter(|_| range.domicile() != DomicileId::SYSTEM) {
                 return Err(KvError::StoreFull(Message::new(text.clone())));
@@ -114,6 +119,9 @@ impl RangeReplica for Replica {
     }
     async fn change_replicas(&self, lease: &Lease, order: &AdminChangeReplicas) -> Result<(), KvError> {
         self.begin_change(lease, order).await
+    }
+    async fn wish(&self, lease: &Lease, wish: &AdminWish) -> Result<(), KvError> {
+        self.note_wish(lease, wish).await
     }
     fn range_info(&self) -> RangeInfoReply {
         let applied = self.applied();

@@ -264,14 +264,16 @@ impl Replica {
             .collect();
         let right_leader =
             replicas.iter().find(|r| r.store_id == self.shared.store_id.0).map_or(0, |r| r.replica_id);
-        let right = RangeDescriptor {
+        let mut right = RangeDescriptor {
             range_id: right_id.0,
             generation: left.generation,
             span: right_span,
             next_replica_id: replicas.len() as u64 + 1,
             replicas,
             domicile_id: range.domicile_id,
+            wishes: range.wishes.clone(),
         };
+        right.edit_wishes(|wishes| wishes.kept_until = None);
         let read_summary = self.concurrency.read_summary();
         let split = Split { left, right, read_summary, right_leader, right_bytes };
         self.propose_command(lease, locks, Some(Change::Split(split))).await?;

@@ -24,4 +24,5 @@ mod raft_stops;
 mod rebuild;
 mod sleep;
 mod slow_disks;
+mod wishes;
 mod witnesses;

@@ -150,6 +150,7 @@ impl World {
                         zone: format!("{}-{zone}", words[1]),
                         standing: Standing::Live,
                         is_witness: false,
+                        class: String::new(),
                     });
                 }
             }
@@ -279,6 +280,7 @@ prop_compose! {
             zone: format!("{}-{zone}", REGIONS[*region]),
             standing: self::standing(*standing),
             is_witness: false,
+            class: String::new(),
         }).collect();
         let on = |picks: &Vec<usize>| {
             let mut on: Vec<u64> = picks.iter().map(|p| cells[p % cells.len()].store.0).collect();

@@ -193,6 +193,7 @@ pub fn first_range() -> RangeDescriptor {
             .collect(),
         next_replica_id: 14,
         domicile_id: DomicileId::SYSTEM.0,
+        wishes: None,
     }
 }
 

@@ -98,6 +98,7 @@ fn cells() -> Vec<CellState> {
         zone: store.to_string(),
         standing: Standing::Live,
         is_witness: region == 'w',
+        class: String::new(),
     };
     (1..).zip("aaabbbww".chars()).map(cell).collect()
 }

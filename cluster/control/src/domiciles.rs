@@ -77,6 +77,7 @@ fn first_range(range_id: u64, domicile: DomicileId, stores: &[StoreId]) -> Range
         replicas,
         next_replica_id: stores.len() as u64 + 1,
         domicile_id: domicile.0,
+        wishes: None,
     }
 }
 
@@ -103,6 +104,7 @@ fn in_turn(cells: &[CellDescriptor], turn: usize) -> Vec<CellState> {
         zone: c.zone.clone(),
         standing: Standing::Live,
         is_witness: c.is_witness,
+        class: c.class.clone(),
     };
     lists.into_iter().flatten().map(state).collect()
 }

@@ -40,7 +40,7 @@ pub(crate) async fn follow(db: &Db, view: &View) -> ControlResult<()> {
 /// Six voters survive a region only if none holds more than two. A database that must survive one never loses that for them.
 fn wanted(goals: &[SurvivalGoal], cells: &[CellState]) -> SurvivalGoal {
     let mut by_region: BTreeMap<&str, usize> = BTreeMap::new();
-    for cell in cells {
+    for cell in cells.iter().filter(|cell| !cell.is_columnar()) {
         *by_region.entry(&cell.region).or_default() += 1;
     }
     let six_survive_a_region = by_region.values().map(|cells| (*cells).min(2)).sum::<usize>() >= 6;
@@ -66,6 +66,7 @@ mod tests {
             zone: store.to_string(),
             standing: Standing::Live,
             is_witness: false,
+            class: String::new(),
         };
         (1..).zip(regions.chars()).map(cell).collect()
     }

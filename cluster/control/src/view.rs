@@ -185,6 +185,7 @@ impl View {
             zone: c.zone.clone(),
             standing: standing(c),
             is_witness: c.is_witness,
+            class: c.class.clone(),
         };
         let cells: Vec<CellState> = descriptors.iter().map(state).collect();
         let is_steady = |c: &CellDescriptor| {
@@ -402,6 +403,7 @@ mod tests {
             replicas: (1..=3).map(replica).collect(),
             next_replica_id: 4,
             domicile_id: 1,
+            wishes: None,
         };
         View::new(
             cells,

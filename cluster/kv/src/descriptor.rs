@@ -1,7 +1,10 @@
 //! What is known of a range, a cell and a domicile. A range's own descriptor is the authority; meta rows are hints.
 
+pub mod wishes;
+
 use crate::{DomicileId, Key, RangeId, ReplicaId, Span, StoreId, Timestamp, key};
 use std::fmt;
+use wishes::{ColumnarWish, Wishes};
 
 /// What a replica counts for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, prost::Enumeration)]
@@ -153,6 +156,9 @@ pub struct RangeDescriptor {
     pub next_replica_id: u64,
     #[prost(uint32, tag = "6")]
     pub domicile_id: u32,
+    /// Absent while there is none. Since release 0.9.
+    #[prost(message, optional, boxed, tag = "800")]
+    pub wishes: Option<Box<Wishes>>,
 }
 
 impl RangeDescriptor {
@@ -247,6 +253,45 @@ impl RangeDescriptor {
     }
 }
 
+/// Wishes.
+impl RangeDescriptor {
+    /// Of the cells that should have its voters; empty: of those without a class.
+    pub fn class(&self) -> &str {
+        self.wishes.as_ref().map_or("", |wishes| wishes.class.as_str())
+    }
+
+    pub fn columnar(&self) -> Option<&ColumnarWish> {
+        self.wishes.as_ref()?.columnar.as_ref()
+    }
+
+    /// The keys of which it has columnar copies.
+    pub fn columnar_span(&self) -> Option<Span> {
+        let wish = self.columnar()?;
+        key::index_span(self.domicile(), wish.table_id, wish.index_id).intersect(&self.span)
+    }
+
+    pub fn keeps_columns_on(&self, store: StoreId) -> bool {
+        self.columnar().is_some_and(|wish| wish.is_kept_by(store))
+    }
+
+    /// See `Wishes::kept_until`.
+    pub fn kept_until(&self) -> Option<Timestamp> {
+        self.wishes.as_ref()?.kept_until
+    }
+
+    /// Whether the wishes of two neighbours allow them to be one range. The cut between them has its own say.
+    pub fn wishes_as(&self, other: &RangeDescriptor) -> bool {
+        self.class() == other.class() && self.columnar() == other.columnar()
+    }
+
+    /// Edits `wishes`, which stays absent while it says nothing.
+    pub fn edit_wishes(&mut self, edit: impl FnOnce(&mut Wishes)) {
+        let mut wishes = self.wishes.take().unwrap_or_default();
+        edit(&mut wishes);
+        self.wishes = (*wishes != Wishes::default()).then_some(wishes);
+    }
+}
+
 /// A cell as it stands in the registry (system domicile, table `cell`).
 #[derive(Clone, PartialEq, Eq, Hash, prost::Message)]
 pub struct CellDescriptor {
@@ -292,6 +337,9 @@ pub struct CellDescriptor {
     /// The replicas that it gets are witnesses, but for those of the system domicile. Said only once the cluster is of release 0.9.
     #[prost(bool, tag = "720")]
     pub is_witness: bool,
+    /// Ranges that do not wish for this class avoid the cell. Empty: it has none. Since release 0.9.
+    #[prost(string, tag = "800")]
+    pub class: String,
 }
 
 /// Where rows may live, and how many copies there are.

@@ -10,6 +10,7 @@ use crate::{
     staged::{Conclude, Stage, Step},
     task::Task,
     transaction::{SequenceRange, TxnStatus},
+    wishes::ColumnarWish,
 };
 
 /// What a request does when it meets a lock of another transaction.
@@ -171,7 +172,7 @@ pub struct BatchRequest {
 pub struct RequestUnion {
     #[prost(
         oneof = "Request",
-        tags = "1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,40,45,240,241,250,251,270,900"
+        tags = "1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,40,45,240,241,250,251,270,800,900"
     )]
     pub request: Option<Request>,
 }
@@ -233,6 +234,8 @@ pub enum Request {
     Conclude(Conclude),
     #[prost(message, tag = "270")]
     Draw(Draw),
+    #[prost(message, tag = "800")]
+    AdminWish(AdminWish),
     #[prost(message, tag = "900")]
     Changes(Changes),
 }
@@ -523,6 +526,20 @@ pub struct AdminChangeReplicas {
     #[prost(message, repeated, tag = "5")]
     pub changes: Vec<ReplicaChange>,
 }
+/// Replaces the class and the columnar copies that a range wishes for. Since release 0.9.
+#[derive(Clone, PartialEq, Eq, Hash, prost::Message)]
+pub struct AdminWish {
+    /// A key of the range: routes the request.
+    #[prost(bytes = "bytes", tag = "1")]
+    pub key: Key,
+    /// The range's generation by which this was decided: `InvalidRequest` if it is another.
+    #[prost(uint64, tag = "2")]
+    pub generation: u64,
+    #[prost(string, tag = "3")]
+    pub class: String,
+    #[prost(message, optional, tag = "4")]
+    pub columnar: Option<ColumnarWish>,
+}
 /// Asks for descriptor, lease and counts.
 #[derive(Clone, PartialEq, Eq, Hash, prost::Message)]
 pub struct RangeInfo {
@@ -598,6 +615,7 @@ impl Request {
             Request::AdminSplit(r) => Span::point(r.key.clone()),
             Request::AdminTransferLease(r) => Span::point(r.key.clone()),
             Request::AdminChangeReplicas(r) => Span::point(r.key.clone()),
+            Request::AdminWish(r) => Span::point(r.key.clone()),
             Request::RangeInfo(r) => Span::point(r.key.clone()),
             // Reads the meta span, which lies in the domicile's first range.
             Request::LookupRange(r) => match crate::key::domicile_of(&r.key) {
@@ -623,7 +641,10 @@ impl Request {
     pub fn is_admin(&self) -> bool {
         matches!(
             self,
-            Request::AdminSplit(_) | Request::AdminTransferLease(_) | Request::AdminChangeReplicas(_)
+            Request::AdminSplit(_)
+                | Request::AdminTransferLease(_)
+                | Request::AdminChangeReplicas(_)
+                | Request::AdminWish(_)
         )
     }
     /// Whether evaluation may produce a command.
@@ -648,6 +669,7 @@ impl Request {
             | Request::RemoveTxnRecord(_)
             | Request::Ingest(_)
             | Request::Collect(_)
+            | Request::AdminWish(_)
             | Request::AdminSplit(_)
             | Request::AdminTransferLease(_)
             | Request::AdminChangeReplicas(_) => true,

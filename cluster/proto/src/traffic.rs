@@ -85,6 +85,7 @@ impl TrafficClass {
             Some(
                 Request::LookupRange(_)
                 | Request::RangeInfo(_)
+                | Request::AdminWish(_)
                 | Request::AdminSplit(_)
                 | Request::AdminChangeReplicas(_),
             ) => TrafficClass::Registry,

@@ -80,6 +80,7 @@ impl Cluster {
             join: self.hosts().iter().map(Host::to_string).collect(),
             max_offset_ms: MAX_OFFSET_NS / 1_000_000,
             is_witness: self.region(host) == WITNESS_REGION,
+            class: String::new(),
         };
         let settings = Settings {
             faults: self.faults.clone(),

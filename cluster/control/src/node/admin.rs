@@ -30,6 +30,7 @@ impl AdminHandler for Node {
             cluster_version: cluster.map(|c| c.version).unwrap_or_default(),
             max_offset_ms: self.options.max_offset_ms,
             is_witness: self.options.is_witness,
+            class: self.options.class.clone(),
             router_versions: self.callers.router_versions(),
             traffic: traffic_counts(self.peers.dialer().traffic()),
         })

@@ -96,6 +96,7 @@ impl Node {
             version: status.version,
             sql_address: status.sql_address,
             is_witness: status.is_witness,
+            class: status.class,
             heartbeat: self.clock.now().to_timestamp(),
             ..Default::default()
         })

@@ -60,6 +60,8 @@ pub struct NodeOptions {
     pub join: Vec<String>,
     pub max_offset_ms: u64,
     pub is_witness: bool,
+    /// Empty: it has none.
+    pub class: String,
 }
 
 /// Everything through which a node touches the world.
@@ -253,6 +255,7 @@ impl Node {
             sql_address: self.options.sql_address.clone(),
             epoch: self.starts.this,
             is_witness: self.options.is_witness && has_witnesses,
+            class: self.options.class.clone(),
             ..Default::default()
         }
     }

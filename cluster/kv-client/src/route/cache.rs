@@ -179,6 +179,7 @@ mod tests {
             replicas,
             next_replica_id: 2,
             domicile_id: 16,
+            wishes: None,
         }
     }
     fn lease(sequence: u64, store: u64) -> Lease {

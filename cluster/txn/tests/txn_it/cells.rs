@@ -175,7 +175,15 @@ fn first_range(domicile: u32, range_id: u64) -> RangeDescriptor {
         .map(|s| ReplicaDescriptor { replica_id: s, store_id: s, kind: 0, is_witness: false })
         .collect();
     let span = key::domicile_span(DomicileId(domicile));
-    RangeDescriptor { range_id, generation: 1, span, replicas, next_replica_id: 4, domicile_id: domicile }
+    RangeDescriptor {
+        range_id,
+        generation: 1,
+        span,
+        replicas,
+        next_replica_id: 4,
+        domicile_id: domicile,
+        wishes: None,
+    }
 }
 pub async fn split(db: &Db, at: Key) {
     db.send(vec![Request::AdminSplit(AdminSplit { key: at })], 10_000).await.unwrap();

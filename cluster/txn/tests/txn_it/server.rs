@@ -135,6 +135,7 @@ impl World {
             replicas,
             next_replica_id: STORES + 1,
             domicile_id,
+            wishes: None,
         };
         let lease = Lease { sequence: 1, store_id: 1 + range_id % STORES, ..Default::default() };
         self.ranges.insert(RangeId(range_id), (range.clone(), lease));
@@ -531,6 +532,7 @@ impl Eval<'_> {
             | Request::LockRows(_)
             | Request::Presence(_)
             | Request::Task(_)
+            | Request::AdminWish(_)
             | Request::AdminSplit(_)
             | Request::AdminTransferLease(_)
             | Request::AdminChangeReplicas(_)
