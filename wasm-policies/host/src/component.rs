@@ -24,6 +24,8 @@ struct Outline {
     /// Carries a description of its world, as `wit-bindgen` leaves it.
     described: bool,
     purpose: Purpose,
+    /// It is of version 1.1.0 of the contract.
+    has_aggregates: bool,
 }
 
 /// Turns the core module that a compiler left into a component. What is a component already comes back as it is.
@@ -53,7 +55,10 @@ pub(crate) fn encode(module: &Arc<str>, bytes: &[u8]) -> Result<(Purpose, Vec<u8
             Purpose::Residency => (contract::WIT, "residency-module"),
             Purpose::Functions => (contract::FUNCTION_WIT, "function-module"),
         };
-        let package = resolve.push_source("contract.wit", wit).map_err(outside)?;
+        let mut package = resolve.push_source("contract.wit", wit).map_err(outside)?;
+        if outline.has_aggregates {
+            package = resolve.push_source("contract-1.1.wit", contract::WIT_1_1).map_err(outside)?;
+        }
         let world = resolve.select_world(&[package], Some(world)).map_err(outside)?;
         wit_component::embed_component_metadata(&mut bytes, &resolve, world, StringEncoding::UTF8)
             .map_err(outside)?;
@@ -118,5 +123,6 @@ fn outline(module: &Arc<str>, bytes: &[u8]) -> Result<Outline> {
             return Err(Error::OutsideContract { module: module.clone(), reason });
         }
     };
-    Ok(Outline { core: Parser::is_core_wasm(bytes), described, purpose })
+    let has_aggregates = purpose == Purpose::Residency && exports(contract::AGGREGATES);
+    Ok(Outline { core: Parser::is_core_wasm(bytes), described, purpose, has_aggregates })
 }

@@ -5,6 +5,7 @@
 
 /// The contract's text, for what reads modules without running them.
 pub const WIT: &str = include_str!("../../wit/policy.wit");
+pub const WIT_1_1: &str = include_str!("../../wit/policy-1.1.wit");
 pub const FUNCTION_WIT: &str = include_str!("../../wit/function.wit");
 
 /// What a module may import: the log, and the contract's types, which are no code.
@@ -14,6 +15,10 @@ pub const IMPORTS: [&str; 2] = ["meridian:policy/log@1.0.0", "meridian:policy/ty
 pub const SHARD_KEY: &str = "meridian:policy/shard-key@1.0.0";
 pub const RESIDENCY: &str = "meridian:policy/residency@1.0.0";
 pub const FUNCTIONS: &str = "meridian:function/functions@1.0.0";
+
+/// What a residency module of version 1.1.0 exports as well, and its one function.
+pub const AGGREGATES: &str = "meridian:policy/aggregates@1.1.0";
+pub const MAY_AGGREGATE: &str = "may-aggregate";
 
 // No module is of this world: it only names every interface once, so that both kinds share their types.
 wasmtime::component::bindgen!({

@@ -5,7 +5,7 @@ use std::sync::mpsc::Sender;
 use std::sync::{Arc, Weak};
 
 use wasmtime::Engine;
-use wasmtime::component::{Component, InstancePre, Linker};
+use wasmtime::component::{Component, ComponentExportIndex, InstancePre, Linker};
 
 use crate::cache::Cache;
 use crate::check;
@@ -98,7 +98,8 @@ impl Host {
             tried(|columns| policy.check_columns(columns))?;
             Policy::ShardKey(policy)
         } else {
-            let policy = Residency::new(module, residency::GuestIndices::new(&pre).map_err(outside)?);
+            let exports = residency::GuestIndices::new(&pre).map_err(outside)?;
+            let policy = Residency::new(module, exports, may_aggregate(pre.component()).map_err(outside)?);
             tried(|columns| policy.check_columns(columns, &["here", "there"]))?;
             Policy::Residency(policy)
         };
@@ -133,6 +134,13 @@ impl Host {
         };
         self.linker.instantiate_pre(&compiled)
     }
+}
+
+/// `None`: the module is of version 1.0.0.
+fn may_aggregate(component: &Component) -> wasmtime::Result<Option<ComponentExportIndex>> {
+    let Some(interface) = component.get_export_index(None, contract::AGGREGATES) else { return Ok(None) };
+    let lacking = || wasmtime::Error::msg(format!("{} lacks {}", contract::AGGREGATES, contract::MAY_AGGREGATE));
+    component.get_export_index(Some(&interface), contract::MAY_AGGREGATE).map(Some).ok_or_else(lacking)
 }
 
 fn self_test(module: &Arc<Module>) -> Result<(u32, Vec<Arc<str>>)> {

@@ -4,7 +4,7 @@
 //! called with blocks of rows, each on an instance that has seen no other row, within limits that are the same everywhere
 //! ([`limits`]). Calls are short and block the thread; nothing here is async.
 //!
-//! The contract is `wasm-policies/wit/policy.wit`; how to write a module is in `docs/policies.md`.
+//! The contract is `wasm-policies/wit/policy.wit` with `policy-1.1.wit`; how to write a module is in `docs/policies.md`.
 //!
 //! The same host runs SQL functions of `LANGUAGE wasm` ([`Host::load_functions`]), by `wasm-policies/wit/function.wit`.
 
@@ -30,6 +30,6 @@ pub use component::component_from_core;
 pub use error::{Error, Fault, Kind, Result};
 pub use functions::{Calls, FunctionError, Functions};
 pub use host::{Host, Loaded, Policy};
-pub use residency::{Decision, Residency, Unmatched, Verdict};
+pub use residency::{Aggregate, Decision, Grouping, Residency, Unmatched, Verdict};
 pub use shard_key::{Keys, Shape, ShardKey};
 pub use value::{Column, Value, ValueKind};

@@ -4,9 +4,11 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use wasmtime::component::ComponentExportIndex;
+
 use crate::block::Block;
 use crate::check;
-use crate::contract::residency;
+use crate::contract::{MAY_AGGREGATE, residency};
 use crate::error::{Fault, Result};
 use crate::limits::{FUEL_PER_CALL, SETTINGS_WORDS_MAX};
 use crate::module::{Instance, Module, reason_of};
@@ -28,6 +30,22 @@ pub enum Verdict {
     Deny(String),
 }
 
+/// A call of an aggregate function, as `wit/policy-1.1.wit` describes it.
+#[derive(Debug, Clone, Copy)]
+pub struct Aggregate<'a> {
+    pub function: &'a str,
+    pub columns: &'a [&'a str],
+    pub keys: &'a [&'a str],
+}
+
+/// What a policy says of an aggregate.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Grouping {
+    /// Its results may leave if each group has so many rows.
+    AtLeast(u32),
+    Deny(String),
+}
+
 /// What a module's settings name and is not there.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Unmatched {
@@ -44,16 +62,22 @@ const UNMATCHED_TIME_MAX: Duration = Duration::from_millis(200);
 /// A name that no setting has.
 const UNHEARD_OF: &str = "\u{1a}";
 
+/// The parameters and the result of `may-aggregate`.
+type Question<'a> = (&'a str, &'a [&'a str], &'a [&'a str], &'a str, &'a str);
+type Answer = std::result::Result<u32, String>;
+
 /// A loaded module of this kind. Cheap to clone.
 #[derive(Clone)]
 pub struct Residency {
     module: Arc<Module>,
     exports: Arc<residency::GuestIndices>,
+    /// Absent in a module of version 1.0.0.
+    may_aggregate: Option<ComponentExportIndex>,
 }
 
 impl Residency {
-    pub(crate) fn new(module: Arc<Module>, exports: residency::GuestIndices) -> Residency {
-        Residency { module, exports: Arc::new(exports) }
+    pub(crate) fn new(module: Arc<Module>, exports: residency::GuestIndices, may_aggregate: Option<ComponentExportIndex>) -> Residency {
+        Residency { module, exports: Arc::new(exports), may_aggregate }
     }
 
     /// Whether a table may use the module with these columns and domiciles: asks the module, and then checks on generated rows
@@ -67,6 +91,7 @@ impl Residency {
         let names: Vec<&str> = columns.iter().map(|c| c.name.as_str()).collect();
         for (source, destination) in domiciles.iter().zip(domiciles.iter().skip(1)) {
             self.may_transfer(&names, source, destination)?;
+            self.may_aggregate(Aggregate { function: "count", columns: &[], keys: &names }, source, destination)?;
         }
         Ok(())
     }
@@ -102,6 +127,25 @@ impl Residency {
     pub fn may_transfer(&self, columns: &[&str], source: &str, destination: &str) -> Result<Verdict> {
         self.module
             .ask_once("may-transfer", |instance| self.judge_transfer(instance, columns, source, destination))
+    }
+
+    /// Whether the results of an aggregate may go from one region to another. Blocks the thread as `may_transfer` does.
+    ///
+    /// # Errors
+    /// `Kind::Failed` if the module is at fault: nothing may leave.
+    pub fn may_aggregate(&self, aggregate: Aggregate<'_>, source: &str, destination: &str) -> Result<Grouping> {
+        let Some(export) = self.may_aggregate else {
+            return Ok(Grouping::Deny("the module is of contract 1.0.0, which knows no aggregates".to_owned()));
+        };
+
+        let question = (aggregate.function, aggregate.columns, aggregate.keys, source, destination);
+        let (answer,) = self.module.ask_once(MAY_AGGREGATE, |instance| {
+            self.module.call(instance, FUEL_PER_CALL, |store, instance| {
+                let function = instance.get_typed_func::<Question<'_>, (Answer,)>(&mut *store, export)?;
+                function.call(store, question)
+            })
+        })?;
+        Ok(answer.map_or_else(|reason| Grouping::Deny(reason_of(reason)), Grouping::AtLeast))
     }
 
     /// Names in the module's settings that it goes by, and that neither the table's columns nor the domiciles have: slips, or of

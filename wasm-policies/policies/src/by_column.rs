@@ -4,8 +4,9 @@
 //! |---|---|---|
 //! | `otherwise` | the region of rows that name none | they are refused |
 //! | `stay` | columns that queries do not carry out of their region; `*` for all | none |
+//! | `aggregate`, `aggregate_by`, `group_size` | the aggregates that leave all the same, as `Stay` describes | none |
 
-use meridian_policy::{Column, Kind, PlaceExample, Policy, Residency, Settings, Value, domicile};
+use meridian_policy::{Aggregate, Column, Kind, PlaceExample, Policy, Residency, Settings, Value, domicile};
 use ready_made_policies::Stay;
 
 struct ByColumn {
@@ -15,7 +16,7 @@ struct ByColumn {
 
 impl Policy for ByColumn {
     fn configure(settings: &mut Settings<'_>) -> Result<Self, String> {
-        Ok(ByColumn { otherwise: settings.take("otherwise").map(String::from), stay: Stay::take(settings) })
+        Ok(ByColumn { otherwise: settings.take("otherwise").map(String::from), stay: Stay::take(settings)? })
     }
 
     fn check_columns(&self, columns: &[Column<'_>]) -> Result<(), String> {
@@ -60,6 +61,10 @@ impl Residency for ByColumn {
 
     fn transfer(&self, columns: &[&str], source: &str, _: &str) -> Result<(), String> {
         self.stay.check(columns, source)
+    }
+
+    fn aggregate(&self, aggregate: Aggregate<'_>, source: &str, _: &str) -> Result<u32, String> {
+        self.stay.check_aggregate(aggregate, source)
     }
 }
 

@@ -5,8 +5,9 @@
 //! | any region's name | the countries whose rows live there: `WITH ("eu-west" = 'DE FR IT', "us-east" = 'US CA')` | none |
 //! | `otherwise` | the region of all other countries | they are refused |
 //! | `stay` | columns that queries do not carry out of their region; `*` for all | none |
+//! | `aggregate`, `aggregate_by`, `group_size` | the aggregates that leave all the same, as `Stay` describes | none |
 
-use meridian_policy::{Column, Kind, PlaceExample, Policy, Residency, Settings, Value, domicile};
+use meridian_policy::{Aggregate, Column, Kind, PlaceExample, Policy, Residency, Settings, Value, domicile};
 use ready_made_policies::Stay;
 
 struct ByCountry {
@@ -18,7 +19,7 @@ struct ByCountry {
 
 impl Policy for ByCountry {
     fn configure(settings: &mut Settings<'_>) -> Result<Self, String> {
-        let (stay, otherwise) = (Stay::take(settings), settings.take("otherwise").map(String::from));
+        let (stay, otherwise) = (Stay::take(settings)?, settings.take("otherwise").map(String::from));
         let mut regions: Vec<(String, String)> = Vec::new();
         for region in settings.names() {
             for country in settings.take_list(region) {
@@ -87,6 +88,10 @@ impl Residency for ByCountry {
     fn transfer(&self, columns: &[&str], source: &str, _: &str) -> Result<(), String> {
         self.stay.check(columns, source)
     }
+
+    fn aggregate(&self, aggregate: Aggregate<'_>, source: &str, _: &str) -> Result<u32, String> {
+        self.stay.check_aggregate(aggregate, source)
+    }
 }
 
 /// Where the country is in the sorted list, or where it belongs.
@@ -114,6 +119,22 @@ mod tests {
         assert_eq!(transfer("iban", &["id", "name"]), Ok(()));
         assert_eq!(transfer("iban", &["id", "iban"]), Err("column iban does not leave eu-west".into()));
         assert_eq!(transfer("*", &["id"]), Err("column id does not leave eu-west".into()));
+    }
+
+    #[test]
+    fn only_listed_aggregates_leave() {
+        let ask = |further: &[(&str, &str)], function, columns: &[&str], keys: &[&str]| {
+            let settings = [&[("eu-west", "DE"), ("stay", "amount iban")][..], further].concat();
+            let aggregate = Aggregate { function, columns, keys };
+            meridian_policy::aggregate::<ByCountry>(&settings, aggregate, "eu-west", "us-east").ok()
+        };
+        let listed = [("aggregate", "amount"), ("group_size", "5")];
+        assert_eq!(ask(&[], "count", &[], &[]), None);
+        assert_eq!(ask(&listed, "sum", &["amount"], &["country"]), Some(5));
+        assert_eq!(ask(&listed, "max", &["amount"], &[]), None);
+        assert_eq!(ask(&listed, "sum", &["amount", "id"], &[]), None);
+        assert_eq!(ask(&listed, "count", &[], &["amount"]), None);
+        assert_eq!(ask(&[("aggregate", "amount"), ("aggregate_by", "iban")], "count", &[], &["iban"]), Some(10));
     }
 
     #[test]

@@ -6,8 +6,9 @@
 //! | any region's name | values of the second column that it must not hold: `WITH ("us-east" = 'DE FR IT')` | none |
 //! | `everywhere` | values that no region may hold | none |
 //! | `stay` | columns that queries do not carry out of their region; `*` for all | none |
+//! | `aggregate`, `aggregate_by`, `group_size` | the aggregates that leave all the same, as `Stay` describes | none |
 
-use meridian_policy::{Column, Kind, PlaceExample, Policy, Residency, Settings, Value, domicile};
+use meridian_policy::{Aggregate, Column, Kind, PlaceExample, Policy, Residency, Settings, Value, domicile};
 use ready_made_policies::Stay;
 
 struct DenyList {
@@ -19,7 +20,7 @@ struct DenyList {
 
 impl Policy for DenyList {
     fn configure(settings: &mut Settings<'_>) -> Result<Self, String> {
-        let stay = Stay::take(settings);
+        let stay = Stay::take(settings)?;
         let everywhere = settings.take_list("everywhere").into_iter().map(String::from).collect();
         let mut denied = Vec::new();
         for region in settings.names() {
@@ -68,6 +69,10 @@ impl Residency for DenyList {
 
     fn transfer(&self, columns: &[&str], source: &str, _: &str) -> Result<(), String> {
         self.stay.check(columns, source)
+    }
+
+    fn aggregate(&self, aggregate: Aggregate<'_>, source: &str, _: &str) -> Result<u32, String> {
+        self.stay.check_aggregate(aggregate, source)
     }
 }
 

@@ -11,7 +11,7 @@ use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
 
-use crate::policy::{Policy, Residency, Shape, ShardKey};
+use crate::policy::{Aggregate, Policy, Residency, Shape, ShardKey};
 use crate::value::{Column, Text, Value};
 
 /// Shows a text to whoever loads the module. What is logged while stored rows are judged is dropped.
@@ -96,7 +96,11 @@ pub unsafe fn check_columns(policy: &impl Policy, columns: *const Column<'_>, le
 }
 
 pub fn self_test(tested: Result<u32, String>) -> &'static Count {
-    give(match tested {
+    give_count(tested)
+}
+
+fn give_count(answer: Result<u32, String>) -> &'static Count {
+    give(match answer {
         Ok(count) => Count { refused: false, count_or_start: count as usize, len: 0 },
         Err(reason) => {
             let reason = reason.leak();
@@ -146,6 +150,19 @@ pub unsafe fn may_transfer(
 ) -> &'static Answer {
     let columns = unsafe { texts(columns, len) };
     give(Answer::new(policy.transfer(&columns, &source, &destination).map(|()| &[][..])))
+}
+
+pub unsafe fn may_aggregate(
+    policy: &impl Residency,
+    function: Text<'_>,
+    columns: &[Text<'_>],
+    keys: &[Text<'_>],
+    source: Text<'_>,
+    destination: Text<'_>,
+) -> &'static Count {
+    let (columns, keys) = unsafe { (texts(columns.as_ptr(), columns.len()), texts(keys.as_ptr(), keys.len())) };
+    let aggregate = Aggregate { function: &function, columns: &columns, keys: &keys };
+    give_count(policy.aggregate(aggregate, &source, &destination))
 }
 
 /// A text whose pointer and length came as two arguments.
@@ -217,6 +234,31 @@ macro_rules! export_residency {
                     let (source, destination) =
                         (abi::text(source, source_len), abi::text(destination, destination_len));
                     abi::may_transfer(policy(), columns, len, source, destination)
+                }
+            }
+
+            #[unsafe(export_name = "meridian:policy/aggregates@1.1.0#may-aggregate")]
+            unsafe extern "C" fn may_aggregate(
+                function: *const u8,
+                function_len: usize,
+                columns: *const Text<'static>,
+                columns_len: usize,
+                keys: *const Text<'static>,
+                keys_len: usize,
+                source: *const u8,
+                source_len: usize,
+                destination: *const u8,
+                destination_len: usize,
+            ) -> &'static abi::Count {
+                unsafe {
+                    abi::may_aggregate(
+                        policy(),
+                        abi::text(function, function_len),
+                        abi::list(columns, columns_len),
+                        abi::list(keys, keys_len),
+                        abi::text(source, source_len),
+                        abi::text(destination, destination_len),
+                    )
                 }
             }
         };

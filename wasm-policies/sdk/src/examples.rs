@@ -5,7 +5,7 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 use crate::Settings;
-use crate::policy::{Policy, Residency, ShardKey};
+use crate::policy::{Aggregate, Policy, Residency, ShardKey};
 use crate::settings::digits;
 use crate::value::Value;
 
@@ -69,6 +69,19 @@ pub fn transfer<P: Residency>(
     destination: &str,
 ) -> Result<(), String> {
     configure::<P>(settings)?.transfer(columns, source, destination)
+}
+
+/// The least number of rows of a group with which an aggregate may leave.
+///
+/// # Errors
+/// The policy's own text.
+pub fn aggregate<P: Residency>(
+    settings: &[(&str, &str)],
+    aggregate: Aggregate<'_>,
+    source: &str,
+    destination: &str,
+) -> Result<u32, String> {
+    configure::<P>(settings)?.aggregate(aggregate, source, destination)
 }
 
 pub(crate) fn keys_hold<P: ShardKey>() -> Result<u32, String> {

@@ -2,7 +2,7 @@
 //! ([`Residency`]).
 //!
 //! A module implements [`Policy`] and one of these two, and hands itself over with [`export_shard_key!`] or
-//! [`export_residency!`]. Everything can be tested without WebAssembly: [`key`], [`place`] and [`transfer`] do what the
+//! [`export_residency!`]. Everything can be tested without WebAssembly: [`key`], [`place`], [`transfer`] and [`aggregate`] do what the
 //! database does, and `self_test` of either trait runs the examples that the module carries.
 //!
 //! ```
@@ -55,8 +55,8 @@ pub mod function;
 mod memory;
 
 pub use abi::log;
-pub use examples::{KeyExample, PlaceExample, key, place, transfer};
+pub use examples::{KeyExample, PlaceExample, aggregate, key, place, transfer};
 pub use hash::hash;
-pub use policy::{Policy, Residency, Shape, ShardKey, domicile};
+pub use policy::{Aggregate, Policy, Residency, Shape, ShardKey, domicile};
 pub use settings::Settings;
 pub use value::{Bytes, Column, Kind, Text, Value};

@@ -61,6 +61,17 @@ pub trait ShardKey: Policy {
     }
 }
 
+/// A call of an aggregate function over rows that may not leave their region.
+#[derive(Debug, Clone, Copy)]
+pub struct Aggregate<'a> {
+    /// Its name in SQL, such as `sum`.
+    pub function: &'a str,
+    /// The columns of its arguments, which are sums and products in which each occurs once. `count(*)` has none.
+    pub columns: &'a [&'a str],
+    /// The columns that choose the rows or form the groups. Their values show in the result, or can be found by asking again.
+    pub keys: &'a [&'a str],
+}
+
 /// Says where a row may live, and where its columns may travel.
 pub trait Residency: Policy {
     /// Cases that hold for ever; the database runs them each time it loads the module.
@@ -79,6 +90,18 @@ pub trait Residency: Policy {
     fn transfer(&self, columns: &[&str], source: &str, destination: &str) -> Result<(), String> {
         let _ = (columns, source, destination);
         Ok(())
+    }
+
+    /// Whether an aggregate may leave where `transfer` has refused its rows: the least number of rows that each group must have
+    /// in `source`. None may, if not said otherwise.
+    ///
+    /// The database first asks about `count` without columns, and then about each call with a column that may not be transferred.
+    ///
+    /// # Errors
+    /// Why not.
+    fn aggregate(&self, aggregate: Aggregate<'_>, source: &str, destination: &str) -> Result<u32, String> {
+        let _ = (aggregate, destination);
+        Err(["no aggregate leaves ", source].concat())
     }
 
     /// Runs the examples: how many hold, or which does not. For tests, and for the database.

@@ -6,7 +6,7 @@ use std::process::Command;
 use policies::{
     BUILTINS, Column, Decision, Error, Host, Kind, Loaded, Policy, Residency, Shape, ShardKey, Value,
 };
-use policies::{ValueKind, Verdict, builtin};
+use policies::{Aggregate, Grouping, ValueKind, Verdict, builtin};
 use sha2::{Digest, Sha256};
 
 const BUILT: &str = "../policies/built";
@@ -147,6 +147,24 @@ fn a_module_in_c_follows_the_contract() {
     let keys = prefix.map_rows(&[[text("Ada")], [text("Adelheid")]]).unwrap();
     assert!(keys.iter().eq([b"Ada\0", b"Adel"]));
     assert!(matches!(host.load("prefix", &bytes, &[("a", "b")]), Err(Error::SettingsRefused { .. })));
+}
+
+#[test]
+fn aggregates_leave_by_contract_1_1_and_not_by_1_0() {
+    let host = Host::new(None).unwrap();
+    let sum = Aggregate { function: "sum", columns: &["amount"], keys: &["country"] };
+    let settings = [("eu-west", "DE"), ("stay", "amount"), ("aggregate", "amount"), ("group_size", "7")];
+    let policy = residency(&host, "by-country", &settings);
+    assert_eq!(policy.may_aggregate(sum, "eu-west", "us-east"), Ok(Grouping::AtLeast(7)));
+    let refusal = Grouping::Deny("max does not leave eu-west; count, sum and avg do".into());
+    assert_eq!(policy.may_aggregate(Aggregate { function: "max", ..sum }, "eu-west", "us-east"), Ok(refusal));
+
+    let bytes = std::fs::read("tests/fixtures/by-country-1.0.wasm").unwrap();
+    let Policy::Residency(earlier) = host.load("earlier", &bytes, &settings[..2]).unwrap().policy else {
+        panic!("it is a residency policy")
+    };
+    assert_eq!(earlier.may_transfer(&["country"], "eu-west", "us-east"), Ok(Verdict::Allow));
+    assert!(matches!(earlier.may_aggregate(sum, "eu-west", "us-east"), Ok(Grouping::Deny(_))));
 }
 
 #[test]
