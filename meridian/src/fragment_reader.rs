@@ -2,17 +2,19 @@
 
 use crate::fragment_sender::KEEP_EVERY;
 use crate::queries::Queries;
+use datum::DatumError;
 use exec::{ExecError, Outbox};
 use futures::future::BoxFuture;
 use kv::{Bytes, TxnId};
 use parking_lot::Mutex;
-use planner::distribute::Fragment;
-use planner::wire::fragment::{self as wire, Request};
+use planner::distribute::{Fragment, Output, Terms};
+use planner::wire::fragment::{self as wire, Answer, Request};
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 use tables::SqlError;
 use tables::budget::StatementBudget;
+use tables::policy::TravelPolicies;
 use tokio::sync::mpsc;
 use tokio_util::task::AbortOnDropHandle;
 use txn::{Findings, NoFindings, TaskReader, Transaction, TxnError};
@@ -32,12 +34,33 @@ struct Kept {
 
 pub struct FragmentReader {
     queries: Queries,
+    policies: Arc<TravelPolicies>,
     outboxes: Arc<Mutex<HashMap<(TxnId, u64), Kept>>>,
 }
 
 impl FragmentReader {
-    pub fn new(queries: Queries) -> FragmentReader {
-        FragmentReader { queries, outboxes: Arc::default() }
+    pub fn new(queries: Queries, policies: Arc<TravelPolicies>) -> FragmentReader {
+        FragmentReader { queries, policies, outboxes: Arc::default() }
+    }
+
+    /// Asks the policy about a summary, and lets the leaf read its rows if it agrees. The inner error says why it does not.
+    async fn terms(
+        &self,
+        fragment: &Fragment,
+        leaf: &Transaction,
+    ) -> Result<Result<Terms, String>, NoFindings> {
+        let (destination, catalog_version) = leaf.findings_go_to().ok_or(NoFindings::Failed)?;
+        let has_way = !fragment.region.is_empty() && !destination.is_empty();
+        let summary = fragment.summary().filter(|_| has_way && destination == fragment.delivery.destination);
+
+        let way = (fragment.region.clone(), destination);
+        let asked =
+            self.policies.terms(summary.ok_or(NoFindings::Failed)?, way, catalog_version, leaf.read_ts());
+        let terms = asked.await.map_err(|_| NoFindings::Failed)?;
+        if terms.is_ok() {
+            leaf.keep_rows_here();
+        }
+        Ok(terms)
     }
 
     /// Returns the outbox's id, which is random so that no claim from before a restart finds it.
@@ -64,9 +87,19 @@ impl TaskReader for FragmentReader {
         Box::pin(async move {
             let threads = crate::queries::threads().map_err(|_| NoFindings::Failed)?;
             let decoded = threads.spawn(async move { wire::decode(&work) }).await;
-            let fragment = decoded.ok().flatten().ok_or(NoFindings::Failed)?;
+            let mut fragment = decoded.ok().flatten().ok_or(NoFindings::Failed)?;
             if !may_run(&fragment, &txn).await {
                 return Err(NoFindings::Failed);
+            }
+
+            let mut rows_min = 0;
+            if matches!(fragment.delivery.output, Output::Summary(_)) {
+                let terms = match self.terms(&fragment, &txn).await? {
+                    Ok(terms) => terms,
+                    Err(reason) => return Ok(withheld(reason)),
+                };
+                rows_min = terms.rows_min;
+                fragment.delivery.output = Output::Summary(terms);
             }
 
             let (id, destination) = (txn.id(), fragment.delivery.destination.clone());
@@ -77,9 +110,19 @@ impl TaskReader for FragmentReader {
             let span = runtime::trace::span("fragment");
             let fill = span.as_parent().around(async move { Outbox::fill(&fragment, context).await });
             let run = AbortOnDropHandle::new(threads.spawn(datum::budget::during(budget, Box::pin(fill))));
-            let (outbox, mut answer, rows) =
-                run.await.map_err(|_| NoFindings::Failed)?.map_err(no_findings)?;
-
+            let (outbox, mut answer, rows) = match run.await.map_err(|_| NoFindings::Failed)? {
+                Ok(filled) => filled,
+                // An overflow must look like a small group, or it would tell of the value of a single row.
+                Err(ExecError::Datum(error))
+                    if rows_min > 0 && !matches!(error, DatumError::QueryCanceled(_)) =>
+                {
+                    let reason = format!(
+                        "a group has fewer than {rows_min} rows or values there, or cannot be computed"
+                    );
+                    return Ok(withheld(reason));
+                }
+                Err(error) => return Err(no_findings(error)),
+            };
             drop(span.with("meridian.fragment.rows", rows));
             answer.keys_read = reads.map(|reads| reads.so_far()).unwrap_or_default();
             if !outbox.is_empty() {
@@ -123,6 +166,10 @@ async fn may_run(fragment: &Fragment, leaf: &Transaction) -> bool {
         }
     }
     true
+}
+
+fn withheld(reason: String) -> Findings {
+    Findings { bytes: Answer { withheld: Some(reason), ..Answer::default() }.encode().into(), rows: 0 }
 }
 
 /// The error itself is not logged: it may show values of rows.

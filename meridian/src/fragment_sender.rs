@@ -6,13 +6,15 @@ use futures::future::BoxFuture;
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
 use kv::StoreId;
-use planner::distribute::{self, Claim, Cut, Exchanges, Gateway, Part, Slice};
+use planner::distribute::{self, Claim, Cut, Exchanges, Gateway, Part, Portion, Slice};
 use planner::wire::fragment::{Answer, Request};
+use planner::{Env, Plan, Rel};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 use tables::SqlError;
 use tables::query::QueryContext;
+use tables::snapshot::CatalogSnapshot;
 use tokio_util::sync::CancellationToken;
 use txn::{Findings, ReadingTask, TaskCell, Transaction, TxnError};
 
@@ -23,6 +25,7 @@ const RUNS_MAX: usize = 3;
 
 pub struct Sender {
     txn: Transaction,
+    catalog: Arc<CatalogSnapshot>,
     database: Arc<DatabaseDescriptor>,
     exchanges: Exchanges,
     memory_bytes: usize,
@@ -38,22 +41,32 @@ impl Sender {
         }
         Some(Arc::new(Sender {
             txn: txn.clone(),
+            catalog: query.catalog.snapshot.clone(),
             database: database.clone(),
             exchanges: Exchanges::of(&query.eval),
             memory_bytes: query.memory_bytes,
             has_given_up: false.into(),
         }))
     }
-}
 
-impl FragmentSender for Sender {
-    fn gateway(&self) -> Option<Gateway<'_>> {
-        (!self.has_given_up.load(Relaxed)).then(|| Gateway {
+    fn here(&self) -> Gateway<'_> {
+        Gateway {
             region: self.txn.gateway_region(),
             database: &self.database,
             exchanges: self.exchanges,
             memory_bytes: self.memory_bytes,
-        })
+        }
+    }
+}
+
+impl FragmentSender for Sender {
+    fn gateway(&self) -> Option<Gateway<'_>> {
+        (!self.has_given_up.load(Relaxed)).then(|| self.here())
+    }
+
+    fn portions(&self, plan: &Plan, rel: &Rel, env: &Env<'_>) -> Option<Vec<Portion>> {
+        let all = tables::policy::summarise(&self.catalog, (plan, rel), self.here(), env)?;
+        Some(all.into_iter().map(|(portion, _)| portion).collect())
     }
 
     fn slices(&self, part: &Part, cut: &Cut) -> BoxFuture<'static, Result<Vec<Slice>, BoxError>> {

@@ -85,7 +85,8 @@ pub fn task_host(
     build_bytes_max: usize,
 ) -> Arc<TaskHost> {
     let tasks = Arc::new(schema::CellTasks::new(db.clone(), build_bytes_max));
-    let fragments = Arc::new(FragmentReader::new(Queries::new(Some(store.join("fragments")), memory)));
+    let queries = Queries::new(Some(store.join("fragments")), memory);
+    let fragments = Arc::new(FragmentReader::new(queries, tables::policy::TravelPolicies::new(db.clone())));
     TaskHost::with_reader(db, tasks, Some(fragments))
 }
 

@@ -430,6 +430,18 @@ impl Transaction {
             .is_some_and(|region| region != self.gateway_region())
     }
 
+    /// Of the leaf of a reading task: the region to which its findings go, and the version of the catalog by which they were asked for.
+    pub fn findings_go_to(&self) -> Option<(String, u64)> {
+        let state = self.inner.state.lock();
+        Some((state.tasks.destination.clone()?, state.catalog_version))
+    }
+
+    /// Lets the leaf of a reading task read what must stay in this region. The caller answers for what its findings show.
+    pub fn keep_rows_here(&self) {
+        let here = self.gateway_region().to_owned();
+        self.inner.state.lock().tasks.destination = Some(here);
+    }
+
     pub fn task_cells(&self) -> TaskCells {
         TaskCells(self.inner.clone())
     }

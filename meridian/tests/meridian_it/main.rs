@@ -70,6 +70,7 @@ mod shortcuts;
 mod sql;
 mod statistics;
 mod statements;
+mod summaries;
 mod table_locks;
 mod text;
 mod time;

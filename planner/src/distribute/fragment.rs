@@ -59,11 +59,29 @@ pub enum Output {
     Rows,
     /// Its top is an aggregate, of which it sends the states.
     States,
+    /// The same with one row for each group, over rows that may have to stay. The terms do not travel: the cell asks for them.
+    Summary(Terms),
     /// Rows, divided by the hash of their keys.
     Shuffle {
         keys: Vec<Scalar>,
         partitions: usize,
     },
+}
+
+/// What a residency policy demands of a summary that leaves its region.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Terms {
+    /// Of each group.
+    pub rows_min: u32,
+    /// Positions of the calls over columns that stay. In each group such a call takes that many values too, or none.
+    pub guarded_calls: Vec<usize>,
+}
+
+impl Terms {
+    /// For rows that may leave themselves.
+    pub const FREE: Terms = Terms { rows_min: 0, guarded_calls: Vec::new() };
+    /// Until the policy has been asked.
+    pub const UNKNOWN: Terms = Terms { rows_min: u32::MAX, guarded_calls: Vec::new() };
 }
 
 /// The pages of one partition that wait in a cell.

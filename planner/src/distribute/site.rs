@@ -1,5 +1,6 @@
 //! A subtree whose tables all live in one other region, and which one cell there runs as a whole.
 
+use super::cut::Home;
 use super::fragment::{Delivery, Fragment};
 use super::gateway::Gateway;
 use super::survey::{Survey, has_portable_scalars};
@@ -54,6 +55,12 @@ impl Site {
             may_spill,
             wants_one_row: decides_exists(plan, rel),
         })
+    }
+
+    /// For a tree that reads within `span`, and no common table expression.
+    pub(super) fn at(home: &Home, span: Span, may_spill: bool) -> Site {
+        let (region, domicile) = (home.region.clone(), home.domicile);
+        Site { region, domicile, spans: vec![span], ctes: Vec::new(), may_spill, wants_one_row: false }
     }
 
     /// The fragment of one execution. `plan` and `rel` are those that the site was found for.

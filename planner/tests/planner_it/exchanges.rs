@@ -228,7 +228,11 @@ fn answers_and_requests_read_back_and_are_refused_when_cut_off() {
         pages: vec![9, 0],
         bytes: 10,
         first_page: vec![1],
+        withheld: None,
     };
+    let withheld = Answer { withheld: Some("too few".into()), ..Answer::default() };
+    assert_eq!(Answer::decode(&withheld.encode()), Some(withheld));
+
     let bytes = answer.encode();
     assert_eq!(Answer::decode(&bytes), Some(answer));
     assert!((0..bytes.len()).all(|len| Answer::decode(&bytes[..len]).is_none()));

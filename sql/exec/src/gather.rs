@@ -19,7 +19,7 @@ pub(crate) fn claimed(source: &Arc<dyn ScanSource>, claims: &[Claim], width: usi
     rows(stream::iter(pages).flatten().boxed(), width)
 }
 
-fn rows_of(sent: Sent, source: &Arc<dyn ScanSource>, width: usize) -> RowStream {
+pub(crate) fn rows_of(sent: Sent, source: &Arc<dyn ScanSource>, width: usize) -> RowStream {
     let (further, Sent { answer, kept, .. }) = (source.pages(sent.claim(0)), sent);
     let further = further.inspect(move |_| {
         let _until_the_last_page = &kept;

@@ -41,6 +41,7 @@ mod hosted;
 mod recursive;
 mod gather;
 mod fragment;
+mod summary;
 mod lower;
 mod draws;
 mod output;

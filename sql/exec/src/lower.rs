@@ -20,7 +20,9 @@ use tokio_util::task::AbortOnDropHandle;
 /// For the client (a negative LIMIT), or a fault in this program.
 pub(crate) fn lower(rel: &Rel, scope: &Scope) -> Result<Node, ExecError> {
     crate::meter::metered(rel, scope, |scope| {
-        crate::fragment::try_lower(rel, scope, lower_here).unwrap_or_else(|| lower_here(rel, scope))
+        crate::summary::try_lower(rel, scope)
+            .or_else(|| crate::fragment::try_lower(rel, scope, lower_here))
+            .unwrap_or_else(|| lower_here(rel, scope))
     })
 }
 

@@ -18,7 +18,7 @@ use datafusion_execution::spill_file::{SpillFile, SpillWriter};
 use datum::{Datum, TypeId};
 use futures::{StreamExt, TryStreamExt, stream};
 use planner::distribute::{Fragment, Output};
-use planner::program::KeyFilter;
+use planner::program::{Chain, KeyFilter};
 use planner::wire::fragment::{self as wire, Answer};
 use planner::{Rel, RelKind, Scalar};
 use std::fs::File;
@@ -58,8 +58,11 @@ impl Outbox {
         let ctes: Arc<[OnceCell<_>]> = plan.ctes.iter().map(|_| OnceCell::new()).collect();
         let scope = scope(&plan, &ctx, Arc::default(), &ctes, &task);
 
-        let mut batches = match fragment.delivery.output {
+        let mut batches = match &fragment.delivery.output {
             Output::States => states(&fragment.rel, &scope)?,
+            Output::Summary(terms) => {
+                crate::summary::states(&fragment.rel, terms, &scope, states_by_programs)?
+            }
             Output::Rows | Output::Shuffle { .. } => scope.stream(&fragment.rel)?,
         };
         let (mut packer, mut rows, mut key) = (Packer::new(fragment, &scope), 0, Vec::new());
@@ -67,7 +70,7 @@ impl Outbox {
             for row in &batch {
                 let partition = match &fragment.delivery.output {
                     Output::Shuffle { keys, partitions } => hash(keys, row, &scope, &mut key)? % partitions,
-                    Output::Rows | Output::States => 0,
+                    Output::Rows | Output::States | Output::Summary(_) => 0,
                 };
                 packer.push(partition, row).map_err(scope.fail())?;
             }
@@ -127,7 +130,9 @@ impl Packer {
     fn new(fragment: &Fragment, scope: &Scope) -> Packer {
         let (partitions, first_page_bytes) = match fragment.delivery.output {
             Output::Shuffle { partitions, .. } => (partitions, None),
-            Output::Rows | Output::States => (1, Some(fragment.delivery.first_page_bytes)),
+            Output::Rows | Output::States | Output::Summary(_) => {
+                (1, Some(fragment.delivery.first_page_bytes))
+            }
         };
         let task = scope.run.task.clone();
         let reservation = MemoryConsumer::new("outbox").register(&task.runtime_env().memory_pool);
@@ -214,6 +219,14 @@ fn hash(keys: &[Scalar], row: &[Datum], scope: &Scope, key: &mut Vec<u8>) -> Res
         }
     }
     Ok((KeyFilter::hash_bytes(key) >> 32) as usize)
+}
+
+/// As `states`. The cells that have the rows compute them, if they can.
+fn states_by_programs(rel: &Rel, scope: &Scope) -> Result<RowStream, ExecError> {
+    match Chain::ending_in(rel) {
+        Some(chain) => crate::scan::states(&chain, scope),
+        None => states(rel, scope),
+    }
 }
 
 /// Rows of `Groups::into_states` for an aggregate, any number for each group.

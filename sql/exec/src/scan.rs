@@ -4,7 +4,7 @@ use crate::batches::{BatchExec, at_most};
 use crate::meter::Meter;
 use crate::order::{row_count, sorted};
 use crate::program::{Body, Output, Prepared, Run};
-use crate::rows::{Node, types};
+use crate::rows::{Node, RowStream, types};
 use crate::scope::Scope;
 use crate::{ExecError, ScanEnv, aggregate, column, key_filters};
 use datafusion_common::DataFusionError;
@@ -28,16 +28,13 @@ pub(crate) fn lower(rel: &Rel, chain: &Chain<'_>, scope: &Scope) -> Result<Node,
     match chain.top {
         Top::Scan => Ok(batches(reader, rel)),
         Top::First { keys, .. } => sorted(batches(reader, rel), &types(rel), keys, count, scope),
-        Top::Aggregate(a) => aggregate::lower_final(rel, a, scope, move || {
-            let states = reader.outputs().try_filter_map(|output| {
-                std::future::ready(match output.body {
-                    Body::States(states) => Ok(Some(states).filter(|states| !states.is_empty())),
-                    Body::Batches(_) => Err(other_kind()),
-                })
-            });
-            states.boxed()
-        }),
+        Top::Aggregate(a) => aggregate::lower_final(rel, a, scope, move || reader.states()),
     }
+}
+
+/// Rows of `Groups::into_states` for a chain that ends in an aggregate, any number for each group.
+pub(crate) fn states(chain: &Chain<'_>, scope: &Scope) -> Result<RowStream, ExecError> {
+    Ok(Arc::new(Reader::new(chain, None, scope)?).states())
 }
 
 fn other_kind() -> ExecError {
@@ -88,6 +85,16 @@ impl Reader {
     /// Nothing happens before the first poll, by which time the joins above have read their build sides.
     fn outputs(self: &Arc<Self>) -> BoxStream<'static, Result<Output, ExecError>> {
         stream::iter([self.clone()]).map(|reader| reader.start()).try_flatten().boxed()
+    }
+
+    fn states(self: &Arc<Self>) -> RowStream {
+        let states = self.outputs().try_filter_map(|output| {
+            std::future::ready(match output.body {
+                Body::States(states) => Ok(Some(states).filter(|states| !states.is_empty())),
+                Body::Batches(_) => Err(other_kind()),
+            })
+        });
+        states.boxed()
     }
 
     fn start(&self) -> Result<BoxStream<'static, Result<Output, ExecError>>, ExecError> {

@@ -2,8 +2,9 @@
 
 use crate::error::BoxError;
 use futures::future::BoxFuture;
-use planner::distribute::{Claim, Cut, Gateway, Part, Slice};
+use planner::distribute::{Claim, Cut, Gateway, Part, Portion, Slice};
 use planner::wire::fragment::Answer;
+use planner::{Env, Plan, Rel};
 use tokio_util::sync::DropGuard;
 
 /// A fragment that a cell has completed.
@@ -36,6 +37,9 @@ pub trait FragmentSender: Send + Sync {
         slice: &Slice,
         code: Vec<u8>,
     ) -> BoxFuture<'static, Result<Option<Sent>, BoxError>>;
+    /// What the regions compute of `rel`, an aggregate, if a residency policy lets nothing else of its rows come here.
+    fn portions(&self, plan: &Plan, rel: &Rel, env: &Env<'_>) -> Option<Vec<Portion>>;
+
     /// The parts of a fragment would mostly fail as the whole has, so the gateway runs the rest of the query.
     fn give_up(&self);
 }

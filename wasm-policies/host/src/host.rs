@@ -139,7 +139,8 @@ impl Host {
 /// `None`: the module is of version 1.0.0.
 fn may_aggregate(component: &Component) -> wasmtime::Result<Option<ComponentExportIndex>> {
     let Some(interface) = component.get_export_index(None, contract::AGGREGATES) else { return Ok(None) };
-    let lacking = || wasmtime::Error::msg(format!("{} lacks {}", contract::AGGREGATES, contract::MAY_AGGREGATE));
+    let lacking =
+        || wasmtime::Error::msg(format!("{} lacks {}", contract::AGGREGATES, contract::MAY_AGGREGATE));
     component.get_export_index(Some(&interface), contract::MAY_AGGREGATE).map(Some).ok_or_else(lacking)
 }
 

@@ -76,7 +76,11 @@ pub struct Residency {
 }
 
 impl Residency {
-    pub(crate) fn new(module: Arc<Module>, exports: residency::GuestIndices, may_aggregate: Option<ComponentExportIndex>) -> Residency {
+    pub(crate) fn new(
+        module: Arc<Module>,
+        exports: residency::GuestIndices,
+        may_aggregate: Option<ComponentExportIndex>,
+    ) -> Residency {
         Residency { module, exports: Arc::new(exports), may_aggregate }
     }
 
@@ -91,7 +95,11 @@ impl Residency {
         let names: Vec<&str> = columns.iter().map(|c| c.name.as_str()).collect();
         for (source, destination) in domiciles.iter().zip(domiciles.iter().skip(1)) {
             self.may_transfer(&names, source, destination)?;
-            self.may_aggregate(Aggregate { function: "count", columns: &[], keys: &names }, source, destination)?;
+            self.may_aggregate(
+                Aggregate { function: "count", columns: &[], keys: &names },
+                source,
+                destination,
+            )?;
         }
         Ok(())
     }
@@ -133,9 +141,16 @@ impl Residency {
     ///
     /// # Errors
     /// `Kind::Failed` if the module is at fault: nothing may leave.
-    pub fn may_aggregate(&self, aggregate: Aggregate<'_>, source: &str, destination: &str) -> Result<Grouping> {
+    pub fn may_aggregate(
+        &self,
+        aggregate: Aggregate<'_>,
+        source: &str,
+        destination: &str,
+    ) -> Result<Grouping> {
         let Some(export) = self.may_aggregate else {
-            return Ok(Grouping::Deny("the module is of contract 1.0.0, which knows no aggregates".to_owned()));
+            return Ok(Grouping::Deny(
+                "the module is of contract 1.0.0, which knows no aggregates".to_owned(),
+            ));
         };
 
         let question = (aggregate.function, aggregate.columns, aggregate.keys, source, destination);

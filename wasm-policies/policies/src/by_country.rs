@@ -134,7 +134,10 @@ mod tests {
         assert_eq!(ask(&listed, "max", &["amount"], &[]), None);
         assert_eq!(ask(&listed, "sum", &["amount", "id"], &[]), None);
         assert_eq!(ask(&listed, "count", &[], &["amount"]), None);
-        assert_eq!(ask(&[("aggregate", "amount"), ("aggregate_by", "iban")], "count", &[], &["iban"]), Some(10));
+        assert_eq!(
+            ask(&[("aggregate", "amount"), ("aggregate_by", "iban")], "count", &[], &["iban"]),
+            Some(10)
+        );
     }
 
     #[test]

@@ -26,7 +26,12 @@ impl Stay {
     pub fn take(settings: &mut Settings<'_>) -> Result<Stay, String> {
         let mut list = |name| settings.take_list(name).into_iter().map(String::from).collect::<Vec<_>>();
         let (columns, aggregated, keys) = (list("stay"), list("aggregate"), list("aggregate_by"));
-        Ok(Stay { columns, aggregated, keys, group_size: settings.take_number("group_size", 10, 2..=1_000_000_000)? })
+        Ok(Stay {
+            columns,
+            aggregated,
+            keys,
+            group_size: settings.take_number("group_size", 10, 2..=1_000_000_000)?,
+        })
     }
 
     /// # Errors

@@ -160,7 +160,8 @@ pub unsafe fn may_aggregate(
     source: Text<'_>,
     destination: Text<'_>,
 ) -> &'static Count {
-    let (columns, keys) = unsafe { (texts(columns.as_ptr(), columns.len()), texts(keys.as_ptr(), keys.len())) };
+    let (columns, keys) =
+        unsafe { (texts(columns.as_ptr(), columns.len()), texts(keys.as_ptr(), keys.len())) };
     let aggregate = Aggregate { function: &function, columns: &columns, keys: &keys };
     give_count(policy.aggregate(aggregate, &source, &destination))
 }

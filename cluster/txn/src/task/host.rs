@@ -2,22 +2,21 @@
 
 use super::reading::{ReadingHost, TaskReader};
 use super::root::retry;
+use super::wide::whole_indexes;
 use crate::{
     Db, Transaction, TxnError, TxnOptions,
     coordinator::Coordinator,
     sequence::Sequences,
-    state::{Phase, READ_SPANS_BYTES_MAX, State},
+    state::{Phase, State},
 };
 use futures::future::BoxFuture;
 use futures::{StreamExt, TryStreamExt, stream};
 use kv::{
-    BatchReply, Bytes, Header, KvError, Reply, Span, Timestamp, Txn, TxnId,
+    BatchReply, Bytes, Header, KvError, Reply, Timestamp, Txn, TxnId,
     error::{ErrorReply, Message},
-    key::INDEX_PREFIX_LEN,
     reply::DoneReply,
     task::{RunTask, Task, TaskOrder, TaskReads, TaskReply},
 };
-use kv_client::spans::SpanSet;
 use parking_lot::Mutex;
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -209,20 +208,6 @@ fn finish(state: &mut State, id: u64, answer: Bytes) -> TaskReply {
         rows: 0,
         store_id: 0,
     }
-}
-
-/// Widens spans until their ends hold no values of rows.
-pub(crate) fn whole_indexes(spans: impl Iterator<Item = Span>) -> Vec<Span> {
-    let mut indexes = SpanSet::new(READ_SPANS_BYTES_MAX);
-    for span in spans {
-        let start = span.start.slice(..span.start.len().min(INDEX_PREFIX_LEN));
-        let end = match span.end_key() {
-            end if end.len() > INDEX_PREFIX_LEN => Span::prefix(&end[..INDEX_PREFIX_LEN]).end,
-            end => end,
-        };
-        indexes.insert(Span::new(start, end));
-    }
-    indexes.to_vec()
 }
 
 /// The leaves of finished tasks. Nobody tells a cell when their transactions end.

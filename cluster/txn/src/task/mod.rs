@@ -12,6 +12,7 @@
 //!
 //! A task whose rows may go to the coordinator, and which writes nothing, takes a simpler way (`reading`).
 
+mod wide;
 mod root;
 mod reading;
 mod cells;
@@ -19,9 +20,9 @@ mod host;
 mod parked;
 
 pub use cells::{TaskCell, TaskCells};
-pub(crate) use host::whole_indexes;
 pub use host::{TaskHost, TaskRunner};
 pub use parked::Ticket;
 pub use reading::{Findings, NoFindings, READING_TASKS_MAX, ReadingTask, TaskReader};
 pub use root::RemoteTask;
 pub(crate) use root::Tasks;
+pub(crate) use wide::whole_indexes;

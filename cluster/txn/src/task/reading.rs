@@ -11,9 +11,10 @@
 //! Findings that are too large for one answer stay with the cell's reader, from which `cells` fetches them.
 //!
 //! The leaf names the coordinator's region as its gateway. Leaseholders therefore ask residency policies about all that it reads,
-//! as if the rows travelled there.
+//! as if the rows travelled there. A reader that has asked the policy about its findings instead says so (`keep_rows_here`).
 
 use super::root::{request, retry};
+use super::wide::whole_indexes;
 use crate::{
     Db, Transaction, TxnError, TxnOptions,
     coordinator::Coordinator,
@@ -217,7 +218,12 @@ impl ReadingHost {
             }
             match found {
                 Ok(Findings { bytes, rows }) => {
-                    let reads = TaskReads { id: 0, read_ts: state.read_ts, indexes: state.read_spans() };
+                    let mut indexes = state.read_spans();
+                    if state.tasks.destination.as_ref() != Some(&header.gateway_region) {
+                        // The policy was not asked about the keys in these spans.
+                        indexes = whole_indexes(indexes.into_iter());
+                    }
+                    let reads = TaskReads { id: 0, read_ts: state.read_ts, indexes };
                     return TaskReply { answer: bytes, rows, reads, is_complete: true, ..Default::default() };
                 }
                 // Beside busy writers the next leaf would meet the next uncertain value, so it leaves as many behind as it can.

@@ -1,6 +1,7 @@
 //! The operators that gain from an order of their input: sorts, groups and windows.
 
 use super::shell::Shell;
+use crate::distribute::summarised_scans;
 use crate::plan::*;
 use crate::rules::Rules;
 use crate::rules::goal::{Goal, Wanted, common_keys, values};
@@ -60,6 +61,7 @@ impl Rules<'_, '_> {
     /// Of an aggregate or a DISTINCT.
     pub(super) fn group_paths(&mut self, rel: Rel, goal: &Goal) -> Vec<Path> {
         let (below, grouping) = (goal.of_input(&rel, 0), goal.grouping(&rel));
+        let grouping = grouping.filter(|_| !self.may_be_summary(&rel));
         let (shell, input) = Shell::open(rel, 0);
         let mut inputs = self.paths(input, &below);
 
@@ -81,6 +83,13 @@ impl Rules<'_, '_> {
         let price = price.grouped(shell.rows(&price)).in_order(0, 1.0);
         paths.push(Path { plan: shell.around(plan), price });
         paths
+    }
+
+    /// Whether other regions may have to compute the calls of an aggregate, whose groups then come in no order.
+    fn may_be_summary(&self, rel: &Rel) -> bool {
+        matches!(&rel.kind, RelKind::Aggregate(aggregate) if !aggregate.calls.is_empty())
+            && summarised_scans(rel)
+                .is_some_and(|scans| scans.iter().any(|scan| self.binder.view.is_remote(&scan.table)))
     }
 
     pub(super) fn window_paths(&mut self, rel: Rel, goal: &Goal) -> Vec<Path> {

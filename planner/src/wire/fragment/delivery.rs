@@ -2,11 +2,11 @@
 //!
 //! ```text
 //! delivery   destination, bounds, timing, claims of each shuffle that it reads, output
-//! answer     figures, keys read, outbox, pages of each partition, bytes of all, the first page
+//! answer     figures, keys read, outbox, pages of each partition, bytes of all, the first page, perhaps why it is withheld
 //! request    outbox, kind, partition, page
 //! ```
 
-use crate::distribute::{Claim, Delivery, Output, PARTITIONS_MAX};
+use crate::distribute::{Claim, Delivery, Output, PARTITIONS_MAX, Terms};
 use crate::explain::{Figures, Timing};
 use crate::wire::bytes::{Reader, Writer};
 use kv::key::{IndexId, TableId};
@@ -33,6 +33,7 @@ pub(super) fn put_delivery(out: &mut Writer, delivery: &Delivery) -> Option<()> 
     match &delivery.output {
         Output::Rows => out.number(0),
         Output::States => out.number(1),
+        Output::Summary(_) => out.number(3),
         Output::Shuffle { keys, partitions } => {
             out.number(2);
             out.scalars(keys)?;
@@ -68,6 +69,7 @@ pub(super) fn take_delivery(input: &mut Reader<'_>, width: usize) -> Option<Deli
                 keys: input.scalars()?,
                 partitions: input.number().filter(|partitions| (1..=PARTITIONS_MAX).contains(partitions))?,
             },
+            3 => Output::Summary(Terms::UNKNOWN),
             _ => return None,
         },
     })
@@ -88,6 +90,8 @@ pub struct Answer {
     pub bytes: u64,
     /// Empty in a shuffle.
     pub first_page: Vec<u8>,
+    /// Why a summary stays in its region. The answer then holds nothing else.
+    pub withheld: Option<String>,
 }
 
 impl Answer {
@@ -109,6 +113,7 @@ impl Answer {
         out.numbers(self.pages.iter().map(|pages| *pages as u64));
         out.number(self.bytes);
         out.bytes(&self.first_page);
+        self.withheld.iter().for_each(|reason| out.bytes(reason.as_bytes()));
         out.0
     }
 
@@ -131,6 +136,7 @@ impl Answer {
             pages: input.list(Reader::number)?,
             bytes: input.number()?,
             first_page: input.bytes()?.to_vec(),
+            withheld: if input.is_empty() { None } else { Some(input.text()?.to_owned()) },
         };
         input.is_empty().then_some(answer)
     }

@@ -48,21 +48,7 @@ impl Groups {
     /// # Errors
     /// For the client (overflow).
     pub fn into_states(self) -> Result<Vec<Row>, ExecError> {
-        let GroupTable { keys, calls, .. } = &self.table;
-        let mut rows = Vec::with_capacity(keys.len());
-        for start in (0..keys.len()).step_by(BATCH_ROWS) {
-            let groups = start..keys.len().min(start + BATCH_ROWS);
-            let values = keys.values(groups.clone())?;
-            for group in groups {
-                let mut row: Row =
-                    values.iter().map(|value| value.datum(group - start).into_owned()).collect();
-                for states in calls.iter().filter_map(Call::states) {
-                    row.extend(states.state(group)?);
-                }
-                rows.push(row);
-            }
-        }
-        Ok(rows)
+        self.table.states()
     }
 }
 
@@ -149,6 +135,25 @@ impl GroupTable {
                 states.resize(self.keys.len());
             }
         }
+    }
+
+    /// As `Groups::into_states`.
+    pub fn states(&self) -> Result<Vec<Row>, ExecError> {
+        let GroupTable { keys, calls, .. } = self;
+        let mut rows = Vec::with_capacity(keys.len());
+        for start in (0..keys.len()).step_by(BATCH_ROWS) {
+            let groups = start..keys.len().min(start + BATCH_ROWS);
+            let values = keys.values(groups.clone())?;
+            for group in groups {
+                let mut row: Row =
+                    values.iter().map(|value| value.datum(group - start).into_owned()).collect();
+                for states in calls.iter().filter_map(Call::states) {
+                    row.extend(states.state(group)?);
+                }
+                rows.push(row);
+            }
+        }
+        Ok(rows)
     }
 
     /// The output for some groups: their values, then the calls' results.

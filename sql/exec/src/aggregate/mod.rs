@@ -16,10 +16,12 @@ mod groups;
 mod overflow;
 mod passes;
 mod operator;
+mod merged;
 #[cfg(test)]
 mod tests;
 
 pub(crate) use groups::Groups;
+pub(crate) use merged::Merged;
 
 use crate::rows::{Node, Row, RowStream, types};
 use crate::runs::Runs;

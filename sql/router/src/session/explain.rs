@@ -4,13 +4,14 @@ use super::Session;
 use super::prepared::Prepared;
 use super::run::{Bound, Mode};
 use crate::wire::Wire;
-use datum::Datum;
+use datum::{Datum, EvalContext};
 use planner::distribute::{Exchanges, Gateway, is_wanted};
 use planner::explain::{Costs, Fragments, Profile, Timing, Value};
 use planner::parse::Statement;
 use planner::parse::ast::StatementKind;
 use planner::plan::Explain;
-use planner::{Plan, PlanKind, Road};
+use planner::{Env, Plan, PlanKind, Rel, Road};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use tables::SessionCatalog;
 use tables::error::{SqlError, SqlResult};
@@ -58,12 +59,18 @@ impl Session {
             summary.extend(self.costs_by_level(&plan, catalog));
         }
         let costs = if explain.costs { Costs::Shown } else { Costs::Hidden };
-        let fragments = if explain.distsql { self.fragments(&plan, catalog) } else { None };
+        let gateway = if explain.distsql { self.gateway_of_fragments(&plan, catalog) } else { None };
+        let (fragments, eval) = (gateway.map(|gateway| Fragments::of(&plan, gateway)), self.eval_context());
         let mut root = planner::explain::tree(&plan, costs, &mut |rel, node| {
             profile.describe(rel, node);
             if explain.distsql {
                 planner::explain::place(plan.road, rel, node);
                 fragments.iter().for_each(|fragments| fragments.place(rel, node));
+                for line in
+                    gateway.iter().flat_map(|gateway| summaries(catalog, (&plan, rel), *gateway, &eval))
+                {
+                    node.add("Summary", line);
+                }
             }
         });
 
@@ -85,13 +92,30 @@ impl Session {
         Ok(lines.map(|line| vec![Datum::text(catalog.name_types(&line))]).collect())
     }
 
-    /// The parts of a plan that this session would send to cells.
-    fn fragments<'p>(&self, plan: &'p Plan, catalog: &SessionCatalog) -> Option<Fragments<'p>> {
+    /// `None`: this session would send no part of the plan to cells.
+    fn gateway_of_fragments<'g>(&'g self, plan: &Plan, catalog: &'g SessionCatalog) -> Option<Gateway<'g>> {
         let database = catalog.snapshot.database_by_id(catalog.database_id)?;
         let (exchanges, memory_bytes) = (Exchanges::of(&self.eval_context()), self.query_memory_bytes());
         let gateway = Gateway { region: &self.services.options.region, database, exchanges, memory_bytes };
         let are_sent =
             plan.road == Road::DataFusion && self.txn.as_of.is_none() && is_wanted(&self.eval_context());
-        are_sent.then(|| Fragments::of(plan, gateway))
+        are_sent.then_some(gateway)
     }
+}
+
+/// On which terms an aggregate leaves the regions that keep its rows: a line for each.
+fn summaries(
+    catalog: &SessionCatalog,
+    operator: (&Plan, &Rel),
+    gateway: Gateway<'_>,
+    ctx: &EvalContext,
+) -> BTreeSet<String> {
+    let env = Env { params: &[], slots: &[], outer: &[], answers: None, ctx };
+    let portions = tables::policy::summarise(&catalog.snapshot, operator, gateway, &env).unwrap_or_default();
+    let guarded = portions.iter().filter(|(_, terms)| terms.rows_min > 0);
+    guarded
+        .map(|(portion, terms)| {
+            format!("from {}, in groups of at least {} rows", portion.home.region, terms.rows_min)
+        })
+        .collect()
 }

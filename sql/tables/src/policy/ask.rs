@@ -215,7 +215,7 @@ pub fn is_same_key(a: &Datum, b: &Datum) -> bool {
     matches!((a, b), (Datum::Bytea(a), Datum::Bytea(b)) if a == b)
 }
 
-fn residency(module: &PolicyModule) -> Result<&Residency, DatumError> {
+pub(super) fn residency(module: &PolicyModule) -> Result<&Residency, DatumError> {
     match module.policy().map_err(|e| no_answer(&e))? {
         Policy::Residency(policy) => Ok(policy),
         Policy::ShardKey(_) => Err(wrong_kind(module, "residency")),

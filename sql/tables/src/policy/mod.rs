@@ -7,6 +7,7 @@
 //! ask        rows to shard keys and regions, through functions that generated columns call
 //! monitor    what a policy that is only watched would have done with written rows
 //! travel     whether rows may leave their region, for cells that are asked for them
+//! summaries  whether an aggregate may leave where its rows may not
 //! ```
 //!
 //! A module that is not there, or fails, has no answer: whatever needs one fails with it.
@@ -17,6 +18,7 @@ mod functions;
 mod ask;
 mod monitor;
 mod travel;
+mod summaries;
 
 pub use ask::{
     NEW_SHARD_KEY, accepts, check_columns, check_rename, check_travel, function, is_same_key, place,
@@ -26,6 +28,7 @@ pub use functions::load_function;
 pub use modules::{PolicyModule, PolicyModules, Reader, keep_compiled_in, load};
 pub use monitor::{Monitor, WRITTEN, Watch};
 pub use planner::policy::{Purpose, Use, all_uses, call_sql, uses, watched};
+pub use summaries::summarise;
 pub use travel::{TravelPolicies, named_columns};
 
 use crate::error::{SqlError, SqlState};

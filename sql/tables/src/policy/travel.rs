@@ -48,10 +48,10 @@ struct Known {
     guarded: Option<Arc<Guarded>>,
 }
 
-struct Guarded {
+pub(super) struct Guarded {
     id: TableId,
-    table: TableDescriptor,
-    module: PolicyModule,
+    pub table: TableDescriptor,
+    pub module: PolicyModule,
     /// What a module that failed would have said is not among them.
     verdicts: Mutex<HashMap<Route, Result<(), TravelRefused>>>,
 }
@@ -102,14 +102,26 @@ impl TravelPolicies {
         Arc::new(TravelPolicies { db, tables: RwLock::default(), loading: AsyncMutex::default() })
     }
 
+    /// A table with its policy, by a catalog that is at least as new as `catalog_version`. `None`: it has no policy.
+    pub(super) async fn guarded(
+        &self,
+        table: TableId,
+        catalog_version: u64,
+        read_ts: Timestamp,
+    ) -> Result<Option<Arc<Guarded>>, KvError> {
+        let known = self.tables.read().get(&table).cloned();
+        let is_new = |k: &Known| catalog_version != 0 && k.as_of >= catalog_version;
+        match known.filter(is_new) {
+            Some(known) => Ok(known.guarded),
+            None => Ok(self.load(table, catalog_version, read_ts).await?.guarded),
+        }
+    }
+
     async fn ask(&self, journey: Journey) -> Result<(), KvError> {
-        let known = self.tables.read().get(&journey.table).cloned();
-        let is_new = |k: &Known| journey.catalog_version != 0 && k.as_of >= journey.catalog_version;
-        let known = match known.filter(is_new) {
-            Some(known) => known,
-            None => self.load(&journey).await?,
+        let Some(guarded) = self.guarded(journey.table, journey.catalog_version, journey.read_ts).await?
+        else {
+            return Ok(());
         };
-        let Some(guarded) = known.guarded else { return Ok(()) };
         let home = match guarded.region_of(journey.domicile) {
             Some(region) => region.to_owned(),
             // Rows without a region of their own do not lie where they do because the policy says so.
@@ -136,23 +148,28 @@ impl TravelPolicies {
     }
 
     /// Reads what the catalog says of a table now. While that stands still, its last closed state will do for rows that are no newer.
-    async fn load(&self, journey: &Journey) -> Result<Known, KvError> {
-        let error = match self.load_by(&Reader::Db(&self.db), journey).await {
+    async fn load(&self, id: TableId, as_of: u64, read_ts: Timestamp) -> Result<Known, KvError> {
+        let error = match self.load_by(&Reader::Db(&self.db), id, as_of, read_ts).await {
             Err(error) => error,
             known => return known,
         };
 
         let (failure, spans) = (error.to_string(), [reserved::descriptor_span()]);
         let last = self.db.reader_of_standstill(&failure, &spans).await;
-        match last.filter(|last| !journey.read_ts.is_zero() && journey.read_ts <= last.read_ts()) {
+        match last.filter(|last| !read_ts.is_zero() && read_ts <= last.read_ts()) {
             Some(last) => Box::pin(self.load_by(&Reader::Transaction(&last), journey)).await,
             None => Err(error),
         }
     }
 
-    async fn load_by(&self, reader: &Reader<'_>, journey: &Journey) -> Result<Known, KvError> {
-        let (id, as_of) = (journey.table, journey.catalog_version);
-        let (found, is_current) = self.descriptor(reader, id, journey.read_ts).await?;
+    async fn load_by(
+        &self,
+        reader: &Reader<'_>,
+        id: TableId,
+        as_of: u64,
+        read_ts: Timestamp,
+    ) -> Result<Known, KvError> {
+        let (found, is_current) = self.descriptor(reader, id, read_ts).await?;
         let Some(DescriptorKind::Table(table)) = found else {
             // Only the transaction that makes it knows it.
             return Ok(Known { as_of, guarded: None });
@@ -161,7 +178,7 @@ impl TravelPolicies {
         else {
             return Ok(self.keep(id, Known { as_of, guarded: None }, is_current));
         };
-        let (found, _) = self.descriptor(reader, module, journey.read_ts).await?;
+        let (found, _) = self.descriptor(reader, module, read_ts).await?;
         let Some(DescriptorKind::PolicyModule(module)) = found else {
             let text = format!("policy module {module} of table \"{}\" does not exist", table.name);
             return Err(KvError::TravelRefused(no_answer(text, "")));

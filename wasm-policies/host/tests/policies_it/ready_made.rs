@@ -3,10 +3,10 @@
 use std::path::Path;
 use std::process::Command;
 
+use policies::{Aggregate, Grouping, ValueKind, Verdict, builtin};
 use policies::{
     BUILTINS, Column, Decision, Error, Host, Kind, Loaded, Policy, Residency, Shape, ShardKey, Value,
 };
-use policies::{Aggregate, Grouping, ValueKind, Verdict, builtin};
 use sha2::{Digest, Sha256};
 
 const BUILT: &str = "../policies/built";
