@@ -13,6 +13,7 @@
 //! ```
 
 use crate::ExecError;
+use crate::lean::{self, Coded, Scaled};
 use arrow::array::{
     Array, ArrayRef, AsArray, BinaryBuilder, BooleanBuilder, FixedSizeBinaryBuilder, NullArray,
     PrimitiveBuilder, StringBuilder,
@@ -204,6 +205,10 @@ pub fn read(column: &dyn Array, row: usize, ty: TypeId) -> Result<Datum, ExecErr
         return Ok(Datum::Null);
     }
     let wrong = || ExecError::Internal(format!("a column of {} was read as {ty}", column.data_type()));
+    let text = || match column.as_string_opt::<i32>() {
+        Some(texts) => Ok(texts.value(row)),
+        None => Coded::of(column).map(|coded| coded.text(row)).ok_or_else(wrong),
+    };
     Ok(match form(ty) {
         Form::Bool => Datum::Bool(column.as_boolean_opt().ok_or_else(wrong)?.value(row)),
         Form::Int2 => Datum::Int2(column.as_primitive_opt::<Int16Type>().ok_or_else(wrong)?.value(row)),
@@ -218,20 +223,18 @@ pub fn read(column: &dyn Array, row: usize, ty: TypeId) -> Result<Datum, ExecErr
         }
         Form::Float4 => Datum::Float4(column.as_primitive_opt::<Float32Type>().ok_or_else(wrong)?.value(row)),
         Form::Float8 => Datum::Float8(column.as_primitive_opt::<Float64Type>().ok_or_else(wrong)?.value(row)),
-        Form::Text => Datum::text(column.as_string_opt::<i32>().ok_or_else(wrong)?.value(row)),
-        Form::Enum => {
-            let text = column.as_string_opt::<i32>().ok_or_else(wrong)?.value(row);
-            Datum::Enum(EnumValue::from_text(ty, text))
-        }
+        Form::Text => Datum::text(text()?),
+        Form::Enum => Datum::Enum(EnumValue::from_text(ty, text()?)),
         Form::Oid => Datum::Oid(column.as_primitive_opt::<UInt32Type>().ok_or_else(wrong)?.value(row)),
         Form::Uuid => {
             let bytes = column.as_fixed_size_binary_opt().ok_or_else(wrong)?.value(row);
             Datum::Uuid(bytes.try_into().map_err(|_| wrong())?)
         }
         Form::Bytea => Datum::bytea(column.as_binary_opt::<i32>().ok_or_else(wrong)?.value(row)),
-        Form::Encoded => {
-            value_format::decode(&mut column.as_binary_opt::<i32>().ok_or_else(wrong)?.value(row))?
-        }
+        Form::Encoded => match column.as_binary_opt::<i32>() {
+            Some(encoded) => value_format::decode(&mut encoded.value(row))?,
+            None => Datum::Numeric(Scaled::of(column).ok_or_else(wrong)?.small(row).into()),
+        },
     })
 }
 
@@ -257,13 +260,19 @@ pub fn to_batch(
         .map_err(|e| ExecError::Internal(e.to_string()))
 }
 
-/// Columns of `types` as a batch. There may be none.
+/// Columns of `types` as a batch. There may be none, and they may be lean.
 ///
 /// # Errors
 /// They do not fit the types: a fault in this program.
 pub fn batch(types: &[SqlType], columns: Vec<ArrayRef>, rows: usize) -> Result<RecordBatch, ExecError> {
     let options = RecordBatchOptions::new().with_row_count(Some(rows));
-    Ok(RecordBatch::try_new_with_options(schema(types), columns, &options)?)
+    let field = |(at, ty): (usize, &SqlType)| {
+        let lean = columns.get(at).filter(|column| lean::is_lean(column.as_ref()));
+        let data_type = lean.map_or_else(|| arrow_type(ty.id), |column| column.data_type().clone());
+        Field::new(format!("c{at}"), data_type, true)
+    };
+    let schema = Schema::new(types.iter().enumerate().map(field).collect::<Vec<_>>());
+    Ok(RecordBatch::try_new_with_options(Arc::new(schema), columns, &options)?)
 }
 
 /// A batch to rows.

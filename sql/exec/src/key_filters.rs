@@ -6,6 +6,7 @@ use crate::ExecError;
 use crate::batches::BatchExec;
 use crate::column::{self, Form};
 use crate::key::{common, is_native};
+use crate::lean::Coded;
 use crate::rows::Node;
 use crate::scope::{Promise, Scope};
 use arrow::array::{Array, ArrayRef, AsArray};
@@ -189,6 +190,11 @@ pub(crate) fn for_each_hash(values: &ArrayRef, mut each: impl FnMut(usize, u64))
     }
 
     let each = &mut each;
+    if let Some(coded) = Coded::of(values.as_ref()) {
+        let rows = (0..values.len()).map(|row| coded.codes.is_valid(row).then_some(row));
+        over(rows, |row| KeyFilter::hash_bytes(coded.text(row).as_bytes()), each);
+        return Ok(());
+    }
     match values.data_type() {
         DataType::Int16 => over(values.as_primitive::<Int16Type>().iter(), integer, each),
         DataType::Int32 => over(values.as_primitive::<Int32Type>().iter(), integer, each),

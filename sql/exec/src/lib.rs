@@ -8,6 +8,7 @@
 //! inside the same plan (`rows::RowExec`). A plan is lowered for each execution, when parameters and slots are known.
 
 mod error;
+mod lean;
 pub mod column;
 mod memory;
 mod sender;

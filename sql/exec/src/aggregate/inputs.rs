@@ -1,8 +1,10 @@
 //! What some rows give to an aggregate: the values of its groups, and the arguments of each call.
 
 use crate::ExecError;
+use crate::lean::Coded;
 use crate::rows::Row;
 use crate::vector::{Expr, Vector, all_rows, compact};
+use arrow::array::Array;
 use arrow::record_batch::RecordBatch;
 use datum::{Datum, SqlType};
 use planner::plan::AggregateCall;
@@ -16,6 +18,8 @@ pub(super) struct Inputs<'a> {
     pub calls: Vec<CallInput<'a>>,
     /// The one grouping set for which each row counts; absent if every row counts for all sets.
     pub sets: Option<Vec<usize>>,
+    /// A number below `len` for each row. Rows with equal numbers have equal keys.
+    pub codes: Option<Vec<u32>>,
 }
 
 pub(super) struct CallInput<'a> {
@@ -47,7 +51,7 @@ impl Inputs<'_> {
             rows: all_rows(len),
             values: columns.by_ref().take(*width).collect(),
         };
-        Ok(Inputs { len, keys, calls: widths.iter().map(call).collect(), sets: None })
+        Ok(Inputs { len, keys, calls: widths.iter().map(call).collect(), sets: None, codes: None })
     }
 
     pub fn counts_for(&self, row: usize, set: usize) -> bool {
@@ -118,7 +122,26 @@ impl Evaluator {
         let rows = all_rows(batch.num_rows());
         let keys = self.keys.iter().map(|key| key.vector(batch, &rows, env)).collect::<Result<_, _>>()?;
         let calls = self.calls.iter().map(|call| call.evaluate(batch, env)).collect::<Result<_, _>>()?;
-        Ok(Inputs { len: rows.len(), keys, calls, sets: None })
+        Ok(Inputs { len: rows.len(), keys, calls, sets: None, codes: self.codes(batch) })
+    }
+
+    /// As `Inputs::codes`, if all keys are columns with dictionaries, and these allow no more groups than there are rows.
+    fn codes(&self, batch: &RecordBatch) -> Option<Vec<u32>> {
+        let (mut codes, mut count) = (None, 1);
+        for key in &self.keys {
+            let coded = Coded::of(batch.column(key.as_column()?).as_ref())?;
+            let null = coded.dictionary.len();
+            count *= null + 1;
+            if count > batch.num_rows() {
+                return None;
+            }
+
+            let codes = codes.get_or_insert_with(|| vec![0u32; batch.num_rows()]);
+            for (code, own) in codes.iter_mut().zip(coded.codes) {
+                *code = *code * (null as u32 + 1) + own.map_or(null as u32, u32::from);
+            }
+        }
+        codes
     }
 }
 

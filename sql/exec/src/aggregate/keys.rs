@@ -77,6 +77,23 @@ impl Keys {
 
         let mut groups = vec![vec![ABSENT; inputs.len]; self.sets.len()];
         let mut key = Vec::new();
+        if let (Some(codes), [members]) = (&inputs.codes, &self.sets[..]) {
+            let mut known: Vec<Option<u32>> = vec![None; inputs.len];
+            for (row, (group, code)) in groups[0].iter_mut().zip(codes).enumerate() {
+                *group = *known[*code as usize].get_or_insert_with(|| {
+                    key.clear();
+                    put_key(&mut key, (&self.types, &self.sets), inputs, row, 0);
+                    let next = table.len();
+                    let group = table.number(&key, admission);
+                    if group as usize == next {
+                        shown.push_with(|out| put_shown(out, inputs, row, 0, members));
+                    }
+                    group
+                });
+            }
+            return Ok(groups);
+        }
+
         for row in 0..inputs.len {
             datum::budget::spend(self.sets.len())?;
             for (set, groups) in groups.iter_mut().enumerate().filter(|(set, _)| inputs.counts_for(row, *set))
@@ -104,7 +121,7 @@ impl Keys {
         let sets: Vec<usize> = (0..self.sets.len()).filter(|set| !self.sets[*set].contains(&true)).collect();
         let nulls = |_| Vector::from_datums(vec![Datum::Null; sets.len()]);
         let keys = self.types.iter().map(nulls).collect();
-        let inputs = Inputs { len: sets.len(), keys, calls: Vec::new(), sets: Some(sets) };
+        let inputs = Inputs { len: sets.len(), keys, calls: Vec::new(), sets: Some(sets), codes: None };
         self.assign(&inputs, Admission::Open).map(drop)
     }
 

@@ -90,7 +90,7 @@ pub(super) fn read(batch: &RecordBatch, call_count: usize) -> Result<Inputs<'sta
     let vectors = |columns: Vec<Vec<Datum>>| columns.into_iter().map(Vector::from_datums).collect();
     let calls =
         calls.into_iter().map(|(rows, columns)| CallInput { rows, values: vectors(columns) }).collect();
-    Ok(Inputs { len: sets.len(), keys: vectors(keys), calls, sets: Some(sets) })
+    Ok(Inputs { len: sets.len(), keys: vectors(keys), calls, sets: Some(sets), codes: None })
 }
 
 fn take_values(bytes: &mut &[u8], count: u64, columns: &mut Vec<Vec<Datum>>) -> Result<(), ExecError> {

@@ -6,10 +6,12 @@
 //! Entries are taken a block at a time. A column is decoded only for the rows that have passed the filters before it is needed.
 
 mod block;
+mod columns;
 mod first;
 mod output;
 mod run;
 
+pub use columns::Columns;
 pub(crate) use output::Body;
 pub use output::Output;
 pub use run::{Prepared, Run};

@@ -31,6 +31,20 @@ pub(crate) enum Body {
 }
 
 impl Output {
+    /// Adds the output of the same program for the next stretch of the scan. The gateway applies a limit, and merges groups.
+    ///
+    /// # Panics
+    /// `later` is of a program with another end.
+    pub fn append(&mut self, later: Output) {
+        self.scanned += later.scanned;
+        self.passed += later.passed;
+        match (&mut self.body, later.body) {
+            (Body::Batches(batches), Body::Batches(later)) => batches.extend(later),
+            (Body::States(groups), Body::States(later)) => groups.extend(later),
+            _ => panic!("the outputs of one program are of one kind"),
+        }
+    }
+
     /// Never empty.
     ///
     /// # Errors

@@ -1,23 +1,27 @@
 //! Takes blocks of entries through the filters and projections of a program, into its end.
 
-use super::block::{Block, Decoder};
+use super::block::Decoder;
+use super::columns::{Columns, Held, Source};
 use super::first::First;
 use super::output::{Body, Output};
-use crate::ExecError;
 use crate::aggregate::Groups;
 use crate::key_filters::for_each_hash;
 use crate::project::Projection;
 use crate::scalar::over_used;
 use crate::vector::Expr;
+use crate::{ExecError, column, lean};
 use arrow::compute::concat_batches;
 use arrow::record_batch::RecordBatch;
 use datum::SqlType;
 use planner::Env;
 use planner::program::{End, Entry, Program};
+use std::ops::Range;
 use std::sync::Arc;
 
 /// Entries of one block. Its columns stay in the processor's cache.
 const BLOCK_ROWS: usize = 1_024;
+/// Rows of a segment that are taken together. They need no decoding, so more of them fit.
+const SEGMENT_BLOCK_ROWS: usize = 4_096;
 /// Smaller batches are joined before they leave.
 const BATCH_ROWS_MIN: usize = 4_096;
 /// A run has enough once it holds so many bytes of rows, or of groups. One more page of entries may come on top.
@@ -58,6 +62,10 @@ impl Prepared {
         Ok(Prepared { program, decoder, filter, projections, types })
     }
 
+    pub fn program(&self) -> &Program {
+        &self.program
+    }
+
     /// The columns that it reads from the values of entries.
     pub fn value_ids(&self) -> &[u32] {
         &self.decoder.value_ids
@@ -73,7 +81,7 @@ impl Prepared {
     }
 
     /// The rows of a block that pass all filters.
-    fn select(&self, block: &Block<'_>, mut rows: Vec<u32>) -> Result<Vec<u32>, ExecError> {
+    fn select(&self, block: &dyn Source, mut rows: Vec<u32>) -> Result<Vec<u32>, ExecError> {
         for (fetched, filter) in &self.program.key_filters {
             let mut kept = Vec::with_capacity(rows.len());
             for_each_hash(&block.column(*fetched, &rows)?, |at, hash| {
@@ -103,6 +111,22 @@ impl Prepared {
             };
         }
         Ok(Some(batch))
+    }
+
+    /// A batch as it may leave. `None`: its rows must be taken singly, because dictionaries hold large texts for them.
+    fn plain(&self, batch: RecordBatch) -> Result<Option<RecordBatch>, ExecError> {
+        if !batch.columns().iter().any(|column| lean::is_lean(column.as_ref())) {
+            return Ok(Some(batch));
+        }
+        let growth_bytes: usize =
+            batch.columns().iter().map(|column| lean::growth_bytes(column.as_ref())).sum();
+        if growth_bytes > HELD_BYTES_MAX / 2 && batch.num_rows() > 1 {
+            return Ok(None);
+        }
+
+        datum::budget::reserve(growth_bytes)?;
+        let columns = batch.columns().iter().map(lean::plain).collect();
+        column::batch(&self.types, columns, batch.num_rows()).map(Some)
     }
 }
 
@@ -155,10 +179,43 @@ impl Run {
     /// # Errors
     /// For the client. A run that yields rows then holds those before the one that failed.
     pub(crate) fn feed_until_full(&mut self, entries: &[Entry]) -> Result<usize, ExecError> {
+        let prepared = self.prepared.clone();
+        let is_full = |run: &Run| run.size_bytes() >= HELD_BYTES_MAX;
+        self.feed_blocks(entries.len(), BLOCK_ROWS, is_full, |run, block| {
+            let entries = &entries[block];
+            datum::budget::reserve(entries.iter().map(|entry| entry.key.len() + entry.value.len()).sum())?;
+            run.take(&prepared.decoder.block(entries)?, (0..entries.len() as u32).collect())
+        })
+    }
+
+    /// Takes the first of some rows of a segment, which ascend, until it has enough. Says how many: one at least, if there is any.
+    /// Its caller's thread gives way in between, if it does background work.
+    ///
+    /// # Errors
+    /// For the client, or of `columns`.
+    pub fn feed_columns(&mut self, columns: &dyn Columns, rows: &[u32]) -> Result<usize, ExecError> {
+        let prepared = self.prepared.clone();
+        let held = Held::new(columns, &prepared.decoder.types);
+        self.feed_blocks(rows.len(), SEGMENT_BLOCK_ROWS, Run::has_enough, |run, block| {
+            runtime::background::offer_core();
+            datum::budget::spend(block.len())?;
+            run.take(&held, rows[block].to_vec())
+        })
+    }
+
+    /// Has `take` take `len` rows, a block at a time where that succeeds, and else one by one.
+    fn feed_blocks(
+        &mut self,
+        len: usize,
+        block_rows: usize,
+        is_full: impl Fn(&Run) -> bool,
+        take: impl Fn(&mut Run, Range<usize>) -> Result<Taken, ExecError>,
+    ) -> Result<usize, ExecError> {
         let (mut done, mut singly_until) = (0, 0);
-        while done < entries.len() && self.size_bytes() < HELD_BYTES_MAX {
-            let end = if done < singly_until { done + 1 } else { entries.len().min(done + BLOCK_ROWS) };
-            match self.take(&entries[done..end]) {
+        while done < len && (done == 0 || !is_full(self)) {
+            let end = if done < singly_until { done + 1 } else { len.min(done + block_rows) };
+            let taken = if self.room() == 0 { Ok(Taken::All) } else { take(self, done..end) };
+            match taken {
                 Ok(Taken::All) => done = end,
                 Ok(Taken::Nothing) => singly_until = end,
                 // A limit may end the query before the row that fails.
@@ -205,23 +262,24 @@ impl Run {
         usize::try_from(limit - self.passed).unwrap_or(usize::MAX)
     }
 
-    fn take(&mut self, entries: &[Entry]) -> Result<Taken, ExecError> {
-        if self.room() == 0 {
-            return Ok(Taken::All);
-        }
-        datum::budget::reserve(entries.iter().map(|entry| entry.key.len() + entry.value.len()).sum())?;
-
+    fn take(&mut self, block: &dyn Source, rows: Vec<u32>) -> Result<Taken, ExecError> {
         let prepared = &self.prepared;
-        let block = prepared.decoder.block(entries)?;
-        let mut rows = prepared.select(&block, (0..entries.len() as u32).collect())?;
+        let mut rows = prepared.select(block, rows)?;
         rows.truncate(self.room());
         if rows.is_empty() {
             return Ok(Taken::All);
         }
 
-        let Some(batch) = prepared.project(block.batch(&prepared.program.output, &rows)?)? else {
-            return Ok(Taken::Nothing);
+        let output = &prepared.program.output;
+        let batch = match prepared.yields_rows() {
+            true => match prepared.project(block.own_batch(output, &rows)?)? {
+                Some(batch) => prepared.plain(batch)?,
+                None => None,
+            },
+            false => prepared.project(block.batch(output, &rows)?)?,
         };
+        let Some(batch) = batch else { return Ok(Taken::Nothing) };
+
         self.passed += rows.len() as u64;
         match &mut self.sink {
             Sink::Rows { batches, size_bytes, .. } => {

@@ -1,14 +1,15 @@
 //! Blocks of columns against the row codec, over every kind of index and column.
 
-use super::{Body, Output, Prepared, Run};
-use crate::column;
+use super::{Body, Columns, Output, Prepared, Run};
+use crate::{ExecError, column, lean};
+use arrow::array::ArrayRef;
 use catalog::descriptor::{EnumMember, UsedEnum};
 use catalog::row::{IndexCodec, Layout};
 use catalog::{ColumnDescriptor, IndexColumn, IndexDescriptor, Partition, TableDescriptor};
 use datum::{Datum, EvalContext, SqlType, TypeId, text_format, value_format};
 use planner::Scalar;
-use planner::plan::SortKey;
-use planner::program::{End, Entry, Program};
+use planner::plan::{AggregateCall, AggregateFunction, SortKey};
+use planner::program::{End, Entry, KeyFilter, Program};
 use std::sync::Arc;
 
 const TABLE_ID: u32 = 100;
@@ -199,5 +200,85 @@ fn a_damaged_entry_is_an_error() {
     let other_index = Entry { key: whole.key.slice(1..), ..whole };
     for damaged in [cut, other_index] {
         assert!(Run::new(prepared.clone()).feed(&[damaged]).is_err());
+    }
+}
+
+struct Segment(Vec<ArrayRef>);
+
+impl Columns for Segment {
+    fn column(&self, fetched: usize) -> Result<ArrayRef, ExecError> {
+        Ok(self.0[fetched].clone())
+    }
+}
+
+/// The rows or the states of an output, as text.
+fn shown(run: Run, types: &[SqlType]) -> String {
+    match Output::decode(&run.finish().unwrap().encode().unwrap()).unwrap().body {
+        Body::States(groups) => format!("{groups:?}"),
+        Body::Batches(batches) => {
+            assert!(
+                batches.iter().all(|batch| *batch.schema_ref() == column::schema(types)),
+                "a lean column has left"
+            );
+            format!(
+                "{:?}",
+                batches.iter().flat_map(|batch| column::to_rows(batch, types).unwrap()).collect::<Vec<_>>()
+            )
+        }
+    }
+}
+
+#[test]
+fn lean_columns_give_the_output_of_entries() {
+    const NUMBER: usize = 6;
+    const TEXTS: [usize; 4] = [1, 8, 9, 14];
+    let table = table();
+    let types: Vec<SqlType> = COLUMNS.iter().map(|(ty, _)| ty.plain()).collect();
+    let mut rows: Vec<Vec<Datum>> = rows(&table).into_iter().cycle().take(300).collect();
+    for (number, row) in rows.iter_mut().enumerate().filter(|(_, row)| !row[NUMBER].is_null()) {
+        row[NUMBER] = Datum::Numeric(datum::Numeric::new(number as i64 * 10 - 700, 2));
+    }
+
+    let codec = IndexCodec::new(TABLE_ID, &table, &table.primary).unwrap();
+    let batch = column::to_batch(&column::schema(&types), &types, &rows).unwrap();
+    let segment =
+        Segment(batch.columns().iter().zip(&types).map(|(values, ty)| lean::packed(values, ty.id)).collect());
+    assert!(TEXTS.iter().chain([&NUMBER]).all(|at| lean::is_lean(segment.0[*at].as_ref())));
+
+    let column = |at: usize| Scalar::column(at, types[at]);
+    let sum =
+        datum::aggregates::by_name("sum").iter().copied().find(|sum| sum.args == [TypeId::NUMERIC]).unwrap();
+    let (function, args, ty) = (AggregateFunction::Registered(sum), vec![column(NUMBER)], types[NUMBER]);
+    let calls =
+        vec![AggregateCall { function, args, distinct: false, filter: None, order_by: Vec::new(), ty }];
+    let ends = [
+        End::Rows { limit: u64::MAX },
+        End::Rows { limit: 7 },
+        End::First {
+            keys: vec![SortKey { expr: column(NUMBER), descending: true, nulls_first: false }],
+            count: 5,
+        },
+        End::Groups { groups: TEXTS.map(column).to_vec(), calls: calls.clone() },
+        End::Groups { groups: vec![column(9)], calls },
+    ];
+    let keys = Arc::new(KeyFilter::of_hashes(&[KeyFilter::hash_bytes(b"eu")]));
+
+    for end in ends {
+        for (step, key_filters) in [(1, Vec::new()), (2, Vec::new()), (1, vec![(1, keys.clone())])] {
+            let program =
+                Program { key_filters, ..program(&table, &table.primary, (1..=16).collect(), end.clone()) };
+            let prepared = Arc::new(Prepared::new(program).unwrap());
+            let chosen: Vec<u32> = (3..300).step_by(step).collect();
+            let entry = |row: &Vec<Datum>| Entry {
+                key: codec.encode_key(row).unwrap(),
+                value: codec.encode_value(row),
+            };
+            let entries: Vec<Entry> = chosen.iter().map(|at| entry(&rows[*at as usize])).collect();
+
+            let (mut by_entries, mut by_columns) = (Run::new(prepared.clone()), Run::new(prepared));
+            by_entries.feed(&entries).unwrap();
+            assert_eq!(by_columns.feed_columns(&segment, &chosen).unwrap(), chosen.len());
+            assert_eq!(shown(by_columns, &types), shown(by_entries, &types));
+        }
     }
 }

@@ -4,7 +4,7 @@ use super::text::unpadded;
 use super::values::{Values, Vector, either_null, zip};
 use crate::column::Form;
 use datum::compare::compare_f64;
-use datum::datetime::DAY_MICROS;
+use datum::datetime::{DAY_MICROS, is_infinite};
 use datum::numeric::Small;
 use datum::{Operator, TypeId};
 use std::cmp::Ordering;
@@ -60,6 +60,13 @@ impl Comparison {
     pub fn apply<'a>(self, left: &Vector<'_>, right: &Vector<'_>) -> Option<Vector<'a>> {
         let results = match (self.order, &left.values, &right.values) {
             (Order::Int, Values::Int(_, a), Values::Int(_, b)) => self.test(a, b, |a, b| a.cmp(&b)),
+            // As in `day < date '1998-12-01' - interval '90 days'`.
+            (Order::Moment, Values::Int(Form::Date, days), Values::Int(_, moments))
+                if moments.len() == 1 && !is_infinite(moments[0]) =>
+            {
+                let moment = (moments[0].div_euclid(DAY_MICROS), moments[0].rem_euclid(DAY_MICROS));
+                self.test(days, moments, |day, _| (day, 0).cmp(&moment))
+            }
             (Order::Moment, Values::Int(left, a), Values::Int(right, b)) => {
                 self.test(&micros(*left, a), &micros(*right, b), |a, b| a.cmp(&b))
             }

@@ -65,6 +65,11 @@ impl Expr {
         }
     }
 
+    /// The column that it shows unchanged.
+    pub fn as_column(&self) -> Option<usize> {
+        if let Some(Node::Column(index, _)) = self.by_columns { Some(index) } else { None }
+    }
+
     /// Its value for each row.
     ///
     /// # Errors

@@ -5,8 +5,9 @@ use super::kernel::Kernel;
 use super::members::Membership;
 use super::values::{Values, Vector};
 use crate::ExecError;
+use crate::lean::Coded;
 use crate::rows::row_size;
-use arrow::array::ArrayRef;
+use arrow::array::{Array, ArrayRef};
 use datum::{Datum, SqlType, TypeId};
 use planner::pure::Pure;
 use planner::rules::used_by;
@@ -42,6 +43,8 @@ pub(super) struct Call {
     kernel: Option<Kernel>,
     /// Of its results for several rows.
     bytes_max: usize,
+    /// The one column on which it depends, if its arguments show that.
+    only_column: Option<usize>,
 }
 
 /// The columns that a scalar uses, and the scalar over just these.
@@ -118,7 +121,14 @@ impl Node {
     pub fn by_rows(scalar: &Scalar, input: &[SqlType], bytes_max: usize) -> Node {
         let (scalar, used) = over_used(scalar);
         let args = used.into_iter().map(|index| Node::Column(index, input[index].id)).collect();
-        Node::Call(Box::new(Call { scalar, args, has_own_arguments: false, kernel: None, bytes_max }))
+        Node::Call(Box::new(Call {
+            scalar,
+            args,
+            has_own_arguments: false,
+            kernel: None,
+            bytes_max,
+            only_column: None,
+        }))
     }
 
     /// Takes the first `args_max` children out of a scalar as its arguments.
@@ -130,13 +140,25 @@ impl Node {
                 args.push(Node::new(std::mem::replace(child, column), input));
             }
         });
+
+        let mut columns = args.iter().filter(|arg| !matches!(arg, Node::Constant(_))).map(Node::only_column);
+        let only_column = columns.next().flatten().filter(|first| columns.all(|other| other == Some(*first)));
         Node::Call(Box::new(Call {
             scalar,
             args,
+            only_column,
             has_own_arguments: true,
             kernel,
             bytes_max: VECTOR_BYTES_MAX,
         }))
+    }
+
+    fn only_column(&self) -> Option<usize> {
+        match self {
+            Node::Column(index, _) => Some(*index),
+            Node::Call(call) => call.only_column,
+            _ => None,
+        }
     }
 
     /// Its values for `rows`, of which there is at least one.
@@ -150,7 +172,10 @@ impl Node {
         match self {
             Node::Column(index, ty) => Vector::read(columns[*index].as_ref(), *ty, rows),
             Node::Constant(scalar) => Ok(Vector::from_datums(vec![eval_in(scalar, &[], env)?])),
-            Node::Call(call) => call.evaluate(rows, env, &evaluate),
+            Node::Call(call) => match call.by_dictionary(columns, rows, env) {
+                Some(verdicts) => Ok(verdicts),
+                None => call.evaluate(rows, env, &evaluate),
+            },
             Node::Junction { decisive, args } => junction(*decisive, args, rows, &evaluate),
             Node::Case { whens, otherwise } => case(whens, otherwise, rows, &evaluate),
             Node::Coalesce(args) => coalesce(args, rows, &evaluate),
@@ -161,6 +186,29 @@ impl Node {
 type Evaluate<'e, 'a> = &'e dyn Fn(&Node, &[u32]) -> Result<Vector<'a>, ExecError>;
 
 impl Call {
+    /// Tests each text of a dictionary once, if it is a condition on one such column and the rows are more. `None` also if a text
+    /// fails: no row may have it.
+    fn by_dictionary<'a>(&self, columns: &[ArrayRef], rows: &[u32], env: &Env<'_>) -> Option<Vector<'a>> {
+        let at = self.only_column?;
+        let coded = Coded::of(columns[at].as_ref())?;
+        let len = coded.dictionary.len();
+        if self.scalar.ty().id != TypeId::BOOL || len >= rows.len() || coded.codes.null_count() > 0 {
+            return None;
+        }
+
+        let mut distinct = columns.to_vec();
+        distinct[at] = coded.dictionary.clone();
+        let evaluate = |node: &Node, rows: &[u32]| node.evaluate(&distinct, rows, env);
+        let all: Vec<u32> = (0..len as u32).collect();
+        let Vector { values: Values::Bool(verdicts), nulls } = self.evaluate(&all, env, &evaluate).ok()?
+        else {
+            return None;
+        };
+
+        let codes: Vec<u32> = rows.iter().map(|row| coded.codes.value(*row as usize).into()).collect();
+        Some(Vector { values: Values::Bool(verdicts), nulls }.take(&codes))
+    }
+
     fn evaluate<'a>(
         &self,
         rows: &[u32],

@@ -30,6 +30,35 @@ fn binary(name: &str, left: Scalar, right: Scalar) -> Scalar {
 }
 
 #[test]
+fn lean_columns_give_the_values_and_errors_of_plain_ones() {
+    let (ctx, types) = (EvalContext::default(), random::types());
+    for seed in 0..SEEDS / 3 {
+        // Few rows come many times, so that the dictionaries are short and some columns have one scale and no NULL.
+        let mut random = Random::new(seed);
+        let (distinct, params) = (random.rows(1 + seed as usize % 4), random.params());
+        let rows: Vec<Row> = distinct.into_iter().cycle().take(12).collect();
+        let plain = random::batch(&rows);
+        let packed =
+            plain.columns().iter().zip(&types).map(|(values, ty)| crate::lean::packed(values, ty.id));
+        let lean = column::batch(&types, packed.collect(), rows.len()).unwrap();
+
+        for _ in 0..SCALARS_OF_SEED {
+            let ty = if random.percent(60) { TypeId::BOOL } else { random.ty() };
+            let depth = 1 + random.below(3);
+            let (expr, env) = (Expr::new(&random.scalar(ty, depth), &types), env(&params, &ctx));
+
+            // The dictionaries of the last batch hold texts that its rows lack.
+            for (start, len) in [(0, 12), (1, 9), (2, 1)] {
+                let [got, expected] = [&lean, &plain].map(|batch| {
+                    expr.evaluate(&batch.slice(start, len), &env).map(|array| datums(&array, ty))
+                });
+                assert_eq!(format!("{got:?}"), format!("{expected:?}"), "seed {seed}");
+            }
+        }
+    }
+}
+
+#[test]
 fn random_expressions_give_the_values_and_errors_of_the_row_evaluator() {
     let (ctx, types) = (EvalContext::default(), random::types());
     let names: Vec<String> = types.iter().enumerate().map(|(at, ty)| format!("{}_{at}", ty.id)).collect();

@@ -5,6 +5,7 @@
 
 use crate::ExecError;
 use crate::column::{self, Builder, Form};
+use crate::lean::{Coded, Scaled};
 use arrow::array::{Array, ArrayRef, AsArray, BinaryBuilder, BooleanArray, PrimitiveArray, StringBuilder};
 use arrow::buffer::{BooleanBuffer, NullBuffer};
 use arrow::datatypes::{
@@ -251,11 +252,17 @@ fn unpack<'a>(column: &'a dyn Array, ty: TypeId, rows: &[u32], nulls: Option<&[b
         Form::Oid => Values::Int(form, widen::<UInt32Type, _>(column, rows)?),
         Form::Float4 => Values::Float(form, widen::<Float32Type, _>(column, rows)?),
         Form::Float8 => Values::Float(form, widen::<Float64Type, _>(column, rows)?),
-        Form::Text => {
-            let texts = column.as_string_opt::<i32>()?;
-            Values::Text(gather(rows, |row| texts.value(row)))
-        }
+        Form::Text => Values::Text(match column.as_string_opt::<i32>() {
+            Some(texts) => gather(rows, |row| texts.value(row)),
+            None => {
+                let coded = Coded::of(column)?;
+                gather(rows, |row| coded.text(row))
+            }
+        }),
         Form::Encoded if ty == TypeId::NUMERIC => {
+            if let Some(scaled) = Scaled::of(column) {
+                return Some(Values::Numeric(gather(rows, |row| scaled.small(row))));
+            }
             let encoded = column.as_binary_opt::<i32>()?;
             let (offsets, bytes) = (encoded.value_offsets(), encoded.value_data());
             let value = |row: usize| &bytes[offsets[row] as usize..offsets[row + 1] as usize];
