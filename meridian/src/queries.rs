@@ -35,6 +35,7 @@ const SHARED_BYTES_DEFAULT: usize = 2 << 30;
 
 /// More than there are cores, so that a few long computations do not hold up the other queries.
 const THREADS: usize = 16;
+const CORES_SETTING: &str = "meridian.query_cores";
 /// Batches that a query may be ahead of its client.
 const BATCHES_AHEAD: usize = 2;
 
@@ -84,6 +85,7 @@ impl Queries {
             source: Arc::new(Rows { txn: leaf, client: None, fragments: None, received: received.clone() }),
             memory_limit_bytes: Delivery::default().memory_bytes.min(*memory_bytes),
             shared_memory: self.memory.clone(),
+            cores: 0,
             profile: timing.map(Profile::new),
             spill_directory: self.spill_directory.clone().filter(|_| fragment.may_spill),
             cancel: CancellationToken::new(),
@@ -116,7 +118,10 @@ impl QueryRunner for Queries {
         let fragments = crate::fragment_sender::Sender::of(&ctx, txn);
         let source =
             Arc::new(Rows { txn: txn.clone(), client: Some(client), fragments, received: Vec::new() });
+        let cores =
+            ctx.eval.session.as_ref().and_then(|session| session.setting(CORES_SETTING)?.parse().ok());
         let context = ExecContext {
+            cores: cores.unwrap_or(0),
             params: ctx.params,
             eval: ctx.eval,
             source,

@@ -19,6 +19,7 @@ mod widths;
 mod rows;
 mod batches;
 mod scope;
+mod lanes;
 mod vector;
 mod key;
 mod scalar;

@@ -109,6 +109,8 @@ pub struct ExecContext {
     pub memory_limit_bytes: usize,
     /// What they hold counts here too.
     pub shared_memory: Arc<SharedMemory>,
+    /// On how many cores a join or an aggregate runs, whatever its size. 0: a large one runs on all, and any other on one.
+    pub cores: usize,
     /// Where operators spill to; `None`: they do not.
     pub spill_directory: Option<PathBuf>,
     /// Cancelled: the stream ends with `Cancelled`.

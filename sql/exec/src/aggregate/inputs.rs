@@ -118,11 +118,16 @@ impl Evaluator {
         (0..batch.num_rows()).try_for_each(|row| take(&self.evaluate(&batch.slice(row, 1), env)?))
     }
 
-    fn evaluate<'a>(&self, batch: &'a RecordBatch, env: &Env<'_>) -> Result<Inputs<'a>, ExecError> {
+    /// The values of the groups for all rows of a batch.
+    pub fn keys<'a>(&self, batch: &'a RecordBatch, env: &Env<'_>) -> Result<Vec<Vector<'a>>, ExecError> {
         let rows = all_rows(batch.num_rows());
-        let keys = self.keys.iter().map(|key| key.vector(batch, &rows, env)).collect::<Result<_, _>>()?;
+        self.keys.iter().map(|key| key.vector(batch, &rows, env)).collect()
+    }
+
+    fn evaluate<'a>(&self, batch: &'a RecordBatch, env: &Env<'_>) -> Result<Inputs<'a>, ExecError> {
+        let keys = self.keys(batch, env)?;
         let calls = self.calls.iter().map(|call| call.evaluate(batch, env)).collect::<Result<_, _>>()?;
-        Ok(Inputs { len: rows.len(), keys, calls, sets: None, codes: self.codes(batch) })
+        Ok(Inputs { len: batch.num_rows(), keys, calls, sets: None, codes: self.codes(batch) })
     }
 
     /// As `Inputs::codes`, if all keys are columns with dictionaries, and these allow no more groups than there are rows.

@@ -4,7 +4,7 @@
 //! batch --inputs--> vectors --keys--> number of each row's group --states--> a column of states for each call
 //!                                \--overflow--> files, for later passes
 //! ```
-//! Groups come out in the order of their first rows, unless some were spilled.
+//! Groups come out in the order of their first rows, unless some were spilled or the aggregate runs on several cores.
 
 mod table;
 mod inputs;
@@ -15,6 +15,7 @@ mod extremes;
 mod groups;
 mod overflow;
 mod passes;
+mod spread;
 mod operator;
 mod merged;
 #[cfg(test)]
@@ -26,9 +27,9 @@ pub(crate) use merged::Merged;
 use crate::rows::{Node, Row, RowStream, types};
 use crate::runs::Runs;
 use crate::scope::Scope;
-use crate::{ExecError, column};
+use crate::{ExecError, column, lanes};
 use datum::SqlType;
-use futures::{StreamExt, TryStreamExt};
+use futures::{StreamExt, TryStreamExt, stream};
 use groups::Feed;
 use inputs::Evaluator;
 use operator::{GroupExec, Input};
@@ -37,9 +38,23 @@ use planner::Scalar;
 use planner::plan::{AggregateRel, Rel};
 use std::sync::Arc;
 
+/// Up to so many expected groups, each core may hold all of them.
+const GROUPS_FEW_MAX: f64 = 5_000.0;
+
 pub(crate) fn lower(rel: &Rel, a: &AggregateRel, scope: &Scope) -> Result<Node, ExecError> {
     if a.presorted.is_empty() {
-        return lower_over("Aggregate", rel, &a.input, aggregation(a, Feed::Arguments), scope);
+        let lanes = lanes_of(a, a.input.rows, scope);
+        let are_few = a.groups.is_empty() || rel.rows <= GROUPS_FEW_MAX;
+        if lanes > 1 && are_few && a.calls.iter().all(|call| call.can_be_partial()) {
+            return lower_in_parts(rel, a, lanes, scope);
+        }
+        return lower_over(
+            "Aggregate",
+            rel,
+            &a.input,
+            aggregation(a, Feed::Arguments).in_lanes(lanes),
+            scope,
+        );
     }
 
     // A stretch is one run or one batch. The groups of one batch are never spilled, so the runs keep their order.
@@ -51,6 +66,23 @@ pub(crate) fn lower(rel: &Rel, a: &AggregateRel, scope: &Scope) -> Result<Node, 
             (aggregation(&own, Feed::Arguments), Input::Plan(stretch, evaluator.clone()));
         Ok(GroupExec::plan("Aggregate", definition, stretch, &output, &inner))
     }))
+}
+
+/// On how many cores an aggregate runs that is expected to take so many rows.
+fn lanes_of(a: &AggregateRel, rows: f64, scope: &Scope) -> usize {
+    if a.sets.is_some() || a.calls.iter().any(|call| call.function.registered().is_none()) {
+        return 1;
+    }
+    lanes::count(rows, a.groups.iter().chain(a.calls.iter().flat_map(|call| call.scalars())), scope)
+}
+
+/// Each lane aggregates any of the input's batches, and their states are merged.
+fn lower_in_parts(rel: &Rel, a: &AggregateRel, lanes: usize, scope: &Scope) -> Result<Node, ExecError> {
+    let (input, row, own, inner) = (scope.lower(&a.input)?, types(&a.input), a.clone(), scope.clone());
+    lower_final(rel, a, scope, move || match input.execute(0, inner.run.task.clone()) {
+        Ok(batches) => spread::states(&own, &row, batches.map_err(inner.fail()).boxed(), lanes, &inner),
+        Err(error) => stream::iter([Err(inner.fail()(error))]).boxed(),
+    })
 }
 
 /// Merges rows of `Groups::into_states`, any number for each group, into the output of `a`. Its input is not run.
@@ -66,7 +98,8 @@ pub(crate) fn lower_final(
     if a.sets.is_some() || !a.calls.iter().all(|call| call.can_be_partial()) {
         return Err(ExecError::Internal("this aggregate cannot be computed in parts".into()));
     }
-    let (definition, input) = (aggregation(a, Feed::PartialStates), Input::States(Arc::new(states)));
+    let definition = aggregation(a, Feed::PartialStates).in_lanes(lanes_of(a, rel.rows, scope));
+    let input = Input::States(Arc::new(states));
     Ok(GroupExec::plan("FinalAggregate", definition, input, &types(rel), scope))
 }
 
@@ -76,7 +109,8 @@ pub(crate) fn states_width(a: &AggregateRel) -> usize {
 }
 
 pub(crate) fn lower_distinct(rel: &Rel, input: &Rel, scope: &Scope) -> Result<Node, ExecError> {
-    lower_over("Distinct", rel, input, distinction(&types(input)), scope)
+    let definition = distinction(&types(input)).in_lanes(lanes::count(input.rows, std::iter::empty(), scope));
+    lower_over("Distinct", rel, input, definition, scope)
 }
 
 /// DISTINCT for an operator that works on rows.
@@ -103,11 +137,18 @@ fn lower_over(
 
 fn aggregation(a: &AggregateRel, feed: Feed) -> Definition {
     let (groups, sets, calls) = (a.groups.clone(), a.sets.clone(), a.calls.clone());
-    Definition { groups, sets, calls, feed, emission: Emission::AtEnd }
+    Definition { groups, sets, calls, feed, emission: Emission::AtEnd, lanes: 1 }
 }
 
 /// DISTINCT groups by all columns and has no calls.
 fn distinction(types: &[SqlType]) -> Definition {
     let groups = types.iter().enumerate().map(|(index, ty)| Scalar::column(index, *ty)).collect();
-    Definition { groups, sets: None, calls: Vec::new(), feed: Feed::Arguments, emission: Emission::AtOnce }
+    Definition {
+        groups,
+        sets: None,
+        calls: Vec::new(),
+        feed: Feed::Arguments,
+        emission: Emission::AtOnce,
+        lanes: 1,
+    }
 }

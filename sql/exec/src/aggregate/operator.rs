@@ -2,6 +2,7 @@
 
 use super::inputs::Evaluator;
 use super::passes::{self, Block, Definition, Output};
+use super::spread;
 use crate::rows::{Node, RowStream};
 use crate::scope::Scope;
 use crate::{ExecError, column};
@@ -57,19 +58,11 @@ impl GroupExec {
     }
 }
 
-fn to_batch(
-    schema: &SchemaRef,
-    types: &[SqlType],
-    output: Result<Output, ExecError>,
-) -> DfResult<RecordBatch> {
-    let Output { len, columns } = output?;
+fn to_batch(schema: &SchemaRef, types: &[SqlType], output: Output) -> Result<RecordBatch, ExecError> {
+    let Output { len, columns } = output;
     let columns = columns.iter().zip(types).map(|(vector, ty)| vector.to_array(ty.id));
     let options = RecordBatchOptions::new().with_row_count(Some(len));
-    crate::widths::admit(RecordBatch::try_new_with_options(
-        schema.clone(),
-        columns.collect::<Result<_, _>>()?,
-        &options,
-    )?)
+    Ok(RecordBatch::try_new_with_options(schema.clone(), columns.collect::<Result<_, _>>()?, &options)?)
 }
 
 impl fmt::Debug for GroupExec {
@@ -128,8 +121,14 @@ impl ExecutionPlan for GroupExec {
         };
 
         let (schema, types) = (self.schema(), self.types.clone());
-        let outputs = passes::run(self.definition.clone(), self.scope.clone(), blocks);
-        let batches = outputs.map(move |output| to_batch(&schema, &types, output));
+        let finish = move |output: Output| to_batch(&schema, &types, output);
+        let batches = match self.definition.lanes {
+            1 => passes::run(self.definition.clone(), self.scope.clone(), blocks)
+                .map(move |output| finish(output?))
+                .boxed(),
+            _ => spread::by_keys(&self.definition, &self.scope, blocks, finish),
+        };
+        let batches = batches.map(|batch| crate::widths::admit(batch?));
         Ok(Box::pin(RecordBatchStreamAdapter::new(self.schema(), batches)))
     }
 }

@@ -33,6 +33,15 @@ pub(super) struct Definition {
     pub calls: Vec<AggregateCall>,
     pub feed: Feed,
     pub emission: Emission,
+    /// So many run side by side, each over the groups of some keys, and share the memory.
+    pub lanes: usize,
+}
+
+impl Definition {
+    /// One without keys has a single group, and so stays in one lane.
+    pub fn in_lanes(self, lanes: usize) -> Definition {
+        Definition { lanes: if self.groups.is_empty() { 1 } else { lanes }, ..self }
+    }
 }
 
 /// When a group is put out.
@@ -123,7 +132,8 @@ impl Pass {
             let may_emit = self.input.is_none() || self.definition.emission == Emission::AtOnce;
             if may_emit && self.emitted < self.table.keys.len() {
                 let group_bytes = self.table.size_bytes().div_ceil(self.table.keys.len()).max(1);
-                let count = (self.scope.batch_bytes() / group_bytes).clamp(1, BATCH_ROWS);
+                let count =
+                    (self.scope.batch_bytes() / self.definition.lanes / group_bytes).clamp(1, BATCH_ROWS);
                 let groups = self.emitted..self.table.keys.len().min(self.emitted + count);
                 self.emitted = groups.end;
                 let columns = self.table.output(groups.clone(), &self.scope.run.ctx.eval)?;
@@ -178,7 +188,7 @@ impl Pass {
         let size_bytes = self.table.size_bytes();
         let charged = self.reservation.try_resize(size_bytes.saturating_sub(self.excess_bytes));
 
-        let is_short = charged.is_err() || size_bytes > limit_bytes / MEMORY_PARTS;
+        let is_short = charged.is_err() || size_bytes > limit_bytes / MEMORY_PARTS / self.definition.lanes;
         // A query that is barred from the disk goes on for as long as it fits, and then hears why it cannot spill.
         let has_disk = || {
             task.runtime_env().disk_manager.tmp_files_enabled()

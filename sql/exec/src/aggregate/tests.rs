@@ -60,6 +60,7 @@ fn scope(params: &[Datum], memory_limit_bytes: usize, disk: DiskManagerMode) -> 
         source: Arc::new(NoTables),
         memory_limit_bytes,
         shared_memory: crate::SharedMemory::new(usize::MAX),
+        cores: 0,
         spill_directory: None,
         profile: None,
         cancel: Default::default(),
@@ -264,7 +265,8 @@ async fn by_blocks(
     let child = scope.node("Rows", &source, &[], move |_| stream_of(&rows, batch_rows))?;
 
     let input = Input::Plan(child, Arc::new(Evaluator::new(&a.groups, &a.calls, input)));
-    let node = GroupExec::plan("Aggregate", aggregation(a, Feed::Arguments), input, &types(&rel), scope);
+    let definition = aggregation(a, Feed::Arguments).in_lanes(lanes_of(a, 0.0, scope));
+    let node = GroupExec::plan("Aggregate", definition, input, &types(&rel), scope);
     rows_of(&node, &rel, scope).await
 }
 
@@ -317,6 +319,26 @@ async fn random_aggregates_give_the_groups_and_errors_of_accumulators_over_rows(
         assert_eq!(lines(by_blocks(&a, &random::types(), &rows, &scope).await), expected, "seed {seed}");
     }
     assert!((SEEDS / 2..SEEDS).contains(&answered), "{answered} of {SEEDS} aggregates have an answer");
+}
+
+#[tokio::test]
+async fn lanes_give_the_groups_of_one_core() {
+    let mut spread = 0;
+    for seed in 0..SEEDS / 2 {
+        let mut random = Random::new(seed);
+        let (a, rows, one) = (random_aggregate(&mut random), random.rows(60), roomy(&random.params()));
+        let ctx = ExecContext { cores: 3, ..one.run.ctx.clone() };
+        let three = Scope { run: Arc::new(Run { ctx, ..Run::clone(&one.run) }), ..one.clone() };
+
+        let expected = by_blocks(&a, &random::types(), &rows, &one).await;
+        let got = by_blocks(&a, &random::types(), &rows, &three).await;
+        assert_eq!(got.is_ok(), expected.is_ok(), "seed {seed}");
+        if expected.is_ok() {
+            spread += u64::from(!a.groups.is_empty() && lanes_of(&a, 0.0, &three) == 3);
+            assert_eq!(sorted(got), sorted(expected), "seed {seed}");
+        }
+    }
+    assert!(spread > SEEDS / 20, "{spread} aggregates have run in lanes");
 }
 
 #[tokio::test]

@@ -5,12 +5,15 @@
 //! it does not                  both sides are split on disk by their keys, and each pair of files is joined in the same way
 //! splitting does not help      one side is held piece by piece, and the other is read again for each piece
 //! ```
+//! A large probe side is dealt to several cores (`lanes`), which share one hash table.
+//!
 //! Memory is charged here, before DataFusion sees a row, so that its join never fails halfway.
 
 use super::condition::{Condition, Expr, evaluate};
 use super::join_type;
 use crate::ExecError;
 use crate::batches::{BatchExec, Batches, later, renamed};
+use crate::lanes::{self, Inlet, Lane};
 use crate::resources;
 use crate::rows::Node;
 use crate::scope::Scope;
@@ -25,6 +28,7 @@ use datafusion_execution::TaskContext;
 use datafusion_execution::memory_pool::{MemoryConsumer, MemoryReservation};
 use datafusion_physical_plan::ExecutionPlan;
 use datafusion_physical_plan::joins::{HashJoinExec, PartitionMode};
+use datafusion_physical_plan::union::UnionExec;
 use futures::{StreamExt, TryStreamExt, stream};
 use planner::plan::{Join, JoinStrategy};
 use std::sync::Arc;
@@ -67,6 +71,7 @@ struct HashJoin {
     /// Left and right.
     schemas: [SchemaRef; 2],
     scope: Scope,
+    lanes: usize,
     task: Arc<TaskContext>,
     /// Kept from one partition to the next, or a sort above would take it.
     memory: MemoryReservation,
@@ -89,6 +94,10 @@ pub(super) fn lower(
     let build =
         if join.strategy == (JoinStrategy::Hash { build_left: false }) { Side::Right } else { Side::Left };
     let shape = Shape { kind: join_type(join.kind), output: join.output.clone(), schema: schema.clone() };
+    let [_, probe] = build.first([&join.left, &join.right]);
+    let scalars = join.on.iter().flat_map(|key| [&key.left, &key.right]).chain(&join.residual);
+    let lanes = lanes::count(probe.rows, scalars, scope);
+
     let (schemas, scope) = (inputs.each_ref().map(|input| input.schema()), scope.clone());
     BatchExec::plan("HashJoin", schema, inputs, move |inputs, task| {
         let join = Arc::new(HashJoin {
@@ -96,6 +105,7 @@ pub(super) fn lower(
             shape: shape.clone(),
             schemas: schemas.clone(),
             scope: scope.clone(),
+            lanes,
             memory: MemoryConsumer::new("hash join").register(task.memory_pool()),
             task,
         });
@@ -199,7 +209,7 @@ impl HashJoin {
             let needs_probe = held.rows > 0 || keeps_probe;
             let probe = Sample::read(probe, move |read| needs_probe && read.rows == 0).await?;
 
-            let rows = Widths::rows_within(&[held, probe.widths], join.scope.batch_bytes());
+            let rows = Widths::rows_within(&[held, probe.widths], join.scope.batch_bytes() / join.lanes);
             let probe = widths::guarded(probe.batches, rows, join.partners_max(build, &built, held.rows)?);
             // DataFusion copies the held rows into one batch.
             widths::reserve(held.bytes)?;
@@ -238,8 +248,17 @@ impl HashJoin {
         rows: usize,
     ) -> DfResult<Batches> {
         let [built_schema, probe_schema] = build.first(self.schemas.clone());
+        let (inlets, probes, dealt) = if self.lanes > 1 && !built.is_empty() {
+            let (inlets, pieces): (Vec<_>, Vec<_>) =
+                (0..self.lanes).map(|_| Inlet::<RecordBatch>::open()).unzip();
+            let probes = pieces.into_iter().map(|pieces| pieces.map_err(DataFusionError::from).boxed());
+            (inlets, probes.collect(), Some(probe))
+        } else {
+            (Vec::new(), vec![probe], None)
+        };
+        let probes = probes.into_iter().map(|probe: Batches| BatchExec::once(probe_schema.clone(), probe));
         let (built, probe) =
-            (BatchExec::once(built_schema, replay(built)), BatchExec::once(probe_schema, probe));
+            (BatchExec::once(built_schema, replay(built)), UnionExec::try_new(probes.collect())?);
         let on = self.keys(build).iter().cloned().zip(self.keys(build.other()).iter().cloned()).collect();
         let (mut kind, mut output, mut filter) =
             (shape.kind, shape.output.clone(), self.condition.filter.clone());
@@ -256,7 +275,20 @@ impl HashJoin {
         let (mode, nulls) = (PartitionMode::CollectLeft, NullEquality::NullEqualsNothing);
         let join = HashJoinExec::try_new(built, probe, on, filter, &kind, Some(output), mode, nulls, false)?;
         let task = resources::with_batch_rows(&resources::uncharged(&self.task), rows);
-        let joined = renamed(join.execute(0, task)?.boxed(), shape.schema.clone());
+        let joined: Batches = match dealt {
+            None => join.execute(0, task)?.boxed(),
+            Some(probe) => {
+                // The lane that ends last yields the held rows that have had no match.
+                let lane = |(number, inlet): (usize, Inlet<RecordBatch>)| -> DfResult<Lane<RecordBatch, RecordBatch>> {
+                    Ok(Lane { inlet, outputs: join.execute(number, task.clone())?.map_err(self.scope.fail()).boxed() })
+                };
+                let all = inlets.into_iter().enumerate().map(lane).collect::<DfResult<_>>()?;
+                let joined =
+                    lanes::run(probe.map_err(self.scope.fail()).boxed(), lanes::in_turn(self.lanes), all);
+                joined.map_err(DataFusionError::from).boxed()
+            }
+        };
+        let joined = renamed(joined, shape.schema.clone());
 
         // The charge lasts until the last row is out, and no longer than that.
         let charged = stream::unfold((joined, self.clone()), |(mut joined, join)| async move {

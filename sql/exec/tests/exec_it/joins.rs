@@ -199,6 +199,24 @@ async fn hash_and_nested_joins_agree_with_a_nested_loop() {
     }
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn hash_joins_on_several_cores_agree_with_a_nested_loop() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let small = (0..25).map(|seed| (Case::random(seed), 64 * MEGABYTE));
+    for (case, memory_bytes) in small.chain([(Case::wide(600, 400), MEGABYTE / 2)]) {
+        let matching = case.nested_loop();
+        for (kind, strategy) in KINDS.into_iter().flat_map(|kind| HASH.map(|strategy| (kind, strategy))) {
+            let ctx = exec::ExecContext { cores: 3, ..context(memory_bytes, Some(directory.path())) };
+            let shared = ctx.shared_memory.clone();
+
+            let mut rows = pairs_of(run(&case.plan(kind, strategy), ctx).await.expect("rows"));
+            rows.sort_unstable();
+            assert!(rows == case.expected(kind, &matching), "{kind:?} {strategy:?} {case:?}");
+            assert_eq!(shared.used_bytes(), 0);
+        }
+    }
+}
+
 #[tokio::test]
 async fn merge_joins_agree_with_a_nested_loop() {
     for seed in 100..300 {

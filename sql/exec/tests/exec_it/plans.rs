@@ -46,6 +46,7 @@ pub fn context(memory_limit_bytes: usize, spill_directory: Option<&Path>) -> Exe
         source: Arc::new(NoTables),
         memory_limit_bytes,
         shared_memory: SharedMemory::new(usize::MAX),
+        cores: 0,
         spill_directory: spill_directory.map(Path::to_owned),
         cancel: Default::default(),
         profile: None,
