@@ -23,6 +23,7 @@ pub mod evaluate;
 pub mod execute;
 pub mod raft;
 pub mod replica;
+pub mod columnar;
 pub mod node;
 pub mod server;
 pub mod placement;

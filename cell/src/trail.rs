@@ -413,6 +413,7 @@ mod tests {
                 newest: Timestamp::MAX,
                 trail,
                 ended: &|_| None,
+                steps_max: crate::mvcc::changes::STEPS_MAX,
                 ignores_intents: false,
             };
             let (mut unread, mut all) =

@@ -330,7 +330,10 @@ impl<'a> Evaluator<'a> {
     fn request(&mut self, index: usize, request: &Request) -> Result<Reply, Stop> {
         match request {
             Request::Get(r) => self.get(r),
-            Request::Scan(r) => self.scan(r),
+            Request::Scan(r) => match self.input.header.changed_since {
+                Some(since) => self.scan_changed(r, since),
+                None => self.scan(r),
+            },
             Request::Changes(r) => self.changes(r),
             Request::Presence(r) => self.presence(index, r),
             Request::Refresh(r) if self.input.header.lock_generation != 0 => self.hold_reads(r),

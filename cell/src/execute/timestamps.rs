@@ -19,6 +19,7 @@ impl Executor {
             Request::Refresh(r) => Some(r.from.min(passage.read_ts)),
             Request::Changes(r) if r.from >= passage.read_ts => None,
             Request::Changes(r) if !r.is_copy() => Some(r.from),
+            Request::Scan(_) => passage.batch.header.changed_since.or(Some(passage.read_ts)),
             Request::Stage(r) => r.read_at.iter().copied().min(),
             // A transaction that is too old must be able to end, and what it has left to be resolved.
             Request::EndTxn(_)

@@ -45,6 +45,9 @@ pub fn validate(batch: &BatchRequest) -> Result<(), KvError> {
     if batch.iter().any(|request| matches!(request, Request::WriteBlock(_))) {
         validate_write_blocks(batch)?;
     }
+    if let Some(since) = header.changed_since {
+        validate_changed_rows(batch, since)?;
+    }
     for request in &batch.requests {
         let Some(request) = &request.request else {
             return Err(KvError::invalid("a request of a kind that this build does not know"));
@@ -73,6 +76,27 @@ fn validate_changes(batch: &BatchRequest, changes: &Changes) -> Result<(), KvErr
     }
     if changes.from > header.timestamp {
         return Err(KvError::invalid(format!("changes from {} up to {}", changes.from, header.timestamp)));
+    }
+    Ok(())
+}
+
+fn validate_changed_rows(batch: &BatchRequest, since: kv::Timestamp) -> Result<(), KvError> {
+    let header = &batch.header;
+    let is_plain =
+        kv::program::scan_of(batch).is_ok_and(|scan| !scan.reverse && scan.span.start < scan.span.end);
+    if !is_plain
+        || batch.is_write()
+        || header.wait_policy == WaitPolicy::Skip as i32
+        || !header.shows_values()
+    {
+        return Err(KvError::invalid(
+            "changed rows are read by one forward scan that locks and skips nothing",
+        ));
+    }
+
+    let read_ts = header.txn.as_ref().map_or(header.timestamp, |txn| txn.read_ts);
+    if since.is_zero() || since > read_ts {
+        return Err(KvError::invalid(format!("rows that have changed since {since} are read at {read_ts}")));
     }
     Ok(())
 }

@@ -21,7 +21,7 @@ use std::collections::BTreeMap;
 
 /// Intents, and versions, that one request looks at, about.
 const INTENTS_MAX: usize = 10_000;
-const STEPS_MAX: usize = 100_000;
+pub const STEPS_MAX: usize = 100_000;
 /// Bytes of one page, whatever its sender allows.
 const PAGE_BYTES_MAX: u64 = 16 << 20;
 /// Transactions that one reply names.
@@ -40,6 +40,8 @@ pub struct Window<'a> {
     pub newest: Timestamp,
     pub trail: Option<&'a Trail>,
     pub ended: Ended<'a>,
+    /// Versions that the page steps over, about.
+    pub steps_max: usize,
     /// A planted fault.
     pub ignores_intents: bool,
 }
@@ -54,8 +56,31 @@ pub fn changes(
     window: &Window<'_>,
     limits: Limits,
 ) -> Result<ChangesReply, MvccError> {
-    let limits = Limits { bytes: Some(limits.bytes.unwrap_or(u64::MAX).min(PAGE_BYTES_MAX)), ..limits };
-    let intents = Intents::read(reader, ask, window, limits)?;
+    let limits = within_page(limits);
+    page_below(Intents::read(reader, ask, window, limits)?, reader, ask, window, limits)
+}
+
+/// As [`changes`], for a caller that looks at the intents itself.
+pub(super) fn stored_changes(
+    reader: &dyn StateReader,
+    ask: &Changes,
+    window: &Window<'_>,
+    limits: Limits,
+) -> Result<ChangesReply, MvccError> {
+    page_below(Intents::none(ask, window), reader, ask, window, within_page(limits))
+}
+
+fn within_page(limits: Limits) -> Limits {
+    Limits { bytes: Some(limits.bytes.unwrap_or(u64::MAX).min(PAGE_BYTES_MAX)), ..limits }
+}
+
+fn page_below(
+    intents: Intents,
+    reader: &dyn StateReader,
+    ask: &Changes,
+    window: &Window<'_>,
+    limits: Limits,
+) -> Result<ChangesReply, MvccError> {
     let has_versions = window.newest > ask.from;
 
     let (end, resolved) = (ask.span.end.clone(), intents.resolved);
@@ -71,7 +96,7 @@ pub fn changes(
         }
     }
     if reads_versions {
-        page.read_versions(limits)?;
+        page.read_versions(limits, window.steps_max)?;
     }
     page.add(intents.committed);
     page.finish(limits)?;
@@ -106,20 +131,23 @@ struct Intents {
 }
 
 impl Intents {
+    fn none(ask: &Changes, window: &Window<'_>) -> Intents {
+        Intents {
+            end: ask.span.end.clone(),
+            resolved: window.to,
+            committed: Vec::new(),
+            undecided: BTreeMap::new(),
+            has_any: false,
+        }
+    }
+
     fn read(
         reader: &dyn StateReader,
         ask: &Changes,
         window: &Window<'_>,
         mut limits: Limits,
     ) -> Result<Intents, MvccError> {
-        let mut intents = Intents {
-            end: ask.span.end.clone(),
-            resolved: window.to,
-            committed: Vec::new(),
-            undecided: BTreeMap::new(),
-            has_any: false,
-        };
-
+        let mut intents = Intents::none(ask, window);
         for (seen, row) in reader.range(Keyspace::Locks, &ask.span.start, &ask.span.end, false).enumerate() {
             let (key, bytes) = row?;
             if seen == INTENTS_MAX {
@@ -256,7 +284,7 @@ impl<'a> Page<'a> {
         Box::new(rows)
     }
 
-    fn read_versions(&mut self, limits: Limits) -> Result<(), MvccError> {
+    fn read_versions(&mut self, limits: Limits, steps_max: usize) -> Result<(), MvccError> {
         let start = self.ask.span.start.clone();
         let (mut rows, mut left, mut steps) = (self.rows_from(&start), limits, 0);
         let mut current = Current::default();
@@ -272,7 +300,7 @@ impl<'a> Page<'a> {
                 if key >= self.end || prefixes::is_distinct_key(&key, &current.key) {
                     continue;
                 }
-                if steps > STEPS_MAX && key > start && self.end_before(&key)? {
+                if steps > steps_max && key > start && self.end_before(&key)? {
                     break;
                 }
                 // The span may begin between a key and its versions.

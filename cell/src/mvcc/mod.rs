@@ -20,6 +20,7 @@ pub mod markers;
 pub mod resolve;
 pub mod scan;
 pub mod changes;
+pub mod changed;
 pub mod stored_locks;
 pub mod walk;
 pub mod workspace;

@@ -96,6 +96,7 @@ impl Inner {
             closed: range.closed,
             is_leaseholder: range.leaseholder,
             is_asleep: range.asleep,
+            columnar: self.copy_report(&range),
         };
         self.ranges().into_iter().map(position).collect()
     }

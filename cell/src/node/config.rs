@@ -2,6 +2,7 @@
 
 use super::{Blocking, ProgramLimits, SplitSizes, collect, idle, scrub};
 use crate::{
+    columnar::ColumnarConfig,
     concurrency::{Concurrency, Pusher, SenderPusher},
     dead::DeadLimits,
     execute::{Executor, Faults, RangeReplica},
@@ -107,6 +108,8 @@ pub struct CellConfig {
     /// Runs the programs that ride in scans. Without it, the cell answers with rows.
     pub programs: Option<Arc<dyn ProgramRunner>>,
     pub program_limits: ProgramLimits,
+    /// `None`: the cell keeps no columnar copies.
+    pub columnar: Option<ColumnarConfig>,
     pub dead_limits: DeadLimits,
     /// Runs parts of transactions of other regions; `None`: they are refused.
     pub task_host: Option<Arc<dyn kv_client::TaskServer>>,
@@ -160,6 +163,7 @@ impl CellConfig {
             splits: None,
             programs: None,
             program_limits: ProgramLimits::default(),
+            columnar: None,
             dead_limits: DeadLimits::default(),
             task_host: None,
             injected: None,

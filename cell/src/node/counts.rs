@@ -47,6 +47,10 @@ impl Cell {
             files_damaged: "files that did not match their checksums",
             sleeps: "times that a replica fell asleep",
             wakes: "times that a replica woke",
+            columnar_rows_read: "rows that scans have taken from columnar copies",
+            columnar_reads_declined: "scans that a columnar copy has left to the rows",
+            columnar_segments_built: "segments of columnar copies that were built",
+            columnar_segments_lost: "segments whose files were missing or damaged",
         });
         let network = read_all!(self.network_counters() => NetworkCounters {
             messages_sent: "Raft messages sent",

@@ -14,6 +14,7 @@
 //!                                                        stop:     leases given away, then the end
 //! reads from elsewhere  -> travel, before the executor
 //! scans with a program  -> programs, around the executor
+//! scans of columns      -> column_reads                  columnar: builds the copies
 //! staged commits        -> tallies, behind the executor
 //! faults on request     -> injection                     rebuild, scrub: what is damaged
 //! meridian cell repair  -> repair                        forward:  for who cannot reach the leaseholder
@@ -28,6 +29,8 @@ mod births;
 mod closing;
 mod remains;
 pub mod collect;
+mod column_reads;
+mod columnar;
 mod config;
 pub mod counts;
 mod fence;
@@ -132,6 +135,7 @@ pub(crate) struct Inner {
     closing: closing::Closing,
     homes: travel::Homes,
     program_turns: Arc<Semaphore>,
+    columnar: Option<columnar::Columnar>,
     tallies: tallies::Tallies,
     disk_level: Mutex<DiskLevel>,
     disk_level_changed: tokio::sync::Notify,
@@ -193,6 +197,7 @@ impl Cell {
                 closing: closing::Closing::default(),
                 homes: travel::Homes::default(),
                 program_turns: Arc::new(Semaphore::new(config.program_limits.turns_max)),
+                columnar: config.columnar.clone().map(columnar::Columnar::new),
                 tallies: tallies::Tallies::default(),
                 disk_level: Mutex::default(),
                 disk_level_changed: tokio::sync::Notify::new(),
@@ -233,6 +238,12 @@ impl Cell {
             ];
             inner.tasks.lock().push(runtime::watch::spawn("reserve", reserve::run(Arc::downgrade(&inner))));
             inner.tasks.lock().extend(tasks);
+            if inner.columnar.is_some() {
+                inner
+                    .tasks
+                    .lock()
+                    .push(runtime::watch::spawn("columnar", columnar::run(Arc::downgrade(&inner))));
+            }
             Ok(Cell { inner })
         })
     }

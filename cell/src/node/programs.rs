@@ -111,6 +111,13 @@ impl Inner {
         batch: BatchRequest,
         run: Box<dyn ProgramRun>,
     ) -> Result<BatchReply, KvError> {
+        let over_columns = run.over_columns();
+        if let Some(over_columns) = over_columns
+            && let Some(reply) = Box::pin(self.read_columns(&slot, &batch, over_columns)).await?
+        {
+            return Ok(reply);
+        }
+
         let turns = self.program_turns.clone();
         let mut answer = Box::new(Answer::new(self, slot, batch, run)?);
         answer.read_first_page().await?;

@@ -63,7 +63,15 @@ pub(super) async fn run(cell: Weak<Inner>) {
     for look in (0..USED_EVERY).cycle() {
         let Some(inner) = cell.upgrade() else { return };
         let (state, blocking) = (inner.config.state.clone(), inner.config.blocking);
-        let (room, backlog) = blocking.run(move || (state.room(), state.backlog())).await;
+        let (mut room, backlog) = blocking.run(move || (state.room(), state.backlog())).await;
+
+        // Columnar copies go before anybody is alarmed or refused.
+        let alarm_bytes = inner.config.disk_reserve_bytes.saturating_mul(ALARM_TIMES);
+        if room.as_ref().is_ok_and(|room| room.free_bytes < alarm_bytes) && inner.drop_columnar_copies().await
+        {
+            let state = inner.config.state.clone();
+            room = blocking.run(move || state.room()).await;
+        }
         inner.note_room(room);
         *inner.shared.backlog.write() = backlog;
 

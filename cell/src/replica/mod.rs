@@ -165,6 +165,12 @@ pub struct Counters {
     pub files_damaged: AtomicU64,
     pub sleeps: AtomicU64,
     pub wakes: AtomicU64,
+    pub columnar_rows_read: AtomicU64,
+    /// Scans that a keeper of a copy has left to the rows.
+    pub columnar_reads_declined: AtomicU64,
+    pub columnar_segments_built: AtomicU64,
+    /// Those whose files were missing or damaged.
+    pub columnar_segments_lost: AtomicU64,
 }
 
 /// The cell, as its replicas see it.

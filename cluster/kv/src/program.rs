@@ -3,12 +3,16 @@
 //! A program and its output are opaque here. A cell that does not know a program's version answers with rows, as the releases
 //! without programs do, and the gateway runs the program itself.
 
+pub mod columnar;
+
 use crate::{
     BatchRequest, Bytes, KvError, Request,
     mvcc::LockStrength,
     reply::Row,
     request::{RequestUnion, Scan},
 };
+use columnar::ColumnarRun;
+use std::sync::Arc;
 
 /// What to compute from the rows of a scan.
 #[derive(Clone, PartialEq, Eq, Hash, prost::Message)]
@@ -18,6 +22,9 @@ pub struct Program {
     pub version: u32,
     #[prost(bytes = "bytes", tag = "2")]
     pub code: Bytes,
+    /// It goes to a columnar copy if its range has one. The answer is the same. Cells before 0.9 skip it.
+    #[prost(bool, tag = "800")]
+    pub prefers_columns: bool,
 }
 
 /// Runs programs for a cell, which knows no tables.
@@ -32,6 +39,10 @@ pub trait ProgramRun: Send {
     fn feed(&mut self, rows: &[Row]) -> Appetite;
     /// The output. An error of the program, such as a division by zero, is part of it.
     fn finish(self: Box<Self>) -> Bytes;
+    /// Begins the same answer from a columnar copy. `None`: the program does not prefer one.
+    fn over_columns(&self) -> Option<Arc<dyn ColumnarRun>> {
+        None
+    }
 }
 
 /// Whether a run takes further rows.

@@ -45,4 +45,37 @@ pub struct ReplicaPosition {
     pub is_leaseholder: bool,
     #[prost(bool, tag = "5")]
     pub is_asleep: bool,
+    /// Absent unless its cell is to keep a columnar copy of the range.
+    #[prost(message, optional, tag = "800")]
+    pub columnar: Option<CopyReport>,
+}
+
+/// How far a columnar copy of one range is.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, prost::Message)]
+pub struct CopyReport {
+    /// An estimate, but 1,000,000 only if it is whole.
+    #[prost(uint32, tag = "1")]
+    pub millionths: u32,
+    /// In its files.
+    #[prost(uint64, tag = "2")]
+    pub rows: u64,
+    #[prost(uint64, tag = "3")]
+    pub file_bytes: u64,
+    #[prost(enumeration = "CopyObstacle", tag = "4")]
+    pub obstacle: i32,
+}
+
+/// What keeps a columnar copy from being built.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, prost::Enumeration)]
+#[repr(i32)]
+pub enum CopyObstacle {
+    Nothing = 0,
+    /// The replica lacks rows, or has not closed their timestamps yet.
+    Replica = 1,
+    /// The intents of an open transaction.
+    Transaction = 2,
+    /// The disk, or the share of it that copies may take, is used up.
+    Room = 3,
+    /// The cell's log says what has failed.
+    Failure = 4,
 }

@@ -131,6 +131,10 @@ pub struct Header {
     /// `lease`. Cells before 0.9 answer as ever.
     #[prost(uint64, tag = "720")]
     pub forward_to: u64,
+    /// The batch is one forward scan without a lock, and the sender has the rows of its span as they are at this earlier time. It gets
+    /// only those that may differ, and an empty value for each that is gone. The whole span counts as read. Since release 0.9.
+    #[prost(message, optional, tag = "800")]
+    pub changed_since: Option<Timestamp>,
     /// The sender's span, if its trace is recorded. Cells before 0.9 skip it.
     #[prost(message, optional, boxed, tag = "527")]
     pub trace: Option<Box<crate::TraceParent>>,

@@ -94,7 +94,10 @@ impl Distributor {
 
         let (mut search, mut last) = (Search { lease: cached.lease.clone(), ..Default::default() }, None);
         // The nearest replica is asked once. If it is not up to date, it names the leaseholder.
-        let mut near = if follower_read { self.nearest(range) } else { None };
+        // So is the keeper of a columnar copy, which does the same if it leaves the scan to the rows.
+        let prefers_columns = header.program.as_ref().is_some_and(|program| program.prefers_columns);
+        let keeper = if prefers_columns { self.keeper(range) } else { None };
+        let mut near = keeper.or_else(|| follower_read.then(|| self.nearest(range)).flatten());
         while let Some(store) = near.or_else(|| self.choose(cached, search.lease.as_ref(), &search.tried)) {
             let was_near = near.take().is_some();
             if self.outages.missing_region(store).is_some()
@@ -124,7 +127,8 @@ impl Distributor {
                             search.lease = None;
                         }
                     }
-                    if search.lease.as_ref().is_none_or(|l| l.store() != store) && !follower_read {
+                    if search.lease.as_ref().is_none_or(|l| l.store() != store) && !follower_read && !was_near
+                    {
                         // A guess: whoever served it holds the lease. Any real lease has a higher sequence.
                         let guess = Lease { store_id: store.0, ..Default::default() };
                         self.cache.learn_lease(range.id(), search.lease.as_ref().unwrap_or(&guess));
@@ -475,6 +479,19 @@ impl Distributor {
             range.replicas.iter().filter(|r| !r.is_coming() && !r.is_witness && !is_avoided(r.store()));
         let able: Vec<StoreId> = able.map(|r| r.store()).filter(|s| near(*s)).collect();
         able.get(self.favourite % able.len().max(1)).copied()
+    }
+
+    /// A keeper of the range's columnar copies that seems to be up, in this region if there is one. Ranges spread over several.
+    fn keeper(&self, range: &RangeDescriptor) -> Option<StoreId> {
+        let is_able = |store: &StoreId| {
+            let is_avoided = self.avoided.lock().get(store).is_some_and(|until| Instant::now() < *until);
+            !is_avoided && range.replica_on(*store).is_some_and(|r| !r.is_coming() && !r.goes())
+        };
+        let (abroad, near): (Vec<StoreId>, Vec<StoreId>) =
+            range.columnar()?.keepers().filter(is_able).partition(|store| self.is_abroad(*store));
+
+        let able = if near.is_empty() { abroad } else { near };
+        able.get(range.range_id as usize % able.len().max(1)).copied()
     }
 
     /// Whether a store is known to lie in another region than this process.

@@ -77,7 +77,7 @@ impl ProgramRunner for Runner {
 
 /// A program that has enough once it has counted so many rows.
 pub fn program(enough: i64) -> Program {
-    Program { version: VERSION, code: bytes(enough) }
+    Program { version: VERSION, code: bytes(enough), prefers_columns: false }
 }
 
 pub fn with(program: Program) -> ScanOptions {

@@ -84,7 +84,7 @@ pub fn read(scan: &Scan, env: Env<'_>, order: Order, txn: &Transaction) -> SqlRe
         Demand::AtMost(rows) if scan.filter.is_none() => rows.max(1),
         Demand::AtMost(_) | Demand::Unknown => scan.first_rows.unwrap_or(ROWS_FIRST),
     };
-    let values = Values::Program(columns, Program { version: wire::VERSION, code });
+    let values = Values::Program(columns, Program { version: wire::VERSION, code, prefers_columns: false });
     let reader = Reader { txn: txn.clone(), values, reverse: scan.reverse, rows_max, spans: VecDeque::new() };
 
     let labels = index.codec.parts().iter().map(|part| part.region.label().map(str::to_owned));
