@@ -153,6 +153,12 @@ fn operator(rel: &Rel, costs: Costs, hook: Hook<'_>) -> Node {
     let mut node = Node::default();
     describe(rel, &mut node);
     node.estimate = (costs == Costs::Shown).then_some((rel.cost, rel.rows));
+    if let (RelKind::Scan(scan), Costs::Shown) = (&rel.kind, costs)
+        && let Some(prices) = scan.prices
+    {
+        node.add("Cost by Rows", Value::cost(prices.rows_ns));
+        node.add("Cost by Columns", Value::cost(prices.columns_ns));
+    }
     node.children = rel.inputs().into_iter().map(|input| operator(input, costs, hook)).collect();
     hook(rel, &mut node);
     node

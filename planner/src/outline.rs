@@ -2,7 +2,7 @@
 //!
 //! EXPLAIN prints expressions, and so constants. An outline is kept and sent to other regions, so it prints no expression at all.
 
-use crate::plan::{JoinKind, JoinStrategy, Plan, PlanKind, Rel, RelKind, Scan};
+use crate::plan::{JoinKind, JoinStrategy, Plan, PlanKind, Rel, RelKind, Scan, Store};
 use std::fmt::{Result, Write};
 
 /// One line for each operator, `bytes_max` at most in all. Empty for a statement without operators.
@@ -114,6 +114,7 @@ impl Tree {
         let table = &scan.table.descriptor;
         let is_whole = scan.spans.iter().all(|span| span.columns.is_empty());
         match scan.index() {
+            _ if scan.store == Store::Columns => write!(self, "Columnar Scan on {}", table.name),
             Some(index) if !is_whole || scan.ordered || index.id != table.primary.id => {
                 write!(self, "Index Scan using {} on {}", index.name, table.name)
             }

@@ -9,7 +9,7 @@ mod scan;
 mod write;
 
 pub use computed::{Probe, ProbeKind, Search, VirtualScan};
-pub use scan::{ColumnConstraint, IndexRead, IndexSpan, RowLock, Scan};
+pub use scan::{ColumnConstraint, IndexRead, IndexSpan, Prices, RowLock, Scan, Store};
 pub use write::{
     Check, ConflictAction, CopyFormat, CopyFrom, CopyOptions, CopyTo, Delete, Generated, Insert, OnConflict,
     Returning, Update,

@@ -2,7 +2,7 @@
 //! version for the whole of a statement.
 
 pub use crate::callee::RoutineRef;
-use crate::plan::{Access, VirtualKey};
+use crate::plan::{Access, Store, VirtualKey};
 use crate::statistics::TableStatistics;
 use catalog::routine_copies::RoutineCopies;
 use catalog::{ColumnDescriptor, RoleDescriptor, SequenceDescriptor, TableDescriptor};
@@ -90,6 +90,8 @@ pub struct Methods {
     pub fragments: bool,
     /// What the cost counts for a request to another region; 0: what was measured.
     pub region_round_trip_ms: u32,
+    /// What scans read where a table has a columnar copy; `None`: what costs less.
+    pub read_from: Option<Store>,
 }
 
 impl Default for Methods {
@@ -102,6 +104,7 @@ impl Default for Methods {
             index_scan: true,
             fragments: true,
             region_round_trip_ms: 0,
+            read_from: None,
         }
     }
 }

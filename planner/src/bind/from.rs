@@ -11,7 +11,7 @@ use crate::parse::ast::{Alias, ExprKind, FunctionItem, JoinConstraint, JoinType,
 use crate::parse::ddl::ObjectName;
 use crate::plan::{
     AccessObject, Column, IndexSpan, Join, JoinKind, JoinStrategy, Rel, RelKind, RowLock, Scan, SetCall,
-    SetFunction, VirtualScan,
+    SetFunction, Store, VirtualScan,
 };
 use crate::scalar::Scalar;
 use crate::view::{Relation, TableRef, VirtualTable};
@@ -353,6 +353,8 @@ impl Binder<'_> {
             output: (0..columns.len()).collect(),
             limit: None,
             first_rows: None,
+            store: Store::Rows,
+            prices: None,
             lock,
         };
         (Rel::new(RelKind::Scan(Box::new(scan)), columns), scope)

@@ -55,7 +55,7 @@ impl Value {
         Value::Number { value, decimals: 3, unit: " ms" }
     }
 
-    fn cost(ns: f64) -> Value {
+    pub(super) fn cost(ns: f64) -> Value {
         Value::Number { value: ns / COST_UNIT_NS, decimals: 2, unit: "" }
     }
 

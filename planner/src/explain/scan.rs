@@ -1,7 +1,7 @@
 //! What EXPLAIN says of a scan: its index, spans, shards and regions.
 
 use super::expression::{list, show};
-use super::node::Node;
+use super::node::{Node, Value};
 use crate::plan::*;
 use crate::rules::spans::kindred::as_written;
 use crate::scalar::Scalar;
@@ -19,7 +19,9 @@ pub(super) fn describe(scan: &Scan, node: &mut Node) {
     let names: Vec<&str> = scan.reads().map(|(id, _)| t.index(id).map_or("?", |i| i.name.as_str())).collect();
     let index_name = names.join(", ");
     let lock = if scan.lock.is_some() { " (locking)" } else { "" };
-    if full && scan.index_id == t.primary.id && !scan.ordered {
+    if scan.store == Store::Columns {
+        node.name("Columnar Scan", format!("Columnar Scan on {}{label}", t.name));
+    } else if full && scan.index_id == t.primary.id && !scan.ordered {
         node.name("Seq Scan", format!("Seq Scan on {}{label}{lock}", t.name));
     } else {
         let only = if scan.index_join || scan.index_id == t.primary.id { "" } else { " Only" };
@@ -69,6 +71,9 @@ pub(super) fn describe(scan: &Scan, node: &mut Node) {
     }
     if let Some(index) = index.filter(|i| !i.partitions.is_empty()) {
         node.add("Regions", regions(scan, index));
+    }
+    if scan.store == Store::Columns && !fetch.is_empty() {
+        node.add("Columns", Value::List(fetch.clone()));
     }
     if let Some(f) = &scan.filter {
         node.add("Filter", show(f, &fetch));

@@ -38,6 +38,27 @@ pub struct Scan {
     pub first_rows: Option<u64>,
     /// Rows that pass `filter` are locked before they are yielded, and read at their newest version.
     pub lock: Option<RowLock>,
+    pub store: Store,
+    /// Present if a columnar copy could serve it.
+    pub prices: Option<Prices>,
+}
+
+/// What a scan reads. Both give the same rows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Store {
+    Rows,
+    /// The table's columnar copy where that can answer, and else its rows. Such a scan reads the primary index forward, takes no
+    /// lock, and runs as a program.
+    Columns,
+}
+
+/// What the planner has expected all rows of a scan to take: by the best index, and from the columnar copy.
+#[derive(Clone, Copy, Debug)]
+pub struct Prices {
+    pub rows_ns: f64,
+    pub columns_ns: f64,
+    /// Of one row of the copy, with the columns that the scan names.
+    pub column_row_ns: f64,
 }
 
 /// Spans of one index.

@@ -2,6 +2,8 @@
 //!
 //! A short statement must not lose its index to statistics that are missing, stale or misread. So a small or unknown table is priced as
 //! a very large one (`TableFacts::for_choice`), and reading all of a table has to earn its place beside an index that narrows the search.
+//!
+//! A columnar copy is one more way to read the primary index.
 
 use super::Rules;
 use super::estimate::{Access, Price, Profile, TableFacts, cost};
@@ -10,8 +12,11 @@ use super::index_candidate::Candidate;
 use super::index_match::Match;
 use super::index_order::{Served, WantedOrder};
 use super::path::{Path, useful};
-use crate::plan::Scan;
+use super::used_by;
+use crate::plan::{ColumnConstraint, IndexSpan, Prices, Scan, Store};
+use crate::program::is_portable;
 use crate::scalar::Scalar;
+use datum::{SqlType, TypeId};
 
 /// Only a table of so many rows is read whole although an index matches a condition.
 const LARGE_TABLE_ROWS: f64 = 10_000.0;
@@ -45,6 +50,19 @@ impl Rules<'_, '_> {
 
         let mut offers = self.offers(scan, &conditions, goal, &facts);
         let is_narrowed = offers.iter().any(|offer| offer.access.narrows);
+        let columnar =
+            extra.is_empty().then(|| self.columnar_offer(scan, &conditions, &offers[0], &facts)).flatten();
+        let prices = columnar.as_ref().and_then(|columnar| prices(&offers, columnar, rows));
+        match (columnar, self.methods.read_from) {
+            (Some(columnar), Some(Store::Columns)) => offers = vec![columnar],
+            // A range of keys that only seems long must keep to the rows.
+            (Some(columnar), None)
+                if !columnar.access.narrows || columnar.access.is_known && !facts.is_assumed =>
+            {
+                offers.push(columnar);
+            }
+            _ => {}
+        }
         self.drop_doubtful(&mut offers, goal, &facts);
         let may_end_early =
             goal.may_stop() && offers.iter().any(|offer| offer.served.keys > 0 && offer.access.index_join);
@@ -81,7 +99,8 @@ impl Rules<'_, '_> {
             if own.is_empty() {
                 continue;
             }
-            let mut read = scan.clone();
+            let store = if offer.access.column_row_ns.is_some() { Store::Columns } else { Store::Rows };
+            let mut read = Scan { store, prices, ..scan.clone() };
             self.read_by(&mut read, offer.found, conditions.clone());
             for (Path { plan: (_, served), price }, read) in
                 own.iter().zip(std::iter::repeat_n(read, own.len()))
@@ -125,6 +144,60 @@ impl Rules<'_, '_> {
         offers
     }
 
+    /// Whether the cells could run a scan over a columnar copy.
+    pub(super) fn may_read_columns(&self, scan: &Scan) -> bool {
+        scan.table.descriptor.has_columnar_copy()
+            && scan.lock.is_none()
+            && scan.filter.iter().all(is_portable)
+    }
+
+    /// The spans of `primary`, the offer of that index, in the columnar copy.
+    fn columnar_offer(
+        &mut self,
+        scan: &Scan,
+        conditions: &[Scalar],
+        primary: &Offer,
+        facts: &TableFacts,
+    ) -> Option<Offer> {
+        let table = &*scan.table.descriptor;
+        if !self.may_read_columns(scan) || primary.found.index_id != table.primary.id {
+            return None;
+        }
+
+        // Complete keys are looked up in the rows. The copy finds them by its filter, and skips the segments that cannot have them.
+        let is_complete = |span: &IndexSpan| {
+            span.columns.len() == table.primary.key_columns().count()
+                && !span.columns.iter().any(ColumnConstraint::is_range)
+        };
+        let (found, served) = match primary.found.spans.iter().any(is_complete) {
+            true => {
+                let whole = Candidate::plain(scan, &table.primary, &[]);
+                (self.match_index(scan, table, &whole, conditions, None), Served::default())
+            }
+            false => (primary.found.clone(), primary.served),
+        };
+        // Regions and buckets are merged by the keys of their entries.
+        let keeps_order =
+            !served.is_backward && table.primary.partitions.is_empty() && table.primary.buckets.is_none();
+
+        let tested: Vec<usize> = conditions.iter().flat_map(used_by).collect();
+        let named = scan
+            .fetch
+            .iter()
+            .zip(&scan.fetch_ids)
+            .filter(|(_, id)| self.needed.contains(*id) || tested.contains(id));
+        let columns = named.filter_map(|(id, _)| table.column(*id));
+        let columns = columns.map(|column| {
+            (SqlType::new(TypeId(column.type_oid), column.typmod), facts.width_bytes(column.id))
+        });
+
+        let access = Access {
+            column_row_ns: Some(cost::column_row_ns(columns)),
+            ..Access::of_reads(table, found.reads(), facts)
+        };
+        Some(Offer { found, access, served: if keeps_order { served } else { Served::default() } })
+    }
+
     /// Drops the offers that only an estimate could recommend, where that estimate deserves no trust.
     fn drop_doubtful(&self, offers: &mut Vec<Offer>, goal: &Goal, facts: &TableFacts) {
         if offers.iter().any(|offer| offer.found.is_unique) {
@@ -143,6 +216,16 @@ impl Rules<'_, '_> {
             access.narrows || may_read_all || is_founded && goal.may_stop() && served.keys > 0
         });
     }
+}
+
+/// `rows`: the estimate for those that pass the filter.
+fn prices(of_rows: &[Offer], columnar: &Offer, rows: f64) -> Option<Prices> {
+    let total_ns = |offer: &Offer| cost::scan(&offer.access, rows.min(offer.access.rows), 0.0).total_ns;
+    Some(Prices {
+        rows_ns: of_rows.iter().map(total_ns).min_by(f64::total_cmp)?,
+        columns_ns: total_ns(columnar),
+        column_row_ns: columnar.access.column_row_ns?,
+    })
 }
 
 fn assumed_rows(scan: &Scan, facts: &TableFacts) -> f64 {

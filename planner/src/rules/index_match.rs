@@ -17,6 +17,7 @@ use std::collections::HashSet;
 const EXCEPTIONS_SHARE_MAX: f64 = 0.2;
 
 /// One way to read the rows of a scan. Its entries come in the order of the index's key, however many spans it has.
+#[derive(Clone)]
 pub(super) struct Match {
     pub index_id: u32,
     /// Never empty. One span without constraints: the whole index.

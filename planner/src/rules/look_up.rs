@@ -6,7 +6,7 @@ use super::joins::equality;
 use super::spans::unguarded;
 use super::split_or::conjuncts;
 use super::{Rules, is_volatile, used_by};
-use crate::plan::{Join, JoinKey, JoinStrategy, RelKind, Scan};
+use crate::plan::{Join, JoinKey, JoinStrategy, RelKind, Scan, Store};
 use crate::scalar::Scalar;
 use std::collections::HashSet;
 
@@ -48,7 +48,7 @@ impl Rules<'_, '_> {
     /// The scan with further conditions, if its spans name a column of the left side.
     fn searched(&mut self, scan: &Scan, conditions: &[Scalar]) -> Option<Scan> {
         let outer: HashSet<usize> = conditions.iter().flat_map(used_by).collect();
-        if outer.is_empty() {
+        if outer.is_empty() || self.methods.read_from == Some(Store::Columns) && self.may_read_columns(scan) {
             return None;
         }
 

@@ -661,7 +661,7 @@ fn is_compiled_slot(slot: &Slot) -> bool {
 
 fn is_one_scan(rel: &Rel) -> bool {
     match &rel.kind {
-        RelKind::Scan(_) => true,
+        RelKind::Scan(scan) => scan.store == Store::Rows,
         RelKind::Filter { input, .. } | RelKind::Project { input, .. } => is_one_scan(input),
         _ => false,
     }
@@ -673,6 +673,7 @@ fn is_compiled(rel: &Rel) -> bool {
         RelKind::Append(append) => {
             !matches!(append.order, AppendOrder::Merged(_)) && append.inputs.iter().all(is_compiled)
         }
+        RelKind::Scan(s) if s.store == Store::Columns => false,
         // A scan of everything is compiled only if a limit or a lock bounds or needs it.
         RelKind::Scan(s) => {
             let is_whole = |span: &IndexSpan| span.columns.iter().all(ColumnConstraint::is_not_null);

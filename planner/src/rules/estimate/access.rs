@@ -2,7 +2,7 @@
 
 use super::profile::{Profile, TableFacts};
 use super::selectivity::{elements, selectivity};
-use crate::plan::{ColumnConstraint, IndexSpan, Scan};
+use crate::plan::{ColumnConstraint, IndexSpan, Scan, Store};
 use crate::rules::spans::kindred::as_written;
 use crate::scalar::Scalar;
 use catalog::{IndexColumn, IndexDescriptor, TableDescriptor};
@@ -38,6 +38,8 @@ pub struct Access {
     pub is_guessed: bool,
     /// A condition on its columns, or the index's own predicate, keeps it from some entries.
     pub narrows: bool,
+    /// Present if it reads a columnar copy: as `Prices::column_row_ns`.
+    pub column_row_ns: Option<f64>,
 }
 
 impl Access {
@@ -47,6 +49,10 @@ impl Access {
         Access {
             index_join: scan.index_join,
             is_locking: scan.lock.is_some(),
+            column_row_ns: scan
+                .prices
+                .filter(|_| scan.store == Store::Columns)
+                .map(|prices| prices.column_row_ns),
             is_unbatched: !scan.others.is_empty() || scan.is_inverted(),
             ..Access::of_reads(table, scan.reads(), facts)
         }

@@ -3,9 +3,16 @@
 use super::access::{Access, SCANNED_ROWS_MIN};
 use super::profile::{TableFacts, width_bytes};
 use crate::plan::*;
+use datum::SqlType;
 use std::collections::HashMap;
 
 const SCANNED_ROW_NS: f64 = 200.0;
+/// A row of a columnar copy, each of its columns that is read, and each byte of one whose values differ in length.
+const COLUMNAR_ROW_NS: f64 = 2.0;
+const COLUMN_NS: f64 = 3.0;
+const COLUMN_BYTE_NS: f64 = 0.5;
+/// The columns of a segment are read whole.
+const SEGMENT_ROWS: f64 = 64_000.0;
 const RETURNED_ROW_NS: f64 = 50.0;
 /// For a cached block. In a table larger than the cache each key unpacks a block of 8 KiB, which takes 10 to 20 us.
 const SEEK_NS: f64 = 4000.0;
@@ -67,7 +74,31 @@ fn entry_ns(access: &Access) -> f64 {
     f64::from(access.index_join) * index_join + f64::from(access.is_locking) * LOCKED_ROW_NS
 }
 
+/// What a row of a columnar copy costs, if these of its columns are read: their types, and their average sizes if known.
+pub fn column_row_ns(columns: impl Iterator<Item = (SqlType, Option<f64>)>) -> f64 {
+    let of_column = |(ty, known): (SqlType, Option<f64>)| {
+        let varying_bytes = if ty.id.width() > 0 { 0.0 } else { known.unwrap_or_else(|| width_bytes(ty)) };
+        COLUMN_NS + varying_bytes * COLUMN_BYTE_NS
+    };
+    COLUMNAR_ROW_NS + columns.map(of_column).sum::<f64>()
+}
+
+/// For each span the copy asks the leaseholder for the newest changes, and reads half a segment in vain at either end.
+fn columnar_scan(access: &Access, row_ns: f64, rows: f64, width_bytes: f64) -> Cost {
+    let wasted_rows = if access.is_whole { 0.0 } else { SEGMENT_ROWS };
+    let read = access.seeks * (NEAR_ROUND_TRIP_NS + wasted_rows * row_ns) + access.rows * row_ns;
+    let first = NEAR_ROUND_TRIP_NS + (access.rows + wasted_rows).min(SEGMENT_ROWS) * row_ns;
+
+    let round_trip = round_trip_ns(access);
+    let total_ns = round_trip + read + rows * returned_row_ns(access, width_bytes);
+    Cost { startup_ns: (round_trip + first).min(total_ns), total_ns, width_bytes }
+}
+
 pub fn scan(access: &Access, rows: f64, width_bytes: f64) -> Cost {
+    if let Some(row_ns) = access.column_row_ns {
+        return columnar_scan(access, row_ns, rows, width_bytes);
+    }
+
     let round_trip = round_trip_ns(access);
     let read = access.seeks * SEEK_NS + access.rows * (SCANNED_ROW_NS + entry_ns(access));
     let returned = rows * returned_row_ns(access, width_bytes);

@@ -79,6 +79,10 @@ impl TreeWriter {
 
     fn scan(&mut self, scan: &Scan) -> Option<()> {
         self.out.number(scan.table.id.into());
+        // No index has the id 0, so a reader that knows no columnar copies refuses this.
+        if scan.store == Store::Columns {
+            self.out.number(0);
+        }
         self.out.number(scan.index_id.into());
         [scan.index_join, scan.reverse, scan.ordered].into_iter().for_each(|flag| self.out.flag(flag));
         self.out.numbers(scan.fetch.iter().map(|id| u64::from(*id)));

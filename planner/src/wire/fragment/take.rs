@@ -112,7 +112,10 @@ impl TreeReader<'_> {
     fn scan(&mut self) -> Option<Scan> {
         let id: u32 = self.input.number()?;
         let table = self.tables.iter().find(|table| table.id == id)?.clone();
-        let index_id = self.input.number()?;
+        let (store, index_id) = match self.input.number::<u32>()? {
+            0 => (Store::Columns, self.input.number()?),
+            index_id => (Store::Rows, index_id),
+        };
         let (index_join, reverse, ordered) = (self.input.flag()?, self.input.flag()?, self.input.flag()?);
         let fetch: Vec<u32> = self.input.list(Reader::number)?;
 
@@ -145,6 +148,8 @@ impl TreeReader<'_> {
             output,
             limit,
             first_rows: None,
+            store,
+            prices: None,
             lock: None,
         })
     }

@@ -194,6 +194,7 @@ parameters! {
     "meridian.plain_dump" = "off", Kind::Bool, false, "Lets pg_dump write tables without their localities and policies.";
     "meridian.query_cores" = "0", Kind::Int { min: 0, max: 64, unit: Unit::None }, false, "Sets on how many cores a hash join or an aggregate runs. With 0 a large one runs on all.";
     "meridian.query_memory" = "256MB", Kind::Int { min: 1024, max: i32::MAX as i64, unit: Unit::Kib }, false, "Sets the memory that the sorts, joins and groups of one query may hold together.";
+    "meridian.read_from" = "cost", Kind::Enum(&["cost", "rows", "columns"]), false, "Says whether scans read the rows of a table or its columnar copy.";
     "meridian.region_round_trip" = "0", Kind::Int { min: 0, max: 10_000, unit: Unit::Ms }, false, "Sets the planner's estimate of a round trip to another region; 0 takes the measured ones.";
     "min_parallel_table_scan_size" = "8MB", BLOCKS, false, "Accepted; of no effect.";
     "parallel_setup_cost" = "1000", COST, false, "Accepted; of no effect.";

@@ -35,6 +35,8 @@ pub struct Derived {
     pub keepalive: Keepalive,
     pub query_memory_bytes: usize,
     pub region_round_trip_ms: u32,
+    /// `None`: by cost.
+    pub read_from: Option<planner::plan::Store>,
     pub time_zone: Arc<str>,
     pub date_style: DateStyle,
     pub date_order: DateOrder,
@@ -176,6 +178,7 @@ impl Settings {
             index_scan: is_on("enable_indexscan"),
             fragments: is_on("meridian.fragments"),
             region_round_trip_ms: self.derived.region_round_trip_ms,
+            read_from: self.derived.read_from,
         }
     }
     pub fn row_security(&self) -> bool {
@@ -401,6 +404,11 @@ impl Settings {
             },
             query_memory_bytes: count(tables::query::MEMORY_SETTING) as usize * 1024,
             region_round_trip_ms: count("meridian.region_round_trip"),
+            read_from: match get("meridian.read_from").as_str() {
+                "rows" => Some(planner::plan::Store::Rows),
+                "columns" => Some(planner::plan::Store::Columns),
+                _ => None,
+            },
             time_zone: get("timezone").into(),
             date_style: match style.split(',').next().unwrap_or_default() {
                 "SQL" => DateStyle::Sql,
