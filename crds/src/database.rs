@@ -51,6 +51,8 @@ use std::collections::BTreeMap;
     .message("survive: Region needs at least three regions, with room for five copies of which no region has more than two: add regions or cells, or choose survive: Zone"))]
 #[x_kube(validation = Rule::new("self.databases.all(d, !has(d.survive) || d.survive != 'ZoneAndNode' || self.regions.all(r, (r.cells >= 6 && has(r.zones) && size(r.zones) >= 3) || (has(d.regions) && !(r.name in d.regions) && has(d.primaryRegion) && r.name != d.primaryRegion)))")
     .message("survive: ZoneAndNode needs six cells and three zones in each region of the database: add cells and zones, or choose survive: Zone"))]
+#[x_kube(validation = Rule::new("self.regions.all(a, !has(a.columnar) || self.regions.all(b, !b.name.endsWith('-columnar') && (!has(b.zones) || b.zones.all(z, !z.endsWith('-columnar')))))")
+    .message("beside regions[].columnar no region or zone may have a name that ends in -columnar: the pods of columnar cells are called so"))]
 #[x_kube(validation = Rule::new("!has(self.schema) || self.schema.all(s, !has(s.database) || self.databases.exists(d, d.name == s.database))")
     .message("schema[].database must be one of databases[].name"))]
 #[x_kube(validation = Rule::new("!has(self.users) || self.users.all(u, !self.databases.exists(d, d.owner == u.name))")
@@ -143,6 +145,8 @@ fn app() -> Vec<LogicalDatabase> {
     .message("a region needs at least as many cells as zones: add cells or name fewer zones"))]
 #[x_kube(validation = Rule::new("(has(self.witness) && self.witness) == (has(oldSelf.witness) && oldSelf.witness)")
     .message("witness cannot change for cells that exist: add another region, then remove this one"))]
+#[x_kube(validation = Rule::new("!has(self.columnar) || self.name.size() <= 21")
+    .message("a region with columnar cells has a name of at most 21 characters: the names of their pods contain it"))]
 #[serde(rename_all = "camelCase")]
 pub struct Region {
     /// As SQL names it, such as eu-west. Without `nodeSelector` its cells run on nodes whose label topology.kubernetes.io/region
@@ -176,6 +180,32 @@ pub struct Region {
     pub storage: Storage,
 
     /// CPU and memory of each cell. A change restarts them one after the other.
+    #[serde(default = "cell_amounts")]
+    pub resources: Amounts,
+
+    /// Further cells, which keep the columnar copies of the region's tables, so that analytics take nothing from transactions.
+    /// Without them those copies lie beside the rows.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub columnar: Option<ColumnarCells>,
+}
+
+/// Cells that keep columnar copies. They never vote, so no write waits for them.
+#[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
+#[serde(rename_all = "camelCase")]
+pub struct ColumnarCells {
+    /// How many. Each copy of a range needs a cell of its own.
+    #[schemars(range(min = 1, max = 100))]
+    pub cells: i32,
+
+    /// Labels that their nodes have beside those of the region, such as that of a pool with more cores.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub node_selector: Option<BTreeMap<String, String>>,
+
+    /// The volume of each. It holds the rows of the copied tables, and their columns.
+    #[serde(default)]
+    pub storage: Storage,
+
+    /// CPU and memory of each. A change restarts them one after the other.
     #[serde(default = "cell_amounts")]
     pub resources: Amounts,
 }

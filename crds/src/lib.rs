@@ -16,8 +16,8 @@ pub use backup_jobs::{Backup, BackupSource, BackupSpec, Job, JobStatus, Restore,
 pub use backup_location::{BackupLocation, BackupLocationSpec, SecretKey, Site, SiteVolume};
 pub use backup_schedule::{BackupSchedule, BackupScheduleSpec, VerifyLevel};
 pub use database::{
-    Amounts, ClockSource, Database, DatabaseSpec, PullSecret, ReclaimPolicy, Region, Routers, Script,
-    ServiceType, Storage, Tls, Traces, User,
+    Amounts, ClockSource, ColumnarCells, Database, DatabaseSpec, PullSecret, ReclaimPolicy, Region, Routers,
+    Script, ServiceType, Storage, Tls, Traces, User,
 };
 pub use logical::{Locality, LogicalDatabase, Placement, Residency, Survive, Table};
 pub use module::{

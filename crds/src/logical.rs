@@ -71,17 +71,21 @@ pub enum Placement {
     Restricted,
 }
 
-/// Where the rows of a table live.
+/// Where the rows of a table live, and how many columnar copies it has.
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
-#[x_kube(validation = Rule::new("!has(self.region) || self.locality == 'RegionalByTable'").message("tables[].region is for locality: RegionalByTable"))]
-#[x_kube(validation = Rule::new("!has(self.__as__) || self.locality == 'RegionalByRow'").message("tables[].as is for locality: RegionalByRow"))]
-#[x_kube(validation = Rule::new("!has(self.residency) || (self.locality == 'RegionalByRow' && !has(self.__as__))").message("tables[].residency is for locality: RegionalByRow without as, since the policy says the region of each row"))]
+#[x_kube(validation = Rule::new("!has(self.region) || (has(self.locality) && self.locality == 'RegionalByTable')").message("tables[].region is for locality: RegionalByTable"))]
+#[x_kube(validation = Rule::new("!has(self.__as__) || (has(self.locality) && self.locality == 'RegionalByRow')").message("tables[].as is for locality: RegionalByRow"))]
+#[x_kube(validation = Rule::new("!has(self.residency) || (has(self.locality) && self.locality == 'RegionalByRow' && !has(self.__as__))").message("tables[].residency is for locality: RegionalByRow without as, since the policy says the region of each row"))]
+#[x_kube(validation = Rule::new("has(self.locality) || has(self.columnarReplicas)").message("a table needs locality or columnarReplicas"))]
+#[serde(rename_all = "camelCase")]
 pub struct Table {
     /// Its name as `pg_tables` shows it, with its schema in front unless that is public: `orders` or `sales.orders`.
     #[x_kube(validation = Rule::new("self.matches('^[^.\"]+([.][^.\"]+)?$') && !self.startsWith('public.')").message("a table's name is table or schema.table without quotes, and without public."))]
     #[schemars(length(min = 1, max = 127))]
     pub name: String,
-    pub locality: Locality,
+    /// Without it, that is SQL's affair.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub locality: Option<Locality>,
     /// For RegionalByTable: the region. Without it, the database's primary one, whichever that is.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 30))]
@@ -95,6 +99,11 @@ pub struct Table {
     /// For RegionalByRow: the policy that says in which region each row lives. Without it, that is SQL's affair.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub residency: Option<Residency>,
+
+    /// Its columnar copies, for analytics; 0 removes them. Without it, that is SQL's affair.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0, max = 8))]
+    pub columnar_replicas: Option<i32>,
 }
 
 /// A policy module over columns of a table.

@@ -1,5 +1,6 @@
 //! What the cells say: they alone know whether there is a cluster, and whether one of them may stop.
 
+use crate::zones::COLUMNAR;
 use futures::future::join_all;
 use proto::{AdminClient, Dialer, admin::AdminError, wire};
 use std::time::Duration;
@@ -62,7 +63,9 @@ pub async fn ask(dialer: &Dialer, addresses: Vec<String>) -> Cluster {
                 region: s.region,
                 begun: s.initialized,
             };
-            Cluster::New { waiting: answers.into_iter().map(waiting).collect() }
+            // Columnar cells never vote, so they found nothing. They join afterwards.
+            let voters = answers.into_iter().filter(|(_, status)| status.class != COLUMNAR);
+            Cluster::New { waiting: voters.map(waiting).collect() }
         }
     }
 }

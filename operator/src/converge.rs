@@ -3,6 +3,7 @@
 
 use crate::backup_sql::Session;
 use crate::cells::{self, Order};
+use crate::columnar;
 use crate::decide::Homes;
 use crate::error::{OperatorError, Problem};
 use crate::first_restore;
@@ -135,6 +136,7 @@ async fn work(mut work: Work) -> Result<Outcome, SqlProblem> {
         &mut places,
     )
     .await?;
+    columnar::copy_tables(&server, &admin, &work.spec, &mut work.refusals, &mut places).await?;
     let is_incomplete = failed.is_some() || !closed.is_empty();
     Ok(Outcome {
         all: work.all,

@@ -17,6 +17,7 @@
 //!     roles, databases, scripts                            (sql)
 //!     databases that begin from a backup                   (first_restore)
 //!     where rows live                                      (places, residency)
+//!     their columnar copies                                (columnar)
 //!   backups     what can be restored                       (backup_status)
 //!   status      conditions for people and programs         (status, pure)
 //!               and events, when they change               (events)
@@ -44,6 +45,7 @@ mod decide;
 mod sql;
 mod places;
 mod residency;
+mod columnar;
 mod backup_sql;
 mod first_restore;
 mod backup_status;

@@ -6,6 +6,7 @@
 use crate::decide::Homes;
 use crate::error::Problem;
 use crate::sql::{Server, SqlProblem, explain, passes, quoted};
+use crate::zones::COLUMNAR;
 use crds::{DatabaseSpec, Locality, LogicalDatabase, Placement, Survive, Table};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
@@ -137,9 +138,9 @@ fn changes(wanted: &[&str], database: &LogicalDatabase, found: &Found) -> Vec<St
     out
 }
 
-/// What follows `LOCALITY`, as `meridian_catalog.tables` has it.
-fn locality(table: &Table) -> String {
-    match table.locality {
+/// What follows `LOCALITY`, as `meridian_catalog.tables` has it. `None`: the manifest does not say.
+fn locality(table: &Table) -> Option<String> {
+    Some(match table.locality? {
         Locality::Global => "GLOBAL".to_owned(),
         Locality::RegionalByTable => match &table.region {
             Some(region) => format!("REGIONAL BY TABLE IN {}", quoted(region)),
@@ -149,7 +150,7 @@ fn locality(table: &Table) -> String {
             Some(column) => format!("REGIONAL BY ROW AS {}", quoted(column)),
             None => BY_ROW.to_owned(),
         },
-    }
+    })
 }
 
 /// What brings a table to another locality, after `ALTER TABLE name`. `has_policy`: one says where its rows live. With most localities
@@ -249,15 +250,22 @@ pub async fn region_without_cells(
     admin: &Client,
     spec: &DatabaseSpec,
 ) -> Result<Option<String>, tokio_postgres::Error> {
-    let sql =
-        "select region, count(*) from meridian_catalog.cells where state <> 'decommissioned' group by region";
+    let sql = &voters_by_region("state <> 'decommissioned'");
     let joined: BTreeMap<String, i64> =
         admin.query(sql, &[]).await?.iter().map(|row| (row.get(0), row.get(1))).collect();
     Ok(spec.regions.iter().map(|region| region.name.clone()).find(|region| !has_cells(spec, &joined, region)))
 }
 
+/// Counts the cells that can vote. It knows columnar ones by their zone, because the routers of release 0.8 know no classes.
+fn voters_by_region(condition: &str) -> String {
+    format!(
+        "select region, count(*) from meridian_catalog.cells
+         where {condition} and zone <> region || '-{COLUMNAR}' group by region"
+    )
+}
+
 async fn live_cells(admin: &Client) -> Result<BTreeMap<String, i64>, tokio_postgres::Error> {
-    let sql = "select region, count(*) from meridian_catalog.cells where state = 'live' group by region";
+    let sql = &voters_by_region("state = 'live'");
     Ok(admin.query(sql, &[]).await?.iter().map(|row| (row.get(0), row.get(1))).collect())
 }
 
@@ -308,7 +316,7 @@ pub async fn place_tables(
                 places.problems.push(missing(database, table));
                 continue;
             };
-            let wanted = locality(table);
+            let Some(wanted) = locality(table) else { continue };
             if row.get::<_, &str>(3) == "changing" {
                 places.waiting.insert(database.name.clone());
                 continue;
@@ -336,7 +344,7 @@ pub async fn place_tables(
 
 fn missing(database: &LogicalDatabase, table: &Table) -> Problem {
     let message = format!(
-        "table {} of database {} does not exist, and its locality waits for it: create it, or take it out of \
+        "table {} of database {} does not exist, and the manifest waits for it: create it, or take it out of \
          spec.databases[].tables",
         table.name, database.name
     );

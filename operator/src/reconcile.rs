@@ -363,7 +363,7 @@ async fn grow_claims(
     let there: BTreeMap<String, PersistentVolumeClaim> =
         claims.list(&params).await?.into_iter().map(|c| (c.name_any(), c)).collect();
     for zone in crate::zones::zones(&database.spec) {
-        let (set, size) = (names.cells_of(&zone.name), &zone.region.storage.size);
+        let (set, size) = (names.cells_of(&zone.name), &zone.storage().size);
         for pod in observed.cells.iter().filter(|p| p.set == set) {
             let Some(claim) = there.get(&Names::claim(&pod.name)) else { continue };
             let resources = claim.spec.as_ref().and_then(|s| s.resources.as_ref());

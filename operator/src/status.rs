@@ -44,7 +44,7 @@ pub fn status(seen: &Seen<'_>, now: Time) -> DatabaseStatus {
         let zones = all.iter().filter(|z| z.region.name == r.name);
         RegionStatus {
             name: r.name.clone(),
-            cells: r.cells,
+            cells: zones.clone().map(|z| z.cells).sum(),
             host: Some(names.host_of(&names.routers_of(&r.name))),
             ready: zones.map(|z| ready_in(&names.cells_of(&z.name), z.cells)).sum(),
         }

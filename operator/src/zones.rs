@@ -1,6 +1,9 @@
 //! How a spec is divided: cells into zones, each of which is a StatefulSet, and routers into regions, each of which is a Deployment.
 
-use crds::{DatabaseSpec, Region};
+use crds::{Amounts, ColumnarCells, DatabaseSpec, Region, Storage};
+
+/// The class of the cells that keep columnar copies. The zone of those of a region is its name, a hyphen and this.
+pub const COLUMNAR: &str = "columnar";
 
 /// A failure domain with its cells.
 #[derive(Clone, Debug)]
@@ -10,6 +13,18 @@ pub struct Zone<'a> {
     /// The spec names it: its cells run on nodes with this label. Otherwise the region is one zone.
     pub is_named: bool,
     pub cells: i32,
+    /// Present if these are the region's columnar cells, which make a zone of their own.
+    pub columnar: Option<&'a ColumnarCells>,
+}
+
+impl<'a> Zone<'a> {
+    pub fn storage(&self) -> &'a Storage {
+        self.columnar.map_or(&self.region.storage, |columnar| &columnar.storage)
+    }
+
+    pub fn resources(&self) -> &'a Amounts {
+        self.columnar.map_or(&self.region.resources, |columnar| &columnar.resources)
+    }
 }
 
 /// All zones in the spec's order. The first zones of a region get one cell more where they do not divide evenly.
@@ -22,7 +37,11 @@ pub fn zones(spec: &DatabaseSpec) -> Vec<Zone<'_>> {
         let count = i32::try_from(names.len()).unwrap_or(i32::MAX);
         for (i, name) in (0..count).zip(names) {
             let cells = region.cells / count + i32::from(i < region.cells % count);
-            out.push(Zone { region, name, is_named, cells });
+            out.push(Zone { region, name, is_named, cells, columnar: None });
+        }
+        if let Some(columnar) = &region.columnar {
+            let name = format!("{}-{COLUMNAR}", region.name);
+            out.push(Zone { region, name, is_named: false, cells: columnar.cells, columnar: Some(columnar) });
         }
     }
     out

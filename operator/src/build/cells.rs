@@ -5,7 +5,7 @@ use super::{
 };
 use crate::names::{LABEL_REGION, LABEL_ZONE, Names};
 use crate::ports;
-use crate::zones::Zone;
+use crate::zones::{COLUMNAR, Zone};
 use serde_json::{Value, json};
 
 const COMPONENT: &str = "cell";
@@ -57,6 +57,7 @@ fn arguments(names: &Names, zone: &Zone<'_>) -> Vec<String> {
     if zone.region.witness == Some(true) {
         all.push("--witness".to_owned());
     }
+    all.extend(zone.columnar.map(|_| format!("--class={COLUMNAR}")));
     all
 }
 
@@ -73,11 +74,17 @@ pub fn stateful_set(input: &Input<'_>, names: &Names, zone: &Zone<'_>) -> Value 
     if zone.is_named {
         nodes["topology.kubernetes.io/zone"] = zone.name.clone().into();
     }
+    for (label, value) in zone.columnar.iter().flat_map(|columnar| columnar.node_selector.iter().flatten()) {
+        // The region's labels hold, since the rows must stay there.
+        if nodes.get(label).is_none() {
+            nodes[label] = value.clone().into();
+        }
+    }
     let mut claim = json!({
         "accessModes": ["ReadWriteOnce"],
-        "resources": { "requests": { "storage": region.storage.size } },
+        "resources": { "requests": { "storage": zone.storage().size } },
     });
-    if let Some(class) = &region.storage.storage_class_name {
+    if let Some(class) = &zone.storage().storage_class_name {
         claim["storageClassName"] = class.clone().into();
     }
     let variables = vec![
@@ -121,7 +128,7 @@ pub fn stateful_set(input: &Input<'_>, names: &Names, zone: &Zone<'_>) -> Value 
                             { "name": "cell", "containerPort": ports::CELL },
                             { "name": "http", "containerPort": ports::HTTP },
                         ],
-                        "resources": json!(region.resources),
+                        "resources": json!(zone.resources()),
                         "securityContext": container_security(),
                         // A large log takes a while to replay.
                         "startupProbe": probe("/healthz", 2, 300),

@@ -78,7 +78,7 @@ fn what_is_left_out_is_left_alone_and_what_excludes_each_other_is_never_there_at
 
 #[test]
 fn localities_are_written_as_the_catalog_has_them() {
-    let text = |table: Value| locality(&serde_json::from_value::<Table>(table).unwrap());
+    let text = |table: Value| locality(&serde_json::from_value::<Table>(table).unwrap()).unwrap();
     assert_eq!(text(json!({ "name": "t", "locality": "Global" })), "GLOBAL");
     assert_eq!(text(json!({ "name": "t", "locality": "RegionalByRow" })), "REGIONAL BY ROW");
     let hidden = json!({ "name": "t", "locality": "RegionalByRow", "as": "crdb_region" });

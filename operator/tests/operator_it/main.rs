@@ -83,3 +83,37 @@ fn cells_and_routers_are_told_where_traces_go_and_who_knows_the_time() {
         assert!(at("NODE_IP") < at("MERIDIAN_CLOCK_SOURCE"));
     }
 }
+
+#[test]
+fn columnar_cells_have_a_stateful_set_of_their_own_within_their_region() {
+    let mut database: crds::Database = serde_saphyr::from_str(include_str!("../scripts/small.yaml")).unwrap();
+    let columnar =
+        "{ cells: 2, nodeSelector: { pool: large, kubernetes.io/os: other }, storage: { size: 50Gi } }";
+    database.spec.regions[0].columnar = Some(serde_saphyr::from_str(columnar).unwrap());
+    let input = Input {
+        database: &database,
+        cell_image: "meridian:1",
+        router_image: "meridian:1",
+        replicas: &BTreeMap::new(),
+        may_evict: true,
+        certificates: &Certificates { ca: "ca".to_owned(), pairs: BTreeMap::new() },
+        operator_namespace: "meridian-system",
+        has_pod_monitors: false,
+        backup_sites: &[],
+    };
+
+    let objects = objects(&input);
+    let sets: Vec<_> = objects.iter().filter(|object| object["kind"] == "StatefulSet").collect();
+    let [voters, columnar] = sets[..] else { panic!("{} StatefulSets", sets.len()) };
+    for (set, has_class) in [(voters, false), (columnar, true)] {
+        let args = set["spec"]["template"]["spec"]["containers"][0]["args"].as_array().unwrap();
+        assert_eq!(args.iter().any(|arg| arg == "--class=columnar"), has_class);
+    }
+
+    assert_eq!(columnar["metadata"]["name"], "shop-local-columnar");
+    let spec = &columnar["spec"];
+    assert_eq!(spec["replicas"], 2);
+    assert_eq!(spec["volumeClaimTemplates"][0]["spec"]["resources"]["requests"]["storage"], "50Gi");
+    assert_eq!(spec["template"]["spec"]["nodeSelector"]["pool"], "large");
+    assert_eq!(spec["template"]["spec"]["nodeSelector"]["kubernetes.io/os"], "linux");
+}
