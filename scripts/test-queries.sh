@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Random queries through the routers of five cells, while ranges split and cells are killed. The answers must be PostgreSQL 15's.
+# Random queries through the routers of five cells, while ranges split and cells are killed. The answers must be PostgreSQL 15's,
+# whether they come from the rows or from columnar copies.
 # --help lists the options. MERIDIAN: the binary. BASE_PORT: ports from there to +31. CELL_ARGS: more options for each cell.
 set -euo pipefail
 scripts=$(dirname "$0")

@@ -15,7 +15,7 @@ from random import randrange
 from . import script, selective
 from .draw import FEATURES
 from .generate import Generator
-from .runner import Runner
+from .runner import COLUMNAR_ROWS, COLUMNAR_TABLES, Runner
 from .script import Unit
 from .servers import Failure, Servers
 
@@ -148,6 +148,9 @@ class Run:
         print(f"{len(self.used)} of {len(FEATURES)} features took effect")
         if 0 < len(unused) <= UNUSED_SHOWN_MAX:
             print(f"these did not: {', '.join(unused)}")
+        if self.counts[COLUMNAR_TABLES] and not self.counts[COLUMNAR_ROWS]:
+            print("FAILS: no columnar copy has answered a read")
+            return False
         return not self.counts["failures"] and self.counts["equal answers"] > 0
 
     def failure_of(self, units: list[Unit]) -> Failure | None:

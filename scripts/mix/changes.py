@@ -387,6 +387,14 @@ def analyze(draw: Draw, table: Table) -> list[str]:
     return [f"analyze {table.name}"]
 
 
+@change(3)
+def columnar_copy(draw: Draw, table: Table) -> list[str]:
+    """Gives the table one, or takes it away."""
+    need(not table.has_columnar_copy or draw.chance(0.3))
+    table.has_columnar_copy = not table.has_columnar_copy
+    return [ours(f"alter table {table.name} set {draw.one(['columnar', 'tiflash'])} replica {int(table.has_columnar_copy)}")]
+
+
 @change(2)
 def split_at(draw: Draw, table: Table) -> list[str]:
     index = draw.one(index for index in table.indexes if index.expression == "{v}" and not index.searches)

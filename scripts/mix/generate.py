@@ -7,7 +7,7 @@ from itertools import cycle, islice
 from random import Random
 
 from . import routines  # noqa: F401 (it adds its features)
-from .changes import change
+from .changes import change, columnar_copy
 from .datatypes import DEFINITIONS
 from .draw import Draw, Features, need
 from .model import REGION_TYPE, Table
@@ -25,6 +25,7 @@ ZONES = ["UTC", "Asia/Tokyo", "America/New_York"]
 SETTINGS = [
     *(f"enable_{plan} = off" for plan in ("seqscan", "seqscan", "seqscan", "indexscan", "hashjoin", "nestloop")),
     *(f"meridian.{setting}" for setting in ("fragments = off", "exchanges = shuffle", "exchanges = broadcast")),
+    *(f"meridian.{setting}" for setting in ("read_from = 'columns'", "read_from = 'columns'", "query_cores = 3")),
 ]
 
 # Each gives the statements of a transaction.
@@ -188,6 +189,9 @@ class Generator:
         draw = self.draw
         for _ in range(draw.random.randint(1, 4)):
             self.unit(lambda: atomic(change.draw(draw, draw.schema.table(name))))
+        # One that comes later is hardly built before the seed ends.
+        if draw.chance(0.5) and not draw.schema.table(name).has_columnar_copy and columnar_copy.__name__ not in draw.without:
+            self.unit(lambda: columnar_copy(draw, draw.schema.table(name)))
         self.unit(lambda: self.fill(draw.schema.table(name)))
         for _ in range(draw.random.randint(1, 2)):
             self.unit(lambda: atomic(view_kind.draw(draw, draw.schema.table(name))))
@@ -216,7 +220,7 @@ class Generator:
         self.run([if_placement_allows(self.draw, f"create materialized view {self.draw.name('m')} as {rows}")])
 
     def audit(self) -> None:
-        """All rows, by the table and by each index; then Meridian's own check, a restored copy, and the markers."""
+        """All rows, by the table and by each index; then Meridian's own check, columnar and restored copies, and the markers."""
         draw = self.draw
         for table in draw.schema.tables:
             self.run([listed(table.shown, table.name)])
@@ -235,5 +239,6 @@ class Generator:
         for view in draw.schema.views:
             if view.kind == "materialized":
                 self.run([listed(view.columns, view.name), ours(f"check table {view.name}")])
+        self.run(["\\columns"])
         self.run(["\\restore"])
         self.run(["\\markers"])

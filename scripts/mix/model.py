@@ -150,6 +150,7 @@ class Table:
     triggers: list[str] = field(default_factory=list)
     foreign_key: ForeignKey | None = None
     has_row_security: bool = False
+    has_columnar_copy: bool = False
     is_distributed: bool = False
     # It is so by one of Citus's functions, which can be undone.
     is_of_citus: bool = False

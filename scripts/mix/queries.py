@@ -2,7 +2,7 @@
 
 from .draw import Draw, Features, need
 from .model import Index, Table
-from .script import HOMES, listed, marker
+from .script import HOMES, listed, marker, ours
 
 query: Features[[Table], list[str]] = Features()
 
@@ -71,6 +71,17 @@ def aggregate(draw: Draw, table: Table) -> list[str]:
     group = draw.one(["tenant", "land, mark", "tableoid::regclass::text", "rollup (land, tenant)"])
     keys = group.removeprefix("rollup (").removesuffix(")")
     return [f"select {keys}, count(*), count(distinct id), sum(id), max(parent_id) from {table.name} group by {group}"]
+
+
+@query(6)
+def both_stores(draw: Draw, table: Table) -> list[str]:
+    """What follows in the transaction reads the copy too."""
+    need(table.has_columnar_copy)
+    condition = draw.one(["true", draw.old_rows(table).condition(), *(search(draw, table, index) for index in searchable(table))])
+    source = f"{table.name} t where {condition}"
+    rows = select(table, draw.one([table.shown, draw.some(table.shown, 3)]), source)
+    groups = f"select land, tenant, count(*), sum(id), min(mark) from {source} group by 1, 2"
+    return [line for store in ("rows", "columns") for line in (ours(f"set local meridian.read_from = '{store}'"), rows, groups)]
 
 
 @query(2)

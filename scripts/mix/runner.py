@@ -45,9 +45,12 @@ CATALOG = [
     "select distinct tgname, tgenabled from pg_trigger where tgname ~ '^r\\d+$'",
 ]
 DISTRIBUTED = "select table_name, citus_table_type from citus_tables order by 1"
+COLUMNAR = "from meridian_catalog.columnar_replicas where database_name = current_database()"
+COLUMNAR_TABLES, COLUMNAR_ROWS = "columnar copies with rows", "rows read from them"
 # What a restored copy must share with its original, beyond CATALOG. PostgreSQL spells it otherwise, or does not have it.
 DEFINITIONS = [
     DISTRIBUTED,
+    f"select table_name, replicas {COLUMNAR}",
     "select indexdef from pg_indexes where schemaname = 'public'",
     "select viewname, definition from pg_views where schemaname = 'public'",
     f"select conname, pg_get_constraintdef(k.oid) from pg_constraint k join pg_class c on c.oid = conrelid {IN_PUBLIC}",
@@ -92,6 +95,8 @@ class Runner:
             self.run_job(f"backup database {self.database} into location {LOCATION} with detached,", "full")
         elif command == "\\restore":
             self.restore()
+        elif command == "\\columns":
+            self.read_columnar_copies()
         elif command == "\\at":
             return self.transaction(rest, unit[1:])
         elif command.startswith("\\") and command != "\\copy":
@@ -269,6 +274,29 @@ class Runner:
                 raise Failure("\n".join(["CHECK TABLE finds problems", *problems]))
             self.counts["indexes and constraints checked"] += len(ours.rows)
         return ours
+
+    def built_columnar_copies(self, client: Client) -> str:
+        """Waits for them, and gives the names of their tables."""
+        end = time.monotonic() + JOBS_TIMEOUT_S
+        while True:
+            unbuilt = self.ask_meridian(client, f"select table_name, progress, waiting_for {COLUMNAR} and progress < 1")
+            if not unbuilt.rows and not unbuilt.code:
+                return " ".join(self.ask_meridian(client, f"select table_name {COLUMNAR}").rows)
+            if unbuilt.code or time.monotonic() > end:
+                raise Failure(f"a columnar copy is not built\n{unbuilt.rows or unbuilt}")
+            time.sleep(ATTEMPT_PAUSE_S)
+
+    def read_columnar_copies(self) -> None:
+        """A read falls back to the rows without a word, so the cells say how much came from the copies."""
+        self.faults.wait()
+        names = (self.retried(HOMES[0], self.built_columnar_copies) or "").split()
+        metric = "meridian_cell_columnar_rows_read_total"
+        before = self.servers.counter(metric)
+        for table, columns in self.tables().items():
+            if table in names:
+                self.transaction(HOMES[0], ["/*meridian: set meridian.read_from = 'columns'*/", listed(columns, table)])
+                self.counts[COLUMNAR_TABLES] += len(ask(self.postgres, f"select 1 from {table} limit 1").rows)
+        self.counts[COLUMNAR_ROWS] += self.servers.counter(metric) - before
 
     def run_job(self, statement: str, purpose: str) -> None:
         """By its label, a statement that is repeated finds its job again."""

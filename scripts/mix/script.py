@@ -10,8 +10,8 @@ statement on each line. Comments say what is not the same for both servers:
     /*once*/              it changes only what Meridian alone has, and a repetition fails
     <us-east>             the marker of this region, which is new in each database
 
-The commands are `\database CLAUSES`, `\backup`, `\restore`, `\markers`, and those of `faults.py`. A transaction may begin with
-`\at REGION`, and hold `\copy TARGET (OPTIONS) from QUERY`, whose rows PostgreSQL computes for both.
+The commands are `\database CLAUSES`, `\backup`, `\restore`, `\columns`, `\markers`, and those of `faults.py`. A transaction may
+begin with `\at REGION`, and hold `\copy TARGET (OPTIONS) from QUERY`, whose rows PostgreSQL computes for both.
 """
 
 import re

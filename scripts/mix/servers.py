@@ -9,6 +9,7 @@ import subprocess
 from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
+from urllib.request import urlopen
 
 import psycopg
 from psycopg.rows import TupleRow
@@ -134,6 +135,14 @@ class Servers:
 
     def postgres(self, database: str) -> Client:
         return self.connect(31, database)
+
+    def counter(self, name: str) -> int:
+        """The sum of a metric over the cells, which must all run."""
+        total = 0.0
+        for cell in REGIONS:
+            with urlopen(f"http://127.0.0.1:{self.base_port + 10 + cell}/metrics") as page:
+                total += sum(float(line.split()[-1]) for line in page.read().decode().splitlines() if line.startswith(name))
+        return int(total)
 
     def administer(self, *task: str) -> bool:
         cells = ",".join(f"127.0.0.1:{self.base_port + cell}" for cell in REGIONS)

@@ -13,6 +13,8 @@ import psycopg
 PAD_ROWS = 30
 PAD_PAUSE_S = 0.25
 PAD_BYTES_MAX = 600
+# The share of the writes after which the table gets or loses a column.
+RESHAPED = 0.02
 # Long enough for the others to take over its leases.
 DEAD_S = 6
 
@@ -26,12 +28,17 @@ class Faults:
         self.writing = threading.Lock()
         # The URLs of routers that are dead now, and how often each has been killed.
         self.dead, self.kills = set(), dict.fromkeys(server.urls, 0)
+        # The tables that have a further column now, and how often that has changed.
+        self.widened, self.reshaped = set(), 0
 
     def start_growing(self):
         self.tasks.append(self.pool.submit(self.grow))
 
     def grow(self):
-        """Lengthens a column that no query reads. So ranges split, and scans meet intents and newer versions, while no answer changes."""
+        """Lengthens a column that no query reads. So ranges split, and scans meet intents and newer versions, while no answer changes.
+
+        Now and then another such column comes or goes, which outdates the table's columnar copy.
+        """
         while not self.is_over.is_set():
             with suppress(psycopg.Error), psycopg.connect(random.choice(self.server.urls), autocommit=True) as client:
                 client.execute("set statement_timeout = '20s'")
@@ -40,7 +47,15 @@ class Faults:
                     first, pad = random.randrange(table.rows), random.randbytes(random.randrange(PAD_BYTES_MAX // 2)).hex()
                     with self.writing:
                         client.execute(f"update {table.name} set pad = '{pad}' where id between {first} and {first + PAD_ROWS}")
+                        if random.random() < RESHAPED:
+                            self.reshape(client, table.name)
             self.is_over.wait(PAD_PAUSE_S)
+
+    def reshape(self, client, name):
+        change = "drop column if exists extra" if name in self.widened else f"add column if not exists extra int default {random.randrange(9)}"
+        client.execute(f"alter table {name} {change}")
+        self.widened ^= {name}
+        self.reshaped += 1
 
     def is_calm(self):
         """All cells run, and none is about to be killed."""

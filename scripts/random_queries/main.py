@@ -23,6 +23,11 @@ CELL_REGIONS = [*REGIONS, *REGIONS[:2]]
 SPLIT_BYTES = 100_000
 INSERT_ROWS_MAX = 500
 SWITCHES = ["hashjoin", "mergejoin", "nestloop", "hashagg", "seqscan", "indexscan", "sort"]
+STORES = ["cost", "cost", "rows", "columns", "columns", "columns"]
+# One of so many cases is followed by a comparison of a table with its columnar copy.
+COMPARED_EVERY = 5
+BUILD_WAIT_S = 180
+COLUMNAR_ROWS = "rows read from columnar copies, at least"
 # The share of the run that has no ANALYZE before it.
 UNANALYZED = 0.35
 ATTEMPTS_MAX = 8
@@ -64,6 +69,8 @@ class Case:
         random = Random(f"{seed}/{number}")
         self.settings = [f"set enable_{name} = off" for name in random.sample(SWITCHES, random.choice([0, 0, 0, 1, 1, 2, 3]))]
         self.settings += ["set work_mem = '64kB'"] * (random.random() < 0.1)
+        reading = Random(f"{seed}/{number}/reading")
+        self.settings += [f"set meridian.read_from = '{reading.choice(STORES)}'", f"set meridian.query_cores = {reading.choice([0, 0, 3])}"]
         # Each step has PostgreSQL's text, Meridian's, and the generator and text of its query, if it runs one.
         self.steps = []
         self.has_writes = random.random() < 0.15
@@ -126,6 +133,12 @@ class Run:
                         client.execute(table.insert(rows[start : start + INSERT_ROWS_MAX], is_meridian))
                 if not is_meridian:
                     client.execute("analyze; alter database random set jit = off")
+
+        end = time.monotonic() + BUILD_WAIT_S
+        while unbuilt := self.meridian.ask("select table_name, waiting_for from meridian_catalog.columnar_replicas where progress < 1"):
+            if time.monotonic() > end:
+                raise SystemExit(f"columnar copies are not built after {BUILD_WAIT_S} s: {unbuilt}")
+            time.sleep(ATTEMPT_PAUSE_S)
 
     def client(self, url):
         """A session as new, which keeps its connection from case to case."""
@@ -191,6 +204,42 @@ class Run:
             self.counts["differences"] += 1
             self.show(number, case, url, *failure[:2])
 
+    def compare_stores(self, number):
+        """Reads a table and its columnar copy at one timestamp, with the columns that change meanwhile, which PostgreSQL does not know."""
+        random = Random(f"{self.options.seed}/{number}/stores")
+        table = random.choice([table for table in self.tables if table.rows and table.columnar_copies])
+        query = random.choice(["select * from {}", "select g, count(*), sum(length(pad)), max(pad) from {} group by g"]).format(table.name)
+        url = random.choice([url for url in self.meridian.urls if url not in self.faults.dead])
+        begin, kills = f"begin isolation level {random.choice(['repeatable read', 'serializable'])}", self.faults.kills[url]
+
+        try:
+            client = self.client(url)
+            client.execute(begin)
+            try:
+                rows = {}
+                for store in random.sample(["rows", "columns"], 2):
+                    client.execute(f"set local meridian.read_from = '{store}'")
+                    rows[store] = answers.ask(client, query)
+                    if rows[store].error:
+                        raise rows[store].error
+            finally:
+                answers.ask(client, "rollback")
+            found = answers.unequal_bags(rows["rows"].rows, rows["columns"].rows)
+        except psycopg.Error as error:
+            if error.sqlstate in CONFLICTS or kills != self.faults.kills[url] or url in self.faults.dead:
+                return
+            found = answers.describe(error)
+
+        self.counts["differences" if found else "tables equal to their columnar copies"] += 1
+        if found:
+            print(f"\nDIFFERENCE between rows and columns after case {number} of --seed {self.options.seed}\n  {found}\n  {begin}; {query};")
+
+    def count_columnar_rows(self):
+        """A read falls back to the rows without a word, so the cells say how much came from the copies. One that is killed forgets it."""
+        if self.faults.is_calm() and not self.faults.dead:
+            read = launch.counter(self.peers.http_ports, "meridian_cell_columnar_rows_read_total")
+            self.counts[COLUMNAR_ROWS] = max(self.counts[COLUMNAR_ROWS], read)
+
     def show(self, number, case, url, found, at):
         where = f"{'after' if self.is_analyzed else 'before'} ANALYZE, through {CELL_REGIONS[self.meridian.urls.index(url)]}"
         print(f"\nDIFFERENCE at --seed {self.options.seed} --rows {self.options.rows} --only {number} ({where}, {len(self.faults.dead)} dead)")
@@ -227,14 +276,21 @@ class Run:
             if progress >= UNANALYZED and not self.is_analyzed and self.faults.is_calm():
                 self.analyze()
             if kills < options.kills and progress >= (kills + 0.5) / options.kills and self.faults.is_calm():
+                self.count_columnar_rows()
                 self.faults.start_killing()
                 kills += 1
             self.check(number)
+            if number % COMPARED_EVERY == 0:
+                self.compare_stores(number)
 
         self.faults.end()
-        print(f"\nin {time.monotonic() - started:.0f} s, {ranges} ranges have become {self.ranges()}; cells killed: {kills}")
+        print(f"\nin {time.monotonic() - started:.0f} s, {ranges} ranges have become {self.ranges()}; cells killed: {kills}; columns added or dropped: {self.faults.reshaped}")
         if ended := len(self.peers.cells) - len(self.faults.dead) - len(self.peers.running()):
             raise SystemExit(f"{ended} cells have ended by themselves: see their logs with --keep")
+
+        self.count_columnar_rows()
+        if not self.counts[COLUMNAR_ROWS] and not self.counts["differences"]:
+            raise SystemExit("no columnar copy has answered a read")
 
 
 def reads_few_rows(options):

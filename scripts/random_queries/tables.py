@@ -54,6 +54,7 @@ class Table:
     indexes: tuple = ()
     # What only Meridian is told.
     locality: str = ""
+    columnar_copies: int = 1
 
     @property
     def columns(self):
@@ -72,6 +73,8 @@ class Table:
         yield f"create table {self.name} ({', '.join(['id int not null', *columns, 'pad text', *key])}) {self.locality * is_meridian}"
         for index in self.indexes:
             yield f"create index on {self.name} {index}"
+        if is_meridian and self.columnar_copies:
+            yield f"alter table {self.name} set columnar replica {self.columnar_copies}"
 
     def row(self, random, id):
         """The values as literals."""
@@ -86,11 +89,11 @@ class Table:
 
 def tables(large_rows):
     return [
-        Table("large", large_rows, "kglnufcwsvdtb", indexes=("(k)", "(d desc, g)", "(c, n) include (s)")),
+        Table("large", large_rows, "kglnufcwsvdtb", indexes=("(k)", "(d desc, g)", "(c, n) include (s)"), columnar_copies=2),
         Table("pairs", large_rows // 4, "kgnwsdb", key="w, id", indexes=("(g, k)", "(n)")),
         Table("spread", large_rows // 5, "kglncsdb", indexes=("(k)", "(s)"), locality="locality regional by row"),
         Table("abroad", 150, "kgnufcvdt", indexes=("(u)", "(t)"), locality=f'locality regional by table in "{REGIONS[1]}"'),
         Table("keyless", 60, "kglnfwsvdb", key=""),
-        Table("small", 12, "kgnucsdtb"),
+        Table("small", 12, "kgnucsdtb", columnar_copies=0),
         Table("empty", 0, "kgncsd"),
     ]
