@@ -104,7 +104,7 @@ bench: ## Meridian beside PostgreSQL 15, release build or MERIDIAN=binary; ARGS=
 	@$(if $(MERIDIAN),,scripts/release.sh)
 	@MERIDIAN="$$(realpath "$(or $(MERIDIAN),$(TARGET_DIR)/release/meridian)")" scripts/bench.sh $(ARGS)
 
-bench-queries: ## TPC-H beside PostgreSQL 15, release build or MERIDIAN=binary; ARGS=--help lists the options
+bench-queries: ## TPC-H by rows and by columns beside PostgreSQL 15 and DuckDB, release build or MERIDIAN=binary; ARGS=--help lists the options
 	@$(if $(MERIDIAN),,scripts/release.sh)
 	@MERIDIAN="$(or $(MERIDIAN),$(TARGET_DIR)/release/meridian)" scripts/bench-queries.sh $(ARGS)
 

@@ -5,7 +5,7 @@
 # BASE_PORT (26300): cells listen on BASE_PORT+1..3, their metrics on BASE_PORT+11..13, SQL on BASE_PORT+21..23 (embedded routers),
 # the router's SQL on BASE_PORT+20 and its metrics on BASE_PORT+10. CELL_ARGS: more options for each cell. ROUTER=none: only the cells.
 # CELL_REGIONS: up to nine cells in place of the three in `local`: the region of each, separated by spaces.
-# CELL_ZONES: the zone of each, likewise; without it each has its own.
+# CELL_ZONES: the zone of each, likewise; without it each has its own. CELL_CLASSES: the class of each, likewise, with `-` for none.
 set -euo pipefail
 
 usage() { echo "usage: $0 start|stop DIR" >&2; exit 2; }
@@ -15,6 +15,7 @@ base=${BASE_PORT:-26300}
 bin=${MERIDIAN:-$(dirname "$0")/../bin/meridian}
 read -ra regions <<<"${CELL_REGIONS:-local local local}"
 read -ra zones <<<"${CELL_ZONES:-}"
+read -ra classes <<<"${CELL_CLASSES:-}"
 password_file=$dir/password
 numbers=($(seq ${#regions[@]}))
 names=("${numbers[@]/#/cell}")
@@ -58,10 +59,13 @@ start() {
     role=${name%[0-9]}
     [ -e "$dir/certs/$name/node.crt" ] || "$bin" certs node --ca "$dir/certs/ca" --dir "$dir/certs/$name" --role "$role"
   done
-  local i
+  local i class
   for i in "${numbers[@]}"; do
+    class=${classes[i - 1]:-}
+    class=${class#-}
     launch "cell$i" cell --store "$dir/cell$i" --region "${regions[i - 1]}" --zone "${zones[i - 1]:-zone-$i}" --join "$cells" --certs "$dir/certs/cell$i" \
-      --listen "127.0.0.1:$((base + i))" --listen-http "127.0.0.1:$((base + 10 + i))" --listen-sql "127.0.0.1:$((base + 20 + i))" ${CELL_ARGS:-}
+      --listen "127.0.0.1:$((base + i))" --listen-http "127.0.0.1:$((base + 10 + i))" --listen-sql "127.0.0.1:$((base + 20 + i))" \
+      ${class:+--class "$class"} ${CELL_ARGS:-}
   done
   if [ ! -e "$dir/initialized" ]; then
     for i in "${numbers[@]}"; do until_ready "cell$i" $((base + 10 + i)) "ready"; done

@@ -2,7 +2,6 @@
 
 import re
 from dataclasses import dataclass
-from pathlib import Path
 from statistics import median
 
 import answers
@@ -71,20 +70,13 @@ class Joins:
         print(f"{'':34} {'method':10}  seconds  bytes_moved  rss_before_MB  rss_peak_MB  answer")
         faults = 0
         for name, column, settings in runs:
-            for pid in self.meridian.pids:
-                # The peak begins anew.
-                Path(f"/proc/{pid}/clear_refs").write_text("5")
-            before, found = self.memory_mb("VmRSS"), self.measure(column, settings)
+            self.meridian.forget_peak_memory()
+            before, found = self.meridian.memory_mb("VmRSS"), self.measure(column, settings)
 
-            figures = f"{found.seconds:8.3f} {found.moved_bytes:12} {before:>14} {self.memory_mb('VmHWM'):>12}"
+            figures = f"{found.seconds:8.3f} {found.moved_bytes:12} {before:>14} {self.meridian.memory_mb('VmHWM'):>12}"
             print(f"{name:34} {found.method:10} {figures}  {f'FAULT {found.fault}' if found.fault else 'equal'}")
             faults += bool(found.fault)
         return faults
-
-    def memory_mb(self, field):
-        """Of each cell."""
-        texts = (Path(f"/proc/{pid}/status").read_text() for pid in self.meridian.pids)
-        return "/".join(str(int(re.search(rf"{field}:\s+(\d+) kB", text)[1]) // 1024) for text in texts)
 
     def by_column(self):
         return self.report([

@@ -52,7 +52,7 @@ def is_ready(http_port):
 class Peers:
     """A cell with a router for each of `regions`, and one PostgreSQL."""
 
-    def __init__(self, binary, work, cell_arguments="", regions=("local",) * 3):
+    def __init__(self, binary, work, cell_arguments="", regions=("local",) * 3, classes=(), port_offset=0):
         self.binary, self.work = Path(binary).resolve(), work
         work.mkdir(exist_ok=True)
         self.lock = open(work / "lock", "w")
@@ -63,12 +63,13 @@ class Peers:
 
         # The cells remember each other's addresses, so a directory keeps its first ports.
         if not (work / "port").exists():
-            (work / "port").write_text(os.environ.get("BASE_PORT", "26400"))
+            (work / "port").write_text(str(int(os.environ.get("BASE_PORT", "26400")) + port_offset))
         self.base_port = base = int((work / "port").read_text())
         self.http_ports = [base + 11 + at for at in range(len(regions))]
         self.cells = [f"cell{at + 1}" for at in range(len(regions))]
         self.environment = os.environ | {"MERIDIAN": str(self.binary), "BASE_PORT": str(base), "ROUTER": "none"}
         self.environment["CELL_REGIONS"] = " ".join(regions)
+        self.environment["CELL_CLASSES"] = " ".join(classes)
         self.environment["CELL_ARGS"] = f"{cell_arguments} {os.environ.get('CELL_ARGS', '')}"
 
     def script(self, name, task, folder):

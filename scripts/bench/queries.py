@@ -1,8 +1,9 @@
-"""TPC-H on three cells beside PostgreSQL 15. The servers take turns, and times are medians."""
+"""TPC-H on three cells beside PostgreSQL 15, and its columnar copy beside DuckDB too. The servers take turns, and times are medians."""
 
 import argparse
 import os
 import shutil
+import signal
 import subprocess
 import threading
 import time
@@ -12,6 +13,7 @@ from functools import cached_property
 from pathlib import Path
 from statistics import median
 
+import analytics
 import answers
 import bulk
 import joins
@@ -22,6 +24,8 @@ import tpch
 CASES = {
     "tpch": "the 22 queries",
     "scan": "a filter and a sum over lineitem",
+    "columns": "the queries and the scan by the rows, by their columnar copy, and in DuckDB",
+    "tpcb": "TPC-B beside analytic queries on its tables, with a fourth cell for the copies, which is killed",
     "mixed": "point reads alone, and while the queries run",
     "far": "the queries through a router of another region",
     "count": "the bytes of count(*) of a table in another region",
@@ -33,6 +37,11 @@ JOIN_CASES = {"joins", "shuffle"}
 SUM_RATIO_MAX = 1.5
 QUERY_RATIO_MAX = 5
 SCAN_RATIO_MAX = 4
+COLUMNS_TO_POSTGRES_MAX = 0.35
+COLUMNS_TO_DUCKDB_MAX = 4
+COLUMNS_TO_ROWS_MAX = 0.1
+# Less than this may be noise.
+LOSS_RATIO_MIN = 1.1
 P99_RATIO_MAX = 2
 RANGE_BYTES_MAX = 2048
 SCAN = "select sum(l_extendedprice) from lineitem where l_quantity < 24"
@@ -57,11 +66,11 @@ def parse_options():
     option = parser.add_argument
     option("--binary", required=True, help=argparse.SUPPRESS)
     option("--scales", type=words, default="0.1,1", help="(%(default)s)")
-    option("--cases", type=words, default="tpch,scan", help="; ".join(map(": ".join, CASES.items())) + "; or all (%(default)s)")
+    option("--cases", type=words, default="tpch,scan,columns", help="; ".join(map(": ".join, CASES.items())) + "; or all (%(default)s)")
     option("--queries", type=lambda text: list(map(int, words(text))), default=range(1, 23), help="their numbers, such as 1,6 (all)")
     option("--rounds", type=int, default=3, help="how often each query runs (%(default)s)")
     option("--timeout", type=float, default=120, help="seconds for one query (%(default)s)")
-    option("--seconds", type=int, default=30, help="of point reads in the case mixed (%(default)s)")
+    option("--seconds", type=int, default=30, help="of short transactions in the cases mixed and tpcb (%(default)s)")
     option("--join-rows", type=int, default=1_000_000, help="of each table in the cases joins and shuffle (%(default)s)")
     option("--wan-ms", type=int, default=50, help="the round trip between regions (%(default)s)")
     option("--explain", action="store_true", help="prints Meridian's EXPLAIN ANALYZE of each query")
@@ -146,9 +155,16 @@ class Bench:
                 joins.load(self.peers.postgres, self.options.join_rows, is_sharded=False)
                 joins.load(self.peers.meridian, self.options.join_rows, is_sharded=True)
 
-    def connect(self, server):
+    def load_duckdb(self):
+        with self.first_time("duckdb") as is_new:
+            if is_new:
+                tpch.load_duckdb(self.work / "tpch.duckdb", self.rows)
+
+    def connect(self, server, read_from="rows"):
         client = server.connect()
         client.execute(f"set statement_timeout = {round(self.options.timeout * 1000)}")
+        # Kept data may have columnar copies. An earlier release does not know the setting.
+        answers.ask(client, f"set meridian.read_from = '{read_from}'")
         return client
 
     def compare(self, queries, server, crossed=None):
@@ -194,6 +210,48 @@ class Bench:
     def scan(self):
         their_s, our_s = self.compare({"scan": SCAN}, self.meridian)["scan"]
         aim("the ratio", our_s / their_s, SCAN_RATIO_MAX)
+
+    def in_turns(self, name, query, duckdb):
+        """Prints a line, and gives the seconds of PostgreSQL, the rows, the planner's choice and DuckDB."""
+        turns, fault = [], None
+        with self.connect(self.postgres) as postgres, self.connect(self.meridian) as rows, self.connect(self.meridian, "cost") as columns:
+            while len(turns) < self.options.rounds and not fault:
+                theirs, by_rows = (answers.ask(client, query) for client in (postgres, rows))
+                self.meridian.forget_peak_memory()
+                ours, peak_mb = answers.ask(columns, query), self.meridian.memory_mb("VmHWM")
+                started = time.perf_counter()
+                duckdb.execute(query).fetchall()
+                turns.append([theirs.seconds, by_rows.seconds, ours.seconds, time.perf_counter() - started])
+                fault = answers.difference(query, theirs, by_rows) or answers.difference(query, theirs, ours)
+            explain = "explain analyze" if self.options.explain and not fault else "explain"
+            plan = [line.decode() for (line,) in answers.ask(columns, f"{explain} {query}").rows]
+
+        times, scans = [median(side) for side in zip(*turns)], sum("Columnar Scan" in line for line in plan)
+        print(f"{name:6}", *(f"{seconds:10.3f}" for seconds in times), f"{scans:14} {peak_mb:>15}  {f'FAULT {fault}' if fault else 'equal'}")
+        self.faults += bool(fault)
+        if self.options.explain:
+            print(*(f"    {line}" for line in plan), sep="\n")
+        return times
+
+    def columns(self):
+        """Nothing forces the planner to read the copies."""
+        with self.meridian.connect() as client:
+            analytics.build_copies(client, tpch.TABLES)
+        self.meridian.await_rest()
+
+        print(f"{'':6} postgres_s     rows_s  columns_s   duckdb_s columnar_scans     rss_peak_MB  answer")
+        with tpch.duckdb(self.work / "tpch.duckdb") as duckdb:
+            times = {name: self.in_turns(name, query, duckdb) for name, query in self.queries.items()}
+            their_s, _, our_s, duckdb_s = sums = list(map(sum, zip(*times.values())))
+            print(f"{'sum':6}", *(f"{seconds:10.3f}" for seconds in sums))
+            times["scan"] = self.in_turns("scan", SCAN, duckdb)
+
+        aim("the ratio of the sums, to PostgreSQL", our_s / their_s, COLUMNS_TO_POSTGRES_MAX)
+        aim("the ratio of the sums, to DuckDB", our_s / duckdb_s, COLUMNS_TO_DUCKDB_MAX)
+        aim("the ratio of the scan, to the rows", times["scan"][2] / times["scan"][1], COLUMNS_TO_ROWS_MAX)
+        for at, rival in enumerate(["PostgreSQL", "the rows"]):
+            losses = [f"{name} ({sides[2] / sides[at]:.1f})" for name, sides in times.items() if sides[2] > sides[at] * LOSS_RATIO_MIN]
+            print(f"columns lose to {rival} in: {', '.join(losses) or 'none'}")
 
     def point_reads(self):
         """Two clients at each router."""
@@ -295,13 +353,15 @@ class Bench:
         self.faults += joins.Joins(self.options, self.peers).in_little_memory()
 
     def run(self):
-        cases = set(self.options.cases)
+        cases = set(self.options.cases) - {"tpcb"}
         if cases - JOIN_CASES:
             self.load_postgres()
         if cases & JOIN_CASES:
             self.load_joins()
         if cases - JOIN_CASES:
             self.load_meridian(self.peers.meridian)
+        if "columns" in cases:
+            self.load_duckdb()
         if "mixed" in cases:
             self.load_pgbench()
         shutil.rmtree(self.work / "rows", ignore_errors=True)
@@ -309,7 +369,7 @@ class Bench:
             return
 
         self.meridian.await_rest()
-        for case in self.options.cases:
+        for case in filter(cases.__contains__, self.options.cases):
             print(f"\nscale {self.scale}: {CASES[case]}")
             getattr(self, case)()
 
@@ -335,6 +395,32 @@ def at_scale(options, scale, work):
             peers.stop()
 
 
+def beside_tpcb(options, work):
+    """It has cells of its own, and no scale. Gives the number of statements that failed or were wrong."""
+    peers = launch.Peers(options.binary, work, regions=["local"] * 4, classes=["-", "-", "-", "columnar"], port_offset=40)
+
+    def transact():
+        tally = short.Tally()
+        for _ in range(short.TURNS):
+            short.drive(argparse.Namespace(seconds=options.seconds, work=work), peers.meridian, "tpcb", [2, 2, 2], tally)
+        return tally
+
+    def columnar_rows():
+        return launch.counter(peers.http_ports[3:], "meridian_cell_columnar_rows_read_total")
+
+    def kill():
+        os.kill(peers.running()["cell4"], signal.SIGKILL)
+
+    print(f"\n{CASES['tpcb']}")
+    try:
+        peers.start_cells()
+        bulk.load_pgbench(peers.meridian, PGBENCH_SCALE)
+        return analytics.Beside(peers.meridian.connect, transact, options.seconds, columnar_rows, kill).run()
+    finally:
+        peers.stop()
+        shutil.rmtree(work, ignore_errors=True)
+
+
 def main():
     options = parse_options()
     tpch.install()
@@ -342,7 +428,10 @@ def main():
     print(f"{version}, {os.cpu_count()} cores, load {os.getloadavg()[0]:.2f} at the start")
 
     with launch.directory(options.keep) as work:
-        faults = sum(at_scale(options, scale, work) for scale in options.scales)
+        scales = options.scales if options.cases != ["tpcb"] or options.stop else []
+        faults = sum(at_scale(options, scale, work) for scale in scales)
+        if "tpcb" in options.cases and not options.stop and not options.load_only:
+            faults += beside_tpcb(options, work / "tpcb")
     if faults:
         raise SystemExit(f"\n{faults} answers were wrong or missing")
 

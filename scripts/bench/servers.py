@@ -1,6 +1,7 @@
 """The servers that are compared: how to reach them, what they cost, and where Meridian's leases are."""
 
 import os
+import re
 import subprocess
 import time
 from contextlib import suppress
@@ -38,6 +39,15 @@ class Server:
                 if stat.parent.name in self.pids or fields[1] in self.pids:
                     ticks += sum(map(int, fields[11:15]))
         return ticks / os.sysconf("SC_CLK_TCK")
+
+    def memory_mb(self, field):
+        """Of each cell."""
+        texts = (Path(f"/proc/{pid}/status").read_text() for pid in self.pids)
+        return "/".join(str(int(re.search(rf"{field}:\s+(\d+) kB", text)[1]) // 1024) for text in texts)
+
+    def forget_peak_memory(self):
+        for pid in self.pids:
+            Path(f"/proc/{pid}/clear_refs").write_text("5")
 
     def await_rest(self, wait_s=REST_WAIT_S, quiet_s=1):
         """Waits until it no longer digests what came before, for so many seconds in a row."""

@@ -1,6 +1,7 @@
 """Tables, rows and queries derived from TPC-H, a benchmark of the Transaction Processing Performance Council. The figures are not comparable
 with published TPC-H results. The rows come from tpchgen-cli, and the texts of the queries from DuckDB."""
 
+import importlib
 import itertools
 import json
 import os
@@ -63,10 +64,15 @@ def install():
     pip = [sys.executable, "-m", "pip", "install", "--quiet", "--upgrade", "--root-user-action=ignore", "--only-binary=:all:"]
     subprocess.run([*pip, "--target", CACHE, *PACKAGES], check=True)
 
-    sys.path.append(str(CACHE))
-    import duckdb
+    with duckdb(":memory:") as client:
+        (CACHE / "queries.json").write_text(json.dumps(client.sql("select * from tpch_queries()").fetchall()))
 
-    (CACHE / "queries.json").write_text(json.dumps(duckdb.sql("select * from tpch_queries()").fetchall()))
+
+def duckdb(path):
+    """A connection to a DuckDB within this process, which uses all cores."""
+    if str(CACHE) not in sys.path:
+        sys.path.append(str(CACHE))
+    return importlib.import_module("duckdb").connect(str(path), config={"autoinstall_known_extensions": False})
 
 
 def queries(scale):
@@ -103,3 +109,13 @@ def load(server, folder, clauses=""):
         for index in INDEXES:
             client.execute(f"create index on {index}")
     print(f"{server.name}: COPY took {copied - started:.1f} s, the indexes {time.monotonic() - copied:.1f} s")
+
+
+def load_duckdb(path, folder):
+    """It gets no keys and no indexes, which it would not use."""
+    started = time.monotonic()
+    with duckdb(path) as client:
+        for table, (columns, _) in TABLES.items():
+            client.execute(f"create or replace table {table} ({columns.replace(';', ' not null,')} not null)")
+            client.execute(f"copy {table} from '{folder / table}.csv' (header)")
+    print(f"duckdb: COPY took {time.monotonic() - started:.1f} s")
