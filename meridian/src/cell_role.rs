@@ -11,6 +11,7 @@ use crate::wiring::{CellSettings, SqlCatalog};
 use crate::{cell_tasks, faults, metrics, remote, sql, store, wan};
 use anyhow::Context;
 use cell::{
+    columnar::ColumnarLimits,
     injected::InjectedFaults,
     log::LogOptions,
     node::Blocking,
@@ -36,6 +37,8 @@ use tokio_util::sync::CancellationToken;
 const ASK_AGAIN: Duration = Duration::from_millis(500);
 /// What a cell takes of `--memory` before any cache: threads, connections, and requests that are under way.
 const FIXED_BYTES: u64 = 96 << 20;
+/// What columnar copies may take of the memory of a cell that has no bound.
+const COLUMNAR_BYTES_USUAL: u64 = 1 << 30;
 
 /// `meridian cell`: runs one, unless a subcommand says otherwise.
 #[derive(Args)]
@@ -105,7 +108,7 @@ pub struct Options {
     #[arg(long, value_name = "MIB")]
     disk_reserve: Option<u64>,
     /// Memory that the process may take, in bytes, about half of it for caches and unsaved rows, a quarter for queries, an eighth
-    /// for index builds; 0: the limit of its container, if it has one
+    /// for index builds, an eighth for columnar copies (a third in a columnar cell); 0: the limit of its container, if it has one
     #[arg(long, value_name = "BYTES", default_value_t = 0)]
     memory: u64,
     /// How long replaced rows can still be read (AS OF, long transactions) before their space is given back, in seconds
@@ -121,6 +124,9 @@ pub struct Options {
     /// Keeps the cell for the tables that ask for this class; a cell of the class `columnar` keeps columnar copies, and never votes
     #[arg(long, value_name = "NAME", value_parser = class_name, conflicts_with = "witness")]
     class: Option<String>,
+    /// What the files of columnar copies may take [default: a quarter of the disk, or half in a columnar cell]
+    #[arg(long, value_name = "MIB")]
+    columnar_disk: Option<u64>,
     /// Replicas that may move at once in the cluster, and eight times as many for ranges that lack a copy; the same for all cells
     #[arg(long, value_name = "N", default_value_t = 4, value_parser = clap::value_parser!(u16).range(1..=1_024))]
     changes_max: u16,
@@ -149,6 +155,27 @@ fn class_name(text: &str) -> Result<String, String> {
         false => {
             Err(format!("a class has 1 to {CLASS_BYTES_MAX} lower-case letters, digits and inner hyphens"))
         }
+    }
+}
+
+impl Options {
+    fn is_columnar(&self) -> bool {
+        self.class.as_deref() == Some(kv::wishes::COLUMNAR_CLASS)
+    }
+
+    /// Of `--memory`, for caches of rows and for rows that are not saved yet. A columnar cell seldom reads rows.
+    fn store_bytes(&self) -> u64 {
+        self.memory.saturating_sub(FIXED_BYTES) / if self.is_columnar() { 4 } else { 2 }
+    }
+
+    fn columnar_limits(&self, disk_bytes: u64) -> ColumnarLimits {
+        let (memory_part, disk_part) = if self.is_columnar() { (3, 2) } else { (8, 4) };
+        let memory_bytes = match self.memory {
+            0 => COLUMNAR_BYTES_USUAL,
+            bytes => bytes.saturating_sub(FIXED_BYTES) / memory_part,
+        };
+        let files_bytes = self.columnar_disk.map_or(disk_bytes / disk_part, |mib| mib.saturating_mul(1 << 20));
+        ColumnarLimits::within(memory_bytes, files_bytes)
     }
 }
 
@@ -188,7 +215,7 @@ pub async fn run(mut options: Options, stop: CancellationToken) -> anyhow::Resul
         .with_context(|| format!("cannot make --store {}", options.store.display()))?;
     tables::policy::keep_compiled_in(options.store.join(sql::POLICY_CACHE));
     let disk_bytes = cell::store::room_at(&options.store)?.total_bytes;
-    let sizes = StoreOptions::within(options.memory.saturating_sub(FIXED_BYTES) / 2).on_disk_of(disk_bytes);
+    let sizes = StoreOptions::within(options.store_bytes()).on_disk_of(disk_bytes);
     let stores =
         store::open(&options.store, &sizes, LogOptions::on_disk_of(disk_bytes).within(options.memory / 16))?;
     let node = Node::new(
@@ -277,6 +304,7 @@ fn node_parts(
                 .map_or(cell::node::reserve::on_disk_of(disk_bytes), |mib| mib << 20),
             collect_after: Duration::from_secs(options.collect_after),
             split_sizes: options.split_bytes.map_or(SplitSizes::on_disk_of(disk_bytes), SplitSizes::all),
+            columnar_limits: options.columnar_limits(disk_bytes),
             store: options.store.clone(),
             query_memory: crate::queries::shared_memory(options.memory / 4),
             build_bytes_max: match options.memory {

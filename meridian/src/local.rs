@@ -4,6 +4,7 @@ use crate::store;
 use anyhow::Context;
 use async_trait::async_trait;
 use cell::{
+    columnar::ColumnarLimits,
     log::LogOptions,
     node::{Cell, CellConfig},
     store::StoreOptions,
@@ -29,6 +30,9 @@ const FIRST_ANSWER: Duration = Duration::from_secs(20);
 
 /// Room that must be left on the disk that all cells share.
 const DISK_RESERVE_BYTES: u64 = 256 << 20;
+/// What the columnar copies of each cell may take.
+const COLUMNAR_MEMORY_BYTES: u64 = 192 << 20;
+const COLUMNAR_DISK_BYTES: u64 = 4 << 30;
 
 /// Where one cell stands.
 #[derive(Clone, Debug)]
@@ -132,6 +136,10 @@ impl LocalCluster {
                 travel: Some(policies[&place.region].clone()),
                 splits: Some(schema::cuts::GroupSplits::new(db.clone())),
                 programs: Some(Arc::new(crate::programs::Programs)),
+                columnar: Some(crate::programs::columnar_config(
+                    &dir.join(&place.region).join(&place.zone),
+                    ColumnarLimits::within(COLUMNAR_MEMORY_BYTES, COLUMNAR_DISK_BYTES),
+                )),
                 task_host: Some(crate::sql::task_host(
                     db,
                     &dir.join(&place.region).join(&place.zone),

@@ -1,16 +1,23 @@
-//! Lets a cell run the programs that ride in scans.
+//! Lets a cell run the programs that ride in scans, over rows and over columnar copies.
 
-use exec::program::{Prepared, Run};
+use cell::columnar::{ColumnarConfig, ColumnarLimits, SegmentDirectory};
+use exec::program::{Output, Prepared, Run};
 use kv::Bytes;
+use kv::program::columnar::{ColumnarRun, EncodedColumn, SegmentEncoder, Stretch, Taken};
 use kv::program::{Appetite, Program, ProgramRun, ProgramRunner};
 use kv::reply::Row;
+use parking_lot::Mutex;
 use planner::wire;
+use std::collections::BTreeMap;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tables::budget::{Standing, StatementBudget};
 
 /// A cell does not hear that a statement is cancelled. So it gives up a page that takes this long, and the gateway computes it.
 const PAGE_TIME_MAX: Duration = Duration::from_secs(5);
+/// A costly program leaves the rest of a segment to the next answer after so long.
+const STRETCH_TIME: Duration = Duration::from_millis(500);
 
 pub struct Programs;
 
@@ -19,27 +26,80 @@ impl ProgramRunner for Programs {
         if program.version != wire::VERSION {
             return None;
         }
-        let prepared = Prepared::new(wire::decode(&program.code)?).ok()?;
+        let prepared = Arc::new(Prepared::new(wire::decode(&program.code)?).ok()?);
 
         // The residency policy was asked about `columns` only.
         let is_declared = prepared.value_ids().iter().all(|id| columns.contains(id));
-        is_declared.then(|| Box::new(Answer(Some(Run::new(Arc::new(prepared))))) as Box<dyn ProgramRun>)
+        let for_columns = program.prefers_columns.then(|| prepared.clone());
+        is_declared.then(|| Box::new(Answer { run: Some(Run::new(prepared)), for_columns }) as Box<dyn ProgramRun>)
     }
 }
 
-/// Without a run after it has failed.
-struct Answer(Option<Run>);
+struct Answer {
+    /// Absent after it has failed.
+    run: Option<Run>,
+    for_columns: Option<Arc<Prepared>>,
+}
 
 impl ProgramRun for Answer {
     fn feed(&mut self, rows: &[Row]) -> Appetite {
-        self.0.take_if(|run| within_budget(|| run.feed(rows)).is_err());
-        if self.0.as_ref().is_none_or(Run::has_enough) { Appetite::Enough } else { Appetite::More }
+        self.run.take_if(|run| within_budget(|| run.feed(rows)).is_err());
+        if self.run.as_ref().is_none_or(Run::has_enough) { Appetite::Enough } else { Appetite::More }
     }
 
     fn finish(self: Box<Self>) -> Bytes {
-        let output = self.0.and_then(|run| within_budget(|| run.finish()?.encode()).ok());
+        let output = self.run.and_then(|run| within_budget(|| run.finish()?.encode()).ok());
         output.map_or(Bytes::from_static(wire::FAILED), Bytes::from)
     }
+
+    fn over_columns(&self) -> Option<Arc<dyn ColumnarRun>> {
+        Some(Arc::new(ColumnarAnswer { prepared: self.for_columns.clone()?, outputs: Mutex::default() }))
+    }
+}
+
+struct ColumnarAnswer {
+    prepared: Arc<Prepared>,
+    /// By the places of their stretches.
+    outputs: Mutex<BTreeMap<usize, Output>>,
+}
+
+impl ColumnarRun for ColumnarAnswer {
+    /// A program that fails is left to the rows, where the client gets its error in the order of the scan.
+    fn run(&self, place: usize, stretch: Stretch<'_>) -> Option<Taken> {
+        let started = Instant::now();
+        let is_late = || started.elapsed() >= STRETCH_TIME;
+        let (output, taken) = within_budget(|| self.prepared.run_stretch(stretch, &is_late)).ok()?;
+        self.outputs.lock().insert(place, output);
+        Some(taken)
+    }
+
+    fn finish(&self, places: usize) -> Bytes {
+        let outputs = std::mem::take(&mut *self.outputs.lock());
+        let joined = outputs.into_values().take(places).reduce(|mut all, later| {
+            all.append(later);
+            all
+        });
+        let output = joined.and_then(|output| within_budget(|| output.encode()).ok());
+        output.map_or(Bytes::from_static(wire::FAILED), Bytes::from)
+    }
+}
+
+struct Encoder;
+
+impl SegmentEncoder for Encoder {
+    fn version(&self) -> u32 {
+        exec::segment::VERSION
+    }
+
+    fn encode(&self, rows: &[Row]) -> Option<Vec<EncodedColumn>> {
+        exec::segment::encode(rows)
+    }
+}
+
+/// For the cell whose directory is `store`. The files lie within the directory of its rows, and so go when those do.
+pub fn columnar_config(store: &Path, limits: ColumnarLimits) -> ColumnarConfig {
+    let files = Arc::new(SegmentDirectory(store.join("state").join("columns")));
+    ColumnarConfig { files, encoder: Arc::new(Encoder), limits }
 }
 
 fn within_budget<T>(work: impl FnOnce() -> T) -> T {

@@ -2,6 +2,7 @@
 
 use crate::{sql, upgrade};
 use async_trait::async_trait;
+use cell::columnar::ColumnarLimits;
 use cell::injected::InjectedFaults;
 use cell::node::{CellConfig, SplitSizes};
 use control::seam::{Catalog, CellPolicies, DomicileUsers, NamedDomiciles};
@@ -106,6 +107,7 @@ pub struct CellSettings {
     pub scrub_every: Duration,
     pub changes_max: usize,
     pub snapshot_bytes_per_second: u64,
+    pub columnar_limits: ColumnarLimits,
     /// The directory of its store.
     pub store: std::path::PathBuf,
     pub query_memory: Arc<exec::SharedMemory>,
@@ -128,6 +130,7 @@ impl CellPolicies for CellSettings {
             travel: Some(TravelPolicies::new(db.clone())),
             splits: Some(schema::cuts::GroupSplits::new(db.clone())),
             programs: Some(Arc::new(crate::programs::Programs)),
+            columnar: Some(crate::programs::columnar_config(&self.store, self.columnar_limits)),
             task_host: Some(sql::task_host(
                 db.clone(),
                 &self.store,

@@ -32,7 +32,7 @@ mod layout;
 #[cfg(test)]
 mod prefix_tests;
 
-pub use column::FixedKeyPlace;
+pub use column::{FixedKeyPlace, StoredColumns};
 pub use fields::Fields;
 pub use layout::Layout;
 

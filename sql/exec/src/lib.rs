@@ -30,6 +30,7 @@ mod merge;
 mod meter;
 mod key_filters;
 mod aggregate;
+pub mod segment;
 pub mod program;
 mod scan;
 mod computed;

@@ -2,7 +2,8 @@
 //!
 //! A *segment* is some consecutive rows, cut into columns. The cell stores the columns as opaque bytes, and knows only the keys.
 
-use crate::{Bytes, Key, reply::Row};
+pub use crate::Bytes;
+use crate::{Key, reply::Row};
 
 /// Rows of one segment.
 pub const SEGMENT_ROWS_MAX: usize = 64_000;

@@ -122,6 +122,31 @@ impl IndexCodec {
     }
 }
 
+/// Walks all columns of an entry's value, whatever its table is.
+pub struct StoredColumns<'v> {
+    last_id: Option<u32>,
+    rest: &'v [u8],
+}
+
+impl<'v> StoredColumns<'v> {
+    /// `None`: it is no row.
+    pub fn of(value: &'v [u8]) -> Option<StoredColumns<'v>> {
+        value.strip_prefix(&[ROW_FORMAT]).map(|rest| StoredColumns { last_id: None, rest })
+    }
+
+    /// The id and the stored bytes of the next column, if there is one. Ids ascend. The outer `None`: the value is corrupt.
+    #[inline]
+    pub fn take(&mut self) -> Option<Option<(u32, &'v [u8])>> {
+        if self.rest.is_empty() {
+            return Some(None);
+        }
+        let id = self.last_id.unwrap_or(0).checked_add(take_varint(&mut self.rest)?)?;
+        let (stored, rest) = peek::split_first(self.rest).filter(|_| self.last_id != Some(id))?;
+        (self.last_id, self.rest) = (Some(id), rest);
+        Some(Some((id, stored)))
+    }
+}
+
 /// The bytes of a key that hold one whole number.
 #[derive(Clone, Debug)]
 pub struct FixedKeyPlace {

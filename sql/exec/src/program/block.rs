@@ -59,6 +59,49 @@ impl Decoder {
         }
         Ok(Block { decoder: self, entries, stored })
     }
+
+    /// The id under which values hold a fetched column. `None`: only keys have it.
+    pub fn value_id(&self, fetched: usize) -> Option<u32> {
+        self.places.get(fetched)?.slot.map(|slot| self.value_ids[slot])
+    }
+
+    /// See `IndexCodec::is_plain`.
+    pub fn is_plain(&self, fetched: usize) -> bool {
+        self.codec.is_plain(self.places[fetched].position)
+    }
+
+    /// What a fetched column is in an entry whose value lacks it. `None`: that depends on the key.
+    pub fn lacked_value(&self, fetched: usize) -> Option<Datum> {
+        self.codec.column(self.places[fetched].position, &[], &[]).ok()
+    }
+
+    /// One column of some rows. `stored` has its bytes by row, and may be empty if no value has the column.
+    pub fn column<'c>(
+        &'c self,
+        fetched: usize,
+        stored: &'c [&'c [u8]],
+        key_of: impl Fn(u32) -> &'c [u8],
+        rows: &'c [u32],
+    ) -> Result<ArrayRef, ExecError> {
+        let (place, ty) = (&self.places[fetched], self.types[fetched].id);
+        let cells = Cells { codec: &self.codec, place, stored, key_of, rows };
+
+        match column::form(ty) {
+            Form::Int2 => cells.integers::<Int16Type>(),
+            Form::Int4 | Form::Date => cells.integers::<Int32Type>(),
+            Form::Int8 | Form::Timestamp | Form::Timestamptz => cells.integers::<Int64Type>(),
+            Form::Text => Ok(Arc::new(StringArray::try_from_binary(cells.strings(peek::string)?)?)),
+            Form::Bytea => Ok(Arc::new(cells.strings(peek::string)?)),
+            Form::Encoded if self.codec.is_plain(place.position) => Ok(Arc::new(
+                cells.strings(|stored| Some(stored).filter(|s| !s.is_empty() && !peek::is_null(s)))?,
+            )),
+            _ => {
+                let mut builder = Builder::new(ty, rows.len());
+                rows.iter().try_for_each(|row| builder.append(&cells.datum(*row)?))?;
+                Ok(builder.finish())
+            }
+        }
+    }
 }
 
 pub(super) struct Block<'b> {
@@ -77,48 +120,33 @@ impl Block<'_> {
     }
 
     pub fn column(&self, fetched: usize, rows: &[u32]) -> Result<ArrayRef, ExecError> {
-        let (place, ty) = (&self.decoder.places[fetched], self.decoder.types[fetched].id);
-        let stored = place.slot.map_or(&[][..], |slot| &self.stored[slot * self.entries.len()..]);
-        let cells = Cells { block: self, place, stored, rows };
-
-        match column::form(ty) {
-            Form::Int2 => cells.integers::<Int16Type>(),
-            Form::Int4 | Form::Date => cells.integers::<Int32Type>(),
-            Form::Int8 | Form::Timestamp | Form::Timestamptz => cells.integers::<Int64Type>(),
-            Form::Text => Ok(Arc::new(StringArray::try_from_binary(cells.strings(peek::string)?)?)),
-            Form::Bytea => Ok(Arc::new(cells.strings(peek::string)?)),
-            Form::Encoded if self.decoder.codec.is_plain(place.position) => Ok(Arc::new(
-                cells.strings(|stored| Some(stored).filter(|s| !s.is_empty() && !peek::is_null(s)))?,
-            )),
-            _ => {
-                let mut builder = Builder::new(ty, rows.len());
-                rows.iter().try_for_each(|row| builder.append(&cells.datum(*row)?))?;
-                Ok(builder.finish())
-            }
-        }
+        let slot = self.decoder.places[fetched].slot;
+        let stored = slot.map_or(&[][..], |slot| &self.stored[slot * self.entries.len()..]);
+        self.decoder.column(fetched, stored, |row| &self.entries[row as usize].key[..], rows)
     }
 }
 
-/// One column of some rows of a block. Usual values are copied from the stored bytes, and the others go by way of a datum.
-struct Cells<'c> {
-    block: &'c Block<'c>,
+/// One column of some rows. Usual values are copied from the stored bytes, and the others go by way of a datum.
+struct Cells<'c, K> {
+    codec: &'c IndexCodec,
     place: &'c Place,
     /// By row. Empty if no value has the column.
     stored: &'c [&'c [u8]],
+    key_of: K,
     rows: &'c [u32],
 }
 
-impl<'c> Cells<'c> {
+impl<'c, K: Fn(u32) -> &'c [u8]> Cells<'c, K> {
     fn stored(&self, row: u32) -> &'c [u8] {
         self.stored.get(row as usize).copied().unwrap_or_default()
     }
 
     fn key(&self, row: u32) -> &'c [u8] {
-        &self.block.entries[row as usize].key
+        (self.key_of)(row)
     }
 
     fn datum(&self, row: u32) -> Result<Datum, ExecError> {
-        Ok(self.block.decoder.codec.column(self.place.position, self.key(row), self.stored(row))?)
+        Ok(self.codec.column(self.place.position, self.key(row), self.stored(row))?)
     }
 
     fn integers<T: ArrowPrimitiveType<Native: TryFrom<i64>>>(&self) -> Result<ArrayRef, ExecError> {

@@ -10,6 +10,8 @@ mod columns;
 mod first;
 mod output;
 mod run;
+mod skip;
+mod stretch;
 
 pub use columns::Columns;
 pub(crate) use output::Body;
@@ -18,3 +20,5 @@ pub use run::{Prepared, Run};
 
 #[cfg(test)]
 mod tests;
+#[cfg(test)]
+mod stretch_tests;

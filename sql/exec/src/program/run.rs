@@ -33,7 +33,7 @@ const HELD_BYTES_MAX: usize = 24 << 20;
 /// A program that is ready to run.
 pub struct Prepared {
     program: Program,
-    decoder: Decoder,
+    pub(super) decoder: Decoder,
     /// Over these of the fetched columns.
     filter: Option<(Expr, Vec<usize>)>,
     projections: Vec<Projection>,
@@ -227,7 +227,7 @@ impl Run {
         Ok(done)
     }
 
-    fn size_bytes(&self) -> usize {
+    pub(super) fn size_bytes(&self) -> usize {
         match &self.sink {
             Sink::Rows { size_bytes, .. } => *size_bytes,
             Sink::First(first) => first.size_bytes(),

@@ -12,7 +12,7 @@ use planner::plan::{AggregateCall, AggregateFunction, SortKey};
 use planner::program::{End, Entry, KeyFilter, Program};
 use std::sync::Arc;
 
-const TABLE_ID: u32 = 100;
+pub(super) const TABLE_ID: u32 = 100;
 const MOOD: TypeId = TypeId(16_400);
 const REGION_ID: u32 = 2;
 
@@ -39,7 +39,7 @@ const COLUMNS: [(TypeId, [&str; 3]); 16] = [
     (TypeId(MOOD.0 + 1), ["{sad}", "{ok,NULL}", "{}"]),
 ];
 
-fn table() -> TableDescriptor {
+pub(super) fn table() -> TableDescriptor {
     let column = |((ty, _), id): (&(TypeId, _), u32)| ColumnDescriptor {
         id,
         type_oid: ty.0,
@@ -81,7 +81,7 @@ fn table() -> TableDescriptor {
 }
 
 /// Every value of every column, and NULLs in changing places.
-fn rows(table: &TableDescriptor) -> Vec<Vec<Datum>> {
+pub(super) fn rows(table: &TableDescriptor) -> Vec<Vec<Datum>> {
     let mut ctx = EvalContext::default();
     ctx.enums.insert(table.enums[0].enum_type());
     let value = |row: usize, at: usize| {
@@ -93,14 +93,16 @@ fn rows(table: &TableDescriptor) -> Vec<Vec<Datum>> {
     (0..15).map(|row| (0..COLUMNS.len()).map(|at| value(row, at)).collect()).collect()
 }
 
-fn entries(table: &TableDescriptor, index: &IndexDescriptor) -> Vec<Entry> {
-    let codec = IndexCodec::new(TABLE_ID, table, index).unwrap();
-    let entry =
-        |row: &Vec<Datum>| Entry { key: codec.encode_key(row).unwrap(), value: codec.encode_value(row) };
-    rows(table).iter().map(entry).collect()
+pub(super) fn entry(codec: &IndexCodec, row: &[Datum]) -> Entry {
+    Entry { key: codec.encode_key(row).unwrap(), value: codec.encode_value(row) }
 }
 
-fn program(table: &TableDescriptor, index: &IndexDescriptor, fetch: Vec<u32>, end: End) -> Program {
+fn entries(table: &TableDescriptor, index: &IndexDescriptor) -> Vec<Entry> {
+    let codec = IndexCodec::new(TABLE_ID, table, index).unwrap();
+    rows(table).iter().map(|row| entry(&codec, row)).collect()
+}
+
+pub(super) fn program(table: &TableDescriptor, index: &IndexDescriptor, fetch: Vec<u32>, end: End) -> Program {
     Program {
         layout: Layout::new(TABLE_ID, table, index, &fetch),
         output: (0..fetch.len()).collect(),
@@ -269,11 +271,7 @@ fn lean_columns_give_the_output_of_entries() {
                 Program { key_filters, ..program(&table, &table.primary, (1..=16).collect(), end.clone()) };
             let prepared = Arc::new(Prepared::new(program).unwrap());
             let chosen: Vec<u32> = (3..300).step_by(step).collect();
-            let entry = |row: &Vec<Datum>| Entry {
-                key: codec.encode_key(row).unwrap(),
-                value: codec.encode_value(row),
-            };
-            let entries: Vec<Entry> = chosen.iter().map(|at| entry(&rows[*at as usize])).collect();
+            let entries: Vec<Entry> = chosen.iter().map(|at| entry(&codec, &rows[*at as usize])).collect();
 
             let (mut by_entries, mut by_columns) = (Run::new(prepared.clone()), Run::new(prepared));
             by_entries.feed(&entries).unwrap();

@@ -20,7 +20,7 @@ use futures::{StreamExt, TryStreamExt, future};
 use kv::Span;
 use kv::program::Program;
 use kv::request::ColumnIds;
-use planner::plan::Scan;
+use planner::plan::{Scan, Store};
 use planner::program::{Demand, Entry, Order, Piece};
 use planner::wire;
 use std::collections::VecDeque;
@@ -84,7 +84,8 @@ pub fn read(scan: &Scan, env: Env<'_>, order: Order, txn: &Transaction) -> SqlRe
         Demand::AtMost(rows) if scan.filter.is_none() => rows.max(1),
         Demand::AtMost(_) | Demand::Unknown => scan.first_rows.unwrap_or(ROWS_FIRST),
     };
-    let values = Values::Program(columns, Program { version: wire::VERSION, code, prefers_columns: false });
+    let prefers_columns = scan.store == Store::Columns;
+    let values = Values::Program(columns, Program { version: wire::VERSION, code, prefers_columns });
     let reader = Reader { txn: txn.clone(), values, reverse: scan.reverse, rows_max, spans: VecDeque::new() };
 
     let labels = index.codec.parts().iter().map(|part| part.region.label().map(str::to_owned));
