@@ -174,7 +174,8 @@ impl Options {
             0 => COLUMNAR_BYTES_USUAL,
             bytes => bytes.saturating_sub(FIXED_BYTES) / memory_part,
         };
-        let files_bytes = self.columnar_disk.map_or(disk_bytes / disk_part, |mib| mib.saturating_mul(1 << 20));
+        let files_bytes =
+            self.columnar_disk.map_or(disk_bytes / disk_part, |mib| mib.saturating_mul(1 << 20));
         ColumnarLimits::within(memory_bytes, files_bytes)
     }
 }

@@ -4,6 +4,7 @@ use crate::traffic::Counted;
 use async_trait::async_trait;
 use backup::records;
 use catalog::backup::Work;
+use catalog::copies::CopySurvey;
 use catalog::job::{Job, JobState};
 use catalog::{WatchedWrites, reserved};
 use control::view::{LocalCells, NEVER, View};
@@ -74,6 +75,7 @@ impl ClusterInfo for ClusterTables {
             replicas: c.replica_count,
             leases: c.lease_count,
             bytes: c.used_bytes,
+            class: (!c.class.is_empty()).then(|| c.class.clone()),
         };
         Ok(view.descriptors.iter().filter(|c| c.store_id != 0).map(row).collect())
     }
@@ -95,8 +97,7 @@ impl ClusterInfo for ClusterTables {
             out.push(RangeRow {
                 range_id: range.range_id,
                 domicile: view.domicile(range).name.clone(),
-                span: kv::outline::named(&range.span.start)
-                    .map_or_else(|| range.span.clone(), |named| named.2),
+                span: range.known_span(),
                 replica_regions: range.replicas.iter().map(|r| region(r.store().0)).collect(),
                 leaseholder_region: leaseholder.map(|l| region(l.0)),
                 generation: range.generation,
@@ -156,6 +157,10 @@ impl ClusterInfo for ClusterTables {
         jobs.into_iter()
             .map(|job| records::work_of(&job).map(|work| (job, work)).map_err(QueryError::Sql))
             .collect()
+    }
+    async fn copies(&self) -> Result<CopySurvey, QueryError> {
+        let ranges = self.view().await?.ranges;
+        Ok(CopySurvey::new(ranges, self.positions().await))
     }
     async fn clocks(&self) -> Vec<CellAnswer> {
         time::survey(&**self.db.sender(), Wanted::Clock).await

@@ -31,7 +31,8 @@ impl ProgramRunner for Programs {
         // The residency policy was asked about `columns` only.
         let is_declared = prepared.value_ids().iter().all(|id| columns.contains(id));
         let for_columns = program.prefers_columns.then(|| prepared.clone());
-        is_declared.then(|| Box::new(Answer { run: Some(Run::new(prepared)), for_columns }) as Box<dyn ProgramRun>)
+        is_declared
+            .then(|| Box::new(Answer { run: Some(Run::new(prepared)), for_columns }) as Box<dyn ProgramRun>)
     }
 }
 

@@ -388,6 +388,7 @@ fn of_action<'a>(table: Target<'a>, action: &'a AlterTable) -> Vec<Requirement<'
         AlterTable::AddIdentity { .. } | AlterTable::RenameTable { .. } => vec![CreateBeside(table)],
         AlterTable::AlterIdentity { options, .. } => of_sequence(options).into_iter().collect(),
         AlterTable::SetSchema { to } => vec![CreateIn(to)],
+        AlterTable::CellClass(_) => vec![Superuser("choose the class of a table's cells")],
         AlterTable::Owner { to } => vec![GiveTo(table, to)],
         AlterTable::Distribute(Distribution::ByColumn { colocation: Colocation::With(other), .. }) => {
             vec![Own(Relation(other))]
@@ -411,6 +412,7 @@ fn of_action<'a>(table: Target<'a>, action: &'a AlterTable) -> Vec<Requirement<'
         | AlterTable::Distribute(_)
         | AlterTable::SetResidency { .. }
         | AlterTable::DropResidency(_)
+        | AlterTable::Columnar(_)
         | AlterTable::Storage(_) => vec![],
     }
 }

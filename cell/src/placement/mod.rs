@@ -7,6 +7,7 @@
 //! target.rs   where the replicas should lie
 //! step.rs     the next change on the way there, such that no moment survives less than both its ends
 //! sets.rs     the voters of matching ranges lie in the same cells
+//! keepers.rs  which stores keep columnar copies
 //! here        who comes first: lost replicas, then wrong places, then the balance; who should lead
 //! ```
 
@@ -15,7 +16,9 @@ mod together;
 mod step;
 mod target;
 mod sets;
+mod keepers;
 
+pub use keepers::Keepers;
 pub use leases::{HeldLease, LeaseMove, advise_leases};
 pub use target::Survival;
 pub use together::{advise_leases_together, matching_ranges};

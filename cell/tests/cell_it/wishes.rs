@@ -2,7 +2,7 @@
 
 use crate::raft_cluster::key;
 use crate::raft_executor::{Client, cluster};
-use cell::placement::{CellState, Standing, advise, place};
+use cell::placement::{CellState, Keepers, Standing, advise, place};
 use kv::{
     DomicileDescriptor, KvError, RangeDescriptor, ReplicaChange, ReplicaDescriptor, ReplicaKind, Reply,
     Request, StoreId,
@@ -122,4 +122,65 @@ fn a_columnar_cell_has_a_replica_while_it_is_a_keeper_with_room() {
     range.order(&[ReplicaChange::new(StoreId(4), ReplicaKind::NonVoter)]).unwrap();
     range.complete_change();
     assert!(settle(&all, &mut range).1.is_empty(), "it is no keeper");
+}
+
+/// The keepers that a range on stores 1 to 3 gets, which has had `before` and replicas on all of them.
+fn keepers(cells: &[CellState], domicile: &DomicileDescriptor, before: &[u64], copies: u32) -> Vec<u64> {
+    let mut range =
+        range_on(&Vec::from_iter((1..=3).chain(before.iter().copied().filter(|store| *store > 3))));
+    range.edit_wishes(|wishes| wishes.columnar = Some(kept_by(before)));
+    let chosen = Keepers::new(cells, std::slice::from_ref(&range)).choose(&range, domicile, copies);
+    chosen.into_iter().map(|store| store.0).collect()
+}
+
+#[test]
+fn copies_lie_on_columnar_cells_where_there_are_some_and_else_beside_the_rows() {
+    let anywhere = three_voters();
+    assert_eq!(keepers(&cells("...."), &anywhere, &[], 8), [1, 2, 3]);
+    assert_eq!(keepers(&cells("..."), &anywhere, &[2], 1), [2], "a copy stays where it is");
+    assert_eq!(keepers(&cells("...c"), &anywhere, &[2], 2), [4], "none is left beside the rows");
+
+    let with = |standing| {
+        let mut all = cells("...c");
+        all[3].standing = standing;
+        all
+    };
+    assert_eq!(keepers(&with(Standing::Waiting), &anywhere, &[4], 1), [4], "it may come back");
+    assert_eq!(keepers(&with(Standing::Lost), &anywhere, &[4], 1), [1]);
+    assert_eq!(
+        keepers(&with(Standing::Full), &anywhere, &[4], 1),
+        [4],
+        "it is named until its replica has gone"
+    );
+    assert!(keepers(&with(Standing::Full), &anywhere, &[], 1).is_empty());
+}
+
+#[test]
+fn copies_obey_the_domicile() {
+    let mut all = cells("...cc");
+    all[3].region = "b".to_owned();
+    let at_home = DomicileDescriptor { home_region: "a".to_owned(), ..three_voters() };
+    let confined = DomicileDescriptor { regions: vec!["a".to_owned()], ..at_home.clone() };
+
+    assert_eq!(keepers(&all, &at_home, &[4], 1), [5]);
+    assert_eq!(keepers(&all, &at_home, &[], 2), [4, 5]);
+    assert_eq!(keepers(&all, &confined, &[4], 2), [5]);
+    assert_eq!(keepers(&all[..4], &confined, &[], 1), [1], "its home has no columnar cell");
+}
+
+#[test]
+fn a_new_columnar_cell_takes_its_share_one_copy_at_a_time() {
+    let (cells, domicile) = (cells("...cc"), three_voters());
+    let kept_on = |store: u64| {
+        let mut range = range_on(&[1, 2, 3, store]);
+        range.edit_wishes(|wishes| wishes.columnar = Some(kept_by(&[store])));
+        range
+    };
+
+    let mut ranges = vec![kept_on(4); 6];
+    for on_new in [1, 2, 3, 3] {
+        let mut round = Keepers::new(&cells, &ranges);
+        ranges = ranges.iter().map(|range| kept_on(round.choose(range, &domicile, 1)[0].0)).collect();
+        assert_eq!(ranges.iter().filter(|range| range.keeps_columns_on(StoreId(5))).count(), on_new);
+    }
 }

@@ -9,6 +9,7 @@ use crate::pins;
 use crate::registry::{self, KnownDomiciles, Order};
 use crate::system_goal;
 use crate::view::{LocalCells, NEVER, View};
+use crate::wishes::Wishes;
 use cell::{
     node::Cell,
     placement::{Advice, Budget, LeaseMove, advise_leases_together},
@@ -102,16 +103,26 @@ struct Driver {
     /// When a second read found the same ranges. The first may have come before a change was published.
     confirmed: Option<Instant>,
     evened: Instant,
+    wishes: Wishes,
     groups: Groups,
 }
 
 impl Driver {
     fn new() -> Driver {
-        Driver { last: None, confirmed: None, evened: Instant::now(), groups: Groups::default() }
+        Driver {
+            last: None,
+            confirmed: None,
+            evened: Instant::now(),
+            wishes: Wishes::default(),
+            groups: Groups::default(),
+        }
     }
 
     /// Adds the ranges to a view, and acts on it.
     async fn look(&mut self, db: &Db, mut view: View, observe: impl Fn(&View)) -> ControlResult<()> {
+        if self.wishes.refresh(db, &view).await {
+            self.last = None;
+        }
         match self.last.take().filter(|last| view.has_same_premises(last)) {
             Some(last) if self.confirmed.is_some_and(|at| at.elapsed() < AT_REST_EVERY) => {
                 (view.ranges, view.matching) = (last.ranges, last.matching)
@@ -136,8 +147,10 @@ impl Driver {
             self.evened = Instant::now();
         }
 
-        let is_at_rest =
-            changes == 0 && view.silent.is_empty() && !view.ranges.iter().any(RangeDescriptor::is_changing);
+        let granted = if self.confirmed.is_some() { 0 } else { self.wishes.grant(db, &view).await };
+        let is_at_rest = changes + granted == 0
+            && view.silent.is_empty()
+            && !view.ranges.iter().any(RangeDescriptor::is_changing);
         self.last = is_at_rest.then_some(view);
         Ok(())
     }

@@ -9,6 +9,7 @@
 //! leases        sends leases back to their home region
 //! pins          leases that an administrator wants in certain cells
 //! groups        which tables belong together
+//! wishes        passes what tables wish for on to their ranges
 //! system_goal   how many voters the catalog needs for the databases
 //! driver        carries out the advice of `cell::placement`
 //! lineage       refuses old copies of a store
@@ -30,6 +31,7 @@ pub mod view;
 mod leases;
 mod pins;
 pub mod groups;
+mod wishes;
 mod system_goal;
 pub mod driver;
 mod lineage;

@@ -213,14 +213,15 @@ pub struct KnownDomiciles {
 }
 
 impl KnownDomiciles {
-    /// Reads the rows again if one has changed. A write by a clock that runs ahead may show only at the next call.
+    /// Reads the rows again if one has changed, or one of the wishes that lie beside them. A write by a clock that runs ahead may show only at the next call.
     ///
     /// # Errors
     /// As [`domiciles`].
     pub async fn read(&mut self, db: &Db) -> ControlResult<DomicilesById> {
         let now = db.clock().now().to_timestamp();
+        let watched = key::table_span(DomicileId::SYSTEM, key::TABLE_DOMICILE);
         match self.as_of.take() {
-            Some(before) if db.is_unchanged(domiciles_span(), before, now).await => {}
+            Some(before) if db.is_unchanged(watched.clone(), before, now).await => {}
             _ => self.rows = Arc::new(domiciles(db).await?.into_iter().map(|row| (row.id(), row)).collect()),
         }
 

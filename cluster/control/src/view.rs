@@ -221,6 +221,11 @@ impl View {
         self.domiciles.values()
     }
 
+    /// Views share them until they are read anew.
+    pub(crate) fn domicile_rows(&self) -> &DomicilesById {
+        &self.domiciles
+    }
+
     /// What is wanted of a range.
     pub fn domicile(&self, range: &RangeDescriptor) -> &DomicileDescriptor {
         self.domiciles.get(&range.domicile()).unwrap_or(&self.unknown)

@@ -39,6 +39,11 @@ impl RangeDescriptor {
         }
         self
     }
+
+    /// Its keys, or in an outline the indexes that it touches.
+    pub fn known_span(&self) -> Span {
+        named(&self.span.start).map_or_else(|| self.span.clone(), |(_, _, span)| span)
+    }
 }
 
 /// Which range a name stands for, and from which index to which it goes. `None`: the key is no name.

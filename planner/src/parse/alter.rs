@@ -234,6 +234,15 @@ impl Parser<'_> {
         if self.eat_all(&["set", "locality"]) {
             return Ok(AlterTable::SetLocality(self.locality()?));
         }
+        if self.eat_all(&["set", "columnar", "replica"]) || self.eat_all(&["set", "tiflash", "replica"]) {
+            return Ok(AlterTable::Columnar(ColumnarReplicas {
+                count: self.integer()?,
+                is_inherited: false,
+            }));
+        }
+        if self.eat_all(&["set", "cell", "class"]) {
+            return Ok(AlterTable::CellClass(if self.eat("default") { None } else { Some(self.string()?) }));
+        }
         if let Some(action) = self.table_storage_action()? {
             return Ok(AlterTable::Storage(action));
         }

@@ -9,9 +9,9 @@ pub(super) mod routine;
 
 pub use session::{Discard, FetchCount, IsolationLevel, Session, SetValue, TransactionModes};
 pub use table::{
-    AlterTable, ColumnDef, ConstraintMode, CreateIndex, CreateTable, CreateTableAs, ForeignKeyDef,
-    Generation, Identity, IndexColumnDef, IndexKey, OnCommit, TableConstraint, TriggerSwitch, Triggers,
-    WrittenExpr,
+    AlterTable, ColumnDef, ColumnarReplicas, ConstraintMode, CreateIndex, CreateTable, CreateTableAs,
+    ForeignKeyDef, Generation, Identity, IndexColumnDef, IndexKey, OnCommit, TableConstraint, TriggerSwitch,
+    Triggers, WrittenExpr,
 };
 
 use super::ast::{Expr, Statement};

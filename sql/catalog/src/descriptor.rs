@@ -9,6 +9,7 @@
 
 mod locality;
 mod element;
+mod wishes;
 mod table;
 
 pub use crate::grant::{Grant, UsageGrants};
@@ -16,6 +17,7 @@ pub use crate::setting::StoredSetting;
 pub use element::{ColumnDescriptor, Direction, ElementState, IndexColumn, IndexDescriptor};
 pub use locality::{Locality, LocalityKind, Partition};
 pub use table::{ConstraintDescriptor, TableDescriptor};
+pub use wishes::TableWishes;
 
 use crate::policy::PolicyModuleDescriptor;
 use crate::routine::RoutineDescriptor;

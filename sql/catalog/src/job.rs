@@ -2,6 +2,7 @@
 
 use crate::{Locality, PolicyVersion};
 use kv::{Bytes, Timestamp};
+use std::collections::BTreeMap;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, prost::Enumeration)]
 #[repr(i32)]
@@ -67,7 +68,7 @@ pub struct Job {
     #[prost(message, required, tag = "11")]
     pub claim_expiration: Timestamp,
     /// The kind of work, and its parameters.
-    #[prost(oneof = "JobDetails", tags = "12,13,14,16,17,18,21,24,50,140,150,335,600")]
+    #[prost(oneof = "JobDetails", tags = "12,13,14,16,17,18,21,24,50,140,150,335,600,800")]
     pub details: Option<JobDetails>,
     /// SQLSTATE of the failure for the client that waits; empty: none.
     #[prost(string, tag = "15")]
@@ -108,6 +109,11 @@ impl Job {
             Some(JobDetails::Service(service)) => Some(service),
             _ => None,
         }
+    }
+
+    /// Whether the statement that files it, and later changes of its table, wait for its end.
+    pub fn is_awaited(&self) -> bool {
+        !matches!(self.details, Some(JobDetails::BuildCopies(_)))
     }
 
     /// The owner of its hold on old versions.
@@ -217,6 +223,19 @@ pub enum JobDetails {
     /// Work that is no schema change, such as a backup.
     #[prost(message, tag = "600")]
     Service(ServiceJob),
+    /// Watches cells build columnar copies.
+    #[prost(message, tag = "800")]
+    BuildCopies(BuildCopies),
+}
+
+#[derive(Clone, PartialEq, prost::Message)]
+pub struct BuildCopies {
+    /// What its statement has asked for.
+    #[prost(uint32, tag = "1")]
+    pub replicas: u32,
+    /// The table and its partitions by their ids, each with the number that it had before.
+    #[prost(btree_map = "uint32, uint32", tag = "2")]
+    pub earlier: BTreeMap<u32, u32>,
 }
 
 /// A job that a service above the catalog does (`schema::JobService`).

@@ -30,6 +30,8 @@ pub mod storage;
 pub mod partitioning;
 mod partition_order;
 pub mod group;
+pub mod wishes;
+pub mod copies;
 mod stored_sql;
 mod callers;
 mod legacy;

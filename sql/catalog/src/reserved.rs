@@ -2,6 +2,7 @@
 //!
 //! ```text
 //! /system/2/460/ bucket                  -> prepared transactions (`txn::PreparedTxn`)
+//! /system/11/2/ table id                 -> WishRow
 //! /system/13/1/ id                       -> Descriptor
 //! /system/15/1/ 1                        -> counter: last descriptor id given out
 //! /system/16/1/ name                     -> setting of the cluster
@@ -84,6 +85,17 @@ pub fn removed_domicile_key(domicile: DomicileId) -> Key {
     let mut out = key::index_prefix(DomicileId::SYSTEM, TABLE_UNUSED_DOMICILES, 2);
     encoding::put_u32(&mut out, domicile.0);
     out.into()
+}
+
+/// What a table wishes of its ranges. It lies beside the rows of domiciles, so that the placement driver watches both with one request.
+pub fn wish_key(table: u32) -> Key {
+    let mut out = wishes_span().start.to_vec();
+    encoding::put_u32(&mut out, table);
+    out.into()
+}
+
+pub fn wishes_span() -> Span {
+    key::index_span(DomicileId::SYSTEM, key::TABLE_DOMICILE, 2)
 }
 
 pub fn job_key(id: u64) -> Key {

@@ -131,6 +131,7 @@ impl Feature {
     /// The forms of deferrable indexes in which no key is a prefix of another.
     pub const MARKED_KEYS: Feature = Feature::Of0_9("this form of a deferrable key");
     pub const ROUTINES: Feature = Feature::Of0_9("functions and procedures");
+    pub const COLUMNAR_COPIES: Feature = Feature::Of0_9("columnar copies");
     pub const BACKUPS: Feature = Feature::Of0_9("backups");
 
     /// The version that introduced the feature, and its name in "cannot use ...".
@@ -306,6 +307,8 @@ fn table_features(table: &TableDescriptor) -> Vec<Feature> {
         used.push(Feature::ForeignKeys);
     }
     used.extend((!table.triggers.is_empty()).then_some(Feature::Of0_9("triggers")));
+    used.extend(table.has_columnar_copy().then_some(Feature::COLUMNAR_COPIES));
+    used.extend(table.cell_class().map(|_| Feature::Of0_9("classes of cells")));
     if !table.disabled_foreign_keys.is_empty() {
         used.push(Feature::Of0_9("DISABLE TRIGGER ALL"));
     }
@@ -403,6 +406,7 @@ pub fn job_feature(details: &JobDetails) -> Option<Feature> {
         JobDetails::FitRows(_) | JobDetails::ConvertRows(_) => Some(Feature::IndependentChanges),
         JobDetails::RewriteTables(_) => Some(Feature::AlterColumnType),
         JobDetails::RebuildKeys(_) => Some(Feature::MARKED_KEYS),
+        JobDetails::BuildCopies(_) => Some(Feature::COLUMNAR_COPIES),
         JobDetails::Service(_) => Some(Feature::Of0_9("this kind of job")),
     }
 }

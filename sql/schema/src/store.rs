@@ -195,7 +195,8 @@ impl CatalogStore for KvCatalogStore {
                 |schema_id| self.current().is_some_and(|catalog| catalog.is_temporary(schema_id));
             let cuts = NewCuts::of(&schema.changes(), &schema.cuts, is_temporary);
             let cut = cuts.split(&self.db).await;
-            let finished = self.jobs.finish(&schema.jobs.keys().copied().collect::<Vec<_>>(), waiter).await;
+            schema.jobs.values().filter(|job| !job.is_awaited()).for_each(|job| self.jobs.begin(job.id));
+            let finished = self.jobs.finish(&schema.awaited_job_ids(), waiter).await;
             for id in schema.come_home.iter().copied().collect::<Vec<_>>() {
                 if let Some(database) = self.cache.refresh().await?.database_by_id(id) {
                     ddl::come_home(&*self.domiciles, database).await?;

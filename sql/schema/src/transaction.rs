@@ -126,6 +126,10 @@ impl SchemaTransaction {
         self.jobs.values().map(|job| (**job).clone()).collect()
     }
 
+    pub(crate) fn awaited_job_ids(&self) -> Vec<u64> {
+        self.jobs.values().filter(|job| job.is_awaited()).map(|job| job.id).collect()
+    }
+
     /// Buffers the rows of the jobs and the marks of the locks, and returns what is left to publish.
     ///
     /// # Errors

@@ -41,7 +41,11 @@ pub fn visible(catalog: &SessionCatalog, definition: &Definition, made: Rows<'_>
         Audience::Database => {
             let seen = catalog.snapshot.databases().filter(|(id, _)| sees_into(catalog, *id));
             let seen: HashSet<&str> = seen.map(|(_, database)| database.name.as_str()).collect();
-            let column = definition.table.columns.iter().position(|(name, _)| &**name == "database");
+            let column = definition
+                .table
+                .columns
+                .iter()
+                .position(|(name, _)| matches!(&**name, "database" | "database_name"));
             rows.retain(|row| column.and_then(|at| row[at].as_str()).is_some_and(|name| seen.contains(name)));
         }
         Audience::Owner => {

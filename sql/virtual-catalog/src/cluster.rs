@@ -4,6 +4,7 @@ use super::definition::{Rows, row, texts};
 use async_trait::async_trait;
 use catalog::WatchedWrites;
 use catalog::backup::{Schedule, Site, Status, Work};
+use catalog::copies::CopySurvey;
 use catalog::job::Job;
 use datum::Datum;
 use kv::key::Redacted;
@@ -42,6 +43,11 @@ pub trait ClusterInfo: Send + Sync {
     /// As `clocks`, with the positions of their replicas.
     async fn positions(&self) -> Vec<CellAnswer> {
         Vec::new()
+    }
+    /// # Errors
+    /// The addressing records cannot be read.
+    async fn copies(&self) -> Result<CopySurvey, QueryError> {
+        Ok(CopySurvey::default())
     }
     /// # Errors
     /// The system domicile cannot be read.
@@ -88,6 +94,7 @@ pub struct CellRow {
     pub replicas: u32,
     pub leases: u32,
     pub bytes: u64,
+    pub class: Option<String>,
 }
 
 /// A range. Its keys are shown without row values.
@@ -173,7 +180,7 @@ pub(super) fn cells(rows: &mut Rows<'_>, cells: Vec<CellRow>) {
         row!(rows, {
             store_id: bigint(c.store_id), address: c.address, region: c.region, zone: c.zone, version: c.version,
             state: c.state, heartbeat: c.heartbeat_micros.map(Datum::Timestamptz), replicas: integer(c.replicas),
-            leases: integer(c.leases), bytes: bigint(c.bytes),
+            leases: integer(c.leases), bytes: bigint(c.bytes), class: c.class,
         });
     }
 }

@@ -12,6 +12,7 @@
 //! built_in            what pg_dump must take for part of the system
 //! extensions          pg_extension and its kin
 //! cluster             meridian_catalog: what the cluster tells
+//! copies              meridian_catalog: how far columnar copies are
 //! regions, policies   meridian_catalog: where databases and tables live, and what decides it
 //! routines, types     pg_proc, pg_type, pg_operator, ...: from datum's registries
 //! hash_classes        the operator classes of hash and BRIN
@@ -61,6 +62,7 @@ mod built_in;
 pub mod cluster;
 mod comments;
 mod conversions;
+mod copies;
 mod create_table;
 mod defaults;
 mod definition;
@@ -194,6 +196,9 @@ impl VirtualCatalog for Virtuals {
                     let ranges = audience::ranges(catalog, self.cluster.ranges().await?);
                     let cells = self.cluster.positions().await;
                     time::replica_lag(&mut rows, &ranges, &cells)
+                }
+                "columnar_replicas" if copies::are_wished(catalog) => {
+                    copies::columnar_replicas(&mut rows, catalog, &self.cluster.copies().await?)
                 }
                 "databases" => regions::databases(&mut rows, catalog),
                 "regions" => regions::regions(&mut rows, catalog),

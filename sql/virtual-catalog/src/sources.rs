@@ -22,7 +22,7 @@ pub fn source_of(schema: &str, name: &str) -> Source {
         (
             "meridian_catalog",
             "tables" | "table_ranges" | "misplaced_views" | "policy_modules" | "policy_warnings"
-            | "watched_policies",
+            | "watched_policies" | "columnar_replicas",
         ) => Source::AllDatabases,
         ("meridian_catalog", "cluster" | "databases" | "regions" | "scripts") => Source::Outline,
         ("meridian_catalog" | VirtualTable::SEQUENCES, _) => Source::Nothing,

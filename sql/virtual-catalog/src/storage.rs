@@ -53,6 +53,10 @@ pub fn clause(index: &IndexDescriptor) -> String {
 /// The statements that give a table what no definition says. Both names are quoted.
 pub fn statements(table: &TableDescriptor, schema: &str, name: &str) -> Vec<String> {
     let mut actions = table_actions(table);
+    actions.extend(
+        table.has_columnar_copy().then(|| format!("SET COLUMNAR REPLICA {}", table.columnar_replicas())),
+    );
+    actions.extend(table.cell_class().map(|class| format!("SET CELL CLASS '{class}'")));
     let mut of_indexes = Vec::new();
     for index in relations::shown_indexes(table).filter(|index| index.is_public()) {
         let own = quote_ident(&index.name);

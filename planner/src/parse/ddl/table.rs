@@ -246,6 +246,17 @@ pub enum AlterTable {
         to: String,
     },
     Storage(StorageAction),
+    Columnar(ColumnarReplicas),
+    /// SET CELL CLASS; `None`: DEFAULT.
+    CellClass(Option<String>),
+}
+
+/// SET COLUMNAR REPLICA.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct ColumnarReplicas {
+    pub count: i64,
+    /// The statement has named a table of which this one is a partition.
+    pub is_inherited: bool,
 }
 
 #[derive(Clone, Debug, PartialEq)]

@@ -1,6 +1,8 @@
 //! The descriptor of a table or a view.
 
-use super::{ColumnDescriptor, Comment, Grant, IndexColumn, IndexDescriptor, Locality, UsedEnum};
+use super::{
+    ColumnDescriptor, Comment, Grant, IndexColumn, IndexDescriptor, Locality, TableWishes, UsedEnum,
+};
 use crate::foreign_key::ForeignKey;
 use crate::policy::ResidencyChange;
 use crate::trigger::{self, Level, Moment, Operation, Trigger};
@@ -59,6 +61,9 @@ pub struct TableDescriptor {
     pub defined_statistics: Vec<crate::statistics_object::StatisticsObject>,
     #[prost(message, optional, boxed, tag = "125")]
     pub storage: Option<Box<crate::storage::TableStorage>>,
+    /// Absent while it has none.
+    #[prost(message, optional, boxed, tag = "800")]
+    pub wishes: Option<Box<TableWishes>>,
     /// Set by DROP; the rows are collected by a job.
     #[prost(bool, tag = "13")]
     pub dropped: bool,

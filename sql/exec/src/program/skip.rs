@@ -58,7 +58,8 @@ impl Bounds<'_> {
             Scalar::Const { value, .. } => [value.clone(), value.clone()],
             Scalar::Column { index, .. } => {
                 let summary = Summary::decode(self.segment.summary(self.decoder.value_id(*index)?)?)?;
-                let is_complete = !summary.is_lacked || self.decoder.lacked_value(*index).is_some_and(|d| d.is_null());
+                let is_complete =
+                    !summary.is_lacked || self.decoder.lacked_value(*index).is_some_and(|d| d.is_null());
                 summary.bounds.filter(|_| is_complete)?
             }
             _ => return None,
@@ -84,9 +85,10 @@ fn is_of(value: &Datum, ty: TypeId) -> bool {
 /// `None`: it takes more than the two values to say, such as a time zone.
 fn order(a: &Datum, b: &Datum) -> Option<Ordering> {
     match (a, b) {
-        (Datum::Int2(_) | Datum::Int4(_) | Datum::Int8(_), Datum::Int2(_) | Datum::Int4(_) | Datum::Int8(_)) => {
-            Some(a.as_i64()?.cmp(&b.as_i64()?))
-        }
+        (
+            Datum::Int2(_) | Datum::Int4(_) | Datum::Int8(_),
+            Datum::Int2(_) | Datum::Int4(_) | Datum::Int8(_),
+        ) => Some(a.as_i64()?.cmp(&b.as_i64()?)),
         (Datum::Timestamptz(a), Datum::Timestamptz(b)) => Some(a.cmp(b)),
         (Datum::Numeric(a), Datum::Numeric(b)) => Some(Small::of(a)?.compare(Small::of(b)?)),
         (Datum::Text(a), Datum::Text(b)) => Some(a.as_bytes().cmp(b.as_bytes())),

@@ -12,7 +12,9 @@ use crate::lean::{self, Coded};
 use crate::segment::Column;
 use crate::vector::all_rows;
 use crate::{ExecError, column};
-use arrow::array::{Array, ArrayRef, AsArray, Decimal64Array, DictionaryArray, StringArray, UInt16Array, UInt32Array};
+use arrow::array::{
+    Array, ArrayRef, AsArray, Decimal64Array, DictionaryArray, StringArray, UInt16Array, UInt32Array,
+};
 use arrow::compute::{concat, take};
 use arrow::datatypes::DataType;
 use datum::value_format;
@@ -122,7 +124,8 @@ fn unreadable(_: Unreadable) -> ExecError {
 
 impl<'a> Reader<'a> {
     fn new(decoder: &'a Decoder, stretch: Stretch<'a>, part: Part) -> Result<Reader<'a>, ExecError> {
-        let (changed, columns) = (decoder.block(stretch.changed)?, vec![OnceCell::new(); decoder.types.len()]);
+        let (changed, columns) =
+            (decoder.block(stretch.changed)?, vec![OnceCell::new(); decoder.types.len()]);
         Ok(Reader { decoder, stretch, part, changed, columns, keys: OnceCell::new() })
     }
 
@@ -142,8 +145,10 @@ impl<'a> Reader<'a> {
     fn stored(&self, fetched: usize) -> Result<ArrayRef, ExecError> {
         let (decoder, segment) = (self.decoder, self.stretch.segment);
         let (ty, rows) = (decoder.types[fetched].id, segment.rows());
-        let bytes = decoder.value_id(fetched).map(|id| segment.column(id)).transpose().map_err(unreadable)?.flatten();
-        let decoded = bytes.as_ref().map(|bytes| Column::decode(bytes, rows).ok_or_else(|| unreadable(Unreadable)));
+        let bytes =
+            decoder.value_id(fetched).map(|id| segment.column(id)).transpose().map_err(unreadable)?.flatten();
+        let decoded =
+            bytes.as_ref().map(|bytes| Column::decode(bytes, rows).ok_or_else(|| unreadable(Unreadable)));
         let decoded = decoded.transpose()?;
 
         let is_lacked = decoded.as_ref().is_none_or(Column::is_lacked);
@@ -151,11 +156,15 @@ impl<'a> Reader<'a> {
         let needs_only_values = !is_lacked || lacked.as_ref().is_some_and(|value| value.is_null());
         let decoded = match decoded {
             None if needs_only_values => return Ok(column::nulls(ty, rows)),
-            Some(own) if needs_only_values && decoder.is_plain(fetched) && own.suits(ty) => return own.into_array(),
+            Some(own) if needs_only_values && decoder.is_plain(fetched) && own.suits(ty) => {
+                return own.into_array();
+            }
             other => other,
         };
 
-        if is_lacked && lacked.as_ref().is_some_and(|value| value.extent().encoded_bytes() * rows > REPEATED_BYTES_MAX) {
+        if is_lacked
+            && lacked.as_ref().is_some_and(|value| value.extent().encoded_bytes() * rows > REPEATED_BYTES_MAX)
+        {
             return Err(ExecError::MemoryExceeded { limit_bytes: REPEATED_BYTES_MAX });
         }
         let mut scratch = Vec::new();
@@ -234,11 +243,12 @@ fn coded_on(stored: Coded<'_>, changed: &ArrayRef) -> Option<ArrayRef> {
 fn scaled_as(lean: &DataType, changed: &ArrayRef) -> Option<Decimal64Array> {
     let DataType::Decimal64(_, scale) = *lean else { return None };
     let digits = |encoded: Option<&[u8]>| match encoded {
-        Some(bytes) => {
-            value_format::small_numeric(bytes).filter(|small| small.scale as i8 == scale).map(|small| Some(small.digits))
-        }
+        Some(bytes) => value_format::small_numeric(bytes)
+            .filter(|small| small.scale as i8 == scale)
+            .map(|small| Some(small.digits)),
         None => Some(None),
     };
-    let digits: Vec<Option<i64>> = changed.as_binary_opt::<i32>()?.iter().map(digits).collect::<Option<_>>()?;
+    let digits: Vec<Option<i64>> =
+        changed.as_binary_opt::<i32>()?.iter().map(digits).collect::<Option<_>>()?;
     Some(Decimal64Array::from(digits).with_data_type(lean.clone()))
 }

@@ -77,13 +77,20 @@ fn whole_rows(table: &TableDescriptor, filter: Option<Scalar>) -> Arc<Prepared> 
 }
 
 fn shown(prepared: &Prepared, output: &Output) -> Vec<String> {
-    let Body::Batches(batches) = Output::decode(&output.encode().unwrap()).unwrap().body else { panic!("no rows") };
+    let Body::Batches(batches) = Output::decode(&output.encode().unwrap()).unwrap().body else {
+        panic!("no rows")
+    };
     let rows = batches.iter().flat_map(|batch| column::to_rows(batch, &prepared.decoder.types).unwrap());
     rows.map(|row| format!("{row:?}")).collect()
 }
 
 /// Of the `stored` rows some are gone, and some are replaced by those of `later`, by chances in percent.
-fn assert_as_entries(prepared: &Arc<Prepared>, stored: &[Entry], later: &[Entry], [gone, replaced]: [usize; 2]) {
+fn assert_as_entries(
+    prepared: &Arc<Prepared>,
+    stored: &[Entry],
+    later: &[Entry],
+    [gone, replaced]: [usize; 2],
+) {
     let mut random = Random::new((gone + replaced) as u64);
     let (mut picks, mut changed, mut present) = (Vec::new(), Vec::new(), Vec::new());
     for (row, (old, new)) in stored.iter().zip(later).enumerate() {
@@ -140,8 +147,9 @@ fn a_segment_from_before_a_change_of_the_table_reads_as_its_rows_do() {
     wider.columns.extend(twins);
 
     let codec = IndexCodec::new(TABLE_ID, &wider, &wider.primary).unwrap();
-    let twice = |(row, old): (Vec<Datum>, &Entry)| {
-        Entry { key: old.key.clone(), ..entry(&codec, &[&row[..], &row[..]].concat()) }
+    let twice = |(row, old): (Vec<Datum>, &Entry)| Entry {
+        key: old.key.clone(),
+        ..entry(&codec, &[&row[..], &row[..]].concat())
     };
     let after: Vec<Entry> = rows(&table).into_iter().cycle().zip(&before).map(twice).collect();
     let mixed: Vec<Entry> = (0..before.len()).map(|row| [&before, &after][row % 2][row].clone()).collect();
@@ -172,11 +180,15 @@ fn a_segment_is_skipped_only_if_none_of_its_rows_passes() {
     let (stored, later) = (shifted(0), shifted(100));
     let segment = Segment::of(&stored);
 
-    for (at, name) in [INTEGER, DATE, NUMBER, TEXT].into_iter().flat_map(|at| ["<", "<=", "=", ">=", ">"].map(|name| (at, name))) {
+    for (at, name) in [INTEGER, DATE, NUMBER, TEXT]
+        .into_iter()
+        .flat_map(|at| ["<", "<=", "=", ">=", ">"].map(|name| (at, name)))
+    {
         for number in [-1, 0, 119, 120] {
             let (ty, constant) = value(at, number);
             let args = vec![Scalar::column(at, ty), Scalar::constant(constant, ty)];
-            let filter = Scalar::Operator { operator: random::operator(name, ty, ty), args, ty: TypeId::BOOL.plain() };
+            let filter =
+                Scalar::Operator { operator: random::operator(name, ty, ty), args, ty: TypeId::BOOL.plain() };
             let prepared = whole_rows(&table, Some(filter.clone()));
 
             let mut run = Run::new(prepared.clone());

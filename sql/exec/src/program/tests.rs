@@ -102,7 +102,12 @@ fn entries(table: &TableDescriptor, index: &IndexDescriptor) -> Vec<Entry> {
     rows(table).iter().map(|row| entry(&codec, row)).collect()
 }
 
-pub(super) fn program(table: &TableDescriptor, index: &IndexDescriptor, fetch: Vec<u32>, end: End) -> Program {
+pub(super) fn program(
+    table: &TableDescriptor,
+    index: &IndexDescriptor,
+    fetch: Vec<u32>,
+    end: End,
+) -> Program {
     Program {
         layout: Layout::new(TABLE_ID, table, index, &fetch),
         output: (0..fetch.len()).collect(),

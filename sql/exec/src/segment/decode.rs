@@ -5,7 +5,9 @@ use super::packed::unpack;
 use super::shape::Shape;
 use crate::ExecError;
 use crate::column::{self, Form};
-use arrow::array::{ArrayRef, BooleanArray, Decimal64Array, DictionaryArray, PrimitiveArray, StringArray, UInt16Array};
+use arrow::array::{
+    ArrayRef, BooleanArray, Decimal64Array, DictionaryArray, PrimitiveArray, StringArray, UInt16Array,
+};
 use arrow::buffer::{BooleanBuffer, Buffer, NullBuffer, OffsetBuffer};
 use arrow::datatypes::{ArrowPrimitiveType, Float32Type, Float64Type, Int16Type, Int32Type, Int64Type};
 use datum::{Datum, TypeId, value_format};
@@ -66,7 +68,9 @@ impl<'b> Column<'b> {
 
         let is_whole = match &values {
             Values::Numbers(_) => rest.is_empty(),
-            Values::Strings { offsets, bytes, .. } => offsets.last().is_some_and(|end| *end as usize == bytes.len()),
+            Values::Strings { offsets, bytes, .. } => {
+                offsets.last().is_some_and(|end| *end as usize == bytes.len())
+            }
         };
         is_whole.then_some(Column { shape, rows, has_value, is_null, values })
     }
@@ -74,7 +78,8 @@ impl<'b> Column<'b> {
     /// Whether some row has neither a value nor a NULL.
     pub fn is_lacked(&self) -> bool {
         let Some(has_value) = self.has_value else { return false };
-        (0..self.rows).any(|row| !is_set(has_value, row) && !self.is_null.is_some_and(|nulls| is_set(nulls, row)))
+        (0..self.rows)
+            .any(|row| !is_set(has_value, row) && !self.is_null.is_some_and(|nulls| is_set(nulls, row)))
     }
 
     /// Whether `into_array` makes a column of this type.
@@ -103,21 +108,29 @@ impl<'b> Column<'b> {
     /// A text is not UTF-8.
     pub fn into_array(self) -> Result<ArrayRef, ExecError> {
         let Column { shape, rows, has_value, values, .. } = self;
-        let nulls = has_value.map(|bits| NullBuffer::new(BooleanBuffer::new(Buffer::from_vec(bits.to_vec()), 0, rows)));
+        let nulls = has_value
+            .map(|bits| NullBuffer::new(BooleanBuffer::new(Buffer::from_vec(bits.to_vec()), 0, rows)));
         let numbers = match values {
             Values::Numbers(numbers) => numbers,
             Values::Strings { codes, offsets, bytes } => return texts(codes, offsets, bytes, nulls),
         };
 
         Ok(match shape {
-            Shape::Bool => Arc::new(BooleanArray::new(BooleanBuffer::collect_bool(rows, |row| numbers[row] != 0), nulls)),
+            Shape::Bool => {
+                Arc::new(BooleanArray::new(BooleanBuffer::collect_bool(rows, |row| numbers[row] != 0), nulls))
+            }
             Shape::Int2 => primitive::<Int16Type>(&numbers, nulls, |number| number as i16),
             Shape::Int4 | Shape::Date => primitive::<Int32Type>(&numbers, nulls, |number| number as i32),
-            Shape::Float4 => primitive::<Float32Type>(&numbers, nulls, |number| f32::from_bits(number as u32)),
-            Shape::Float8 => primitive::<Float64Type>(&numbers, nulls, |number| f64::from_bits(number as u64)),
-            Shape::Numeric { scale } => {
-                Arc::new(Decimal64Array::new(numbers.into(), nulls).with_precision_and_scale(PRECISION, scale as i8)?)
+            Shape::Float4 => {
+                primitive::<Float32Type>(&numbers, nulls, |number| f32::from_bits(number as u32))
             }
+            Shape::Float8 => {
+                primitive::<Float64Type>(&numbers, nulls, |number| f64::from_bits(number as u64))
+            }
+            Shape::Numeric { scale } => Arc::new(
+                Decimal64Array::new(numbers.into(), nulls)
+                    .with_precision_and_scale(PRECISION, scale as i8)?,
+            ),
             _ => Arc::new(PrimitiveArray::<Int64Type>::new(numbers.into(), nulls)),
         })
     }
@@ -153,7 +166,8 @@ impl<'b> Column<'b> {
 fn spread(numbers: Vec<i64>, has_value: Option<&[u8]>, rows: usize) -> Option<Vec<i64>> {
     let Some(bits) = has_value else { return (numbers.len() == rows).then_some(numbers) };
     let mut numbers = numbers.into_iter();
-    let all: Option<Vec<i64>> = (0..rows).map(|row| if is_set(bits, row) { numbers.next() } else { Some(0) }).collect();
+    let all: Option<Vec<i64>> =
+        (0..rows).map(|row| if is_set(bits, row) { numbers.next() } else { Some(0) }).collect();
     all.filter(|_| numbers.len() == 0)
 }
 

@@ -11,8 +11,8 @@ use super::packed::pack;
 use super::shape::Shape;
 use super::summary::{BOUND_BYTES_MAX, Summary};
 use catalog::row::StoredColumns;
-use datum::value_format::{self, peek};
 use datum::Datum;
+use datum::value_format::{self, peek};
 use planner::program::Entry;
 use planner::program::columnar::EncodedColumn;
 use std::collections::HashMap;
@@ -90,7 +90,8 @@ impl<'v> Found<'v> {
                 (shape, 0)
             }
             None => {
-                let (shape, strings) = texts(&self.values).unwrap_or_else(|| (Shape::Any, self.values.clone()));
+                let (shape, strings) =
+                    texts(&self.values).unwrap_or_else(|| (Shape::Any, self.values.clone()));
                 let ends = || strings.iter().min().into_iter().chain(strings.iter().max());
                 if shape != Shape::Any && ends().all(|end| end.len() <= BOUND_BYTES_MAX) {
                     ends().for_each(|end| shape.put_string(&mut bounds, end));
@@ -100,23 +101,29 @@ impl<'v> Found<'v> {
         };
 
         let mut bits = Vec::new();
-        for (flag, is_needed, own) in
-            [(HAS_GAPS, self.values.len() < self.rows, &self.has_value), (HAS_NULLS, self.nulls > 0, &self.is_null)]
-        {
+        for (flag, is_needed, own) in [
+            (HAS_GAPS, self.values.len() < self.rows, &self.has_value),
+            (HAS_NULLS, self.nulls > 0, &self.is_null),
+        ] {
             if is_needed {
                 flags |= flag;
                 bits.extend_from_slice(own);
             }
         }
         let bytes = [&shape.to_bytes()[..], &[flags][..], &bits[..], &values[..]].concat();
-        EncodedColumn { id, bytes, summary: Summary::encode(self.values.len() + self.nulls < self.rows, &bounds) }
+        EncodedColumn {
+            id,
+            bytes,
+            summary: Summary::encode(self.values.len() + self.nulls < self.rows, &bounds),
+        }
     }
 }
 
 /// Stored values as numbers, if all are of one shape.
 fn numbers(values: &[&[u8]]) -> Option<(Shape, Vec<i64>)> {
     let (shape, _) = Shape::number(values.first()?)?;
-    let number = |stored: &&[u8]| Shape::number(stored).filter(|(own, _)| *own == shape).map(|(_, number)| number);
+    let number =
+        |stored: &&[u8]| Shape::number(stored).filter(|(own, _)| *own == shape).map(|(_, number)| number);
     Some((shape, values.iter().map(number).collect::<Option<_>>()?))
 }
 

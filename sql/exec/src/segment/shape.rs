@@ -45,7 +45,9 @@ impl Shape {
 
     pub fn from_bytes([code, detail]: [u8; 2]) -> Option<Shape> {
         let shape = Shape::all(detail).get(usize::from(code)).copied();
-        shape.filter(|shape| !matches!(shape, Shape::Numeric { scale } if *scale > datum::numeric::SMALL_SCALE_MAX))
+        shape.filter(
+            |shape| !matches!(shape, Shape::Numeric { scale } if *scale > datum::numeric::SMALL_SCALE_MAX),
+        )
     }
 
     pub fn is_number(self) -> bool {
@@ -80,7 +82,9 @@ impl Shape {
     /// The reverse of `number`: appends the stored value.
     pub fn put_number(self, out: &mut Vec<u8>, number: i64) {
         let datum = match self {
-            Shape::Numeric { scale } => return value_format::encode_small_numeric(out, Small { digits: number, scale }),
+            Shape::Numeric { scale } => {
+                return value_format::encode_small_numeric(out, Small { digits: number, scale });
+            }
             Shape::Bool => Datum::Bool(number != 0),
             Shape::Int2 => Datum::Int2(number as i16),
             Shape::Int4 => Datum::Int4(number as i32),

@@ -13,7 +13,8 @@ fn stored(datum: &Datum) -> Vec<u8> {
 
 /// Rows with one column, of id 3. An empty value stands for a row that lacks it.
 fn entries(values: &[Vec<u8>]) -> Vec<Entry> {
-    let value = |stored: &Vec<u8>| if stored.is_empty() { vec![1] } else { [&[1, 3][..], &stored[..]].concat() };
+    let value =
+        |stored: &Vec<u8>| if stored.is_empty() { vec![1] } else { [&[1, 3][..], &stored[..]].concat() };
     values.iter().map(|stored| Entry { key: Default::default(), value: value(stored).into() }).collect()
 }
 
@@ -21,10 +22,11 @@ fn entries(values: &[Vec<u8>]) -> Vec<Entry> {
 fn random_columns(seed: u64) -> Vec<Vec<Vec<u8>>> {
     let rows = Random::new(seed).rows(1 + seed as usize * 7 % 90);
     let column = |at: usize| {
-        let value = |(number, row): (usize, &Vec<Datum>)| match row[at].is_null() && (at + number) % 3 > at % 2 {
-            true => Vec::new(),
-            false => stored(&row[at]),
-        };
+        let value =
+            |(number, row): (usize, &Vec<Datum>)| match row[at].is_null() && (at + number) % 3 > at % 2 {
+                true => Vec::new(),
+                false => stored(&row[at]),
+            };
         rows.iter().enumerate().map(value).collect()
     };
     (0..random::types().len()).map(column).collect()
@@ -44,7 +46,10 @@ fn a_column_gives_back_the_stored_bytes() {
         assert_eq!(column.stored(&mut Vec::new()), values);
 
         let is_lacked = values.iter().any(Vec::is_empty);
-        assert_eq!((column.is_lacked(), Summary::decode(&encoded.summary).unwrap().is_lacked), (is_lacked, is_lacked));
+        assert_eq!(
+            (column.is_lacked(), Summary::decode(&encoded.summary).unwrap().is_lacked),
+            (is_lacked, is_lacked)
+        );
     }
 }
 
@@ -62,7 +67,10 @@ fn small_numbers_and_texts_that_repeat_take_a_byte_each() {
 #[test]
 fn a_value_that_is_no_row_is_refused() {
     for value in [&[][..], &[9], &[1, 3], &[1, 3, 0x0D, 5, b'a'], &[1, 3, 0x02, 0, 0x02]] {
-        assert!(encode(&[Entry { key: Default::default(), value: value.to_vec().into() }]).is_none(), "{value:?}");
+        assert!(
+            encode(&[Entry { key: Default::default(), value: value.to_vec().into() }]).is_none(),
+            "{value:?}"
+        );
     }
 }
 
@@ -70,7 +78,9 @@ fn a_value_that_is_no_row_is_refused() {
 fn damaged_columns_are_refused_or_read_without_a_panic() {
     let types = random::types();
     for (values, ty) in (0..6).flat_map(|seed| random_columns(seed).into_iter().zip(types.clone())) {
-        let Some(whole) = encode(&entries(&values)).unwrap().pop().map(|column| column.bytes) else { continue };
+        let Some(whole) = encode(&entries(&values)).unwrap().pop().map(|column| column.bytes) else {
+            continue;
+        };
         for at in 0..whole.len().min(48) {
             assert!(Column::decode(&whole[..at], values.len()).is_none(), "cut at {at}");
             for byte in [0, 9, 0x7F, 0xFF] {

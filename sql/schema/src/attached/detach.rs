@@ -60,7 +60,7 @@ pub async fn detach_alone(edit: &mut Editor<'_>, fit: &FitRows) -> SqlResult<()>
     // Later changes wait for the jobs that a table lists. Earlier releases would never take a foreign key's job off that list.
     if !fit.foreign_key_oids.is_empty() {
         let mut table = edit.table_to_edit(fit.table_id)?;
-        table.job_ids.extend(edit.schema.jobs.keys().copied());
+        table.job_ids.extend(edit.schema.awaited_job_ids());
         edit.put_table(fit.table_id, table).await?;
     }
     edit.schema.only_begins_job = true;

@@ -4,7 +4,7 @@ use super::defaults::{self, Dropped};
 use super::views::{self, Going};
 use super::{
     add_column, alter_column, alter_constraint, distribution, foreign_key, in_steps, index, keys, locality,
-    moving, owner, policy_column, references, row_security, storage, table as create_table, triggers,
+    moving, owner, policy_column, references, row_security, storage, table as create_table, triggers, wishes,
 };
 use crate::editor::{Editor, rewrite_must_rest};
 use catalog::rights::Dependents;
@@ -115,6 +115,8 @@ async fn apply(edit: &mut Editor<'_>, id: u32, mut table: TableDescriptor, actio
         }
 
         A::SetLocality(clause) => locality::set(edit, id, table, clause, locality::Move::of(edit)).await,
+        A::Columnar(wish) => wishes::set_columnar(edit, id, table, *wish).await,
+        A::CellClass(class) => wishes::set_class(edit, id, table, class.as_deref()).await,
         A::Distribute(wanted) => distribution::set(edit, id, table, wanted).await,
         A::SetResidency { call, monitor } => policy_column::set_residency(edit, id, table, call, *monitor).await,
         A::DropResidency(call) => policy_column::drop_residency(edit, id, table, call.as_ref()).await,

@@ -25,6 +25,7 @@ mod add_column;
 mod alter_column;
 mod alter_constraint;
 mod triggers;
+mod wishes;
 mod alter;
 mod alter_statement;
 mod cluster;

@@ -66,6 +66,12 @@ impl Progress {
         meter
     }
 
+    /// The only meter of a job that finds out by itself how much all its workers have done.
+    pub fn count_anew(&mut self) -> Meter {
+        (self.done_before, self.meters) = (0, Vec::new());
+        self.new_meter()
+    }
+
     pub fn report(&mut self, job: &mut Job) {
         if job.state().has_ended() {
             return;

@@ -6,7 +6,7 @@ use super::commands::{self, Wish};
 use super::context::Context;
 use super::service_jobs::ServiceJobs;
 use super::service_worker::JobService;
-use super::{adopt, erase, follow};
+use super::{adopt, erase, follow, record, run};
 use crate::lease::Waiter;
 use crate::options::{CatalogOptions, DomicileMaker};
 use crate::publish::Publisher;
@@ -79,6 +79,17 @@ impl Jobs {
     /// One has failed, was cancelled or is paused. 55P03: it has waited longer than the client's `lock_timeout`, and is taken back.
     pub async fn finish(&self, jobs: &[u64], waiter: &Waiter) -> SqlResult<()> {
         Box::pin(follow::finish(&self.0, jobs, waiter)).await
+    }
+
+    /// Begins a detached job that a transaction has committed, and that nobody waits for.
+    pub fn begin(&self, id: u64) {
+        let cx = self.0.clone();
+        self.0.spawn(async move {
+            // Otherwise it is adopted when its claim lapses.
+            if let Ok(Some(job)) = record::read(&cx.db, id).await {
+                run::work(cx, job).await;
+            }
+        });
     }
 
     /// Waits until jobs of others have ended, in whatever way. The caller must not hold the locks of their objects.

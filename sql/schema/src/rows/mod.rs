@@ -1,4 +1,4 @@
-//! The catalog's rows in the system domicile: descriptors, names, mentions, and the keys that schema changes lock.
+//! The catalog's rows in the system domicile: descriptors, names, mentions, wishes, and the keys that schema changes lock.
 
 mod read;
 mod references;
@@ -6,6 +6,7 @@ pub mod locks;
 pub mod garbage;
 pub mod statistics;
 pub mod mentions;
+mod wishes;
 mod write;
 mod verify;
 

@@ -1,7 +1,7 @@
-//! The one function that writes descriptors, and with them the rows of their names and mentions.
+//! The one function that writes descriptors, and with them the rows of their names, mentions and wishes.
 
-use super::mentions;
 use super::read::stored_cluster_version;
+use super::{mentions, wishes};
 use crate::change::DescriptorChange;
 use catalog::names::{self, Name};
 use catalog::{ClusterVersion, Descriptor, Feature, reserved};
@@ -45,6 +45,7 @@ pub async fn write_over(
             None => txn.delete(key).await?,
         }
         mentions::write(txn, change).await?;
+        wishes::write(txn, change).await?;
     }
 
     // The upgrade may have been finished since the caller looked.

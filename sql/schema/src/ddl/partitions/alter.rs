@@ -157,12 +157,14 @@ fn of_partition(
         }
         AlterTable::AlterConstraint { name, .. } => *name = own_name(name)?,
         AlterTable::Triggers(switch) => switch.is_inherited = true,
+        AlterTable::Columnar(wish) => wish.is_inherited = true,
         AlterTable::RenameConstraint { from, .. } => is_check(from).then_some(())?,
         AlterTable::Storage(StorageAction::Column(
             _,
             ColumnOption::Statistics(_) | ColumnOption::Strategy(_),
         ))
         | AlterTable::AlterColumnType { .. }
+        | AlterTable::CellClass(_)
         | AlterTable::SetDefault { .. }
         | AlterTable::DropDefault { .. }
         | AlterTable::DropNotNull { .. } => {}

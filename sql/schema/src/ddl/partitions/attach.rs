@@ -184,6 +184,7 @@ pub(super) async fn join(edit: &mut Editor<'_>, parent_id: u32, id: u32, bound: 
     edit.put_table(parent_id, parent.clone()).await?;
     edit.put_table(id, own.clone()).await?;
     subtree(edit, id)?.into_iter().try_for_each(|id| check_depth(edit, id))?;
+    Box::pin(crate::ddl::wishes::inherit(edit, &parent, id)).await?;
     Box::pin(referenced::follow(edit, parent_id, id)).await?;
     if default_id.is_some() || !edit.schema.has_made(id) {
         edit.lock(&[id].into_iter().chain(default_id).collect::<Vec<_>>()).await?;

@@ -17,6 +17,7 @@ mod region;
 mod rewrite_tables;
 mod convert_rows;
 pub(crate) mod rebuild_keys;
+mod build_copies;
 mod service;
 
 use super::kind::JobKind;
@@ -37,6 +38,7 @@ pub fn kind_of(details: &JobDetails) -> &dyn JobKind {
         JobDetails::PlaceRows(kind) => kind,
         JobDetails::ReplaceModule(kind) => kind,
         JobDetails::ValidateForeignKey(kind) => kind,
+        JobDetails::BuildCopies(kind) => kind,
         JobDetails::Service(kind) => kind,
     }
 }
