@@ -1,6 +1,8 @@
 //! An aggregate leaves a region where its column may not, if the policy says so and its groups are large enough.
 
+use super::cut_off::until;
 use super::demo::Demo;
+use super::monitoring::get;
 use super::sql::{refused, rows, run};
 use tokio_postgres::Client;
 use workload::postgres::connect;
@@ -26,13 +28,36 @@ async fn aggregates_leave_and_their_rows_stay() {
     run(&us, &format!("create table sales ({COLUMNS}) residency m(country)")).await;
     run(&us, &format!("create table plain ({COLUMNS})")).await;
     run(&us, &format!("insert into sales {ROWS}; insert into plain {ROWS}")).await;
+    run(&us, "alter table sales set columnar replica 1").await;
 
+    read_from(&[&eu, &us], "rows").await;
     answers_are_those_of_the_rows(&us).await;
     answers_are_those_of_the_rows(&eu).await;
     nothing_picks_out_a_row(&us).await;
     own_writes_count(&us).await;
+
+    until(&us, "select progress = 1 from meridian_catalog.columnar_replicas", "t").await;
+    read_from(&[&eu, &us], "columns").await;
+    agrees(&eu, REVENUE).await;
+    assert!(has_read_columns(&demo));
+    answers_are_those_of_the_rows(&us).await;
+    nothing_picks_out_a_row(&us).await;
+    own_writes_count(&us).await;
     row_security_holds(&us).await;
     the_policy_decides(&us).await;
+}
+
+async fn read_from(clients: &[&Client], store: &str) {
+    for client in clients {
+        run(client, &format!("set meridian.read_from = '{store}'")).await;
+    }
+}
+
+fn has_read_columns(demo: &Demo) -> bool {
+    let metrics = get(demo, "/metrics");
+    metrics
+        .lines()
+        .any(|line| line.starts_with("meridian_cell_columnar_rows_read_total") && !line.ends_with(" 0"))
 }
 
 async fn agrees(client: &Client, sql: &str) {

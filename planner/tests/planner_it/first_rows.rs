@@ -5,7 +5,7 @@ use planner::plan::{Rel, RelKind};
 
 /// Checks for parts of a plan. One that begins with `!` must not be there.
 #[track_caller]
-fn assert_plan(view: &Warehouse, sql: &str, parts: &[&str]) {
+pub fn assert_plan(view: &Warehouse, sql: &str, parts: &[&str]) {
     let text = view.text(sql);
     for part in parts {
         let holds = part.strip_prefix('!').map_or(text.contains(part), |part| !text.contains(part));

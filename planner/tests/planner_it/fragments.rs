@@ -5,6 +5,7 @@ use catalog::{DatabaseDescriptor, DatabaseRegion};
 use datum::{Datum, EvalContext};
 use planner::distribute::{Delivery, Exchanges, Fragment, Gateway, Part, parts};
 use planner::explain::{Costs, Fragments, place, tree};
+use planner::plan::Store;
 use planner::wire::fragment as wire;
 use planner::{CatalogView, Env, Plan, Rel, RelKind, Relation, Scalar, TableRef, bind, parse};
 use std::sync::Arc;
@@ -200,6 +201,21 @@ fn a_fragment_reads_back_as_it_was_written() {
         assert_eq!(wire::encode(&received), Some(code), "{sql}");
         assert_eq!(text(&received), text(sent), "{sql}");
     }
+}
+
+#[test]
+fn a_fragment_says_which_scans_read_a_columnar_copy() {
+    let mut sent = fragments(JOIN, "eu", &database()).remove(0);
+    let mut store = Store::Columns;
+    planner::rules::for_each_rel_mut(&mut sent.rel, &mut |rel| {
+        if let RelKind::Scan(scan) = &mut rel.kind {
+            scan.store = std::mem::replace(&mut store, Store::Rows);
+        }
+    });
+
+    let received = text(&wire::decode(&wire::encode(&sent).unwrap()).unwrap());
+    assert_eq!(received, text(&sent));
+    assert_eq!(received.matches("Columnar Scan").count(), 1, "{received}");
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 mod budget;
 mod catalog_view;
+mod columnar;
 mod costs;
 mod errors;
 mod exchanges;

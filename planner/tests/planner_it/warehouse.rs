@@ -71,6 +71,13 @@ impl Warehouse {
         self
     }
 
+    pub fn with_columnar_copies(mut self) -> Warehouse {
+        for (table, _) in &mut self.tables {
+            Arc::make_mut(&mut table.descriptor).wishes.get_or_insert_default().columnar_replicas = 1;
+        }
+        self
+    }
+
     pub fn plan(&self, sql: &str) -> Plan {
         let planned = planner::parse(sql).and_then(|statements| planner::bind(&statements[0], self, &[]));
         planned.unwrap_or_else(|error| panic!("{sql}: {error}"))
