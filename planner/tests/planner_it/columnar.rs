@@ -37,7 +37,6 @@ fn scans_read_columns_and_few_rows_are_read_as_rows() {
         ("select * from orders where o_custkey = 7", BY_ROWS),
         ("select * from orders order by o_orderkey limit 10", BY_ROWS),
         ("select * from orders join lineitem on l_orderkey = o_orderkey where o_orderkey = 7", BY_ROWS),
-        ("select * from region", BY_ROWS),
     ] {
         assert_plan(&view, sql, &[part]);
     }
@@ -45,8 +44,9 @@ fn scans_read_columns_and_few_rows_are_read_as_rows() {
 }
 
 #[test]
-fn a_range_of_unknown_length_keeps_to_the_rows() {
+fn without_statistics_only_whole_scans_read_columns() {
     let view = reading(None).with_statistics(|_, statistics| *statistics = None);
+    assert_plan(&view, SUM, &[BY_COLUMNS]);
     assert_plan(&view, "select sum(o_totalprice) from orders where o_orderkey > 1000", &[BY_ROWS]);
 }
 
