@@ -8,6 +8,8 @@ mod hooked_store;
 mod assertions;
 mod back_sooner;
 mod collect;
+mod columnar;
+mod columnar_toy;
 mod dead_rows;
 mod injected;
 mod placement;

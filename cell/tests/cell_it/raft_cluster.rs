@@ -84,6 +84,12 @@ impl Cluster {
         cluster.begin().await;
         cluster
     }
+    /// As `started_with`, and not `plain`.
+    pub async fn with_executors(configure: impl Fn(&mut CellConfig) + Send + Sync + 'static) -> Arc<Cluster> {
+        let cluster = Arc::new(Cluster { plain: false, configure: Box::new(configure), ..Cluster::new() });
+        cluster.begin().await;
+        cluster
+    }
     pub async fn begin(self: &Arc<Self>) {
         for store in 1..=3 {
             self.start(store).await;

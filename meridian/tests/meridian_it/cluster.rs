@@ -21,6 +21,8 @@ struct Cell {
     name: String,
     /// For cells, for SQL, for metrics.
     ports: [u16; 3],
+    /// Besides those of the cluster.
+    options: Vec<String>,
     child: Option<Child>,
 }
 
@@ -40,6 +42,7 @@ impl Cluster {
             region,
             name: format!("{region}-{zone}"),
             ports: std::array::from_fn(|_| ports.next().expect("three for each cell")),
+            options: Vec::new(),
             child: None,
         };
         let cells = places.map(cell).collect();
@@ -67,6 +70,15 @@ impl Cluster {
         tokio::time::timeout(START, made).await.expect("all cells answer in time");
         cluster
     }
+
+    /// Starts a further cell, in a zone that has its name.
+    pub fn add_cell(&mut self, region: &'static str, name: &str, options: &[&str]) {
+        let (free, options) = (free_ports(), options.iter().map(|o| (*o).to_owned()).collect());
+        let ports = std::array::from_fn(|at| free[at]);
+        self.cells.push(Cell { region, name: name.to_owned(), ports, options, child: None });
+        self.start_cell(name);
+    }
+
     /// Kills all cells, and starts them again over what they have left.
     pub fn restart(&mut self) {
         self.kill();
@@ -131,7 +143,7 @@ impl Cluster {
             command.args(["--listen-sql", &sql]);
         }
         command.env("MERIDIAN_AUTO_ANALYZE", "off");
-        command.args(&self.options).stdout(Stdio::null()).stderr(log.expect("a log"));
+        command.args(&self.options).args(&cell.options).stdout(Stdio::null()).stderr(log.expect("a log"));
         command.spawn().expect("the program starts")
     }
     fn join(&self) -> String {

@@ -318,7 +318,8 @@ async fn nothing_of_a_restricted_region_leaves_it_and_planted_leaks_are_found() 
     becomes_true(&client, "select bool_and(state in ('succeeded', 'failed')) from meridian_catalog.jobs")
         .await;
     analyze_everywhere(&place, homes).await;
-    for table in ["ranges", "table_ranges", "jobs", "cells", "traffic", "replica_lag"] {
+    read_columnar_copies(&place, homes).await;
+    for table in ["ranges", "table_ranges", "jobs", "cells", "traffic", "replica_lag", "columnar_replicas"] {
         run(&client, &format!("select * from meridian_catalog.{table}")).await;
     }
     let of_homes = "select count(*) >= 2 from pg_stat_statements where query like 'update notes%'";
@@ -339,6 +340,21 @@ async fn nothing_of_a_restricted_region_leaves_it_and_planted_leaks_are_found() 
         }
     }
     leaks_on_purpose_are_found(&place, &eu, &us).await;
+}
+
+/// They are wished and watched from abroad, and more of them than their regions have cells.
+async fn read_columnar_copies(place: &Place, homes: [(&Markers, &str); 2]) {
+    let abroad = place.connect("ap-south").await;
+    for (_, table) in homes {
+        run(&abroad, &format!("alter table {table} set columnar replica 8")).await;
+    }
+    becomes_true(&abroad, "select bool_and(progress = 1) from meridian_catalog.columnar_replicas").await;
+
+    for (markers, table) in homes {
+        let client = place.connect(markers.region).await;
+        run(&client, "set meridian.read_from = 'columns'").await;
+        assert_eq!(rows(&client, &format!("select count(body) > 1000 from {table}")).await, "t");
+    }
 }
 
 async fn leaks_on_purpose_are_found(place: &Place, eu: &Markers, us: &Markers) {

@@ -18,6 +18,7 @@ mod closed_output;
 mod cluster;
 mod collector;
 mod column_types;
+mod columnar;
 mod cost;
 mod ctid;
 mod cut_off;
