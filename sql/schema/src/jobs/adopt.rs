@@ -19,7 +19,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 const ADOPT_EVERY: Duration = Duration::from_secs(3);
 /// Adopted jobs, and errands, that one router works on at once. One of them may wait for long.
 const AT_ONCE_MAX: usize = 16;
-/// The same for a service. Its jobs may never end, so they take no room from schema changes.
+/// The same for a service, and for jobs that only watch. They may never end, so they take no room from schema changes.
 const OF_SERVICE_MAX: usize = 256;
 /// The worker of an ended job has this long to read its row once more.
 const ARCHIVE_AFTER_NS: u64 = 5_000_000_000;
@@ -45,7 +45,11 @@ impl<T: 'static> InWork<T> {
     }
 
     fn room_for_service(&mut self, cx: &Context) -> Option<&mut JoinSet<T>> {
-        (self.of_service.len() < OF_SERVICE_MAX && cx.service().is_some()).then_some(&mut self.of_service)
+        self.room_for_endless().filter(|_| cx.service().is_some())
+    }
+
+    fn room_for_endless(&mut self) -> Option<&mut JoinSet<T>> {
+        (self.of_service.len() < OF_SERVICE_MAX).then_some(&mut self.of_service)
     }
 }
 
@@ -69,8 +73,11 @@ async fn look_at_jobs(cx: &Arc<Context>, adopted: &mut InWork<Option<SqlResult<(
 
     let orphans = jobs.extract_if(.., |job| run::needs_worker(job) && job.is_free(now));
     for job in orphans {
-        let room =
-            if job.service().is_some() { adopted.room_for_service(cx) } else { adopted.room_for_schema() };
+        let room = match job.service() {
+            Some(_) => adopted.room_for_service(cx),
+            None if job.is_awaited() => adopted.room_for_schema(),
+            None => adopted.room_for_endless(),
+        };
         if let Some(tasks) = room {
             tasks.spawn(run::work(cx.clone(), job));
         }
