@@ -27,6 +27,8 @@ pub struct Faults {
     learn_beside_writes: AtomicBool,
     changes_past_intents: AtomicBool,
     trail_misses_blocks: AtomicBool,
+    merge_without_asking: AtomicBool,
+    thaw_without_asking: AtomicBool,
 }
 
 impl Faults {
@@ -207,6 +209,24 @@ impl Faults {
 
     pub(crate) fn trail_misses_blocks(&self) -> bool {
         self.trail_misses_blocks.load(Ordering::Relaxed)
+    }
+
+    /// A range absorbs its neighbour without asking whether all replicas of that one are frozen.
+    pub fn set_merge_without_asking(&self, on: bool) {
+        self.merge_without_asking.store(on, Ordering::Relaxed);
+    }
+
+    pub(crate) fn merge_without_asking(&self) -> bool {
+        self.merge_without_asking.load(Ordering::Relaxed)
+    }
+
+    /// A frozen range thaws although its neighbour may still absorb it.
+    pub fn set_thaw_without_asking(&self, on: bool) {
+        self.thaw_without_asking.store(on, Ordering::Relaxed);
+    }
+
+    pub(crate) fn thaw_without_asking(&self) -> bool {
+        self.thaw_without_asking.load(Ordering::Relaxed)
     }
 
     pub(crate) fn delete_below_presence(&self) -> bool {

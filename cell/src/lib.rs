@@ -17,6 +17,7 @@ pub mod faults;
 pub mod injected;
 pub mod dead;
 pub mod trail;
+mod load;
 pub mod mvcc;
 pub mod concurrency;
 pub mod evaluate;

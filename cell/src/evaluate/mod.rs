@@ -365,6 +365,7 @@ impl<'a> Evaluator<'a> {
             Request::AdminSplit(_)
             | Request::AdminTransferLease(_)
             | Request::AdminChangeReplicas(_)
+            | Request::Reshape(_)
             | Request::AdminWish(_) => {
                 Err(KvError::invalid("an admin request must be alone in its batch").into())
             }

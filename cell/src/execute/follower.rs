@@ -31,7 +31,8 @@ impl Executor {
         }
         passage.read_ts = passage.read_ts.min(closed).max(from);
 
-        // As in `follower_read`, the snapshot comes after the closed timestamp and before the checks.
+        // As in `follower_read`, the snapshot comes after the closed timestamp and between two checks of the span.
+        validate::check_range(&passage.batch, &self.replica.descriptor())?;
         let snapshot = self.replica.snapshot();
         let snapshot =
             snapshot.ok_or_else(|| KvError::unavailable("the replica's rows are being replaced"))?;
@@ -61,6 +62,8 @@ impl Executor {
         {
             return None;
         }
+        // A snapshot from before a merge does not say all about the part that the range has gained.
+        validate::check_range(&passage.batch, &self.replica.descriptor()).ok()?;
         let snapshot = self.replica.snapshot()?;
         // Both after it was taken: what is missing in it was announced before, and a range that was cut since does not say
         // what is closed in the part that it lost.

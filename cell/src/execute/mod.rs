@@ -31,6 +31,7 @@ use kv::{
     BatchReply, BatchRequest, KvError, Reply, Request, StoreId, TxnId,
     error::{Message, WriteTooOld},
     reply::DoneReply,
+    reshape::{Order, Reshape},
 };
 use passage::Passage;
 pub use replica::{Applied, Proposal, ProposeError, RangeReplica};
@@ -200,6 +201,9 @@ impl Executor {
         };
         match request {
             Request::AdminSplit(r) => self.replica.admin_split(&lease, &r.key).await?,
+            Request::Reshape(Reshape { key, order: Some(Order::Cut(until)) }) => {
+                self.replica.cut_until(&lease, key, *until).await?
+            }
             Request::AdminTransferLease(r) => self.replica.transfer_lease(StoreId(r.target_store)).await?,
             Request::AdminChangeReplicas(r) => self.replica.change_replicas(&lease, r).await?,
             Request::AdminWish(r) => self.replica.wish(&lease, r).await?,

@@ -137,6 +137,10 @@ pub trait RangeReplica: Send + Sync {
     /// that `Concurrency::read_summary` is final for the right half; a split decided by size goes through
     /// `Executor::execute` too.
     async fn admin_split(&self, lease: &Lease, key: &[u8]) -> Result<(), KvError>;
+    /// As `admin_split`, for `kv::reshape::Order::Cut`.
+    async fn cut_until(&self, _lease: &Lease, _key: &[u8], _until: Timestamp) -> Result<(), KvError> {
+        Err(KvError::invalid("this replica keeps every cut for ever"))
+    }
     /// Gives the lease to the replica on `target`.
     async fn transfer_lease(&self, target: StoreId) -> Result<(), KvError>;
     /// Writes into the descriptor what replicas are to become; see `kv::request::AdminChangeReplicas`.

@@ -189,6 +189,7 @@ fn validate_request(request: &Request) -> Result<(), KvError> {
         Request::AdminTransferLease(r) => (&r.key, None),
         Request::AdminChangeReplicas(r) => (&r.key, None),
         Request::AdminWish(r) => (&r.key, None),
+        Request::Reshape(r) => (&r.key, None),
         Request::RangeInfo(r) => (&r.key, None),
         Request::LookupRange(r) => (&r.key, None),
         Request::Ingest(r) => (&r.span.start, Some(&r.span.end)),
@@ -232,7 +233,7 @@ pub fn check_range(batch: &BatchRequest, range: &RangeDescriptor) -> Result<(), 
     Ok(())
 }
 
-/// What the request latches; a split all from its key to the end of the range.
+/// What the request latches; a split all from its key on, because a merge may widen the range while it waits.
 pub fn latch(request: &Request, range: &RangeDescriptor) -> Option<(Span, Access)> {
     let access = match request {
         Request::Get(r) if r.lock == LockStrength::None as i32 => Access::Read,
@@ -251,8 +252,9 @@ pub fn latch(request: &Request, range: &RangeDescriptor) -> Option<(Span, Access
         | Request::AdminWish(_)
         | Request::AdminTransferLease(_)
         | Request::AdminChangeReplicas(_) => return None,
-        Request::AdminSplit(r) => {
-            return Some((Span::new(r.key.clone(), range.span.end.clone()), Access::Write));
+        Request::AdminSplit(_) | Request::Reshape(_) => {
+            let end = kv::key::domicile_span(range.domicile()).end.max(range.span.end.clone());
+            return Some((Span::new(request.cut_key()?.clone(), end), Access::Write));
         }
         _ => Access::Write,
     };

@@ -161,7 +161,7 @@ impl Inner {
         Ok(())
     }
 
-    /// Whether this store may hold the replica: it was not removed, and nothing else lies there.
+    /// Whether this store may hold the replica: it was not removed, and nothing lies there that the range has not absorbed.
     fn check_place(&self, range: &RangeDescriptor, replica: ReplicaId) -> Result<(), TransportError> {
         if self.is_stopping() {
             return Err(refused("the cell is stopping"));
@@ -184,7 +184,8 @@ impl Inner {
         if let Some(other) = self.slot(id).map(|slot| slot.replica.replica_id()).filter(|r| *r != replica) {
             return Err(refused(format_args!("range {id} has {other} here")));
         }
-        if let Some(other) = self.ranges_within(&range.span).into_iter().find(|other| *other != id) {
+        let is_in_the_way = |other: &RangeId| *other != id && self.absorbed_by(range, *other).is_none();
+        if let Some(other) = self.ranges_within(&range.span).into_iter().find(is_in_the_way) {
             return Err(refused(format_args!("range {id} overlaps {other}, which is here")));
         }
         Ok(())
@@ -208,7 +209,7 @@ impl Inner {
             // Of a replica that was removed; a vote of another replica is no promise of this one.
             write_synced(&self.config.log, range, vec![LogChange::Remove]).await.map_err(refused)?;
         }
-        let local = self.install_staged(range, None).await.map_err(refused)?;
+        let local = self.install_staged(range, None, None).await.map_err(refused)?;
         let replica = self.begin(local, Concurrency::new(), false).await.map_err(refused)?;
         tracing::info!(%range, store = %self.config.store_id, "a replica came as a snapshot");
         let vote = replica.log().vote().ok_or_else(|| refused("the new replica has no vote"))?;
@@ -219,10 +220,11 @@ impl Inner {
         &self,
         range: RangeId,
         before: Option<Span>,
+        absorbed: Option<RangeId>,
     ) -> Result<LocalState, StoreError> {
         let (parts, _held) = self.hold_parts(range).await?;
         let state = self.config.state.clone();
-        self.config.blocking.run(move || install::install(&*state, range, parts, before)).await
+        self.config.blocking.run(move || install::install(&*state, range, parts, before, absorbed)).await
     }
 
     /// Waits until nobody else uses the parts that have come, and counts them.

@@ -1,13 +1,13 @@
 //! Leads a batch to the evaluator of its range. A split also needs the id of a new range.
 
-use super::{Cell, Inner, RangeStatus, Slot, tallies::Part};
+use super::{Cell, Inner, RangeStatus, Slot, orders::order_of, tallies::Part};
 use crate::transport::KvHandler;
 use futures::future::BoxFuture;
 use kv::{
-    BatchReply, BatchRequest, KvError, RangeId, Reply, Request, StoreId,
+    BatchReply, BatchRequest, KvError, RangeId, Reply, Request, StoreId, Timestamp,
     error::{Message, RangeNotFound},
     report::ReplicaPosition,
-    request::{AdminSplit, Header, Increment},
+    request::{Header, Increment},
 };
 use std::sync::Arc;
 
@@ -80,6 +80,9 @@ impl Inner {
         }
         // A task of its own: the latches of a split are held until its fate is known, whatever becomes of the caller.
         let task = tokio::spawn(async move {
+            if let Some(reshape) = order_of(&batch) {
+                return self.follow_order(&slot, &batch, reshape).await;
+            }
             self.fill_range_ids().await?;
             self.cut_meta_first(&slot, &batch).await?;
             slot.administer(batch).await
@@ -139,22 +142,18 @@ impl Inner {
 
     /// A domicile's first range is cut at the end of its meta span before anywhere else.
     async fn cut_meta_first(&self, slot: &Slot, batch: &BatchRequest) -> Result<(), KvError> {
-        let wanted = batch.iter().find_map(|r| match r {
-            Request::AdminSplit(s) => Some(&s.key),
-            _ => None,
-        });
-        let Some(wanted) = wanted else { return Ok(()) };
+        let Some(wanted) = batch.iter().find_map(Request::cut_key) else { return Ok(()) };
         let cut = crate::replica::split::meta_cut(&slot.replica.descriptor());
         match cut {
-            Some(cut) if cut != wanted => self.split(slot, cut).await,
+            Some(cut) if cut != wanted => self.split(slot, cut, None).await,
             _ => Ok(()),
         }
     }
 
     /// Cuts a range through its evaluator, which holds the latches.
-    pub(crate) async fn split(&self, slot: &Slot, key: kv::Key) -> Result<(), KvError> {
+    pub(crate) async fn split(&self, slot: &Slot, key: kv::Key, kept_until: Option<Timestamp>) -> Result<(), KvError> {
         let range = slot.replica.descriptor();
         let header = Header { range_id: range.range_id, range_generation: range.generation, ..self.header() };
-        slot.administer(BatchRequest::new(header, [Request::AdminSplit(AdminSplit { key })])).await.map(drop)
+        slot.administer(BatchRequest::new(header, [Request::cut(key, kept_until)])).await.map(drop)
     }
 }

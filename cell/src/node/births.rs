@@ -17,8 +17,13 @@ use std::{sync::Arc, time::Duration};
 
 impl Inner {
     pub(super) async fn load(&self, range: RangeId) -> Result<(), CellError> {
-        let local = LocalState::load(&*self.config.state, range)?
-            .ok_or_else(|| StoreError::Corrupt(format!("range {range} has no descriptor")))?;
+        let _claim = self.claims.take(range).await;
+        let local = match LocalState::load(&*self.config.state, range)? {
+            Some(local) => local,
+            // Its neighbour has started first, and has absorbed it.
+            None if state::is_gone(&*self.config.state, range)? => return Ok(()),
+            None => return Err(StoreError::Corrupt(format!("range {range} has no descriptor")).into()),
+        };
         let held_here = local.lease.lease.store_id == self.config.store_id.0;
         let replica = self.begin(local, Concurrency::new(), false).await?;
         if held_here && let Some(raft) = replica.raft() {

@@ -1,6 +1,6 @@
 //! What a cell is made of, and the product's settings.
 
-use super::{Blocking, ProgramLimits, SplitSizes, collect, idle, scrub};
+use super::{Blocking, MERGE_AFTER, ProgramLimits, SplitSizes, collect, idle, scrub};
 use crate::{
     columnar::ColumnarConfig,
     concurrency::{Concurrency, Pusher, SenderPusher},
@@ -95,6 +95,8 @@ pub struct CellConfig {
     pub collect_every: Duration,
     /// A range without a request for so long goes to sleep; see `Cell::allow_sleep`.
     pub sleep_after: Duration,
+    /// Small neighbours that have been cold for so long may be merged; see `Cell::allow_reshaping`.
+    pub merge_after: Duration,
     /// Between two passes that check all files of versions.
     pub scrub_every: Duration,
     /// What all snapshots that the cell sends take together of the network and of the receivers' disks, at most. Not 0.
@@ -156,6 +158,7 @@ impl CellConfig {
             collect_after: collect::AFTER,
             collect_every: collect::EVERY,
             sleep_after: idle::SLEEP_AFTER,
+            merge_after: MERGE_AFTER,
             scrub_every: scrub::EVERY,
             snapshot_bytes_per_second: crate::replica::snapshot::BYTES_PER_SECOND,
             changes_max: crate::placement::CHANGES_MAX,

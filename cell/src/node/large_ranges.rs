@@ -144,8 +144,9 @@ impl Inner {
     }
 
     /// Cuts a range at its middle, or near it. A catalog that does not answer does not keep it from being cut.
-    async fn split_near(&self, slot: &Slot, middle: Key) -> Result<(), KvError> {
-        let Some(policy) = &self.config.splits else { return self.split(slot, middle).await };
+    pub(super) async fn split_near(&self, slot: &Slot, middle: Key) -> Result<(), KvError> {
+        let kept_until = self.own_cuts_kept_until();
+        let Some(policy) = &self.config.splits else { return self.split(slot, middle, kept_until).await };
         let range = slot.replica.range_id();
         let answer = timeout(PLACE_WAIT_MAX, between_prefixes(&**policy, slot, &middle)).await;
         let answer =
@@ -154,10 +155,10 @@ impl Inner {
             tracing::info!(%range, %error, "the range is cut without regard to its table");
             None
         });
-        let Some(key) = place else { return self.split(slot, middle).await };
+        let Some(key) = place else { return self.split(slot, middle, kept_until).await };
 
-        self.split(slot, key.clone()).await?;
-        if let Err(error) = policy.follow(key).await {
+        self.split(slot, key.clone(), kept_until).await?;
+        if let Err(error) = policy.follow(key, kept_until).await {
             tracing::info!(%range, %error, "tables that belong together are not cut alike yet");
         }
         Ok(())
@@ -165,7 +166,7 @@ impl Inner {
 }
 
 /// Where the prefix of the middle begins, or else a later one. `None`: it has no prefix, or this one fills the range.
-async fn between_prefixes(
+pub(super) async fn between_prefixes(
     policy: &dyn SplitPolicy,
     slot: &Slot,
     middle: &Key,

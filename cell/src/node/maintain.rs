@@ -18,7 +18,7 @@ use std::{
 
 /// Time between two looks: well below half a lease.
 const EVERY: Duration = Duration::from_millis(250);
-/// Looks between two of sizes.
+/// Looks between two of sizes and loads.
 const SIZES_EVERY: u64 = 8;
 /// Looks between two searches for replicas that nobody speaks to.
 const FORGOTTEN_EVERY: u64 = 20;
@@ -80,6 +80,7 @@ pub(super) async fn run(cell: Weak<Inner>) {
                 begin(slot.replica.clone().put_group_to_sleep());
             }
             inner.close_if_idle(slot);
+            inner.look_at_freeze(&slot.replica);
             inner.look_after(slot.replica.clone(), looks);
         }
 
@@ -91,6 +92,7 @@ pub(super) async fn run(cell: Weak<Inner>) {
         if looks.is_due(SIZES_EVERY, 0) {
             splits.forget_gone(&inner);
             for slot in awake {
+                slot.replica.load.look();
                 splits.begin_if_due(&inner, slot);
             }
         }

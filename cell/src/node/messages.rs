@@ -30,6 +30,7 @@ impl RaftHandler for Cell {
             kind::CLOSED => return Box::pin(std::future::ready(inner.take_closed(request.payload))),
             kind::PAST_READ => return Box::pin(std::future::ready(inner.take_past_reads(request.payload))),
             kind::ROLL_CALL => return Box::pin(std::future::ready(inner.answer_roll_call(request.payload))),
+            kind::READY => return Box::pin(inner.says_if_ready(request.payload)),
             kind::SPANS => return Box::pin(std::future::ready(inner.tell_spans(request.payload))),
             _ => {}
         }

@@ -19,9 +19,11 @@
 //! faults on request     -> injection                     rebuild, scrub: what is damaged
 //! meridian cell repair  -> repair                        forward:  for who cannot reach the leaseholder
 //! a wrong clock         -> fence                         idle, roll_call: ranges that sleep
+//! orders to reshape     -> orders: loads, merges         absorbed: replicas that a merge has ended
 //!                                                        quiet:    fewer looks while nothing happens
 //! ```
 
+mod absorbed;
 mod arrivals;
 mod tallies;
 mod batches;
@@ -40,6 +42,9 @@ mod injection;
 mod quiet;
 mod split_sizes;
 mod large_ranges;
+mod loads;
+mod merges;
+mod orders;
 pub mod maintain;
 mod messages;
 mod outsiders;
@@ -60,6 +65,8 @@ mod travel;
 pub use crate::blocking::Blocking;
 pub use config::{CellConfig, DISK_RESERVE_BYTES, Evaluate, LateSender, MakeEvaluator, executors};
 pub use injection::FAULT_MAX;
+pub use loads::MergeLimits;
+pub use merges::MERGE_AFTER;
 pub use programs::ProgramLimits;
 pub use slot::RangeStatus;
 pub(crate) use slot::Slot;
@@ -72,7 +79,7 @@ use crate::{
     injected::{CutPeers, FaultyLog},
     raft::{log::write_synced, network},
     replica::{
-        Counters, Host, Replica, Shared, install,
+        Absorbed, Counters, Host, Replica, Shared, install,
         state::{self, LocalState},
     },
     seam::{LogChange, StoreError},
@@ -123,6 +130,9 @@ pub(crate) struct Inner {
     damage: rebuild::Damage,
     born: Notify,
     births: tokio::sync::Mutex<()>,
+    claims: absorbed::Claims,
+    /// Frozen ranges whose merges are being looked into.
+    thawing: Mutex<BTreeSet<RangeId>>,
     arrivals: Mutex<BTreeMap<RangeId, arrivals::Arrival>>,
     /// Held while replicas without a leader ask for their ranges.
     asking: tokio::sync::Mutex<()>,
@@ -143,6 +153,7 @@ pub(crate) struct Inner {
     disk_used_bytes: AtomicU64,
     last_restart_cause: Mutex<Option<String>>,
     may_sleep: AtomicBool,
+    may_reshape: AtomicBool,
     tasks: Mutex<Vec<JoinHandle<()>>>,
 }
 
@@ -187,6 +198,8 @@ impl Cell {
                 damage: rebuild::Damage::default(),
                 born: Notify::new(),
                 births: tokio::sync::Mutex::default(),
+                claims: absorbed::Claims::default(),
+                thawing: Mutex::default(),
                 arrivals: Mutex::default(),
                 asking: tokio::sync::Mutex::default(),
                 sender: config.sender.clone(),
@@ -205,6 +218,7 @@ impl Cell {
                 disk_used_bytes: AtomicU64::new(0),
                 last_restart_cause: Mutex::default(),
                 may_sleep: AtomicBool::new(false),
+                may_reshape: AtomicBool::new(false),
                 tasks: Mutex::default(),
                 config,
             });
@@ -217,6 +231,7 @@ impl Cell {
                     inner.note_uncleared(removed, span, "they did not read back at the start");
                 }
             }
+            inner.remove_logs_of_absorbed().await?;
             for range in LocalState::list(&*inner.config.state)? {
                 if let Err(e) = inner.load(range).await {
                     tracing::error!(%range, store = %inner.config.store_id, "range is not served: {e}");
@@ -453,8 +468,22 @@ impl Host for Inner {
         self.shared.counters.persists.fetch_add(1, Ordering::Relaxed);
         Box::pin(self.config.blocking.run(move || state.persist()))
     }
-    fn install(&self, range: RangeId, before: kv::Span) -> BoxFuture<'_, Result<LocalState, StoreError>> {
-        Box::pin(self.install_staged(range, Some(before)))
+    fn install(
+        &self,
+        range: RangeId,
+        before: kv::Span,
+        absorbed: Option<RangeId>,
+    ) -> BoxFuture<'_, Result<LocalState, StoreError>> {
+        Box::pin(self.install_staged(range, Some(before), absorbed))
+    }
+    fn stop_frozen(&self, right: RangeDescriptor) -> BoxFuture<'_, Result<Absorbed, StoreError>> {
+        Box::pin(self.stop_for_merge(right))
+    }
+    fn stop_overlapped(&self, range: RangeId) -> BoxFuture<'_, Result<Option<Absorbed>, StoreError>> {
+        Box::pin(self.stop_for_snapshot(range))
+    }
+    fn forget(&self, left: RangeId, right: Absorbed) -> BoxFuture<'_, Result<(), StoreError>> {
+        Box::pin(self.forget_absorbed(left, right))
     }
     fn publish(&self, range: RangeId) {
         self.to_publish.lock().insert(range);

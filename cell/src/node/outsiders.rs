@@ -94,6 +94,7 @@ fn addressed(request: &mut Request) -> Option<&mut Key> {
         Request::AdminTransferLease(r) => Some(&mut r.key),
         Request::AdminChangeReplicas(r) => Some(&mut r.key),
         Request::AdminWish(r) => Some(&mut r.key),
+        Request::Reshape(r) => Some(&mut r.key),
         _ => None,
     }
 }

@@ -4,11 +4,15 @@
 //! A row is replaced only by one of a higher generation. A failure is tried again later. Every new leaseholder publishes
 //! anew, and so does every new leader of a group: a range whose row was lost with the cell that split it is asked for by
 //! nobody, so it gets no leaseholder. A range sleeps only when it is published, so waking it wakes no other.
+//!
+//! A merge leaves the row of a border that is gone, and the range that covers it deletes it. Readers must not count on that, because a
+//! late request may put it back. A frozen range is not published: it may have been absorbed already.
 
 use super::Inner;
 use kv::{
-    BatchRequest, Bytes, Key, KvError, RangeDescriptor, Reply, Request, key,
-    request::{ConditionalPut, Get, Header},
+    BatchRequest, Bytes, Key, KvError, RangeDescriptor, Reply, Request, Span, key,
+    reply::Row,
+    request::{ConditionalPut, Delete, Get, Header, Scan},
 };
 use kv_client::Sender;
 use prost::Message;
@@ -48,7 +52,8 @@ impl Inner {
         let ranges = std::mem::take(&mut *self.to_publish.lock());
         let replicas = ranges.into_iter().filter_map(|range| Some(self.slot(range)?.replica));
         // Any replica's descriptor was true once, and the generation keeps it from replacing a newer one.
-        let due: Vec<_> = replicas.filter(|r| !r.is_published()).map(|r| (r.descriptor(), r)).collect();
+        let mut due: Vec<_> = replicas.filter(|r| !r.is_published()).map(|r| (r.descriptor(), r)).collect();
+        due.retain(|(range, _)| range.frozen.is_none());
 
         let mut rows: Vec<_> = due.iter().map(|(range, _)| (range.meta_key(), range)).collect();
         for (range, _) in &due {
@@ -65,11 +70,47 @@ impl Inner {
             }
         }
 
+        for (range, _) in &due {
+            if self.may_reshape()
+                && !range.is_first()
+                && !failed.contains(&range.id())
+                && let Err(error) = self.remove_covered_rows(sender, range).await
+            {
+                tracing::debug!(range = %range.id(), %error, "old addressing rows are deleted later");
+                failed.insert(range.id());
+            }
+        }
+
         for (range, replica) in due.iter().filter(|(range, _)| !failed.contains(&range.id())) {
             replica.note_published(range.generation);
         }
         self.to_publish.lock().extend(&failed);
         failed.is_empty()
+    }
+
+    /// Deletes the rows of older ranges that end inside `range`.
+    async fn remove_covered_rows(&self, sender: &Arc<dyn Sender>, range: &RangeDescriptor) -> Result<(), KvError> {
+        let header = || Header { timeout_ms: REQUEST_MS, ..self.header() };
+        let span = Span::new(key::next(&key::meta(range.domicile(), &range.span.start)), range.meta_key());
+        let scan = Request::Scan(Scan { span, reverse: false, lock: 0 });
+        let reply = sender.send(BatchRequest::new(header(), [scan])).await?;
+        let Some(Some(Reply::Scan(found))) = reply.replies.into_iter().next().map(|r| r.reply) else {
+            return Err(KvError::bug("a Scan was answered by something else"));
+        };
+
+        for Row { key, value } in found.rows {
+            if !RangeDescriptor::decode(value.clone()).is_ok_and(|other| other.generation < range.generation) {
+                continue;
+            }
+            // A new split may have the same border by now. The first request keeps the second from deleting its row.
+            let is_same = ConditionalPut { key: key.clone(), value: value.clone(), expected: Some(value), sequence: 0 };
+            let requests = [Request::ConditionalPut(is_same), Request::Delete(Delete { key, sequence: 0 })];
+            match sender.send(BatchRequest::new(header(), requests)).await {
+                Ok(_) | Err(KvError::ConditionFailed(_)) => {}
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(())
     }
 
     /// Puts the row unless one of the same or a higher generation is there.

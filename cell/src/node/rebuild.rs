@@ -135,7 +135,11 @@ impl Inner {
             return Err(KvError::bug("a RangeInfo was answered by something else"));
         };
         let now = info.range;
-        if now.id() != known.id() || now.generation < known.generation {
+        if now.id() != known.id() {
+            let retired = self.retire_if_merged(known.id(), &now).await;
+            return retired.map_err(|error| KvError::unavailable(error.to_string()));
+        }
+        if now.generation < known.generation {
             return Err(KvError::unavailable("the answer is older than the damaged replica"));
         }
         self.last_restart_cause.lock().get_or_insert_with(|| damaged.why.clone());

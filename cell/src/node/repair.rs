@@ -56,6 +56,22 @@ struct Held {
     is_witness: bool,
 }
 
+/// The ranges that were merged away, as a newer range that holds their first key shows.
+fn merged_away(held: &[Held]) -> BTreeSet<RangeId> {
+    let mut ranges: Vec<&RangeDescriptor> = held.iter().map(|held| &held.range).collect();
+    ranges.sort_by(|a, b| (&a.span.start, b.generation).cmp(&(&b.span.start, a.generation)));
+
+    let (mut gone, mut open) = (BTreeSet::new(), Vec::<&RangeDescriptor>::new());
+    for range in ranges {
+        open.retain(|earlier| earlier.contains(&range.span.start));
+        if open.iter().any(|other| other.id() != range.id() && other.generation > range.generation) {
+            gone.insert(range.id());
+        }
+        open.push(range);
+    }
+    gone
+}
+
 /// Where the ranges begin whose rows a survivor has. A range that has only a witness left never serves again.
 fn starts(held: &[Held]) -> BTreeSet<Key> {
     held.iter().filter(|held| !held.is_witness).map(|held| held.range.span.start.clone()).collect()
@@ -117,10 +133,14 @@ impl Cell {
     ///
     /// # Errors
     /// Not all were revived. Another survey shows which.
-    pub async fn revive(&self, revivals: Vec<Revival>, survivors: &[u64]) -> Result<(), AdminError> {
+    pub async fn revive(&self, mut revivals: Vec<Revival>, survivors: &[u64]) -> Result<(), AdminError> {
         let slots = revivals.iter().filter_map(|revival| self.inner.slot(RangeId(revival.range_id)));
         let domicile_ids: BTreeSet<u32> = slots.map(|slot| slot.replica.descriptor().domicile_id).collect();
         let held = self.inner.gather_spans(&Vec::from_iter(domicile_ids), survivors).await?;
+
+        // What is left of a merged range goes by itself once its keys are served again (`absorbed`).
+        let alive: BTreeSet<u64> = held.iter().map(|held| held.range.range_id).collect();
+        revivals.retain(|r| alive.contains(&r.range_id) || self.inner.slot(RangeId(r.range_id)).is_none());
 
         let reviving = tokio::spawn(self.inner.clone().revive_all(revivals, starts(&held)));
         reviving.await.map_err(failed)?.map_err(failed)
@@ -208,7 +228,7 @@ impl Inner {
         Ok(Spans { held: self.held_in(&wanted.domicile_ids) }.encode_to_vec().into())
     }
 
-    /// The replicas that all survivors have in some domiciles.
+    /// The replicas that all survivors have in some domiciles, but for those of ranges that were merged away.
     async fn gather_spans(&self, domicile_ids: &[u32], survivors: &[u64]) -> Result<Vec<Held>, AdminError> {
         let (mut held, own) = (self.held_in(domicile_ids), self.config.store_id);
         let here: BTreeSet<u32> = held.iter().map(|held| held.range.domicile_id).collect();
@@ -223,6 +243,9 @@ impl Inner {
         for answer in answers.map_err(|_| failed("a survivor does not answer"))?.map_err(failed)? {
             held.extend(Spans::decode(answer).map_err(failed)?.held);
         }
+
+        let gone = merged_away(&held);
+        held.retain(|held| !gone.contains(&held.range.id()));
         Ok(held)
     }
 
@@ -303,6 +326,18 @@ mod tests {
             ..Default::default()
         };
         Held { range, has_stopped: false, is_witness: false }
+    }
+
+    #[test]
+    fn a_range_is_merged_away_only_if_a_newer_one_has_its_first_key() {
+        let at = |generation, mut held: Held| {
+            held.range.generation = generation;
+            held
+        };
+        assert!(merged_away(&[at(1, held(0, 3)), at(2, held(0, 1)), at(2, held(1, 3))]).is_empty());
+
+        let missed_merge = [at(2, held(0, 1)), at(3, held(1, 3)), at(4, held(0, 3))];
+        assert_eq!(merged_away(&missed_merge), BTreeSet::from([RangeId(1)]));
     }
 
     #[test]

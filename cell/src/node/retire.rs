@@ -64,6 +64,7 @@ impl Inner {
             return Err(StoreError::Refused("the cell is stopping".to_owned()));
         }
 
+        let _claim = self.claims.take(range).await;
         let Some(span) = self.stop_for_good(range, below).await? else { return Ok(()) };
 
         let (state, buried) = (self.config.state.clone(), span.clone());
@@ -108,7 +109,10 @@ impl Inner {
         let (Some(sender), Ok(_one)) = (self.sender(), self.asking.try_lock()) else { return };
         for slot in self.awake_slots() {
             let replica = &slot.replica;
-            if replica.is_followed() || replica.is_asleep() || replica.silent_for() < FORGOTTEN_AFTER {
+            let is_forgotten =
+                !replica.is_followed() && !replica.is_asleep() && replica.silent_for() >= FORGOTTEN_AFTER;
+            // What a merge has left of a range may still be a majority.
+            if !is_forgotten && replica.frozen_for().is_none_or(|time| time < FORGOTTEN_AFTER) {
                 continue;
             }
             let (range, mine) = (replica.descriptor(), replica.replica_id());
@@ -122,6 +126,9 @@ impl Inner {
                 continue;
             };
             let now = info.range;
+            if let Err(error) = self.retire_if_merged(range.id(), &now).await {
+                tracing::error!(range = %range.id(), %error, "the replica of a merged range does not go");
+            }
             let is_member = now.replicas.iter().any(|r| r.replica() == mine);
             if now.range_id == range.range_id
                 && now.generation > range.generation

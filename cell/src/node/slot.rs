@@ -1,10 +1,13 @@
 //! A replica with its evaluator, and what the cell shows of it.
 
 use super::Evaluate;
-use crate::{execute::asks_only, replica::Replica};
-use kv::{BatchReply, BatchRequest, KvError, Lease, RangeDescriptor, ReplicaId, Request, StoreId, Timestamp};
+use crate::{execute::asks_only, load::timed, replica::Replica};
+use kv::{
+    BatchReply, BatchRequest, KvError, Lease, RangeDescriptor, ReplicaId, Request, StoreId, Timestamp,
+    error::ErrorKind,
+};
 use runtime::background::{self, Priority, Urgency};
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 #[derive(Clone)]
 pub(crate) struct Slot {
@@ -18,25 +21,43 @@ impl Slot {
         if !(batch.header.follower_read && (asks_only(&batch) || batch.changes().is_some())) {
             self.replica.note_need();
         }
-        if is_bulk(&batch) {
-            let evaluator = self.evaluator.clone();
-            let priority = match Priority::of_batch(&batch) {
-                Priority::Low => self.replica.priority_of_jobs(),
-                Priority::Usual => Priority::Usual,
-            };
-            let urgency = if batch.is_clean_up() { Urgency::PATIENT } else { Urgency::default() };
-            let work = urgency.scope(priority.drive(async move { evaluator.evaluate(batch).await }));
-            return self.replica.guarded(Box::pin(work)).await?;
-        }
 
-        background::note_short_request();
-        self.replica.guarded(self.evaluator.evaluate(batch)).await?
+        let counted = self.replica.load.begin(&batch);
+        let (reply, busy) = if is_bulk(&batch) {
+            Box::pin(self.evaluate_bulk(batch)).await?
+        } else {
+            background::note_short_request();
+            self.replica.guarded(timed(self.evaluator.evaluate(batch))).await?
+        };
+
+        let is_astray = reply.as_ref().is_err_and(|error| error.kind() == ErrorKind::Reroute);
+        if let Some(work) = counted.filter(|_| !is_astray) {
+            self.replica.load.count(work, busy);
+        }
+        reply
+    }
+
+    /// Also says how long it has computed. A job's time does not count, because a job pauses within its work.
+    async fn evaluate_bulk(
+        &self,
+        batch: BatchRequest,
+    ) -> Result<(Result<BatchReply, KvError>, Duration), KvError> {
+        let (evaluator, is_job) = (self.evaluator.clone(), batch.header.is_background);
+        let priority = match Priority::of_batch(&batch) {
+            Priority::Low => self.replica.priority_of_jobs(),
+            Priority::Usual => Priority::Usual,
+        };
+        let urgency = if batch.is_clean_up() { Urgency::PATIENT } else { Urgency::default() };
+
+        let work = urgency.scope(priority.drive(async move { timed(evaluator.evaluate(batch)).await }));
+        let (reply, busy) = self.replica.guarded(work).await?;
+        Ok((reply, if is_job { Duration::ZERO } else { busy }))
     }
 
     /// Evaluates a batch that may split the range.
     pub(super) async fn administer(&self, batch: BatchRequest) -> Result<BatchReply, KvError> {
-        if let Some(Request::AdminSplit(split)) = batch.requests.first().and_then(|r| r.request.as_ref()) {
-            self.replica.prepare_split(&split.key).await?;
+        if let Some(key) = batch.requests.first().and_then(|r| r.request.as_ref()?.cut_key()) {
+            self.replica.prepare_split(key).await?;
         }
         self.evaluate(batch).await
     }

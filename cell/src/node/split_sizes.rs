@@ -34,6 +34,11 @@ impl SplitSizes {
         SplitSizes { whole_domicile_bytes, ..SplitSizes::default() }
     }
 
+    /// Neighbours are merged up to the size that a split leaves, so that neither undoes the other.
+    pub(super) fn merged_bytes_max(&self) -> u64 {
+        self.range_bytes / 2
+    }
+
     pub(super) fn of(&self, range: &RangeDescriptor) -> u64 {
         let is_whole = range.span == key::domicile_span(range.domicile());
         if is_whole { self.whole_domicile_bytes } else { self.range_bytes }

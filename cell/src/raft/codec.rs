@@ -273,6 +273,8 @@ pub mod kind {
     pub const SPANS: u8 = 14;
     /// Whether a voter misses the leader too, and would vote for the sender: `encode_standing`. One byte, 0 or 1.
     pub const MISSED: u8 = 15;
+    /// Whether the store has two ranges durably as a merge needs them: `node::merges::Pair`. One byte, 0 or 1.
+    pub const READY: u8 = 20;
 }
 
 /// What a message of that kind is for. Of appends [`traffic_of_append`] knows more.

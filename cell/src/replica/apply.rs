@@ -14,7 +14,10 @@ use crate::raft::EntryPayload;
 use crate::raft::{Entry, StoredMembership};
 use kv::{
     Lease, RangeDescriptor, ReplicaDescriptor, ReplicaId, ReplicaKind, Timestamp,
-    command::{COMMAND_VERSION, Change, Command, Keyspace, LeaseChange, Split, WriteBatch, WriteIter},
+    command::{
+        COMMAND_VERSION, Change, Command, Freeze, Keyspace, LeaseChange, Merge, Split, WriteBatch, WriteIter,
+    },
+    descriptor::Frozen,
 };
 use prost::Message;
 use std::sync::Arc;
@@ -65,6 +68,8 @@ pub enum Effect {
     Descriptor(Arc<RangeDescriptor>),
     /// A right half is to be born.
     Split(Box<(Split, LocalState)>),
+    /// This neighbour is absorbed. The wider descriptor follows, and then the new lease.
+    Merge(Box<RangeDescriptor>),
 }
 
 /// A range's applied state as a run of entries changes it.
@@ -95,6 +100,14 @@ impl Run {
             _ => None,
         });
         splits.map(|split| (split.right.id(), split.right.span.clone())).collect()
+    }
+
+    /// The range that it absorbs. There is one at most, because a merge is proposed only when every replica has applied the last.
+    pub(super) fn absorbed(&self) -> Option<RangeDescriptor> {
+        self.effects.iter().find_map(|effect| match effect {
+            Effect::Merge(right) => Some(RangeDescriptor::clone(right)),
+            _ => None,
+        })
     }
 }
 
@@ -158,13 +171,23 @@ impl Applying {
             self.describe(repair.applied_to(&self.descriptor), run);
             return Ok(());
         }
-        let current = c.lease_sequence == self.lease.lease.sequence;
-        if let Some(Change::Lease(change)) = c.change {
-            if current && may_follow(&self.lease.lease, &self.descriptor, &change) {
-                invariants::lease_change(&change, &self.lease.lease).map_err(broken)?;
-                self.lease_change(change, run);
+        let current = c.lease_sequence == self.lease.lease.sequence && self.descriptor.frozen.is_none();
+        match &c.change {
+            Some(Change::Lease(change)) => {
+                if current && may_follow(&self.lease.lease, &self.descriptor, change) {
+                    invariants::lease_change(change, &self.lease.lease).map_err(broken)?;
+                    self.lease_change(change.clone(), run);
+                }
+                return Ok(());
             }
-            return Ok(());
+            Some(Change::Thaw(generation)) => {
+                self.thaw(*generation, run);
+                return Ok(());
+            }
+            Some(Change::Freeze(_) | Change::Merge(_)) if !current => return Ok(()),
+            Some(Change::Freeze(freeze)) => return self.freeze(freeze, run).map_err(broken),
+            Some(Change::Merge(merge)) => return self.merge(merge, run).map_err(broken),
+            Some(Change::Split(_) | Change::Descriptor(_) | Change::Repair(_)) | None => {}
         }
         let place = (c.lease_sequence, c.lease_index);
         if !current || c.lease_index <= self.applied.lease_index {
@@ -233,6 +256,43 @@ impl Applying {
         right.put(&mut run.local);
         run.effects.push(Effect::Split(Box::new((split, right))));
     }
+
+    fn freeze(&mut self, freeze: &Freeze, run: &mut Run) -> Result<(), Violation> {
+        if freeze.generation == self.descriptor.generation {
+            invariants::lease_change(&freeze.lease, &self.lease.lease)?;
+            self.set_frozen(Some(freeze.frozen), run);
+            self.lease_change(freeze.lease.clone(), run);
+        }
+        Ok(())
+    }
+
+    fn thaw(&mut self, generation: u64, run: &mut Run) {
+        if generation == self.descriptor.generation && self.descriptor.frozen.is_some() {
+            self.set_frozen(None, run);
+        }
+    }
+
+    fn set_frozen(&mut self, frozen: Option<Frozen>, run: &mut Run) {
+        let generation = self.descriptor.generation + 1;
+        self.describe(RangeDescriptor { generation, frozen, ..RangeDescriptor::clone(&self.descriptor) }, run);
+    }
+
+    fn merge(&mut self, merge: &Merge, run: &mut Run) -> Result<(), Violation> {
+        if merge.right.frozen != Some(Frozen::of(&self.descriptor)) {
+            return Ok(());
+        }
+        invariants::merge(merge, &self.descriptor, &self.lease.lease)?;
+
+        self.applied.bytes = self.applied.bytes.saturating_add(merge.right_bytes);
+        self.applied.collected_below.forward(merge.right_collected_below);
+        self.note_newest(merge.right_newest);
+        state::remove_rows(&mut run.local, merge.right.id(), state::NEVER_AGAIN);
+        run.effects.push(Effect::Merge(Box::new(merge.right.clone())));
+        self.describe(merge.merged.clone(), run);
+        self.lease_change(merge.lease.clone(), run);
+        Ok(())
+    }
+
     /// Ends a run: all of it is one write.
     pub fn finish(&self, mut run: Run) -> (Vec<WriteBatch>, Vec<Effect>) {
         state::put_applied(&mut run.local, self.descriptor.id(), &self.applied);
@@ -285,6 +345,8 @@ mod tests {
             next_replica_id: 14,
             domicile_id: 16,
             wishes: None,
+            end_made_at: 0,
+            frozen: None,
         }
     }
     fn t(n: u64) -> Timestamp {
@@ -391,6 +453,60 @@ mod tests {
         assert_eq!((born.lease.read_summary, born.applied.bytes, a.applied.bytes), (t(15), 400, 600));
         assert_eq!(born.applied.log_id(), log_id(1, 22, 10));
         assert_eq!(a.descriptor.span.end, "m");
+    }
+
+    fn given(lease: Lease) -> LeaseChange {
+        LeaseChange { read_summary: Some(lease.start), lease, transfer: true }
+    }
+
+    #[test]
+    fn a_frozen_range_applies_nothing_until_it_thaws() {
+        let mut a = applying();
+        give(&mut a, 11, command(0, 0, change(lease(1, 11, 10, 20), false))).unwrap();
+        let freeze = Freeze { generation: 1, frozen: Frozen::default(), lease: given(lease(2, 11, 15, 16)) };
+        give(&mut a, 12, command(1, 0, Some(Change::Freeze(Box::new(freeze))))).unwrap();
+
+        let late = [
+            command(1, 1, None),
+            command(2, 2, None),
+            command(2, 0, change(lease(3, 12, 30, 40), false)),
+            command(2, 0, Some(Change::Thaw(1))),
+        ];
+        for dropped in late {
+            assert_eq!(give(&mut a, 13, dropped).unwrap().0.len(), 1, "only the applied state");
+            assert!(a.descriptor.frozen.is_some() && a.lease.lease.sequence == 2);
+        }
+
+        give(&mut a, 14, command(0, 0, Some(Change::Thaw(2)))).unwrap();
+        give(&mut a, 15, command(2, 0, change(lease(3, 12, 30, 40), false))).unwrap();
+        assert_eq!((a.descriptor.frozen, a.descriptor.generation, a.lease.lease.sequence), (None, 3, 3));
+    }
+
+    #[test]
+    fn only_the_generation_for_which_a_neighbour_is_frozen_absorbs_it() {
+        let merge_at = |left_generation| {
+            let frozen = Some(Frozen { left_id: 7, left_generation });
+            let span = Span::new("z", "zz");
+            let right = RangeDescriptor { range_id: 8, generation: 5, span, frozen, ..range() };
+            let merge = Merge {
+                merged: range().merged_with(&right),
+                right,
+                lease: given(lease(9, 11, 15, 30)),
+                right_bytes: 24,
+                right_collected_below: t(3),
+                right_newest: Timestamp::MAX,
+            };
+            command(1, 0, Some(Change::Merge(Box::new(merge))))
+        };
+        let mut a = applying();
+        give(&mut a, 11, command(0, 0, change(lease(1, 11, 10, 20), false))).unwrap();
+        assert!(give(&mut a, 12, merge_at(0)).unwrap().1.is_empty());
+
+        let (_, effects) = give(&mut a, 13, merge_at(1)).unwrap();
+        assert!(matches!(effects[..], [Effect::Merge(_), Effect::Descriptor(_), Effect::Lease(_)]));
+        assert_eq!((&a.descriptor.span, a.descriptor.generation), (&Span::new("a", "zz"), 6));
+        assert_eq!((a.applied.bytes, a.applied.collected_below), (1_024, t(3)));
+        assert_eq!(a.applied.newest, Some(Timestamp::MAX));
     }
 
     #[test]

@@ -149,7 +149,7 @@ mod tests {
         let range = RangeDescriptor { range_id: 7, span: span.clone(), replicas, ..Default::default() };
         let head = LocalState::new(range, ReplicaId(4), Default::default(), Timestamp::ZERO, 0);
         install::stage(&state, RangeId(7), 0, &head.encode_head()).unwrap();
-        install::install(&state, RangeId(7), 1, Some(span.clone())).unwrap();
+        install::install(&state, RangeId(7), 1, Some(span.clone()), None).unwrap();
         assert_eq!(versions(), 0);
 
         state.write(&[&store(&state, &block, &span).unwrap().unwrap()]).unwrap();

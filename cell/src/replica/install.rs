@@ -72,7 +72,8 @@ pub fn staged_head(store: &dyn StateStore, range: RangeId) -> Result<LocalState,
     LocalState::decode_head(head.ok_or_else(|| corrupt("staged snapshot", "it has no head"))?)
 }
 
-/// Puts a staged snapshot of `parts` parts in the place of what the range held `before`, and makes it durable.
+/// Puts a staged snapshot of `parts` parts in the place of what the range held `before`, and makes it durable. If the snapshot has
+/// `absorbed` a neighbour, `before` includes that one's span, and its replica ends by the write that begins the installation.
 ///
 /// # Errors
 /// The store failed.
@@ -81,6 +82,7 @@ pub fn install(
     range: RangeId,
     parts: u32,
     before: Option<Span>,
+    absorbed: Option<RangeId>,
 ) -> Result<LocalState, StoreError> {
     // A marker without its parts would fail every later start.
     staged_head(store, range)?;
@@ -90,6 +92,10 @@ pub fn install(
     batch.put(Keyspace::Local, &row(range, TAG_INSTALL), &install.encode_to_vec());
     if let Some(before) = &install.before {
         super::blocks::note_replaced(store, range, before, &mut batch)?;
+    }
+    if let Some(right) = absorbed {
+        state::remove_rows(&mut batch, right, state::NEVER_AGAIN);
+        batch.delete(Keyspace::Local, &row(right, TAG_INSTALL));
     }
     store.write(&[&batch])?;
     finish_install(store, range, &install)
@@ -246,6 +252,8 @@ mod tests {
             next_replica_id: 5,
             domicile_id: 1,
             wishes: None,
+            end_made_at: 0,
+            frozen: None,
         };
         LocalState::new(descriptor, ReplicaId(4), LeaseState::default(), Timestamp::ZERO, 9)
     }
@@ -279,13 +287,13 @@ mod tests {
     fn a_snapshot_replaces_the_range_whatever_a_crash_leaves() {
         let before = range("x").descriptor.span;
         let (whole, mut survived) = (staged_store(), 0);
-        install(&whole, RangeId(7), 2, Some(before.clone())).unwrap();
+        install(&whole, RangeId(7), 2, Some(before.clone()), None).unwrap();
         assert_eq!(keys(&whole), ["a=old", "d=new", "y=old"]);
         for kept in 0.. {
             // Everything was written, nothing synced: the first `kept` writes are there by luck.
             let store = staged_store();
             store.set_skip_sync(true);
-            install(&store, RangeId(7), 2, Some(before.clone())).unwrap();
+            install(&store, RangeId(7), 2, Some(before.clone()), None).unwrap();
             let all = store.unpersisted();
             store.crash_keeping(kept);
             store.set_skip_sync(false);
@@ -309,10 +317,31 @@ mod tests {
     }
 
     #[test]
+    fn an_absorbed_neighbour_goes_with_the_installation_or_stays_whole() {
+        for kept in 0..8 {
+            let (store, mut rows, mut right) = (staged_store(), WriteBatch::default(), range("x"));
+            (right.descriptor.range_id, right.descriptor.span.start) = (8, "d".into());
+            right.put(&mut rows);
+            store.write(&[&rows]).unwrap();
+            store.persist().unwrap();
+
+            store.set_skip_sync(true);
+            install(&store, RangeId(7), 2, Some(Span::new("b", "x")), Some(RangeId(8))).unwrap();
+            store.crash_keeping(kept);
+            store.set_skip_sync(false);
+            recover(&store).unwrap();
+
+            let stays = LocalState::exists(&store, RangeId(8)).unwrap();
+            assert_eq!((stays, state::is_gone(&store, RangeId(8)).unwrap()), (kept == 0, kept > 0));
+            assert_eq!(keys(&store).contains(&"n=old".to_owned()), stays);
+        }
+    }
+
+    #[test]
     fn a_discarded_snapshot_is_not_begun() {
         let store = staged_store();
         discard(&store, RangeId(7)).unwrap();
-        assert!(install(&store, RangeId(7), 2, Some(range("x").descriptor.span)).is_err());
+        assert!(install(&store, RangeId(7), 2, Some(range("x").descriptor.span), None).is_err());
 
         recover(&store).unwrap();
         assert_eq!(keys(&store).len(), 5);

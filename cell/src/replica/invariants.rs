@@ -11,7 +11,7 @@ use super::{apply::Applying, state::AppliedState};
 use crate::raft::LogId;
 use kv::{
     Bytes, Lease, RangeDescriptor, Span, TxnId,
-    command::{Change, Command, Keyspace, LeaseChange, WriteIter},
+    command::{Change, Command, Keyspace, LeaseChange, Merge, WriteIter},
     mvcc::{self, LockRecord},
 };
 
@@ -47,18 +47,53 @@ pub(super) fn before_propose(
         return Ok(());
     }
 
-    if let Some(Change::Lease(change)) = &proposed.change {
-        let closed = applied.closed;
-        require!(
-            !change.transfer || change.read_summary.is_some_and(|summary| summary >= closed),
-            "a lease is transferred without the closed timestamp {closed}"
-        );
-        return lease_change(change, lease);
+    match &proposed.change {
+        Some(Change::Lease(change)) => keeps_closed(change, applied).and(lease_change(change, lease)),
+        Some(Change::Freeze(freeze)) => {
+            keeps_closed(&freeze.lease, applied).and(lease_change(&freeze.lease, lease))
+        }
+        Some(Change::Merge(proposed)) => keeps_closed(&proposed.lease, applied).and(merge(proposed, range, lease)),
+        Some(Change::Thaw(_)) => Ok(()),
+        Some(Change::Split(_) | Change::Descriptor(_) | Change::Repair(_)) | None => {
+            let (index, last) = (proposed.lease_index, applied.lease_index);
+            require!(index > last, "lease index {index} is given out after {last} was applied");
+            command(proposed, range)
+        }
     }
+}
 
-    let (index, last) = (proposed.lease_index, applied.lease_index);
-    require!(index > last, "lease index {index} is given out after {last} was applied");
-    command(proposed, range)
+fn keeps_closed(change: &LeaseChange, applied: &AppliedState) -> Result<(), Violation> {
+    let closed = applied.closed;
+    require!(
+        !change.transfer || change.read_summary.is_some_and(|summary| summary >= closed),
+        "a lease is transferred without the closed timestamp {closed}"
+    );
+    Ok(())
+}
+
+/// Checks a merge against the range that absorbs, and its lease.
+pub(super) fn merge(merge: &Merge, range: &RangeDescriptor, current: &Lease) -> Result<(), Violation> {
+    let (merged, right, new) = (&merge.merged, &merge.right, &merge.lease.lease);
+    require!(
+        merged.span.start == range.span.start
+            && range.span.end == right.span.start
+            && right.span.end == merged.span.end,
+        "the ranges of a merge do not add up to the merged one"
+    );
+    require!(
+        merged.id() == range.id() && merged.replicas == range.replicas && range.lies_as(right),
+        "the ranges of a merge have other replicas than the merged one"
+    );
+    require!(
+        merged.generation > range.generation.max(right.generation),
+        "a merge does not raise the generation"
+    );
+    require!(
+        new.sequence > current.sequence && new.store_id == current.store_id,
+        "the lease of a merge does not follow lease {}",
+        current.sequence
+    );
+    Ok(())
 }
 
 /// Checks a new lease against the one that it replaces.
@@ -100,6 +135,7 @@ pub(super) fn command(command: &Command, range: &RangeDescriptor) -> Result<(), 
             require!(new.next_replica_id >= range.next_replica_id, "replica ids would be used again");
         }
         Some(Change::Descriptor(_) | Change::Lease(_) | Change::Repair(_)) | None => {}
+        Some(Change::Freeze(_) | Change::Thaw(_) | Change::Merge(_)) => {}
     }
     if command.is_compressed { Ok(()) } else { writes(&command.writes, &range.span) }
 }
@@ -158,7 +194,12 @@ pub(super) fn advances(before: &Applying, after: &Applying) -> Result<(), Violat
     keeps("lease index", before.applied.lease_index, after.applied.lease_index)?;
     keeps("closed timestamp", before.applied.closed, after.applied.closed)?;
     keeps("collection threshold", before.applied.collected_below, after.applied.collected_below)?;
-    require!(before.descriptor.span.contains_span(&after.descriptor.span), "the range has grown");
+
+    let (old, new) = (&before.descriptor, &after.descriptor);
+    let may_have_merged = new.span.start == old.span.start
+        && new.generation > old.generation
+        && after.lease.lease.sequence > before.lease.lease.sequence;
+    require!(old.span.contains_span(&new.span) || may_have_merged, "the range has grown");
     Ok(())
 }
 

@@ -14,7 +14,7 @@ use crate::raft::{self, Group, Instant as _, WatchReceiver};
 use kv::{
     DomicileId, KvError, Lease, ReplicaDescriptor, StoreId, Timestamp,
     command::{COMMAND_VERSION, Change, Command, LeaseChange},
-    error::Message,
+    error::{Message, RangeMismatch},
 };
 use runtime::clock::ClockFault;
 use std::{
@@ -114,6 +114,10 @@ impl Replica {
         loop {
             if let Some(fault) = self.fault() {
                 return Err(self.stopped(fault));
+            }
+            if self.is_frozen() {
+                // The sender goes back to the addressing rows, and blames no cell.
+                return Err(KvError::RangeMismatch(RangeMismatch { ranges: Vec::new() }));
             }
             if self.is_leaving() || self.is_witness {
                 return self.look_at_lease(at);
@@ -221,11 +225,20 @@ impl Replica {
         if new && !change.transfer {
             self.asked.lock().push(change.lease.start);
         }
+        let is_applied = self.ask_for(before, Change::Lease(change)).await?;
+        if is_applied && !new {
+            self.shared.counters.leases_extended.fetch_add(1, Ordering::Relaxed);
+        }
+        Ok(is_applied)
+    }
+
+    /// As `ask`, for any command that has no lease index.
+    pub(super) async fn ask_for(&self, before: &Lease, change: Change) -> Result<bool, KvError> {
         let command = Command {
             version: COMMAND_VERSION,
             range_id: self.range_id.0,
             lease_sequence: before.sequence,
-            change: Some(Change::Lease(change)),
+            change: Some(change),
             ..Default::default()
         };
         let taken = match self.hand_over(&command).await {
@@ -237,15 +250,7 @@ impl Replica {
                 return Err(KvError::NotServing(Message::new(text)));
             }
         };
-        match tokio::time::timeout(COMMAND_WAIT, taken).await {
-            Ok(Taken::Applied) => {
-                if !new {
-                    self.shared.counters.leases_extended.fetch_add(1, Ordering::Relaxed);
-                }
-                Ok(true)
-            }
-            Ok(Taken::NotLeader | Taken::Forgotten) | Err(_) => Ok(false),
-        }
+        Ok(matches!(tokio::time::timeout(COMMAND_WAIT, taken).await, Ok(Taken::Applied)))
     }
     pub(super) async fn elect(&self) {
         if let Some(raft) = self.raft().filter(|r| Group::of(r).may_lead(self.replica_id.0)) {
@@ -348,6 +353,17 @@ impl Replica {
     }
     /// Replaces the lease that is held here by one of `to`, or by one that has ended.
     async fn pass_lease(&self, to: Option<&ReplicaDescriptor>) -> Result<(), KvError> {
+        self.replace_lease(|lease: &Lease, summary: Timestamp| Change::Lease(self.passed(lease, summary, to)))
+            .await?;
+        self.shared.counters.leases_transferred.fetch_add(1, Ordering::Relaxed);
+        Ok(())
+    }
+
+    /// Ends the use of the lease that is held here, and proposes what `command` makes of it and of the summary of its reads.
+    pub(super) async fn replace_lease(
+        &self,
+        command: impl FnOnce(&Lease, Timestamp) -> Change,
+    ) -> Result<(), KvError> {
         let _one = self.acquiring.lock().await;
         let lease = self.look_at_lease(Timestamp::ZERO)?;
         let summary = {
@@ -356,6 +372,20 @@ impl Replica {
             self.giving.store(lease.sequence, Ordering::Release);
             self.concurrency.read_summary()
         };
+
+        self.ask_for(&lease, command(&lease, summary)).await?;
+        if self.lease().sequence <= lease.sequence {
+            // Undecided: the lease stays blocked until it has expired, for the transfer may still be applied.
+            return Err(KvError::unavailable(format!(
+                "the lease of range {} was not given over in time",
+                self.range_id
+            )));
+        }
+        Ok(())
+    }
+
+    /// What follows `lease`: one of `to`, or one that has ended.
+    pub(super) fn passed(&self, lease: &Lease, summary: Timestamp, to: Option<&ReplicaDescriptor>) -> LeaseChange {
         let start = self.shared.clock.now().to_timestamp().max(lease.start.next());
         let given = Lease {
             sequence: lease.sequence + 1,
@@ -369,16 +399,7 @@ impl Replica {
             },
             kind: 0,
         };
-        self.ask(&lease, LeaseChange { lease: given, read_summary: Some(summary), transfer: true }).await?;
-        if self.lease().sequence <= lease.sequence {
-            // Undecided: the lease stays blocked until it has expired, for the transfer may still be applied.
-            return Err(KvError::unavailable(format!(
-                "the lease of range {} was not given over in time",
-                self.range_id
-            )));
-        }
-        self.shared.counters.leases_transferred.fetch_add(1, Ordering::Relaxed);
-        Ok(())
+        LeaseChange { lease: given, read_summary: Some(summary), transfer: true }
     }
 
     /// Whether a lease has certainly begun after this process did.

@@ -90,7 +90,7 @@ impl Replica {
     ///
     /// # Errors
     /// `Unavailable` if it has changed since: what was decided by it holds no more.
-    async fn describe(
+    pub(super) async fn describe(
         &self,
         lease: &Lease,
         from: &RangeDescriptor,

@@ -20,6 +20,7 @@ mod missed;
 pub mod lease;
 mod quorum;
 pub mod members;
+mod merge;
 pub mod proposals;
 pub mod propose;
 pub mod range_replica;
@@ -38,6 +39,7 @@ use crate::{
     blocking::{Blocking, StateWriter},
     concurrency::Concurrency,
     injected::{self, FaultKind, InjectedFaults},
+    load::Meter,
     panics,
     raft::{
         self, Entry, LogId, Raft, StoredMembership,
@@ -145,6 +147,9 @@ pub struct Counters {
     pub leases_transferred: AtomicU64,
     pub early_elections: AtomicU64,
     pub splits: AtomicU64,
+    pub splits_by_load: AtomicU64,
+    pub merges: AtomicU64,
+    pub merges_given_up: AtomicU64,
     pub snapshots_installed: AtomicU64,
     pub versions_collected: AtomicU64,
     /// Reads that a replica served by its closed timestamp.
@@ -173,6 +178,12 @@ pub struct Counters {
     pub columnar_segments_lost: AtomicU64,
 }
 
+/// A frozen replica that was stopped to be absorbed. Nobody starts or removes it while this lives.
+pub struct Absorbed {
+    pub(crate) range: RangeDescriptor,
+    pub(crate) _claim: tokio::sync::OwnedMutexGuard<()>,
+}
+
 /// The cell, as its replicas see it.
 pub trait Host: Send + Sync {
     /// A right half was written by the apply of a split (rows synced): start its replica. Idempotent.
@@ -192,7 +203,18 @@ pub trait Host: Send + Sync {
     /// The past of the range is read, or its leaseholder closes ahead of time: see `node::closing`.
     fn close(&self, range: RangeId);
     /// Puts the range's staged snapshot in the place of what the replica held before, off the runtime's threads.
-    fn install(&self, range: RangeId, before: Span) -> BoxFuture<'_, Result<LocalState, StoreError>>;
+    fn install(
+        &self,
+        range: RangeId,
+        before: Span,
+        absorbed: Option<RangeId>,
+    ) -> BoxFuture<'_, Result<LocalState, StoreError>>;
+    /// Stops the replica that a merge absorbs. It fails unless that one has sound rows, and is frozen as `right` says.
+    fn stop_frozen(&self, right: RangeDescriptor) -> BoxFuture<'_, Result<Absorbed, StoreError>>;
+    /// Stops the frozen neighbour over which the range's staged snapshot reaches, if there is one.
+    fn stop_overlapped(&self, range: RangeId) -> BoxFuture<'_, Result<Option<Absorbed>, StoreError>>;
+    /// Removes what is left of a replica whose tombstone is written, and whose span `left` shows.
+    fn forget(&self, left: RangeId, right: Absorbed) -> BoxFuture<'_, Result<(), StoreError>>;
 }
 
 impl Shared {
@@ -337,6 +359,9 @@ pub struct Replica {
     pub(crate) tending: tokio::sync::Mutex<()>,
     /// The size of the right half of a split that is about to take its latches.
     measured: Mutex<Option<split::Measured>>,
+    pub(crate) load: Meter,
+    /// The generation of the last freeze that the maintenance has seen, and when it first did.
+    frozen_since: Mutex<Option<(u64, tokio::time::Instant)>>,
 }
 
 impl Replica {
@@ -420,6 +445,8 @@ impl Replica {
             probed: Mutex::default(),
             tending: tokio::sync::Mutex::default(),
             measured: Mutex::default(),
+            load: Meter::default(),
+            frozen_since: Mutex::default(),
             shared,
         }))
     }
@@ -576,6 +603,10 @@ impl Replica {
         let Some(last) = entries.last().map(RaftEntry::log_id) else { return Ok(()) };
         let count = entries.len() as u64;
         let (next, mut run) = self.judge(entries, priority).await.map_err(|e| self.apply_failed(e))?;
+        let absorbed = match run.absorbed() {
+            Some(right) => Some(self.host()?.stop_frozen(right).await.map_err(|e| self.apply_failed(e))?),
+            None => None,
+        };
         self.note_in_trail(&next, &run);
         if self.is_witness {
             run.batches.clear();
@@ -597,21 +628,25 @@ impl Replica {
             self.shared.unstarted.lock().extend(right_halves);
 
             // The right half's rows must be durable before its log says anything (DESIGN 4).
-            let host = self.shared.host().ok_or_else(|| io::Error::other("the cell is gone"))?;
-            host.persist().await.map_err(io_error)?;
+            self.host()?.persist().await.map_err(io_error)?;
         }
 
         *self.applying.lock() = next.clone();
         for effect in effects {
             self.carry_out(effect, &next).await?;
         }
-        let mut shown = self.shown.write();
-        shown.applied = next.applied;
-        drop(shown);
+        self.shown.write().applied = next.applied;
+        if let Some(right) = absorbed {
+            self.host()?.forget(self.range_id, right).await.map_err(io_error)?;
+        }
         tracing::trace!(range = %self.range_id, %last, "applied");
         self.shared.counters.entries_applied.fetch_add(count, Ordering::Relaxed);
         self.shared.counters.runs_applied.fetch_add(1, Ordering::Relaxed);
         Ok(())
+    }
+
+    fn host(&self) -> io::Result<Arc<dyn Host>> {
+        self.shared.host().ok_or_else(|| io::Error::other("the cell is gone"))
     }
 
     fn note_in_trail(&self, next: &Applying, run: &Run) {
@@ -664,6 +699,12 @@ impl Replica {
                 self.publish();
             }
             Effect::Split(split) => self.split_applied(split.0, split.1).await?,
+            Effect::Merge(_) => {
+                // The trail lacks the neighbour's versions, and its locks in memory were its leaseholder's.
+                self.trail.reset(now.applied.newest_under(&now.lease.lease));
+                self.concurrency.on_locks_lost();
+                self.shared.counters.merges.fetch_add(1, Ordering::Relaxed);
+            }
         }
         Ok(())
     }
@@ -691,7 +732,7 @@ impl Replica {
             found
         };
         // A lease given by another may be from before a restart, with reads that this process has forgotten.
-        let granted = mine && (asked || self.is_of_this_process(&lease));
+        let granted = mine && (asked || self.is_of_this_process(&lease)) && !self.is_frozen();
         let held = self.granted.swap(0, Ordering::AcqRel) > 0;
         if granted {
             let summary = (!read_summary.is_zero()).then_some(read_summary);
@@ -705,6 +746,9 @@ impl Replica {
             let just_now = lease.start < before.expiration.add_ns(LEASE.as_nanos() as u64) && !has_slept;
             if before.sequence > 0 && !held && just_now {
                 self.concurrency.on_locks_lost();
+            }
+            if before.store_id != lease.store_id {
+                self.load.restart();
             }
             self.order_floor.fetch_max(lease_index + 1, Ordering::AcqRel);
             self.shared.counters.leases_acquired.fetch_add(1, Ordering::Relaxed);
@@ -725,7 +769,8 @@ impl Replica {
         self.proposals.decide_below(sequence);
     }
     async fn split_applied(&self, split: Split, right: LocalState) -> io::Result<()> {
-        let host = self.shared.host().ok_or_else(|| io::Error::other("the cell is gone"))?;
+        let host = self.host()?;
+        self.load.restart();
         let concurrency = self.concurrency.on_split(&split, right.applied.closed);
         let lead = right.replica_on(self.shared.store_id).is_some_and(|r| r.0 == split.right_leader);
         let granted = self.granted.load(Ordering::Acquire) > 0;

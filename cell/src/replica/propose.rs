@@ -53,6 +53,7 @@ fn is_urgent_for_followers(command: &Command) -> bool {
     match &command.change {
         Some(Change::Lease(change)) => change.transfer,
         Some(Change::Split(_) | Change::Descriptor(_) | Change::Repair(_)) => true,
+        Some(Change::Freeze(_) | Change::Thaw(_) | Change::Merge(_)) => true,
         None => false,
     }
 }

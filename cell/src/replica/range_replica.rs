@@ -111,7 +111,10 @@ impl RangeReplica for Replica {
         if blocks.is_empty() { proposing.await } else { Box::pin(self.draft_beside(blocks, proposing)).await }
     }
     async fn admin_split(&self, lease: &Lease, key: &[u8]) -> Result<(), KvError> {
-        self.split_at(lease, key).await
+        self.split_at(lease, key, None).await
+    }
+    async fn cut_until(&self, lease: &Lease, key: &[u8], until: Timestamp) -> Result<(), KvError> {
+        self.split_at(lease, key, Some(until)).await
     }
     async fn transfer_lease(&self, target: StoreId) -> Result<(), KvError> {
         self.check_stand_in(target)?;

@@ -122,10 +122,15 @@ impl Replica {
     }
     /// See `Apply::install`. Called by the state machine, so nothing is applied meanwhile.
     pub(super) async fn install_staged(&self, at: Option<LogId>) -> io::Result<()> {
-        let host = self.shared.host().ok_or_else(|| io::Error::other("the cell is gone"))?;
+        let host = self.host()?;
         self.end_reads();
-        let before = self.descriptor().span.clone();
-        let local = host.install(self.range_id, before).await.map_err(io_error)?;
+        let mut before = self.descriptor().span.clone();
+        let absorbed = host.stop_overlapped(self.range_id).await.map_err(io_error)?;
+        if let Some(right) = &absorbed {
+            before.end = before.end.max(right.range.span.end.clone());
+        }
+        let absorbed_id = absorbed.as_ref().map(|right| right.range.id());
+        let local = host.install(self.range_id, before, absorbed_id).await.map_err(io_error)?;
         if Some(local.applied.log_id()) != at {
             return Err(io::Error::other("another snapshot was staged than the group was told of"));
         }
@@ -146,6 +151,9 @@ impl Replica {
         // What was proposed here may be in the snapshot or not.
         self.proposals.abandon();
         self.shared.counters.snapshots_installed.fetch_add(1, Ordering::Relaxed);
-        Ok(())
+        match absorbed {
+            Some(right) => host.forget(self.range_id, right).await.map_err(io_error),
+            None => Ok(()),
+        }
     }
 }

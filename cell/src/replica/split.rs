@@ -221,10 +221,16 @@ impl Replica {
     }
 
     /// See `RangeReplica::admin_split`.
-    pub(super) async fn split_at(&self, lease: &Lease, at: &[u8]) -> Result<(), KvError> {
+    pub(super) async fn split_at(
+        &self,
+        lease: &Lease,
+        at: &[u8],
+        kept_until: Option<Timestamp>,
+    ) -> Result<(), KvError> {
         let range = self.descriptor();
         if range.span.start == at {
-            return Ok(()); // a repeated request
+            let is_by_hand = kept_until != Some(Timestamp::ZERO);
+            return if is_by_hand { self.keep_cut(lease, kept_until).await } else { Ok(()) };
         }
         if let Some(why) = refuse(&range, at) {
             return Err(KvError::invalid(why));
@@ -254,7 +260,7 @@ impl Replica {
 
         let mut left = (*range).clone();
         left.generation += 1;
-        left.span.end = right_span.start.clone();
+        (left.span.end, left.end_made_at) = (right_span.start.clone(), left.generation);
         // Replica ids are per range; the right half's begin anew, above 0 and apart from any store id by chance only.
         let replicas: Vec<ReplicaDescriptor> = range
             .replicas
@@ -272,8 +278,10 @@ impl Replica {
             replicas,
             domicile_id: range.domicile_id,
             wishes: range.wishes.clone(),
+            end_made_at: range.end_made_at,
+            frozen: None,
         };
-        right.edit_wishes(|wishes| wishes.kept_until = None);
+        right.edit_wishes(|wishes| wishes.kept_until = kept_until.filter(|_| !range.is_first()));
         let read_summary = self.concurrency.read_summary();
         let split = Split { left, right, read_summary, right_leader, right_bytes };
         self.propose_command(lease, locks, Some(Change::Split(split))).await?;

@@ -141,6 +141,17 @@ pub struct Tombstone {
     pub next_replica_id: u64,
 }
 
+/// In the tombstone of a range that was merged into its neighbour.
+pub const NEVER_AGAIN: u64 = u64::MAX;
+
+/// Whether a range has ended for good.
+///
+/// # Errors
+/// The store is corrupt.
+pub fn is_gone(reader: &dyn StateReader, range: RangeId) -> Result<bool, StoreError> {
+    Ok(tombstone(reader, range)?.is_some_and(|tombstone| tombstone.next_replica_id == NEVER_AGAIN))
+}
+
 /// How a range comes to a store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Birth {

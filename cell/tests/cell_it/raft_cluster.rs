@@ -200,6 +200,8 @@ pub fn first_range() -> RangeDescriptor {
         next_replica_id: 14,
         domicile_id: DomicileId::SYSTEM.0,
         wishes: None,
+        end_made_at: 0,
+        frozen: None,
     }
 }
 

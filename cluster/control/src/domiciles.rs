@@ -78,6 +78,8 @@ fn first_range(range_id: u64, domicile: DomicileId, stores: &[StoreId]) -> Range
         next_replica_id: stores.len() as u64 + 1,
         domicile_id: domicile.0,
         wishes: None,
+        end_made_at: 0,
+        frozen: None,
     }
 }
 

@@ -409,6 +409,8 @@ mod tests {
             next_replica_id: 4,
             domicile_id: 1,
             wishes: None,
+            end_made_at: 0,
+            frozen: None,
         };
         View::new(
             cells,

@@ -4,7 +4,7 @@
 //! WriteBatch bytes:  op*   op = keyspace u8 | delete bit 0x80, key length u32 LE, key, [value length u32 LE, value]
 //! ```
 
-use crate::{Bytes, DecodeError, Lease, RangeDescriptor, ReplicaDescriptor, Timestamp};
+use crate::{Bytes, DecodeError, Lease, RangeDescriptor, ReplicaDescriptor, Timestamp, descriptor::Frozen};
 
 /// Version of the command's format that this build proposes.
 pub const COMMAND_VERSION: u32 = 1;
@@ -176,7 +176,7 @@ pub struct Command {
     /// Flat form of [`WriteBatch`].
     #[prost(bytes = "bytes", tag = "6")]
     pub writes: Bytes,
-    #[prost(oneof = "Change", tags = "7,8,9,720")]
+    #[prost(oneof = "Change", tags = "7,8,9,720,840,841,842")]
     pub change: Option<Change>,
     /// Bytes that the range gained (negative: lost), an estimate for splits.
     #[prost(sint64, tag = "10")]
@@ -210,6 +210,47 @@ pub enum Change {
     /// Since release 0.9.
     #[prost(message, tag = "720")]
     Repair(Repair),
+    /// Since release 0.9, as the next two.
+    #[prost(message, tag = "840")]
+    Freeze(Box<Freeze>),
+    /// Ends the freeze of the descriptor of this generation. The leader of the group proposes it, without a lease.
+    #[prost(uint64, tag = "841")]
+    Thaw(u64),
+    #[prost(message, tag = "842")]
+    Merge(Box<Merge>),
+}
+
+/// Stops a range for its merge. Until it thaws, apply drops every command but a repair, so its rows and its lease stay as they are.
+#[derive(Clone, PartialEq, Eq, Hash, prost::Message)]
+pub struct Freeze {
+    /// Apply drops the command at any other.
+    #[prost(uint64, tag = "1")]
+    pub generation: u64,
+    #[prost(message, required, tag = "2")]
+    pub frozen: Frozen,
+    /// To a lease that has ended, above all that the range has served or closed.
+    #[prost(message, required, tag = "3")]
+    pub lease: LeaseChange,
+}
+
+/// Widens a range over its frozen right neighbour, whose replicas end by the same apply. No row moves.
+#[derive(Clone, PartialEq, Eq, Hash, prost::Message)]
+pub struct Merge {
+    #[prost(message, required, tag = "1")]
+    pub merged: RangeDescriptor,
+    /// Apply drops the command unless this is frozen for the range as it is.
+    #[prost(message, required, tag = "2")]
+    pub right: RangeDescriptor,
+    /// The holder's next lease. Its summary is above all that either range has served or closed.
+    #[prost(message, required, tag = "3")]
+    pub lease: LeaseChange,
+    #[prost(uint64, tag = "4")]
+    pub right_bytes: u64,
+    #[prost(message, required, tag = "5")]
+    pub right_collected_below: Timestamp,
+    /// No version of the right range lies above it.
+    #[prost(message, required, tag = "6")]
+    pub right_newest: Timestamp,
 }
 
 /// Gives a range that has lost its majority other replicas. No leaseholder proposes it, and it is applied under any lease.

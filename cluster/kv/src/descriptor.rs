@@ -1,8 +1,10 @@
 //! What is known of a range, a cell and a domicile. A range's own descriptor is the authority; meta rows are hints.
 
+pub mod load;
 pub mod wishes;
 
 use crate::{DomicileId, Key, RangeId, ReplicaId, Span, StoreId, Timestamp, key};
+use load::CellLoad;
 use std::fmt;
 use wishes::{ColumnarWish, Wishes};
 
@@ -159,6 +161,38 @@ pub struct RangeDescriptor {
     /// Absent while there is none. Since release 0.9.
     #[prost(message, optional, boxed, tag = "800")]
     pub wishes: Option<Box<Wishes>>,
+    /// The generation at which a split made its end; 0: none did, or one of an older release. It tells a border that has lasted from one that
+    /// was merged away and made again. Since release 0.9.
+    #[prost(uint64, tag = "840")]
+    pub end_made_at: u64,
+    /// It serves nothing, because it is about to be merged. Since release 0.9.
+    #[prost(message, optional, tag = "841")]
+    pub frozen: Option<Frozen>,
+}
+
+/// The merge for which a range is frozen. Only this generation of its left neighbour can absorb it, so the neighbour's log decides.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, prost::Message)]
+pub struct Frozen {
+    #[prost(uint64, tag = "1")]
+    pub left_id: u64,
+    #[prost(uint64, tag = "2")]
+    pub left_generation: u64,
+}
+
+impl Frozen {
+    /// For a merge into `left` as it is now.
+    pub fn of(left: &RangeDescriptor) -> Frozen {
+        Frozen { left_id: left.range_id, left_generation: left.generation }
+    }
+
+    pub fn left(&self) -> RangeId {
+        RangeId(self.left_id)
+    }
+
+    /// Whether the merge has not happened and never will. `neighbour` is any descriptor that has ended where the frozen range begins.
+    pub fn is_void_by(&self, neighbour: &RangeDescriptor) -> bool {
+        neighbour.generation > self.left_generation && neighbour.end_made_at <= self.left_generation
+    }
 }
 
 impl RangeDescriptor {
@@ -292,6 +326,38 @@ impl RangeDescriptor {
     }
 }
 
+/// Merges.
+impl RangeDescriptor {
+    /// Whether the cut at its start must stay at this time.
+    pub fn is_kept_at(&self, now: Timestamp) -> bool {
+        self.kept_until().is_none_or(|until| now <= until)
+    }
+
+    /// Whether it holds the addressing rows of its domicile, and so never merges.
+    pub fn is_first(&self) -> bool {
+        self.span.start == key::domicile_span(self.domicile()).start
+    }
+
+    /// Whether both have their replicas on the same stores, and their witnesses too.
+    pub fn lies_as(&self, other: &RangeDescriptor) -> bool {
+        let has_twin = |own: &ReplicaDescriptor| {
+            other.replica_on(own.store()).is_some_and(|twin| twin.is_witness == own.is_witness)
+        };
+        self.replicas.len() == other.replicas.len() && self.replicas.iter().all(has_twin)
+    }
+
+    /// What it becomes by absorbing its right neighbour. The generation is above all that any of its keys has had.
+    #[must_use]
+    pub fn merged_with(&self, right: &RangeDescriptor) -> RangeDescriptor {
+        RangeDescriptor {
+            generation: self.generation.max(right.generation) + 1,
+            span: Span::new(self.span.start.clone(), right.span.end.clone()),
+            end_made_at: right.end_made_at,
+            ..self.clone()
+        }
+    }
+}
+
 /// A cell as it stands in the registry (system domicile, table `cell`).
 #[derive(Clone, PartialEq, Eq, Hash, prost::Message)]
 pub struct CellDescriptor {
@@ -340,6 +406,9 @@ pub struct CellDescriptor {
     /// Ranges that do not wish for this class avoid the cell. Empty: it has none. Since release 0.9.
     #[prost(string, tag = "800")]
     pub class: String,
+    /// Absent while it has nothing to tell. Since release 0.9.
+    #[prost(message, optional, boxed, tag = "840")]
+    pub load: Option<Box<CellLoad>>,
 }
 
 /// Where rows may live, and how many copies there are.
@@ -400,6 +469,18 @@ impl DomicileDescriptor {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_a_border_that_has_outlasted_the_generation_voids_a_merge() {
+        let left = RangeDescriptor { range_id: 1, generation: 7, end_made_at: 4, ..Default::default() };
+        let frozen = Frozen::of(&left);
+        assert!(!frozen.is_void_by(&left));
+        assert!(frozen.is_void_by(&RangeDescriptor { generation: 8, ..left.clone() }));
+
+        let merged = left.merged_with(&RangeDescriptor { generation: 5, ..Default::default() });
+        let generation = merged.generation + 1;
+        assert!(!frozen.is_void_by(&RangeDescriptor { generation, end_made_at: generation, ..merged }));
+    }
 
     #[test]
     fn keys_are_hidden_from_outside_only() {

@@ -23,6 +23,7 @@ pub mod draw;
 pub mod report;
 pub mod reply;
 pub mod program;
+pub mod reshape;
 pub mod request;
 pub mod ingest;
 pub mod write_block;
@@ -41,7 +42,7 @@ pub mod travel;
 pub use bytes::Bytes;
 pub use descriptor::{
     CellDescriptor, DomicileDescriptor, RangeDescriptor, ReplicaChange, ReplicaDescriptor, ReplicaKind,
-    SurvivalGoal, wishes,
+    SurvivalGoal, load, wishes,
 };
 pub use error::{DecodeError, KvError};
 pub use ids::{DomicileId, LeaseSequence, RangeId, ReplicaId, StoreId, TxnId};

@@ -7,6 +7,7 @@ use crate::{
     draw::Draw,
     mvcc::LockStrength,
     program::Program,
+    reshape::{Order, Reshape},
     staged::{Conclude, Stage, Step},
     task::Task,
     transaction::{SequenceRange, TxnStatus},
@@ -176,7 +177,7 @@ pub struct BatchRequest {
 pub struct RequestUnion {
     #[prost(
         oneof = "Request",
-        tags = "1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,40,45,240,241,250,251,270,800,900"
+        tags = "1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,40,45,240,241,250,251,270,800,840,900"
     )]
     pub request: Option<Request>,
 }
@@ -240,6 +241,8 @@ pub enum Request {
     Draw(Draw),
     #[prost(message, tag = "800")]
     AdminWish(AdminWish),
+    #[prost(message, tag = "840")]
+    Reshape(Reshape),
     #[prost(message, tag = "900")]
     Changes(Changes),
 }
@@ -501,7 +504,7 @@ pub struct Collect {
     #[prost(message, required, tag = "2")]
     pub below: Timestamp,
 }
-/// Cuts the range at `key`, which becomes the first key of the right half.
+/// Cuts the range at `key`, which becomes the first key of the right half. No merge undoes that, also if the cut was there before.
 #[derive(Clone, PartialEq, Eq, Hash, prost::Message)]
 pub struct AdminSplit {
     #[prost(bytes = "bytes", tag = "1")]
@@ -620,6 +623,7 @@ impl Request {
             Request::AdminTransferLease(r) => Span::point(r.key.clone()),
             Request::AdminChangeReplicas(r) => Span::point(r.key.clone()),
             Request::AdminWish(r) => Span::point(r.key.clone()),
+            Request::Reshape(r) => Span::point(r.key.clone()),
             Request::RangeInfo(r) => Span::point(r.key.clone()),
             // Reads the meta span, which lies in the domicile's first range.
             Request::LookupRange(r) => match crate::key::domicile_of(&r.key) {
@@ -641,6 +645,23 @@ impl Request {
         }
     }
 
+    /// Makes a range begin at `key`, and keeps that cut until the given time. `None`: for ever, which every release understands.
+    pub fn cut(key: Key, kept_until: Option<Timestamp>) -> Request {
+        match kept_until {
+            None => Request::AdminSplit(AdminSplit { key }),
+            Some(until) => Request::Reshape(Reshape::new(key, Order::Cut(until))),
+        }
+    }
+
+    /// The key of a request that [`Request::cut`] makes.
+    pub fn cut_key(&self) -> Option<&Key> {
+        match self {
+            Request::AdminSplit(AdminSplit { key })
+            | Request::Reshape(Reshape { key, order: Some(Order::Cut(_)) }) => Some(key),
+            _ => None,
+        }
+    }
+
     /// Whether it changes the range itself, not its keys.
     pub fn is_admin(&self) -> bool {
         matches!(
@@ -649,6 +670,7 @@ impl Request {
                 | Request::AdminTransferLease(_)
                 | Request::AdminChangeReplicas(_)
                 | Request::AdminWish(_)
+                | Request::Reshape(_)
         )
     }
     /// Whether evaluation may produce a command.
@@ -674,6 +696,7 @@ impl Request {
             | Request::Ingest(_)
             | Request::Collect(_)
             | Request::AdminWish(_)
+            | Request::Reshape(_)
             | Request::AdminSplit(_)
             | Request::AdminTransferLease(_)
             | Request::AdminChangeReplicas(_) => true,

@@ -1,6 +1,6 @@
-//! What a cell asks before and after it cuts a range for its size. Whoever knows the tables answers.
+//! What a cell asks before and after it cuts a range for its size or its load. Whoever knows the tables answers.
 
-use crate::{Key, KvError};
+use crate::{Key, KvError, Timestamp};
 use std::{future::Future, pin::Pin};
 
 /// An answer on its way.
@@ -14,9 +14,9 @@ pub trait SplitPolicy: Send + Sync {
     /// `Unavailable`: the catalog could not be read.
     fn shared_prefix(&self, key: Key) -> Answer<'_, Option<Key>>;
 
-    /// Cuts the tables that belong to the one in which a range now begins at `key`.
+    /// Cuts the tables that belong to the one in which a range now begins at `key`. `kept_until` is that of `Request::cut`.
     ///
     /// # Errors
     /// `Unavailable`: some were not cut. The next call makes up for it.
-    fn follow(&self, key: Key) -> Answer<'_, ()>;
+    fn follow(&self, key: Key, kept_until: Option<Timestamp>) -> Answer<'_, ()>;
 }

@@ -79,7 +79,8 @@ impl Peers {
             Some(known) if known.heartbeat > cell.heartbeat => {}
             None if self.is_lost(store) => {}
             _ => {
-                cells.insert(store, cell);
+                // Only the placement driver needs the load, and routing copies these rows.
+                cells.insert(store, CellDescriptor { load: None, ..cell });
             }
         }
     }

@@ -87,6 +87,7 @@ impl TrafficClass {
                 | Request::RangeInfo(_)
                 | Request::AdminWish(_)
                 | Request::AdminSplit(_)
+                | Request::Reshape(_)
                 | Request::AdminChangeReplicas(_),
             ) => TrafficClass::Registry,
             Some(request) => match key::split_prefix(&request.span().start) {

@@ -180,6 +180,8 @@ mod tests {
             next_replica_id: 2,
             domicile_id: 16,
             wishes: None,
+            end_made_at: 0,
+            frozen: None,
         }
     }
     fn lease(sequence: u64, store: u64) -> Lease {

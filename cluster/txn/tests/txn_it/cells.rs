@@ -183,6 +183,8 @@ fn first_range(domicile: u32, range_id: u64) -> RangeDescriptor {
         next_replica_id: 4,
         domicile_id: domicile,
         wishes: None,
+        end_made_at: 0,
+        frozen: None,
     }
 }
 pub async fn split(db: &Db, at: Key) {

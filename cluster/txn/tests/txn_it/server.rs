@@ -136,6 +136,8 @@ impl World {
             next_replica_id: STORES + 1,
             domicile_id,
             wishes: None,
+            end_made_at: 0,
+            frozen: None,
         };
         let lease = Lease { sequence: 1, store_id: 1 + range_id % STORES, ..Default::default() };
         self.ranges.insert(RangeId(range_id), (range.clone(), lease));
@@ -533,6 +535,7 @@ impl Eval<'_> {
             | Request::Presence(_)
             | Request::Task(_)
             | Request::AdminWish(_)
+            | Request::Reshape(_)
             | Request::AdminSplit(_)
             | Request::AdminTransferLease(_)
             | Request::AdminChangeReplicas(_)

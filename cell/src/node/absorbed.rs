@@ -1,0 +1,142 @@
+//! Ends the replica of a range that its left neighbour has absorbed.
+//!
+//! ```text
+//! the left replica applies the merge      stop -> tombstone, in the write of the merge -> sync -> its log goes
+//! it gets a snapshot from after it        stop -> tombstone, in the write of the install marker -> sync -> its log goes
+//! it has left the store, or is past both  the frozen replica asks who has its keys, and is retired with its rows
+//! ```
+//! Invariant: a frozen replica keeps its rows while the left replica on its store may still apply the merge.
+//!
+//! The first two run within the left replica's apply. They must not wait for `births`, whose holder may be waiting for that apply.
+
+use super::Inner;
+use crate::{
+    raft::log::write_synced,
+    replica::{
+        Absorbed, Host, install,
+        state::{self, LocalState},
+    },
+    seam::{LogChange, StoreError},
+};
+use kv::{RangeDescriptor, RangeId, ReplicaId, outline};
+use parking_lot::Mutex;
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Weak},
+};
+use tokio::sync::OwnedMutexGuard;
+
+/// Lets one task at a time start, absorb or remove the replica of a range. The holder of a claim waits only for claims further right.
+#[derive(Default)]
+pub(super) struct Claims(Mutex<BTreeMap<RangeId, Weak<tokio::sync::Mutex<()>>>>);
+
+impl Claims {
+    pub(super) async fn take(&self, range: RangeId) -> OwnedMutexGuard<()> {
+        self.lock_of(range).lock_owned().await
+    }
+
+    fn lock_of(&self, range: RangeId) -> Arc<tokio::sync::Mutex<()>> {
+        let mut all = self.0.lock();
+        all.retain(|_, lock| lock.strong_count() > 0);
+        let lock = all.get(&range).and_then(Weak::upgrade).unwrap_or_default();
+        all.insert(range, Arc::downgrade(&lock));
+        lock
+    }
+}
+
+impl Inner {
+    /// See `Host::stop_frozen`.
+    pub(super) async fn stop_for_merge(&self, right: RangeDescriptor) -> Result<Absorbed, StoreError> {
+        let id = right.id();
+        let _claim = self.claims.take(id).await;
+        self.stop_replica(id).await;
+
+        let stored = LocalState::load(&*self.config.state, id)?.map(|local| local.descriptor);
+        let is_frozen = stored.is_some_and(|own| own.frozen == right.frozen && own.span == right.span);
+        let is_damaged = self.broken.lock().contains_key(&id)
+            || self.slot(id).is_some_and(|slot| slot.replica.damage().is_some());
+        if !is_frozen || is_damaged {
+            return Err(StoreError::Corrupt(format!("range {id} is to be absorbed, and is not frozen and sound")));
+        }
+        Ok(Absorbed { range: right, _claim })
+    }
+
+    /// See `Host::stop_overlapped`.
+    pub(super) async fn stop_for_snapshot(&self, range: RangeId) -> Result<Option<Absorbed>, StoreError> {
+        let head = install::staged_head(&*self.config.state, range)?.descriptor;
+        let within = self.ranges_within(&head.span);
+        let Some(id) = within.into_iter().find(|other| self.absorbed_by(&head, *other).is_some()) else {
+            return Ok(None);
+        };
+
+        let _claim = self.claims.take(id).await;
+        let Some(right) = self.absorbed_by(&head, id) else { return Ok(None) };
+        self.stop_replica(id).await;
+        Ok(Some(Absorbed { range: right, _claim }))
+    }
+
+    /// The descriptor of `other`, if a snapshot with this head shows that the replica here has missed its merge with it.
+    pub(super) fn absorbed_by(&self, head: &RangeDescriptor, other: RangeId) -> Option<RangeDescriptor> {
+        let right = state::descriptor(&*self.config.state, other).ok()??;
+        let merge = right.frozen?;
+        let has_merged = merge.left() == head.id()
+            && head.generation > merge.left_generation
+            && head.span.overlaps(&right.span);
+        (has_merged && self.slot(head.id()).is_some()).then_some(right)
+    }
+
+    async fn stop_replica(&self, range: RangeId) {
+        if let Some(slot) = self.slot(range) {
+            slot.replica.stop().await;
+            slot.replica.end_reads();
+        }
+    }
+
+    /// See `Host::forget`.
+    pub(super) async fn forget_absorbed(&self, left: RangeId, right: Absorbed) -> Result<(), StoreError> {
+        let id = right.range.id();
+        self.slots.write().remove(&id);
+        self.shared.unstarted.lock().remove(&id);
+        self.broken.lock().remove(&id);
+        // The last look for old versions has seen only the left part.
+        self.collected.lock().remove(&left);
+
+        // A crash may bring the replica back until its tombstone is durable.
+        Host::persist(self).await?;
+        write_synced(&self.config.log, id, vec![LogChange::Remove]).await
+    }
+
+    /// Removes the logs that a crash has left of absorbed replicas. For the start of the cell.
+    pub(super) async fn remove_logs_of_absorbed(&self) -> Result<(), StoreError> {
+        let mut gone = self.config.log.groups();
+        gone.retain(|range| matches!(state::is_gone(&*self.config.state, *range), Ok(true)));
+        if !gone.is_empty() {
+            Host::persist(self).await?;
+        }
+
+        for range in gone {
+            write_synced(&self.config.log, range, vec![LogChange::Remove]).await?;
+        }
+        Ok(())
+    }
+
+    /// Retires this store's replica of `range` if that was merged away. `holder` has just answered for its first key.
+    pub(super) async fn retire_if_merged(&self, range: RangeId, holder: &RangeDescriptor) -> Result<(), StoreError> {
+        let stored = |range: RangeId| state::descriptor(&*self.config.state, range);
+        let Some(own) = stored(range)? else { return Ok(()) };
+
+        // A repair may have raised the generation of a frozen range that no longer exists.
+        let outlived = own.frozen.map_or(own.generation, |merge| merge.left_generation);
+        let has_keys = holder.contains(&own.span.start) || outline::named(&holder.span.start).is_some();
+        if holder.id() == range || holder.generation <= outlived || !has_keys {
+            return Ok(());
+        }
+
+        if let Some(merge) = own.frozen
+            && stored(merge.left())?.is_some_and(|left| left.generation == merge.left_generation)
+        {
+            return Ok(());
+        }
+        self.retire(range, ReplicaId(state::NEVER_AGAIN)).await
+    }
+}
