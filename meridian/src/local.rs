@@ -243,11 +243,12 @@ impl LocalCluster {
         Arc::new(Domiciles { db: self.home(), transport: Arc::new(self.peers.clone()), seeder: self.clone() })
     }
 
-    /// Lets idle ranges sleep, and removes those that no database uses. Never ends.
+    /// Lets idle ranges sleep and merge, and removes those that no database uses. Never ends.
     pub fn tend_idle_ranges(&self) -> impl Future<Output = ()> + use<> {
         let (cells, db) = (self.cells.values().cloned().collect::<Vec<_>>(), self.home());
         async move {
             cells.iter().for_each(Cell::allow_sleep);
+            cells.iter().for_each(Cell::allow_reshaping);
             let users = crate::wiring::Databases::default();
             Remover { cells: &cells, db: &db, users: &users, grace: GRACE }.run().await;
         }

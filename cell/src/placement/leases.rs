@@ -5,7 +5,7 @@
 //!
 //! ```text
 //! pin      a lease goes where an administrator wants it
-//! shed     a busy cell gives a share of its leases to a calmer one
+//! shed     a busy cell that does not say what its leases cost gives a share of them to a calmer one; for others see `relief`
 //! gather   a domicile's leases go to the cell that has most of them, if it could do the work of both cells
 //! even     a whole domicile goes to a cell with far fewer leases, under the same condition
 //! ```
@@ -15,7 +15,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A cell that uses this share of its processors is short of them.
-const BUSY_PERCENT: u32 = 75;
+pub(super) const BUSY_PERCENT: u32 = 75;
 /// It sheds leases only to a cell that uses so much less.
 const GAP_PERCENT: u32 = 30;
 /// Two cells' work fits into one up to this sum. The distance to `BUSY_PERCENT` keeps leases from going back and forth.
@@ -32,6 +32,8 @@ pub struct HeldLease {
     /// The cells that may have it now. Empty if it must not move.
     pub candidates: Vec<StoreId>,
     pub pinned_to: Option<StoreId>,
+    /// Its cell tells the costs of its leases, as none of release 0.8 does.
+    pub is_measured: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -85,7 +87,7 @@ struct Round {
 impl Round {
     fn shed(&mut self, cell: StoreId, held: &[&HeldLease]) {
         let cpu = self.cpu(cell);
-        if cpu < BUSY_PERCENT {
+        if cpu < BUSY_PERCENT || held.iter().any(|lease| lease.is_measured) {
             return;
         }
 
@@ -171,6 +173,7 @@ mod tests {
             holder: StoreId(holder),
             candidates: (1..=3).map(StoreId).collect(),
             pinned_to: None,
+            is_measured: false,
         };
         (0..).zip(all).map(lease).collect()
     }

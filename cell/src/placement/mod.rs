@@ -4,22 +4,33 @@
 //! ```text
 //! leases.rs   which leases should move
 //! together.rs which of them move together
+//! loads.rs    what each cell carries
+//! kinds.rs    which few cells are worth a look
 //! target.rs   where the replicas should lie
 //! step.rs     the next change on the way there, such that no moment survives less than both its ends
 //! sets.rs     the voters of matching ranges lie in the same cells
 //! keepers.rs  which stores keep columnar copies
+//! relief.rs   which leases and replicas leave a busy cell, and which range is cut
+//! steering.rs the moves of replicas for that, and for merges
 //! here        who comes first: lost replicas, then wrong places, then the balance; who should lead
 //! ```
 
 mod leases;
 mod together;
+mod loads;
+mod kinds;
 mod step;
 mod target;
 mod sets;
 mod keepers;
+mod relief;
+mod steering;
 
 pub use keepers::Keepers;
 pub use leases::{HeldLease, LeaseMove, advise_leases};
+pub use loads::Loads;
+pub use relief::{Relief, Swap, advise_relief};
+pub use steering::Steering;
 pub use target::Survival;
 pub use together::{advise_leases_together, matching_ranges};
 
@@ -29,8 +40,10 @@ use std::collections::BTreeMap;
 use step::Step;
 use target::{Flaw, Map, may_hold, room, voters_wanted};
 
-/// Changes at a time in the whole cluster. A replica that is copied counts as one: each is a snapshot.
+/// Changes at a time in a small cluster. A replica that is copied counts as one: each is a snapshot.
 pub const CHANGES_MAX: usize = 4;
+/// A larger cluster has as many again for each such number of cells.
+const CELLS_FOR_CHANGES: usize = 16;
 
 /// How many changes may be under way in the whole cluster when another begins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,10 +58,15 @@ impl Budget {
     pub fn of(changes_max: usize) -> Budget {
         Budget { changes_max, rebuilds_max: changes_max.saturating_mul(8) }
     }
+
+    /// Grows with the cluster, so that a share of new cells fills in the same time at any size.
+    pub fn among(cells: usize, changes_max: usize) -> Budget {
+        Budget::of(changes_max.saturating_mul((cells / CELLS_FOR_CHANGES).max(1)))
+    }
 }
 
 /// What may be expected of a cell.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Standing {
     /// It answers and has room.
     Live,
@@ -63,7 +81,7 @@ pub enum Standing {
 }
 
 /// A cell, as the registry knows it.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct CellState {
     pub store: StoreId,
     pub region: String,
@@ -115,6 +133,7 @@ pub fn advise<'a>(
 ) -> Vec<Advice> {
     advise_within(
         Budget { changes_max: CHANGES_MAX, rebuilds_max: CHANGES_MAX },
+        &Steering::default(),
         cells,
         ranges,
         matching,
@@ -122,9 +141,10 @@ pub fn advise<'a>(
     )
 }
 
-/// As [`advise`], with other bounds.
+/// As [`advise`], with other bounds, and with moves for the load and for merges. `ranges` ascend.
 pub fn advise_within<'a>(
     budget: Budget,
+    steering: &Steering,
     cells: &[CellState],
     ranges: &[RangeDescriptor],
     matching: &[Vec<RangeId>],
@@ -146,6 +166,10 @@ pub fn advise_within<'a>(
     let (mut order, rest): (Vec<usize>, Vec<usize>) = (0..ranges.len()).partition(|n| is_hurt(&ranges[*n]));
     order.extend(rest);
     for balance in [false, true] {
+        if balance {
+            // What is steered gets the budget first. The sort is stable.
+            order.sort_by_cached_key(|n| !steering.holds(ranges, *n));
+        }
         for n in order.iter().copied() {
             let (range, wanted) = (&ranges[n], domicile(&ranges[n]));
             let voters = range.replicas.iter().filter(|r| r.votes()).count();
@@ -157,12 +181,11 @@ pub fn advise_within<'a>(
                 continue;
             }
             let step = match balance {
-                false => map.next_step(range, wanted, free.max(1)),
-                true => match sets.step(&map, range, wanted) {
-                    Some(step) => step,
-                    None => continue,
-                },
+                false => Some(map.next_step(range, wanted, free.max(1))),
+                true if steering.holds(ranges, n) => steering.step(&map, ranges, n, wanted),
+                true => sets.step(&map, &steering.loads, range, wanted),
             };
+            let Some(step) = step else { continue };
             let mut advice = map.advice(range, wanted, step);
             if advice.is_change() && !range.is_changing() {
                 if free == 0 {
@@ -214,12 +237,12 @@ impl Map<'_> {
     fn note(&mut self, range: &RangeDescriptor, changes: &[ReplicaChange]) -> usize {
         let mut copies = 0;
         for change in changes {
-            let count = self.replicas.entry(change.store()).or_default();
-            if range.replica_on(change.store()).is_none() {
-                *count += 1;
+            let (store, count) = (change.store(), self.count(change.store()));
+            if range.replica_on(store).is_none() {
+                self.set_count(store, count + 1);
                 copies += 1;
             } else if change.is_to(ReplicaKind::Leaving) {
-                *count = count.saturating_sub(1);
+                self.set_count(store, count.saturating_sub(1));
             }
         }
         copies.max(1)
@@ -323,11 +346,21 @@ pub fn place(
 
 /// The voters that should lead a range: those on live cells of its home region, or all on live cells if there is none.
 pub fn leaders(cells: &[CellState], range: &RangeDescriptor, domicile: &DomicileDescriptor) -> Vec<StoreId> {
+    leaders_among(cells.iter(), range, domicile)
+}
+
+/// As [`leaders`], for who has found the cells of the range already.
+pub fn leaders_among<'a>(
+    cells: impl Iterator<Item = &'a CellState>,
+    range: &RangeDescriptor,
+    domicile: &DomicileDescriptor,
+) -> Vec<StoreId> {
     let votes = |c: &&CellState| range.replica_on(c.store).is_some_and(|r| r.is_heir());
-    let live = || cells.iter().filter(|c| c.standing == Standing::Live).filter(votes);
-    let at_home: Vec<StoreId> =
-        live().filter(|c| c.region == domicile.home_region).map(|c| c.store).collect();
-    if at_home.is_empty() { live().map(|c| c.store).collect() } else { at_home }
+    let mut live: Vec<&CellState> = cells.filter(|c| c.standing == Standing::Live).filter(votes).collect();
+    if live.iter().any(|c| c.region == domicile.home_region) {
+        live.retain(|c| c.region == domicile.home_region);
+    }
+    live.into_iter().map(|c| c.store).collect()
 }
 
 /// What a range survives with the voters that it has.

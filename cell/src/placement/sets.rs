@@ -4,6 +4,7 @@
 //! survive no less for it.
 
 use super::Standing;
+use super::loads::Loads;
 use super::step::{Step, UNEQUAL, stores, to};
 use super::target::Map;
 use kv::{DomicileDescriptor, RangeDescriptor, RangeId, ReplicaKind, StoreId};
@@ -41,16 +42,17 @@ impl<'a> Sets<'a> {
     pub(super) fn step(
         &mut self,
         map: &Map<'_>,
+        loads: &Loads,
         range: &RangeDescriptor,
         domicile: &DomicileDescriptor,
     ) -> Option<Step> {
         match self.firsts.get(&range.id()).copied() {
-            None => map.even_step(range, domicile, Some(UNEQUAL)),
+            None => map.even_step(loads, range, domicile, Some(UNEQUAL)),
             Some((first, _)) if first.id() != range.id() => {
-                map.follow_step(range, first, domicile).or_else(|| map.even_step(range, domicile, None))
+                map.follow_step(range, first, domicile).or_else(|| map.even_step(loads, range, domicile, None))
             }
             Some((_, count)) => {
-                let step = map.even_step(range, domicile, self.are_at_rest.then_some(UNEQUAL * count));
+                let step = map.even_step(loads, range, domicile, self.are_at_rest.then_some(UNEQUAL * count));
                 self.are_at_rest &= step.is_none();
                 step
             }
@@ -59,7 +61,7 @@ impl<'a> Sets<'a> {
 }
 
 impl Map<'_> {
-    fn follow_step(
+    pub(super) fn follow_step(
         &self,
         range: &RangeDescriptor,
         first: &RangeDescriptor,

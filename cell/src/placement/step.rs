@@ -11,6 +11,7 @@
 
 use super::{
     Standing,
+    loads::Loads,
     target::{Flaw, Map, Target, may_hold},
 };
 use kv::{
@@ -237,6 +238,7 @@ impl Map<'_> {
     /// `voter_gap`, and without that not at all.
     pub(super) fn even_step(
         &self,
+        loads: &Loads,
         range: &RangeDescriptor,
         domicile: &DomicileDescriptor,
         voter_gap: Option<usize>,
@@ -245,11 +247,9 @@ impl Map<'_> {
             return None;
         }
         let voters = stores(range, ReplicaKind::Voter);
-        let free = || {
-            self.cells.iter().filter(|c| c.standing == Standing::Live && range.replica_on(c.store).is_none())
-        };
+        let free = self.emptiest(range, domicile, &voters);
         let evens = |old: StoreId, new: StoreId, gap: usize| self.count(old) >= self.count(new) + gap;
-        let moves = range.replicas.iter().flat_map(|r| free().map(move |c| (r, c.store)));
+        let moves = range.replicas.iter().flat_map(|r| free.iter().map(move |new| (r, *new)));
         let moves = moves.filter(|(r, new)| match r.votes() {
             true => {
                 voter_gap.is_some_and(|gap| evens(r.store(), *new, gap))
@@ -263,12 +263,29 @@ impl Map<'_> {
                     && !self.is_columnar(*new)
             }
         });
+        let moves = moves.filter(|(r, new)| loads.lets_even(range, r.store(), *new));
         let (old, new) = moves.max_by_key(|(r, new)| self.count(r.store()) - self.count(*new))?;
         let kind = if old.votes() { ReplicaKind::Voter } else { ReplicaKind::NonVoter };
         let old = old.store();
         let why = format!("{old} has {} replicas, {new} has {}", self.count(old), self.count(new));
         Some(Step::change(vec![to(new, kind), to(old, ReplicaKind::Leaving)], why))
     }
+
+    /// The cells to which a replica might move for the balance. Voters that belong at home and lie there stay there.
+    fn emptiest(&self, range: &RangeDescriptor, domicile: &DomicileDescriptor, voters: &[StoreId]) -> Vec<StoreId> {
+        let home = domicile.home_region.as_str();
+        let is_bound = !home.is_empty()
+            && domicile.survival() != SurvivalGoal::Region
+            && voters.iter().all(|voter| self.region(*voter) == home);
+        let regions: Vec<&str> = range.replicas.iter().map(|replica| self.region(replica.store())).collect();
+
+        let cells = self.kinds.candidates(range, 1, |cell| {
+            let region = cell.region.as_str();
+            cell.standing == Standing::Live && (regions.contains(&region) || !is_bound && may_hold(domicile, region))
+        });
+        cells.into_iter().map(|cell| cell.store).filter(|store| range.replica_on(*store).is_none()).collect()
+    }
+
     /// Whether the voters are as good with `new` in the place of `old`.
     pub(super) fn may_swap(
         &self,

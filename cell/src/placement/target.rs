@@ -4,8 +4,9 @@
 //! are sums over the voters that grow faster the more of them share a region or a zone; for such sums the greedy choice is
 //! the best one, and what lies as well as it can stays where it is.
 
-use super::{CellState, Standing};
+use super::{CellState, Standing, kinds::Kinds};
 use kv::{DomicileDescriptor, DomicileId, RangeDescriptor, StoreId, SurvivalGoal};
+use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// What speaks against a set of voters, the worst first.
@@ -64,12 +65,18 @@ pub(super) struct Target {
     pub readers: Vec<StoreId>,
 }
 
+/// All that decides whether the voters of a range stay: its domicile, its class, and for each replica the kind of its cell and whether
+/// it votes.
+type Layout = (DomicileId, String, Vec<(Option<usize>, bool)>);
+
 /// The cells, and how many replicas each has.
 pub(super) struct Map<'a> {
-    /// In the order in which equally good ones are chosen.
-    pub cells: &'a [CellState],
+    /// Equally good cells are chosen in the order in which they were given.
+    pub kinds: Kinds<'a>,
     by_store: BTreeMap<StoreId, &'a CellState>,
-    pub replicas: BTreeMap<StoreId, usize>,
+    replicas: BTreeMap<StoreId, usize>,
+    /// The layouts whose voters were found to lie as well as they can. Most ranges share theirs with many others.
+    settled: RefCell<BTreeSet<Layout>>,
     /// The regions that have only witness cells.
     without_rows: BTreeSet<&'a str>,
 }
@@ -97,7 +104,8 @@ impl<'a> Map<'a> {
             cells.iter().filter(|c| c.is_witness == is_witness).map(|c| c.region.as_str()).collect()
         };
         let without_rows = &regions(true) - &regions(false);
-        Map { cells, by_store: cells.iter().map(|c| (c.store, c)).collect(), replicas, without_rows }
+        let (kinds, by_store) = (Kinds::new(cells, &replicas), cells.iter().map(|c| (c.store, c)).collect());
+        Map { kinds, by_store, replicas, settled: RefCell::default(), without_rows }
     }
     pub(super) fn cell(&self, store: StoreId) -> Option<&'a CellState> {
         self.by_store.get(&store).copied()
@@ -156,6 +164,10 @@ impl<'a> Map<'a> {
 
     pub(super) fn count(&self, store: StoreId) -> usize {
         self.replicas.get(&store).copied().unwrap_or(0)
+    }
+    pub(super) fn set_count(&mut self, store: StoreId, count: usize) {
+        let before = self.replicas.insert(store, count).unwrap_or(0);
+        self.kinds.recount(store, before, count);
     }
     /// What a further voter adds to those that are chosen.
     fn adds(&self, domicile: &DomicileDescriptor, class: &str, chosen: &[StoreId], store: StoreId) -> Flaws {
@@ -216,14 +228,30 @@ impl<'a> Map<'a> {
     }
 
     fn voters(&self, range: &RangeDescriptor, domicile: &DomicileDescriptor) -> Vec<StoreId> {
+        let own: Vec<StoreId> = range.replicas.iter().filter(|r| r.votes()).map(|r| r.store()).collect();
+        let mut kinds: Vec<_> = range.replicas.iter().map(|r| (self.kinds.of(r.store()), r.votes())).collect();
+        kinds.sort_unstable();
+        let layout = (range.domicile(), range.class().to_owned(), kinds);
+        if self.settled.borrow().contains(&layout) {
+            return own;
+        }
+
+        let chosen = self.choose_voters(range, domicile);
+        let flaws = self.flaws(domicile, range.class(), &chosen);
+        let is_sound = [Flaw::Lost, Flaw::Forbidden, Flaw::Crowded, Flaw::Leaving].iter().all(|f| flaws.of(*f) == 0);
+        if is_sound && chosen.len() == own.len() && chosen.iter().all(|store| own.contains(store)) {
+            self.settled.borrow_mut().insert(layout);
+        }
+        chosen
+    }
+
+    fn choose_voters(&self, range: &RangeDescriptor, domicile: &DomicileDescriptor) -> Vec<StoreId> {
         let votes = |s: StoreId| range.replica_on(s).is_some_and(|r| r.votes());
-        let is_free =
-            |c: &&CellState| c.standing == Standing::Live && may_hold(domicile, &c.region) && !votes(c.store);
+        let suits = |c: &CellState| c.standing == Standing::Live && may_hold(domicile, &c.region);
+        let others = self.kinds.candidates(range, voters_wanted(domicile), suits);
         // A voter is a candidate wherever it lies: it goes only when there is something better.
         let mut free: Vec<StoreId> = range.replicas.iter().filter(|r| r.votes()).map(|r| r.store()).collect();
-        free.extend(
-            self.cells.iter().filter(is_free).map(|c| c.store).filter(|s| self.may_vote(domicile, *s)),
-        );
+        free.extend(others.iter().map(|c| c.store).filter(|s| !votes(*s) && self.may_vote(domicile, *s)));
         let mut chosen = Vec::new();
         while chosen.len() < voters_wanted(domicile) {
             // To copy costs more than to change a role, and that more than to change nothing.
@@ -251,11 +279,12 @@ impl<'a> Map<'a> {
         domicile: &DomicileDescriptor,
         voters: &[StoreId],
     ) -> Vec<StoreId> {
-        let regions: BTreeSet<&str> = self.cells.iter().map(|c| c.region.as_str()).collect();
+        let cells = self.kinds.candidates(range, 1, |c| may_hold(domicile, &c.region));
+        let regions: BTreeSet<&str> = cells.iter().map(|c| c.region.as_str()).collect();
         let without =
             |r: &&str| may_hold(domicile, r) && !r.is_empty() && voters.iter().all(|s| self.region(*s) != *r);
         let best = |region: &str| {
-            let here = self.cells.iter().filter(|c| c.region == region && !c.is_witness && !c.is_columnar());
+            let here = cells.iter().filter(|c| c.region == region && !c.is_witness && !c.is_columnar());
             let may = here.filter(|c| match c.standing {
                 Standing::Live => true,
                 // It is still there when the cell comes back.

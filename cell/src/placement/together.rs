@@ -135,6 +135,7 @@ mod tests {
             holder: StoreId(1),
             candidates: (1..=3).map(StoreId).collect(),
             pinned_to: None,
+            is_measured: false,
         };
         (0..count).map(lease).collect()
     }

@@ -63,6 +63,7 @@ impl Leases {
                 holder: *holder,
                 candidates: (1..=3).map(StoreId).collect(),
                 pinned_to: None,
+                is_measured: false,
             });
         }
         self.group.push(whole);

@@ -5,19 +5,22 @@ use crate::domiciles::ROOT_RANGE;
 use crate::error::ControlResult;
 use crate::groups::Groups;
 use crate::leases::Held;
+use crate::merges::Merges;
 use crate::pins;
 use crate::registry::{self, KnownDomiciles, Order};
+use crate::relief::{Cuts, Reliever};
 use crate::system_goal;
 use crate::view::{LocalCells, NEVER, View};
 use crate::wishes::Wishes;
 use cell::{
-    node::Cell,
-    placement::{Advice, Budget, LeaseMove, advise_leases_together},
+    node::{Cell, MergeLimits},
+    placement::{Advice, Budget, LeaseMove, Steering, advise_leases_together},
 };
 use kv::{
-    RangeDescriptor, RangeId, Request, StoreId,
+    Key, RangeDescriptor, RangeId, ReplicaChange, Request, StoreId,
     request::{AdminChangeReplicas, AdminTransferLease},
 };
+use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::Instant;
 use txn::Db;
@@ -30,6 +33,8 @@ const AT_REST_EVERY: Duration = Duration::from_secs(15);
 const EVEN_EVERY: Duration = Duration::from_secs(10);
 /// How long a range may take to take a change.
 const CHANGE_MS: u64 = 5_000;
+/// Changes that are ordered side by side.
+const ORDERED_AT_ONCE: usize = 32;
 
 /// Moves replicas while this cell holds the lease of the root range, and its own leases always; never ends. It takes a cell
 /// for lost only after it has watched for `lost_after` itself: when all cells come back after a long night, the first
@@ -53,7 +58,8 @@ pub async fn run(cell: &Cell, db: &Db, lost_after: Duration, observe: impl Fn(Op
         let lost_after = if watched < lost_after { NEVER } else { lost_after };
         let look = async {
             let mut view = View::read_cells(db, &mut known, None, lost_after).await?;
-            view.budget = Budget::of(cell.changes_max());
+            view.budget = Budget::among(view.cells.len(), cell.changes_max());
+            driver.merge_limits = cell.merge_limits();
             if sends_home {
                 held.send_home(cell, db, &view).await;
             }
@@ -74,6 +80,7 @@ pub async fn run_here(cells: Vec<Cell>, db: Db, local: LocalCells) {
         runtime::beat::tick(LOOK_EVERY).await;
         let look = async {
             let view = View::read_cells(&db, &mut known, Some(local()), NEVER).await?;
+            driver.merge_limits = cells.first().and_then(Cell::merge_limits);
             for (cell, held) in cells.iter().zip(&mut held) {
                 if held.look(cell) {
                     held.send_home(cell, &db, &view).await;
@@ -105,6 +112,12 @@ struct Driver {
     evened: Instant,
     wishes: Wishes,
     groups: Groups,
+    /// `None`: the cluster's version lets no range be merged, or cut by its load.
+    merge_limits: Option<MergeLimits>,
+    merges: Merges,
+    reliever: Reliever,
+    /// The last advice was given under a steering, so it may change with the same cells and ranges.
+    was_steered: bool,
 }
 
 impl Driver {
@@ -115,6 +128,10 @@ impl Driver {
             evened: Instant::now(),
             wishes: Wishes::default(),
             groups: Groups::default(),
+            merge_limits: None,
+            merges: Merges::default(),
+            reliever: Reliever::default(),
+            was_steered: false,
         }
     }
 
@@ -137,13 +154,14 @@ impl Driver {
             }
         }
 
-        let changes = if self.confirmed.is_some() { 0 } else { move_replicas(db, &view).await? };
+        let is_steered = self.steer(&mut view);
+        let changes = if self.confirmed.is_some() && !is_steered { 0 } else { move_replicas(db, &view).await? };
         for store in view.replaced() {
             registry::set_order(db, store, Some(Order::Gone)).await?;
             tracing::info!(%store, "another store has taken its place, and it holds nothing any more");
         }
         if self.evened.elapsed() >= EVEN_EVERY {
-            move_leases(db, &view).await?;
+            self.follow_load(db, &view).await?;
             self.evened = Instant::now();
         }
 
@@ -154,6 +172,32 @@ impl Driver {
         self.last = is_at_rest.then_some(view);
         Ok(())
     }
+
+    /// Gives the view what the load and the merges want. Says whether that may change the advice since the last look.
+    fn steer(&mut self, view: &mut View) -> bool {
+        let (swaps, merging) = (self.reliever.swaps.clone(), self.merges.right_ranges());
+        view.steering = Steering { loads: view.weigh(), swaps, merging };
+
+        let matters = view.steering.matters();
+        std::mem::replace(&mut self.was_steered, matters) || matters
+    }
+
+    /// One round for leases, cuts and merges.
+    async fn follow_load(&mut self, db: &Db, view: &View) -> ControlResult<()> {
+        let pins = pins::read(db).await?;
+        let leases = view.held_leases(|range| pins.of(range));
+        let cuts = if self.merge_limits.is_some() { Cuts::Allowed } else { Cuts::NotYet };
+        let mut moves = self.reliever.round(db, view, &leases, cuts).await;
+
+        let cpu_percent = view.descriptors.iter().map(|cell| (StoreId(cell.store_id), cell.cpu_percent)).collect();
+        moves.extend(advise_leases_together(&leases, &view.matching, cpu_percent));
+        move_leases(db, view, moves).await;
+
+        if let Some(limits) = self.merge_limits.filter(|_| self.groups.is_known()) {
+            self.merges.round(db, view, limits).await;
+        }
+        Ok(())
+    }
 }
 
 /// Orders the changes that placement advises, and returns their number.
@@ -161,49 +205,51 @@ async fn move_replicas(db: &Db, view: &View) -> ControlResult<usize> {
     let advice = view.advise().into_iter().zip(&view.ranges);
     let changes: Vec<(Advice, &RangeDescriptor)> =
         advice.filter(|(a, _)| a.is_change() && a.has_majority).collect();
-    let count = changes.len();
 
-    for (advice, range) in changes {
-        // The view may be some seconds old by now: since then a cell may have been ordered to leave, or the rows to stay in
-        // fewer regions.
-        let (orders, wanted) = (registry::orders(db).await?, registry::domicile(db, range.domicile()).await?);
-        let mut comes = advice.changes.iter().filter(|c| range.replica_on(c.store()).is_none());
-        let is_old = wanted.is_none_or(|d| d != *view.domicile(range));
-        if is_old || comes.any(|c| orders.contains_key(&c.store())) {
-            continue;
-        }
-        let request = AdminChangeReplicas {
-            key: range.span.start.clone(),
-            generation: advice.generation,
-            changes: advice.changes.clone(),
-        };
-        let asked = db.send(vec![Request::AdminChangeReplicas(request)], CHANGE_MS).await;
-        let changes: Vec<String> = advice.changes.iter().map(ToString::to_string).collect();
-        let (range, changes, why) = (range.id(), changes.join(", "), advice.why);
-        match asked {
-            Ok(_) => tracing::info!(%range, changes, why, "replicas change"),
-            Err(error) => tracing::info!(%range, changes, %error, why, "replicas do not change yet"),
-        }
+    for lot in changes.chunks(ORDERED_AT_ONCE) {
+        let orders: Vec<_> = lot.iter().map(|(advice, range)| order_change(db, view, advice, range)).collect();
+        futures::future::join_all(orders).await.into_iter().collect::<ControlResult<()>>()?;
     }
-    Ok(count)
+    Ok(changes.len())
 }
 
-/// Moves the leases that placement advises.
-async fn move_leases(db: &Db, view: &View) -> ControlResult<()> {
-    let pins = pins::read(db).await?;
-    let cpu_percent =
-        view.descriptors.iter().map(|cell| (StoreId(cell.store_id), cell.cpu_percent)).collect();
-    let leases = view.held_leases(|range| pins.of(range));
-    let moves = advise_leases_together(&leases, &view.matching, cpu_percent);
+async fn order_change(db: &Db, view: &View, advice: &Advice, range: &RangeDescriptor) -> ControlResult<()> {
+    // The view may be some seconds old by now: since then a cell may have been ordered to leave, or the rows to stay in
+    // fewer regions.
+    let (orders, wanted) = (registry::orders(db).await?, registry::domicile(db, range.domicile()).await?);
+    let is_ordered = |c: &ReplicaChange| range.replica_on(c.store()).is_none() && orders.contains_key(&c.store());
+    if wanted.is_none_or(|d| d != *view.domicile(range)) || advice.changes.iter().any(is_ordered) {
+        return Ok(());
+    }
 
+    let request = AdminChangeReplicas {
+        key: range.span.start.clone(),
+        generation: advice.generation,
+        changes: advice.changes.clone(),
+    };
+    let asked = db.send(vec![Request::AdminChangeReplicas(request)], CHANGE_MS).await;
+    let changes: Vec<String> = advice.changes.iter().map(ToString::to_string).collect();
+    let (range, changes, why) = (range.id(), changes.join(", "), advice.why.as_str());
+    match asked {
+        Ok(_) => tracing::info!(%range, changes, why, "replicas change"),
+        Err(error) => tracing::info!(%range, changes, %error, why, "replicas do not change yet"),
+    }
+    Ok(())
+}
+
+async fn move_leases(db: &Db, view: &View, moves: Vec<LeaseMove>) {
+    if moves.is_empty() {
+        return;
+    }
+
+    let starts: BTreeMap<RangeId, &Key> = view.ranges.iter().map(|range| (range.id(), &range.span.start)).collect();
+    let starts = &starts;
     let transfer = |LeaseMove { range, from, to, why }| async move {
-        let descriptor = view.ranges.iter().find(|r| r.id() == range).expect("the lease is of this view");
-        let give = AdminTransferLease { key: descriptor.span.start.clone(), target_store: to.0 };
+        let give = AdminTransferLease { key: starts[&range].clone(), target_store: to.0 };
         match db.send(vec![Request::AdminTransferLease(give)], CHANGE_MS).await {
             Ok(_) => tracing::info!(%range, %from, %to, why, "a lease moves"),
             Err(error) => tracing::info!(%range, %from, %to, %error, why, "a lease does not move yet"),
         }
     };
     futures::future::join_all(moves.into_iter().map(transfer)).await;
-    Ok(())
 }

@@ -19,6 +19,8 @@ const PAGE_ROWS: u64 = 2_000;
 #[derive(Default)]
 pub struct Groups {
     looked: Option<Instant>,
+    /// The catalog has answered at the last look.
+    is_known: bool,
     /// Of the catalog that `spans` come from.
     version: Option<Bytes>,
     /// For each group and each of its domiciles, the spans of the primary indexes.
@@ -34,12 +36,18 @@ impl Groups {
             return;
         }
         if self.looked.is_none_or(|at| at.elapsed() >= LOOK_EVERY) {
-            if !matches!(timeout(LOOK_WAIT, self.refresh(db)).await, Ok(Ok(()))) {
+            self.is_known = matches!(timeout(LOOK_WAIT, self.refresh(db)).await, Ok(Ok(())));
+            if !self.is_known {
                 tracing::info!("the catalog has not said which tables belong together");
             }
             self.looked = Some(Instant::now());
         }
         view.matching = matching_ranges(&view.ranges, &self.spans);
+    }
+
+    /// Whether the last view has got the groups of the catalog, and not those of before.
+    pub(crate) fn is_known(&self) -> bool {
+        self.is_known
     }
 
     async fn refresh(&mut self, db: &Db) -> ControlResult<()> {

@@ -11,6 +11,8 @@
 //! groups        which tables belong together
 //! wishes        passes what tables wish for on to their ranges
 //! system_goal   how many voters the catalog needs for the databases
+//! relief        moves and cuts for busy cells
+//! merges        chooses the neighbours that merge
 //! driver        carries out the advice of `cell::placement`
 //! lineage       refuses old copies of a store
 //! seam          what the binary supplies: the catalog, upgrades, the cells' policies
@@ -33,6 +35,8 @@ mod pins;
 pub mod groups;
 mod wishes;
 mod system_goal;
+mod relief;
+mod merges;
 pub mod driver;
 mod lineage;
 pub mod seam;

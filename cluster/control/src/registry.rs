@@ -70,6 +70,7 @@ pub fn with_counts(row: CellDescriptor, cell: &Cell) -> CellDescriptor {
         lease_count: count(leased().count()),
         leased_ranges: leased().take(LEASES_TOLD_MAX).map(|replica| replica.range_id().0).collect(),
         used_bytes: cell.replica_bytes(),
+        load: cell.load().map(Box::new),
         ..row
     }
 }

@@ -2,9 +2,12 @@
 
 use crate::error::ControlResult;
 use crate::registry::{self, DomicilesById, KnownDomiciles, Order};
-use cell::placement::{Advice, Budget, CHANGES_MAX, CellState, HeldLease, Standing, advise_within, leaders};
+use cell::placement::{
+    Advice, Budget, CHANGES_MAX, CellState, HeldLease, Loads, Relief, Standing, Steering, advise_relief,
+    advise_within, leaders_among,
+};
 use futures::StreamExt as _;
-use kv::{CellDescriptor, DomicileDescriptor, DomicileId, RangeDescriptor, RangeId, StoreId, Timestamp, key};
+use kv::{CellDescriptor, DomicileDescriptor, DomicileId, RangeDescriptor, RangeId, StoreId, Timestamp, key, load::CellLoad};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::timeout;
@@ -41,6 +44,10 @@ pub struct View {
     pub silent: Vec<DomicileId>,
     /// Of `advise`. The driver puts that of its cell here.
     pub budget: Budget,
+    /// Of `advise` too. Only the driver has any.
+    pub steering: Steering,
+    /// Of each store in `descriptors`, `cells` and `steady`.
+    positions: BTreeMap<StoreId, usize>,
     orders: BTreeMap<StoreId, Order>,
     domiciles: DomicilesById,
     /// What is wanted of a range whose domicile has no row yet.
@@ -110,7 +117,7 @@ impl View {
                 tracing::info!(domicile = %id, "a domicile does not answer");
                 self.silent.push(id);
             }
-            self.ranges.extend(ranges.unwrap_or_else(|| first.into_iter().collect()));
+            self.ranges.extend(ranges.map_or_else(|| first.into_iter().collect(), without_merged));
         }
 
         self.ranges.sort_by_key(RangeDescriptor::domicile);
@@ -161,11 +168,17 @@ impl View {
         now: Timestamp,
         lost_after: Duration,
     ) -> View {
+        let mut last_starts: BTreeMap<&str, u64> = BTreeMap::new();
+        for cell in &descriptors {
+            let last = last_starts.entry(cell.address.as_str()).or_default();
+            *last = cell.epoch.max(*last);
+        }
+
         let standing = |cell: &CellDescriptor| {
             let silent = registry::is_silent(cell, now);
             let silent_ns = now.wall_ns.saturating_sub(cell.heartbeat.wall_ns);
             // Another store answers at its address: its disk was lost, and it will not come back.
-            let is_replaced = descriptors.iter().any(|c| c.address == cell.address && c.epoch > cell.epoch);
+            let is_replaced = last_starts.get(cell.address.as_str()).is_some_and(|last| *last > cell.epoch);
             let is_ordered = orders.contains_key(&StoreId(cell.store_id));
             match () {
                 () if u128::from(silent_ns) > lost_after.as_nanos()
@@ -198,10 +211,12 @@ impl View {
         let steady = steady.collect();
         let unknown = DomicileDescriptor { voters: crate::domiciles::VOTERS as u32, ..Default::default() };
         View {
+            positions: cells.iter().enumerate().map(|(at, cell)| (cell.store, at)).collect(),
+            budget: Budget::among(cells.len(), CHANGES_MAX),
             cells,
             steady,
             silent: Vec::new(),
-            budget: Budget::of(CHANGES_MAX),
+            steering: Steering::default(),
             matching: Vec::new(),
             descriptors,
             ranges,
@@ -214,7 +229,34 @@ impl View {
 
     /// What should happen to each range, in their order.
     pub fn advise(&self) -> Vec<Advice> {
-        advise_within(self.budget, &self.cells, &self.ranges, &self.matching, |r| self.domicile(r))
+        advise_within(self.budget, &self.steering, &self.cells, &self.ranges, &self.matching, |r| self.domicile(r))
+    }
+
+    /// What would relieve the busy cells. `steering` must have the loads.
+    pub(crate) fn relief(&self, leases: &[HeldLease], may_cut: impl Fn(RangeId) -> bool) -> Relief {
+        advise_relief(&self.steady, &self.ranges, &self.steering.loads, leases, may_cut, |r| self.domicile(r))
+    }
+
+    /// What each cell carries.
+    pub(crate) fn weigh(&self) -> Loads {
+        Loads::new(self.heard(), &self.ranges, &self.matching)
+    }
+
+    /// The cells that answer and have told of their load.
+    pub fn loads(&self) -> impl Iterator<Item = (&CellDescriptor, &CellLoad)> {
+        self.heard().filter_map(|cell| Some((cell, cell.load.as_deref()?)))
+    }
+
+    fn heard(&self) -> impl Iterator<Item = &CellDescriptor> {
+        self.descriptors.iter().filter(|cell| !registry::is_silent(cell, self.now))
+    }
+
+    /// The voters of a range that may get its lease now.
+    fn leaders(&self, range: &RangeDescriptor) -> Vec<StoreId> {
+        let mut positions: Vec<usize> =
+            range.replicas.iter().filter_map(|replica| self.positions.get(&replica.store()).copied()).collect();
+        positions.sort_unstable();
+        leaders_among(positions.into_iter().map(|at| &self.steady[at]), range, self.domicile(range))
     }
 
     pub fn domiciles(&self) -> impl Iterator<Item = &DomicileDescriptor> {
@@ -244,26 +286,28 @@ impl View {
     /// Stores in the home region of a range that should get its lease from `holder`; none: it may stay.
     pub fn homeward(&self, range: &RangeDescriptor, holder: StoreId) -> Vec<StoreId> {
         let home = &self.domicile(range).home_region;
-        let is_home = |s: StoreId| self.cells.iter().any(|c| c.store == s && c.region == *home);
+        let is_home = |s: StoreId| self.positions.get(&s).is_some_and(|at| self.cells[*at].region == *home);
         if home.is_empty() || is_home(holder) {
             return Vec::new();
         }
 
-        let heirs = leaders(&self.steady, range, self.domicile(range));
+        let heirs = self.leaders(range);
         if heirs.iter().all(|s| is_home(*s)) { heirs } else { Vec::new() }
     }
 
     /// The leases that live cells have reported, in the order of their keys.
     pub fn held_leases(&self, pin_of: impl Fn(RangeId) -> Option<StoreId>) -> Vec<HeldLease> {
-        let mut holders = BTreeMap::new();
-        for cell in self.descriptors.iter().filter(|cell| !registry::is_silent(cell, self.now)) {
-            holders.extend(cell.leased_ranges.iter().map(|range| (RangeId(*range), StoreId(cell.store_id))));
+        let mut holders: BTreeMap<RangeId, &CellDescriptor> = BTreeMap::new();
+        for cell in self.heard() {
+            let hot = cell.load.iter().flat_map(|load| &load.hot).map(|load| load.range_id);
+            holders.extend(cell.leased_ranges.iter().copied().chain(hot).map(|range| (RangeId(range), cell)));
         }
 
         let root = key::domicile_span(DomicileId::SYSTEM).start;
         let held = |range: &RangeDescriptor| {
-            let (id, holder) = (range.id(), *holders.get(&range.id())?);
-            let mut candidates = leaders(&self.steady, range, self.domicile(range));
+            let (id, cell) = (range.id(), *holders.get(&range.id())?);
+            let holder = StoreId(cell.store_id);
+            let mut candidates = self.leaders(range);
 
             // The driver stays where it is, because it has watched the cells for a while. A holder abroad sends its leases home itself.
             let is_settled = !range.is_changing() && self.health(range) == Health::Ok;
@@ -276,6 +320,7 @@ impl View {
                 holder,
                 candidates,
                 pinned_to: pin_of(id),
+                is_measured: cell.load.is_some(),
             })
         };
         self.ranges.iter().filter_map(held).collect()
@@ -319,7 +364,7 @@ impl View {
 
     /// It answers, and its replicas have all that is committed.
     pub fn is_up(&self, store: StoreId) -> bool {
-        let cell = self.descriptors.iter().find(|c| c.store_id == store.0);
+        let cell = self.positions.get(&store).map(|at| &self.descriptors[*at]);
         cell.is_some_and(|c| !registry::is_silent(c, self.now) && !c.catching_up)
     }
 
@@ -376,6 +421,19 @@ async fn ranges_of(db: &Db, id: DomicileId, first: Option<&RangeDescriptor>) -> 
     timeout(DOMICILE_WAIT, registry::ranges(db, id)).await.ok().and_then(Result::ok).or(near)
 }
 
+/// Leaves out the addressing rows that a merge has outdated. The row of the merged range comes after them.
+fn without_merged(rows: Vec<RangeDescriptor>) -> Vec<RangeDescriptor> {
+    let mut ranges: Vec<RangeDescriptor> = Vec::with_capacity(rows.len());
+    for row in rows {
+        let is_outdated = |earlier: &mut RangeDescriptor| {
+            earlier.generation < row.generation && (earlier.id() == row.id() || earlier.span.overlaps(&row.span))
+        };
+        while ranges.pop_if(is_outdated).is_some() {}
+        ranges.push(row);
+    }
+    ranges
+}
+
 fn voting(range: &RangeDescriptor) -> impl Iterator<Item = StoreId> {
     range.replicas.iter().filter(|r| r.votes()).map(|r| r.store())
 }
@@ -420,6 +478,21 @@ mod tests {
             NOW,
             Duration::from_secs(300),
         )
+    }
+
+    #[test]
+    fn the_row_of_a_border_that_a_merge_has_removed_is_left_out() {
+        let row = |range_id, generation, start: &'static str, end: &'static str| RangeDescriptor {
+            range_id,
+            generation,
+            span: Span::new(start, end),
+            ..Default::default()
+        };
+        let merged = vec![row(1, 2, "a", "c"), row(2, 3, "c", "f"), row(2, 5, "c", "z")];
+        assert_eq!(without_merged(merged), [row(1, 2, "a", "c"), row(2, 5, "c", "z")]);
+
+        let half_published = vec![row(1, 2, "a", "c"), row(1, 1, "a", "z")];
+        assert_eq!(without_merged(half_published.clone()), half_published);
     }
 
     #[test]

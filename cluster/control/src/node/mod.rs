@@ -269,23 +269,26 @@ impl Node {
         })
     }
 
-    /// Once the cluster's version allows it, lets idle ranges sleep, and removes those that no database has used for `grace`.
+    /// Once the cluster's version allows it, lets idle ranges sleep and merge, and removes those that no database has used for `grace`.
     /// Never ends.
     pub async fn tend_idle_ranges(&self, cell: &Cell, grace: Duration) {
+        self.until_allowed(Feature::IdleRanges).await;
+        cell.allow_sleep();
+
+        let reshape = async {
+            self.until_allowed(Feature::Of0_9("merges and cuts by load")).await;
+            cell.allow_reshaping();
+        };
+        let users = self.catalog.domicile_users();
+        let remover = Remover { cells: std::slice::from_ref(cell), db: &self.db, users, grace };
+        futures::join!(reshape, remover.run());
+    }
+
+    async fn until_allowed(&self, feature: Feature) {
         let version = || self.cluster().and_then(|row| ClusterVersion::parse(&row.version));
-        while !version().is_some_and(|version| version.allows(Feature::IdleRanges)) {
+        while !version().is_some_and(|version| version.allows(feature)) {
             tokio::time::sleep(ASK_AGAIN).await;
         }
-
-        cell.allow_sleep();
-        Remover {
-            cells: std::slice::from_ref(cell),
-            db: &self.db,
-            users: self.catalog.domicile_users(),
-            grace,
-        }
-        .run()
-        .await;
     }
 
     /// Gives the cell's leases away, stops it and makes its state durable.

@@ -1,0 +1,147 @@
+//! What each cell carries, by the heartbeats: the costs of its leases, and those of following the hot ranges of others.
+//!
+//! Invariant of all moves by load: the cell that takes ends below where the cell that gives began. So the sum of the squared costs falls
+//! with each move, and a steady load comes to rest. Processor time only says *whether* a cell gives or takes, because it includes
+//! sessions, which do not move with a lease.
+
+use super::leases::BUSY_PERCENT;
+use kv::{
+    CellDescriptor, DomicileId, RangeDescriptor, RangeId, StoreId,
+    load::{Pattern, RangeLoad},
+};
+use std::collections::BTreeMap;
+
+/// A busy cell gives only to one that uses so much less of its processors.
+const GAP_PERCENT: u32 = 15;
+/// A move must gain this part of the giver's cost, because the figures swing.
+const MARGIN_DIVISOR: u64 = 10;
+/// While no cell of a range uses this share of its processors, its load is no reason to keep it from the balance of counts.
+const WORKING_PERCENT: u32 = 30;
+/// A range that costs less is not cut.
+const CUT_COST_US_MIN: u64 = 5_000;
+
+/// A hot range, or a set of matching ranges of which some are hot. It moves as one.
+#[derive(Clone, Debug)]
+pub(super) struct Unit {
+    /// The replicas of the others follow the first.
+    pub ranges: Vec<RangeId>,
+    pub holder: StoreId,
+    pub cost_us: u64,
+    pub follower_cost_us: u64,
+    /// Its costliest range that a cut would divide, with that one's cost.
+    pub divisible: Option<(u64, RangeId)>,
+}
+
+impl Unit {
+    /// What goes with its leases.
+    pub(super) fn lease_cost_us(&self) -> u64 {
+        self.cost_us.saturating_sub(self.follower_cost_us)
+    }
+
+    fn add(&mut self, range: &RangeDescriptor, load: &RangeLoad) {
+        self.cost_us += load.cost_us;
+        self.follower_cost_us += load.follower_cost_us;
+        if load.pattern() == Pattern::Spread
+            && load.cost_us >= CUT_COST_US_MIN
+            && range.domicile() != DomicileId::SYSTEM
+        {
+            self.divisible = self.divisible.max(Some((load.cost_us, range.id())));
+        }
+    }
+}
+
+/// The loads of all cells at one moment.
+#[derive(Clone, Debug, Default)]
+pub struct Loads {
+    cpu_percent: BTreeMap<StoreId, u32>,
+    costs_us: BTreeMap<StoreId, u64>,
+    /// By their first ranges.
+    pub(super) units: BTreeMap<RangeId, Unit>,
+}
+
+impl Loads {
+    /// `cells`: the heartbeats of those that answer. `matching`: the sets that `matching_ranges` has found.
+    pub fn new<'c>(
+        cells: impl Iterator<Item = &'c CellDescriptor>,
+        ranges: &[RangeDescriptor],
+        matching: &[Vec<RangeId>],
+    ) -> Loads {
+        let (mut loads, mut hot) = (Loads::default(), BTreeMap::new());
+        for cell in cells {
+            let store = StoreId(cell.store_id);
+            loads.cpu_percent.insert(store, cell.cpu_percent);
+            if let Some(load) = &cell.load {
+                loads.add(store, load.cost_us);
+                hot.extend(load.hot.iter().map(|range| (RangeId(range.range_id), (store, range))));
+            }
+        }
+        if hot.is_empty() {
+            return loads;
+        }
+
+        let sets: BTreeMap<RangeId, &Vec<RangeId>> =
+            matching.iter().flat_map(|set| set.iter().map(move |range| (*range, set))).collect();
+        for range in ranges {
+            let Some((holder, load)) = hot.remove(&range.id()) else { continue };
+            for follower in range.replicas.iter().filter(|replica| replica.store() != holder) {
+                loads.add(follower.store(), load.follower_cost_us);
+            }
+
+            let ranges = sets.get(&range.id()).map_or_else(|| vec![range.id()], |set| set.to_vec());
+            let first = ranges[0];
+            let empty = Unit { ranges, holder, cost_us: 0, follower_cost_us: 0, divisible: None };
+            loads.units.entry(first).or_insert(empty).add(range, load);
+        }
+        loads
+    }
+
+    pub fn cost_us(&self, cell: StoreId) -> u64 {
+        self.costs_us.get(&cell).copied().unwrap_or(0)
+    }
+
+    pub fn is_busy(&self, cell: StoreId) -> bool {
+        self.cpu(cell) >= BUSY_PERCENT
+    }
+
+    /// Whether `lets_even` may say no.
+    pub(super) fn matters(&self) -> bool {
+        !self.units.is_empty() && self.cpu_percent.values().any(|cpu| *cpu >= WORKING_PERCENT)
+    }
+
+    fn cpu(&self, cell: StoreId) -> u32 {
+        self.cpu_percent.get(&cell).copied().unwrap_or(0)
+    }
+
+    pub(super) fn add(&mut self, cell: StoreId, cost_us: u64) {
+        *self.costs_us.entry(cell).or_default() += cost_us;
+    }
+
+    /// Counts a move as done.
+    pub(super) fn shift(&mut self, from: StoreId, to: StoreId, cost_us: u64) {
+        self.costs_us.insert(from, self.cost_us(from).saturating_sub(cost_us));
+        self.add(to, cost_us);
+    }
+
+    pub(super) fn margin_us(&self, cell: StoreId) -> u64 {
+        self.cost_us(cell) / MARGIN_DIVISOR
+    }
+
+    /// Whether `to` should take so much from `from`.
+    pub(super) fn relieves(&self, from: StoreId, to: StoreId, cost_us: u64) -> bool {
+        cost_us > 0
+            && self.is_busy(from)
+            && self.cpu(to) + GAP_PERCENT <= self.cpu(from)
+            && self.cost_us(to) + cost_us + self.margin_us(from) < self.cost_us(from)
+    }
+
+    /// Whether the balance of counts may move a replica from `old` to `new` without undoing a move by load.
+    pub(super) fn lets_even(&self, range: &RangeDescriptor, old: StoreId, new: StoreId) -> bool {
+        let Some(unit) = self.units.get(&range.id()) else { return true };
+        if range.replicas.iter().all(|replica| self.cpu(replica.store()) < WORKING_PERCENT) {
+            return true;
+        }
+
+        let awaits_lease = self.relieves(unit.holder, old, unit.lease_cost_us());
+        old != unit.holder && !awaits_lease && self.cost_us(new) + unit.follower_cost_us <= self.cost_us(old)
+    }
+}
