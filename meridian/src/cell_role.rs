@@ -115,6 +115,10 @@ pub struct Options {
     #[arg(long, value_name = "SECONDS", default_value_t = 14_400,
         value_parser = clap::value_parser!(u64).range(cell::node::collect::AFTER_MIN.as_secs()..))]
     collect_after: u64,
+    /// Small neighbouring ranges merge when both have been nearly unused for so many seconds; the same for all cells
+    #[arg(long, value_name = "SECONDS", default_value_t = cell::node::MERGE_AFTER.as_secs(),
+        value_parser = clap::value_parser!(u64).range(1..))]
+    merge_after: u64,
     /// After so many seconds of silence a cell's replicas are made anew on others
     #[arg(long, value_name = "SECONDS", default_value_t = 300)]
     lost_after: u64,
@@ -127,7 +131,7 @@ pub struct Options {
     /// What the files of columnar copies may take [default: a quarter of the disk, or half in a columnar cell]
     #[arg(long, value_name = "MIB")]
     columnar_disk: Option<u64>,
-    /// Replicas that may move at once in the cluster, and eight times as many for ranges that lack a copy; the same for all cells
+    /// Replicas that may move at once in the cluster, or for each 16 cells of a large one, and eight times as many for ranges that lack a copy; the same for all cells
     #[arg(long, value_name = "N", default_value_t = 4, value_parser = clap::value_parser!(u16).range(1..=1_024))]
     changes_max: u16,
     /// What the cell sends each second at most to make copies of ranges on others
@@ -304,6 +308,7 @@ fn node_parts(
                 .disk_reserve
                 .map_or(cell::node::reserve::on_disk_of(disk_bytes), |mib| mib << 20),
             collect_after: Duration::from_secs(options.collect_after),
+            merge_after: Duration::from_secs(options.merge_after),
             split_sizes: options.split_bytes.map_or(SplitSizes::on_disk_of(disk_bytes), SplitSizes::all),
             columnar_limits: options.columnar_limits(disk_bytes),
             store: options.store.clone(),

@@ -13,10 +13,11 @@ use futures::StreamExt as _;
 use kv::{CellDescriptor, RangeDescriptor, ReplicaDescriptor, StoreId};
 use kv_client::time::{self, Wanted};
 use prost::Message;
+use std::collections::BTreeMap;
 use tables::query::QueryError;
 use txn::{Db, ScanOptions};
 use virtual_catalog::cluster::{CellAnswer, micros};
-use virtual_catalog::{BackupRows, CellRow, ClusterInfo, JobRow, RangeRow, TrafficRow};
+use virtual_catalog::{BackupRows, CellRow, ClusterInfo, HotRangeRow, JobRow, RangeRow, TrafficRow};
 
 /// How long one range may take to answer.
 const RANGE_ANSWER_MS: u64 = 2_000;
@@ -109,6 +110,26 @@ impl ClusterInfo for ClusterTables {
                 state: view.health(range).name().to_owned(),
                 placement: advice.why,
             });
+        }
+        Ok(out)
+    }
+    async fn hot_ranges(&self) -> Result<Vec<HotRangeRow>, QueryError> {
+        let view = self.view().await?;
+        let ranges: BTreeMap<u64, &RangeDescriptor> = view.ranges.iter().map(|range| (range.range_id, range)).collect();
+
+        let mut out = Vec::new();
+        for (cell, told) in view.loads() {
+            for load in &told.hot {
+                let Some(range) = ranges.get(&load.range_id) else { continue };
+                out.push(HotRangeRow {
+                    domicile_id: range.domicile(),
+                    domicile: view.domicile(range).name.clone(),
+                    leaseholder: StoreId(cell.store_id).to_string(),
+                    leaseholder_region: cell.region.clone(),
+                    cell_cpu_percent: cell.cpu_percent,
+                    load: *load,
+                });
+            }
         }
         Ok(out)
     }

@@ -103,6 +103,7 @@ pub struct CellSettings {
     pub disk_reserve_bytes: u64,
     /// Versions that were replaced longer ago are collected.
     pub collect_after: Duration,
+    pub merge_after: Duration,
     pub split_sizes: SplitSizes,
     pub scrub_every: Duration,
     pub changes_max: usize,
@@ -122,6 +123,7 @@ impl CellPolicies for CellSettings {
         CellConfig {
             disk_reserve_bytes: self.disk_reserve_bytes,
             collect_after: self.collect_after,
+            merge_after: self.merge_after,
             split_sizes: self.split_sizes,
             scrub_every: self.scrub_every,
             changes_max: self.changes_max,

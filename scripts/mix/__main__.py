@@ -19,7 +19,7 @@ from .runner import COLUMNAR_ROWS, COLUMNAR_TABLES, Runner
 from .script import Unit
 from .servers import Failure, Servers
 
-# Ranges never merge, so a long run takes a new cluster now and then.
+# Dropped rows keep their ranges for hours, so a long run takes a new cluster now and then.
 SEEDS_PER_CLUSTER = 12
 UNUSED_SHOWN_MAX = 30
 # A seed with larger statements takes a third of the steps, or it would take most of a run.

@@ -401,4 +401,7 @@ def split_at(draw: Draw, table: Table) -> list[str]:
     need(not table.partitions and not table.is_distributed and index.columns[0] in table.shown)
     need(not index.is_hashed or len(index.columns) == 1)
     values = ", ".join(f"({table.column(index.columns[0]).type.value(draw.number(table))})" for _ in range(2))
-    return [ours(f"alter index {table.name}@{index.name} split at values {values}")]
+    alter = f"alter index {table.name}@{index.name}"
+    # A split that is released again merges within the seed.
+    release = [ours(f"{alter} unsplit at values {values}")] if draw.chance(0.5) else []
+    return [ours(f"{alter} split at values {values}"), *release]

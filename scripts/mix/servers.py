@@ -22,6 +22,7 @@ SCRIPTS = Path(__file__).resolve().parent.parent
 # Cells are numbered from 1, as in three-cells.sh.
 REGIONS = dict(enumerate([*HOMES * 3, THIRD_REGION], 1))
 SPLIT_BYTES = 300_000
+MERGE_AFTER_S = 2
 LOCATION = "folders"
 CONNECT_TIMEOUT_S = 30
 EXIT_TIMEOUT_S = 60
@@ -57,7 +58,7 @@ class Servers:
             "BASE_PORT": str(base_port),
             "ROUTER": "none",
             "CELL_REGIONS": " ".join(REGIONS.values()),
-            "CELL_ARGS": f"--split-bytes {SPLIT_BYTES} {os.environ.get('CELL_ARGS', '')}",
+            "CELL_ARGS": f"--split-bytes {SPLIT_BYTES} --merge-after {MERGE_AFTER_S} {os.environ.get('CELL_ARGS', '')}",
         }
 
     def script(self, name: str, task: str, folder: Path) -> None:

@@ -101,7 +101,7 @@ pub struct CellConfig {
     pub scrub_every: Duration,
     /// What all snapshots that the cell sends take together of the network and of the receivers' disks, at most. Not 0.
     pub snapshot_bytes_per_second: u64,
-    /// See `placement::Budget::of`. It counts while the cell drives the placement.
+    /// See `placement::Budget::among`. It counts while the cell drives the placement.
     pub changes_max: usize,
     /// Says which rows may leave their region; `None`: all.
     pub travel: Option<Arc<dyn TravelPolicy>>,

@@ -194,7 +194,7 @@ impl Driver {
         move_leases(db, view, moves).await;
 
         if let Some(limits) = self.merge_limits.filter(|_| self.groups.is_known()) {
-            self.merges.round(db, view, limits).await;
+            self.merges.round(db, view, &pins, limits).await;
         }
         Ok(())
     }

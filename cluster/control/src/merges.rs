@@ -5,6 +5,7 @@
 //!
 //! The matching ranges of a group merge only if all of them can. So one cut by hand keeps the border in all tables of the group.
 
+use crate::pins::Pins;
 use crate::registry;
 use crate::view::{Health, View};
 use cell::node::MergeLimits;
@@ -57,13 +58,13 @@ impl Merges {
     }
 
     /// Takes each merge a step further. The view must know the groups.
-    pub(crate) async fn round(&mut self, db: &Db, view: &View, limits: MergeLimits) {
+    pub(crate) async fn round(&mut self, db: &Db, view: &View, pins: &Pins, limits: MergeLimits) {
         self.declined.retain(|_, at| at.elapsed() < limits.cold_for / 2);
         let mut named: BTreeSet<RangeId> = BTreeSet::new();
         for (_, load) in view.loads() {
             named.extend(load.mergeable.iter().copied().map(RangeId));
         }
-        named.retain(|right| !self.declined.contains_key(right));
+        named.retain(|right| !self.declined.contains_key(right) && pins.of(*right).is_none());
         if named.is_empty() && self.pairs.is_empty() {
             return;
         }

@@ -1,8 +1,8 @@
 //! Orders that change where ranges begin and end, besides the plain cut by hand. Since release 0.9.
 //!
-//! Only `Reshape::key` and `Release::prefix` are keys, so a placement driver that knows a range by its outline can give every order.
+//! No order needs a border of its range but as `Reshape::key`, for which the name in an outline may stand.
 
-use crate::{Key, Timestamp, descriptor::Frozen};
+use crate::{Key, Span, Timestamp, descriptor::Frozen};
 
 /// An order that a range does not follow is answered with `InvalidRequest`, which says why.
 #[derive(Clone, PartialEq, Eq, Hash, prost::Message)]
@@ -38,9 +38,9 @@ pub enum Order {
 /// Ends the keeping of the cut at the key, if a range begins there.
 #[derive(Clone, PartialEq, Eq, Hash, prost::Message)]
 pub struct Release {
-    /// A cut that does not begin with it stays.
-    #[prost(bytes = "bytes", tag = "1")]
-    pub prefix: Key,
+    /// A cut outside of it stays.
+    #[prost(message, required, tag = "1")]
+    pub within: Span,
     /// A shorter one stays too.
     #[prost(uint32, tag = "2")]
     pub bytes_min: u32,
@@ -48,7 +48,7 @@ pub struct Release {
 
 impl Release {
     pub fn covers(&self, cut: &[u8]) -> bool {
-        cut.starts_with(&self.prefix) && cut.len() >= self.bytes_min as usize
+        self.within.contains(cut) && cut.len() >= self.bytes_min as usize
     }
 }
 

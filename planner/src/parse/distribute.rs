@@ -20,12 +20,13 @@ pub struct Split {
     pub verb: SplitVerb,
     /// `None`: ALL.
     pub query: Option<Statement>,
+    /// Selects the time of WITH EXPIRATION.
+    pub expiration: Option<Statement>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SplitVerb {
     Split,
-    SplitWithExpiration,
     Unsplit,
 }
 
@@ -161,16 +162,7 @@ impl Parser<'_> {
             (item.alias.clone().unwrap_or(name), function.arguments(call, item.expr.at)?);
         select.items = arguments.into_iter().map(|expr| SelectItem { expr, alias: None }).collect();
 
-        let query = Statement {
-            text: self.text_since(self.tokens[first].start).into(),
-            offset: self.tokens[first].at - 1,
-            fingerprint: self.fingerprint_since(first),
-            kind: StatementKind::Query(Box::new(query)),
-            parameters: self.parameters,
-            as_of: None,
-            warnings: Vec::new(),
-            variables: None,
-        };
+        let query = self.statement_since(first, StatementKind::Query(Box::new(query)));
         Ok(StatementKind::Session(Box::new(Session::Citus(Box::new(CitusCall { function, label, query })))))
     }
 
@@ -182,15 +174,43 @@ impl Parser<'_> {
             return Ok(None);
         };
 
-        let mut verb = if self.is("split") { SplitVerb::Split } else { SplitVerb::Unsplit };
+        let verb = if self.is("split") { SplitVerb::Split } else { SplitVerb::Unsplit };
         self.pos += 1;
         let query =
             if verb == SplitVerb::Unsplit && self.eat("all") { None } else { Some(self.split_query()?) };
-        if verb == SplitVerb::Split && self.eat_all(&["with", "expiration"]) {
-            self.expr()?;
-            verb = SplitVerb::SplitWithExpiration;
+        let expiration = if verb == SplitVerb::Split { self.split_expiration()? } else { None };
+        Ok(Some(Session::Split(Box::new(Split { relation, index, verb, query, expiration }))))
+    }
+
+    /// WITH EXPIRATION, as a query of its one value.
+    fn split_expiration(&mut self) -> Result<Option<Statement>> {
+        let first = self.pos;
+        if !self.eat_all(&["with", "expiration"]) {
+            return Ok(None);
         }
-        Ok(Some(Session::Split(Box::new(Split { relation, index, verb, query }))))
+        let expr = cast(self.expr()?, "timestamptz");
+
+        let mut kind = super::parse("SELECT NULL")?.remove(0).kind;
+        if let StatementKind::Query(query) = &mut kind
+            && let SetExpr::Select(select) = &mut query.body
+        {
+            select.items = vec![SelectItem { expr, alias: None }];
+        }
+        Ok(Some(self.statement_since(first, kind)))
+    }
+
+    /// A statement that stands for the tokens from `first` on.
+    fn statement_since(&self, first: usize, kind: StatementKind) -> Statement {
+        Statement {
+            text: self.text_since(self.tokens[first].start).into(),
+            offset: self.tokens[first].at - 1,
+            fingerprint: self.fingerprint_since(first),
+            kind,
+            parameters: self.parameters,
+            as_of: None,
+            warnings: Vec::new(),
+            variables: None,
+        }
     }
 
     fn split_target(&mut self) -> Option<(ObjectName, Option<String>)> {

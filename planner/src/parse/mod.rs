@@ -312,7 +312,7 @@ mod tests {
             "COPY pgbench_accounts FROM STDIN WITH BINARY",
             "begin isolation level serializable, read only; set transaction isolation level read committed; commit and chain",
             "set search_path to a, b; set time zone 'UTC'; set local x.y = 3; set names 'utf8'; set session characteristics as transaction read write",
-            "show jobs; pause job 3; show transaction isolation level; show ranges from table t; reset all; discard all",
+            "show jobs; pause job 3; show transaction isolation level; show ranges from table t; show hot ranges; reset all; discard all",
             "create table if not exists s.t (id bigserial primary key, a varchar(10) not null default 'x' || 'y' check (a <> ''), b numeric(10,2) unique, c timestamptz default now(), constraint k unique (a, b) include (c), foreign key (a) references o (x) on delete cascade) with (fillfactor=90)",
             "alter table only t add primary key (a), add column b int, drop constraint if exists x cascade, alter column c type int using c::int",
             "create unique index concurrently if not exists i on only t using btree (a desc nulls last, b text_ops) include (c)",

@@ -27,6 +27,10 @@ impl Parser<'_> {
         } else if self.eat_all(&["show", "clock"]) {
             "SELECT kind, id, region, earliest, latest, error_ms, source, trouble FROM meridian_catalog.clocks ORDER BY kind, id"
                 .to_owned()
+        } else if self.eat_all(&["show", "hot", "ranges"]) {
+            "SELECT range_id, database, table_name, index_name, leaseholder, cpu_ms_per_second, reads_per_second, \
+             writes_per_second, pattern, remedy FROM meridian_catalog.hot_ranges ORDER BY cpu_ms_per_second DESC, range_id"
+                .to_owned()
         } else if self.eat_all(&["show", "ranges"]) {
             self.show_ranges()?
         } else {

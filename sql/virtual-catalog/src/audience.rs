@@ -63,14 +63,18 @@ fn sees_into(catalog: &SessionCatalog, database: u32) -> bool {
 
 /// The ranges of the system, and of the databases that the current role sees into.
 pub fn ranges(catalog: &SessionCatalog, mut ranges: Vec<RangeRow>) -> Vec<RangeRow> {
-    if catalog.may(Need::Monitor).is_err() {
-        let seen = catalog.snapshot.databases().filter(|(id, _)| sees_into(catalog, *id));
-        let seen: HashSet<_> =
-            seen.flat_map(|(_, d)| d.domiciles()).chain([kv::DomicileId::SYSTEM]).collect();
-        ranges
-            .retain(|range| kv::key::domicile_of(&range.span.start).ok().is_none_or(|id| seen.contains(&id)));
-    }
+    let sees = sees_domicile(catalog);
+    ranges.retain(|range| kv::key::domicile_of(&range.span.start).ok().is_none_or(&sees));
     ranges
+}
+
+/// Says whether the current role sees the ranges of a domicile.
+pub fn sees_domicile(catalog: &SessionCatalog) -> impl Fn(kv::DomicileId) -> bool + use<> {
+    let seen: Option<HashSet<kv::DomicileId>> = catalog.may(Need::Monitor).is_err().then(|| {
+        let seen = catalog.snapshot.databases().filter(|(id, _)| sees_into(catalog, *id));
+        seen.flat_map(|(_, d)| d.domiciles()).chain([kv::DomicileId::SYSTEM]).collect()
+    });
+    move |id| seen.as_ref().is_none_or(|seen| seen.contains(&id))
 }
 
 /// The settings of a policy module hold values of rows, such as the names of tenants.

@@ -36,6 +36,11 @@ pub trait ClusterInfo: Send + Sync {
     async fn counter(&self, key: kv::Key) -> Result<Option<kv::Bytes>, QueryError>;
     /// What went between regions, as far as the processes that answer know.
     async fn traffic(&self) -> Vec<TrafficRow>;
+    /// # Errors
+    /// The system domicile cannot be read.
+    async fn hot_ranges(&self) -> Result<Vec<HotRangeRow>, QueryError> {
+        Ok(Vec::new())
+    }
     /// The clock of each cell.
     async fn clocks(&self) -> Vec<CellAnswer> {
         Vec::new()
@@ -118,6 +123,17 @@ pub struct RangeRow {
     pub state: String,
     /// Why it lies where it lies, or what will happen to it.
     pub placement: String,
+}
+
+/// A range that its leaseholder's last heartbeat names as hot.
+#[derive(Clone, Debug)]
+pub struct HotRangeRow {
+    pub domicile_id: kv::DomicileId,
+    pub domicile: String,
+    pub leaseholder: String,
+    pub leaseholder_region: String,
+    pub cell_cpu_percent: u32,
+    pub load: kv::load::RangeLoad,
 }
 
 /// A job.

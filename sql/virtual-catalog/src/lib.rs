@@ -76,6 +76,7 @@ mod index_upkeep;
 mod functions;
 mod gist;
 mod hash_classes;
+mod hot_ranges;
 mod information_schema;
 mod key_oids;
 mod keys;
@@ -117,7 +118,7 @@ mod views;
 #[cfg(test)]
 mod tests;
 
-pub use cluster::{BackupRows, CellRow, ClusterInfo, JobRow, RangeRow, TrafficRow};
+pub use cluster::{BackupRows, CellRow, ClusterInfo, HotRangeRow, JobRow, RangeRow, TrafficRow};
 pub use create_table::create_statements;
 pub use sizes::measured_tables;
 pub use sources::{Source, need_searched, source_of};
@@ -187,6 +188,7 @@ impl VirtualCatalog for Virtuals {
                 "ranges" => {
                     cluster::ranges(&mut rows, audience::ranges(catalog, self.cluster.ranges().await?))
                 }
+                "hot_ranges" => hot_ranges::hot_ranges(&mut rows, catalog, self.cluster.hot_ranges().await?),
                 "clocks" => {
                     let cells = self.cluster.clocks().await;
                     time::clocks(&mut rows, &cells, &(catalog.survey)().routers)

@@ -24,6 +24,7 @@ pub fn source_of(schema: &str, name: &str) -> Source {
             "tables" | "table_ranges" | "misplaced_views" | "policy_modules" | "policy_warnings"
             | "watched_policies" | "columnar_replicas",
         ) => Source::AllDatabases,
+        ("meridian_catalog", "hot_ranges") => Source::AllDatabases,
         ("meridian_catalog", "cluster" | "databases" | "regions" | "scripts") => Source::Outline,
         ("meridian_catalog" | VirtualTable::SEQUENCES, _) => Source::Nothing,
         ("information_schema", "schemata" | "enabled_roles" | "applicable_roles") => Source::Outline,

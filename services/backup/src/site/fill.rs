@@ -168,7 +168,7 @@ impl Filling<'_> {
         let table =
             self.transplant.descriptors.iter().find(|own| own.id == table_id).and_then(Descriptor::table);
         if table.is_some_and(|table| table.group().is_none()) {
-            schema::cuts::split(&self.cx.db, &BTreeSet::from([first])).await?;
+            schema::cuts::split_until(&self.cx.db, &BTreeSet::from([first]), Some(Timestamp::ZERO)).await?;
         }
         Ok(())
     }

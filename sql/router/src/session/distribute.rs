@@ -1,12 +1,14 @@
-//! SPLIT AT, and the functions of Citus. Each runs its query to the end, and then acts on the rows.
+//! SPLIT AT, UNSPLIT, and the functions of Citus. Each runs its query to the end, and then acts on the rows.
 
 use super::Session;
 use super::prepared::Prepared;
 use super::run::{Bound, Mode, read_only};
+use super::shared::POSTGRES_EPOCH_MICROS;
 use super::transaction::Block;
 use catalog::row::IndexCodec;
 use catalog::{IndexDescriptor, LocalityKind, TableDescriptor};
 use datum::{Datum, SqlType, TypeId};
+use kv::{Span, Timestamp};
 use planner::parse::Statement;
 use planner::parse::ddl::{AlterTable, Ddl, ObjectName};
 use planner::parse::distribute::{CitusCall, CitusFunction, Colocation, Distribution, Split, SplitVerb};
@@ -61,27 +63,76 @@ impl Session {
         }
 
         let shown = |cut: &Cut| vec![Datum::bytea(&cut.key), Datum::text(&cut.pretty)];
-        if split.verb != SplitVerb::Split {
+        let keys: BTreeSet<kv::Key> = found.iter().map(|cut| cut.key.clone()).collect();
+        let until_cold = cuts::until_cold(catalog.snapshot.cluster_version);
+        if until_cold.is_none() && (split.verb == SplitVerb::Unsplit || split.expiration.is_some()) {
             let what = if split.verb == SplitVerb::Unsplit { "UNSPLIT" } else { "WITH EXPIRATION" };
-            self.notice(SqlError::warning(
-                SqlState::WARNING,
-                format!("{what} has no effect: ranges never merge"),
-            ));
+            let text = format!("{what} has no effect before the upgrade is finished");
+            self.notice(SqlError::warning(SqlState::WARNING, text));
         }
         if split.verb == SplitVerb::Unsplit {
+            if until_cold.is_some() {
+                let named = split.query.is_some().then_some(keys);
+                self.unsplit(&IndexCodec::new(id, &table, &index)?, named).await?;
+            }
             return Ok(found.iter().map(shown).collect());
         }
 
-        let keys: BTreeSet<kv::Key> = found.iter().map(|cut| cut.key.clone()).collect();
-        if self.txn.schema.has_changed(id) {
-            self.txn.schema.cuts.extend(keys);
-        } else {
+        let mut until_micros = FOR_EVER_MICROS;
+        if let Some(query) = split.expiration.as_ref().filter(|_| until_cold.is_some()) {
+            until_micros = self.expiration(query, bound, types).await?;
+        }
+        let kept_until = (until_micros < FOR_EVER_MICROS)
+            .then(|| Timestamp::new((until_micros + POSTGRES_EPOCH_MICROS).unsigned_abs() * 1_000, 0));
+
+        if !self.txn.schema.has_changed(id) {
             let members = self.unchanged_members(catalog, &table)?;
             self.loading.wanted.lacks.check()?;
-            cuts::split(&self.services.db, &keys).await?;
-            cuts::align(&self.services.db, &members, &keys).await?;
+            cuts::split_until(&self.services.db, &keys, kept_until).await?;
+            cuts::align(&self.services.db, &members, &keys, until_cold).await?;
+        } else if kept_until.is_none() {
+            self.txn.schema.cuts.extend(keys);
+        } else {
+            return Err(SqlError::unsupported("WITH EXPIRATION is not supported for a table that this transaction has changed")
+                .with_hint("Commit first, and split the table then."));
         }
-        Ok(found.iter().map(|cut| [shown(cut), vec![Datum::Timestamp(FOR_EVER_MICROS)]].concat()).collect())
+        Ok(found.iter().map(|cut| [shown(cut), vec![Datum::Timestamp(until_micros)]].concat()).collect())
+    }
+
+    /// Releases the `named` cuts of an index, or else all but those between its buckets. Cuts that wait for the commit are not made.
+    async fn unsplit(&mut self, codec: &IndexCodec, named: Option<BTreeSet<kv::Key>>) -> SqlResult<()> {
+        let parts: Vec<Span> = codec.parts().iter().map(|part| Span::prefix(&part.prefix[..])).collect();
+        let is_meant = |key: &kv::Key| match &named {
+            Some(keys) => keys.contains(key),
+            None => parts.iter().any(|part| part.contains(key)),
+        };
+        self.txn.schema.cuts = self.txn.schema.cuts.iter().filter(|key| !is_meant(key)).cloned().collect();
+
+        if let Some(keys) = named {
+            return cuts::release(&self.services.db, keys.into_iter().collect()).await;
+        }
+        for part in &parts {
+            cuts::release_within(&self.services.db, part, codec.columns_at() + 1).await?;
+        }
+        Ok(())
+    }
+
+    /// The time of WITH EXPIRATION, as SQL counts it. It lies in the future, and not above `FOR_EVER_MICROS`.
+    async fn expiration(&mut self, query: &Statement, bound: &Bound, types: &[SqlType]) -> SqlResult<i64> {
+        let (compiled, rows) = self.first_of(query, bound, types, 1).await?;
+        // All regions can read it in the range's descriptor.
+        let plan = &compiled.plan;
+        if !plan.lookups.views.is_empty() || plan.access.iter().any(|a| matches!(a.object, AccessObject::Table(_))) {
+            return Err(SqlError::unsupported("WITH EXPIRATION cannot read a table or a view")
+                .with_hint("Give a time, such as now() + interval '1 day'."));
+        }
+
+        let now_micros = (self.services.db.clock().now().wall_ns / 1_000) as i64 - POSTGRES_EPOCH_MICROS;
+        match rows.first().and_then(|row| row.first()) {
+            Some(Datum::Timestamptz(micros)) if *micros > now_micros => Ok((*micros).min(FOR_EVER_MICROS)),
+            _ => Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, "WITH EXPIRATION needs a time in the future")
+                .with_hint("UNSPLIT AT ends a split now.")),
+        }
     }
 
     /// The tables of a group that can be cut now.

@@ -1,12 +1,15 @@
 //! Gives the tables of a group each other's boundaries, as far as these lie between shared prefixes.
 //!
 //! Each call compares all boundaries, so it also makes up for one that was cut off.
+//!
+//! A copy is no cut by hand: the placement driver keeps a boundary in all tables as long as one of them needs it. Only the starts of
+//! tables and of buckets are kept for themselves.
 
-use super::send::{boundaries, split};
-use catalog::TableDescriptor;
+use super::send::{boundaries, split, split_until};
+use catalog::{ClusterVersion, Feature, TableDescriptor};
 use catalog::group::Group;
 use catalog::row::IndexCodec;
-use kv::Key;
+use kv::{Key, Timestamp};
 use kv::key::INDEX_PREFIX_LEN;
 use std::collections::BTreeSet;
 use tables::error::SqlResult;
@@ -44,10 +47,20 @@ pub fn members<'t>(
     within.map(|(id, table)| Member::new(id, table)).collect()
 }
 
-/// `fresh`: boundaries that were just made, which their ranges may not have published yet.
-pub async fn align(db: &Db, members: &[Member], fresh: &BTreeSet<Key>) -> SqlResult<()> {
+/// Until when a cut is kept that nobody has asked for by hand. Release 0.8 knows only cuts for ever.
+pub fn until_cold(version: ClusterVersion) -> Option<Timestamp> {
+    version.allows(Feature::Of0_9("merges")).then_some(Timestamp::ZERO)
+}
+
+/// `fresh`: boundaries that were just made, which their ranges may not have published yet. `kept_until`: see `until_cold`.
+pub async fn align(
+    db: &Db,
+    members: &[Member],
+    fresh: &BTreeSet<Key>,
+    kept_until: Option<Timestamp>,
+) -> SqlResult<()> {
     let [first, _, ..] = members else { return Ok(()) };
-    let mut missing = BTreeSet::new();
+    let mut missing: BTreeSet<Key> = BTreeSet::new();
     for part in 0..first.codec.parts().len() {
         let mut own = Vec::with_capacity(members.len());
         for member in members {
@@ -68,7 +81,11 @@ pub async fn align(db: &Db, members: &[Member], fresh: &BTreeSet<Key>) -> SqlRes
             missing.extend(lacked.take(room).map(|columns| Key::from([prefix, *columns].concat())));
         }
     }
-    split(db, &missing).await
+
+    let (starts, copies): (BTreeSet<Key>, BTreeSet<Key>) =
+        missing.into_iter().partition(|key| key.len() <= first.codec.columns_at());
+    split(db, &starts).await?;
+    split_until(db, &copies, kept_until).await
 }
 
 /// The boundaries of a member in one part that the others should have too, without the prefix of its index.

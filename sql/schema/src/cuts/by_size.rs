@@ -1,4 +1,4 @@
-//! Answers a cell that cuts a large range, from the stored descriptors. The cell sees the boundaries of its region, also where
+//! Answers a cell that cuts a large or hot range, from the stored descriptors. The cell sees the boundaries of its region, also where
 //! others do not.
 
 use super::align::{Member, align, members};
@@ -6,7 +6,7 @@ use crate::rows;
 use catalog::{Descriptor, DescriptorKind, TableDescriptor};
 use kv::key::{TABLE_FIRST_USER, split_prefix};
 use kv::split::{Answer, SplitPolicy};
-use kv::{Key, KvError};
+use kv::{Key, KvError, Timestamp};
 use std::sync::Arc;
 use tables::error::{SqlError, SqlResult};
 use txn::Db;
@@ -48,13 +48,13 @@ impl GroupSplits {
         Ok(Member::new(id, &table)?.shared_prefix(&key).map(Key::copy_from_slice))
     }
 
-    async fn cut_others(&self, key: Key) -> SqlResult<()> {
+    async fn cut_others(&self, key: Key, kept_until: Option<Timestamp>) -> SqlResult<()> {
         let Some(group) = self.table_at(&key).await?.and_then(|(_, table)| table.group()) else {
             return Ok(());
         };
         let stored = rows::read_all(&self.db.begin(Default::default())).await?;
         let members = members(stored.iter().filter_map(table_of), &group)?;
-        align(&self.db, &members, &[key].into()).await
+        align(&self.db, &members, &[key].into(), kept_until).await
     }
 }
 
@@ -63,7 +63,7 @@ impl SplitPolicy for GroupSplits {
         Box::pin(async move { self.prefix_of(key).await.map_err(unavailable) })
     }
 
-    fn follow(&self, key: Key) -> Answer<'_, ()> {
-        Box::pin(async move { self.cut_others(key).await.map_err(unavailable) })
+    fn follow(&self, key: Key, kept_until: Option<Timestamp>) -> Answer<'_, ()> {
+        Box::pin(async move { self.cut_others(key, kept_until).await.map_err(unavailable) })
     }
 }

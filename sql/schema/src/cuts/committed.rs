@@ -1,6 +1,6 @@
 //! Cuts the indexes that a transaction has made, once it has committed. A transaction that is rolled back leaves no range behind.
 
-use super::align::{align, members};
+use super::align::{align, members, until_cold};
 use super::send::split;
 use crate::cache::CatalogCache;
 use crate::change::DescriptorChange;
@@ -106,7 +106,7 @@ impl NewCuts {
                 let group = snapshot.table(*id).and_then(|table| table.descriptor.group());
                 let Some(group) = group.filter(|group| seen.insert(group.clone())) else { continue };
                 let members = members(snapshot.tables(*database).map(|(id, table)| (id, &**table)), &group)?;
-                align(db, &members, &self.keys).await?;
+                align(db, &members, &self.keys, until_cold(snapshot.cluster_version)).await?;
             }
             Ok(())
         };

@@ -17,7 +17,7 @@ pub struct Cut {
 
 pub fn too_many_cuts() -> SqlError {
     SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, format!("SPLIT AT takes at most {CUTS_MAX} rows"))
-        .with_hint("Ranges never merge, and they split by themselves as they grow. Name fewer places.")
+        .with_hint("Ranges split by themselves, by their size and their load. Name fewer places.")
 }
 
 /// The cuts at the first values of a key: one in each part of the index, unless the values name a region.

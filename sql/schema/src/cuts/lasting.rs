@@ -1,4 +1,4 @@
-//! Says which relations may be cut. Ranges never merge, so those of rows that soon go would stay behind empty.
+//! Says which relations may be cut. The ranges of rows that soon go would stay behind empty for hours.
 
 use catalog::TableDescriptor;
 use tables::error::{SqlError, SqlResult, SqlState};

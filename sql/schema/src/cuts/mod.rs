@@ -4,23 +4,26 @@
 //! lasting     which relations may be cut
 //! keys        values to boundaries
 //! send        asks the ranges
+//! release     lets cuts be merged away
 //! align       gives the tables of a group each other's boundaries
-//! by_size     answers a cell that cuts a large range
+//! by_size     answers a cell that cuts a large or hot range
 //! committed   cuts what a schema change has made
 //! ```
-//! A cut cannot be taken back, since ranges never merge. A boundary is row data, so no descriptor holds one. It always ends with a
+//! A cut by hand stays until it is released or expires. A boundary is row data, so no descriptor holds one. It always ends with a
 //! whole column: a boundary that continued the key of a row could part the versions of that row.
 
 mod lasting;
 mod keys;
 mod send;
+mod release;
 mod align;
 mod by_size;
 mod committed;
 
-pub use align::{Member, align, members};
+pub use align::{Member, align, members, until_cold};
 pub use by_size::GroupSplits;
 pub(crate) use committed::NewCuts;
 pub use keys::{CUTS_MAX, Cut, cuts_at, too_many_cuts};
 pub use lasting::must_last;
-pub use send::split;
+pub use release::{release, release_within};
+pub use send::{split, split_until};

@@ -2,8 +2,8 @@
 
 use futures::future::BoxFuture;
 use futures::{StreamExt, TryStreamExt, stream};
-use kv::request::{AdminSplit, RangeInfo};
-use kv::{Key, RangeDescriptor, Reply, Request, Span, key};
+use kv::request::RangeInfo;
+use kv::{Key, RangeDescriptor, Reply, Request, Span, Timestamp, key};
 use prost::Message;
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -11,17 +11,29 @@ use tables::error::{SqlError, SqlResult};
 use txn::{Db, ScanOptions, TxnError};
 
 /// How long one range may take to split.
-const SPLIT_MS: u64 = 30_000;
+pub(super) const SPLIT_MS: u64 = 30_000;
 const SPLITS_AT_ONCE: usize = 8;
 /// How long new ranges may take to show in the addressing rows, and the time between two looks there.
 const PUBLISHED_WAIT_MAX: Duration = Duration::from_secs(5);
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 
-/// Makes a range begin at each key. Where one does already, nothing happens.
+/// Makes a range begin at each key. No merge undoes that, also where one did already.
 ///
 /// # Errors
 /// A range does not answer. Some of the cuts may have been made.
 pub fn split<'a>(db: &'a Db, keys: &'a BTreeSet<Key>) -> BoxFuture<'a, SqlResult<()>> {
+    split_until(db, keys, None)
+}
+
+/// As `split`, with cuts that are kept as `Request::cut` says.
+///
+/// # Errors
+/// As `split`.
+pub fn split_until<'a>(
+    db: &'a Db,
+    keys: &'a BTreeSet<Key>,
+    kept_until: Option<Timestamp>,
+) -> BoxFuture<'a, SqlResult<()>> {
     Box::pin(async move {
         if keys.is_empty() {
             return Ok(());
@@ -30,7 +42,7 @@ pub fn split<'a>(db: &'a Db, keys: &'a BTreeSet<Key>) -> BoxFuture<'a, SqlResult
         // Each round halves the pieces of the one before, so its requests go to different ranges.
         for round in (0..usize::BITS - keys.len().leading_zeros()).rev() {
             let due = (1usize..).zip(keys).filter(|(number, _)| number.trailing_zeros() == round);
-            let sends: Vec<_> = due.map(|(_, key)| split_at(db, key.clone())).collect();
+            let sends: Vec<_> = due.map(|(_, key)| split_at(db, key.clone(), kept_until)).collect();
             stream::iter(sends).buffer_unordered(SPLITS_AT_ONCE).try_collect::<()>().await?;
         }
 
@@ -66,12 +78,12 @@ async fn is_published(db: &Db, key: &Key) -> SqlResult<bool> {
         && db.get(key::meta(domicile, key)).await?.is_some())
 }
 
-fn domicile_of(key: &[u8]) -> SqlResult<kv::DomicileId> {
+pub(super) fn domicile_of(key: &[u8]) -> SqlResult<kv::DomicileId> {
     key::domicile_of(key).map_err(|error| SqlError::internal(error.to_string()))
 }
 
-async fn split_at(db: &Db, key: Key) -> Result<(), TxnError> {
-    db.send(vec![Request::AdminSplit(AdminSplit { key })], SPLIT_MS).await?;
+async fn split_at(db: &Db, key: Key, kept_until: Option<Timestamp>) -> Result<(), TxnError> {
+    db.send(vec![Request::cut(key, kept_until)], SPLIT_MS).await?;
     Ok(())
 }
 

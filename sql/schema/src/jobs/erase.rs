@@ -9,6 +9,7 @@
 use super::claim::{self, Claim, Claimable};
 use super::context::Context;
 use super::{failure, record, runs};
+use crate::cuts;
 use crate::lease::Waiter;
 use crate::rows;
 use crate::rows::garbage::{self, Garbage};
@@ -236,8 +237,24 @@ async fn erase_in(cx: &Context, entry: &Garbage, domicile: DomicileId) -> SqlRes
         }
     }
 
+    release_cuts(cx, &spans).await?;
     if erased > 0 {
         tracing::info!(descriptor = entry.id, indexes = ?entry.index_ids, erased, "the rows of what was dropped are erased");
+    }
+    Ok(())
+}
+
+/// Nobody can UNSPLIT what was dropped, and its ranges are to merge once they are empty.
+async fn release_cuts(cx: &Context, spans: &[Span]) -> SqlResult<()> {
+    let version = rows::stored_cluster_version(&cx.db.begin(Default::default())).await?;
+    if cuts::until_cold(version).is_none() {
+        return Ok(());
+    }
+
+    for span in spans {
+        if !span.is_point() {
+            cuts::release_within(&cx.db, span, 0).await?;
+        }
     }
     Ok(())
 }
