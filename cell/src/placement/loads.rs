@@ -137,11 +137,17 @@ impl Loads {
     /// Whether the balance of counts may move a replica from `old` to `new` without undoing a move by load.
     pub(super) fn lets_even(&self, range: &RangeDescriptor, old: StoreId, new: StoreId) -> bool {
         let Some(unit) = self.units.get(&range.id()) else { return true };
-        if range.replicas.iter().all(|replica| self.cpu(replica.store()) < WORKING_PERCENT) {
+        let mut cells = range.replicas.iter().map(|replica| replica.store()).chain([new]);
+        if cells.all(|cell| self.cpu(cell) < WORKING_PERCENT) {
             return true;
         }
 
         let awaits_lease = self.relieves(unit.holder, old, unit.lease_cost_us());
-        old != unit.holder && !awaits_lease && self.cost_us(new) + unit.follower_cost_us <= self.cost_us(old)
+        old != unit.holder && !awaits_lease && !self.is_busy(new) && self.is_no_worse(unit, old, new)
+    }
+
+    /// Whether `new`, following the unit in the place of `old`, carries no more than that one does now.
+    pub(super) fn is_no_worse(&self, unit: &Unit, old: StoreId, new: StoreId) -> bool {
+        self.cost_us(new) + unit.follower_cost_us <= self.cost_us(old)
     }
 }

@@ -222,11 +222,14 @@ impl<'a> Round<'a> {
     }
 
     /// The voter that goes for one on `new`: the busiest follower that may, or else the leaseholder.
+    /// The swap must do no harm by itself, because the lease may never follow.
     fn place_for(&self, piece: &Piece<'_>, new: StoreId) -> Option<StoreId> {
         if self.map.is_witness(piece.domicile, new) {
             return None;
         }
-        let able = piece.voters.iter().copied().filter(|old| piece.may_swap(&self.map, *old, new));
+        let may_go =
+            |old: &StoreId| self.loads.is_no_worse(piece.unit, *old, new) && piece.may_swap(&self.map, *old, new);
+        let able = piece.voters.iter().copied().filter(may_go);
         able.max_by_key(|old| (*old != piece.unit.holder, self.loads.cost_us(*old)))
     }
 
