@@ -84,9 +84,9 @@ impl Cluster {
         cluster.begin().await;
         cluster
     }
-    /// As `started_with`, and not `plain`.
+    /// With the product's executors and router.
     pub async fn with_executors(configure: impl Fn(&mut CellConfig) + Send + Sync + 'static) -> Arc<Cluster> {
-        let cluster = Arc::new(Cluster { plain: false, configure: Box::new(configure), ..Cluster::new() });
+        let cluster = Arc::new(Cluster { configure: Box::new(configure), plain: false, ..Cluster::new() });
         cluster.begin().await;
         cluster
     }
