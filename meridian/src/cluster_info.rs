@@ -115,7 +115,8 @@ impl ClusterInfo for ClusterTables {
     }
     async fn hot_ranges(&self) -> Result<Vec<HotRangeRow>, QueryError> {
         let view = self.view().await?;
-        let ranges: BTreeMap<u64, &RangeDescriptor> = view.ranges.iter().map(|range| (range.range_id, range)).collect();
+        let ranges: BTreeMap<u64, &RangeDescriptor> =
+            view.ranges.iter().map(|range| (range.range_id, range)).collect();
 
         let mut out = Vec::new();
         for (cell, told) in view.loads() {

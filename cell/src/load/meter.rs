@@ -170,7 +170,8 @@ impl State {
         let window_ms = (since.elapsed().as_millis() as u64).max(1_000);
         let rate = |total: u64| total.saturating_mul(1_000) / window_ms;
 
-        let (reads, writes) = (now.reads.saturating_sub(before.reads), now.writes.saturating_sub(before.writes));
+        let (reads, writes) =
+            (now.reads.saturating_sub(before.reads), now.writes.saturating_sub(before.writes));
         let busy_us = now.busy_us.saturating_sub(before.busy_us);
         RangeLoad {
             cost_us: rate(busy_us + (reads + writes) * BATCH_US + writes * REPLICATION_US),
@@ -208,7 +209,11 @@ fn work_of(batch: &BatchRequest) -> Option<Work> {
     let stays_in_memory = |request: &Request| {
         matches!(
             request,
-            Request::Get(_) | Request::Scan(_) | Request::Presence(_) | Request::LockRows(_) | Request::Draw(_)
+            Request::Get(_)
+                | Request::Scan(_)
+                | Request::Presence(_)
+                | Request::LockRows(_)
+                | Request::Draw(_)
         )
     };
     if batch.iter().any(|request| !stays_in_memory(request) && request.is_write()) {

@@ -56,7 +56,9 @@ impl Inner {
         let is_damaged = self.broken.lock().contains_key(&id)
             || self.slot(id).is_some_and(|slot| slot.replica.damage().is_some());
         if !is_frozen || is_damaged {
-            return Err(StoreError::Corrupt(format!("range {id} is to be absorbed, and is not frozen and sound")));
+            return Err(StoreError::Corrupt(format!(
+                "range {id} is to be absorbed, and is not frozen and sound"
+            )));
         }
         Ok(Absorbed { range: right, _claim })
     }
@@ -121,7 +123,11 @@ impl Inner {
     }
 
     /// Retires this store's replica of `range` if that was merged away. `holder` has just answered for its first key.
-    pub(super) async fn retire_if_merged(&self, range: RangeId, holder: &RangeDescriptor) -> Result<(), StoreError> {
+    pub(super) async fn retire_if_merged(
+        &self,
+        range: RangeId,
+        holder: &RangeDescriptor,
+    ) -> Result<(), StoreError> {
         let stored = |range: RangeId| state::descriptor(&*self.config.state, range);
         let Some(own) = stored(range)? else { return Ok(()) };
 

@@ -151,7 +151,12 @@ impl Inner {
     }
 
     /// Cuts a range through its evaluator, which holds the latches.
-    pub(crate) async fn split(&self, slot: &Slot, key: kv::Key, kept_until: Option<Timestamp>) -> Result<(), KvError> {
+    pub(crate) async fn split(
+        &self,
+        slot: &Slot,
+        key: kv::Key,
+        kept_until: Option<Timestamp>,
+    ) -> Result<(), KvError> {
         let range = slot.replica.descriptor();
         let header = Header { range_id: range.range_id, range_generation: range.generation, ..self.header() };
         slot.administer(BatchRequest::new(header, [Request::cut(key, kept_until)])).await.map(drop)

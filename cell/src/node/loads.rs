@@ -37,7 +37,8 @@ impl Cell {
     /// `None`: reshaping is not allowed yet.
     pub fn merge_limits(&self) -> Option<MergeLimits> {
         let config = &self.inner.config;
-        let limits = MergeLimits { bytes_max: config.split_sizes.merged_bytes_max(), cold_for: config.merge_after };
+        let limits =
+            MergeLimits { bytes_max: config.split_sizes.merged_bytes_max(), cold_for: config.merge_after };
         self.inner.may_reshape().then_some(limits)
     }
 
@@ -70,7 +71,8 @@ impl Inner {
 
     /// It wakes no range.
     fn mergeable(&self) -> Vec<u64> {
-        let (now, bytes_max) = (self.config.clock.now().to_timestamp(), self.config.split_sizes.merged_bytes_max());
+        let (now, bytes_max) =
+            (self.config.clock.now().to_timestamp(), self.config.split_sizes.merged_bytes_max());
         let is_mergeable = |replica: &Replica| {
             let range = replica.descriptor();
             !range.is_kept_at(now)
@@ -80,7 +82,8 @@ impl Inner {
                 && replica.load.cold_for() >= self.config.merge_after
         };
         let slots = self.slots.read();
-        let all: Vec<u64> = slots.iter().filter(|(_, slot)| is_mergeable(&slot.replica)).map(|(id, _)| id.0).collect();
+        let all: Vec<u64> =
+            slots.iter().filter(|(_, slot)| is_mergeable(&slot.replica)).map(|(id, _)| id.0).collect();
 
         let turns = all.len().div_ceil(MERGEABLE_MAX).max(1) as u64;
         let turn = (now.wall_ns / TURN_NS % turns) as usize;
@@ -98,7 +101,8 @@ impl Inner {
         // A sample may be the end of a scan, or a key in part. A border must be a stored key.
         let nowhere = || KvError::invalid("no cut would divide its load");
         let last_of_left = slot.replica.load.last_of_left().ok_or_else(nowhere)?;
-        let key = slot.replica.key_from(last_of_left.max(range.span.start.clone())).await?.ok_or_else(nowhere)?;
+        let key =
+            slot.replica.key_from(last_of_left.max(range.span.start.clone())).await?.ok_or_else(nowhere)?;
         self.check_prefix(slot, &key).await?;
 
         self.fill_range_ids().await?;

@@ -62,7 +62,8 @@ impl Inner {
         let (seen, right_id) = (left.descriptor(), RangeId(order.right_id));
         let neighbour = self.slot(right_id).map(|slot| slot.replica);
         let neighbour = neighbour.filter(|_| seen.generation == order.generation);
-        let neighbour = neighbour.ok_or_else(|| KvError::invalid("the ranges have changed since the order"))?;
+        let neighbour =
+            neighbour.ok_or_else(|| KvError::invalid("the ranges have changed since the order"))?;
         self.check_pair(left, &neighbour).map_err(KvError::invalid)?;
 
         let right = neighbour.descriptor();
@@ -71,7 +72,9 @@ impl Inner {
 
         let freeze = Order::Freeze(Freeze { generation: right.generation, frozen: pair.left });
         let merged = match self.send_order(right.span.start.clone(), freeze).await {
-            Ok(()) => self.absorb_frozen(left, &seen, Pair { right_generation: right.generation + 1, ..pair }).await,
+            Ok(()) => {
+                self.absorb_frozen(left, &seen, Pair { right_generation: right.generation + 1, ..pair }).await
+            }
             Err(refusal @ KvError::InvalidRequest(_)) => return Err(refusal),
             Err(error) => Err(error),
         };

@@ -32,7 +32,8 @@ impl Inner {
         updated.map_err(|e| KvError::NotServing(Message::new(format!("refused a batch: {e}"))))?;
 
         let frozen = slot.replica.descriptor().frozen;
-        let is_repeated = matches!(&reshape.order, Some(Order::Freeze(order)) if frozen == Some(order.frozen));
+        let is_repeated =
+            matches!(&reshape.order, Some(Order::Freeze(order)) if frozen == Some(order.frozen));
         if !is_repeated {
             slot.replica.note_need();
             let lease = slot.replica.acquire_lease(Timestamp::ZERO).await?;

@@ -89,7 +89,11 @@ impl Inner {
     }
 
     /// Deletes the rows of older ranges that end inside `range`.
-    async fn remove_covered_rows(&self, sender: &Arc<dyn Sender>, range: &RangeDescriptor) -> Result<(), KvError> {
+    async fn remove_covered_rows(
+        &self,
+        sender: &Arc<dyn Sender>,
+        range: &RangeDescriptor,
+    ) -> Result<(), KvError> {
         let header = || Header { timeout_ms: REQUEST_MS, ..self.header() };
         let span = Span::new(key::next(&key::meta(range.domicile(), &range.span.start)), range.meta_key());
         let scan = Request::Scan(Scan { span, reverse: false, lock: 0 });
@@ -99,11 +103,13 @@ impl Inner {
         };
 
         for Row { key, value } in found.rows {
-            if !RangeDescriptor::decode(value.clone()).is_ok_and(|other| other.generation < range.generation) {
+            if !RangeDescriptor::decode(value.clone()).is_ok_and(|other| other.generation < range.generation)
+            {
                 continue;
             }
             // A new split may have the same border by now. The first request keeps the second from deleting its row.
-            let is_same = ConditionalPut { key: key.clone(), value: value.clone(), expected: Some(value), sequence: 0 };
+            let is_same =
+                ConditionalPut { key: key.clone(), value: value.clone(), expected: Some(value), sequence: 0 };
             let requests = [Request::ConditionalPut(is_same), Request::Delete(Delete { key, sequence: 0 })];
             match sender.send(BatchRequest::new(header(), requests)).await {
                 Ok(_) | Err(KvError::ConditionFailed(_)) => {}

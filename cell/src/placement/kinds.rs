@@ -60,7 +60,10 @@ impl<'a> Kinds<'a> {
 
         for members in &self.members {
             if members.first().is_some_and(|(_, at)| suit(&cells[*at])) {
-                let free = members.iter().map(|(_, at)| *at).filter(|at| range.replica_on(cells[*at].store).is_none());
+                let free = members
+                    .iter()
+                    .map(|(_, at)| *at)
+                    .filter(|at| range.replica_on(cells[*at].store).is_none());
                 positions.extend(free.take(if members.len() <= FEW { FEW } else { each }));
             }
         }

@@ -54,7 +54,8 @@ pub fn advise_relief<'a>(
     }
     busy.sort_by_key(|cell| Reverse(loads.cost_us(cell.store)));
 
-    let ranges: BTreeMap<RangeId, &RangeDescriptor> = ranges.iter().map(|range| (range.id(), range)).collect();
+    let ranges: BTreeMap<RangeId, &RangeDescriptor> =
+        ranges.iter().map(|range| (range.id(), range)).collect();
     let leases: BTreeMap<RangeId, &HeldLease> = leases.iter().map(|lease| (lease.range, lease)).collect();
     let mut pieces: Vec<Piece<'_>> =
         loads.units.values().filter_map(|unit| Piece::new(unit, &ranges, &leases, &domicile)).collect();
@@ -135,7 +136,13 @@ impl<'a> Round<'a> {
         for cell in cells.iter().filter(|cell| cell.standing == Standing::Live) {
             takers.entry(cell.region.as_str()).or_default().push(cell);
         }
-        Round { map: Map::new(cells, BTreeMap::new()), takers, loads, moved: BTreeSet::new(), relief: Relief::default() }
+        Round {
+            map: Map::new(cells, BTreeMap::new()),
+            takers,
+            loads,
+            moved: BTreeSet::new(),
+            relief: Relief::default(),
+        }
     }
 
     /// A voter that is being copied may come for the lease, so its cell is not offered to others meanwhile.
@@ -168,7 +175,8 @@ impl<'a> Round<'a> {
         }
 
         if self.moved.len() == moved_before && held.iter().all(|piece| !piece.first.is_changing()) {
-            let cut = held.iter().find_map(|piece| self.cut_of(piece, &takers).filter(|range| may_cut(*range)));
+            let cut =
+                held.iter().find_map(|piece| self.cut_of(piece, &takers).filter(|range| may_cut(*range)));
             self.relief.cuts.extend(cut);
         }
     }
@@ -189,7 +197,12 @@ impl<'a> Round<'a> {
 
         if self.moved.insert(piece.first.id()) {
             let why = "its cell is short of processor time";
-            self.relief.leases.extend(piece.leased.iter().map(|range| LeaseMove { range: *range, from, to, why }));
+            self.relief.leases.extend(piece.leased.iter().map(|range| LeaseMove {
+                range: *range,
+                from,
+                to,
+                why,
+            }));
             self.loads.shift(from, to, cost_us);
         }
     }
@@ -227,8 +240,9 @@ impl<'a> Round<'a> {
         if self.map.is_witness(piece.domicile, new) {
             return None;
         }
-        let may_go =
-            |old: &StoreId| self.loads.is_no_worse(piece.unit, *old, new) && piece.may_swap(&self.map, *old, new);
+        let may_go = |old: &StoreId| {
+            self.loads.is_no_worse(piece.unit, *old, new) && piece.may_swap(&self.map, *old, new)
+        };
         let able = piece.voters.iter().copied().filter(may_go);
         able.max_by_key(|old| (*old != piece.unit.holder, self.loads.cost_us(*old)))
     }

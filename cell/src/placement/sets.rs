@@ -48,9 +48,9 @@ impl<'a> Sets<'a> {
     ) -> Option<Step> {
         match self.firsts.get(&range.id()).copied() {
             None => map.even_step(loads, range, domicile, Some(UNEQUAL)),
-            Some((first, _)) if first.id() != range.id() => {
-                map.follow_step(range, first, domicile).or_else(|| map.even_step(loads, range, domicile, None))
-            }
+            Some((first, _)) if first.id() != range.id() => map
+                .follow_step(range, first, domicile)
+                .or_else(|| map.even_step(loads, range, domicile, None)),
             Some((_, count)) => {
                 let step = map.even_step(loads, range, domicile, self.are_at_rest.then_some(UNEQUAL * count));
                 self.are_at_rest &= step.is_none();

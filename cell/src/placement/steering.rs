@@ -54,7 +54,12 @@ impl Steering {
 }
 
 /// `None`: the swap is done, or is no longer possible.
-fn swap_step(map: &Map<'_>, range: &RangeDescriptor, domicile: &DomicileDescriptor, swap: Swap) -> Option<Step> {
+fn swap_step(
+    map: &Map<'_>,
+    range: &RangeDescriptor,
+    domicile: &DomicileDescriptor,
+    swap: Swap,
+) -> Option<Step> {
     let (Swap { old, new, busy }, voters) = (swap, stores(range, ReplicaKind::Voter));
     let is_possible = !range.is_changing()
         && voters.contains(&old)

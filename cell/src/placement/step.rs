@@ -272,7 +272,12 @@ impl Map<'_> {
     }
 
     /// The cells to which a replica might move for the balance. Voters that belong at home and lie there stay there.
-    fn emptiest(&self, range: &RangeDescriptor, domicile: &DomicileDescriptor, voters: &[StoreId]) -> Vec<StoreId> {
+    fn emptiest(
+        &self,
+        range: &RangeDescriptor,
+        domicile: &DomicileDescriptor,
+        voters: &[StoreId],
+    ) -> Vec<StoreId> {
         let home = domicile.home_region.as_str();
         let is_bound = !home.is_empty()
             && domicile.survival() != SurvivalGoal::Region
@@ -281,7 +286,8 @@ impl Map<'_> {
 
         let cells = self.kinds.candidates(range, 1, |cell| {
             let region = cell.region.as_str();
-            cell.standing == Standing::Live && (regions.contains(&region) || !is_bound && may_hold(domicile, region))
+            cell.standing == Standing::Live
+                && (regions.contains(&region) || !is_bound && may_hold(domicile, region))
         });
         cells.into_iter().map(|cell| cell.store).filter(|store| range.replica_on(*store).is_none()).collect()
     }

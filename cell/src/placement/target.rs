@@ -229,7 +229,8 @@ impl<'a> Map<'a> {
 
     fn voters(&self, range: &RangeDescriptor, domicile: &DomicileDescriptor) -> Vec<StoreId> {
         let own: Vec<StoreId> = range.replicas.iter().filter(|r| r.votes()).map(|r| r.store()).collect();
-        let mut kinds: Vec<_> = range.replicas.iter().map(|r| (self.kinds.of(r.store()), r.votes())).collect();
+        let mut kinds: Vec<_> =
+            range.replicas.iter().map(|r| (self.kinds.of(r.store()), r.votes())).collect();
         kinds.sort_unstable();
         let layout = (range.domicile(), range.class().to_owned(), kinds);
         if self.settled.borrow().contains(&layout) {
@@ -238,7 +239,8 @@ impl<'a> Map<'a> {
 
         let chosen = self.choose_voters(range, domicile);
         let flaws = self.flaws(domicile, range.class(), &chosen);
-        let is_sound = [Flaw::Lost, Flaw::Forbidden, Flaw::Crowded, Flaw::Leaving].iter().all(|f| flaws.of(*f) == 0);
+        let is_sound =
+            [Flaw::Lost, Flaw::Forbidden, Flaw::Crowded, Flaw::Leaving].iter().all(|f| flaws.of(*f) == 0);
         if is_sound && chosen.len() == own.len() && chosen.iter().all(|store| own.contains(store)) {
             self.settled.borrow_mut().insert(layout);
         }

@@ -274,7 +274,10 @@ impl Applying {
 
     fn set_frozen(&mut self, frozen: Option<Frozen>, run: &mut Run) {
         let generation = self.descriptor.generation + 1;
-        self.describe(RangeDescriptor { generation, frozen, ..RangeDescriptor::clone(&self.descriptor) }, run);
+        self.describe(
+            RangeDescriptor { generation, frozen, ..RangeDescriptor::clone(&self.descriptor) },
+            run,
+        );
     }
 
     fn merge(&mut self, merge: &Merge, run: &mut Run) -> Result<(), Violation> {

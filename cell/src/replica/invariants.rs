@@ -52,7 +52,9 @@ pub(super) fn before_propose(
         Some(Change::Freeze(freeze)) => {
             keeps_closed(&freeze.lease, applied).and(lease_change(&freeze.lease, lease))
         }
-        Some(Change::Merge(proposed)) => keeps_closed(&proposed.lease, applied).and(merge(proposed, range, lease)),
+        Some(Change::Merge(proposed)) => {
+            keeps_closed(&proposed.lease, applied).and(merge(proposed, range, lease))
+        }
         Some(Change::Thaw(_)) => Ok(()),
         Some(Change::Split(_) | Change::Descriptor(_) | Change::Repair(_)) | None => {
             let (index, last) = (proposed.lease_index, applied.lease_index);

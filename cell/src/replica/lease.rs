@@ -353,8 +353,10 @@ impl Replica {
     }
     /// Replaces the lease that is held here by one of `to`, or by one that has ended.
     async fn pass_lease(&self, to: Option<&ReplicaDescriptor>) -> Result<(), KvError> {
-        self.replace_lease(|lease: &Lease, summary: Timestamp| Change::Lease(self.passed(lease, summary, to)))
-            .await?;
+        self.replace_lease(|lease: &Lease, summary: Timestamp| {
+            Change::Lease(self.passed(lease, summary, to))
+        })
+        .await?;
         self.shared.counters.leases_transferred.fetch_add(1, Ordering::Relaxed);
         Ok(())
     }
@@ -385,7 +387,12 @@ impl Replica {
     }
 
     /// What follows `lease`: one of `to`, or one that has ended.
-    pub(super) fn passed(&self, lease: &Lease, summary: Timestamp, to: Option<&ReplicaDescriptor>) -> LeaseChange {
+    pub(super) fn passed(
+        &self,
+        lease: &Lease,
+        summary: Timestamp,
+        to: Option<&ReplicaDescriptor>,
+    ) -> LeaseChange {
         let start = self.shared.clock.now().to_timestamp().max(lease.start.next());
         let given = Lease {
             sequence: lease.sequence + 1,

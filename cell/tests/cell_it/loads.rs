@@ -26,9 +26,13 @@ async fn under_reads(row: impl Fn(u64) -> u64) -> (Arc<Cluster>, Client, RangeLo
         client.get(row(n)).await;
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
-    let told: Vec<RangeLoad> = cells.cells().iter().filter_map(|cell| cell.load()).flat_map(|load| load.hot).collect();
+    let told: Vec<RangeLoad> =
+        cells.cells().iter().filter_map(|cell| cell.load()).flat_map(|load| load.hot).collect();
     assert_eq!(told.len(), 1, "{told:?}");
-    assert_eq!((told[0].range_id, told[0].table_id, told[0].index_id, told[0].writes), (FIRST.0, TABLE, 1, 0));
+    assert_eq!(
+        (told[0].range_id, told[0].table_id, told[0].index_id, told[0].writes),
+        (FIRST.0, TABLE, 1, 0)
+    );
     assert!((80..=110).contains(&told[0].reads), "{told:?}");
     (cells, client, told[0])
 }

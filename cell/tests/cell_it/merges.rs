@@ -5,8 +5,8 @@ use crate::raft_executor::Client;
 use crate::wishes::range_of;
 use cell::{seam::LogStore as _, transport::Verdict};
 use kv::{
-    BatchRequest, KvError, RangeDescriptor, RangeId, ReplicaChange, ReplicaKind, Reply, Request, Span, StoreId,
-    Timestamp,
+    BatchRequest, KvError, RangeDescriptor, RangeId, ReplicaChange, ReplicaKind, Reply, Request, Span,
+    StoreId, Timestamp,
     descriptor::Frozen,
     request::{AdminChangeReplicas, AdminTransferLease, Get, Header, Put},
     reshape::{Absorb, Freeze, Order, Release, Reshape},
@@ -52,10 +52,14 @@ impl Pair {
         }
 
         client.send(Request::cut(key(BORDER), kept_until)).await.unwrap();
-        until("all cells have the cut", 10, || (1..=3).all(|store| cells.cell(store).replica_count() == 3)).await;
+        until("all cells have the cut", 10, || (1..=3).all(|store| cells.cell(store).replica_count() == 3))
+            .await;
         sleep(Duration::from_secs(2)).await;
         for (n, target_store) in [(0, 1), (BORDER, 2)] {
-            client.send(Request::AdminTransferLease(AdminTransferLease { key: key(n), target_store })).await.unwrap();
+            client
+                .send(Request::AdminTransferLease(AdminTransferLease { key: key(n), target_store }))
+                .await
+                .unwrap();
         }
         sleep(Duration::from_secs(1)).await;
 
@@ -119,7 +123,8 @@ impl Pair {
 
     /// Merges, while store 3 hears nothing once it has said that its right range is durably frozen.
     async fn merge_without_third(&self) {
-        let (disk, right) = (self.cells.disks[&3].state.clone(), self.cells.cell(3).replica(self.right.id()).unwrap());
+        let (disk, right) =
+            (self.cells.disks[&3].state.clone(), self.cells.cell(3).replica(self.right.id()).unwrap());
         let is_cut_off = AtomicBool::new(false);
         self.cells.peers.set_hook(Some(Arc::new(move |from: StoreId, to: StoreId| {
             is_cut_off.fetch_or(right.is_frozen() && disk.unpersisted() == 0, Ordering::Relaxed);
@@ -136,7 +141,8 @@ impl Pair {
 async fn a_merged_range_has_the_rows_of_both_and_nothing_is_left_of_the_right_one() {
     let pair = Pair::new().await;
     let bytes = |range: RangeId| pair.cells.statuses(range)[&1].bytes;
-    let (bytes_before, late_client) = (bytes(pair.left.id()) + bytes(pair.right.id()), Client(pair.cells.distributor(78)));
+    let (bytes_before, late_client) =
+        (bytes(pair.left.id()) + bytes(pair.right.id()), Client(pair.cells.distributor(78)));
     late_client.get(BORDER).await.unwrap();
 
     pair.merge().await.unwrap();
@@ -149,7 +155,10 @@ async fn a_merged_range_has_the_rows_of_both_and_nothing_is_left_of_the_right_on
     until("the logs of the right range are gone", 10, || !(1..=3).any(has_log)).await;
     sleep(Duration::from_secs(5)).await;
     let row = pair.client.send(Request::Get(Get { key: pair.left.meta_key(), lock: 0 })).await.unwrap();
-    assert!(matches!(&row, Reply::Get(found) if found.value.is_none()), "the border has an addressing row: {row:?}");
+    assert!(
+        matches!(&row, Reply::Get(found) if found.value.is_none()),
+        "the border has an addressing row: {row:?}"
+    );
     assert_eq!(range_of(&Client(pair.cells.distributor(79)), key(BORDER)).await.id(), pair.left.id());
 
     pair.client.send(Request::cut(key(BORDER), None)).await.unwrap();
@@ -162,13 +171,19 @@ async fn a_merged_range_has_the_rows_of_both_and_nothing_is_left_of_the_right_on
 async fn nothing_is_written_below_what_the_right_range_has_read() {
     let pair = Pair::new().await;
     let send = async |timestamp: Timestamp, request: Request| {
-        let header = Header { version: kv::WIRE_VERSION, principal: "test".to_owned(), timestamp, ..Default::default() };
+        let header = Header {
+            version: kv::WIRE_VERSION,
+            principal: "test".to_owned(),
+            timestamp,
+            ..Default::default()
+        };
         pair.client.0.send(BatchRequest::new(header, [request])).await.unwrap().timestamp
     };
     let read_at = send(Timestamp::ZERO, Request::Get(Get { key: key(30), lock: 0 })).await;
 
     pair.merge().await.unwrap();
-    let written_at = send(read_at.prev(), Request::Put(Put { key: key(30), value: "late".into(), sequence: 0 })).await;
+    let written_at =
+        send(read_at.prev(), Request::Put(Put { key: key(30), value: "late".into(), sequence: 0 })).await;
     assert!(written_at > read_at, "written at {written_at}, read at {read_at}");
 }
 
@@ -275,7 +290,10 @@ async fn a_store_that_has_missed_the_merge_gets_it_with_a_snapshot() {
 
     pair.assert_rows("new").await;
     sleep(Duration::from_secs(2)).await;
-    pair.client.send(Request::AdminTransferLease(AdminTransferLease { key: key(0), target_store: 3 })).await.unwrap();
+    pair.client
+        .send(Request::AdminTransferLease(AdminTransferLease { key: key(0), target_store: 3 }))
+        .await
+        .unwrap();
     pair.assert_rows("new").await;
 }
 
@@ -285,9 +303,15 @@ async fn a_store_that_has_missed_the_merge_and_left_the_range_removes_both_repli
     pair.cells.start(4).await;
     pair.merge_without_third().await;
 
-    let changes = vec![ReplicaChange::new(StoreId(4), ReplicaKind::Voter), ReplicaChange::new(StoreId(3), ReplicaKind::Leaving)];
+    let changes = vec![
+        ReplicaChange::new(StoreId(4), ReplicaKind::Voter),
+        ReplicaChange::new(StoreId(3), ReplicaKind::Leaving),
+    ];
     let generation = range_of(&pair.client, key(0)).await.generation;
-    pair.client.send(Request::AdminChangeReplicas(AdminChangeReplicas { key: key(0), generation, changes })).await.unwrap();
+    pair.client
+        .send(Request::AdminChangeReplicas(AdminChangeReplicas { key: key(0), generation, changes }))
+        .await
+        .unwrap();
     let has_left = || pair.cells.statuses(pair.left.id())[&1].descriptor.replica_on(StoreId(3)).is_none();
     until("store 3 is no member", 60, has_left).await;
 
@@ -321,7 +345,10 @@ async fn crash_after(delay: Duration, stores: &[u64]) -> bool {
     pair.write_rows("new").await;
     pair.settle().await;
     pair.assert_rows("new").await;
-    assert!(!is_confirmed || !pair.has_right(1), "a confirmed merge is undone by a crash of {stores:?} at {delay:?}");
+    assert!(
+        !is_confirmed || !pair.has_right(1),
+        "a confirmed merge is undone by a crash of {stores:?} at {delay:?}"
+    );
     was_frozen
 }
 
@@ -332,6 +359,9 @@ async fn a_merge_survives_a_crash_at_any_time() {
         for delay_ms in [2, 6, 9, 12, 15, 18, 22, 26, 30, 36, 200] {
             frozen.push(crash_after(Duration::from_millis(delay_ms), stores).await);
         }
-        assert!(frozen.contains(&true) && frozen.last() == Some(&false), "the crashes miss the merge: {frozen:?}");
+        assert!(
+            frozen.contains(&true) && frozen.last() == Some(&false),
+            "the crashes miss the merge: {frozen:?}"
+        );
     }
 }

@@ -4,8 +4,8 @@
 
 use crate::wishes::range_on;
 use cell::placement::{
-    Budget, CHANGES_MAX, CellState, HeldLease, Loads, Standing, Steering, advise_leases_together, advise_relief,
-    advise_within,
+    Budget, CHANGES_MAX, CellState, HeldLease, Loads, Standing, Steering, advise_leases_together,
+    advise_relief, advise_within,
 };
 use kv::{
     CellDescriptor, DomicileDescriptor, RangeDescriptor, RangeId, StoreId,
@@ -65,7 +65,12 @@ impl World {
                 });
             }
             let domicile_id = FIRST_DOMICILE + number;
-            world.domiciles.push(DomicileDescriptor { domicile_id, voters: 3, home_region: region, ..Default::default() });
+            world.domiciles.push(DomicileDescriptor {
+                domicile_id,
+                voters: 3,
+                home_region: region,
+                ..Default::default()
+            });
         }
         world
     }
@@ -78,7 +83,12 @@ impl World {
         self.ranges.push(range);
 
         let follower_cost_us = cost_us * follower_percent / 100;
-        self.work.push(Work { holder: StoreId(voters[0]), cost_us, follower_cost_us, pattern: Pattern::Spread });
+        self.work.push(Work {
+            holder: StoreId(voters[0]),
+            cost_us,
+            follower_cost_us,
+            pattern: Pattern::Spread,
+        });
     }
 
     /// What each cell carries, in their order.
@@ -86,7 +96,8 @@ impl World {
         let mut costs = vec![0; self.cells.len()];
         for (range, work) in self.ranges.iter().zip(&self.work) {
             for replica in &range.replicas {
-                let cost_us = if replica.store() == work.holder { work.cost_us } else { work.follower_cost_us };
+                let cost_us =
+                    if replica.store() == work.holder { work.cost_us } else { work.follower_cost_us };
                 costs[replica.store_id as usize - 1] += cost_us;
             }
         }
@@ -103,7 +114,13 @@ impl World {
         let mut warm: Vec<Vec<RangeLoad>> = vec![Vec::new(); self.cells.len()];
         for (range_id, work) in (0..).zip(&self.work).filter(|(_, work)| work.cost_us >= WARM_COST_US) {
             let Work { holder, cost_us, follower_cost_us, pattern } = *work;
-            let load = RangeLoad { range_id, cost_us, follower_cost_us, pattern: pattern as i32, ..Default::default() };
+            let load = RangeLoad {
+                range_id,
+                cost_us,
+                follower_cost_us,
+                pattern: pattern as i32,
+                ..Default::default()
+            };
             warm[holder.0 as usize - 1].push(load);
         }
 
@@ -148,7 +165,8 @@ impl World {
         relief.leases.extend(advise_leases_together(&leases, &self.matching, cpu_percent));
         let steering = Steering { loads, swaps: relief.swaps, ..Default::default() };
         let budget = Budget::among(self.cells.len(), CHANGES_MAX);
-        let mut advice = advise_within(budget, &steering, &self.cells, &self.ranges, &self.matching, domicile);
+        let mut advice =
+            advise_within(budget, &steering, &self.cells, &self.ranges, &self.matching, domicile);
         self.longest_round = self.longest_round.max(began.elapsed());
 
         self.lease_moves += relief.leases.len();
@@ -157,8 +175,10 @@ impl World {
         }
         advice.retain(|advice| advice.is_change());
         for advice in &advice {
-            let (range, work) = (&mut self.ranges[advice.range.0 as usize], &mut self.work[advice.range.0 as usize]);
-            self.copies += advice.changes.iter().filter(|change| range.replica_on(change.store()).is_none()).count();
+            let (range, work) =
+                (&mut self.ranges[advice.range.0 as usize], &mut self.work[advice.range.0 as usize]);
+            self.copies +=
+                advice.changes.iter().filter(|change| range.replica_on(change.store()).is_none()).count();
             range.order(&advice.changes).unwrap();
             range.complete_change();
             if range.replica_on(work.holder).is_none() {
@@ -183,7 +203,8 @@ impl World {
 
         for range in &self.ranges {
             let cells = range.replicas.iter().map(|replica| &self.cells[replica.store_id as usize - 1]);
-            let zones: BTreeMap<&str, &str> = cells.map(|cell| (cell.zone.as_str(), cell.region.as_str())).collect();
+            let zones: BTreeMap<&str, &str> =
+                cells.map(|cell| (cell.zone.as_str(), cell.region.as_str())).collect();
             let home = &self.domiciles[(range.domicile_id - FIRST_DOMICILE) as usize].home_region;
             assert!(zones.len() == 3 && zones.values().all(|region| region == home), "{name}: {range:?}");
         }
@@ -299,11 +320,21 @@ fn a_large_cluster_with_new_cells_and_skewed_load_comes_to_rest() {
     let busiest_percent = world.costs_us().into_iter().max().unwrap() * 100 / CAPACITY_US;
 
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-    println!("{} cells in {regions} regions, {ranges} ranges: at rest after {rounds} rounds", world.cells.len());
+    println!(
+        "{} cells in {regions} regions, {ranges} ranges: at rest after {rounds} rounds",
+        world.cells.len()
+    );
     println!("cuts {}, moves of leases {}", world.ranges.len() - ranges, world.lease_moves);
     println!("copies {}, and {least} would just fill the new cells", world.copies);
-    println!("busiest cell: {skew:.2} times the mean before, {:.2} after, at {busiest_percent} %", world.skew());
-    println!("longest round {:?}; {}", world.longest_round, status.lines().find(|line| line.starts_with("VmHWM")).unwrap_or_default());
+    println!(
+        "busiest cell: {skew:.2} times the mean before, {:.2} after, at {busiest_percent} %",
+        world.skew()
+    );
+    println!(
+        "longest round {:?}; {}",
+        world.longest_round,
+        status.lines().find(|line| line.starts_with("VmHWM")).unwrap_or_default()
+    );
     assert!(busiest_percent <= 85, "a cell stays at {busiest_percent} %");
     assert!(world.copies <= least * 3 / 2, "{} copies for {least}", world.copies);
 }

@@ -155,7 +155,8 @@ impl Driver {
         }
 
         let is_steered = self.steer(&mut view);
-        let changes = if self.confirmed.is_some() && !is_steered { 0 } else { move_replicas(db, &view).await? };
+        let changes =
+            if self.confirmed.is_some() && !is_steered { 0 } else { move_replicas(db, &view).await? };
         for store in view.replaced() {
             registry::set_order(db, store, Some(Order::Gone)).await?;
             tracing::info!(%store, "another store has taken its place, and it holds nothing any more");
@@ -189,7 +190,8 @@ impl Driver {
         let cuts = if self.merge_limits.is_some() { Cuts::Allowed } else { Cuts::NotYet };
         let mut moves = self.reliever.round(db, view, &leases, cuts).await;
 
-        let cpu_percent = view.descriptors.iter().map(|cell| (StoreId(cell.store_id), cell.cpu_percent)).collect();
+        let cpu_percent =
+            view.descriptors.iter().map(|cell| (StoreId(cell.store_id), cell.cpu_percent)).collect();
         moves.extend(advise_leases_together(&leases, &view.matching, cpu_percent));
         move_leases(db, view, moves).await;
 
@@ -207,7 +209,8 @@ async fn move_replicas(db: &Db, view: &View) -> ControlResult<usize> {
         advice.filter(|(a, _)| a.is_change() && a.has_majority).collect();
 
     for lot in changes.chunks(ORDERED_AT_ONCE) {
-        let orders: Vec<_> = lot.iter().map(|(advice, range)| order_change(db, view, advice, range)).collect();
+        let orders: Vec<_> =
+            lot.iter().map(|(advice, range)| order_change(db, view, advice, range)).collect();
         futures::future::join_all(orders).await.into_iter().collect::<ControlResult<()>>()?;
     }
     Ok(changes.len())
@@ -217,7 +220,8 @@ async fn order_change(db: &Db, view: &View, advice: &Advice, range: &RangeDescri
     // The view may be some seconds old by now: since then a cell may have been ordered to leave, or the rows to stay in
     // fewer regions.
     let (orders, wanted) = (registry::orders(db).await?, registry::domicile(db, range.domicile()).await?);
-    let is_ordered = |c: &ReplicaChange| range.replica_on(c.store()).is_none() && orders.contains_key(&c.store());
+    let is_ordered =
+        |c: &ReplicaChange| range.replica_on(c.store()).is_none() && orders.contains_key(&c.store());
     if wanted.is_none_or(|d| d != *view.domicile(range)) || advice.changes.iter().any(is_ordered) {
         return Ok(());
     }
@@ -242,7 +246,8 @@ async fn move_leases(db: &Db, view: &View, moves: Vec<LeaseMove>) {
         return;
     }
 
-    let starts: BTreeMap<RangeId, &Key> = view.ranges.iter().map(|range| (range.id(), &range.span.start)).collect();
+    let starts: BTreeMap<RangeId, &Key> =
+        view.ranges.iter().map(|range| (range.id(), &range.span.start)).collect();
     let starts = &starts;
     let transfer = |LeaseMove { range, from, to, why }| async move {
         let give = AdminTransferLease { key: starts[&range].clone(), target_store: to.0 };

@@ -84,12 +84,22 @@ impl Merges {
         }
     }
 
-    async fn choose(&mut self, db: &Db, neighbours: &Neighbours<'_>, named: BTreeSet<RangeId>, limits: MergeLimits) {
-        let mut taken: BTreeSet<RangeId> = self.pairs.iter().flat_map(|(right, (left, _))| [*left, *right]).collect();
+    async fn choose(
+        &mut self,
+        db: &Db,
+        neighbours: &Neighbours<'_>,
+        named: BTreeSet<RangeId>,
+        limits: MergeLimits,
+    ) {
+        let mut taken: BTreeSet<RangeId> =
+            self.pairs.iter().flat_map(|(right, (left, _))| [*left, *right]).collect();
         let (mut chosen, mut count) = (Vec::new(), self.pairs.len());
         for right in named {
-            let Some(together) = neighbours.together_with(right).filter(|_| count < PAIRS_MAX) else { continue };
-            let ranges: Vec<RangeId> = together.iter().flat_map(|pair| [pair.left.id(), pair.right.id()]).collect();
+            let Some(together) = neighbours.together_with(right).filter(|_| count < PAIRS_MAX) else {
+                continue;
+            };
+            let ranges: Vec<RangeId> =
+                together.iter().flat_map(|pair| [pair.left.id(), pair.right.id()]).collect();
             if ranges.iter().all(|range| !taken.contains(range)) {
                 taken.extend(ranges);
                 count += together.len();
@@ -136,7 +146,9 @@ impl<'a> Neighbours<'a> {
     fn pair(&self, right: RangeId) -> Option<Pair<'a>> {
         let (ranges, at) = (&self.view.ranges, *self.positions.get(&right)?);
         let (left, right) = (&ranges[at.checked_sub(1)?], &ranges[at]);
-        let copies = |range: &RangeDescriptor| range.columnar().map(|wish| (wish.table_id, wish.index_id, wish.copies));
+        let copies = |range: &RangeDescriptor| {
+            range.columnar().map(|wish| (wish.table_id, wish.index_id, wish.copies))
+        };
 
         let may_merge = left.domicile() == right.domicile()
             && left.domicile() != DomicileId::SYSTEM
@@ -171,7 +183,12 @@ impl Pair<'_> {
         if !left.wishes_as(right) {
             // They differ only in the keepers of their columnar copies.
             let (key, generation) = (right.span.start.clone(), right.generation);
-            let wish = AdminWish { key, generation, class: left.class().to_owned(), columnar: left.columnar().cloned() };
+            let wish = AdminWish {
+                key,
+                generation,
+                class: left.class().to_owned(),
+                columnar: left.columnar().cloned(),
+            };
             if let Err(error) = db.send(vec![Request::AdminWish(wish)], ORDER_MS).await {
                 tracing::info!(range = %right.id(), %error, "a range does not get its neighbour's keepers yet");
             }

@@ -33,12 +33,19 @@ pub(crate) enum Cuts {
 
 impl Reliever {
     /// Orders the cuts of a round, and returns the leases that should move.
-    pub(crate) async fn round(&mut self, db: &Db, view: &View, leases: &[HeldLease], cuts: Cuts) -> Vec<LeaseMove> {
+    pub(crate) async fn round(
+        &mut self,
+        db: &Db,
+        view: &View,
+        leases: &[HeldLease],
+        cuts: Cuts,
+    ) -> Vec<LeaseMove> {
         self.refused.retain(|_, at| at.elapsed() < REFUSED_FOR);
         let relief = view.relief(leases, |range| cuts == Cuts::Allowed && !self.refused.contains_key(&range));
         self.swaps = relief.swaps;
 
-        let due: Vec<&RangeDescriptor> = view.ranges.iter().filter(|range| relief.cuts.contains(&range.id())).collect();
+        let due: Vec<&RangeDescriptor> =
+            view.ranges.iter().filter(|range| relief.cuts.contains(&range.id())).collect();
         let orders: Vec<_> = due.iter().map(|range| cut(db, range)).collect();
         let answers = join_all(orders).await;
         for (range, _) in due.iter().zip(answers).filter(|(_, is_cut)| !is_cut) {

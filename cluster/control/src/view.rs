@@ -7,7 +7,10 @@ use cell::placement::{
     advise_within, leaders_among,
 };
 use futures::StreamExt as _;
-use kv::{CellDescriptor, DomicileDescriptor, DomicileId, RangeDescriptor, RangeId, StoreId, Timestamp, key, load::CellLoad};
+use kv::{
+    CellDescriptor, DomicileDescriptor, DomicileId, RangeDescriptor, RangeId, StoreId, Timestamp, key,
+    load::CellLoad,
+};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::timeout;
@@ -229,7 +232,9 @@ impl View {
 
     /// What should happen to each range, in their order.
     pub fn advise(&self) -> Vec<Advice> {
-        advise_within(self.budget, &self.steering, &self.cells, &self.ranges, &self.matching, |r| self.domicile(r))
+        advise_within(self.budget, &self.steering, &self.cells, &self.ranges, &self.matching, |r| {
+            self.domicile(r)
+        })
     }
 
     /// What would relieve the busy cells. `steering` must have the loads.
@@ -253,8 +258,11 @@ impl View {
 
     /// The voters of a range that may get its lease now.
     fn leaders(&self, range: &RangeDescriptor) -> Vec<StoreId> {
-        let mut positions: Vec<usize> =
-            range.replicas.iter().filter_map(|replica| self.positions.get(&replica.store()).copied()).collect();
+        let mut positions: Vec<usize> = range
+            .replicas
+            .iter()
+            .filter_map(|replica| self.positions.get(&replica.store()).copied())
+            .collect();
         positions.sort_unstable();
         leaders_among(positions.into_iter().map(|at| &self.steady[at]), range, self.domicile(range))
     }
@@ -426,7 +434,8 @@ fn without_merged(rows: Vec<RangeDescriptor>) -> Vec<RangeDescriptor> {
     let mut ranges: Vec<RangeDescriptor> = Vec::with_capacity(rows.len());
     for row in rows {
         let is_outdated = |earlier: &mut RangeDescriptor| {
-            earlier.generation < row.generation && (earlier.id() == row.id() || earlier.span.overlaps(&row.span))
+            earlier.generation < row.generation
+                && (earlier.id() == row.id() || earlier.span.overlaps(&row.span))
         };
         while ranges.pop_if(is_outdated).is_some() {}
         ranges.push(row);

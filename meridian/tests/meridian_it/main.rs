@@ -33,6 +33,7 @@ mod extensions;
 mod faults;
 mod foreign_key_regions;
 mod foreign_keys;
+mod hot_ranges;
 mod indexes;
 mod isolation;
 mod joins;

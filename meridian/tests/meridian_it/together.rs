@@ -49,7 +49,7 @@ async fn ranges_begin_where_split_at_says() {
     let cut = table(&client, "alter table t split at values (10, 'x'), (20, 'y')").await;
     assert_eq!(cut[1][1..], ["/20/\"y\"", "2262-04-11 23:47:16.854776"]);
     run(&client, "alter table t split at select a from t where a % 40 = 0").await;
-    run(&client, "alter table t split at values (40) with expiration '2030-01-01'").await;
+    run(&client, "alter table t split at values (40) with expiration '2200-01-01'").await;
     let bound =
         client.query("alter index t@by_c split at values ($1)", &[&"2024-02-01"]).await.expect("a cut");
     assert_eq!(bound[0].get::<_, &str>("pretty"), "/\"2024-02-01\"");

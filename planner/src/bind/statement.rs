@@ -216,9 +216,11 @@ impl Binder<'_> {
                     }
                     Session::Call(call, at) => return self.procedure(call, *at),
                     Session::DeclareCursor { query, .. } => self.parameters_of(query)?,
-                    Session::Split(split) => {
-                        split.query.iter().chain(&split.expiration).try_for_each(|query| self.parameters_of(query))?
-                    }
+                    Session::Split(split) => split
+                        .query
+                        .iter()
+                        .chain(&split.expiration)
+                        .try_for_each(|query| self.parameters_of(query))?,
                     Session::Citus(call) => self.parameters_of(&call.query)?,
                     _ => {}
                 }

@@ -11,7 +11,7 @@
 //! load       what clients do and how it is judged: `client`, `ledger`, `past`, `family`, `orphans`, `mutex`, `counters`, `sessions`
 //! strain     wrong clocks, tasks that run late, disks that hang       recovery   how soon all answers afterwards
 //! lossy      answers that are lost on live connections                planted    faults that the simulator must find
-//! programs   a program for scans, and how clients read by it
+//! programs   a program for scans, and how clients read by it          merges     ranges are cut and merged all the time
 //! trace      what happened, in order                                  idle       ranges that sleep, domiciles that go
 //! ```
 //! The code of `control`, `cell` and `txn` is the product's own, and on streams that of `proto` and `cell::server` too, without TLS.
@@ -45,6 +45,7 @@ pub mod counters;
 pub mod sessions;
 pub mod load;
 pub mod idle;
+pub mod merges;
 pub mod story;
 pub mod calls;
 pub mod streams;

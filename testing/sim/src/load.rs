@@ -250,19 +250,23 @@ impl Load {
         }
         Ok(())
     }
-    /// Cuts a range, gives its lease away or moves a replica. It may fail, or be done already: the run goes on.
-    async fn administer(&self, client: &SimClient, rng: &mut StdRng) {
+    /// A key among the rows of the workloads.
+    pub fn draw_key(&self, rng: &mut StdRng) -> Key {
         let tables: Vec<String> =
             ["bank", "register", "ledger", "list", "token"].into_iter().flat_map(all).collect();
         let table = &tables[rng.random_range(0..tables.len())];
         let far = [1, 1 << 12, 1 << 20][rng.random_range(0..3)];
-        let key = match self.work {
+        match self.work {
             Work::Mixed => cell_key(table, rng.random_range(0..6) * far),
             Work::Families => Family::draw(rng).draw_key(rng),
             Work::Mutexes => mutex::Mutex::draw(rng).row(),
             Work::Counters => counters::draw_key(rng),
             Work::Sessions(_) => Row::draw(rng).key(),
-        };
+        }
+    }
+    /// Cuts a range, gives its lease away or moves a replica. It may fail, or be done already: the run goes on.
+    async fn administer(&self, client: &SimClient, rng: &mut StdRng) {
+        let key = self.draw_key(rng);
         let stores = self.cluster.stores();
         let one = stores[rng.random_range(0..stores.len())].0;
         let request = match rng.random_range(0..4) {

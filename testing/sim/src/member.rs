@@ -165,7 +165,7 @@ impl Cluster {
     }
 }
 
-/// Cells persist, purge and collect often, and obey planted faults.
+/// Cells persist, purge, collect and merge often, and obey planted faults.
 struct Settings {
     faults: Arc<Faults>,
     seed: u64,
@@ -188,6 +188,7 @@ impl CellPolicies for Settings {
             collect_after: self.collect_after,
             collect_every: COLLECT_EVERY,
             sleep_after: SLEEP_AFTER,
+            merge_after: Duration::ZERO,
             programs: self.lister.clone().map(|lister| Arc::new(lister) as _),
             program_limits: programs::LIMITS,
             dead_limits: DEAD_LIMITS,

@@ -36,6 +36,8 @@ pub enum Planted {
     UnguardedClocks,
     TrustNewVoters,
     TrustMissingRecords,
+    MergeWithoutAsking,
+    ThawWithoutAsking,
 }
 
 impl Planted {
@@ -58,6 +60,8 @@ impl Planted {
             Planted::KeepDeadSpans => faults.set_keep_dead_spans(true),
             Planted::TrustNewVoters => faults.set_trust_new_voters(true),
             Planted::TrustMissingRecords => faults.set_trust_missing_records(true),
+            Planted::MergeWithoutAsking => faults.set_merge_without_asking(true),
+            Planted::ThawWithoutAsking => faults.set_thaw_without_asking(true),
             Planted::UnguardedClocks => cluster.clocks.leave_unguarded(),
             _ => {}
         }

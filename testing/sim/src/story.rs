@@ -9,6 +9,7 @@ use crate::{
     conductor::{Act, Harm, Phase},
     idle::Idle,
     load::{Load, Work},
+    merges::{self, Merger},
     orphans::Checked,
     planted::Planted,
     programs::Scans,
@@ -73,6 +74,8 @@ pub struct Options {
     pub weakest: txn::Isolation,
     /// Virtual time of the faults.
     pub faults_for: Duration,
+    /// Ranges are cut and merged all that time.
+    pub merges: bool,
 }
 
 impl Default for Options {
@@ -87,6 +90,7 @@ impl Default for Options {
             scans: Scans::Rows,
             weakest: txn::Isolation::Serializable,
             faults_for,
+            merges: false,
         }
     }
 }
@@ -242,10 +246,12 @@ impl Play {
             .await?
             .map_err(|e| Failure::Wrong(e.to_string()))?;
 
+        let merger = Merger { cluster, db: &db };
         tokio::select! {
             biased;
             () = self.suffer(&mut rng) => {}
             () = idle.work() => {}
+            () = merger.work(|rng| load.draw_key(rng)), if self.options.merges => {}
         }
         let recovered = self.recovery.measure(cluster, &db, CLIENTS).await;
         recovered.map_err(|what| cluster.failure().map_or_else(|| self.stuck(&what), Failure::Wrong))?;
@@ -270,7 +276,8 @@ impl Play {
 
     async fn judge_idle(&self, idle: &Idle) -> Result<(), Failure> {
         let until = tokio::time::Instant::now() + HEALTHY;
-        while let Err(why) = idle.check().await {
+        let are_merges_over = || if self.options.merges { merges::check(&self.cluster) } else { Ok(()) };
+        while let Err(why) = idle.check().await.and_then(|()| are_merges_over()) {
             if tokio::time::Instant::now() >= until {
                 return Err(self.cluster.failure().map_or_else(|| self.stuck(&why), Failure::Wrong));
             }

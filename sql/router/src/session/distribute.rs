@@ -93,8 +93,10 @@ impl Session {
         } else if kept_until.is_none() {
             self.txn.schema.cuts.extend(keys);
         } else {
-            return Err(SqlError::unsupported("WITH EXPIRATION is not supported for a table that this transaction has changed")
-                .with_hint("Commit first, and split the table then."));
+            return Err(SqlError::unsupported(
+                "WITH EXPIRATION is not supported for a table that this transaction has changed",
+            )
+            .with_hint("Commit first, and split the table then."));
         }
         Ok(found.iter().map(|cut| [shown(cut), vec![Datum::Timestamp(until_micros)]].concat()).collect())
     }
@@ -122,7 +124,9 @@ impl Session {
         let (compiled, rows) = self.first_of(query, bound, types, 1).await?;
         // All regions can read it in the range's descriptor.
         let plan = &compiled.plan;
-        if !plan.lookups.views.is_empty() || plan.access.iter().any(|a| matches!(a.object, AccessObject::Table(_))) {
+        if !plan.lookups.views.is_empty()
+            || plan.access.iter().any(|a| matches!(a.object, AccessObject::Table(_)))
+        {
             return Err(SqlError::unsupported("WITH EXPIRATION cannot read a table or a view")
                 .with_hint("Give a time, such as now() + interval '1 day'."));
         }
@@ -130,8 +134,11 @@ impl Session {
         let now_micros = (self.services.db.clock().now().wall_ns / 1_000) as i64 - POSTGRES_EPOCH_MICROS;
         match rows.first().and_then(|row| row.first()) {
             Some(Datum::Timestamptz(micros)) if *micros > now_micros => Ok((*micros).min(FOR_EVER_MICROS)),
-            _ => Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, "WITH EXPIRATION needs a time in the future")
-                .with_hint("UNSPLIT AT ends a split now.")),
+            _ => Err(SqlError::new(
+                SqlState::INVALID_PARAMETER_VALUE,
+                "WITH EXPIRATION needs a time in the future",
+            )
+            .with_hint("UNSPLIT AT ends a split now.")),
         }
     }
 

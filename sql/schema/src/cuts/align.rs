@@ -6,11 +6,11 @@
 //! tables and of buckets are kept for themselves.
 
 use super::send::{boundaries, split, split_until};
-use catalog::{ClusterVersion, Feature, TableDescriptor};
 use catalog::group::Group;
 use catalog::row::IndexCodec;
-use kv::{Key, Timestamp};
+use catalog::{ClusterVersion, Feature, TableDescriptor};
 use kv::key::INDEX_PREFIX_LEN;
+use kv::{Key, Timestamp};
 use std::collections::BTreeSet;
 use tables::error::SqlResult;
 use txn::Db;

@@ -42,7 +42,8 @@ async fn ranges_in(db: &Db, span: &Span) -> SqlResult<Vec<RangeDescriptor>> {
     let domicile = domicile_of(&span.start)?;
     let ends = Span::new(key::meta(domicile, &span.start), key::next(&key::meta(domicile, &span.end)));
     let rows = db.scan(ends, ScanOptions::default()).await?.rows;
-    let mut ranges: Vec<_> = rows.into_iter().filter_map(|row| RangeDescriptor::decode(row.value).ok()).collect();
+    let mut ranges: Vec<_> =
+        rows.into_iter().filter_map(|row| RangeDescriptor::decode(row.value).ok()).collect();
 
     let last = Request::LookupRange(LookupRange { key: span.end.clone(), ranges_max: 1 });
     let reply = db.send(vec![last], SPLIT_MS).await.map_err(TxnError::from)?;

@@ -7,7 +7,7 @@ use kv::changes::Changes;
 use kv::request::{AdminSplit, Ingest};
 use kv::{Bytes, Key, Request, Span, Timestamp, key};
 use rand::{RngExt, SeedableRng, rngs::StdRng};
-use sim::{cluster::OPEN, conductor::Phase, story::Failure};
+use sim::{cluster::OPEN, conductor::Phase, merges::Merger, story::Failure};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
@@ -196,6 +196,12 @@ async fn story(world: &World, seed: u64) -> Result<(), String> {
         }
         world.act.set(Phase::Peace);
     };
+    let merges = async {
+        if seed.is_multiple_of(2) {
+            let merger = Merger { cluster: &world.cluster, db };
+            drop(timeout(FAULTS_FOR, merger.work(|rng| row(rng.random_range(1..2 * HOT_KEYS)))).await);
+        }
+    };
     let reader = async {
         // A scan would push the writers, so the comparisons wait until the end.
         let (mut rng, mut states, mut rows, mut from) = (rng_of(9), Vec::new(), Rows::new(), Timestamp::ZERO);
@@ -212,7 +218,7 @@ async fn story(world: &World, seed: u64) -> Result<(), String> {
         Ok::<_, String>(states)
     };
 
-    let states = join!(writers, splits, reader).2?;
+    let states = join!(writers, splits, merges, reader).3?;
     assert!(states.last().is_some_and(|(_, rows)| !rows.is_empty()), "nothing was written");
     for (at, rows) in states {
         if scan_at(db, at).await != rows {
@@ -230,7 +236,7 @@ fn run(seed: u64, plant: fn(&World)) -> Result<(), Failure> {
 }
 
 #[test]
-fn changes_add_up_to_the_rows_under_crashes_splits_and_large_transactions() {
+fn changes_add_up_to_the_rows_under_crashes_splits_merges_and_large_transactions() {
     for seed in sim::seeds::asked(USUAL_SEEDS) {
         run(seed, |_| ()).unwrap_or_else(|failure| panic!("seed {seed}: {failure}"));
     }

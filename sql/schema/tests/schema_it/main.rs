@@ -37,3 +37,4 @@ mod exported;
 mod listening;
 mod listening_faults;
 mod round_trips;
+mod merges;

@@ -3,6 +3,7 @@
 mod counters;
 mod external;
 mod isolation;
+mod merges;
 mod pauses;
 mod regions;
 mod stored_locks;
