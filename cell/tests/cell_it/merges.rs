@@ -46,6 +46,7 @@ impl Pair {
             config.purge_entries_min = 20;
         })
         .await;
+        cells.cells().iter().for_each(cell::node::Cell::allow_reshaping);
         let client = Client(cells.distributor(77));
         for n in 0..ROWS {
             client.put(n, "old").await.unwrap();
@@ -133,7 +134,8 @@ impl Pair {
         })));
 
         self.merge().await.unwrap();
-        assert!(self.has_right(3) && !self.has_right(1));
+        until("the leader has only the merged range", 5, || !self.has_right(1)).await;
+        assert!(self.has_right(3));
     }
 }
 
@@ -280,7 +282,7 @@ async fn a_store_that_has_missed_the_merge_gets_it_with_a_snapshot() {
         sleep(Duration::from_secs(10)).await;
     }
     assert!(pair.cells.statuses(pair.left.id())[&1].purged_index > missed);
-    assert!(pair.has_right(3), "it cannot know of the merge");
+    assert!(pair.has_right(3), "its left replica may yet need these rows");
 
     pair.cells.peers.set_hook(None);
     pair.settle().await;
