@@ -2,7 +2,6 @@
 
 use crate::clients::ClientOptions;
 use crate::clock::ClockOptions;
-use crate::cpu::CpuMeter;
 use crate::domiciles::CatalogDomiciles;
 use crate::health::{self, Readiness};
 use crate::own_relay::OwnRelay;
@@ -221,6 +220,7 @@ pub async fn run(mut options: Options, stop: CancellationToken) -> anyhow::Resul
     tables::policy::keep_compiled_in(options.store.join(sql::POLICY_CACHE));
     let disk_bytes = cell::store::room_at(&options.store)?.total_bytes;
     let sizes = StoreOptions::within(options.store_bytes()).on_disk_of(disk_bytes);
+    let sizes = sizes.on_cores(runtime::cores::count());
     let stores =
         store::open(&options.store, &sizes, LogOptions::on_disk_of(disk_bytes).within(options.memory / 16))?;
     let node = Node::new(
@@ -356,8 +356,7 @@ async fn live(
     let mut tasks = JoinSet::new();
     let (member, own, readiness) = (node.clone(), cell.clone(), readiness.clone());
     tasks.spawn(runtime::watch::watched("heartbeat", async move {
-        let mut cpu = CpuMeter::start();
-        Err(member.keep_registered(&own, || cpu.percent(), || readiness.proved()).await)
+        Err(member.keep_registered(&own, crate::cpu::percent, || readiness.proved()).await)
     }));
     let (member, own) = (node.clone(), cell.clone());
     tasks.spawn(runtime::watch::watched("idle ranges", async move {

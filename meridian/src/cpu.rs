@@ -1,31 +1,104 @@
-//! How much of its processors this process uses. The placement driver takes leases from a cell that is short of them.
+//! The share of the processors that this process has, and how much of it is used. The placement driver takes leases from a cell that is
+//! short of them.
 
+use crate::cgroup::{Groups, Throttling};
+use parking_lot::Mutex;
+use runtime::cores;
 use std::time::{Duration, Instant};
 
 /// The unit of the times in /proc.
 pub const TICK: Duration = Duration::from_millis(10);
+/// A look weighs so much in the moving average of the load.
+const LOOK_WEIGHT: f64 = 0.25;
 
-pub struct CpuMeter {
-    /// Within the limit of a container.
-    processors: usize,
-    read_at: Instant,
-    used: Duration,
+static USAGE: Mutex<Usage> = Mutex::new(Usage { load: 0.0, throttled: 0.0 });
+
+/// Both are between 0 and 1, and 0 on systems other than Linux.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct Usage {
+    /// The part of its share that the process has used in the last seconds, or `throttled` if that is more. So a process is also busy
+    /// if others in its group take the time, or if it needs its share in bursts.
+    pub load: f64,
+    /// The part of the time since the look before in which its limit has stopped it.
+    pub throttled: f64,
+}
+
+/// As of the last look.
+pub fn usage() -> Usage {
+    *USAGE.lock()
+}
+
+pub fn percent() -> u32 {
+    (usage().load * 100.0) as u32
+}
+
+#[derive(Clone, Copy)]
+struct Reading {
+    at: Instant,
     share: f64,
+    used: Duration,
+    throttling: Throttling,
+}
+
+impl Reading {
+    /// Also tells `runtime::cores` the limit.
+    fn take(groups: &Groups) -> Reading {
+        let limit = groups.cpu_limit();
+        cores::set_limit(limit.map(|limit| limit.cores));
+        let throttling = limit.map(|limit| limit.throttling).unwrap_or_default();
+        Reading { at: Instant::now(), share: cores::share(), used: used(), throttling }
+    }
+
+    fn usage_since(self, earlier: Reading) -> Usage {
+        let part = |time: Duration| time.div_duration_f64((self.at - earlier.at).max(TICK));
+        let busy = part(self.used.saturating_sub(earlier.used)) / self.share;
+
+        let periods = self.throttling.periods.saturating_sub(earlier.throttling.periods);
+        let stopped = self.throttling.stopped.saturating_sub(earlier.throttling.stopped);
+        let throttled = part(periods.min(stopped)).min(1.0);
+        Usage { load: busy.clamp(throttled, 1.0), throttled }
+    }
+}
+
+/// Follows the limit and the load of the process.
+pub struct CpuMeter {
+    last: Reading,
+    /// The threads that serve requests. Their number cannot change.
+    workers: usize,
 }
 
 impl CpuMeter {
+    /// Call it before anything is sized by `runtime::cores`.
     pub fn start() -> CpuMeter {
-        CpuMeter { processors: runtime::cores::count(), read_at: Instant::now(), used: used(), share: 0.0 }
+        let last = Reading::take(&Groups::of_process());
+        CpuMeter { last, workers: cores::count() }
     }
 
-    /// A moving average, in which the time since the last call weighs half. 0 on systems other than Linux.
-    pub fn percent(&mut self) -> u32 {
-        let (now, used) = (Instant::now(), used());
-        let busy = used.saturating_sub(self.used).div_duration_f64((now - self.read_at).max(TICK));
+    pub fn workers(&self) -> usize {
+        self.workers
+    }
 
-        self.share = self.share.midpoint((busy / self.processors as f64).min(1.0));
-        (self.read_at, self.used) = (now, used);
-        (self.share * 100.0) as u32
+    /// For about every second.
+    pub fn look(&mut self, groups: &Groups) {
+        let now = Reading::take(groups);
+        let earlier = std::mem::replace(&mut self.last, now);
+        if now.share != earlier.share {
+            tracing::info!(
+                cores = now.share,
+                before = earlier.share,
+                "the share of the processors has changed"
+            );
+            if cores::count() > self.workers {
+                tracing::warn!(
+                    threads = self.workers,
+                    "short statements can use all of it only after a restart"
+                );
+            }
+        }
+
+        let Usage { load, throttled } = now.usage_since(earlier);
+        let mut usage = USAGE.lock();
+        *usage = Usage { load: usage.load + (load - usage.load) * LOOK_WEIGHT, throttled };
     }
 }
 
@@ -47,6 +120,29 @@ fn user_and_system(stat: &str) -> Option<Duration> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    /// Of a second in which the process had `share`. The times are in milliseconds.
+    fn usage_of(share: f64, used: u64, periods: u64, stopped: u64) -> Usage {
+        let [used, periods, stopped] = [used, periods, stopped].map(Duration::from_millis);
+        let earlier =
+            Reading { at: Instant::now(), share, used: Duration::ZERO, throttling: Throttling::default() };
+        let at = earlier.at + Duration::from_secs(1);
+        Reading { at, share, used, throttling: Throttling { periods, stopped } }.usage_since(earlier)
+    }
+
+    #[test]
+    fn the_load_is_a_part_of_the_share_and_not_of_a_whole_core() {
+        let loads = [0.125, 0.25, 0.5, 4.0].map(|share| usage_of(share, 250, 0, 0).load);
+        assert_eq!(loads, [1.0, 1.0, 0.5, 0.0625]);
+    }
+
+    #[test]
+    fn a_process_that_is_stopped_for_long_is_busy_however_little_it_gets() {
+        assert_eq!(usage_of(1.0, 250, 1_000, 750), Usage { load: 0.75, throttled: 0.75 });
+        // Brief stops in every period, and one stop on many processors.
+        assert_eq!(usage_of(1.0, 250, 1_000, 125), Usage { load: 0.25, throttled: 0.125 });
+        assert_eq!(usage_of(1.0, 250, 125, 5_000), Usage { load: 0.25, throttled: 0.125 });
+    }
 
     #[test]
     fn times_are_found_behind_any_name() {

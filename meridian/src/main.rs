@@ -1,11 +1,12 @@
 //! The binary: one file per role. This file is its table of contents.
 
 mod allocator;
+mod cgroup;
 mod memory;
 mod traces;
 mod telemetry;
-mod watchdog;
 mod cpu;
+mod watchdog;
 mod clock;
 mod health;
 mod store;
@@ -145,7 +146,12 @@ fn main() -> ExitCode {
     proto::tls::install_provider();
     languages::install();
     let cli = Cli::parse();
+    let cpu = cpu::CpuMeter::start();
     let mut builder = tokio::runtime::Builder::new_multi_thread();
+    // tokio rounds a limit down, and obeys this variable.
+    if std::env::var_os("TOKIO_WORKER_THREADS").is_none() {
+        builder.worker_threads(cpu.workers());
+    }
     let runtime = match builder.thread_stack_size(STACK_BYTES).enable_all().build() {
         Ok(runtime) => runtime,
         Err(error) => {
@@ -162,7 +168,7 @@ fn main() -> ExitCode {
         if let Some(error) = background.why_not_low() {
             tracing::debug!(%error, "jobs cannot have a low priority on this system");
         }
-        watchdog::start()?;
+        watchdog::start(cpu)?;
         let stop = CancellationToken::new();
         tokio::spawn(stop_on_signal(stop.clone()));
         cli.role.run(stop).await

@@ -33,8 +33,9 @@ use txn::Transaction;
 /// Memory of all queries of a process that has no bound of its own.
 const SHARED_BYTES_DEFAULT: usize = 2 << 30;
 
-/// More than there are cores, so that a few long computations do not hold up the other queries.
-const THREADS: usize = 16;
+/// There are more threads than cores, so that a few long computations do not hold up the other queries.
+const THREADS_PER_CORE_MAX: usize = 8;
+const SPARE_THREADS: usize = 12;
 const CORES_SETTING: &str = "meridian.query_cores";
 /// Batches that a query may be ahead of its client.
 const BATCHES_AHEAD: usize = 2;
@@ -43,7 +44,9 @@ pub fn threads() -> Result<&'static Runtime, QueryError> {
     static THREADS_OF_QUERIES: OnceLock<std::io::Result<Runtime>> = OnceLock::new();
     let build = || {
         let mut builder = Builder::new_multi_thread();
-        builder.worker_threads(THREADS).thread_name("query").thread_stack_size(crate::STACK_BYTES);
+        let cores = runtime::cores::count();
+        let threads = (THREADS_PER_CORE_MAX * cores).min(2 * cores + SPARE_THREADS);
+        builder.worker_threads(threads).thread_name("query").thread_stack_size(crate::STACK_BYTES);
         builder.enable_all().build()
     };
     let threads = THREADS_OF_QUERIES.get_or_init(build);

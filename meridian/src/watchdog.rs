@@ -1,5 +1,8 @@
 //! Runs the stall detector on a thread of its own, so that it also reports when the runtime's threads are blocked, and exports what it finds.
+//! The same thread follows the limits of the container.
 
+use crate::cgroup::Groups;
+use crate::cpu::{self, CpuMeter};
 use parking_lot::Mutex;
 use prometheus::proto::{Bucket, Counter, Gauge, Histogram, LabelPair, Metric, MetricFamily, MetricType};
 use runtime::watch::{self, Detector, Kind};
@@ -13,12 +16,12 @@ static FOUND: LazyLock<Mutex<Arc<Detector>>> = LazyLock::new(Mutex::default);
 ///
 /// # Errors
 /// The thread cannot be started.
-pub fn start() -> std::io::Result<()> {
+pub fn start(meter: CpuMeter) -> std::io::Result<()> {
     let runtime = Handle::current();
-    watch::thread("watchdog", move || run(&runtime)).map(drop)
+    watch::thread("watchdog", move || run(&runtime, meter)).map(drop)
 }
 
-fn run(runtime: &Handle) {
+fn run(runtime: &Handle, mut meter: CpuMeter) {
     let mut detector = Detector::default();
     let mut pulse: Option<JoinHandle<()>> = None;
     loop {
@@ -32,6 +35,10 @@ fn run(runtime: &Handle) {
         std::thread::sleep(runtime::beat::after(watch::LOOK_EVERY) - Instant::now());
         detector.note(watch::waits().look(), watch::deaths());
         *FOUND.lock() = Arc::new(detector.clone());
+
+        let groups = Groups::of_process();
+        meter.look(&groups);
+        crate::memory::follow(&groups);
     }
 }
 
@@ -40,7 +47,7 @@ pub fn found() -> Arc<Detector> {
     FOUND.lock().clone()
 }
 
-/// The metrics of tasks and waits, which every role has.
+/// The metrics of tasks, waits and processors, which every role has.
 pub fn metrics() -> Vec<MetricFamily> {
     use MetricType::{COUNTER, GAUGE, HISTOGRAM};
 
@@ -50,7 +57,18 @@ pub fn metrics() -> Vec<MetricFamily> {
     let totals = by_kind(|kind| counter(found.total(kind)));
     let died = vec![counter(watch::deaths().iter().map(|death| death.count).sum())];
     let healthy = vec![gauge(found.health().is_ok().into())];
+    let usage = cpu::usage();
+    let [share, load, throttled] =
+        [runtime::cores::share(), usage.load, usage.throttled].map(|value| vec![real_gauge(value)]);
     vec![
+        family("meridian_cpu_share_cores", "processors that the process may use", GAUGE, share),
+        family("meridian_cpu_load_ratio", "part of its share that it uses", GAUGE, load),
+        family(
+            "meridian_cpu_throttled_ratio",
+            "part of the time in which its limit stops it",
+            GAUGE,
+            throttled,
+        ),
         family("meridian_wait_seconds", "time of waits that have ended", HISTOGRAM, by_kind(latencies)),
         family("meridian_stalled_waits", "waits that are overdue now", GAUGE, stalled),
         family("meridian_stall_seconds", "age of the oldest overdue wait", GAUGE, oldest),
@@ -81,8 +99,12 @@ fn by_kind(metric: impl Fn(Kind) -> Metric) -> Vec<Metric> {
 }
 
 fn gauge(value: u64) -> Metric {
+    real_gauge(value as f64)
+}
+
+fn real_gauge(value: f64) -> Metric {
     let mut gauge = Gauge::default();
-    gauge.set_value(value as f64);
+    gauge.set_value(value);
     Metric::from_gauge(gauge)
 }
 

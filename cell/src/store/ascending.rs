@@ -11,7 +11,7 @@ use std::cmp::Ordering;
 /// The index of a table is read through the block cache, and may take this share of it. The cache has up to eight shards for each
 /// core, and keeps no block that fills one.
 fn index_share_max() -> u64 {
-    16 * runtime::cores::count() as u64
+    16 * runtime::cores::seen_by_libraries() as u64
 }
 
 pub(super) struct Ascending {

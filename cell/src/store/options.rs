@@ -10,6 +10,8 @@ use kv::command::Keyspace;
 const VERSIONS_BLOCK_BYTES: u32 = 8 << 10;
 /// Half of it holds the writes of some hundred commits over several ranges. A larger buffer would make each flush longer.
 const BUFFER_BYTES_MAX: u64 = 6 << 20;
+/// The keyspaces seldom have more flushes and compactions to do at a time.
+const WORKER_THREADS_MAX: usize = 16;
 
 /// Sizes. Memory is about the caches plus twice `memtable_bytes` under load.
 #[derive(Clone, Debug)]
@@ -61,6 +63,11 @@ impl StoreOptions {
             journal_bytes_max: self.journal_bytes_max.min((total_bytes / 16).max(64 << 20)),
             ..self
         }
+    }
+
+    /// These sizes, with as many threads as the writers on so many cores can keep busy.
+    pub fn on_cores(self, cores: usize) -> Self {
+        StoreOptions { worker_threads: self.worker_threads.max((cores / 2).min(WORKER_THREADS_MAX)), ..self }
     }
 
     /// For several cells in one process that together stay small.

@@ -19,8 +19,8 @@ use tokio::runtime::{Handle, RuntimeFlavor};
 
 /// Time between two calls of [`Waits::look`].
 pub const LOOK_EVERY: Duration = Duration::from_secs(1);
-/// Threads are spread over this many parts of the table.
-const SHARDS: usize = 16;
+/// Threads are spread over this many parts of the table, so that the workers of a large machine seldom share one.
+const SHARDS: usize = 64;
 /// Lock waits that one process shows at most.
 const LOCK_WAITS_MAX: usize = 10_000;
 
@@ -79,9 +79,14 @@ struct Shard {
 }
 
 /// Waits that go on, and the latencies of those that have ended.
-#[derive(Default)]
 pub struct Waits {
-    shards: [Mutex<Shard>; SHARDS],
+    shards: Box<[Mutex<Shard>]>,
+}
+
+impl Default for Waits {
+    fn default() -> Waits {
+        Waits { shards: (0..SHARDS).map(|_| Mutex::default()).collect() }
+    }
 }
 
 /// The overdue waits for one thing.
