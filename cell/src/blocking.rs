@@ -13,7 +13,7 @@ use crate::{
     seam::{StateStore, StoreError},
 };
 use kv::command::WriteBatch;
-use runtime::background::{self, Priority, Urgency};
+use runtime::background::{self, Class};
 use runtime::watch;
 use std::sync::{Arc, Weak};
 use tokio::sync::{mpsc, oneshot};
@@ -24,8 +24,6 @@ const JOBS_MAX: usize = 1_024;
 const WRITE_BYTES_MAX: usize = 4 << 20;
 /// A write of so many bytes is background work, and small ones do not queue behind it.
 const LARGE_WRITE_BYTES_MIN: usize = 512 << 10;
-/// The same for a patient clean-up, whose commands are smaller.
-const PATIENT_WRITE_BYTES_MIN: usize = 128 << 10;
 
 /// Where work runs that may wait for the disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,15 +43,15 @@ impl Blocking {
         }
     }
 
-    /// As `run`, for long work, which gives its core to statements.
+    /// As `run`, for long work, which gives its core to statements. See `Class::run`.
     pub(crate) async fn run_in_background<T: Send + 'static>(
         self,
-        priority: Priority,
+        class: Class,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> T {
         match self {
             Blocking::Inline => work(),
-            Blocking::Threads => priority.run_on_thread(work).await,
+            Blocking::Threads => class.run_on_thread(work).await,
         }
     }
 }
@@ -104,12 +102,10 @@ impl StateWriter {
         let borrowed: Vec<_> = batches.iter().collect();
         let Some(jobs) = &self.jobs else { return self.state.write(&borrowed) };
         let bytes: usize = batches.iter().map(|batch| batch.as_bytes().len()).sum();
-        if bytes >= LARGE_WRITE_BYTES_MIN
-            || bytes >= PATIENT_WRITE_BYTES_MIN && Urgency::current().is_patient()
-        {
+        if bytes >= LARGE_WRITE_BYTES_MIN {
             let state = self.state.clone();
             let write = move || state.write(&batches.iter().collect::<Vec<_>>());
-            return Priority::Usual.run_on_thread(write).await;
+            return Class::Long.run_on_thread(write).await;
         }
         if let Some(written) = self.state.try_write(&borrowed) {
             return written;

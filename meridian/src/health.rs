@@ -75,7 +75,8 @@ fn gather(registries: &[Registry]) -> Result<Vec<u8>, String> {
     let mut out = Vec::new();
     // Routers of several regions have the same families, told apart by labels: each family is printed once.
     let mut families: BTreeMap<String, MetricFamily> = BTreeMap::new();
-    for mut family in registries.iter().flat_map(Registry::gather).chain(watchdog::metrics()) {
+    let of_process = watchdog::metrics().into_iter().chain(crate::admission_metrics::families());
+    for mut family in registries.iter().flat_map(Registry::gather).chain(of_process) {
         match families.get_mut(family.name()) {
             Some(known) => known.mut_metric().extend(family.take_metric()),
             None => drop(families.insert(family.name().to_owned(), family)),

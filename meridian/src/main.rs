@@ -7,6 +7,7 @@ mod traces;
 mod telemetry;
 mod cpu;
 mod watchdog;
+mod admission_metrics;
 mod clock;
 mod health;
 mod store;
@@ -141,7 +142,6 @@ pub const STACK_BYTES: usize = 128 << 20;
 
 fn main() -> ExitCode {
     allocator::purge_seldom();
-    let background = runtime::background::use_threads(STACK_BYTES);
     runtime::beat::start(runtime::PhysicalClock::wall_ns(&runtime::SystemClock));
     proto::tls::install_provider();
     languages::install();
@@ -165,9 +165,7 @@ fn main() -> ExitCode {
         if let Err(error) = rlimit::increase_nofile_limit(u64::MAX) {
             tracing::warn!(%error, "the limit of open files could not be raised");
         }
-        if let Some(error) = background.why_not_low() {
-            tracing::debug!(%error, "jobs cannot have a low priority on this system");
-        }
+        runtime::admission::Admission::install();
         watchdog::start(cpu)?;
         let stop = CancellationToken::new();
         tokio::spawn(stop_on_signal(stop.clone()));

@@ -39,6 +39,9 @@ fn run(runtime: &Handle, mut meter: CpuMeter) {
         let groups = Groups::of_process();
         meter.look(&groups);
         crate::memory::follow(&groups);
+        if let Some(admission) = runtime::admission::Admission::installed() {
+            admission.note_share(runtime::cores::share(), cpu::usage().throttled);
+        }
     }
 }
 
@@ -78,7 +81,7 @@ pub fn metrics() -> Vec<MetricFamily> {
     ]
 }
 
-fn family(name: &str, help: &str, kind: MetricType, metrics: Vec<Metric>) -> MetricFamily {
+pub fn family(name: &str, help: &str, kind: MetricType, metrics: Vec<Metric>) -> MetricFamily {
     let mut family = MetricFamily::default();
     family.set_name(name.to_owned());
     family.set_help(help.to_owned());
@@ -88,29 +91,34 @@ fn family(name: &str, help: &str, kind: MetricType, metrics: Vec<Metric>) -> Met
 }
 
 fn by_kind(metric: impl Fn(Kind) -> Metric) -> Vec<Metric> {
-    let labelled = |kind: Kind| {
-        let (mut label, mut metric) = (LabelPair::default(), metric(kind));
-        label.set_name("kind".to_owned());
-        label.set_value(kind.name().to_owned());
-        metric.set_label(vec![label]);
-        metric
-    };
-    Kind::ALL.map(labelled).into()
+    Kind::ALL.map(|kind| labelled(metric(kind), "kind", kind.name())).into()
+}
+
+pub fn labelled(mut metric: Metric, name: &str, value: &str) -> Metric {
+    let mut label = LabelPair::default();
+    label.set_name(name.to_owned());
+    label.set_value(value.to_owned());
+    metric.set_label(vec![label]);
+    metric
 }
 
 fn gauge(value: u64) -> Metric {
     real_gauge(value as f64)
 }
 
-fn real_gauge(value: f64) -> Metric {
+pub fn real_gauge(value: f64) -> Metric {
     let mut gauge = Gauge::default();
     gauge.set_value(value);
     Metric::from_gauge(gauge)
 }
 
 fn counter(value: u64) -> Metric {
+    real_counter(value as f64)
+}
+
+pub fn real_counter(value: f64) -> Metric {
     let (mut counter, mut metric) = (Counter::default(), Metric::default());
-    counter.set_value(value as f64);
+    counter.set_value(value);
     metric.set_counter(counter);
     metric
 }

@@ -24,7 +24,10 @@ use kv::{
 };
 use parking_lot::{Mutex, RwLock};
 use read::{Layers, Snapshot};
-use runtime::{background::Paced, watch};
+use runtime::{
+    background::{Class, Paced},
+    watch,
+};
 use std::{
     sync::{Arc, OnceLock, mpsc},
     thread::JoinHandle,
@@ -82,7 +85,7 @@ impl<S: StateStore + 'static> BufferedStore<S> {
         let (inner, (wake, woken)) = (self.inner.clone(), mpsc::sync_channel(1));
         let thread = watch::thread("state-flusher", move || {
             for () in woken {
-                let _paced = Paced::begin();
+                let _paced = Paced::begin(Class::Long);
                 inner.flush_or_warn();
             }
         })?;

@@ -4,7 +4,7 @@ use kv::{TxnId, TxnStatus, reply::TxnReply};
 use std::collections::{HashMap, VecDeque};
 
 /// Beyond so many, the oldest is forgotten.
-/// The range then also forgets that a statement has met that transaction's intents, and their resolution may rest again.
+/// The range then also forgets that a statement has met that transaction's intents, and their resolution may wait for turns again.
 const FINISHED_MAX: usize = 4_096;
 
 #[derive(Clone)]

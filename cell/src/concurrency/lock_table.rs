@@ -305,7 +305,7 @@ impl LockTable {
         self.state.lock().finished.get(txn).cloned()
     }
 
-    /// As `finished`, for a statement that has come across what the transaction has left. Its clean-up then takes no more rests.
+    /// As `finished`, for a statement that has come across what the transaction has left. Its clean-up then waits for no turn.
     pub fn meet(&self, txn: TxnId) -> Option<TxnReply> {
         self.state.lock().finished.meet(txn).cloned()
     }

@@ -49,9 +49,6 @@ impl Evaluator<'_> {
             self.out.locks.push(LockChange::Finished(txn_id, end));
         }
 
-        let may_rest = self.input.header.is_background
-            && !self.input.locks.was_met(txn_id)
-            && runtime::background::is_crowded();
-        Ok(Reply::Done(DoneReply { count, resume, may_rest }))
+        Ok(Reply::Done(DoneReply { count, resume }))
     }
 }

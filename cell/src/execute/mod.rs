@@ -186,7 +186,6 @@ impl Executor {
 
         let _wait = runtime::watch::begin(runtime::watch::Kind::Latch, range.id());
         let _span = runtime::trace::span("latch wait");
-        let _awaited = passage.end_patience();
         Box::pin(self.until(passage.deadline, "latches", queued.granted())).await
     }
 

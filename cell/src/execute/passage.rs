@@ -38,12 +38,6 @@ pub(super) struct Passage {
 }
 
 impl Passage {
-    /// For a wait that a patient clean-up may cause. Jobs have the time, and whoever waits for a resolution says so itself.
-    pub fn end_patience(&self) -> Option<runtime::background::Awaited> {
-        let has_time = self.batch.header.is_background || self.batch.only_resolves();
-        (!has_time).then(runtime::background::Awaited::begin)
-    }
-
     /// Whether the batch only reads, and asks for new locks.
     pub(super) fn is_locking_read(&self) -> bool {
         self.txn.is_some()

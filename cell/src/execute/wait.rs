@@ -314,7 +314,6 @@ impl super::Executor {
             spans = index.intersect(&self.replica.descriptor().span).map_or(spans, |all| vec![all]);
         }
 
-        let _awaited = passage.end_patience();
         let resolving = self.pusher.resolve(spans, holder.txn_id, record);
         self.until(passage.deadline, "the locks of an ended transaction", resolving).await?
     }

@@ -25,6 +25,9 @@ impl KvHandler for Cell {
 
 impl Inner {
     pub(super) async fn handle(self: Arc<Self>, mut batch: BatchRequest) -> Result<BatchReply, KvError> {
+        if !self.passes(&batch) {
+            Box::pin(self.await_admission(&mut batch)).await?;
+        }
         if self.unreachable_for().is_some() {
             return Err(KvError::unavailable(format!(
                 "{} is down or cut off on request",

@@ -28,9 +28,9 @@ use kv_client::{
     recover::{self, Pushee},
     staged::votes,
 };
-use runtime::background::{self, Priority};
+use runtime::background::Class;
 use std::{
-    collections::{BTreeMap, BTreeSet, btree_map::Entry},
+    collections::{BTreeMap, BTreeSet},
     sync::{Weak, atomic::Ordering},
     time::Duration,
 };
@@ -70,7 +70,7 @@ pub(super) async fn run(cell: Weak<Inner>) {
         tokio::time::sleep(every).await;
         let Some(inner) = cell.upgrade() else { return };
         let state = inner.config.state.clone();
-        inner.config.blocking.run_in_background(Priority::Usual, move || state.reload_caches()).await;
+        inner.config.blocking.run_in_background(Class::Long, move || state.reload_caches()).await;
 
         inner.collected.lock().retain(|range, _| inner.slot(*range).is_some());
         next_records.retain(|range, _| inner.slot(*range).is_some());
@@ -102,17 +102,9 @@ pub(super) async fn run(cell: Weak<Inner>) {
 
 impl Inner {
     /// A range that has not changed since the last look, or was looked at a moment ago, is left in peace.
-    ///
-    /// Beside statements the first look is put off once. A range is new after a load or a start, when other work competes with them too.
     fn may_have_garbage(&self, slot: &Slot) -> bool {
         let (lease_index, at) = (slot.replica.applied().lease_index, tokio::time::Instant::now());
-        let last = match self.collected.lock().entry(slot.replica.range_id()) {
-            Entry::Occupied(last) => *last.get(),
-            Entry::Vacant(none) if background::is_beside_statements() => {
-                *none.insert(Looked { lease_index, at, has_more_later: true })
-            }
-            Entry::Vacant(_) => return true,
-        };
+        let Some(last) = self.collected.lock().get(&slot.replica.range_id()).copied() else { return true };
 
         let has_changed = lease_index != last.lease_index;
         (has_changed || last.has_more_later) && at - last.at >= self.config.collect_after / 8
@@ -143,7 +135,8 @@ impl Inner {
         while let Some(start) = from {
             let (reader, span) = (slot.replica.clone(), Span::new(start, range.span.end.clone()));
             let look = move || garbage(reader.reader(), &span, below, DELETES_MAX, LOOK_MAX);
-            let found = self.config.blocking.run_in_background(Priority::Low, look).await.map_err(corrupt)?;
+            let found =
+                self.config.blocking.run_in_background(Class::Background, look).await.map_err(corrupt)?;
             if let Some(span) = found.span {
                 let header =
                     Header { range_id: range.range_id, range_generation: range.generation, ..self.header() };
@@ -173,7 +166,7 @@ impl Inner {
         let reader = slot.replica.clone();
         let look = move || old_markers(reader.reader(), &range.span, before, ROWS_MAX);
         let OldMarkers { deletes: writes, votes, holders } =
-            self.config.blocking.run_in_background(Priority::Usual, look).await.map_err(corrupt)?;
+            self.config.blocking.run_in_background(Class::Long, look).await.map_err(corrupt)?;
         if !writes.is_empty() {
             let lease = replica.acquire_lease(now).await?;
             replica.propose(&lease, Proposal { writes, ..Default::default() }).await?;
@@ -226,8 +219,7 @@ impl Inner {
         while let Some(start) = from {
             let (replica, span) = (slot.replica.clone(), Span::new(start, records.end.clone()));
             let look = move || record::old_records(replica.reader(), &span, before, ROWS_MAX);
-            let page =
-                self.config.blocking.run_in_background(Priority::Usual, look).await.map_err(corrupt)?;
+            let page = self.config.blocking.run_in_background(Class::Long, look).await.map_err(corrupt)?;
 
             for lot in page.records.chunks(FINISHED_TOGETHER) {
                 if begun.elapsed() > RECORDS_TIME_MAX {

@@ -16,6 +16,7 @@ use kv::{
 };
 use kv_client::Sender;
 use parking_lot::RwLock;
+use runtime::admission::Admission;
 use std::{sync::Arc, time::Duration};
 
 /// Room for what goes on when writes are refused: memtables that are flushed, compactions, log files.
@@ -82,6 +83,7 @@ pub struct CellConfig {
     /// Randomness of the groups (election timeouts).
     pub seed: u64,
     pub blocking: Blocking,
+    pub admission: Arc<Admission>,
     pub split_sizes: SplitSizes,
     /// How often the state is made durable and the log truncated.
     pub persist_every: Duration,
@@ -151,6 +153,7 @@ impl CellConfig {
             evaluator,
             seed: store_id.0,
             blocking: Blocking::Threads,
+            admission: Admission::of_process(),
             split_sizes: SplitSizes::default(),
             persist_every: Duration::from_secs(10),
             purge_entries_min: 2_000,

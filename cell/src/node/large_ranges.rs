@@ -8,7 +8,6 @@ use super::{Inner, Slot};
 use crate::replica::Replica;
 use kv::{Key, KvError, RangeId, key::prefix_end, split::SplitPolicy};
 use parking_lot::Mutex;
-use runtime::background::Urgency;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::time::{Instant, timeout};
 
@@ -17,8 +16,6 @@ const PLACE_WAIT_MAX: Duration = Duration::from_secs(3);
 
 /// A range that could not be split is left alone for this long.
 const SPLIT_PAUSE: Duration = Duration::from_secs(10);
-/// A range of so many times its greatest size is cut without patience.
-const OVERDUE_FACTOR: u64 = 2;
 /// Failures at one size after which a range may sleep. It is still tried while it is in use.
 const FAILURES_MAX: u32 = 30;
 
@@ -130,12 +127,7 @@ fn waits_for_intents(cell: &Inner, replica: &Replica, bytes_max: u64) -> bool {
 impl Inner {
     /// Says whether the range had a place for a cut.
     async fn split_by_size(&self, slot: &Slot) -> Result<bool, String> {
-        // The count has time, unless the range grows faster than it is cut.
-        let bytes_max = self.config.split_sizes.of(&slot.replica.descriptor());
-        let is_overdue = slot.replica.applied().bytes / OVERDUE_FACTOR > bytes_max;
-        let urgency = if is_overdue { Urgency::default() } else { Urgency::PATIENT };
-
-        let Some(middle) = urgency.scope(slot.replica.split_key()).await.map_err(|e| e.to_string())? else {
+        let Some(middle) = slot.replica.split_key().await.map_err(|e| e.to_string())? else {
             return Ok(false);
         };
         self.fill_range_ids().await.map_err(|e| e.to_string())?;

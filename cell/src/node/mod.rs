@@ -12,6 +12,7 @@
 //! range not named       -> outsiders                     arrivals: snapshots that come in
 //!                                                        retire:   replicas that are no members any more
 //!                                                        stop:     leases given away, then the end
+//! a busy process        -> admit, before all else
 //! reads from elsewhere  -> travel, before the executor
 //! scans with a program  -> programs, around the executor
 //! scans of columns      -> column_reads                  columnar: builds the copies
@@ -24,6 +25,7 @@
 //! ```
 
 mod absorbed;
+mod admit;
 mod arrivals;
 mod tallies;
 mod batches;

@@ -131,7 +131,7 @@ impl Inner {
                 let _permit = permit;
                 answer.take_turn().await
             };
-            answer = match background::Priority::Usual.drive(turn).await? {
+            answer = match background::Class::Long.drive(turn).await? {
                 Turn::Finished(reply) => return Ok(*reply),
                 Turn::Unfinished(answer) => answer,
             };

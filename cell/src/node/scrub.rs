@@ -12,7 +12,7 @@ use crate::{
     seam::{CheckedFile, StoreError},
 };
 use kv::{Bytes, Span};
-use runtime::background::Priority;
+use runtime::background::Class;
 use std::{
     sync::{Weak, atomic::Ordering},
     time::Duration,
@@ -51,7 +51,7 @@ impl Inner {
         let file = self
             .config
             .blocking
-            .run_in_background(Priority::Low, move || state.check_file(&within, from))
+            .run_in_background(Class::Background, move || state.check_file(&within, from))
             .await?;
         self.shared.counters.bytes_scrubbed.fetch_add(file.bytes, Ordering::Relaxed);
 

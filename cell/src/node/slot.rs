@@ -6,7 +6,7 @@ use kv::{
     BatchReply, BatchRequest, KvError, Lease, RangeDescriptor, ReplicaId, Request, StoreId, Timestamp,
     error::ErrorKind,
 };
-use runtime::background::{self, Priority, Urgency};
+use runtime::background::Class;
 use std::{sync::Arc, time::Duration};
 
 #[derive(Clone)]
@@ -26,7 +26,6 @@ impl Slot {
         let (reply, busy) = if is_bulk(&batch) {
             Box::pin(self.evaluate_bulk(batch)).await?
         } else {
-            background::note_short_request();
             self.replica.guarded(timed(self.evaluator.evaluate(batch))).await?
         };
 
@@ -37,19 +36,15 @@ impl Slot {
         reply
     }
 
-    /// Also says how long it has computed. A job's time does not count, because a job pauses within its work.
+    /// Also says how long it has computed. A job's time does not count, because a job yields within its work.
     async fn evaluate_bulk(
         &self,
         batch: BatchRequest,
     ) -> Result<(Result<BatchReply, KvError>, Duration), KvError> {
         let (evaluator, is_job) = (self.evaluator.clone(), batch.header.is_background);
-        let priority = match Priority::of_batch(&batch) {
-            Priority::Low => self.replica.priority_of_jobs(),
-            Priority::Usual => Priority::Usual,
-        };
-        let urgency = if batch.is_clean_up() { Urgency::PATIENT } else { Urgency::default() };
+        let class = if is_job { Class::Background } else { Class::Long };
 
-        let work = urgency.scope(priority.drive(async move { timed(evaluator.evaluate(batch)).await }));
+        let work = class.drive(async move { timed(evaluator.evaluate(batch)).await });
         let (reply, busy) = self.replica.guarded(work).await?;
         Ok((reply, if is_job { Duration::ZERO } else { busy }))
     }

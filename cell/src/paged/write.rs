@@ -2,7 +2,7 @@
 //!
 //! A write takes its key out of every page that has it, so a log that is applied again leaves the same locks.
 //!
-//! All ranges of a cell share the lock of the pages. Two resolutions end each other's naps while one waits for it.
+//! All ranges of a cell share the lock of the pages.
 
 use super::{
     PagedStore,
@@ -28,10 +28,7 @@ impl PagedStore {
     }
 
     pub(super) fn write_with_pages(&self, batches: &[&WriteBatch]) -> Result<(), StoreError> {
-        let _alone = self.changing.try_lock().unwrap_or_else(|| {
-            let _awaited = runtime::background::Awaited::begin();
-            self.changing.lock()
-        });
+        let _alone = self.changing.lock();
 
         let singles = Vec::with_capacity(batches.iter().map(|batch| batch.len()).sum());
         let mut change = Change { singles, ..Change::default() };

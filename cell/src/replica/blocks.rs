@@ -17,7 +17,7 @@ use kv::{
     command::{Keyspace, WriteBatch},
     key, mvcc,
 };
-use runtime::background::{self, Priority, Urgency};
+use runtime::background::{self, Class};
 use std::{io, pin::pin};
 
 /// By range: the timestamp of the newest version that a snapshot has replaced. It counts for all ranges, because ranges split.
@@ -42,10 +42,10 @@ impl Replica {
         let draft_on_thread = |block| {
             // The store must outlive a draft that its caller has left.
             let state = self.shared.state.clone();
-            self.shared.blocking.run_in_background(Priority::Usual, move || (state.draft(&block), state))
+            self.shared.blocking.run_in_background(Class::Long, move || (state.draft(&block), state))
         };
         let drafting = join_all(blocks.into_iter().map(draft_on_thread));
-        let drafting = self.before_lease_ends(Urgency::default()).scope(drafting);
+        let drafting = background::due_in(self.time_to_give_way(), drafting);
 
         match select(pin!(drafting), pin!(proposing)).await {
             Either::Left((_drafts, proposing)) => proposing.await,
@@ -57,14 +57,13 @@ impl Replica {
     pub(super) async fn store_blocks(
         &self,
         blocks: Vec<(Block, Span)>,
-        priority: Priority,
+        class: Class,
     ) -> io::Result<Vec<WriteBatch>> {
-        let at_once =
-            if priority == Priority::Usual && self.is_raft_leader() { LEADER_BLOCKS_AT_ONCE } else { 1 };
+        let at_once = if class == Class::Long && self.is_raft_leader() { LEADER_BLOCKS_AT_ONCE } else { 1 };
         let (mut blocks, mut batches) = (blocks.into_iter(), Vec::new());
         let store_on_thread = |(block, span)| {
             let state = self.shared.state.clone();
-            self.shared.blocking.run_in_background(priority, move || store(&*state, &block, &span))
+            self.shared.blocking.run_in_background(class, move || store(&*state, &block, &span))
         };
 
         // After an error no thread may go on writing, so all of a lot are awaited.

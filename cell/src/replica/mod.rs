@@ -64,7 +64,7 @@ use kv::{
 };
 use parking_lot::{Mutex, RwLock};
 use proposals::{Fate, Proposals};
-use runtime::background::Priority;
+use runtime::background::{self, Class};
 use state::{AppliedState, LeaseState, LocalState};
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -599,10 +599,10 @@ impl Replica {
         Some(self.descriptor().generation) == *self.published.lock()
     }
 
-    async fn apply_run(&self, entries: Vec<Entry>, priority: Option<Priority>) -> io::Result<()> {
+    async fn apply_run(&self, entries: Vec<Entry>, class: Option<Class>) -> io::Result<()> {
         let Some(last) = entries.last().map(RaftEntry::log_id) else { return Ok(()) };
         let count = entries.len() as u64;
-        let (next, mut run) = self.judge(entries, priority).await.map_err(|e| self.apply_failed(e))?;
+        let (next, mut run) = self.judge(entries, class).await.map_err(|e| self.apply_failed(e))?;
         let absorbed = match run.absorbed() {
             Some(right) => Some(self.host()?.stop_frozen(right).await.map_err(|e| self.apply_failed(e))?),
             None => None,
@@ -614,7 +614,7 @@ impl Replica {
         }
         if !run.blocks.is_empty() {
             let blocks = std::mem::take(&mut run.blocks);
-            let small = self.store_blocks(blocks, priority.unwrap_or(Priority::Usual)).await?;
+            let small = self.store_blocks(blocks, class.unwrap_or(Class::Long)).await?;
             run.batches.splice(..0, small);
         }
 
@@ -656,14 +656,10 @@ impl Replica {
     }
 
     /// Judges a large run as background work: its commands are expanded and checked row by row.
-    async fn judge(
-        &self,
-        entries: Vec<Entry>,
-        priority: Option<Priority>,
-    ) -> Result<(Applying, Run), ApplyError> {
+    async fn judge(&self, entries: Vec<Entry>, class: Option<Class>) -> Result<(Applying, Run), ApplyError> {
         let before = self.applying.lock().clone();
-        let Some(priority) = priority else { return before.judge(&entries) };
-        self.shared.blocking.run_in_background(priority, move || before.judge(&entries)).await
+        let Some(class) = class else { return before.judge(&entries) };
+        self.shared.blocking.run_in_background(class, move || before.judge(&entries)).await
     }
 
     fn is_apply_paused(&self) -> bool {
@@ -808,11 +804,12 @@ impl Apply for Replica {
             while self.is_apply_paused() {
                 tokio::time::sleep(injected::LOOK_EVERY).await;
             }
-            match self.pace_of_run(&entries) {
-                Some((priority, urgency)) => {
-                    Box::pin(urgency.scope(self.apply_run(entries, Some(priority)))).await
+            match large_runs::class_of(&entries) {
+                Some(class) if self.is_raft_leader() => {
+                    let applying = self.apply_run(entries, Some(class));
+                    Box::pin(background::due_in(self.time_to_give_way(), applying)).await
                 }
-                None => self.apply_run(entries, None).await,
+                class => self.apply_run(entries, class).await,
             }
         }))
     }

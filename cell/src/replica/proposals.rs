@@ -7,9 +7,8 @@ use parking_lot::Mutex;
 use std::{
     collections::BTreeMap,
     sync::atomic::{AtomicUsize, Ordering},
-    time::Duration,
 };
-use tokio::{sync::oneshot, time::Instant};
+use tokio::sync::oneshot;
 
 /// What became of a proposal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -26,15 +25,12 @@ pub type Place = (u64, u64);
 pub const IN_FLIGHT_BYTES_MAX: usize = 64 << 20;
 /// Proposals of one range in flight at which new ones are refused.
 pub const IN_FLIGHT_MAX: usize = 4_096;
-/// A range has writers for so long after a write.
-const WRITERS_STAY: Duration = Duration::from_secs(2);
 
 #[derive(Default)]
 pub struct Proposals {
     waiting: Mutex<BTreeMap<Place, oneshot::Sender<Fate>>>,
     bytes: AtomicUsize,
     count: AtomicUsize,
-    last_write: Mutex<Option<Instant>>,
 }
 
 /// Counts a proposal as in flight until it is dropped.
@@ -62,13 +58,6 @@ impl Proposals {
         self.bytes.fetch_add(bytes, Ordering::Relaxed);
         self.count.fetch_add(1, Ordering::Relaxed);
         InFlight { of: self, bytes }
-    }
-    /// Somebody other than a job has proposed a write.
-    pub fn note_writer(&self, now: Instant) {
-        *self.last_write.lock() = Some(now);
-    }
-    pub fn has_writers(&self, now: Instant) -> bool {
-        self.last_write.lock().is_some_and(|at| now < at + WRITERS_STAY)
     }
     /// Waits for the fate of `place`, which must not have been handed to the log yet.
     pub fn wait(&self, place: Place) -> oneshot::Receiver<Fate> {
@@ -126,15 +115,6 @@ mod tests {
         assert!(matches!(at[3].try_recv(), Err(oneshot::error::TryRecvError::Empty)));
         p.abandon();
         assert!(matches!(at[3].try_recv(), Err(oneshot::error::TryRecvError::Closed)));
-    }
-
-    #[test]
-    fn a_range_has_writers_for_a_while_after_a_write() {
-        let (proposals, now) = (Proposals::default(), Instant::now());
-        assert!(!proposals.has_writers(now));
-
-        proposals.note_writer(now);
-        assert!(proposals.has_writers(now + WRITERS_STAY / 2) && !proposals.has_writers(now + WRITERS_STAY));
     }
 
     #[test]

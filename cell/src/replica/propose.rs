@@ -16,7 +16,6 @@ use kv::{
     error::Message,
 };
 use prost::Message as _;
-use runtime::background::Priority;
 use runtime::watch::{self, Kind};
 use std::{sync::atomic::Ordering, time::Duration};
 use tokio::{sync::oneshot, time::Instant};
@@ -96,11 +95,6 @@ impl Replica {
             .map_err(|why| KvError::bug(self.fail_assertion(Suspect::Memory, why)))
     }
 
-    /// Writers wait for the latches of a job, and for the apply of its blocks. So beside them it keeps the usual priority.
-    pub(crate) fn priority_of_jobs(&self) -> Priority {
-        if self.proposals.has_writers(Instant::now()) { Priority::Usual } else { Priority::Low }
-    }
-
     /// Replicates a command of the range's data order; see `RangeReplica::propose`.
     pub(super) async fn propose_command(
         &self,
@@ -109,11 +103,6 @@ impl Replica {
         change: Option<Change>,
     ) -> Result<Applied, ProposeError> {
         let Proposal { writes, blocks, bytes_delta, collect_below, is_ingested, is_clean_up } = proposal;
-        let is_empty = writes.is_empty() && blocks.is_empty();
-        if !is_ingested && !is_empty {
-            self.proposals.note_writer(Instant::now());
-        }
-
         let mut command = Command {
             version: COMMAND_VERSION,
             range_id: self.range_id.0,
@@ -126,7 +115,7 @@ impl Replica {
             collect_below,
             blocks,
             is_compressed: false,
-            has_low_priority: is_ingested && self.priority_of_jobs() == Priority::Low,
+            is_ingested,
             is_clean_up,
         };
         let _wait = watch::begin(Kind::Proposal, self.range_id);

@@ -169,7 +169,7 @@ impl Replica {
             Some(_) => measure(&*snapshot, &span, stop_at),
             None => measure_versions(&*state, &span, (&*snapshot, now), stop_at),
         };
-        self.shared.blocking.run_in_background(self.priority_of_jobs(), count).await
+        self.shared.blocking.run_in_background(runtime::background::Class::Awaited, count).await
     }
 
     /// Does the slow parts of a split before it takes its latches: counts the right half, and syncs the store, so that the

@@ -14,7 +14,7 @@ use kv::{
 };
 use prost::Message;
 use proto::wire::RaftMessage;
-use runtime::background::Priority;
+use runtime::background::Class;
 use std::{future::ready, sync::Arc};
 
 /// A larger batch gets a task, which also decodes it. A background thread encodes a larger reply to a background batch.
@@ -39,7 +39,6 @@ impl KvCalls {
 
     fn execute(self: Arc<Self>, batch: Result<BatchRequest, KvError>) -> BoxFuture<'static, Answer> {
         let is_background = batch.as_ref().is_ok_and(|batch| batch.header.is_background);
-        let priority = batch.as_ref().map_or(Priority::Usual, Priority::of_batch);
         let reply: BoxFuture<'static, _> = match batch {
             Ok(batch) if batch.iter().any(Request::is_admin) => {
                 // A change of the range goes on under its latch, also if the caller abandons it.
@@ -55,7 +54,7 @@ impl KvCalls {
         Box::pin(async move {
             match reply.await {
                 Ok(reply) if is_background && reply.encoded_len() > SHORT_BYTES_MAX => {
-                    priority.run(move || encoded(&reply)).await
+                    Class::Awaited.run(move || encoded(&reply)).await
                 }
                 Ok(reply) => encoded(&reply),
                 Err(error) => self.failed(error),

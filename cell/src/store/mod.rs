@@ -10,7 +10,7 @@ pub(crate) mod directory;
 mod options;
 mod journal;
 mod backlog;
-mod brake;
+mod compactions;
 mod source;
 mod ascending;
 mod rows;
@@ -24,8 +24,8 @@ pub use options::StoreOptions;
 
 use crate::seam::{Draft, Pair, Pairs, Room, StateReader, StateStore, StoreError};
 use ascending::Ascending;
-use brake::Brake;
 use bytes::Bytes;
+use compactions::Compactions;
 use directory::Directory;
 use fjall::{AbstractTree, Database, OwnedWriteBatch, PersistMode, SeqNo, Slice};
 use kv::command::{Keyspace, WriteBatch};
@@ -131,14 +131,14 @@ impl FjallStore {
             }
         }
 
-        let brake_of_versions = Brake::new(options.worker_threads);
-        let database = Self::open_database(&data, options, &brake_of_versions)?;
+        let of_versions = Compactions::new(options.worker_threads);
+        let database = Self::open_database(&data, options, &of_versions)?;
         let open = |keyspace| {
             database.keyspace(name(keyspace), || options.of_keyspace(keyspace)).map_err(store_error)
         };
         let [versions, locks, markers, local, store] = Keyspace::ALL.map(open);
         let keyspaces = [versions?, locks?, markers?, local?, store?];
-        brake_of_versions.watch(standard(&keyspaces[Keyspace::Versions as usize]));
+        of_versions.watch(standard(&keyspaces[Keyspace::Versions as usize]));
 
         Ok(FjallStore {
             keyspaces,
@@ -158,16 +158,16 @@ impl FjallStore {
     fn open_database(
         data: &Path,
         options: &StoreOptions,
-        of_versions: &Brake,
+        of_versions: &Compactions,
     ) -> Result<Database, StoreError> {
         let of_versions = of_versions.clone();
-        let brake_of = move |keyspace: &str| {
-            if keyspace == name(Keyspace::Versions) { of_versions.clone() } else { Brake::default() }
+        let filter_of = move |keyspace: &str| {
+            if keyspace == name(Keyspace::Versions) { of_versions.clone() } else { Compactions::default() }
         };
 
         let mut tries = 0;
         loop {
-            let brake_of = brake_of.clone();
+            let filter_of = filter_of.clone();
             let opened = Database::builder(data)
                 .cache_size(options.cache_bytes)
                 .worker_threads(options.worker_threads.max(1))
@@ -175,7 +175,7 @@ impl FjallStore {
                 .max_journaling_size(options.journal_bytes_max.max(64 << 20))
                 .manual_journal_persist(true)
                 .with_compaction_filter_factories(Arc::new(move |keyspace| {
-                    Some(Arc::new(brake_of(keyspace)))
+                    Some(Arc::new(filter_of(keyspace)))
                 }))
                 .open();
             match opened {

@@ -52,8 +52,7 @@ impl FjallStore {
         let writer = self.table_writers.clone();
         if !self.has_room_for_table(block, Arc::strong_count(&writer) - 2) {
             drop(writer);
-            let batch = block.to_batch();
-            return background::run_critical(|| self.write(&[&batch]));
+            return self.write(&[&block.to_batch()]);
         }
 
         let _wait = watch::begin(Kind::StoreWrite, "state store");
@@ -63,12 +62,10 @@ impl FjallStore {
         let tables = [open_table(tree, file).map_err(failed)?];
         *self.last_table.lock() = Some(Instant::now());
 
-        background::run_critical(|| {
-            // Registering moves fjall's visible sequence number, which would show the first half of a batch that is being written.
-            let _alone = self.registering.write();
-            let unseen = self.database().supervisor.snapshot_tracker.get_seqno_safe_to_gc();
-            tree.register_tables(&tables, None, None, &[], unseen).map_err(failed)
-        })
+        // Registering moves fjall's visible sequence number, which would show the first half of a batch that is being written.
+        let _alone = self.registering.write();
+        let unseen = self.database().supervisor.snapshot_tracker.get_seqno_safe_to_gc();
+        tree.register_tables(&tables, None, None, &[], unseen).map_err(failed)
     }
 
     /// See `StateStore::draft`. A failure is left to `write_block`, which writes the table again.

@@ -10,10 +10,7 @@ use kv::{
 };
 use prost::Message;
 use proto::{CallError, Class, Peers, Reply, TrafficClass};
-use runtime::{
-    Clock,
-    background::{self, Priority},
-};
+use runtime::{Clock, background};
 use std::sync::Arc;
 
 /// A longer batch travels apart from the short ones. Background work also encodes and decodes such messages on its own threads.
@@ -64,20 +61,17 @@ impl CellTransport for RemoteCells {
         };
         let asks_for_time = crate::time::asks_for_time(&batch);
         let traffic = TrafficClass::of_batch(&batch);
-        let (is_background, priority) = (batch.header.is_background, Priority::of_batch(&batch));
-        if !is_background {
-            background::note_short_request();
-        }
+        let is_background = batch.header.is_background;
 
         let (class, payload) = if is_background && batch.encoded_len() > SHORT_BYTES_MAX {
-            priority.run(move || encoded(&batch)).await
+            background::Class::Awaited.run(move || encoded(&batch)).await
         } else {
             encoded(&batch)
         };
 
         match self.peers.call(store, class, traffic, payload).await {
             Ok(Reply::Ok(payload)) if is_background && payload.len() > SHORT_BYTES_MAX => {
-                priority.run(|| BatchReply::decode(payload)).await.map_err(corrupt)
+                background::Class::Awaited.run(|| BatchReply::decode(payload)).await.map_err(corrupt)
             }
             Ok(Reply::Ok(payload)) => BatchReply::decode(payload).map_err(corrupt),
             Ok(Reply::Error(payload)) => {

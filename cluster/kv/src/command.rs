@@ -190,9 +190,9 @@ pub struct Command {
     /// Stored before `writes`, and not atomically with them. Since 0.5.
     #[prost(message, repeated, tag = "260")]
     pub blocks: Vec<crate::block::Block>,
-    /// A job has ingested it into a range without writers. Releases that lack the field ignore it.
+    /// A job has ingested it. Releases that lack the field ignore it.
     #[prost(bool, tag = "261")]
-    pub has_low_priority: bool,
+    pub is_ingested: bool,
     /// It resolves the intents of a large write. Releases that lack the field ignore it.
     #[prost(bool, tag = "262")]
     pub is_clean_up: bool,

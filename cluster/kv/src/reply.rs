@@ -111,9 +111,7 @@ pub struct DoneReply {
     pub count: u64,
     #[prost(message, optional, tag = "2")]
     pub resume: Option<Span>,
-    /// ResolveIntent in the background: statements crowd the cell's cores, and none has met the transaction's intents in this range.
-    #[prost(bool, tag = "3")]
-    pub may_rest: bool,
+    // Release 0.8 uses tag 3.
 }
 #[derive(Clone, PartialEq, Eq, Hash, prost::Message)]
 pub struct IncrementReply {

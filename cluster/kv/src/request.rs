@@ -81,6 +81,9 @@ pub struct Header {
     /// Bulk work of a job, which a cell evaluates beside the threads that serve statements.
     #[prost(bool, tag = "260")]
     pub is_background: bool,
+    /// With `is_background`: statements wait for this work, so it waits for no turn. Cells before 0.9 skip it.
+    #[prost(bool, tag = "870")]
+    pub is_awaited: bool,
     /// The transaction has read nothing that would need a refresh, and this batch goes to one range only: the leaseholder
     /// may move `read_ts` (and `write_ts` with it) up rather than answer WriteTooOld, UncertainRead or TxnRetry. The
     /// reply's `txn` has the moved timestamps. A sender that splits the batch over ranges clears it.

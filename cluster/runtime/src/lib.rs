@@ -1,4 +1,4 @@
-//! What every task of a process runs on: time, randomness, threads for bulk work, the record of its own health, and traces.
+//! What every task of a process runs on: time, randomness, admission, threads for bulk work, the record of its own health, and traces.
 //!
 //! Cells and routers take time from `tokio::time` and the [`Clock`], and randomness from [`Entropy`], so the simulator can replace both.
 //! There is no socket and no disk here.
@@ -11,6 +11,7 @@ pub mod trace;
 pub mod entropy;
 pub mod clock;
 mod driven;
+pub mod admission;
 pub mod background;
 
 pub use clock::{Clock, ClockError, PhysicalClock, SystemClock};

@@ -138,6 +138,7 @@ impl Coordinator {
             gateway_region: state.tasks.destination.as_ref().unwrap_or(&self.services.gateway_region).clone(),
             descriptor_version: state.catalog_version,
             is_background: self.options.is_background,
+            is_awaited: state.is_awaited,
             follower_read: self.options.follower_read && self.options.start.is_some(),
             ..Default::default()
         }

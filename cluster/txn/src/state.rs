@@ -130,6 +130,8 @@ pub(crate) struct State {
     /// When the last heartbeat was sent that a domicile has answered.
     pub heard: std::collections::BTreeMap<kv::DomicileId, Timestamp>,
     pub tasks: Tasks,
+    /// See `Header::is_awaited`.
+    pub is_awaited: bool,
     pub deadline: Option<Instant>,
     pub lock_timeout_ms: u64,
     pub statement_timeout_ms: u64,
@@ -173,6 +175,7 @@ impl State {
             has_sent: false,
             heard: Default::default(),
             tasks: Tasks::default(),
+            is_awaited: false,
             deadline: None,
             lock_timeout_ms: options.lock_timeout_ms,
             statement_timeout_ms: options.statement_timeout_ms,

@@ -667,6 +667,10 @@ impl Transaction {
         let mut state = self.inner.state.lock();
         state.catalog_version = state.catalog_version.max(version);
     }
+    /// Says of a background transaction that statements wait for it, so cells serve it ahead of new ones.
+    pub fn set_awaited(&self) {
+        self.inner.state.lock().is_awaited = true;
+    }
     /// Longest wait for one lock, milliseconds; 0: no limit.
     pub fn set_lock_timeout_ms(&self, ms: u64) {
         self.inner.state.lock().lock_timeout_ms = ms;

@@ -102,7 +102,7 @@ pub struct Step {
     /// The job under whose id a full backup notes its position.
     #[prost(uint64, tag = "4")]
     pub job_id: u64,
-    /// It is one of the log's small pieces, which must neither wake ranges nor rest.
+    /// It is one of the log's small pieces, which must not wake ranges.
     #[prost(bool, tag = "5")]
     pub is_current: bool,
 }

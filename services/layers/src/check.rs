@@ -9,7 +9,7 @@ use crate::object::HEADER_BYTES;
 use crate::repository::Series;
 use futures::future::BoxFuture;
 use kv::Timestamp;
-use runtime::background::Priority;
+use runtime::background::Class;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Depth {
@@ -42,7 +42,7 @@ pub fn check<'a>(series: &'a Series, layer: &LayerRef, depth: Depth) -> BoxFutur
 
             let stored = series.bucket.get(&file.path, None).await?;
             let work = move || check_file(&file, &stored, &layer, depth).map_err(|flaw| file.error(flaw));
-            Priority::Low.run(work).await?;
+            Class::Background.run(work).await?;
         }
         Ok(checked)
     })

@@ -13,7 +13,7 @@ use crate::repository::Series;
 use kv::changes::Version;
 use kv::{Bytes, Key};
 use prost::Message;
-use runtime::background::Priority;
+use runtime::background::Class;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -139,7 +139,7 @@ impl DataFile {
 
     pub(crate) async fn fetch_index(self: Arc<Self>) -> Result<Index> {
         let stored = self.fetch(self.meta.index_offset..self.meta.stored_bytes).await?;
-        Priority::Low.run(move || self.open_index(&stored).map_err(|flaw| self.error(flaw))).await
+        Class::Background.run(move || self.open_index(&stored).map_err(|flaw| self.error(flaw))).await
     }
 
     /// `stored` is the file from its index on.

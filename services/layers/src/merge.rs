@@ -11,7 +11,7 @@ use crate::repository::REQUESTS_MAX;
 use crate::stack::{self, Source, Stack, Stretch};
 use futures::future::{BoxFuture, try_join_all};
 use kv::{Bytes, Key, Span, Timestamp};
-use runtime::background::Priority;
+use runtime::background::Class;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
@@ -146,14 +146,14 @@ impl Rows {
             }
 
             if fold.packed.len() > 2 * fold.bytes_max {
-                fold = Priority::Low.run(move || fold.thinned()).await;
+                fold = Class::Background.run(move || fold.thinned()).await;
             }
         }
 
         if fold.packed.is_empty() {
             return Ok(Page { rows: Vec::new(), end: fold.end });
         }
-        Ok(Priority::Low.run(move || fold.into_page()).await)
+        Ok(Class::Background.run(move || fold.into_page()).await)
     }
 
     fn cutter(&self, source: &Source, span: &Span) -> Cutter {
@@ -206,7 +206,7 @@ impl Cutter {
             });
             opened.map(|()| (packed, rest)).map_err(|flaw| file.error(flaw))
         };
-        Priority::Low.run(cut_all).await
+        Class::Background.run(cut_all).await
     }
 
     /// Appends what counts of one block to `packed`, and returns the entries beyond the span.

@@ -8,7 +8,7 @@ use crate::object::{self, Builder, Content, MESSAGE_BYTES_MAX};
 use futures::future::BoxFuture;
 use kv::Bytes;
 use runtime::Entropy;
-use runtime::background::Priority;
+use runtime::background::Class;
 use std::sync::Arc;
 
 const SERIES_NAME_BYTES_MAX: usize = 200;
@@ -146,7 +146,7 @@ impl Series {
             builder.frame(&plain);
             builder.finish()
         };
-        Ok(Priority::Low.run(pack).await)
+        Ok(Class::Background.run(pack).await)
     }
 
     /// Reads an object of one frame.
@@ -155,7 +155,7 @@ impl Series {
         M: prost::Message + Default + Send + 'static,
     {
         let (stored, keys) = (self.bucket.get(path, None).await?, self.keys.clone());
-        let decoded = Priority::Low.run(move || object::message::<M>(&stored, content, &keys)).await;
+        let decoded = Class::Background.run(move || object::message::<M>(&stored, content, &keys)).await;
         decoded.map_err(|flaw| flaw.at(self.bucket.url(path)))
     }
 }

@@ -11,7 +11,7 @@ use crate::window::Window;
 use futures::future::BoxFuture;
 use kv::changes::Version;
 use kv::{DomicileId, Key, Span};
-use runtime::background::Priority;
+use runtime::background::Class;
 
 pub struct LayerWriter {
     series: Series,
@@ -112,7 +112,8 @@ impl LayerWriter {
     async fn flush(&mut self) -> Result<()> {
         let (series, domicile_id) = (self.series.clone(), self.manifest.layer.domicile_id);
         let versions = std::mem::take(&mut self.buffer);
-        let (stored, file) = Priority::Low.run(move || data::encode(&series, domicile_id, versions)).await;
+        let (stored, file) =
+            Class::Background.run(move || data::encode(&series, domicile_id, versions)).await;
 
         let path = self.series.path(LAYERS, &self.manifest.layer.data_file(self.manifest.files.len()));
         self.series.bucket.put(&path, stored).await?;

@@ -116,9 +116,9 @@ pub enum JobIndex {
     Fence = 3,
     /// One row: the eraser's claim.
     Eraser = 4,
-    /// One row: when a long pass was last at work.
+    /// One row, which only routers before 0.9 use: when a long pass was last at work.
     Passing = 5,
-    /// One row: when statements last suffered beside a pass.
+    /// Likewise: when statements last suffered beside a pass.
     Strained = 6,
 }
 

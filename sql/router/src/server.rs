@@ -100,6 +100,8 @@ pub struct Services {
     pub(crate) changes: crate::statistics::Changes,
     pub(crate) notifications: Arc<crate::notifications::hub::Hub>,
     pub admission: Admission,
+    /// Admits statements, as `admission` does connections.
+    pub controller: Arc<runtime::admission::Admission>,
     pub options: RouterOptions,
     /// Microseconds since 2000-01-01.
     pub started_micros: i64,
@@ -339,6 +341,7 @@ impl Router {
                 changes: Default::default(),
                 notifications: Arc::default(),
                 admission: Admission::new(options.connections_max),
+                controller: runtime::admission::Admission::of_process(),
                 options,
                 started_micros,
                 sessions: Mutex::new(HashMap::new()),

@@ -196,12 +196,6 @@ pub trait CatalogStore: Send + Sync {
         &'a self,
         name: &'a str,
     ) -> BoxFuture<'a, SqlResult<Option<(u32, Arc<RoleDescriptor>)>>>;
-    /// Tells how long a client's statement has taken, so that jobs can yield.
-    fn note_statement(&self, _took: std::time::Duration) {}
-    /// Pauses background work that has just taken so long, if statements suffer beside it.
-    fn rest(&self, _worked: std::time::Duration) -> BoxFuture<'_, ()> {
-        Box::pin(async {})
-    }
     /// SHOW JOBS, PAUSE, RESUME, CANCEL JOB, SHOW RANGES: rows for the columns that the planner declares.
     ///
     /// # Errors

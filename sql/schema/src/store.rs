@@ -277,12 +277,4 @@ impl CatalogStore for KvCatalogStore {
             Ok(DdlOutcome { tag: wish.tag().to_owned(), ..Default::default() })
         })
     }
-
-    fn note_statement(&self, took: Duration) {
-        self.jobs.note_statement(took);
-    }
-
-    fn rest(&self, worked: Duration) -> BoxFuture<'_, ()> {
-        Box::pin(self.jobs.rest(worked))
-    }
 }

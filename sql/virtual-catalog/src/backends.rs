@@ -30,6 +30,7 @@ pub fn pg_stat_activity(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
         let time = |at: Option<i64>| at.filter(|_| seen).map(Datum::Timestamptz);
         let client = b.client.parse::<SocketAddr>().ok().filter(|_| seen);
         let wait = match b.state.as_str() {
+            "active" if b.queued_as.is_some() => b.queued_as.as_deref().map(|class| ("Admission", class)),
             "active" if b.lock_wait.as_ref().is_some_and(|wait| wait.lock.tag.table_id().is_none()) => {
                 Some(("Lock", "advisory"))
             }

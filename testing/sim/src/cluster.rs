@@ -292,7 +292,7 @@ impl Cluster {
             .filter_map(|(s, r)| r.fault.map(|f| format!("range {} on {s} stopped: {f}", r.descriptor.id())))
             .next()
     }
-    pub(crate) fn serving(&self) -> Vec<(StoreId, Cell)> {
+    pub fn serving(&self) -> Vec<(StoreId, Cell)> {
         let machines = self.machines.lock();
         let serves = |m: &Machine| m.cell.clone().filter(|_| m.life.as_ref().is_some_and(|l| !l.is_over()));
         machines.values().filter_map(|m| Some((m.store?, serves(m)?))).collect()

@@ -26,7 +26,10 @@ use control::{
 use kv::{DomicileId, Key, key};
 use proto::{admin::AdminError, wire};
 use rand::RngExt;
-use runtime::{Clock, SeededEntropy};
+use runtime::{
+    Clock, SeededEntropy,
+    admission::{Admission, Pacing},
+};
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use txn::Db;
 
@@ -54,6 +57,8 @@ const DEAD_LIMITS: DeadLimits = DeadLimits {
     spans_bytes_max: 16 << 10,
     writes_bytes_max: 2 << 10,
 };
+/// Work takes no time here, so tasks run late only under strain. Some cells therefore queue all the time, and start one batch in a round.
+const ALWAYS_PACED: Pacing = Pacing { lateness_min: Duration::ZERO, starts_min: 1, starts_max: 1 };
 
 impl Cluster {
     /// Makes the node of a life from its disk; `None`: it cannot start.
@@ -86,6 +91,7 @@ impl Cluster {
             faults: self.faults.clone(),
             seed: self.draw(|r| r.random()),
             collect_after: self.layout.collect_after,
+            pacing: if host.0.is_multiple_of(2) { ALWAYS_PACED } else { Pacing::default() },
             of_story: self.cell_policies.get().cloned(),
             lister: (!(host.0 as usize).is_multiple_of(programs::WITHOUT_RUNNER_ONE_IN))
                 .then(|| Lister(self.tally.clone())),
@@ -120,6 +126,9 @@ impl Cluster {
             ended = self.serve(host, life, node) => drop(self.unless_failed(host, life, ended)),
         }
         if let Some(cell) = node.cell() {
+            if cell.admission().report().classes.iter().any(|class| class.waits > 0) {
+                self.tally.count("cells in which batches queued");
+            }
             cell.stop().await;
         }
     }
@@ -170,6 +179,7 @@ struct Settings {
     faults: Arc<Faults>,
     seed: u64,
     collect_after: Duration,
+    pacing: Pacing,
     of_story: Option<Arc<dyn CellPolicies>>,
     lister: Option<Lister>,
 }
@@ -183,6 +193,7 @@ impl CellPolicies for Settings {
         CellConfig {
             evaluator: executors(config.clock.clone(), config.sender.clone(), self.faults.clone()),
             seed: self.seed,
+            admission: Admission::new(self.pacing),
             persist_every: PERSIST_EVERY,
             purge_entries_min: PURGE_ENTRIES_MIN,
             collect_after: self.collect_after,

@@ -1,7 +1,7 @@
 //! Sends the requests that end locks, until no range has any left.
 //!
-//! The intents of a large write take many commands. Where nobody waits for them and the leaseholder says that statements need its
-//! cores, each command is followed by a *rest*.
+//! The intents of a large write take many commands. Where nobody waits for them they are background work, and a busy cell lets each
+//! wait for its turn.
 
 use crate::Sender;
 use kv::{BatchRequest, Bytes, Header, KvError, Reply, Request, request::ResolveIntent};
@@ -9,20 +9,14 @@ use std::sync::{
     Arc,
     atomic::{AtomicUsize, Ordering::Relaxed},
 };
-use tokio::time::{Duration, Instant};
 
 /// Spans of one batch.
 const RESOLVE_SPANS_MAX: usize = 128;
 pub(super) const RESOLVE_TIMEOUT_MS: u64 = 20_000;
-/// A rest lasts so many times as long as its command took.
-const REST_PER_WORK: u32 = 6;
-/// A statement that meets the intents ends the rests only with the next command, so none lasts longer than this.
-/// Commands that take more than a third of a second therefore get more than their seventh of the time.
-const REST_MAX: Duration = Duration::from_secs(2);
-/// With more large writes than this to resolve, loads come faster than rests allow, so there are none.
-const RESTING_MAX: usize = 2;
+/// With more large writes than this to resolve, loads come faster than the share of background work allows, so all count as awaited.
+const UNAWAITED_MAX: usize = 2;
 
-/// Whether the caller has time for rests.
+/// Whether the caller has time.
 #[derive(Clone, Copy)]
 pub(super) enum Haste<'a> {
     Awaited,
@@ -34,7 +28,6 @@ pub(super) enum Haste<'a> {
 pub(super) struct Unawaited(Arc<AtomicUsize>);
 
 /// One large write in that count.
-/// It counts its holders as `runtime::background::Awaited` does.
 struct Counted<'a>(&'a AtomicUsize);
 
 impl Unawaited {
@@ -46,7 +39,7 @@ impl Unawaited {
 
 impl Counted<'_> {
     fn has_time(&self) -> bool {
-        self.0.load(Relaxed) <= RESTING_MAX
+        self.0.load(Relaxed) <= UNAWAITED_MAX
     }
 }
 
@@ -62,7 +55,6 @@ struct Progress {
     is_resumed: bool,
     /// The transaction in the midst of whose intents a range has stopped.
     stopped_in: Option<Bytes>,
-    may_rest: bool,
 }
 
 pub fn system_header(timeout_ms: u64) -> Header {
@@ -120,12 +112,9 @@ async fn resolve_halves(
     let has_time = &has_time;
     let resolve_half = |mut todo: Vec<ResolveIntent>| async move {
         while !todo.is_empty() {
-            let (began, header) = (Instant::now(), system_header(RESOLVE_TIMEOUT_MS));
-            let progress = resolve_batch(sender, &mut todo, Header { is_background: true, ..header }).await?;
-
-            if progress.may_rest && !todo.is_empty() && has_time() {
-                tokio::time::sleep((began.elapsed() * REST_PER_WORK).min(REST_MAX)).await;
-            }
+            let header =
+                Header { is_background: true, is_awaited: !has_time(), ..system_header(RESOLVE_TIMEOUT_MS) };
+            resolve_batch(sender, &mut todo, header).await?;
         }
         Ok(())
     };
@@ -144,11 +133,9 @@ async fn resolve_batch(
     let requests = intents.iter().cloned().map(Request::ResolveIntent);
     let reply = sender.send(BatchRequest::new(header, requests)).await?;
 
-    let (mut resumed, mut stopped_in, mut may_rest) = (Vec::new(), None, true);
+    let (mut resumed, mut stopped_in) = (Vec::new(), None);
     for (intent, reply) in intents.into_iter().zip(reply.replies) {
         let Some(Reply::Done(done)) = reply.reply else { continue };
-        may_rest &= done.may_rest;
-
         let Some(span) = done.resume else { continue };
         if done.count > 0 {
             stopped_in = Some(intent.txn_id.clone());
@@ -158,7 +145,7 @@ async fn resolve_batch(
 
     let is_resumed = !resumed.is_empty();
     todo.splice(..0, resumed);
-    Ok(Progress { is_resumed, stopped_in, may_rest })
+    Ok(Progress { is_resumed, stopped_in })
 }
 
 #[cfg(test)]
@@ -167,20 +154,23 @@ mod tests {
     use futures::future::join_all;
     use kv::{BatchReply, Span, reply::DoneReply};
     use parking_lot::Mutex;
+    use tokio::time::{Duration, Instant};
 
     const COMMAND: Duration = Duration::from_millis(100);
+    const TURN: Duration = Duration::from_millis(300);
 
     /// Resolves one key of the first interval in each command, and then has no room for the spans behind it.
     #[derive(Default)]
     struct Range {
-        is_crowded: bool,
+        is_busy: bool,
         key_resolved_at: Mutex<Option<Instant>>,
     }
 
     #[async_trait::async_trait]
     impl Sender for Range {
         async fn send(&self, batch: BatchRequest) -> Result<BatchReply, KvError> {
-            tokio::time::sleep(COMMAND).await;
+            let waits = self.is_busy && batch.header.is_background && !batch.header.is_awaited;
+            tokio::time::sleep(if waits { TURN + COMMAND } else { COMMAND }).await;
             let mut has_room = true;
             let reply = |request: &Request| {
                 let (span, count) = (request.span(), u64::from(has_room));
@@ -193,8 +183,7 @@ mod tests {
                     has_room = false;
                     Some(Span::new(vec![span.start[0] + 1], span.end)).filter(|rest| rest.start < rest.end)
                 };
-                let may_rest = self.is_crowded && batch.header.is_background;
-                Reply::Done(DoneReply { count, resume, may_rest }).into()
+                Reply::Done(DoneReply { count, resume }).into()
             };
             Ok(BatchReply { replies: batch.iter().map(reply).collect(), ..Default::default() })
         }
@@ -213,19 +202,19 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn only_few_unawaited_writes_rest_and_only_in_a_crowded_cell() {
-        let (crowded, unawaited) = (Range { is_crowded: true, ..Default::default() }, Unawaited::default());
+    async fn only_few_unawaited_writes_wait_for_turns_in_a_busy_cell() {
+        let (busy, unawaited) = (Range { is_busy: true, ..Default::default() }, Unawaited::default());
         let (unawaited, work) = (Haste::Unawaited(&unawaited), COMMAND * 10);
 
         assert_eq!(time_for(1, &Range::default(), unawaited).await, work);
-        assert_eq!(time_for(1, &crowded, Haste::Awaited).await, work);
-        assert_eq!(time_for(RESTING_MAX + 1, &crowded, unawaited).await, work);
-        assert_eq!(time_for(RESTING_MAX, &crowded, unawaited).await, work + COMMAND * REST_PER_WORK * 8);
+        assert_eq!(time_for(1, &busy, Haste::Awaited).await, work);
+        assert_eq!(time_for(UNAWAITED_MAX + 1, &busy, unawaited).await, work);
+        assert_eq!(time_for(UNAWAITED_MAX, &busy, unawaited).await, work + TURN * 9);
     }
 
     #[tokio::test(start_paused = true)]
-    async fn small_transactions_behind_a_large_one_do_not_wait_for_its_rests() {
-        let (range, began) = (Range { is_crowded: true, ..Default::default() }, Instant::now());
+    async fn small_transactions_behind_a_large_one_do_not_wait_for_its_turns() {
+        let (range, began) = (Range { is_busy: true, ..Default::default() }, Instant::now());
         let mut lot = intents([Span::new("a", "k"), Span::new("k", "t")]);
         lot.push(ResolveIntent { span: Span::point("z"), txn_id: "small".into(), ..Default::default() });
         resolve_with(&range, lot, Haste::Unawaited(&Unawaited::default())).await.unwrap();

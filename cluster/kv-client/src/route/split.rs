@@ -240,7 +240,6 @@ fn join_scan(request: &Request, a: &mut ScanReply, b: ScanReply) {
 }
 fn join_done(a: &mut DoneReply, b: DoneReply) {
     a.count += b.count;
-    a.may_rest &= b.may_rest;
     // Resolving or refreshing again what is done is harmless, so one span over all that is left will do.
     a.resume = match (a.resume.take(), b.resume) {
         (Some(x), Some(y)) => Some(Span::new(x.start, y.end_key())),

@@ -1,8 +1,8 @@
-//! Asks Linux to prefer other threads to this one, and what that has cost it.
+//! Asks Linux to prefer other threads to this one, and what this one has used.
 //!
 //! Since 6.12 a thread may choose its time slice without any privilege. One that wakes with a shorter slice than the running
 //! thread has takes the core at once, and not at the next tick. The slice does not change a thread's share of the time, so
-//! unlike a low priority it cannot starve the holder of a latch. Earlier kernels ignore it.
+//! it cannot starve the holder of a latch. Earlier kernels ignore it.
 //!
 //! Source: `sched_setattr(2)`, and Documentation/scheduler/sched-eevdf.rst.
 
@@ -10,23 +10,10 @@ use std::{io, time::Duration};
 
 /// Above the default, which is at most 3 ms.
 const LONG_SLICE_NS: u64 = 5_000_000;
-/// Leaves a thread a tenth of a core that it shares with a usual one. The kernel caps the sum at 19.
-const ADDED_NICENESS: i32 = 10;
 
 /// Gives the calling thread the long slice for the rest of its life. Its policy and its niceness stay.
 pub(super) fn lengthen_time_slice() -> io::Result<()> {
     set_attributes(&libc::sched_attr { sched_runtime: LONG_SLICE_NS, ..fair_attributes()? })
-}
-
-/// Lowers the calling thread's share of the time for good, and keeps it from interrupting others when it wakes.
-/// Threads that it starts inherit both.
-pub(super) fn lower_priority() -> io::Result<()> {
-    let attributes = fair_attributes()?;
-    set_attributes(&libc::sched_attr {
-        sched_policy: libc::SCHED_BATCH.cast_unsigned(),
-        sched_nice: attributes.sched_nice + ADDED_NICENESS,
-        ..attributes
-    })
 }
 
 /// The processor time that the calling thread has used.
@@ -38,13 +25,6 @@ pub(super) fn time_on_core() -> io::Result<Duration> {
     Ok(Duration::from_secs(time.tv_sec.unsigned_abs()) + Duration::from_nanos(time.tv_nsec.unsigned_abs()))
 }
 
-/// For how long the calling thread has been ready to run while others ran. Source: Documentation/scheduler/sched-stats.rst.
-pub(super) fn time_without_core() -> io::Result<Duration> {
-    let counters = std::fs::read_to_string("/proc/thread-self/schedstat")?;
-    let ns = counters.split(' ').nth(1).and_then(|field| field.parse().ok());
-    ns.map(Duration::from_nanos).ok_or_else(|| io::ErrorKind::InvalidData.into())
-}
-
 /// Fails under another policy, which an administrator has chosen.
 fn fair_attributes() -> io::Result<libc::sched_attr> {
     let attributes = attributes()?;
@@ -53,7 +33,7 @@ fn fair_attributes() -> io::Result<libc::sched_attr> {
 }
 
 #[allow(unsafe_code)]
-pub(super) fn attributes() -> io::Result<libc::sched_attr> {
+fn attributes() -> io::Result<libc::sched_attr> {
     // Safety: the structure consists of integers, and the kernel writes no more than the size that it is given.
     unsafe {
         let mut attributes: libc::sched_attr = std::mem::zeroed();

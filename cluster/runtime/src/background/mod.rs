@@ -1,24 +1,20 @@
 //! Bulk work that must not delay statements: it runs beside the runtime's workers, and gives its core to whoever wants it.
 //!
 //! ```text
-//! Priority::Usual   large statements, compactions       tokio's or fjall's threads, which yield by themselves (`pace`)
-//! Priority::Low     jobs, the search for old versions   threads that yield too, and have less weight (`low_pool`)
+//! Class::Long.run          the work of a statement                 yields (`pace`)
+//! Class::Awaited.run       background work that holds others up    yields, and is charged to the share of background work
+//! Class::Background.run    a piece of a job or a chore             the same, after it has waited for its turn
 //! ```
-//! Yielding cannot starve the holder of a latch. But the kernel takes such a thread for as important as a statement, and often puts both
-//! on one core. So jobs and chores have a low priority, as long as the machine has spare time for them (`lag`). An [`Urgency`] lets work give
-//! way more readily, or only up to a time.
+//! Yielding cannot starve the holder of a latch, and a turn is waited for only before a piece begins.
 //!
-//! Everything runs in place until the process calls [`use_threads`]. The simulator never does.
+//! Everything runs in place until the process has installed its admission controller. The simulator never does.
 
 #[cfg_attr(target_os = "linux", path = "linux.rs")]
 #[cfg_attr(not(target_os = "linux"), path = "elsewhere.rs")]
 mod kernel;
-mod low_pool;
-mod lag;
-mod statements;
 mod pace;
 mod threads;
 
-pub use pace::{Paced, Urgency, offer_core, step};
-pub use statements::{Awaited, is_crowded, note_short_request};
-pub use threads::{Priority, Threads, is_beside_statements, run_blocking, run_critical, use_threads};
+pub use crate::admission::Class;
+pub use pace::{Paced, due_in, offer_core, step};
+pub use threads::{is_beside_statements, run_blocking};

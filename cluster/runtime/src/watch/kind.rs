@@ -28,6 +28,8 @@ pub enum Kind {
     Catalog,
     /// Transactions that use an older catalog end, so that a schema change can go on.
     OldCatalog,
+    /// The admission controller lets a statement or a batch start.
+    Admission,
 }
 
 /// Who has to move for a wait to end.
@@ -43,7 +45,7 @@ pub enum Blame {
 
 impl Kind {
     /// In the order of declaration.
-    pub const ALL: [Kind; 11] = [
+    pub const ALL: [Kind; 12] = [
         Kind::LogSync,
         Kind::StoreWrite,
         Kind::StoreSync,
@@ -55,6 +57,7 @@ impl Kind {
         Kind::Lock,
         Kind::Catalog,
         Kind::OldCatalog,
+        Kind::Admission,
     ];
 
     /// Its name in logs and metrics.
@@ -71,13 +74,16 @@ impl Kind {
             Kind::Lock => "lock",
             Kind::Catalog => "catalog",
             Kind::OldCatalog => "old_catalog",
+            Kind::Admission => "admission",
         }
     }
 
     pub fn blame(self) -> Blame {
         match self {
             Kind::LogSync | Kind::StoreWrite | Kind::StoreSync | Kind::Task => Blame::Process,
-            Kind::Proposal | Kind::Lease | Kind::Range | Kind::Latch | Kind::Catalog => Blame::Cluster,
+            Kind::Proposal | Kind::Lease | Kind::Range | Kind::Latch | Kind::Catalog | Kind::Admission => {
+                Blame::Cluster
+            }
             Kind::Lock | Kind::OldCatalog => Blame::Client,
         }
     }

@@ -9,13 +9,12 @@ use crate::transplant::Transplant;
 use catalog::Descriptor;
 use kv::reply::Row;
 use kv::{DomicileId, Span, Timestamp, key};
-use runtime::background::Priority;
+use runtime::background::Class;
 use schema::{Finding, Report};
 use sha2::{Digest, Sha256};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use tables::error::{SqlError, SqlResult};
-use tokio::time::Instant;
 use txn::{ScanOptions, TxnOptions};
 
 const PROBLEMS_MAX: usize = 5;
@@ -106,14 +105,12 @@ async fn sums(
     for span in spans {
         let mut unread = Some(span);
         while let Some(span) = unread {
-            let begun = Instant::now();
             let page = reader.scan(span, ScanOptions { bytes_max: PAGE_BYTES, ..Default::default() }).await?;
             report.advance(page.rows.len() as u64);
             unread = page.resume;
 
             let (rows, transplant) = (page.rows, transplant.clone());
-            sums = Priority::Low.run(move || add(sums, rows, transplant.as_deref())).await?;
-            cx.jobs.rest(begun.elapsed()).await;
+            sums = Class::Background.run(move || add(sums, rows, transplant.as_deref())).await?;
         }
     }
     Ok(sums)

@@ -18,7 +18,7 @@ use kv::draw::Series;
 use kv::request::Ingest;
 use kv::{Bytes, DomicileId, Key, Timestamp, key};
 use layers::{Rows, Stack};
-use runtime::background::Priority;
+use runtime::background::Class;
 use schema::Report;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -113,13 +113,12 @@ impl Filling<'_> {
         let mut rows = self.stack.rows(split_at(spans, &position.next).1, self.part.moment);
         let (mut writing, mut kept) = (VecDeque::new(), Instant::now());
         loop {
-            let begun = Instant::now();
             let gathered = self.gather(&mut rows).await?;
             let is_last = gathered.is_none();
             if let Some((old, end)) = gathered {
                 let (passed, count) = (cuts.partition_point(|cut| *cut <= old[0].0), old.len() as u64);
                 let (transplant, at) = (self.transplant.clone(), self.part.at);
-                let lot = Priority::Low.run(move || pack(&transplant, old, at)).await?;
+                let lot = Class::Background.run(move || pack(&transplant, old, at)).await?;
                 if passed > 0 {
                     cuts.drain(..passed);
                     self.cut_before(&lot).await?;
@@ -144,7 +143,6 @@ impl Filling<'_> {
             if is_last {
                 return Ok(position.rows);
             }
-            self.cx.jobs.rest(begun.elapsed()).await;
         }
     }
 

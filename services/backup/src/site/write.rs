@@ -23,7 +23,7 @@ use std::convert::Infallible;
 use std::time::Duration;
 use tables::error::{SqlError, SqlResult};
 use tokio::sync::OwnedSemaphorePermit;
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 use txn::{ChangesOptions, ChangesReader, ChangesSource, Hindered, ReaderOptions};
 
 const DOMICILES_AT_ONCE: usize = 8;
@@ -334,13 +334,12 @@ impl Sink<'_> {
         adjust: &(dyn Fn(&mut Vec<Version>) + Send + Sync),
         hindered: &Hindered,
     ) -> SqlResult<()> {
-        let Writing { cx, step, report, .. } = *self.writing;
+        let Writing { report, .. } = *self.writing;
         let mut uncovered = split_at(read.spans.clone(), &self.position.next).1;
         let mut reader = self.writing.reader(&read, uncovered.clone(), self.position.window, hindered);
 
         let (mut next, mut last_key) = (reader.next_page().await?, Key::new());
         while let Some(mut page) = next {
-            let begun = Instant::now();
             // All versions of a key lie in one layer.
             if let Some(first) = page.first().filter(|first| self.writer.is_full() && first.key > last_key) {
                 let (before, after) = split_at(uncovered, &first.key);
@@ -353,9 +352,6 @@ impl Sink<'_> {
             report.advance(page.len() as u64);
             let pushed = self.writer.push(page).map_err(of_bucket);
             next = try_join(reader.next_page().map_err(SqlError::from), pushed).await?.0;
-            if !step.is_current {
-                cx.jobs.rest(begun.elapsed()).await;
-            }
         }
 
         uncovered.into_iter().for_each(|span| self.writer.cover(span));

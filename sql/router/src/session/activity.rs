@@ -14,6 +14,8 @@ pub struct Activity {
     pub state_change: i64,
     /// The newest transaction of the session.
     pub txn: txn::Observer,
+    /// Its statement waits for the admission controller.
+    pub queued_as: Option<runtime::admission::Class>,
 }
 
 impl Activity {
@@ -25,6 +27,7 @@ impl Activity {
             query_start: now,
             state_change: now,
             txn: txn::Observer::default(),
+            queued_as: None,
         }
     }
     /// A statement begins; `transaction_start`: of the block that it is in.

@@ -124,6 +124,7 @@ impl SessionShared {
             state: activity.state.to_owned(),
             query: activity.query.to_string(),
             is_confined,
+            queued_as: activity.queued_as.map(|class| class.name().to_owned()),
             ..Default::default()
         };
         backend.awaited_pids.extend(self.others.lock().waits.iter().flat_map(|waits| waits.blocking_pids()));

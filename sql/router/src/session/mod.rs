@@ -108,6 +108,7 @@ mod planning;
 mod portal_view;
 mod portions;
 mod prepared;
+mod queueing;
 mod read_only;
 mod reading;
 mod recent_catalogs;

@@ -142,7 +142,6 @@ impl Session {
 
         let took = started.elapsed();
         self.services.metrics.statement_seconds.observe(took.as_secs_f64());
-        self.services.catalog.note_statement(took);
         self.counters.active_micros.add(took.as_micros() as u64);
 
         let (ran, watch) = (self.ran.take(), self.take_watch());
@@ -206,6 +205,10 @@ impl Session {
         mode: Mode,
     ) -> SqlResult<Option<Box<Suspended>>> {
         wire.set_mark();
+        if !self.services.controller.passes() {
+            Box::pin(self.await_admission(bound)).await?;
+        }
+
         self.loading.wanted.clear();
         self.attempt = 1;
         loop {

@@ -193,7 +193,6 @@ impl Session {
         let services = &self.services;
         let analyst = Analyst {
             db: &services.db,
-            catalog: &*services.catalog,
             database,
             region: &services.options.region,
             at: self.now(),

@@ -119,7 +119,6 @@ async fn analyse(
     let Some(stored) = present.tables.get(&id) else { return Ok(()) };
     let analyst = Analyst {
         db: &services.db,
-        catalog: &*services.catalog,
         database: &present.database,
         region: &services.options.region,
         at,

@@ -1,6 +1,5 @@
 //! The parts of a router that jobs work with.
 
-use super::brake::Brake;
 use super::claim::{self, Claims};
 use super::service_worker::JobService;
 use crate::cache::CatalogCache;
@@ -24,7 +23,6 @@ pub struct Context {
     pub domiciles: Arc<dyn DomicileMaker>,
     pub options: CatalogOptions,
     pub claims: Arc<Claims>,
-    pub brake: Brake,
     /// Jobs, each with the part of an index whose keys its fill has found to be unique (`kinds::rewrite_rows`).
     pub proved_unique: Mutex<VecDeque<(u64, Option<Span>)>>,
     /// A router without one leaves the jobs of services to others.

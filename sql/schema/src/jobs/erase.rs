@@ -8,6 +8,7 @@
 
 use super::claim::{self, Claim, Claimable};
 use super::context::Context;
+use super::stride::Stride;
 use super::{failure, record, runs};
 use crate::cuts;
 use crate::lease::Waiter;
@@ -21,7 +22,7 @@ use prost::Message;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tables::error::SqlResult;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{sleep, timeout};
 use txn::{ScanOptions, Transaction, TxnError, TxnOptions, Values};
 
 /// A router looks at the queue so many times in `CatalogOptions::erase_after`.
@@ -30,11 +31,6 @@ const LOOKS: u32 = 6;
 const PAGE_ENTRIES: u64 = 200;
 /// An entry for which the eraser would have to wait longer stays for the next round.
 const WAIT_MS_MAX: u64 = 2_000;
-/// No client waits for the eraser. Under the brake it rests after each block, for so many times as long as that took.
-const REST_PER_WORK: u32 = 3;
-const REST_MAX: Duration = Duration::from_secs(5);
-/// It does not rest for an entry that is so many times `CatalogOptions::erase_after` old, or it could fall behind for ever.
-const RESTING_AGES_MAX: u32 = 10;
 /// How often all descriptors are read until the upgrade to 0.4 is finished: older routers drop objects without queueing them.
 const SURVEY_EVERY_NS: u64 = 3_600 * 1_000_000_000;
 
@@ -222,18 +218,12 @@ async fn erase_in(cx: &Context, entry: &Garbage, domicile: DomicileId) -> SqlRes
     let spans = entry.spans(domicile, stored.as_ref());
     erase_values(&cx.db, entry.id, domicile, &spans).await?;
 
-    let rests_until = entry.since.add_ns((cx.options.erase_after * RESTING_AGES_MAX).as_nanos() as u64);
     let mut erased = 0;
     for whole in &spans {
         let mut unread = Some(whole.clone());
         while let Some(rest) = unread {
-            let begun = Instant::now();
             let (rows, resume) = erase_block(cx, entry, domicile, rest).await?;
             (erased, unread) = (erased + rows, resume);
-
-            if unread.is_some() && cx.brake.is_on() && cx.now() < rests_until {
-                sleep((begun.elapsed() * REST_PER_WORK).min(REST_MAX)).await;
-            }
         }
     }
 
@@ -297,13 +287,12 @@ async fn erase_block(
     let (mut deletions, mut count, mut unread) = (BlockBuilder::default(), 0, Some(rest));
     let bytes_max = runs::block_bytes(&cx.db) as u64 / 2;
     while let Some(span) = unread.take_if(|_| (deletions.bytes() as u64) < bytes_max) {
-        let (begun, keys_max) = (Instant::now(), cx.brake.page_size(cx.options.page_rows));
+        let keys_max = Stride::InRouter.page_size(cx.options.page_rows);
         let page = reader
             .scan(span, ScanOptions { keys_max, bytes_max, values: Values::None, ..Default::default() })
             .await?;
         page.rows.iter().for_each(|row| deletions.push(&row.key, None));
         (count, unread) = (count + page.rows.len(), page.resume);
-        cx.brake.rest(begun.elapsed()).await;
     }
     let Some(block) = Ingest::of(deletions.finish(at)) else { return Ok((0, None)) };
 

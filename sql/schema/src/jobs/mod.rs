@@ -13,7 +13,7 @@ mod failure;
 mod claim;
 mod record;
 mod progress;
-mod brake;
+mod stride;
 mod errand_row;
 mod service_worker;
 mod context;

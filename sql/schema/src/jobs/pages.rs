@@ -4,9 +4,9 @@
 //! scan at T --page--> work (a task each) --in order--> gathered --> flushed --> the key to go on from
 //! ```
 
-use super::brake::Brake;
 use super::failure;
 use super::progress::Meter;
+use super::stride::Stride;
 use futures::future::BoxFuture;
 use kv::{Bytes, Key, Span, Timestamp, reply::Row};
 use std::time::Duration;
@@ -48,7 +48,7 @@ pub trait PageWork: Send + Sync + 'static {
     }
 
     /// Takes what is gathered at once. The future writes it, while further pages are worked on.
-    fn flush<'a>(self: Arc<Self>, _: &'a Db, _: &'a Brake, _: Timestamp) -> BoxFuture<'a, SqlResult<()>> {
+    fn flush(self: Arc<Self>, _: &Db, _: Stride, _: Timestamp) -> BoxFuture<'_, SqlResult<()>> {
         Box::pin(async { Ok(()) })
     }
 
@@ -96,7 +96,7 @@ pub struct Pages<'a> {
     pub at: Timestamp,
     pub page_rows: u64,
     pub work: Arc<dyn PageWork>,
-    pub brake: &'a Brake,
+    pub stride: Stride,
     pub meter: &'a Meter,
     /// The pass begins at its key, and moves it on.
     pub reached: &'a watch::Sender<Reached>,
@@ -127,8 +127,12 @@ impl Pages<'_> {
     /// The first error of a page, what all of them came to, or the store's.
     pub async fn run(&self) -> SqlResult<()> {
         let reader = reader(self.db, self.client, self.at);
+        if self.stride == Stride::Awaited {
+            reader.set_awaited();
+        }
+
         let mut reading = Reading { reader, unread: Some(self.left()), in_work: VecDeque::new() };
-        let begin_flush = || self.work.clone().flush(self.db, self.brake, self.at);
+        let begin_flush = || self.work.clone().flush(self.db, self.stride, self.at);
 
         let mut gathered = self.work_until_flush(&mut reading).await?;
         while let Some(reached) = gathered {
@@ -151,9 +155,9 @@ impl Pages<'_> {
 
     /// Says up to where all pages are done; `None`: there are no more.
     async fn work_until_flush(&self, reading: &mut Reading) -> SqlResult<Option<Reached>> {
-        let (brake, begun) = (self.brake, Instant::now());
+        let begun = Instant::now();
         loop {
-            let (pages_max, rested) = (if brake.is_on() { 1 } else { PAGES_IN_WORK }, Instant::now());
+            let pages_max = if self.stride.is_short() { 1 } else { PAGES_IN_WORK };
             while let Some(span) = reading.unread.take_if(|_| reading.in_work.len() < pages_max) {
                 let page = self.begin_page(&reading.reader, span).await?;
                 reading.unread.clone_from(&page.rest);
@@ -166,7 +170,6 @@ impl Pages<'_> {
             let gathered = self.work.gather(rest.as_ref().map(|rest| &rest.start));
             let Some(rest) = rest else { return Ok(None) };
 
-            brake.rest(rested.elapsed()).await;
             if !matches!(gathered, Gathered::Little) || begun.elapsed() >= GATHERED_AGE_MAX {
                 return Ok(Some(Reached { next: rest.start, rows: self.meter.lock().done }));
             }
@@ -174,7 +177,7 @@ impl Pages<'_> {
     }
 
     async fn begin_page(&self, reader: &Transaction, span: Span) -> SqlResult<InWork> {
-        let [keys_max, bytes_max] = [self.page_rows, PAGE_BYTES].map(|full| self.brake.page_size(full));
+        let [keys_max, bytes_max] = [self.page_rows, PAGE_BYTES].map(|full| self.stride.page_size(full));
         let page = reader.scan(span, ScanOptions { keys_max, bytes_max, ..Default::default() }).await;
         let page = page.map_err(failure::of_page)?;
 

@@ -4,10 +4,10 @@
 //! and the pass never looks at what they do. Another worker goes on from the position, at the same timestamp. It is the same in all
 //! domiciles: where rows of two of them want one key, the range sees that there are two.
 
-use super::brake::Brake;
 use super::context::Context;
 use super::pages::{self, PageWork, Pages, Reached};
 use super::progress::Meter;
+use super::stride::Stride;
 use super::{claim, failure, in_cell, record};
 use crate::estimate;
 use catalog::job::Job;
@@ -93,16 +93,15 @@ pub async fn run_in(
         work.note_resumed();
     }
 
-    // Writers that wait for the job would pay for every rest.
-    let released = Brake::default();
-    let brake = if holds_writers(cx, part, source.table_id()).await? { &released } else { &cx.brake };
+    let stride =
+        if holds_writers(cx, part, source.table_id()).await? { Stride::Awaited } else { Stride::InRouter };
 
     let span = runtime::trace::span("job pass").with("meridian.table.id", u64::from(source.table_id()));
     let begun = Instant::now();
     let worked = tokio::select! {
         biased;
         never = estimate_rows(&cx.db, &part.meter, unread.clone()) => match never {},
-        worked = span.run(Box::pin(run_pages(cx, brake, part, unread, work))) => worked,
+        worked = span.run(Box::pin(run_pages(cx, stride, part, unread, work))) => worked,
     };
     if worked.as_ref().is_err_and(failure::is_transient) {
         return worked;
@@ -141,7 +140,7 @@ async fn estimate_rows(db: &Db, meter: &Meter, span: Span) -> std::convert::Infa
 /// Runs the pages at their leaseholder if it can, and here what that cell has left.
 async fn run_pages(
     cx: &Context,
-    brake: &Brake,
+    stride: Stride,
     part: &Part,
     span: Span,
     work: Arc<dyn PageWork>,
@@ -154,7 +153,7 @@ async fn run_pages(
             at: part.at,
             page_rows: cx.options.page_rows,
             work,
-            brake,
+            stride,
             meter: &part.meter,
             reached: &reached,
             end: span.end,

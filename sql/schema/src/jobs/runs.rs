@@ -6,21 +6,20 @@
 //! A store keeps each run as tables that do not overlap, so runs are as long as memory allows. Entries that come in their order
 //! need no long runs, and go out at once. The pass gathers the next runs while the last ones are written.
 
-use super::brake::Brake;
 use super::pages::{self, Gathered, PageWork};
+use super::stride::Stride;
 use datum::Datum;
 use futures::future::BoxFuture;
 use kv::block::BlockBuilder;
 use kv::sort::{self, Page};
 use kv::{Bytes, DomicileId, Key, Timestamp, key, reply::Row, request::Ingest};
 use parking_lot::Mutex;
-use runtime::background::{self, Priority};
+use runtime::background::{self, Class};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use tables::compiled::row_entries::{Parts, RowEntries};
 use tables::compiled::table::IndexEntry;
 use tables::error::{SqlError, SqlResult, SqlState};
-use tokio::time::Instant;
 use tokio_util::task::AbortOnDropHandle;
 use txn::Db;
 
@@ -29,8 +28,6 @@ const BLOCK_BYTES: usize = 4 << 20;
 /// The form for cells before 0.5 is several times as large.
 const FLATTENED_BLOCK_BYTES: usize = 512 << 10;
 const BLOCKS_IN_FLIGHT_MAX: usize = 3;
-/// A shorter run delays no statement, and the brake does not hear of it.
-const RESTED_RUN_BYTES_MIN: usize = 256 << 10;
 /// Bytes at which the runs are written. A pass holds twice as many.
 const GATHERED_BYTES_MAX: usize = 64 << 20;
 const ORDERED_BYTES_MAX: usize = 10 << 20;
@@ -155,22 +152,21 @@ impl Runs {
         runs
     }
 
-    /// Writes blocks of equal size in the order of their keys, several at a time unless the brake is on.
+    /// Writes blocks of equal size in the order of their keys, several at a time unless the stride is short.
     async fn write_run(
         &self,
         db: &Db,
-        brake: &Brake,
+        stride: Stride,
         target: usize,
         mut pages: Vec<Page>,
         at: Timestamp,
     ) -> SqlResult<()> {
         let total: usize = pages.iter().map(Page::bytes).sum();
-        let bytes = total.div_ceil(total.div_ceil(brake.block_size(block_bytes(db))).max(1));
+        let bytes = total.div_ceil(total.div_ceil(stride.block_size(block_bytes(db))).max(1));
         let (mut writing, mut end) = (VecDeque::new(), Key::new());
         while !pages.is_empty() {
-            let begun = Instant::now();
             let block;
-            (block, pages) = Priority::Low
+            (block, pages) = Class::Background
                 .run(move || (sort::take_block(&mut pages, bytes, at, background::step), pages))
                 .await;
             let Some(block) = block else { break };
@@ -180,15 +176,11 @@ impl Runs {
 
             let write = self.build.clone().write(db.clone(), target, block, at);
             writing.push_back(AbortOnDropHandle::new(tokio::spawn(runtime::trace::carry(write))));
-            let writing_max = if brake.is_on() || pages.is_empty() { 1 } else { BLOCKS_IN_FLIGHT_MAX };
+            let writing_max = if stride.is_short() || pages.is_empty() { 1 } else { BLOCKS_IN_FLIGHT_MAX };
             while writing.len() >= writing_max
                 && let Some(oldest) = writing.pop_front()
             {
                 pages::join(oldest).await?;
-            }
-
-            if total >= RESTED_RUN_BYTES_MIN {
-                brake.rest(begun.elapsed()).await;
             }
         }
         Ok(())
@@ -202,7 +194,7 @@ pub fn block_bytes(db: &Db) -> usize {
 
 impl PageWork for Runs {
     fn page(self: Arc<Self>, _: Db, at: Timestamp, rows: Vec<Row>) -> BoxFuture<'static, SqlResult<()>> {
-        Box::pin(Priority::Low.run(move || self.sort_page(&rows, at)))
+        Box::pin(Class::Background.run(move || self.sort_page(&rows, at)))
     }
 
     fn for_cell(&self) -> Option<Bytes> {
@@ -235,16 +227,11 @@ impl PageWork for Runs {
         }
     }
 
-    fn flush<'a>(
-        self: Arc<Self>,
-        db: &'a Db,
-        brake: &'a Brake,
-        at: Timestamp,
-    ) -> BoxFuture<'a, SqlResult<()>> {
+    fn flush(self: Arc<Self>, db: &Db, stride: Stride, at: Timestamp) -> BoxFuture<'_, SqlResult<()>> {
         let runs = self.take_runs();
         Box::pin(async move {
             for (target, pages) in runs {
-                self.write_run(db, brake, target, pages, at).await?;
+                self.write_run(db, stride, target, pages, at).await?;
             }
             Ok(())
         })

@@ -14,7 +14,6 @@ use catalog::job::Job;
 use datum::Datum;
 use futures::future::BoxFuture;
 use std::sync::Arc;
-use std::time::Duration;
 use tables::SessionCatalog;
 use tables::error::SqlResult;
 
@@ -35,7 +34,7 @@ impl Jobs {
     pub fn new(publisher: Publisher, domiciles: Arc<dyn DomicileMaker>, options: CatalogOptions) -> Jobs {
         let (db, cache) = (publisher.db().clone(), publisher.cache().clone());
         let claims = Claims::new(db.clone(), options.router_id);
-        let (brake, proved_unique, service, has_service_jobs, stopped) = Default::default();
+        let (proved_unique, service, has_service_jobs, stopped) = Default::default();
         Jobs(Arc::new(Context {
             db,
             cache,
@@ -43,7 +42,6 @@ impl Jobs {
             domiciles,
             options,
             claims,
-            brake,
             proved_unique,
             service,
             has_service_jobs,
@@ -65,12 +63,7 @@ impl Jobs {
         let cx = &self.0;
         let _stop_workers = cx.stopped.clone().drop_guard();
         let _dismiss = Dismiss(cx);
-        tokio::join!(
-            adopt::adopt_jobs(cx),
-            adopt::run_errands(cx),
-            Box::pin(erase::run(cx)),
-            cx.brake.run(&cx.db)
-        );
+        tokio::join!(adopt::adopt_jobs(cx), adopt::run_errands(cx), Box::pin(erase::run(cx)));
     }
 
     /// Runs the detached jobs that a transaction has committed, in order. Dropping the future leaves them running.
@@ -133,15 +126,5 @@ impl Jobs {
         wish: Wish,
     ) -> BoxFuture<'a, SqlResult<()>> {
         Box::pin(async move { commands::request(&self.0, session, id, wish).await })
-    }
-
-    /// Tells the brake how long a client's statement has taken.
-    pub fn note_statement(&self, took: Duration) {
-        self.0.brake.note_statement(took);
-    }
-
-    /// Puts other work under the brake, between two of its pages.
-    pub async fn rest(&self, worked: Duration) {
-        self.0.brake.rest(worked).await;
     }
 }

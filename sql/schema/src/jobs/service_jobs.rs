@@ -7,7 +7,6 @@ use catalog::{reserved, version};
 use futures::future::BoxFuture;
 use kv::Timestamp;
 use std::sync::Arc;
-use std::time::Duration;
 use tables::error::SqlResult;
 use txn::Transaction;
 
@@ -78,10 +77,5 @@ impl ServiceJobs {
     /// Lets this router look at once for jobs that nobody has claimed.
     pub fn wake(&self) {
         self.0.claims.changed.send_replace(());
-    }
-
-    /// Puts work under the brake, between two of its pages.
-    pub async fn rest(&self, worked: Duration) {
-        self.0.brake.rest(worked).await;
     }
 }

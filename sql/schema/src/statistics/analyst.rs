@@ -4,7 +4,6 @@
 
 use super::pass::{LongPasses, Pass, Trigger};
 use super::store;
-use crate::seam::CatalogStore;
 use catalog::statistics::{PartValues, Runs, TableCounts};
 use catalog::{ColumnDescriptor, DatabaseDescriptor, TableDescriptor};
 use futures::future::{BoxFuture, try_join_all};
@@ -56,7 +55,6 @@ pub struct Request<'a> {
 /// Analyses tables of one database as of one time. It stores no counts: see `store::write`.
 pub struct Analyst<'a> {
     pub db: &'a Db,
-    pub catalog: &'a dyn CatalogStore,
     pub database: &'a DatabaseDescriptor,
     /// The router's.
     pub region: &'a str,
@@ -113,8 +111,7 @@ impl Analyst<'_> {
             || database.global_domicile_id == domicile.0
             || home == Some(self.region)
         {
-            let brake = (self.trigger == Trigger::Automatic).then_some(self.catalog);
-            let (counts, values) = pass.run(self.db, &self.long_passes, brake).await?;
+            let (counts, values) = pass.run(self.db, &self.long_passes).await?;
             return Ok((counts, Some(values)));
         }
 
@@ -150,7 +147,7 @@ pub async fn serve(db: &Db, long_passes: &LongPasses, work: Bytes) -> Option<Byt
     let pass = order.pass.as_ref()?;
 
     let work = async {
-        let (counts, values) = pass.run(db, long_passes, None).await?;
+        let (counts, values) = pass.run(db, long_passes).await?;
         if order.values() == Destiny::Store {
             store::write_values(
                 db,

@@ -1,15 +1,13 @@
 //! Reads the rows that a table has in one domicile, at one timestamp and without locks.
 
-use crate::seam::CatalogStore;
 use catalog::statistics::{Gatherer, PartValues, TableCounts};
 use catalog::{CatalogError, TableDescriptor};
 use kv::request::WaitPolicy;
 use kv::{DomicileId, Span, Timestamp, key, reply::Row};
 use prost::{Enumeration, Message};
-use runtime::background::{self, Urgency};
+use runtime::background::{self, Class};
 use tables::SqlResult;
 use tokio::sync::Semaphore;
-use tokio::time::{Duration, Instant};
 use txn::{Db, ScanOptions, ScanPage, Transaction, TxnError};
 
 const PAGE_ROWS_MAX: u64 = 10_000;
@@ -17,9 +15,6 @@ const PAGE_BYTES_MAX: u64 = 1 << 20;
 /// How long a pass waits for a transaction whose intents it meets. A commit that is under way ends sooner.
 const WRITER_WAIT_MS: u64 = 500;
 const LONG_PASSES_MAX: usize = 2;
-/// Where statements crowd the cores, an automatic pass rests so many times as long as a page has taken.
-const CROWDED_REST_PER_WORK: u32 = 4;
-const CROWDED_REST_MAX: Duration = Duration::from_secs(1);
 
 /// Bounds the passes that go beyond their first page at one time, and so the memory of their samples.
 pub struct LongPasses(Semaphore);
@@ -34,7 +29,7 @@ impl Default for LongPasses {
 pub enum Trigger {
     /// It leaves out the rows that an open transaction has written.
     Manual = 0,
-    /// It gives up at such rows, and yields to statements as jobs do.
+    /// It gives up at such rows.
     Automatic = 1,
 }
 
@@ -61,12 +56,7 @@ pub struct Pass {
 impl Pass {
     /// # Errors
     /// The rows cannot be read.
-    pub async fn run(
-        &self,
-        db: &Db,
-        long_passes: &LongPasses,
-        brake: Option<&dyn CatalogStore>,
-    ) -> SqlResult<(TableCounts, PartValues)> {
+    pub async fn run(&self, db: &Db, long_passes: &LongPasses) -> SqlResult<(TableCounts, PartValues)> {
         let (domicile, at) = (DomicileId(self.domicile_id), self.at);
         let mut pages = Pages { reader: self.reader(db), wait: WaitPolicy::Block, trigger: self.trigger() };
         let mut page =
@@ -78,38 +68,15 @@ impl Pass {
             // A cell of this process may answer without a wait, and a cancellation needs one.
             tokio::task::yield_now().await;
 
-            let (begun, ScanPage { rows, resume, .. }) = (Instant::now(), page);
-            let adding = self.urgency().scope(background::Priority::Low.run(move || add(gatherer, rows)));
+            let ScanPage { rows, resume, .. } = page;
+            let adding = Class::Background.run(move || add(gatherer, rows));
             let (gathered, next) = tokio::join!(adding, pages.read(resume));
             (gatherer, page) = (gathered?, next?);
-            if !page.rows.is_empty() {
-                self.rest(begun.elapsed(), brake).await;
-            }
         }
-        let (counts, values) =
-            background::Priority::Low.run(move || gatherer.finish(at, background::step)).await;
+        let (counts, values) = Class::Background.run(move || gatherer.finish(at, background::step)).await;
 
         // Rows that a job is moving must leave no value behind.
         Ok((counts, if self.table.residency_change.is_none() { values } else { PartValues::default() }))
-    }
-
-    fn urgency(&self) -> Urgency {
-        match self.trigger() {
-            Trigger::Manual => Urgency::default(),
-            Trigger::Automatic => Urgency::PATIENT,
-        }
-    }
-
-    /// Follows each page. The brake alone leaves a pass more time than statements on crowded cores can spare.
-    /// The brake knows nothing of crowded cores, so a second pause is added here.
-    async fn rest(&self, worked: Duration, brake: Option<&dyn CatalogStore>) {
-        let began = Instant::now();
-        if let Some(brake) = brake {
-            brake.rest(worked).await;
-        }
-        if self.urgency().is_patient() && background::is_crowded() {
-            tokio::time::sleep_until(began + (worked * CROWDED_REST_PER_WORK).min(CROWDED_REST_MAX)).await;
-        }
     }
 
     fn reader(&self, db: &Db) -> Transaction {

@@ -2,7 +2,7 @@
 
 use crate::client::Client;
 use crate::jobs::{assert_indexes, newest, tell};
-use crate::large_tables::report_slow_statements;
+use crate::large_tables::keep_cells_busy;
 use crate::world::{ONE_REGION, World, in_peace};
 use async_trait::async_trait;
 use kv::task::{Task, TaskOrder};
@@ -297,7 +297,7 @@ fn a_cancelled_job_stops_in_the_cell() {
 }
 
 #[test]
-fn the_cell_rests_while_statements_at_another_router_suffer() {
+fn each_page_of_a_busy_cell_waits_for_its_turn_but_not_for_long() {
     in_peace(ONE_REGION, async |world| {
         let changer = changer(world, Fate::Served).await;
         let timed = async || {
@@ -310,9 +310,13 @@ fn the_cell_rests_while_statements_at_another_router_suffer() {
         let beside = tokio::select! {
             biased;
             beside = timed() => beside,
-            never = report_slow_statements(world) => match never {},
+            never = keep_cells_busy(world) => match never {},
         };
-        assert!((alone * 2..alone * 3).contains(&beside), "{beside:?} after {alone:?}");
+        let turns = runtime::admission::TURN_WAIT_MAX * ROWS;
+        assert!(
+            (alone + turns * 9 / 10..alone + turns * 11 / 10).contains(&beside),
+            "{beside:?} after {alone:?}"
+        );
         assert_eq!(ROUTER_PAGES.get(), 0);
     });
 }

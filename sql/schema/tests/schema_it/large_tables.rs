@@ -80,25 +80,29 @@ fn a_cancelled_pass_leaves_no_position() {
 }
 
 #[test]
-fn a_build_rests_between_the_pages_it_reads_while_statements_at_another_router_suffer() {
+fn each_page_of_a_build_waits_for_its_turn_in_a_busy_cell_but_not_for_long() {
     in_peace(ONE_REGION, async |world| {
-        let [alone, beside] = times_alone_and_beside_slow_statements(world, "CREATE INDEX ON t (v)").await;
-        assert!((alone * 2..alone * 3).contains(&beside), "{beside:?} after {alone:?}");
+        let [alone, beside] = times_in_calm_and_in_busy_cells(world, "CREATE INDEX ON t (v)").await;
+        let turns = runtime::admission::TURN_WAIT_MAX * PAGES;
+        assert!(
+            (alone + turns * 9 / 10..alone + turns * 12 / 10).contains(&beside),
+            "{beside:?} after {alone:?}"
+        );
     });
 }
 
 #[test]
-fn a_pass_that_keeps_writers_waiting_does_not_rest() {
+fn a_pass_that_keeps_writers_waiting_waits_for_no_turn() {
     in_peace(ONE_REGION, async |world| {
         let holding =
             "BEGIN; ALTER TABLE t ADD w int DEFAULT 1; ALTER TABLE t ADD CHECK (v < v + w); ROLLBACK";
-        let [alone, beside] = times_alone_and_beside_slow_statements(world, holding).await;
+        let [alone, beside] = times_in_calm_and_in_busy_cells(world, holding).await;
         assert!(alone > PAGE_TIME * PAGES && beside < alone * 11 / 10, "{beside:?} after {alone:?}");
     });
 }
 
 /// Runs a change of table `t` twice, in simulated time.
-async fn times_alone_and_beside_slow_statements(world: &World, change: &str) -> [Duration; 2] {
+async fn times_in_calm_and_in_busy_cells(world: &World, change: &str) -> [Duration; 2] {
     world.tuning.lock().span_delay = Some(PAGE_TIME);
     world.tuning.lock().options = Some(|_, options| {
         (options.page_rows, options.cell_page_rows, options.small_table_rows_max) = (1, 1, 0);
@@ -120,18 +124,21 @@ async fn times_alone_and_beside_slow_statements(world: &World, change: &str) -> 
     tokio::select! {
         biased;
         beside = timed() => [alone, beside],
-        never = report_slow_statements(world) => match never {},
+        never = keep_cells_busy(world) => match never {},
     }
 }
 
-/// Begins when a pass is under way, or the router would take these latencies for the usual ones.
-pub async fn report_slow_statements(world: &World) -> Infallible {
-    let catalog = world.router(1).0.services().catalog.clone();
-    sleep(PATIENCE).await;
+/// Makes each cell a throttled one that serves a stream of statements, and in which other background work has used up the share.
+pub async fn keep_cells_busy(world: &World) -> Infallible {
     loop {
-        for number in 0..100 {
-            catalog.note_statement(Duration::from_millis(if number < 95 { 1 } else { 50 }));
+        for (_, cell) in world.cluster.serving() {
+            let admission = cell.admission();
+            admission.note_share(1.0, 0.5);
+            admission.charge(Duration::from_secs(1), Instant::now());
+            for _ in 0..32 {
+                admission.passes();
+            }
         }
-        sleep(PAGE_TIME).await;
+        sleep(Duration::from_millis(50)).await;
     }
 }

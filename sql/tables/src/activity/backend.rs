@@ -55,4 +55,7 @@ pub struct Backend {
     pub locks: Vec<ShownLock>,
     #[prost(message, optional, tag = 361)]
     pub lock_wait: Option<ShownWait>,
+    /// The class in which its statement waits for admission.
+    #[prost(string, optional, tag = 870)]
+    pub queued_as: Option<String>,
 }

@@ -39,6 +39,10 @@ fn seeds() {
         assert!(coverage.follower_reads > 0, "no follower served a read");
         assert!(coverage.dead_spans_skipped > 0, "no scan skipped a dead span");
         assert!(coverage.counts.contains_key("lost disks"), "no disk was lost");
+        assert!(
+            coverage.counts.contains_key("cells in which batches queued"),
+            "nothing waited for admission"
+        );
         for kind in ["wakes", "wakes while a cell is down", "unclaimed domiciles", "half-made domiciles"] {
             assert!(coverage.counts.contains_key(kind), "there were no {kind}");
         }

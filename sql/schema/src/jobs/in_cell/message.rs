@@ -14,8 +14,7 @@ pub struct Order {
     /// Random. `None`: the task is of another kind.
     #[prost(fixed64, optional, tag = "190")]
     pub pass_id: Option<u64>,
-    #[prost(uint32, tag = "191")]
-    pub brake_level: u32,
+    // Release 0.8 uses tag 191.
     /// `None`: a look at the pass that runs.
     #[prost(message, optional, tag = "192")]
     pub run: Option<Run>,
@@ -36,6 +35,8 @@ pub struct Run {
     pub reached: Reached,
     #[prost(bytes = "bytes", tag = "6")]
     pub end: Key,
+    #[prost(bool, tag = "870")]
+    pub is_awaited: bool,
 }
 
 #[derive(Clone, PartialEq, Message)]

@@ -3,7 +3,7 @@
 //! ```text
 //! router (`send`)                                      cell (`serve`)
 //! keeps the claim and the position   --- run ------>   reads, sorts and ingests, for as long as the call is open
-//!                                    --- look ----->   takes the brake's level
+//!                                    --- look ----->   hears that the router lives
 //!                                    <-- report ----   rows so far, and the key up to which all is written
 //! ```
 //! A cell says only whether it has finished. If it is busy, older or dead, or meets any error, the router goes on by itself from the

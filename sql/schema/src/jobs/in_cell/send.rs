@@ -3,6 +3,7 @@
 use super::message::{Order, Report, Run, SILENCE_MAX};
 use crate::jobs::failure;
 use crate::jobs::pages::{self, PAGE_BYTES, Pages};
+use crate::jobs::stride::Stride;
 use kv::{DomicileId, KvError, StoreId};
 use prost::Message;
 use runtime::beat;
@@ -10,7 +11,7 @@ use tables::error::SqlResult;
 use tokio::time::{Duration, Instant, timeout_at};
 use txn::{ScanOptions, TaskCells, TxnOptions, Values};
 
-/// More often than the brake changes its level.
+/// Well within `SILENCE_MAX`.
 const LOOK_EVERY: Duration = beat::PERIOD;
 
 /// Says whether a cell has done all pages. If not, `pages` stands where the router must go on. `page_rows` is for the cell.
@@ -32,6 +33,7 @@ pub async fn try_run(pages: &Pages<'_>, domicile: DomicileId, page_rows: u64) ->
         work,
         reached: pages.reached.borrow().clone(),
         end: pages.end.clone(),
+        is_awaited: pages.stride == Stride::Awaited,
     };
     let remote = Remote { pages, cells, domicile, store, pass_id: pages.db.entropy().below(u64::MAX) };
     let is_done = tokio::select! {
@@ -89,7 +91,6 @@ impl Remote<'_> {
     async fn follow(&self) {
         let mut heard = Instant::now();
         while heard.elapsed() < SILENCE_MAX {
-            self.pages.brake.note_work();
             beat::pause(LOOK_EVERY).await;
 
             if timeout_at(heard + SILENCE_MAX, self.ask(None))
@@ -103,7 +104,7 @@ impl Remote<'_> {
 
     /// Sends an order, and takes over the progress that the cell reports.
     async fn ask(&self, run: Option<Run>) -> Report {
-        let order = Order { pass_id: Some(self.pass_id), brake_level: self.pages.brake.level_in_cell(), run };
+        let order = Order { pass_id: Some(self.pass_id), run };
         let answer = self.cells.run_at(self.domicile, self.store, order.encode_to_vec().into()).await;
         let decode = |answer| Report::decode(answer).map_err(|error| KvError::bug(error.to_string()));
         let report = answer.and_then(decode).unwrap_or_else(|error| {

@@ -1,10 +1,10 @@
 //! The cell's side: runs a pass while its router waits and looks.
 
 use super::message::{Order, Report, Run, SILENCE_MAX};
-use crate::jobs::brake::Brake;
 use crate::jobs::failure;
 use crate::jobs::pages::{PageWork, Pages, Reached};
 use crate::jobs::progress::Meter;
+use crate::jobs::stride::Stride;
 use kv::Bytes;
 use parking_lot::Mutex;
 use prost::Message;
@@ -32,7 +32,6 @@ pub struct CellPasses {
 }
 
 struct Running {
-    brake: Brake,
     meter: Meter,
     reached: watch::Sender<Reached>,
     looked: Notify,
@@ -62,26 +61,24 @@ impl CellPasses {
 
     /// Does a remote task in a cell of `region`. `None`: the task is of another kind.
     pub async fn serve(&self, region: &str, task: Bytes) -> Option<Bytes> {
-        let Order { pass_id, brake_level, run } = Order::decode(task).ok()?;
+        let Order { pass_id, run } = Order::decode(task).ok()?;
         let pass_id = pass_id?;
 
         let report = match run {
-            Some(run) => Box::pin(self.run(region, pass_id, brake_level, run)).await,
-            None => self.look(pass_id, brake_level),
+            Some(run) => Box::pin(self.run(region, pass_id, run)).await,
+            None => self.look(pass_id),
         };
         Some(report.unwrap_or_default().encode_to_vec().into())
     }
 
-    fn look(&self, pass_id: u64, brake_level: u32) -> Option<Report> {
+    fn look(&self, pass_id: u64) -> Option<Report> {
         let pass = self.running.lock().get(&pass_id)?.upgrade()?;
-        pass.brake.set_level(brake_level);
         pass.looked.notify_one();
         Some(pass.report())
     }
 
-    async fn run(&self, region: &str, pass_id: u64, brake_level: u32, run: Run) -> Option<Report> {
+    async fn run(&self, region: &str, pass_id: u64, run: Run) -> Option<Report> {
         let pass = self.admit(pass_id, &run.reached)?;
-        pass.brake.set_level(brake_level);
 
         let worked = tokio::select! {
             biased;
@@ -104,7 +101,6 @@ impl CellPasses {
         }
 
         let pass = Arc::new(Running {
-            brake: Brake::in_cell(),
             meter: Meter::default(),
             reached: watch::Sender::new(reached.clone()),
             looked: Notify::new(),
@@ -127,7 +123,7 @@ impl CellPasses {
             at: run.at,
             page_rows: run.page_rows,
             work: (self.make_work)(run.work)?,
-            brake: &pass.brake,
+            stride: if run.is_awaited { Stride::Awaited } else { Stride::InCell },
             meter: &pass.meter,
             reached: &pass.reached,
             end: run.end,

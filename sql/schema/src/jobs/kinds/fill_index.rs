@@ -225,7 +225,7 @@ impl Build for Fill {
             };
 
             let fill = self.clone();
-            let claims = runtime::background::Priority::Low
+            let claims = runtime::background::Class::Background
                 .run(move || fill.claims(target, &written, contested))
                 .await?;
             self.settle(&db, target, claims).await
