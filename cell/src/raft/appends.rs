@@ -4,7 +4,8 @@
 //! openraft's requests --> held (merged into one) --when due--> in flight --> answers
 //! ```
 //! A follower learns a new commit index once in `pace::LAG`, so it applies in batches and no commit costs a message of its own. A spare
-//! follower gets entries as seldom, unless a commit waits for them. The first of each goes at once: a quiet range never waits.
+//! follower gets entries as seldom, unless a commit waits for them. The first of each goes at once, unless the cell has several
+//! active groups: then it waits for theirs.
 
 use super::{
     Appended, LogId, Types,
@@ -148,6 +149,7 @@ impl<S: Stream<Item = Request> + Unpin, F: FnMut(&Request) -> Reply> Appends<S, 
         if self.in_flight.len() >= IN_FLIGHT_MAX {
             return None;
         }
+        let was_idle = self.held.is_none();
         while !self.held.as_ref().is_some_and(Held::is_full)
             && let Poll::Ready(Some(request)) = self.requests.poll_next_unpin(cx)
         {
@@ -155,6 +157,10 @@ impl<S: Stream<Item = Request> + Unpin, F: FnMut(&Request) -> Reply> Appends<S, 
         }
 
         let held = self.held.take()?;
+        if was_idle {
+            self.join_shared_lag(now);
+        }
+
         let urgent = self.pace.urgent_for(self.to, now);
         if urgent == Urgent::EntriesAndCommits || self.requests.is_done() {
             (self.commit_due, self.entries_due) = (now, now);
@@ -184,15 +190,26 @@ impl<S: Stream<Item = Request> + Unpin, F: FnMut(&Request) -> Reply> Appends<S, 
         self.held.as_ref().map(|_| self.commit_due)
     }
 
+    /// A new stream does not wait: its first appends only look for the end of the follower's log.
+    fn join_shared_lag(&mut self, now: Instant) {
+        let Some(end) = self.accepted.and_then(|_| self.pace.end_of_shared_lag(self.to, now)) else { return };
+        for due in [&mut self.commit_due, &mut self.entries_due] {
+            if *due <= now {
+                *due = end;
+            }
+        }
+    }
+
     fn send(&mut self, mut request: Request, now: Instant) {
         let (prev, last) = (request.prev_log_id, last_of(&request));
         if prev != last && now >= self.entries_due {
-            self.entries_due = self.pace.end_of_lag(now);
+            self.entries_due = self.pace.end_of_lag(self.to, now);
         }
 
         if request.leader_commit > self.told_commit {
             if now >= self.commit_due {
-                (self.told_commit, self.commit_due) = (request.leader_commit, self.pace.end_of_lag(now));
+                (self.told_commit, self.commit_due) =
+                    (request.leader_commit, self.pace.end_of_lag(self.to, now));
             } else {
                 // openraft takes this index for delivered, so it is kept for a later message.
                 let leader_commit = std::mem::replace(&mut request.leader_commit, self.told_commit);

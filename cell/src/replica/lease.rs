@@ -42,8 +42,9 @@ const RETRY_WAKING: Duration = Duration::from_millis(1);
 /// A follower that answered within this time is alive: three heartbeats, or more than one of a quiet cell.
 const HEARD_LATELY: Duration = Duration::from_millis(3 * raft::HEARTBEAT_MS);
 
-/// A cell with more replicas awake keeps long leases: short ones would cost it too many commands.
-const SHORT_LEASES_AWAKE_MAX: usize = 128;
+/// A cell that leads more active groups keeps long leases. A short one costs four commands a second, which is more than the writes of
+/// a range cost once a load spreads over many.
+const SHORT_LEASES_GROUPS_MAX: u32 = 12;
 
 fn lease_ns() -> u64 {
     u64::try_from(LEASE.as_nanos()).expect("three seconds")
@@ -312,7 +313,7 @@ impl Replica {
         }
         // The system's ranges are in use in an idle cluster too.
         let is_system = self.descriptor().domicile() == DomicileId::SYSTEM;
-        if is_system || self.shared.woken.lock().len() > SHORT_LEASES_AWAKE_MAX {
+        if is_system || self.shared.pace.active_groups() > SHORT_LEASES_GROUPS_MAX {
             return Term::Long;
         }
         Term::MayBeShort { max_offset: Duration::from_nanos(self.shared.clock.max_offset_ns()) }

@@ -3,7 +3,7 @@
 use super::*;
 use crate::raft::{
     Entry, EntryPayload, Member, Membership, Vote, log_id,
-    pace::{LAG, SLOT},
+    pace::{CellPace, LAG, LAGS_MAX, SLOT},
 };
 use rand::{RngExt, SeedableRng, rngs::SmallRng};
 use std::collections::BTreeMap;
@@ -33,7 +33,11 @@ struct Leader {
 
 impl Leader {
     fn of(follower: StoreId, answers_after: Duration) -> Leader {
-        let pace = Arc::new(Pace::new(Arc::default()));
+        Leader::in_cell(&Arc::default(), follower, answers_after)
+    }
+
+    fn in_cell(cell: &Arc<CellPace>, follower: StoreId, answers_after: Duration) -> Leader {
+        let pace = Arc::new(Pace::new(cell.clone()));
         choose(&pace);
 
         let seen = Arc::<Mutex<Seen>>::default();
@@ -75,6 +79,13 @@ fn choose(pace: &Pace) {
     pace.choose(1, &Membership::from(members));
 }
 
+/// One in which so many other groups are active.
+fn cell_with(groups: u64) -> Arc<CellPace> {
+    let cell = Arc::<CellPace>::default();
+    (0..groups).for_each(|_| choose(&Pace::new(cell.clone())));
+    cell
+}
+
 fn follow(shared: Arc<Mutex<Seen>>, request: &Request, answers_after: Duration) -> Reply {
     let last = last_of(request).unwrap().index;
     {
@@ -97,8 +108,12 @@ fn follow(shared: Arc<Mutex<Seen>>, request: &Request, answers_after: Duration) 
 async fn nothing_is_lost_reordered_or_acknowledged_early() {
     for seed in 0..200 {
         let mut rng = SmallRng::seed_from_u64(seed);
-        let mut leader =
-            Leader::of([NEEDED, SPARE][rng.random_range(0..2usize)], MS * rng.random_range(0..90u32));
+        let cell = cell_with(seed % 3 * 10);
+        let mut leader = Leader::in_cell(
+            &cell,
+            [NEEDED, SPARE][rng.random_range(0..2usize)],
+            MS * rng.random_range(0..90u32),
+        );
         let mut commit = 0;
         for _ in 0..100 {
             commit = rng.random_range(commit..=leader.last);
@@ -129,6 +144,38 @@ async fn commits_ride_along_and_a_spare_follower_gets_batches() {
         assert_eq!(leader.append(1, 80).await.received, 81);
         assert_eq!(leader.append(0, 81).await.commit, 81);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn rare_writes_of_one_among_many_groups_cost_one_message_each_and_few_more() {
+    const WRITES: u64 = 40;
+    for (groups, follower, expected) in
+        [(0, NEEDED, 76..=80), (0, SPARE, 76..=80), (35, NEEDED, 48..=52), (35, SPARE, 8..=12)]
+    {
+        let mut leader = Leader::in_cell(&cell_with(groups), follower, MS);
+        for index in 1..=WRITES {
+            let seen = leader.append(1, index - 1).await;
+            assert!(follower == SPARE || seen.received == index);
+            leader.append(0, index).await;
+            sleep(LAG + MS).await;
+        }
+
+        sleep(LAG * LAGS_MAX).await;
+        let seen = *leader.seen.lock();
+        assert_eq!((seen.received, seen.commit), (WRITES, WRITES));
+        assert!(expected.contains(&seen.messages), "{} to {follower} among {groups}", seen.messages);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn among_many_groups_too_a_commit_waits_less_than_two_slots_for_a_spare_follower() {
+    let mut leader = Leader::in_cell(&cell_with(35), SPARE, MS);
+    assert_eq!(leader.append(1, 0).await.received, 1, "a new stream does not wait");
+    sleep(LAG * LAGS_MAX + MS).await;
+
+    assert_eq!(leader.append(1, 1).await.received, 1);
+    sleep(2 * SLOT).await;
+    assert_eq!(leader.seen.lock().received, 2);
 }
 
 #[tokio::test(start_paused = true)]
