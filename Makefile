@@ -11,7 +11,7 @@ CARGO := scripts/cargo.sh
 
 .PHONY: help demo bin/meridian check test test-sql test-all sim sim-schema test-release test-dist test-root test-starvation test-queries \
 	test-copies test-cuts bench-copies test-mix test-backup test-work test-upgrade test-apps test-drivers test-regress accept e2e generate release dist bench bench-queries bench-schema bench-policies \
-	bench-foreign-keys bench-code bench-backup bench-commit-wait bench-scale bench-placement test-chrony fmt lint clean
+	bench-foreign-keys bench-code bench-backup bench-commit-wait bench-scale bench-overload bench-placement test-chrony fmt lint clean
 
 help: ## lists the targets
 	@grep -hE '^[a-zA-Z/_-]+:.*##' Makefile | sed 's/:.*## /\t/' | expand -t 16
@@ -127,6 +127,10 @@ bench-commit-wait: ## what external consistency costs at errors of 1 to 40 ms, w
 bench-scale: ## what 3, 6 and 9 limited cells carry, with a plot; needs root; release build or MERIDIAN=binary; ARGS=--help
 	@$(if $(MERIDIAN),,scripts/release.sh)
 	@MERIDIAN="$$(realpath $(or $(MERIDIAN),$(TARGET_DIR)/release/meridian))" scripts/bench-scale.sh $(ARGS)
+
+bench-overload: ## three limited cells under overload, and reads beside background work; needs root; release build or MERIDIAN=binary; ARGS=--help
+	@$(if $(MERIDIAN),,scripts/release.sh)
+	@MERIDIAN="$$(realpath $(or $(MERIDIAN),$(TARGET_DIR)/release/meridian))" scripts/bench-overload.sh $(ARGS)
 
 bench-placement: ## the placement driver in a model of 1,000 cells with 100,000 ranges, or CELLS=N
 	@CELLS=$(or $(CELLS),1000) RANGES_FOR_CELL=100 $(CARGO) test --workspace --test cell_it a_large_cluster_with_new_cells -- --nocapture
