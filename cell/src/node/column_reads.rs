@@ -23,7 +23,7 @@ use kv::{
     request::{SYSTEM_PRINCIPAL, Scan, WaitPolicy},
 };
 use kv_client::Sender;
-use runtime::background::Priority;
+use runtime::background::Class;
 use std::sync::{Arc, atomic::Ordering};
 use tokio::time::Instant;
 
@@ -109,7 +109,7 @@ impl Inner {
         };
         counters.columnar_rows_read.fetch_add(rows as u64, Ordering::Relaxed);
 
-        let output = Priority::Usual.run(move || panics::catch(|| run.finish(places))).await;
+        let output = Class::Long.run(move || panics::catch(|| run.finish(places))).await;
         let output = output
             .map_err(|_| KvError::bug("the program of a scan has panicked; the cell's log says where"))?;
         let resume = (rest.start < scan.span.end).then(|| Span::new(rest.start, scan.span.end.clone()));
@@ -302,7 +302,7 @@ impl<'a> Answer<'a> {
                     let _permit = permit;
                     panics::catch(|| share.run(&*run, place, rows_max)).ok().flatten()
                 };
-                (Priority::Usual.run(work).await, end)
+                (Class::Long.run(work).await, end)
             });
         }
 

@@ -12,7 +12,7 @@ use kv::{
     report::{CopyObstacle, CopyReport},
 };
 use parking_lot::Mutex;
-use runtime::background::Priority;
+use runtime::background::Class;
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::{Arc, Weak, atomic::Ordering},
@@ -104,7 +104,7 @@ impl Keeper {
             let failed = tried.filter(|(_, range)| contained(|| copies.advance(range, outlook)).is_err());
             (damaged, failed.map(|(id, _)| *id).collect::<Vec<RangeId>>())
         };
-        let (damaged, failed) = cell.config.blocking.run_in_background(Priority::Low, advance).await;
+        let (damaged, failed) = cell.config.blocking.run_in_background(Class::Background, advance).await;
         cell.shared.counters.columnar_segments_lost.fetch_add(damaged, Ordering::Relaxed);
         failed.into_iter().for_each(|range| columnar.note(range, Some(CopyObstacle::Failure)));
 
@@ -129,7 +129,7 @@ impl Keeper {
 
             let (copies, outlook) = (columnar.copies.clone(), cell.outlook(&columnar.copies));
             let build = move || contained(|| copies.build_next(&range, outlook));
-            let outcome = cell.config.blocking.run_in_background(Priority::Low, build).await;
+            let outcome = cell.config.blocking.run_in_background(Class::Background, build).await;
             columnar.note(id, outcome.err());
             if outcome == Ok(true) {
                 built += 1;

@@ -15,7 +15,7 @@ use futures::stream::{self, BoxStream};
 use futures::{FutureExt, StreamExt, TryStreamExt};
 use planner::Scalar;
 use planner::program::is_portable;
-use runtime::background::{self, Priority};
+use runtime::background::{self, Class};
 use std::collections::VecDeque;
 use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError};
 use std::task::Poll;
@@ -131,7 +131,7 @@ impl<I: Send + 'static, O: Send + 'static> Lane<I, O> {
         let step: BoxFuture<'static, Stepped<I, O>> = datum::budget::carried(step).boxed();
         let task = AbortOnDropHandle::new(tokio::spawn(async move {
             let _thread = thread;
-            Priority::Usual.drive(step).await
+            Class::Long.drive(step).await
         }));
         task.map(|joined| joined.unwrap_or_else(|error| Err(ExecError::Internal(format!("a lane: {error}")))))
             .boxed()
