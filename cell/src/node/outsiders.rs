@@ -3,7 +3,7 @@
 
 use super::Inner;
 use kv::{
-    BatchReply, BatchRequest, DomicileId, Key, KvError, RangeDescriptor, RangeId, Reply, Request, key,
+    BatchReply, BatchRequest, DomicileId, Key, KvError, RangeDescriptor, RangeId, Reply, Request, Span, key,
     outline,
     reply::Row,
     request::{ResolveIntent, Scan},
@@ -123,6 +123,7 @@ fn conceal(reply: &mut Reply, in_meta: bool, in_txn: bool) {
         }
         Reply::Scan(r) if in_meta => {
             r.rows.iter_mut().filter(|row| may_be_meta(&row.key)).for_each(conceal_row);
+            r.resume = r.resume.take().and_then(beyond_meta);
         }
         Reply::Get(r) if in_meta => {
             let range = r.value.take().and_then(|v| RangeDescriptor::decode(v).ok());
@@ -131,6 +132,15 @@ fn conceal(reply: &mut Reply, in_meta: bool, in_txn: bool) {
         _ => {}
     }
 }
+
+/// What a limit has left of a scan, without the addressing rows: the key at which it stopped there holds a boundary. So an outsider
+/// cannot read these rows page by page.
+fn beyond_meta(rest: Span) -> Option<Span> {
+    let meta = key::table_span(key::domicile_of(&rest.start).ok()?, key::TABLE_META);
+    let start = rest.start.max(meta.end);
+    (start < rest.end).then(|| Span::new(start, rest.end))
+}
+
 /// An addressing row has a boundary in its key, too.
 fn conceal_row(row: &mut Row) {
     let range = RangeDescriptor::decode(row.value.clone()).unwrap_or_default().outline();

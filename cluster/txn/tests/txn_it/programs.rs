@@ -332,6 +332,28 @@ async fn an_outsider_gets_one_part_and_the_output_if_its_columns_may_travel() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_limited_scan_of_addressing_rows_does_not_tell_an_outsider_where_it_stopped() {
+    let f = Fixture::start_with(0, |_| {}).await;
+    split(&f.db, row(D, 50)).await;
+    split(&f.db, row(D, 120)).await;
+    let addressing = key::index_span(DomicileId(D), key::TABLE_META, 1);
+    let are_published =
+        async || f.db.scan(addressing.clone(), ScanOptions::default()).await.unwrap().rows.len() >= 3;
+    until("the ranges are published", are_published).await;
+    let (regions, home_region) = (vec!["r1".to_owned()], "r1".to_owned());
+    describe(&f.db, DomicileDescriptor { hides_keys: true, regions, home_region, ..Default::default() })
+        .await;
+    let [inside, outside] = ["r1", "r2"].map(|region| f.cells.db_in(region, f.cells.transport()));
+
+    for reverse in [false, true] {
+        let options = ScanOptions { keys_max: 2, reverse, ..Default::default() };
+        assert!(inside.scan(addressing.clone(), options.clone()).await.unwrap().resume.is_some());
+        let page = outside.scan(addressing.clone(), options).await.unwrap();
+        assert_eq!((page.rows.len(), page.resume), (2, None));
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn parts_cover_the_span_and_are_scanned_together_at_one_timestamp() {
     let f = Fixture::start_with(OFFSET_NS, |_| {}).await;
     split(&f.db, row(D, 50)).await;
