@@ -2,11 +2,13 @@
 
 use crate::columnar_toy::{ROWS, Toy, both_ways, by_program, table, value};
 use crate::raft_cluster::{key, until};
-use cell::{faults::Faults, node::DISK_RESERVE_BYTES};
+use crate::wishes::range_of;
+use cell::{faults::Faults, node::{Cell, DISK_RESERVE_BYTES}};
 use kv::{
-    Request, Span,
+    Request, Span, Timestamp,
     report::CopyObstacle,
     request::{AdminSplit, AdminTransferLease},
+    reshape::{Absorb, Order, Reshape},
 };
 use runtime::{Entropy, SeededEntropy};
 use std::{
@@ -43,7 +45,7 @@ async fn write_for_ever(db: Db, random: SeededEntropy) {
 /// Reads a span both ways: in the past, in the present, or beside own writes of which some are taken back.
 async fn compare(toy: &Toy, random: &SeededEntropy, seed: u64) -> Result<(), TxnError> {
     let kind = random.below(3);
-    let past = kv::Timestamp::new(toy.cells.now().wall_ns - random.below(4_000_000_000), 0);
+    let past = Timestamp::new(toy.cells.now().wall_ns - random.below(4_000_000_000), 0);
     let txn = toy.db.begin(TxnOptions { start: (kind == 0).then_some(past), ..Default::default() });
     let from = random.below(ROWS * 2);
     let span =
@@ -101,6 +103,57 @@ async fn columns_and_rows_agree_under_writes_splits_and_kills() {
         for store in 1..=3 {
             toy.cells.crash(store).await;
         }
+    }
+}
+
+/// Merges the range that begins at this row into its left neighbour.
+async fn merge_at(toy: &Toy, border: u64) {
+    let mut refusal = None;
+    for _ in 0..30 {
+        let left = range_of(&toy.client, key(border - 1)).await;
+        let right = range_of(&toy.client, key(border)).await;
+        if left.id() == right.id() {
+            return;
+        }
+
+        let absorb = Order::Absorb(Absorb { generation: left.generation, right_id: right.range_id });
+        refusal = toy.client.send(Request::Reshape(Reshape::new(key(border - 1), absorb))).await.err();
+        if refusal.is_some() {
+            sleep(Duration::from_secs(1)).await;
+        }
+    }
+    panic!("the ranges do not merge: {refusal:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_copy_of_a_merged_range_has_the_last_writes_to_both_parts() {
+    for keeper in 1..=3 {
+        let toy = Toy::new(keeper).await;
+        toy.cells.cells().iter().for_each(Cell::allow_reshaping);
+        toy.client.send(Request::cut(key(ROWS), Some(Timestamp::ZERO))).await.unwrap();
+        sleep(Duration::from_secs(5)).await;
+        toy.until_read_from_columns().await;
+
+        // No delta has these when the ranges merge, and only the trail of the absorbed range names those on the right.
+        toy.db.put(key(1), value(1)).await.unwrap();
+        toy.db.put(key(ROWS + 1), value(2)).await.unwrap();
+        let open = toy.db.begin(Default::default());
+        open.delete(key(ROWS + 2)).await.unwrap();
+        open.flush().await.unwrap();
+        merge_at(&toy, ROWS).await;
+        open.commit().await.unwrap();
+
+        for _ in 0..10 {
+            let rows = toy.read().await;
+            assert!(rows.contains(&(1, 1)) && rows.contains(&(ROWS + 1, 2)), "keeper {keeper}");
+            assert_eq!(rows.len() as u64, ROWS + 1, "keeper {keeper}");
+            sleep(Duration::from_secs(1)).await;
+        }
+        toy.until_built().await;
+        toy.until_read_from_columns().await;
+
+        toy.wish(None).await;
+        until("the files of both parts are gone", 10, || toy.files.0.lock().is_empty()).await;
     }
 }
 

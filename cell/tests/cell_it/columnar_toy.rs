@@ -173,6 +173,7 @@ impl Toy {
                 Some(ColumnarConfig { files: Arc::new(files), encoder: encoder.clone(), limits });
             config.programs = Some(Arc::new(Listing(Vec::new())));
             config.program_limits.turns_max = 3;
+            config.merge_after = Duration::ZERO;
         })
         .await;
 

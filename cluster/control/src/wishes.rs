@@ -2,6 +2,8 @@
 //!
 //! A range has one wish, so it is first cut where a wish begins or ends. Then it gets the wish, with the keepers of its columnar copies.
 //! Placement moves its replicas by that. Every step follows from what is stored, so any driver can go on.
+//!
+//! Such a cut is kept only for a while. Ranges with different wishes do not merge, so it lasts as long as the wish does.
 
 use crate::error::ControlResult;
 use crate::registry::{self, DomicilesById};
@@ -10,9 +12,9 @@ use catalog::wishes::WishRow;
 use catalog::{Descriptor, DescriptorKind, reserved};
 use cell::placement::Keepers;
 use futures::StreamExt as _;
-use kv::request::{AdminSplit, AdminWish};
+use kv::request::AdminWish;
 use kv::wishes::ColumnarWish;
-use kv::{Key, RangeDescriptor, RangeId, Request, Span};
+use kv::{Key, RangeDescriptor, RangeId, Request, Span, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound::Excluded;
 use std::sync::Arc;
@@ -28,6 +30,8 @@ const ORDER_MS: u64 = 5_000;
 const ORDERED_MAX: usize = 256;
 const ORDERED_AT_ONCE: usize = 32;
 const CUTS_MAX: usize = 16;
+/// Time for the pieces of a cut to get their wishes.
+const CUT_KEPT_NS: u64 = 60_000_000_000;
 
 /// What the driver knows of the wishes of tables.
 #[derive(Default)]
@@ -43,6 +47,7 @@ struct Wanted {
     classes: Spans<String>,
     /// Without keepers.
     copies: Spans<ColumnarWish>,
+    /// The wishes on the two sides of each differ. A merge would undo any other cut, again and again.
     borders: BTreeSet<Key>,
 }
 
@@ -67,7 +72,8 @@ impl Wishes {
 
     /// Takes the next step for each range that differs from what is wanted, and returns their number.
     pub async fn grant(&self, db: &Db, view: &View) -> usize {
-        let orders = self.wanted.as_ref().map(|wanted| wanted.orders(view)).unwrap_or_default();
+        let kept_until = db.clock().now().to_timestamp().add_ns(CUT_KEPT_NS);
+        let orders = self.wanted.as_ref().map(|wanted| wanted.orders(view, kept_until)).unwrap_or_default();
         let count = orders.len();
 
         let sends: Vec<_> = orders.into_iter().map(|(range, requests)| send(db, range, requests)).collect();
@@ -121,14 +127,14 @@ impl Wanted {
             wanted.classes.extend(
                 row.class_spans().map(|span| (span.start, (span.end, row.wishes.cell_class.clone()))),
             );
-            wanted.borders.extend(
-                row.columnar_spans().chain(row.class_spans()).flat_map(|span| [span.start, span.end]),
-            );
         }
+
+        wanted.classes = joined(std::mem::take(&mut wanted.classes));
+        wanted.borders = ends_of(&wanted.classes).chain(ends_of(&wanted.copies)).collect();
         wanted
     }
 
-    fn orders(&self, view: &View) -> Vec<(RangeId, Vec<Request>)> {
+    fn orders(&self, view: &View, kept_until: Timestamp) -> Vec<(RangeId, Vec<Request>)> {
         let has_wish = |range: &RangeDescriptor| range.columnar().is_some() || !range.class().is_empty();
         if self.borders.is_empty() && !view.ranges.iter().any(has_wish) {
             return Vec::new();
@@ -137,7 +143,7 @@ impl Wanted {
         let mut keepers = Keepers::new(&view.cells, &view.ranges);
         let mut orders = Vec::new();
         for range in view.ranges.iter().filter(|range| !range.is_changing()) {
-            let requests = self.requests(view, range, &mut keepers);
+            let requests = self.requests(view, range, &mut keepers, kept_until);
             let answers =
                 || !view.silent.contains(&range.domicile()) && view.health(range) != Health::Unavailable;
             if !requests.is_empty() && answers() {
@@ -148,7 +154,7 @@ impl Wanted {
         orders
     }
 
-    fn requests(&self, view: &View, range: &RangeDescriptor, keepers: &mut Keepers<'_>) -> Vec<Request> {
+    fn requests(&self, view: &View, range: &RangeDescriptor, keepers: &mut Keepers<'_>, kept_until: Timestamp) -> Vec<Request> {
         let span = range.known_span();
         if span.start >= span.end {
             return Vec::new();
@@ -159,7 +165,7 @@ impl Wanted {
             self.borders.range::<Key, _>((Excluded(&span.start), Excluded(&span.end))).collect();
         if !inside.is_empty() {
             let spread = inside.iter().step_by(inside.len().div_ceil(CUTS_MAX));
-            return spread.map(|key| Request::AdminSplit(AdminSplit { key: Key::clone(key) })).collect();
+            return spread.map(|key| Request::cut(Key::clone(key), Some(kept_until))).collect();
         }
 
         let class = covering(&self.classes, &span).cloned().unwrap_or_default();
@@ -178,4 +184,51 @@ impl Wanted {
 fn covering<'a, T>(spans: &'a Spans<T>, span: &Span) -> Option<&'a T> {
     let (_, (end, wish)) = spans.range::<Key, _>(..=&span.start).next_back()?;
     (span.end <= *end).then_some(wish)
+}
+
+/// The same with one span for neighbours that wish for the same.
+fn joined<T: PartialEq>(spans: Spans<T>) -> Spans<T> {
+    let mut all = Spans::new();
+    for (start, (end, wish)) in spans {
+        let before: Option<&mut (Key, T)> = all.values_mut().next_back();
+        if let Some(before) = before.filter(|before| before.0 == start && before.1 == wish) {
+            before.0 = end;
+        } else {
+            all.insert(start, (end, wish));
+        }
+    }
+    all
+}
+
+fn ends_of<T>(spans: &Spans<T>) -> impl Iterator<Item = Key> {
+    spans.iter().flat_map(|(start, (end, _))| [start.clone(), end.clone()])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use catalog::descriptor::TableWishes;
+    use kv::{DomicileId, key::index_prefix};
+
+    #[test]
+    fn ranges_are_cut_only_between_different_wishes() {
+        let row = |(table_id, class, columnar_replicas): (u32, &str, u32)| WishRow {
+            table_id,
+            database_id: 1,
+            wishes: TableWishes { columnar_replicas, cell_class: class.to_owned() },
+            primary_id: 1,
+            primary_domicile_ids: vec![16],
+            domicile_ids: vec![16],
+        };
+        let wanted = Wanted::of(&[(100, "gold", 0), (101, "gold", 0), (102, "iron", 0), (103, "iron", 1)].map(row));
+
+        let border = |(table, index)| Key::from(index_prefix(DomicileId(16), table, index));
+        let copied = kv::key::index_span(DomicileId(16), 103, 1);
+        let mut expected = BTreeSet::from([(100, 1), (102, 1), (104, 1)].map(border));
+        expected.extend([copied.start, copied.end]);
+        assert_eq!(wanted.borders, expected);
+
+        let both = Span::new(border((100, 1)), border((102, 1)));
+        assert_eq!(covering(&wanted.classes, &both).map(String::as_str), Some("gold"));
+    }
 }
