@@ -145,6 +145,8 @@ fn app() -> Vec<LogicalDatabase> {
     .message("a region needs at least as many cells as zones: add cells or name fewer zones"))]
 #[x_kube(validation = Rule::new("(has(self.witness) && self.witness) == (has(oldSelf.witness) && oldSelf.witness)")
     .message("witness cannot change for cells that exist: add another region, then remove this one"))]
+#[x_kube(validation = Rule::new("!has(self.columnar) || !has(self.witness) || !self.witness")
+    .message("a witness region holds no rows, so it cannot have columnar cells"))]
 #[x_kube(validation = Rule::new("!has(self.columnar) || self.name.size() <= 21")
     .message("a region with columnar cells has a name of at most 21 characters: the names of their pods contain it"))]
 #[serde(rename_all = "camelCase")]

@@ -3,7 +3,10 @@
 use crate::columnar_toy::{ROWS, Toy, both_ways, by_program, table, value};
 use crate::raft_cluster::{key, until};
 use crate::wishes::range_of;
-use cell::{faults::Faults, node::{Cell, DISK_RESERVE_BYTES}};
+use cell::{
+    faults::Faults,
+    node::{Cell, DISK_RESERVE_BYTES},
+};
 use kv::{
     Request, Span, Timestamp,
     report::CopyObstacle,

@@ -154,7 +154,13 @@ impl Wanted {
         orders
     }
 
-    fn requests(&self, view: &View, range: &RangeDescriptor, keepers: &mut Keepers<'_>, kept_until: Timestamp) -> Vec<Request> {
+    fn requests(
+        &self,
+        view: &View,
+        range: &RangeDescriptor,
+        keepers: &mut Keepers<'_>,
+        kept_until: Timestamp,
+    ) -> Vec<Request> {
         let span = range.known_span();
         if span.start >= span.end {
             return Vec::new();
@@ -220,7 +226,8 @@ mod tests {
             primary_domicile_ids: vec![16],
             domicile_ids: vec![16],
         };
-        let wanted = Wanted::of(&[(100, "gold", 0), (101, "gold", 0), (102, "iron", 0), (103, "iron", 1)].map(row));
+        let wanted =
+            Wanted::of(&[(100, "gold", 0), (101, "gold", 0), (102, "iron", 0), (103, "iron", 1)].map(row));
 
         let border = |(table, index)| Key::from(index_prefix(DomicileId(16), table, index));
         let copied = kv::key::index_span(DomicileId(16), 103, 1);
