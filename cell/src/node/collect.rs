@@ -43,8 +43,6 @@ pub const AFTER: Duration = Duration::from_secs(4 * 3_600);
 pub const AFTER_MIN: Duration = Duration::from_millis(ENDED_KEPT_MS);
 /// Versions that are looked at in one go.
 const LOOK_MAX: usize = 50_000;
-/// Between two commands: others write too.
-const BREATH: Duration = Duration::from_millis(20);
 
 /// What a look at a range's versions found.
 #[derive(Clone, Copy)]
@@ -138,12 +136,11 @@ impl Inner {
             let found =
                 self.config.blocking.run_in_background(Class::Background, look).await.map_err(corrupt)?;
             if let Some(span) = found.span {
-                let header =
-                    Header { range_id: range.range_id, range_generation: range.generation, ..self.header() };
+                let (range_id, range_generation) = (range.range_id, range.generation);
+                let header = Header { range_id, range_generation, is_background: true, ..self.header() };
                 let batch = BatchRequest::new(header, [Request::Collect(Collect { span, below })]);
                 slot.evaluate(batch).await?;
                 removed += found.deletes.len();
-                tokio::time::sleep(BREATH).await;
             }
             has_more_later |= found.has_more_later;
             from = found.resume;

@@ -1,7 +1,7 @@
 //! How much of the processors background work may take, and when its next piece may begin. Pure.
 //!
 //! Pieces are charged the processor time that they have used. At a share of one tenth, a millisecond on one core is paid off after ten,
-//! and a new piece waits until all that was charged before it is paid off.
+//! and a new piece waits until nearly all that was charged before it is paid off.
 
 use tokio::time::{Duration, Instant};
 
@@ -13,6 +13,8 @@ pub const TURN_WAIT_MAX: Duration = Duration::from_millis(300);
 const SHARE_STEP: f64 = 0.05;
 /// What would take longer to pay off is forgiven.
 const OWED_MAX: Duration = Duration::from_secs(2);
+/// So much may be owed before a piece waits. A job over a small table thus never does.
+const CREDIT: Duration = Duration::from_millis(200);
 
 pub(super) struct Allowance {
     /// 1: no limit.
@@ -50,7 +52,8 @@ impl Allowance {
 
     /// How long a piece waits that comes now.
     pub fn wait(&self, now: Instant) -> Duration {
-        self.paid_at.map_or(Duration::ZERO, |at| at.saturating_duration_since(now).min(TURN_WAIT_MAX))
+        let owed = self.paid_at.map_or(Duration::ZERO, |at| at.saturating_duration_since(now));
+        owed.saturating_sub(CREDIT).min(TURN_WAIT_MAX)
     }
 }
 
@@ -68,11 +71,11 @@ mod tests {
     fn percent(mut allowance: Allowance, cores: f64, work_ms: u64, took_ms: u64) -> u32 {
         let (first, [work, took]) = (Instant::now(), [work_ms, took_ms].map(Duration::from_millis));
         let mut now = first;
-        for _ in 0..1_000 {
+        for _ in 0..10_000 {
             allowance.charge(work, now, now + took, cores);
             now += took + allowance.wait(now + took);
         }
-        (work.div_duration_f64(now - first) * 100_000.0).round() as u32
+        (work.div_duration_f64(now - first) * 1_000_000.0).round() as u32
     }
 
     #[test]
@@ -80,6 +83,16 @@ mod tests {
         assert_eq!([0.5, 1.0, 4.0].map(|cores| percent(least(), cores, 2, 2)), [5, 10, 40]);
         assert_eq!(percent(least(), 1.0, 2, 15), 10);
         assert_eq!(percent(Allowance::FULL, 0.5, 2, 2), 100);
+    }
+
+    #[test]
+    fn a_little_work_waits_for_no_turn() {
+        let (mut allowance, now) = (least(), Instant::now());
+        let waits = [(); 3].map(|()| {
+            allowance.charge(Duration::from_millis(9), now, now, 1.0);
+            !allowance.wait(now).is_zero()
+        });
+        assert_eq!(waits, [false, false, true]);
     }
 
     #[test]

@@ -50,7 +50,12 @@ impl Class {
         if domicile == DomicileId::SYSTEM || batch.iter().any(is_vital) {
             return Class::Liveness;
         }
-        if header.is_awaited {
+
+        // Also a job's transaction has locks until it ends.
+        let ends_txn = |request: &Request| {
+            matches!(request, Request::EndTxn(_) | Request::Stage(_) | Request::Conclude(_))
+        };
+        if header.is_awaited || batch.iter().any(ends_txn) {
             return Class::Awaited;
         }
 
@@ -102,6 +107,7 @@ mod tests {
         let job = Header { is_background: true, ..Default::default() };
         assert_eq!([of(&job, scan()), of(&job, Request::Ingest(Default::default()))], [Class::Background; 2]);
         assert_eq!(of(&Header { is_awaited: true, ..job.clone() }, scan()), Class::Awaited);
+        assert_eq!(of(&job, Request::EndTxn(Default::default())), Class::Awaited);
 
         let near = Header { follower_read: true, ..job.clone() };
         assert_eq!(of(&near, Request::Changes(Default::default())), Class::Long);

@@ -116,7 +116,7 @@ async fn background_work_gives_way_to_overload_and_all_is_forgotten_afterwards()
     assert_eq!(admission.report().background_share, BACKGROUND_SHARE_MIN);
 
     let began = Instant::now();
-    admission.charge(20 * COST, began);
+    admission.charge(40 * COST, began);
     admission.take_turn(None).await;
     assert!(began.elapsed() >= 199 * COST);
 
