@@ -1,8 +1,8 @@
 //! Lets a batch wait for the admission controller, before it has touched anything.
 
 use super::{Cell, Inner};
-use kv::{BatchRequest, KvError, RangeId, Request, TxnId, error::Message};
-use runtime::admission::{Admission, Class, Refusal, Tenant, Ticket};
+use kv::{BatchRequest, KvError, RangeId, Request, TxnId};
+use runtime::admission::{Admission, Class, Tenant, Ticket};
 use std::{sync::Arc, time::Duration};
 use tokio::time::Instant;
 
@@ -25,14 +25,7 @@ impl Inner {
     /// `DeadlineExceeded`: its turn would come too late. `Overloaded`: too many wait, and the sender tries again.
     pub(super) async fn await_admission(&self, batch: &mut BatchRequest) -> Result<(), KvError> {
         let Some(ticket) = self.ticket(batch) else { return Ok(()) };
-        self.config.admission.admit(ticket).await.map_err(|refusal| {
-            let text =
-                Message::new(format!("{} is too busy for the request: {refusal}", self.config.store_id));
-            match refusal {
-                Refusal::Late { .. } => KvError::DeadlineExceeded(text),
-                Refusal::Full { .. } => KvError::Overloaded(text),
-            }
-        })?;
+        self.config.admission.admit(ticket).await.map_err(|refusal| refusal.by_cell(self.config.store_id))?;
 
         if let Some(deadline) = ticket.deadline {
             let left_ms = (deadline - Instant::now()).as_micros().div_ceil(1_000);
@@ -59,6 +52,7 @@ impl Inner {
 
         let timeout = Some(Duration::from_millis(batch.header.timeout_ms)).filter(|time| !time.is_zero());
         let deadline = timeout.and_then(|time| Instant::now().checked_add(time));
-        Some(Ticket { class, tenant: Tenant::Domicile(domicile), deadline })
+        let txn = batch.header.txn.as_ref().and_then(|txn| TxnId::from_slice(&txn.id).ok());
+        Some(Ticket { class, tenant: Tenant::Domicile(domicile), deadline, txn })
     }
 }

@@ -9,7 +9,8 @@ use bytes::Bytes;
 use futures::future::{BoxFuture, join_all};
 use parking_lot::Mutex;
 use prost::Message;
-use proto::wire::{Letter, RelayAsk, RelayReply, RelayRequest, relay_request::Call};
+use proto::wire::{AdmissionWait, Letter, RelayAsk, RelayReply, RelayRequest, relay_request::Call};
+use runtime::admission::Admission;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::{
     sync::{Notify, oneshot},
@@ -96,6 +97,12 @@ impl Relay {
                 proto::wire::LockWait { waiter, holders, table_id, strength, waited_us }
             };
             reply.lock_waits = runtime::watch::waits().lock_waits().into_iter().map(to_wire).collect();
+
+            let queued = Admission::installed().map(|admission| admission.waiting_txns());
+            for (txn, class) in queued.unwrap_or_default() {
+                let waiter = Bytes::copy_from_slice(&txn.0);
+                reply.admission_waits.push(AdmissionWait { waiter, class_name: class.name().to_owned() });
+            }
         }
 
         let (routers, answers): (Vec<_>, Vec<_>) = self.post(from, ask).into_iter().unzip();

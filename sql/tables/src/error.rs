@@ -749,8 +749,14 @@ impl From<txn::TxnError> for SqlError {
                 SqlError::new(SqlState::LOCK_NOT_AVAILABLE, "canceling statement due to lock timeout")
                     .with_detail(text)
             }
-            E::StatementTimeout { .. } => {
-                SqlError::new(SqlState::QUERY_CANCELED, "canceling statement due to statement timeout")
+            E::StatementTimeout { source } => {
+                let error = SqlError::new(SqlState::QUERY_CANCELED, "canceling statement due to statement timeout");
+                match runtime::admission::Refusal::told_by(source) {
+                    Some(why) => error
+                        .with_detail(format!("A cell is overloaded: {why}."))
+                        .with_hint("Send fewer statements at a time, or add cells."),
+                    None => error,
+                }
             }
 E::Cancelled => SqlError::new(SqlState::QUERY_CANCELED, text),
             E::Ambiguous { .. } => SqlError::new(

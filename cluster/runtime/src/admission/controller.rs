@@ -7,6 +7,7 @@ use super::allowance::Allowance;
 use super::class::Class;
 use super::queue::{Queue, Refusal, Ticket};
 use crate::{cores, trace, watch};
+use kv::TxnId;
 use parking_lot::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock};
@@ -34,6 +35,8 @@ const CONTENDED_THROTTLING: f64 = 0.05;
 const ROUND_TIME: Duration = Duration::from_millis(25);
 /// A worker that computes for long keeps the tasks that have yielded on it. After this time another one runs the next round.
 const ROUND_TIME_MAX: Duration = Duration::from_millis(100);
+/// Waiting transactions that a process shows at most.
+const SHOWN_MAX: usize = 10_000;
 
 static OF_PROCESS: OnceLock<Arc<Admission>> = OnceLock::new();
 
@@ -74,9 +77,15 @@ pub struct Report {
     pub classes: [Tally; Class::ALL.len()],
 }
 
+/// Dropping it lets its work start.
+struct Waiter {
+    start: oneshot::Sender<()>,
+    class: Class,
+    txn: Option<TxnId>,
+}
+
 struct State {
-    /// Dropping a sender lets its waiter start too.
-    queue: Queue<oneshot::Sender<()>>,
+    queue: Queue<Waiter>,
     /// The size of a round for each core, and the starts that the present one has left.
     round_starts: usize,
     starts_left: usize,
@@ -228,6 +237,13 @@ impl Admission {
         Report { lateness: state.lateness, background_share: state.allowance.share(), classes: state.classes }
     }
 
+    /// The transactions whose batches are queued now.
+    pub fn waiting_txns(&self) -> Vec<(TxnId, Class)> {
+        let state = self.state.lock();
+        let waiters = state.queue.waiters().filter(|waiter| !waiter.start.is_closed());
+        waiters.filter_map(|waiter| Some((waiter.txn?, waiter.class))).take(SHOWN_MAX).collect()
+    }
+
     /// `None`: the work may start.
     fn enter(&self, ticket: &Ticket) -> Result<Option<oneshot::Receiver<()>>, Refusal> {
         let mut state = self.state.lock();
@@ -241,7 +257,8 @@ impl Admission {
         }
 
         let (start, started) = oneshot::channel();
-        if let Err(refusal) = state.queue.push(ticket, Instant::now(), start) {
+        let waiter = Waiter { start, class: ticket.class, txn: ticket.txn };
+        if let Err(refusal) = state.queue.push(ticket, Instant::now(), waiter) {
             if ticket.class == Class::Awaited {
                 return Ok(None);
             }
@@ -333,7 +350,7 @@ impl Watcher {
     fn begin_round(&self) -> usize {
         let (now, mut state) = (Instant::now(), self.0.state.lock());
         let starts = state.round_starts * (state.cores.ceil() as usize).max(1);
-        let waiters = std::iter::from_fn(|| state.queue.pop(now)).filter(|start| !start.is_closed());
+        let waiters = std::iter::from_fn(|| state.queue.pop(now)).filter(|waiter| !waiter.start.is_closed());
         let waiters: Vec<_> = waiters.take(starts).collect();
         let started = waiters.len();
         state.starts_left = starts - started;

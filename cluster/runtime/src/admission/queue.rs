@@ -7,6 +7,7 @@
 //! One start in [`OLDEST_EVERY`] goes to the lane whose next waiter is the oldest, so no lane starves.
 
 use super::class::{Class, Tenant};
+use kv::{KvError, StoreId, TxnId, error::Message};
 use std::collections::{BTreeMap, VecDeque};
 use tokio::time::{Duration, Instant};
 
@@ -19,6 +20,8 @@ const LEFT_MIN: u32 = 16;
 const SPEED_HALF_LIFE: Duration = Duration::from_secs(1);
 /// A wait may take so many quarters of the time that is left. The work needs the rest.
 const WAIT_QUARTERS_MAX: u32 = 3;
+/// Marks a cell's refusal. It travels as an error that all releases know.
+const TOO_BUSY: &str = "is too busy for the request";
 
 /// What asks to start.
 #[derive(Clone, Copy, Debug)]
@@ -27,6 +30,8 @@ pub struct Ticket {
     pub tenant: Tenant,
     /// When its caller gives up.
     pub deadline: Option<Instant>,
+    /// Of a batch. The wait is shown at the session that runs it.
+    pub txn: Option<TxnId>,
 }
 
 /// Why work was not queued. None of it has been done.
@@ -36,6 +41,25 @@ pub enum Refusal {
     Late { wait_ms: u128, left_ms: u128 },
     #[error("{waiting} others of its class and database wait already, which is the limit")]
     Full { waiting: usize },
+}
+
+impl Refusal {
+    /// As the sender of a batch hears it: `DeadlineExceeded`, or `Overloaded`, after which it tries again.
+    pub fn by_cell(self, store: StoreId) -> KvError {
+        let text = Message::new(format!("{store} {TOO_BUSY}: {self}"));
+        match self {
+            Refusal::Late { .. } => KvError::DeadlineExceeded(text),
+            Refusal::Full { .. } => KvError::Overloaded(text),
+        }
+    }
+
+    /// The words of a timeout that a cell's refusal has caused.
+    pub fn told_by(error: &KvError) -> Option<&str> {
+        match error {
+            KvError::DeadlineExceeded(message) if message.text.contains(TOO_BUSY) => Some(&message.text),
+            _ => None,
+        }
+    }
 }
 
 struct Line<T> {
@@ -114,6 +138,11 @@ impl<T> Queue<T> {
         self.lanes.iter().all(|lane| lane.turns.is_empty())
     }
 
+    pub fn waiters(&self) -> impl Iterator<Item = &T> {
+        let lines = self.lanes.iter().flat_map(|lane| lane.lines.values());
+        lines.flat_map(|line| &line.waiters).map(|(_, waiter)| waiter)
+    }
+
     pub fn push(&mut self, ticket: &Ticket, now: Instant, waiter: T) -> Result<(), Refusal> {
         let place = match (ticket.class, ticket.tenant) {
             (Class::Liveness | Class::Awaited, _) => 0,
@@ -155,7 +184,7 @@ mod tests {
     const MS: Duration = Duration::from_millis(1);
 
     fn ticket(class: Class, database: u32) -> Ticket {
-        Ticket { class, tenant: Tenant::Database(database), deadline: None }
+        Ticket { class, tenant: Tenant::Database(database), deadline: None, txn: None }
     }
 
     fn order(waiters: &[(Ticket, char)]) -> String {
@@ -180,6 +209,13 @@ mod tests {
     fn databases_take_turns_however_many_wait_of_each() {
         let [a, b, c] = [(1, 'a'), (2, 'b'), (3, 'c')].map(|(id, name)| (ticket(Class::Short, id), name));
         assert_eq!(order(&[a, a, a, a, b, b, c]), "abcabaa");
+    }
+
+    #[test]
+    fn the_refusal_of_a_cell_is_told_from_other_timeouts() {
+        let refused = Refusal::Late { wait_ms: 90, left_ms: 100 }.by_cell(StoreId(2));
+        assert!(Refusal::told_by(&refused).is_some_and(|text| text.ends_with("has 100 ms left")));
+        assert_eq!(Refusal::told_by(&KvError::DeadlineExceeded(Message::new("a lock"))), None);
     }
 
     #[test]

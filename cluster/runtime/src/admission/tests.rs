@@ -1,6 +1,8 @@
 //! The controller on one simulated core: each statement moves the paused clock by its cost.
 
 use super::*;
+use futures::FutureExt;
+use kv::TxnId;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
 use tokio::task::JoinSet;
@@ -29,7 +31,7 @@ impl Load {
             self.clients.spawn(async move {
                 loop {
                     let deadline = timeout.map(|timeout| Instant::now() + timeout);
-                    let ticket = Ticket { class, tenant: Tenant::Database(database), deadline };
+                    let ticket = Ticket { class, tenant: Tenant::Database(database), deadline, txn: None };
                     if !admission.passes() && admission.admit(ticket).await.is_err() {
                         sleep(100 * COST).await;
                         continue;
@@ -96,6 +98,22 @@ async fn short_statements_go_first_and_long_ones_go_on() {
     load.add(400, 1, Class::Long, None);
     let ([short, long], _) = load.measure().await;
     assert!(short >= 85 && long >= 5, "{short} % and {long} %");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_transaction_is_shown_until_it_gives_up_its_place() {
+    let mut load = Load::new(Pacing::default());
+    load.add(500, 0, Class::Short, None);
+    sleep(WARM_UP).await;
+
+    let txn = TxnId([7; 16]);
+    let ticket = Ticket { class: Class::Long, tenant: Tenant::Database(1), deadline: None, txn: Some(txn) };
+    let mut admitted = Box::pin(load.admission.admit(ticket));
+    assert!(admitted.as_mut().now_or_never().is_none());
+    assert_eq!(load.admission.waiting_txns(), [(txn, Class::Long)]);
+
+    drop(admitted);
+    assert!(load.admission.waiting_txns().is_empty());
 }
 
 #[tokio::test(start_paused = true)]

@@ -4,6 +4,7 @@ use super::message::{Analysed, Answer, Notified, Patterns, Question, Wish};
 use super::{Backend, Signal, Survey};
 use crate::server::{PID_ROUTER_MASK, PID_SESSION_BITS, Services};
 use crate::session::shared::SessionShared;
+use bytes::Bytes;
 use futures::{StreamExt, future::BoxFuture, stream::FuturesUnordered};
 use prost::Message;
 use proto::CallError;
@@ -119,7 +120,7 @@ async fn survey_by(services: &Services, question: Question) -> Survey {
     let own_past = question.wants_past.then(|| services.history.report());
     let to = RelayAsk { wants_lock_waits: true, ..Default::default() };
     let question = Question { wish: Some(Wish::Backends(services.options.region.clone())), ..question };
-    let Gathered { answers, waits, silent } =
+    let Gathered { answers, waits, queued, silent } =
         gather(send_request(services, &request_of(services, to, question))).await;
 
     let (mut backends, mut pasts, mut routers) = (services.backends(), Vec::new(), vec![services.report()]);
@@ -127,6 +128,9 @@ async fn survey_by(services: &Services, question: Question) -> Survey {
         backends.extend(answer.backends);
         pasts.extend(answer.past);
         routers.extend(answer.router);
+    }
+    for backend in backends.iter_mut().filter(|backend| backend.queued_as.is_none()) {
+        backend.queued_as = queued.get(&backend.txn_id).map(|class| format!("{class} in a cell"));
     }
 
     let mut survey = Survey::new(backends, waits, taken_micros);
@@ -142,6 +146,8 @@ struct Gathered {
     /// By router, for one that has just moved is known to two cells.
     answers: BTreeMap<u64, Answer>,
     waits: Vec<LockWait>,
+    /// By transaction, the class in which it waits for a cell's admission controller.
+    queued: BTreeMap<Bytes, String>,
     /// Cells and routers that did not answer.
     silent: usize,
 }
@@ -151,13 +157,15 @@ async fn gather(replies: Replies<'_>) -> Gathered {
     let silent_cells = replies.iter().filter(|reply| reply.is_err()).count();
 
     let (mut asked, mut answers, mut waits) = (BTreeSet::new(), BTreeMap::new(), Vec::new());
+    let mut queued = BTreeMap::new();
     for reply in replies.into_iter().flatten() {
         waits.extend(reply.lock_waits);
+        queued.extend(reply.admission_waits.into_iter().map(|wait| (wait.waiter, wait.class_name)));
         asked.extend(reply.silent_routers);
         for letter in reply.letters {
             asked.insert(letter.id);
             answers.extend(Answer::decode(letter.payload).map(|answer| (letter.id, answer)));
         }
     }
-    Gathered { silent: silent_cells + asked.len() - answers.len(), answers, waits }
+    Gathered { silent: silent_cells + asked.len() - answers.len(), answers, waits, queued }
 }

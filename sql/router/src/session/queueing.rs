@@ -34,7 +34,7 @@ impl Session {
     /// 57014: its turn would come too late for its timeout. 53000: too many wait.
     pub(super) fn await_admission(&self, bound: &Bound) -> impl Future<Output = SqlResult<()>> + use<> {
         let (class, deadline) = (self.class_of(bound), *self.shared.deadline.lock());
-        let ticket = Ticket { class, tenant: Tenant::Database(self.database_id), deadline };
+        let ticket = Ticket { class, tenant: Tenant::Database(self.database_id), deadline, txn: None };
         let (shared, controller) = (self.shared.clone(), self.services.controller.clone());
         async move {
             let _shown = Shown::new(shared, class);
