@@ -166,9 +166,10 @@ impl Options {
         self.class.as_deref() == Some(kv::wishes::COLUMNAR_CLASS)
     }
 
-    /// Of `--memory`, for caches of rows and for rows that are not saved yet. A columnar cell seldom reads rows.
-    fn store_bytes(&self) -> u64 {
-        self.memory.saturating_sub(FIXED_BYTES) / if self.is_columnar() { 4 } else { 2 }
+    /// The sizes of the store for a bound of memory. A columnar cell seldom reads rows.
+    fn store_sizes(&self) -> impl Fn(u64) -> StoreOptions + Send + use<> {
+        let parts = if self.is_columnar() { 4 } else { 2 };
+        move |bound: u64| StoreOptions::within(bound.saturating_sub(FIXED_BYTES) / parts)
     }
 
     fn columnar_limits(&self, disk_bytes: u64) -> ColumnarLimits {
@@ -219,10 +220,12 @@ pub async fn run(mut options: Options, stop: CancellationToken) -> anyhow::Resul
         .with_context(|| format!("cannot make --store {}", options.store.display()))?;
     tables::policy::keep_compiled_in(options.store.join(sql::POLICY_CACHE));
     let disk_bytes = cell::store::room_at(&options.store)?.total_bytes;
-    let sizes = StoreOptions::within(options.store_bytes()).on_disk_of(disk_bytes);
-    let sizes = sizes.on_cores(runtime::cores::count());
-    let stores =
-        store::open(&options.store, &sizes, LogOptions::on_disk_of(disk_bytes).within(options.memory / 16))?;
+    let sizes_for = options.store_sizes();
+    let sizes = sizes_for(options.memory).on_disk_of(disk_bytes).on_cores(runtime::cores::count());
+    let log = LogOptions::on_disk_of(disk_bytes).within(options.memory / 16);
+    let (stores, resize_cache) = store::open_resizable(&options.store, &sizes, log)?;
+    crate::memory::on_change(options.memory, move |bound| resize_cache(sizes_for(bound).row_cache_bytes));
+    crate::queries::follow_memory(options.memory, 4);
     let node = Node::new(
         NodeOptions {
             address: address.clone(),

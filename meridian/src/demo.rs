@@ -186,9 +186,9 @@ async fn start(
 
     let tls = sql::self_signed_tls()?;
     let relays = LocalRelays::new(cluster.local_cells()(), cluster.peers.traffic().clone());
-    let query_memory = crate::queries::shared_memory(
-        crate::memory::settle(options.memory, crate::memory::CELL_BYTES_MIN) / 4,
-    );
+    let memory_bytes = crate::memory::settle(options.memory, crate::memory::CELL_BYTES_MIN);
+    let query_memory = crate::queries::shared_memory(memory_bytes / 4);
+    crate::queries::follow_memory(memory_bytes, 4);
     let mut routers = Vec::new();
     let mut background = Vec::new();
     for ((region, listener), id) in listeners.into_iter().zip(1u64..) {

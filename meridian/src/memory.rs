@@ -2,6 +2,7 @@
 
 use crate::allocator;
 use crate::cgroup::Groups;
+use parking_lot::Mutex;
 use std::fs::read_to_string;
 use std::sync::{Arc, OnceLock};
 use tables::budget::Trimming;
@@ -13,6 +14,22 @@ pub const ROUTER_BYTES_MIN: u64 = 128 << 20;
 const HUGE_PAGES_BYTES_MIN: u64 = 2 << 30;
 
 static SOURCES: OnceLock<Sources> = OnceLock::new();
+static FOLLOWERS: Mutex<Vec<Follower>> = Mutex::new(Vec::new());
+
+/// A cache or a pool whose size goes by the bound.
+struct Follower {
+    /// The bound for which it is sized.
+    bound: u64,
+    resize: Box<dyn Fn(u64) + Send>,
+}
+
+impl Follower {
+    fn follow(&mut self, bound: u64) {
+        if std::mem::replace(&mut self.bound, bound) != bound {
+            (self.resize)(bound);
+        }
+    }
+}
 
 /// What decides the bound besides the limit of the container, in bytes.
 #[derive(Clone, Copy)]
@@ -62,12 +79,19 @@ pub fn settle(stated_bytes: u64, least_bytes: u64) -> u64 {
     bound.unwrap_or(0)
 }
 
-/// Moves the bound with a limit that has changed in place. The caches keep the sizes of the start.
+/// Has `resize` called with each new bound, for something that is sized for `bound` now. Both are as `settle` returns them.
+pub fn on_change(bound: u64, resize: impl Fn(u64) + Send + 'static) {
+    FOLLOWERS.lock().push(Follower { bound, resize: Box::new(resize) });
+}
+
+/// Moves the bound, and what is sized by it, with a limit that has changed in place.
 pub fn follow(groups: &Groups) {
-    let bound = |sources: &Sources| sources.bound(groups.memory_bytes()).or(sources.machine);
-    if let Some(bytes) = SOURCES.get().and_then(bound) {
+    let Some(sources) = SOURCES.get() else { return };
+    let bound = sources.bound(groups.memory_bytes());
+    if let Some(bytes) = bound.or(sources.machine) {
         runtime::heap::set_limit(usize::try_from(bytes).unwrap_or(usize::MAX));
     }
+    FOLLOWERS.lock().iter_mut().for_each(|follower| follower.follow(bound.unwrap_or(0)));
 }
 
 fn machine_bytes(meminfo: &str) -> Option<u64> {
@@ -87,6 +111,15 @@ mod tests {
             [500, 700, 200].map(Some)
         );
         assert_eq!([bound(0, None), bound(0, Some(u64::MAX))], [None, None]);
+    }
+
+    #[test]
+    fn a_follower_hears_each_change_once() {
+        let (sender, heard) = std::sync::mpsc::channel();
+        let resize = Box::new(move |bound: u64| sender.send(bound).unwrap());
+        let mut follower = Follower { bound: 500, resize };
+        [500, 900, 900, 0].into_iter().for_each(|bound| follower.follow(bound));
+        assert_eq!(heard.try_iter().collect::<Vec<_>>(), [900, 0]);
     }
 
     #[test]

@@ -99,11 +99,24 @@ impl Queries {
 /// The one pool of a process that can spare `bytes` for its queries and fragments; 0: it has no bound.
 pub fn shared_memory(bytes: u64) -> Arc<SharedMemory> {
     static POOL: OnceLock<Arc<SharedMemory>> = OnceLock::new();
-    let limit_bytes = match bytes {
+    POOL.get_or_init(|| SharedMemory::new(pool_bytes(bytes))).clone()
+}
+
+/// Gives the pool one of so many `parts` of the process's bound, which is `bound` now, whenever that changes.
+pub fn follow_memory(bound: u64, parts: u64) {
+    let pool = shared_memory(bound / parts);
+    crate::memory::on_change(bound, move |bound| {
+        let bytes = pool_bytes(bound / parts);
+        pool.set_limit(bytes);
+        tracing::info!(bound, bytes, "the memory of queries follows a new bound");
+    });
+}
+
+fn pool_bytes(spared_bytes: u64) -> usize {
+    match spared_bytes {
         0 => SHARED_BYTES_DEFAULT,
         bytes => usize::try_from(bytes).unwrap_or(usize::MAX),
-    };
-    POOL.get_or_init(|| SharedMemory::new(limit_bytes)).clone()
+    }
 }
 
 #[async_trait]

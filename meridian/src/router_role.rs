@@ -77,6 +77,7 @@ pub struct Options {
 /// An address or the certificates cannot be used, or this binary does not fit the cluster.
 pub async fn run(options: Options, stop: CancellationToken) -> anyhow::Result<()> {
     let memory_bytes = crate::memory::settle(options.memory, crate::memory::ROUTER_BYTES_MIN);
+    crate::queries::follow_memory(memory_bytes, 2);
     let (dialer, tls) = remote::dialer(&options.certs)?;
     tls.claims().may_stand_in(&options.region).context("--region does not fit --certs")?;
     let traffic = Traffic::default();

@@ -20,14 +20,31 @@ const SKIP_SYNC: &str = "MERIDIAN_UNSAFE_SKIP_SYNC";
 /// # Errors
 /// It is in use, corrupt, or of a newer version; the text says which.
 pub fn open(dir: &Path, state: &StoreOptions, log: LogOptions) -> anyhow::Result<Stores> {
+    Ok(open_resizable(dir, state, log)?.0)
+}
+
+/// As `open`, with a way to change `row_cache_bytes` that does not keep the store open.
+pub fn open_resizable(
+    dir: &Path,
+    state: &StoreOptions,
+    log: LogOptions,
+) -> anyhow::Result<(Stores, Box<dyn Fn(u64) + Send>)> {
     let place = || dir.display().to_string();
     let log = may_skip_sync(log)?;
     let store = FjallStore::open(&dir.join("state"), state).with_context(place)?;
     let store = BufferedStore::new(store, state.buffer_bytes()).with_flusher().with_context(place)?;
-    let state = CachedStore::new(store, state.row_cache_bytes);
+    let state = Arc::new(CachedStore::new(store, state.row_cache_bytes));
     let log = RaftEngineLog::open(&dir.join("log"), log).with_context(place)?;
     log.complete_on_runtime().with_context(place)?;
-    Stores::load(Arc::new(state), Arc::new(log), SystemClock.wall_ns() / 1_000_000).with_context(place)
+
+    let cached = Arc::downgrade(&state);
+    let resize = move |bytes: u64| {
+        if let Some(cached) = cached.upgrade() {
+            cached.resize(bytes);
+        }
+    };
+    let stores = Stores::load(state, Arc::new(log), SystemClock.wall_ns() / 1_000_000).with_context(place)?;
+    Ok((stores, Box::new(resize)))
 }
 
 /// Turns syncs of the log off if the test's variable is set: loudly, and only in builds with debug assertions.

@@ -40,7 +40,7 @@ pub struct CachedStore<S> {
 impl<S: StateStore> CachedStore<S> {
     /// Reads the keys of all locks and markers. The caches take at most about `bytes_max`.
     pub fn new(store: S, bytes_max: u64) -> Self {
-        let sixteenth = usize::try_from(bytes_max / 16).unwrap_or(usize::MAX / 16);
+        let sixteenth = sixteenth_of(bytes_max);
         let is_empty = matches!(store.first(Keyspace::Versions, &[], &[]), Ok(None));
         let cached = CachedStore {
             store,
@@ -52,6 +52,11 @@ impl<S: StateStore> CachedStore<S> {
         };
         cached.reload_caches();
         cached
+    }
+
+    /// Gives the cache of newest versions its part of another `bytes_max`. The keys of locks and markers keep their bounds.
+    pub fn resize(&self, bytes_max: u64) {
+        self.newest.resize(12 * sixteenth_of(bytes_max));
     }
 
     fn live_keys(&self, keyspace: Keyspace) -> Option<&LiveKeys> {
@@ -89,6 +94,10 @@ impl<S: StateStore> CachedStore<S> {
         self.failure.get_or_init(|| error.to_string());
         error
     }
+}
+
+fn sixteenth_of(bytes: u64) -> usize {
+    usize::try_from(bytes / 16).unwrap_or(usize::MAX / 16)
 }
 
 impl<S: StateStore> StateReader for CachedStore<S> {

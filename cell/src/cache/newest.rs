@@ -30,6 +30,10 @@ struct Entry {
     was_hit: bool,
 }
 
+fn weight(key: &PageKey, entry: &Entry) -> usize {
+    ENTRY_BYTES + 2 * key.len() + entry.page.bytes()
+}
+
 #[derive(Default)]
 struct Shard {
     entries: HashMap<PageKey, Entry, RandomState>,
@@ -42,7 +46,6 @@ struct Shard {
 impl Shard {
     /// Changes an entry, which it adds if need be, and evicts what no longer fits.
     fn change(&mut self, key: &PageKey, change: impl FnOnce(&mut Entry)) {
-        let weight = |key: &PageKey, entry: &Entry| ENTRY_BYTES + 2 * key.len() + entry.page.bytes();
         let entry = self.entries.entry(key.clone()).and_modify(|entry| self.bytes -= weight(key, entry));
         let entry = entry.or_insert_with(|| {
             self.clock.push_back(key.clone());
@@ -50,7 +53,10 @@ impl Shard {
         });
         change(entry);
         self.bytes += weight(key, entry);
+        self.evict();
+    }
 
+    fn evict(&mut self) {
         while self.bytes > self.bytes_max
             && let Some(oldest) = self.clock.pop_front()
         {
@@ -82,6 +88,17 @@ impl NewestVersions {
         let count = (bytes_max / SHARD_BYTES_MIN).clamp(1, SHARDS_MAX);
         let shard = |_| Mutex::new(Shard { bytes_max: bytes_max / count, ..Shard::default() });
         NewestVersions { shards: (0..count).map(shard).collect(), read_indexes: ReadIndexes::new() }
+    }
+
+    /// Evicts what no longer fits. The number of shards stays.
+    pub fn resize(&self, bytes_max: usize) {
+        for shard in &self.shards {
+            let mut shard = shard.lock();
+            shard.bytes_max = bytes_max / self.shards.len();
+            shard.evict();
+            shard.entries.shrink_to_fit();
+            shard.clock.shrink_to_fit();
+        }
     }
 
     fn shard(&self, key: &PageKey) -> &Mutex<Shard> {

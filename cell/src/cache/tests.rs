@@ -137,6 +137,24 @@ fn one_miss_answers_for_its_neighbours_and_for_later_writes() {
 }
 
 #[test]
+fn the_cache_follows_a_new_size_and_answers_as_before() {
+    let cached = CachedStore::new(MemoryStore::default(), 1 << 20);
+    let put = |n| write(&cached, Keyspace::Versions, &mvcc::version_key(&key(1, n), t(1)), Some(b"row"));
+    (0..100).for_each(put);
+    let bytes_after_reads = || {
+        assert!((0..100).all(|n| cached.version(&key(1, n), t(1)).unwrap() == Some((t(1), "row".into()))));
+        cached.newest.bytes()
+    };
+    let full = bytes_after_reads();
+    assert!(full > 0);
+
+    cached.resize(0);
+    assert_eq!((cached.newest.bytes(), bytes_after_reads()), (0, 0));
+    cached.resize(1 << 20);
+    assert_eq!(bytes_after_reads(), full);
+}
+
+#[test]
 fn a_miss_does_not_keep_what_a_write_has_overtaken() {
     let cached = CachedStore::new(MemoryStore::default(), 1 << 20);
     let neighbour = mvcc::version_key(&key(1, 2), t(5));

@@ -202,7 +202,7 @@ impl<'a> Answer<'a> {
     fn width(&self) -> usize {
         match self.places == 0 || self.rows_max != usize::MAX {
             true => 1,
-            false => self.cell.config.program_limits.turns_max.min(WIDTH_MAX),
+            false => self.cell.config.program_limits.turns().min(WIDTH_MAX),
         }
     }
 
@@ -291,13 +291,13 @@ impl<'a> Answer<'a> {
 
     /// Runs consecutive shares side by side, and takes their outputs as far as they leave no gap.
     async fn run_together(&mut self, shares: Vec<Share>) {
-        let rows_max = self.rows_max - self.rows;
+        let (rows_max, at_once) = (self.rows_max - self.rows, self.cell.config.program_limits.turns());
         let mut running = Vec::new();
         for (place, share) in (self.places..).zip(shares) {
             let (run, turns, end) =
                 (self.run.clone(), self.cell.program_turns.clone(), share.span.end.clone());
             running.push(async move {
-                let permit = turns.acquire_owned().await.expect("nobody closes the semaphore");
+                let permit = turns.take(at_once).await;
                 let work = move || {
                     let _permit = permit;
                     panics::catch(|| share.run(&*run, place, rows_max)).ok().flatten()

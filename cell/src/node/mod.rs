@@ -100,10 +100,7 @@ use std::{
     },
     time::Duration,
 };
-use tokio::{
-    sync::{Notify, Semaphore},
-    task::JoinHandle,
-};
+use tokio::{sync::Notify, task::JoinHandle};
 
 /// Why a cell or a range was not started or made.
 #[derive(Debug, thiserror::Error)]
@@ -146,7 +143,7 @@ pub(crate) struct Inner {
     publish_now: Notify,
     closing: closing::Closing,
     homes: travel::Homes,
-    program_turns: Arc<Semaphore>,
+    program_turns: Arc<runtime::Turns>,
     columnar: Option<columnar::Columnar>,
     tallies: tallies::Tallies,
     disk_level: Mutex<DiskLevel>,
@@ -211,7 +208,7 @@ impl Cell {
                 publish_now: Notify::new(),
                 closing: closing::Closing::default(),
                 homes: travel::Homes::default(),
-                program_turns: Arc::new(Semaphore::new(config.program_limits.turns_max)),
+                program_turns: Arc::default(),
                 columnar: config.columnar.clone().map(columnar::Columnar::new),
                 tallies: tallies::Tallies::default(),
                 disk_level: Mutex::default(),

@@ -39,10 +39,11 @@ const LATER_PAGE_WAIT_MS: u64 = 20;
 const TURN_TIME: Duration = Duration::from_millis(10);
 const TURN_PAGES_MAX: usize = 16;
 
-/// What the programs of a cell may take. No limit may be zero.
+/// What the programs of a cell may take. No limit but the first may be zero.
 #[derive(Clone, Copy, Debug)]
 pub struct ProgramLimits {
-    /// Answers that read beyond their first page at the same time. The others take turns with them.
+    /// Answers that read beyond their first page at the same time. The others take turns with them. 0: one for each core that
+    /// the process has at the moment.
     pub turns_max: usize,
     pub first_page_rows: u64,
     pub page_rows_max: u64,
@@ -55,12 +56,18 @@ pub struct ProgramLimits {
 impl Default for ProgramLimits {
     fn default() -> Self {
         ProgramLimits {
-            turns_max: runtime::cores::count(),
+            turns_max: 0,
             first_page_rows: 512,
             page_rows_max: 4_096,
             answer_time: Duration::from_secs(1),
             answer_scanned_bytes: 256 << 20,
         }
+    }
+}
+
+impl ProgramLimits {
+    pub(super) fn turns(&self) -> usize {
+        if self.turns_max == 0 { runtime::cores::count() } else { self.turns_max }
     }
 }
 
@@ -118,7 +125,7 @@ impl Inner {
             return Ok(reply);
         }
 
-        let turns = self.program_turns.clone();
+        let (turns, limits) = (self.program_turns.clone(), self.config.program_limits);
         let mut answer = Box::new(Answer::new(self, slot, batch, run)?);
         answer.read_first_page().await?;
         if answer.is_complete() {
@@ -126,7 +133,7 @@ impl Inner {
         }
 
         loop {
-            let permit = turns.clone().acquire_owned().await.expect("nobody closes the semaphore");
+            let permit = turns.take(limits.turns()).await;
             let turn = async move {
                 let _permit = permit;
                 answer.take_turn().await

@@ -5,6 +5,7 @@
 
 pub mod beat;
 pub mod cores;
+mod turns;
 pub mod heap;
 pub mod watch;
 pub mod trace;
@@ -17,3 +18,4 @@ pub mod background;
 pub use clock::{Clock, ClockError, PhysicalClock, SystemClock};
 pub use driven::{attended, driven};
 pub use entropy::{Entropy, SeededEntropy, SystemEntropy};
+pub use turns::Turns;

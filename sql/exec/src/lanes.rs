@@ -19,7 +19,6 @@ use runtime::background::{self, Class};
 use std::collections::VecDeque;
 use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError};
 use std::task::Poll;
-use tokio::sync::Semaphore;
 use tokio_util::task::AbortOnDropHandle;
 
 /// An operator that is expected to take fewer rows ends before other threads would pay.
@@ -30,8 +29,7 @@ const STEP_OUTPUTS_MAX: usize = 4;
 /// Steps of all queries that have a thread, for each core. Further ones run in their reader's task: the cores are busy anyway.
 const STEPS_PER_CORE: usize = 2;
 
-static THREADS: LazyLock<Arc<Semaphore>> =
-    LazyLock::new(|| Arc::new(Semaphore::new(STEPS_PER_CORE * runtime::cores::count())));
+static THREADS: LazyLock<runtime::Turns> = LazyLock::new(runtime::Turns::default);
 
 pub(crate) type Flow<T> = BoxStream<'static, Result<T, ExecError>>;
 
@@ -126,7 +124,7 @@ impl<I: Send + 'static, O: Send + 'static> Lane<I, O> {
     /// Begins a step on another thread, or leaves it to whoever awaits it.
     fn start(self) -> BoxFuture<'static, Stepped<I, O>> {
         let step: BoxFuture<'static, Stepped<I, O>> = self.step().boxed();
-        let Ok(thread) = THREADS.clone().try_acquire_owned() else { return step };
+        let Some(thread) = THREADS.try_take(STEPS_PER_CORE * runtime::cores::count()) else { return step };
 
         let step: BoxFuture<'static, Stepped<I, O>> = datum::budget::carried(step).boxed();
         let task = AbortOnDropHandle::new(tokio::spawn(async move {

@@ -15,7 +15,7 @@ const PAGE_PARTS: usize = 4;
 /// The memory of all queries of a process.
 #[derive(Debug)]
 pub struct SharedMemory {
-    limit_bytes: usize,
+    limit_bytes: AtomicUsize,
     used_bytes: AtomicUsize,
     /// The part of `used_bytes` that outboxes hold.
     page_bytes: AtomicUsize,
@@ -24,14 +24,23 @@ pub struct SharedMemory {
 impl SharedMemory {
     pub fn new(limit_bytes: usize) -> Arc<SharedMemory> {
         Arc::new(SharedMemory {
-            limit_bytes,
+            limit_bytes: AtomicUsize::new(limit_bytes),
             used_bytes: AtomicUsize::new(0),
             page_bytes: AtomicUsize::new(0),
         })
     }
 
+    /// Queries keep what they have, and get no more while the pool is above its limit.
+    pub fn set_limit(&self, limit_bytes: usize) {
+        self.limit_bytes.store(limit_bytes, Relaxed);
+    }
+
+    fn limit_bytes(&self) -> usize {
+        self.limit_bytes.load(Relaxed)
+    }
+
     pub(crate) fn free_bytes(&self) -> usize {
-        self.limit_bytes.saturating_sub(self.used_bytes())
+        self.limit_bytes().saturating_sub(self.used_bytes())
     }
 
     pub fn used_bytes(&self) -> usize {
@@ -51,7 +60,7 @@ impl PageShare {
     }
 
     pub fn try_grow(&mut self, bytes: usize) -> DfResult<()> {
-        let bytes_max = self.shared.limit_bytes / PAGE_PARTS;
+        let bytes_max = self.shared.limit_bytes() / PAGE_PARTS;
         if self.shared.page_bytes.fetch_add(bytes, Relaxed) + bytes > bytes_max {
             self.shared.page_bytes.fetch_sub(bytes, Relaxed);
             return Err(DataFusionError::ResourcesExhausted(format!("{SHARED_EXHAUSTED}{bytes_max}")));
@@ -100,8 +109,8 @@ impl MemoryPool for QueryPool {
     fn try_grow(&self, reservation: &MemoryReservation, bytes: usize) -> DfResult<()> {
         self.own.try_grow(reservation, bytes)?;
 
-        let SharedMemory { limit_bytes, used_bytes, .. } = self.shared.as_ref();
-        if used_bytes.fetch_add(bytes, Relaxed) + bytes > *limit_bytes {
+        let limit_bytes = self.shared.limit_bytes();
+        if self.shared.used_bytes.fetch_add(bytes, Relaxed) + bytes > limit_bytes {
             self.shrink(reservation, bytes);
             return Err(DataFusionError::ResourcesExhausted(format!("{SHARED_EXHAUSTED}{limit_bytes}")));
         }
@@ -136,5 +145,8 @@ mod tests {
         drop(first);
         second.try_grow(60).unwrap();
         assert!(second.try_grow(1).is_err());
+
+        second.shared.set_limit(101 * PAGE_PARTS);
+        second.try_grow(1).unwrap();
     }
 }
