@@ -14,7 +14,7 @@ use crate::raft::{self, Group, Instant as _, WatchReceiver};
 use kv::{
     DomicileId, KvError, Lease, ReplicaDescriptor, StoreId, Timestamp,
     command::{COMMAND_VERSION, Change, Command, LeaseChange},
-    error::{Message, RangeMismatch},
+    error::Message,
 };
 use runtime::clock::ClockFault;
 use std::{
@@ -117,8 +117,7 @@ impl Replica {
                 return Err(self.stopped(fault));
             }
             if self.is_frozen() {
-                // The sender goes back to the addressing rows, and blames no cell.
-                return Err(KvError::RangeMismatch(RangeMismatch { ranges: Vec::new() }));
+                return Err(self.refusal_while_frozen());
             }
             if self.is_leaving() || self.is_witness {
                 return self.look_at_lease(at);

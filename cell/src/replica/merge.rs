@@ -9,6 +9,7 @@ use kv::{
     KvError, Lease, RangeDescriptor, Timestamp,
     command::{Change, Freeze, Merge},
     descriptor::Frozen,
+    error::RangeMismatch,
 };
 use std::time::Duration;
 use tokio::time::Instant;
@@ -20,6 +21,15 @@ const SEQUENCE_LEAP: u64 = 2;
 impl Replica {
     pub fn is_frozen(&self) -> bool {
         self.shown.read().descriptor.frozen.is_some()
+    }
+
+    /// The leader sends a request back to the addressing rows, which blames no cell. Any other replica may have missed the thaw, and
+    /// must not keep the sender from asking the rest.
+    pub(super) fn refusal_while_frozen(&self) -> KvError {
+        if self.is_followed() {
+            return KvError::RangeMismatch(RangeMismatch { ranges: Vec::new() });
+        }
+        self.not_leaseholder()
     }
 
     /// For how long the maintenance has seen the present freeze. `None`: the range is not frozen.

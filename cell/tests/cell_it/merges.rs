@@ -273,6 +273,24 @@ async fn a_range_whose_merge_nobody_leads_has_it_given_up_before_it_serves() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_replica_that_has_missed_the_thaw_sends_clients_on() {
+    let pair = Pair::new().await;
+    let freeze = Freeze { generation: pair.right.generation, frozen: Frozen::of(&pair.left) };
+    pair.order(BORDER, Order::Freeze(freeze)).await.unwrap();
+    let is_frozen = |store: u64| pair.cells.cell(store).replica(pair.right.id()).unwrap().is_frozen();
+    until("all replicas are frozen", 2, || (1..=3).all(is_frozen)).await;
+
+    // Clients still reach store 1, and a new one asks it first.
+    pair.cells.peers.set_hook(Some(Arc::new(|from: StoreId, to: StoreId| {
+        if matches!((from.0, to.0), (1, 2 | 3) | (2 | 3, 1)) { Verdict::Drop } else { Verdict::Deliver }
+    })));
+    until("the others have thawed", 60, || !(2..=3).any(is_frozen)).await;
+
+    assert_eq!(Client(pair.cells.distributor(78)).get(BORDER).await.as_deref(), Some("old"));
+    assert!(is_frozen(1));
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_store_that_has_missed_the_merge_gets_it_with_a_snapshot() {
     let pair = Pair::new().await;
     pair.merge_without_third().await;
