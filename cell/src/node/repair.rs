@@ -56,18 +56,22 @@ struct Held {
     is_witness: bool,
 }
 
-/// The ranges that were merged away, as a newer range that holds their first key shows.
+/// The ranges that were merged away, as a newer range that holds their first key shows. A replica that has stopped shows nothing,
+/// because its range goes on from another log, which may lack the merge.
 fn merged_away(held: &[Held]) -> BTreeSet<RangeId> {
-    let mut ranges: Vec<&RangeDescriptor> = held.iter().map(|held| &held.range).collect();
-    ranges.sort_by(|a, b| (&a.span.start, b.generation).cmp(&(&b.span.start, a.generation)));
+    let mut ranges: Vec<(&RangeDescriptor, bool)> =
+        held.iter().map(|held| (&held.range, held.has_stopped)).collect();
+    ranges.sort_by(|(a, _), (b, _)| (&a.span.start, b.generation).cmp(&(&b.span.start, a.generation)));
 
     let (mut gone, mut open) = (BTreeSet::new(), Vec::<&RangeDescriptor>::new());
-    for range in ranges {
+    for (range, has_stopped) in ranges {
         open.retain(|earlier| earlier.contains(&range.span.start));
         if open.iter().any(|other| other.id() != range.id() && other.generation > range.generation) {
             gone.insert(range.id());
         }
-        open.push(range);
+        if !has_stopped {
+            open.push(range);
+        }
     }
     gone
 }
@@ -338,6 +342,9 @@ mod tests {
 
         let missed_merge = [at(2, held(0, 1)), at(3, held(1, 3)), at(4, held(0, 3))];
         assert_eq!(merged_away(&missed_merge), BTreeSet::from([RangeId(1)]));
+
+        let stopped = Held { has_stopped: true, ..held(0, 3) };
+        assert!(merged_away(&[at(2, held(0, 1)), at(3, held(1, 3)), at(4, stopped)]).is_empty());
     }
 
     #[test]
