@@ -431,11 +431,13 @@ async fn ranges_of(db: &Db, id: DomicileId, first: Option<&RangeDescriptor>) -> 
 
 /// Leaves out the addressing rows that a merge has outdated. The row of the merged range comes after them.
 fn without_merged(rows: Vec<RangeDescriptor>) -> Vec<RangeDescriptor> {
+    // The name in an outline lies within the second range of its domicile, and says nothing of where its own range lies.
+    let has_keys = |range: &RangeDescriptor| kv::outline::named(&range.span.start).is_none();
     let mut ranges: Vec<RangeDescriptor> = Vec::with_capacity(rows.len());
     for row in rows {
         let is_outdated = |earlier: &mut RangeDescriptor| {
-            earlier.generation < row.generation
-                && (earlier.id() == row.id() || earlier.span.overlaps(&row.span))
+            let overlaps = earlier.span.overlaps(&row.span) && has_keys(earlier) && has_keys(&row);
+            earlier.generation < row.generation && (earlier.id() == row.id() || overlaps)
         };
         while ranges.pop_if(is_outdated).is_some() {}
         ranges.push(row);
@@ -502,6 +504,23 @@ mod tests {
 
         let half_published = vec![row(1, 2, "a", "c"), row(1, 1, "a", "z")];
         assert_eq!(without_merged(half_published.clone()), half_published);
+    }
+
+    #[test]
+    fn an_outline_outdates_no_other_range() {
+        let domicile = DomicileId(16);
+        let row = |range_id, start: kv::Key, end: kv::Key| {
+            let (generation, span) = (range_id, Span::new(start, end));
+            RangeDescriptor { range_id, generation, span, domicile_id: domicile.0, ..Default::default() }
+                .outline()
+        };
+        let table = key::index_span(domicile, 100, 1);
+        let rows = vec![
+            row(1, key::index_span(domicile, key::TABLE_META, 1).end, table.start.clone()),
+            row(2, table.start.clone(), key::next(&table.start)),
+        ];
+        assert!(rows[0].span.overlaps(&rows[1].span));
+        assert_eq!(without_merged(rows.clone()), rows);
     }
 
     #[test]
