@@ -238,6 +238,39 @@ async fn a_backup_passes_a_prepared_transaction_and_the_next_has_its_rows() {
     assert_eq!((next.kind.as_str(), next.rows), ("incremental", 1));
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn the_log_passes_large_new_indexes_without_a_copy_and_a_restore_builds_them() {
+    let (demo, folder) = (Demo::start(), tempfile::tempdir().unwrap());
+    let (admin, shop) = shop(&demo, folder.path()).await;
+    run(&shop, "create table wide (id int primary key, body text)").await;
+    let body = "(select string_agg(md5(i || '/' || j), '') from generate_series(1, 20) j)";
+    run(&shop, &format!("insert into wide select i, {body} from generate_series(1, 2000) i")).await;
+
+    run(&admin, "create backup schedule s for database shop into location vault with log_every = '1 s'")
+        .await;
+    let status = |test: &str| format!("select {test} from meridian_catalog.backup_status");
+    until(&admin, &status("last_full is not null"), "t").await;
+    let bytes = || data_files(folder.path()).iter().map(|path| path.metadata().unwrap().len()).sum::<u64>();
+    let full_bytes = bytes();
+
+    run(&shop, "create unique index wide_body on wide (body)").await;
+    run(&shop, "create index wide_upper on wide (upper(body)) where id > 10").await;
+    run(&shop, "update wide set body = 'changed' where id = 77; delete from wide where id = 78").await;
+    let moment = rows(&shop, "select clock_timestamp()").await;
+    until(&admin, &status(&format!("last_restorable > '{moment}' and error is null")), "t").await;
+    assert!(bytes() - full_bytes < full_bytes / 4, "{} after {full_bytes}", bytes());
+
+    job(&admin, "restore database shop from location vault with new_db_name = 'again'").await;
+    let again = session(&demo, 1, "again").await.0;
+    let checked = rows(&shop, "check table wide").await;
+    assert!(checked.contains("wide_body") && checked.contains("wide_upper"), "{checked}");
+    assert_eq!(rows(&again, "check table wide").await, checked);
+    refused(&again, "insert into wide values (0, 'changed')", "23505", "wide_body").await;
+
+    let verified = job(&admin, "verify backup database shop in location vault with level = 'restore'").await;
+    assert!(verified.detail.contains("equal to the database"), "{}", verified.detail);
+}
+
 /// From the headers of the data files.
 fn domiciles_in(folder: &Path) -> BTreeSet<Vec<u8>> {
     data_files(folder).into_iter().map(|path| std::fs::read(path).unwrap()[8..12].to_vec()).collect()

@@ -57,3 +57,24 @@ pub fn with_last_whole(error: &layers::Error, whole: Option<kv::Timestamp>) -> S
         None => format!("{error}; no earlier moment is whole without it"),
     }
 }
+
+/// What a module or an expression says about a row may name its values, and the row of a job lies in all regions.
+pub fn without_values(work: &str, table_id: u32, error: SqlError) -> SqlError {
+    if is_transient(&error) || is_collected(&error) || error.code().as_str().starts_with("XX") {
+        return error;
+    }
+    let text = format!("{work} of restored table {table_id} has failed with SQLSTATE {}", error.code());
+    SqlError::new(error.code(), text)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_failed_check_names_no_value() {
+        let said = |code| without_values("the check", 7, SqlError::new(code, "SECRET")).0.message;
+        assert!(!said(SqlState::INVALID_PARAMETER_VALUE).contains("SECRET"));
+        assert_eq!(said(SqlState::SERIALIZATION_FAILURE), "SECRET");
+    }
+}

@@ -205,6 +205,18 @@ impl History {
         all
     }
 
+    /// The spans of the secondary indexes, whose entries follow from the rows of the same domicile.
+    pub fn secondary_spans(&self) -> BTreeSet<Span> {
+        let mut spans = BTreeSet::new();
+        for (id, kind, _) in self.stages() {
+            let DescriptorKind::Table(table) = kind else { continue };
+            for index in table.indexes.iter().filter(|index| index.is_public()) {
+                spans.extend(index.domiciles().into_iter().map(|home| key::index_span(home, id, index.id)));
+            }
+        }
+        spans
+    }
+
     /// The last whole microsecond before the subject loses this name, or else the end of the window.
     pub fn last_moment_named(&self, name: &str) -> Timestamp {
         let is_named = |stage: &&Stage| matches!(stage.kind(), Some(DescriptorKind::Database(own)) if is_open(own) && own.name == name);
@@ -407,6 +419,7 @@ mod tests {
         );
         assert_eq!(life_of(&history, 1), Some(Life::unbroken(t(10), Timestamp::MAX)));
         assert_eq!(life_of(&history, 2), Some(Life::unbroken(t(30), t(60))));
+        assert_eq!(history.secondary_spans(), BTreeSet::from([key::index_span(HOME, TABLE, 2)]));
     }
 
     #[test]

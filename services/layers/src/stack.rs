@@ -92,6 +92,11 @@ impl Stack {
         Ok(cuts)
     }
 
+    /// Whether the layers lead to `at` for all of `span`. It reads nothing.
+    pub fn covers(&self, span: &Span, at: Timestamp) -> bool {
+        self.cuts(std::slice::from_ref(span), at, u64::MAX).is_ok()
+    }
+
     /// The first stretch of `span`, which is not empty.
     pub(crate) fn stretch(&self, span: &Span, at: Timestamp) -> Result<Stretch> {
         let (mut end, mut covering) = (&span.end, Vec::new());

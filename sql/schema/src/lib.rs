@@ -56,6 +56,7 @@ pub use editor::look_ahead;
 pub use estimate::rows_in as estimated_rows;
 pub use explain::is_explainable;
 pub use inspect::{Finding, Inspector, check_here, check_tables};
+pub use jobs::kinds::fill_index::fill_closed;
 pub use jobs::restoring::{Restoring, being_restored, dropped_meanwhile};
 pub use jobs::{JobService, Report, ServiceJobs, ServiceWorker};
 pub use lease::{

@@ -2,11 +2,11 @@
 //! names and counts leave the region.
 
 use super::stored::Stored;
+use super::write::split_at;
 use crate::context::Context;
-use crate::failure::{is_collected, is_transient};
+use crate::failure::without_values;
 use crate::order::{Answer, Check, Order, Part};
 use crate::transplant::Transplant;
-use catalog::Descriptor;
 use kv::reply::Row;
 use kv::{DomicileId, Span, Timestamp, key};
 use runtime::background::Class;
@@ -29,7 +29,7 @@ pub async fn check(cx: &Context, asked: &Check, report: &Report) -> SqlResult<An
         let mut answer = Answer::default();
         for id in &asked.table_ids {
             let findings = schema::check_here(&cx.db, *id, DomicileId(asked.domicile_id), asked.at).await;
-            let findings = findings.map_err(|error| without_values(*id, error))?;
+            let findings = findings.map_err(|error| without_values("the check", *id, error))?;
             report.advance(findings.first().map_or(0, |rows| rows.checked));
             for finding in findings {
                 let Finding { name, kind, missing, dangling, wrong, duplicate, violating, .. } = finding;
@@ -46,15 +46,6 @@ pub async fn check(cx: &Context, asked: &Check, report: &Report) -> SqlResult<An
     txn::history::keep(&cx.db, asked.at, Box::pin(checked)).await
 }
 
-/// What a module or an expression says about a row may name its values, and the row of a job lies in all regions.
-fn without_values(table_id: u32, error: SqlError) -> SqlError {
-    if is_transient(&error) || is_collected(&error) || error.code().as_str().starts_with("XX") {
-        return error;
-    }
-    let text = format!("the check of restored table {table_id} has failed with SQLSTATE {}", error.code());
-    SqlError::new(error.code(), text)
-}
-
 /// The originals are read by plain scans, so that no fault of the read of changes can hide on both sides.
 pub async fn compare(cx: &Context, order: &Order, part: &Part, report: &Report) -> SqlResult<Answer> {
     let old = DomicileId(part.domicile_id);
@@ -62,22 +53,36 @@ pub async fn compare(cx: &Context, order: &Order, part: &Part, report: &Report) 
         return Ok(Answer { is_collected: true, ..Default::default() });
     }
     let _turn = cx.turn_at(&order.site).await;
-    let transplant = Stored::open(cx, order, part.moment).await?.transplant(part).await?.1;
+    let stored = Stored::open(cx, order, part.moment).await?;
+    let transplant = stored.transplant(part).await?.1;
     let new = part
         .destination
         .domiciles
         .get(&old.0)
         .ok_or_else(|| SqlError::internal("a domicile without its new one"))?;
 
-    let originals = sums(cx, transplant.spans(old), part.moment, Some(transplant.clone()), report).await?;
     let tables = transplant.descriptors.iter().filter(|own| own.table().is_some());
-    let spans: Vec<Span> = tables.map(|own| key::table_span(DomicileId(*new), own.id)).collect();
+    let mut spans: Vec<Span> = tables.map(|own| key::table_span(DomicileId(*new), own.id)).collect();
+
+    // An index that the restore has built is checked against its rows already, and the original may encode the same values otherwise.
+    let (stack, mut copied) = (stored.stack(old).await?, Vec::new());
+    for span in transplant.spans(old) {
+        match transplant.secondary_index(&span).filter(|_| !stack.covers(&span, part.moment)) {
+            Some((table_id, index_id)) => {
+                let built = key::index_span(DomicileId(*new), table_id, index_id);
+                spans = [split_at(spans.clone(), &built.start).0, split_at(spans, &built.end).1].concat();
+            }
+            None => copied.push(span),
+        }
+    }
+
+    let originals = sums(cx, copied, part.moment, Some(transplant.clone()), report).await?;
     cx.db.clock().reach(part.at).await;
     let restored = sums(cx, spans, part.at, None, report).await?;
 
     let ids: BTreeSet<u32> = originals.keys().chain(restored.keys()).copied().collect();
     let problem = |id: u32| {
-        let table = transplant.descriptors.iter().find(|own| own.id == id).and_then(Descriptor::table);
+        let table = transplant.table(id);
         let [before, after] =
             [&originals, &restored].map(|sums| sums.get(&id).map_or(0, |(count, _)| *count));
         let name = table.map_or("", |table| table.name.as_str());
@@ -136,17 +141,4 @@ fn add(mut sums: Sums, rows: Vec<Row>, transplant: Option<&Transplant>) -> SqlRe
         runtime::background::step();
     }
     Ok(sums)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use tables::error::SqlState;
-
-    #[test]
-    fn a_failed_check_names_no_value() {
-        let said = |code| without_values(7, SqlError::new(code, "SECRET")).0.message;
-        assert!(!said(SqlState::INVALID_PARAMETER_VALUE).contains("SECRET"));
-        assert_eq!(said(SqlState::SERIALIZATION_FAILURE), "SECRET");
-    }
 }

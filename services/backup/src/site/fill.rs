@@ -3,11 +3,12 @@
 //! ```text
 //! layers -> merged to the moment -> new ids -> sorted blocks -> ingested, some at a time
 //! ```
+//! Secondary indexes that the layers lack are built from the restored rows afterwards.
 
 use super::stored::Stored;
 use super::write::split_at;
 use crate::context::Context;
-use crate::failure::of_bucket;
+use crate::failure::{of_bucket, without_values};
 use crate::history::counters_span;
 use crate::moment::SECOND_NS;
 use crate::order::{Answer, Order, Part};
@@ -16,8 +17,9 @@ use crate::transplant::Transplant;
 use catalog::{Descriptor, DescriptorKind, SequenceDescriptor, reserved};
 use kv::draw::Series;
 use kv::request::Ingest;
-use kv::{Bytes, DomicileId, Key, Timestamp, key};
+use kv::{Bytes, DomicileId, Key, Span, Timestamp, key};
 use layers::{Rows, Stack};
+use planner::TableRef;
 use runtime::background::Class;
 use schema::Report;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -95,14 +97,71 @@ struct Position {
     next: Key,
     #[prost(uint64, tag = "2")]
     rows: u64,
+    /// The old spans of the indexes that are built from the rows.
+    #[prost(message, repeated, tag = "3")]
+    absent: Vec<Span>,
+    /// The new tables for which that is done.
+    #[prost(uint32, repeated, tag = "4")]
+    built: Vec<u32>,
 }
 
 impl Filling<'_> {
     /// Returns their number.
     async fn rows(&self, report: &Report) -> SqlResult<u64> {
-        let (db, position_key) = (&self.cx.db, records::position_key(self.new, self.part.job_id));
-        let mut position: Position = records::get(db, position_key.clone()).await?.unwrap_or_default();
-        let spans = self.transplant.spans(self.old);
+        let mut position: Position =
+            records::get(&self.cx.db, self.position_key()).await?.unwrap_or_default();
+
+        // The bucket may have got a copy of an index since an earlier attempt has passed it by.
+        let is_absent = |span: &Span| {
+            position.absent.contains(span)
+                || (!self.stack.covers(span, self.part.moment)
+                    && self.transplant.secondary_index(span).is_some())
+        };
+        let (absent, spans): (Vec<Span>, Vec<Span>) =
+            self.transplant.spans(self.old).into_iter().partition(is_absent);
+        if absent != position.absent {
+            (position.absent, position.built) = (absent, Vec::new());
+        }
+
+        self.ingest(spans, &mut position, report).await?;
+        self.build_absent(&mut position, report).await?;
+        Ok(position.rows)
+    }
+
+    fn position_key(&self) -> Key {
+        records::position_key(self.new, self.part.job_id)
+    }
+
+    /// Replicas of GLOBAL rows that lack the last blocks may still serve the present. This write returns when that time has passed.
+    async fn keep(&self, position: &Position) -> SqlResult<()> {
+        self.cx.db.put(self.position_key(), prost::Message::encode_to_vec(position)).await?;
+        Ok(())
+    }
+
+    async fn build_absent(&self, position: &mut Position, report: &Report) -> SqlResult<()> {
+        let mut indexes = BTreeMap::<u32, Vec<u32>>::new();
+        for (table_id, index_id) in
+            position.absent.iter().filter_map(|span| self.transplant.secondary_index(span))
+        {
+            indexes.entry(table_id).or_default().push(index_id);
+        }
+        indexes.retain(|table_id, _| !position.built.contains(table_id));
+
+        for (id, index_ids) in indexes {
+            let descriptor = self.transplant.table(id).expect("the table of a restored index is restored");
+            let table = TableRef { id, version: 0, descriptor: Arc::new(descriptor.clone()) };
+            let built = schema::fill_closed(&self.cx.db, &table, &index_ids, self.new, report).await;
+            built.map_err(|error| without_values("the build of an index", id, error))?;
+
+            position.built.push(id);
+            self.keep(position).await?;
+        }
+        Ok(())
+    }
+
+    /// Ingests what the layers have of `spans`, from the position on.
+    async fn ingest(&self, spans: Vec<Span>, position: &mut Position, report: &Report) -> SqlResult<()> {
+        let db = &self.cx.db;
         let mut cuts =
             VecDeque::from(self.stack.cuts(&spans, self.part.moment, RANGE_BYTES).map_err(of_bucket)?);
         if cuts.len() + 1 < RANGES_MIN {
@@ -131,17 +190,16 @@ impl Filling<'_> {
             while writing.len() >= writing_max {
                 let Some((written, end, count)) = writing.pop_front() else { break };
                 written.await.map_err(SqlError::internal)??;
-                position = Position { next: end, rows: position.rows + count };
+                (position.next, position.rows) = (end, position.rows + count);
                 report.advance(count);
             }
 
-            // Replicas of GLOBAL rows that lack the blocks may still serve the present. The last write returns when that time has passed.
             if is_last || kept.elapsed() >= KEEP_POSITION_EVERY {
-                db.put(position_key.clone(), prost::Message::encode_to_vec(&position)).await?;
+                self.keep(position).await?;
                 kept = Instant::now();
             }
             if is_last {
-                return Ok(position.rows);
+                return Ok(());
             }
         }
     }
@@ -163,9 +221,7 @@ impl Filling<'_> {
     async fn cut_before(&self, lot: &Lot) -> SqlResult<()> {
         let Some(first) = lot.blocks.first().map(|block| block.span.start.clone()) else { return Ok(()) };
         let table_id = key::split_prefix(&first).map_or(0, |(_, table_id, _, _)| table_id);
-        let table =
-            self.transplant.descriptors.iter().find(|own| own.id == table_id).and_then(Descriptor::table);
-        if table.is_some_and(|table| table.group().is_none()) {
+        if self.transplant.table(table_id).is_some_and(|table| table.group().is_none()) {
             schema::cuts::split_until(&self.cx.db, &BTreeSet::from([first]), Some(Timestamp::ZERO)).await?;
         }
         Ok(())

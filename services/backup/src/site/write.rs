@@ -2,6 +2,9 @@
 //!
 //! Sequences come last, and are read up to the present. A transaction may draw a value after the timestamp at which it commits, and a
 //! restored sequence must not hand that value out again.
+//!
+//! A small piece of the log leaves large new secondary indexes out, so that their copy does not hold it up. It does not follow their
+//! changes either: the gap in their layers is what tells a restore to build them from the rows.
 
 use crate::context::Context;
 use crate::failure::of_bucket;
@@ -28,6 +31,8 @@ use txn::{ChangesOptions, ChangesReader, ChangesSource, Hindered, ReaderOptions}
 
 const DOMICILES_AT_ONCE: usize = 8;
 const PAGE_BYTES: u64 = 2 << 20;
+/// Of new secondary indexes, a small piece of the log copies so much in each domicile.
+const NEW_INDEX_BYTES_MAX: usize = 1 << 20;
 /// How often a reader is asked what it waits for.
 const NOTE_EVERY: Duration = Duration::from_secs(1);
 /// A full backup that takes longer estimates how many rows it has.
@@ -75,7 +80,8 @@ pub async fn write(cx: &Context, order: &Order, step: &Step, report: &Report) ->
     }
     let spans: Vec<Span> = shares.iter().flat_map(|(_, lives)| lives.keys().cloned()).collect();
 
-    let writes: Vec<_> = shares.iter().map(|(domicile, lives)| writing.rows(*domicile, lives)).collect();
+    let writes: Vec<_> =
+        shares.iter().map(|(domicile, lives)| writing.rows(*domicile, lives, &history)).collect();
     let written =
         stream::iter(writes).buffer_unordered(DOMICILES_AT_ONCE).try_collect::<Vec<Vec<LayerRef>>>();
     let mut layers = tokio::select! {
@@ -129,10 +135,63 @@ impl Writing<'_> {
         history.lives_for(self.step.window).into_iter().filter(|(domicile, _)| is_own(domicile)).collect()
     }
 
-    async fn rows(&self, domicile: DomicileId, lives: &Lives) -> SqlResult<Vec<LayerRef>> {
+    async fn rows(&self, domicile: DomicileId, lives: &Lives, history: &History) -> SqlResult<Vec<LayerRef>> {
+        let mut lives = lives.clone();
+        if self.step.is_current {
+            let left_out = self.large_new_indexes(&lives, history).await?;
+            for span in left_out {
+                lives.remove(&span);
+            }
+        }
+
         let position_key =
             (self.step.kind() == Kind::Full).then(|| records::position_key(domicile, self.step.job_id));
-        self.spans(domicile, lives, self.step.window, position_key).await
+        self.spans(domicile, &lives, self.step.window, position_key).await
+    }
+
+    /// The secondary indexes that would begin with a copy, if together they exceed `NEW_INDEX_BYTES_MAX`. Otherwise none.
+    async fn large_new_indexes(&self, lives: &Lives, history: &History) -> SqlResult<Vec<Span>> {
+        let new: Vec<(&Span, &Life)> =
+            lives.iter().filter(|(_, life)| life.last_start() > self.step.window.from).collect();
+        if new.is_empty() {
+            return Ok(Vec::new());
+        }
+        let (secondary, mut copied) = (history.secondary_spans(), BTreeMap::<Timestamp, Vec<Span>>::new());
+        for (span, life) in new {
+            if secondary.contains(span) {
+                copied.entry(life.last_start()).or_default().push(span.clone());
+            }
+        }
+
+        let hindered = Hindered::default();
+        let are_large = tokio::select! {
+            biased;
+            are_large = self.are_large(&copied, &hindered) => are_large?,
+            never = self.show(&hindered, "") => match never {},
+        };
+        Ok(if are_large { copied.into_values().flatten().collect() } else { Vec::new() })
+    }
+
+    /// Reads each list of spans as of its time, until the bound is passed.
+    async fn are_large(
+        &self,
+        copied: &BTreeMap<Timestamp, Vec<Span>>,
+        hindered: &Hindered,
+    ) -> SqlResult<bool> {
+        let mut bytes = 0;
+        for (to, spans) in copied {
+            let read = Read { spans: spans.clone(), from: Timestamp::ZERO, to: *to };
+            let mut reader = self.reader(&read, spans.clone(), Window::copy(*to), hindered);
+            while let Some(page) = reader.next_page().await? {
+                for version in &page {
+                    bytes += version.key.len() + version.value.as_ref().map_or(0, |value| value.len());
+                }
+                if bytes > NEW_INDEX_BYTES_MAX {
+                    return Ok(true);
+                }
+            }
+        }
+        Ok(false)
     }
 
     /// The layers that cover spans in a window. A span that is new in it begins with a copy.
@@ -235,6 +294,8 @@ impl Writing<'_> {
         let turn = self.turn().await;
         let mut sink = Sink { writing: self, domicile, writer, position, position_key, turn };
         let hindered = Hindered::default();
+        let holds_log = self.step.is_current && window.is_copy();
+        let otherwise = if holds_log { "waits for the first copy of new or rewritten tables" } else { "" };
         let written = async {
             for read in reads {
                 sink.take(read, adjust, &hindered).await?;
@@ -244,7 +305,7 @@ impl Writing<'_> {
         tokio::select! {
             biased;
             written = written => written?,
-            never = self.show(&hindered) => match never {},
+            never = self.show(&hindered, otherwise) => match never {},
         }
 
         self.report.set_note(String::new());
@@ -268,18 +329,18 @@ impl Writing<'_> {
         ChangesReader::new(self.cx.db.clone(), spans, read.from, read.to, options)
     }
 
-    /// Keeps the report's note in step with what a reader waits for.
-    async fn show(&self, hindered: &Hindered) -> Infallible {
-        let mut shown = None;
+    /// Keeps the report's note in step with what a reader waits for. While it waits for nothing, the note is `otherwise`.
+    async fn show(&self, hindered: &Hindered, otherwise: &str) -> Infallible {
+        let mut is_shown = false;
         loop {
             sleep(NOTE_EVERY).await;
-            let hindrance = hindered.get();
-            if hindrance.is_some() || shown.is_some() {
-                self.report.set_note(
-                    hindrance.map(|hindrance| format!("waits for {hindrance}")).unwrap_or_default(),
-                );
+            let note = hindered
+                .get()
+                .map_or_else(|| otherwise.to_owned(), |hindrance| format!("waits for {hindrance}"));
+            if !note.is_empty() || is_shown {
+                is_shown = !note.is_empty();
+                self.report.set_note(note);
             }
-            shown = hindrance;
         }
     }
 

@@ -8,12 +8,12 @@ use super::settle;
 use super::values::Values;
 use super::walk::{Visitor, walk};
 use catalog::reserved::{FIRST_USER_ID, ROOT_ROLE_ID};
-use catalog::{Descriptor, DescriptorKind};
+use catalog::{Descriptor, DescriptorKind, TableDescriptor};
 use datum::TypeId;
 use datum::catalog_types::OBJECT_IDS_END;
 use datum::range_types::RANGE_IDS_END;
 use kv::key::INDEX_PREFIX_LEN;
-use kv::{Bytes, DomicileId, Key, Span};
+use kv::{Bytes, DomicileId, Key, Span, key};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tables::error::{SqlError, SqlResult, SqlState};
@@ -118,6 +118,19 @@ impl Transplant {
     pub fn spans(&self, domicile: DomicileId) -> Vec<Span> {
         let own = self.moves.keys().filter(|prefix| prefix.starts_with(&domicile.0.to_be_bytes()));
         own.map(|prefix| Span::prefix(prefix)).collect()
+    }
+
+    /// The restored table with this new id.
+    pub fn table(&self, id: u32) -> Option<&TableDescriptor> {
+        self.descriptors.iter().find(|own| own.id == id).and_then(Descriptor::table)
+    }
+
+    /// The new id of the table and the id of the index, if one of `spans` is that of a secondary index.
+    pub fn secondary_index(&self, span: &Span) -> Option<(u32, u32)> {
+        let (_, old_id, index_id, _) = key::split_prefix(&span.start).ok()?;
+        let table_id = self.new_id(old_id)?;
+        let is_secondary = self.table(table_id)?.indexes.iter().any(|index| index.id == index_id);
+        is_secondary.then_some((table_id, index_id))
     }
 
     /// An entry of an old index as it is to be stored. Entries keep their index and their region, but not always their order.

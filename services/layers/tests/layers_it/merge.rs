@@ -102,6 +102,7 @@ async fn cuts_lie_between_files_and_a_span_without_a_layer_is_a_gap() {
     assert!(cuts.len() >= 2 && cuts.is_sorted_by(|a, b| a < b), "{cuts:?}");
     let gap = Error::Gap { span: rows_between(400, 401), at: at(10) };
     assert_eq!(stack.cuts(&[rows_between(0, 401)], at(10), 2_000), Err(gap));
+    assert_eq!([400, 401].map(|end| stack.covers(&rows_between(0, end), at(10))), [true, false]);
 }
 
 #[tokio::test]

@@ -48,7 +48,7 @@ pub trait JobService: Send + Sync {
 /// How far the work on an order is. Clones share it.
 #[derive(Clone, Default)]
 pub struct Report {
-    meter: Meter,
+    pub(super) meter: Meter,
     note: Arc<Mutex<String>>,
 }
 

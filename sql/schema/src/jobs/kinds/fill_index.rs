@@ -11,10 +11,12 @@
 use crate::jobs::context::Context;
 use crate::jobs::everywhere::everywhere;
 use crate::jobs::kind::JobKind;
-use crate::jobs::pages::PageWork;
+use crate::jobs::pages::{PageWork, Pages, Reached};
 use crate::jobs::pass;
 use crate::jobs::pass::Part;
 use crate::jobs::runs::{Build, Encoded, Runs};
+use crate::jobs::service_worker::Report;
+use crate::jobs::stride::Stride;
 use crate::jobs::worker::Worker;
 use catalog::job::BuildIndex;
 use catalog::row::IndexCodec;
@@ -24,7 +26,7 @@ use futures::future::BoxFuture;
 use kv::block::Block;
 use kv::reply::{Contested, Row};
 use kv::request::Ingest;
-use kv::{Bytes, DomicileId, Key, Timestamp};
+use kv::{Bytes, DomicileId, Key, Span, Timestamp};
 use planner::TableRef;
 use prost::Message;
 use std::collections::BTreeMap;
@@ -35,10 +37,13 @@ use tables::compiled::span::Target as Wanted;
 use tables::compiled::stored::{contains_nulls, of_table};
 use tables::compiled::table::IndexEntry;
 use tables::error::{SqlError, SqlResult};
+use tokio::sync::watch;
 use txn::{Db, Transaction, TxnError, TxnOptions};
 
 /// Contested keys that one transaction settles.
 const SETTLED_TOGETHER: usize = 500;
+/// Rows in one page of `fill_closed`.
+const CLOSED_PAGE_ROWS: u64 = 5_000;
 
 /// Writes an entry for each stored row of one domicile: of the index, and of those that are to refer to it as the new primary one.
 ///
@@ -53,6 +58,41 @@ pub async fn fill_in(cx: &Context, part: &Part, fill: Fill) -> SqlResult<()> {
         fill.refuse_conflicts(cx, Some(part.domicile)).await?;
     }
     Ok(())
+}
+
+/// Fills indexes of a table that nobody writes, from the rows that it has in one domicile now. It may be repeated. Nothing here looks
+/// for equal keys in a unique index, so the caller checks the table afterwards.
+///
+/// # Errors
+/// A row has no entry, or the store fails.
+pub fn fill_closed<'a>(
+    db: &'a Db,
+    table: &'a TableRef,
+    index_ids: &'a [u32],
+    domicile: DomicileId,
+    report: &'a Report,
+) -> BoxFuture<'a, SqlResult<()>> {
+    Box::pin(async move {
+        let mut fill = Fill::of_indexes(table, index_ids)?;
+        for target in &mut fill.targets {
+            (target.unique, target.is_uncontested) = (false, true);
+        }
+
+        let Span { start, end } = kv::key::index_span(domicile, table.id, table.descriptor.primary.id);
+        let (reached, _) = watch::channel(Reached { next: start, rows: 0 });
+        let pages = Pages {
+            db,
+            client: None,
+            at: db.clock().now().to_timestamp(),
+            page_rows: CLOSED_PAGE_ROWS,
+            work: Runs::new(Arc::new(fill)),
+            stride: Stride::InRouter,
+            meter: &report.meter,
+            reached: &reached,
+            end,
+        };
+        txn::history::keep(db, pages.at, Box::pin(pages.run())).await
+    })
 }
 
 async fn hides_keys(cx: &Context, domicile: DomicileId) -> SqlResult<bool> {
