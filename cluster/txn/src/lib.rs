@@ -94,7 +94,7 @@ pub use observer::{Observed, Observer};
 pub use prepared::{MayHold, PREPARED_MAX, PrepareError, PreparedTxn, Progress, Verdict};
 pub use presence::Hold;
 pub use read::{ScanOptions, ScanPage, Values};
-pub use reads_count::{KeysRead, ReadsCount};
+pub use reads_count::{COLUMNAR_COPY, KeysRead, ReadsCount, ScannedFor};
 pub use runtime::beat;
 pub use sequence::Savepoint;
 pub use state::DatedRow;

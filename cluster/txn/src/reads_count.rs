@@ -12,14 +12,20 @@ use std::sync::{Arc, OnceLock};
 /// Keys by their table and index.
 pub type KeysRead = BTreeMap<(TableId, IndexId), u64>;
 
+/// Stands for the index in [`KeysRead`] where a table's columnar copy has answered.
+pub const COLUMNAR_COPY: IndexId = IndexId::MAX;
+
+/// Finds in the output of a program how many keys it was fed, and whether a columnar copy gave them. Only the program's sender knows
+/// the format.
+pub type ScannedFor = fn(&[u8]) -> (u64, bool);
+
 /// The index that each request of a batch addresses, if it is one of a user's table.
 type Addressed = Vec<Option<(TableId, IndexId)>>;
 
 #[derive(Default)]
 pub(crate) struct ReadsTally {
     keys: Mutex<KeysRead>,
-    /// Finds the number of keys that a program was fed in its output, whose format only the program's sender knows.
-    scanned_for: OnceLock<fn(&[u8]) -> u64>,
+    scanned_for: OnceLock<ScannedFor>,
 }
 
 impl ReadsTally {
@@ -31,21 +37,24 @@ impl ReadsTally {
         batch.iter().map(|request| index_of(&request.span().start)).collect()
     }
 
-    pub fn count_scanned_by(&self, scanned_for: fn(&[u8]) -> u64) {
+    pub fn count_scanned_by(&self, scanned_for: ScannedFor) {
         self.scanned_for.get_or_init(|| scanned_for);
     }
 
     pub fn note(&self, addressed: Addressed, reply: &BatchReply) {
         let keys_of = |reply: &Option<Reply>| match reply {
-            Some(Reply::Get(got)) => u64::from(got.value.is_some()),
+            Some(Reply::Get(got)) => (u64::from(got.value.is_some()), false),
             Some(Reply::Scan(page)) => match (page.output.as_deref(), self.scanned_for.get()) {
                 (Some(output), Some(scanned_for)) => scanned_for(output),
-                _ => page.rows.len() as u64,
+                _ => (page.rows.len() as u64, false),
             },
-            _ => 0,
+            _ => (0, false),
         };
         let answered = addressed.into_iter().zip(&reply.replies);
-        self.add(answered.filter_map(|(index, union)| Some((index?, keys_of(&union.reply)))));
+        self.add(answered.filter_map(|(index, union)| {
+            let ((table, index), (keys, is_from_copy)) = (index?, keys_of(&union.reply));
+            Some(((table, if is_from_copy { COLUMNAR_COPY } else { index }), keys))
+        }));
     }
 
     pub fn add(&self, read: impl Iterator<Item = ((TableId, IndexId), u64)>) {

@@ -6,7 +6,7 @@ use crate::{
     buffer::{Check, WriteKind},
     coordinator::Coordinator,
     read::Values,
-    reads_count::{KeysRead, ReadsCount},
+    reads_count::{KeysRead, ReadsCount, ScannedFor},
     view::{KeptValues, Owner, View},
     weak::{Basis, Isolation, KeptSnapshot},
 };
@@ -698,7 +698,7 @@ impl Transaction {
     }
 
     /// Tells a transaction that counts its reads how many keys lie behind the output of a program. The first call holds.
-    pub fn count_scanned_by(&self, scanned_for: fn(&[u8]) -> u64) {
+    pub fn count_scanned_by(&self, scanned_for: ScannedFor) {
         if let Some(tally) = self.inner.reads_tally.get() {
             tally.count_scanned_by(scanned_for);
         }

@@ -1,7 +1,7 @@
 //! What one run of a program has made, and its bytes.
 //!
 //! ```text
-//! entries that were scanned, rows that passed the filters (varints), then one of:
+//! entries that were scanned, rows that passed the filters (varints), 2 if a columnar copy gave them, then one of:
 //! 0, nothing or batches as an Arrow IPC stream
 //! 1, for each group: the number of its values (varint), and these
 //! ```
@@ -16,12 +16,15 @@ use datum::value_format::{self, put_varint, take_varint};
 
 const BATCHES: u8 = 0;
 const STATES: u8 = 1;
+/// Only a gateway that has asked for a copy gets it, so none of release 0.8 does.
+const FROM_COPY: u8 = 2;
 /// The least that the format allows, since most outputs are small.
 const ALIGNMENT: usize = 8;
 
 pub struct Output {
     pub(crate) scanned: u64,
     pub(crate) passed: u64,
+    pub(crate) is_from_copy: bool,
     pub(crate) body: Body,
 }
 
@@ -53,6 +56,7 @@ impl Output {
         let mut out = Vec::new();
         put_varint(&mut out, self.scanned);
         put_varint(&mut out, self.passed);
+        out.extend(self.is_from_copy.then_some(FROM_COPY));
         match &self.body {
             Body::Batches(batches) => {
                 out.push(BATCHES);
@@ -78,14 +82,17 @@ impl Output {
         }
     }
 
-    /// The entries that were scanned to make an encoded output. That of a program which has failed does not say.
-    pub fn scanned_for(mut bytes: &[u8]) -> u64 {
-        take_varint(&mut bytes).unwrap_or(0)
+    /// The entries that were scanned to make an encoded output, and whether a columnar copy gave them. That of a program which has
+    /// failed does not say.
+    pub fn scanned_for(mut bytes: &[u8]) -> (u64, bool) {
+        let scanned = take_varint(&mut bytes).unwrap_or(0);
+        (scanned, take_varint(&mut bytes).is_ok() && bytes.first() == Some(&FROM_COPY))
     }
 
     pub(crate) fn decode(mut bytes: &[u8]) -> Result<Output, ExecError> {
         let (scanned, passed) = (take_varint(&mut bytes)?, take_varint(&mut bytes)?);
-        let body = match bytes {
+        let is_from_copy = bytes.first() == Some(&FROM_COPY);
+        let body = match &bytes[usize::from(is_from_copy)..] {
             [BATCHES] => Body::Batches(Vec::new()),
             [BATCHES, stream @ ..] => {
                 Body::Batches(StreamReader::try_new(stream, None)?.collect::<Result<_, _>>()?)
@@ -95,7 +102,7 @@ impl Output {
                 return Err(ExecError::Internal("a cell has answered with an unknown kind of output".into()));
             }
         };
-        Ok(Output { scanned, passed, body })
+        Ok(Output { scanned, passed, is_from_copy, body })
     }
 }
 
@@ -127,12 +134,22 @@ mod tests {
 
     #[test]
     fn an_output_counts_as_the_rows_that_it_holds_and_not_as_those_that_passed() {
-        let rows_in = |body| Output::rows_in(&Output { scanned: 200, passed: 100, body }.encode().unwrap());
+        let rows_in = |body| Output::rows_in(&Output { scanned: 200, passed: 100, is_from_copy: false, body }.encode().unwrap());
         let column: ArrayRef = Arc::new(Int32Array::from(vec![1, 2, 3]));
         let batch = RecordBatch::try_from_iter([("n", column)]).unwrap();
 
         assert_eq!(rows_in(Body::Batches(vec![batch.clone(), batch])), 6);
         assert_eq!(rows_in(Body::States(vec![vec![Datum::Int4(1)], vec![Datum::Int4(2)]])), 2);
         assert_eq!(Output::rows_in(planner::wire::FAILED), 0);
+    }
+
+    #[test]
+    fn an_output_says_whether_a_copy_gave_it() {
+        for is_from_copy in [false, true] {
+            let body = Body::States(vec![vec![Datum::Int4(1)]]);
+            let bytes = Output { scanned: 200, passed: 2, is_from_copy, body }.encode().unwrap();
+            assert_eq!((Output::scanned_for(&bytes), Output::rows_in(&bytes)), ((200, is_from_copy), 1));
+        }
+        assert_eq!(Output::scanned_for(planner::wire::FAILED), (0, false));
     }
 }

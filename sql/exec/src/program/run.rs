@@ -253,7 +253,7 @@ impl Run {
             Sink::First(first) => Body::Batches(vec![first.finish()?]),
             Sink::Groups(groups) => Body::States(groups.into_states()?),
         };
-        Ok(Output { scanned: self.scanned, passed: self.passed, body })
+        Ok(Output { scanned: self.scanned, passed: self.passed, is_from_copy: false, body })
     }
 
     /// How many more rows may pass.

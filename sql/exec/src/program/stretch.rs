@@ -72,7 +72,7 @@ impl Prepared {
             }
             Part::Stored | Part::Both => fed,
         };
-        Ok((output, Taken { picks, output_bytes }))
+        Ok((Output { is_from_copy: true, ..output }, Taken { picks, output_bytes }))
     }
 
     /// Returns the output, the rows that it covers, and its size. A run that has enough is followed by another.

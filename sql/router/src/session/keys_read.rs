@@ -2,7 +2,7 @@
 
 use planner::explain::Value;
 use tables::SessionCatalog;
-use txn::KeysRead;
+use txn::{COLUMNAR_COPY, KeysRead};
 
 /// The rows that were read of each table and the entries of each of its other indexes, the largest number first.
 pub fn read(keys: &KeysRead, catalog: &SessionCatalog) -> Value {
@@ -12,6 +12,9 @@ pub fn read(keys: &KeysRead, catalog: &SessionCatalog) -> Value {
         let (rows, entries) = if count == 1 { ("row", "entry") } else { ("rows", "entries") };
         match (table, table.and_then(|table| table.index(index_id))) {
             (Some(table), _) if table.primary.id == index_id => format!("{count} {rows} of {}", table.name),
+            (Some(table), _) if index_id == COLUMNAR_COPY => {
+                format!("{count} {rows} of the columnar copy of {}", table.name)
+            }
             (_, Some(index)) => format!("{count} {entries} of {}", index.name),
             (_, None) => format!("{count} {entries} of index {index_id} of table {table_id}"),
         }
