@@ -163,4 +163,52 @@ impl FixedKeyPlace {
         let body = key.get(self.start..self.start + self.width)?;
         self.tags.iter().all(|at| key[*at] == datum::key::VALUE).then(|| datum::key::integer(body))
     }
+
+    /// As `read`, for keys that are `prefix` and one of `suffixes` each. `None`: some key has another shape.
+    pub fn read_all<'k>(&self, prefix: &[u8], suffixes: impl Iterator<Item = &'k [u8]>) -> Option<Vec<i64>> {
+        let (border, end) = (prefix.len(), self.start + self.width);
+        let (shared_tags, tags) = self.tags.split_at(self.tags.partition_point(|at| *at < border));
+        if shared_tags.iter().any(|at| prefix[*at] != datum::key::VALUE) {
+            return None;
+        }
+
+        // The bytes of a suffix add to the number that the prefix gives with zeros behind it.
+        let (mut body, shared) = ([0u8; 8], &prefix[self.start.min(border)..end.min(border)]);
+        body[..shared.len()].copy_from_slice(shared);
+        let least = datum::key::integer(&body[..self.width]);
+
+        let mut numbers = Vec::with_capacity(suffixes.size_hint().0);
+        for suffix in suffixes {
+            let own = suffix.get(self.start.saturating_sub(border)..end.saturating_sub(border))?;
+            if tags.iter().any(|at| suffix[*at - border] != datum::key::VALUE) {
+                return None;
+            }
+            let above = own.iter().fold(0u64, |high, byte| (high << 8) | u64::from(*byte));
+            numbers.push(least.wrapping_add_unsigned(above));
+        }
+        Some(numbers)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_number_reads_alike_wherever_its_key_is_parted() {
+        let place = FixedKeyPlace { tags: vec![0, 5], start: 6, width: 8 };
+        for number in [i64::MIN, -300, -1, 0, 70_000, i64::MAX] {
+            let mut key = Vec::new();
+            datum::key::encode(&mut key, TypeId::INT4, &Datum::Int4(7));
+            datum::key::encode(&mut key, TypeId::INT8, &Datum::Int8(number));
+            key.push(9);
+            let mut other = key.clone();
+            other[5] ^= 0x80;
+
+            for border in 0..=key.len() {
+                let read = |key: &[u8]| place.read_all(&key[..border], std::iter::once(&key[border..]));
+                assert_eq!((read(&key), read(&other)), (Some(vec![number]), None), "{number} at {border}");
+            }
+        }
+    }
 }

@@ -65,6 +65,11 @@ impl Decoder {
         self.places.get(fetched)?.slot.map(|slot| self.value_ids[slot])
     }
 
+    /// Where keys have a fetched column, if it is a whole number that only they have.
+    pub fn key_place(&self, fetched: usize) -> Option<&FixedKeyPlace> {
+        self.places[fetched].in_key.as_ref()
+    }
+
     /// See `IndexCodec::is_plain`.
     pub fn is_plain(&self, fetched: usize) -> bool {
         self.codec.is_plain(self.places[fetched].position)

@@ -1,19 +1,20 @@
 //! Runs a program over a stretch of a columnar copy: the rows of a segment, with those that have changed in their places.
 //!
 //! A column comes straight from the segment if its shape suits its type. Any other goes through the decoder of rows, so that enums,
-//! missing values and columns of the key read as they do there.
+//! missing values and the key's texts read as they do there.
 
 use super::block::{Block, Decoder};
 use super::columns::Columns;
 use super::output::Output;
 use super::run::{Prepared, Run};
 use super::skip::Bounds;
+use crate::column::Form;
 use crate::lean::{self, Coded};
 use crate::segment::Column;
 use crate::vector::all_rows;
 use crate::{ExecError, column};
 use arrow::array::{
-    Array, ArrayRef, AsArray, Decimal64Array, DictionaryArray, StringArray, UInt16Array, UInt32Array,
+    Array, ArrayRef, AsArray, Decimal64Array, DictionaryArray, Int16Array, Int32Array, Int64Array, StringArray, UInt16Array, UInt32Array,
 };
 use arrow::compute::{concat, take};
 use arrow::datatypes::DataType;
@@ -143,6 +144,10 @@ impl<'a> Reader<'a> {
 
     /// A column for all rows of the segment.
     fn stored(&self, fetched: usize) -> Result<ArrayRef, ExecError> {
+        if let Some(column) = self.numbers_of_keys(fetched)? {
+            return Ok(column);
+        }
+
         let (decoder, segment) = (self.decoder, self.stretch.segment);
         let (ty, rows) = (decoder.types[fetched].id, segment.rows());
         let bytes =
@@ -178,6 +183,22 @@ impl<'a> Reader<'a> {
             None => &[][..],
         };
         decoder.column(fetched, &values, key_of, &all_rows(rows))
+    }
+
+    /// `None`: the column is no whole number at one place of every key.
+    fn numbers_of_keys(&self, fetched: usize) -> Result<Option<ArrayRef>, ExecError> {
+        let Some(place) = self.decoder.key_place(fetched) else { return Ok(None) };
+        let keys = self.stretch.segment.keys().map_err(unreadable)?;
+        let suffixes = (0..keys.count()).map(|row| keys.suffix(row));
+        let Some(numbers) = place.read_all(keys.prefix(), suffixes) else { return Ok(None) };
+
+        let array: ArrayRef = match column::form(self.decoder.types[fetched].id) {
+            Form::Int2 => Arc::new(Int16Array::from_iter_values(numbers.iter().map(|n| *n as i16))),
+            Form::Int4 | Form::Date => Arc::new(Int32Array::from_iter_values(numbers.iter().map(|n| *n as i32))),
+            Form::Int8 | Form::Timestamp | Form::Timestamptz => Arc::new(Int64Array::from(numbers)),
+            _ => return Ok(None),
+        };
+        Ok(Some(array))
     }
 
     fn keys(&self) -> Result<&(Vec<u8>, Vec<usize>), ExecError> {
