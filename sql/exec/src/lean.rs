@@ -5,7 +5,8 @@
 //! numeric        Decimal64(18, scale): the digits of values that all have this scale
 //! ```
 
-use arrow::array::{Array, ArrayRef, AsArray, BinaryBuilder, StringArray, StringBuilder, UInt16Array};
+use arrow::array::{Array, ArrayRef, AsArray, BinaryArray, StringArray, StringBuilder, UInt16Array};
+use arrow::buffer::OffsetBuffer;
 use arrow::datatypes::{DataType, Decimal64Type, UInt16Type};
 use datum::numeric::Small;
 use datum::value_format;
@@ -82,14 +83,16 @@ pub(crate) fn plain(column: &ArrayRef) -> ArrayRef {
     }
 
     let Some(scaled) = Scaled::of(column.as_ref()) else { return column.clone() };
-    let (mut encoded, mut bytes, nulls) =
-        (BinaryBuilder::with_capacity(rows, rows * 6), Vec::new(), column.nulls());
+    let (mut bytes, mut offsets) = (Vec::<u8>::with_capacity(rows * 6), Vec::<i32>::with_capacity(rows + 1));
+    let nulls = column.nulls();
+    offsets.push(0);
     for row in 0..rows {
-        bytes.clear();
-        value_format::encode_small_numeric(&mut bytes, scaled.small(row));
-        encoded.append_option(nulls.is_none_or(|nulls| nulls.is_valid(row)).then_some(&bytes));
+        if nulls.is_none_or(|nulls| nulls.is_valid(row)) {
+            value_format::encode_small_numeric(&mut bytes, scaled.small(row));
+        }
+        offsets.push(bytes.len() as i32);
     }
-    Arc::new(encoded.finish())
+    Arc::new(BinaryArray::new(OffsetBuffer::new(offsets.into()), bytes.into(), nulls.cloned()))
 }
 
 /// A lean form of a column, if it has one, whatever that saves.

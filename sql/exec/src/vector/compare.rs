@@ -71,6 +71,10 @@ impl Comparison {
                 self.test(&micros(*left, a), &micros(*right, b), |a, b| a.cmp(&b))
             }
             (Order::Float, Values::Float(_, a), Values::Float(_, b)) => self.test(a, b, compare_f64),
+            // As in `quantity < 24`. The values of a column mostly have one scale.
+            (Order::Numeric, Values::Numeric(a), Values::Numeric(b)) if b.len() == 1 && !a.is_empty() => {
+                self.test(a, &[at_scale(b[0], a[0].scale)], Small::compare)
+            }
             (Order::Numeric, Values::Numeric(a), Values::Numeric(b)) => self.test(a, b, Small::compare),
             (Order::Text, ..) => self.test_texts(&left.texts()?, &right.texts()?),
             (Order::Bpchar, ..) => {
@@ -95,6 +99,12 @@ impl Comparison {
         }
         zip((a, b), None, |a, b| Some((self.accepted >> (a.cmp(b) as i8 + 1)) & 1 == 1))
     }
+}
+
+/// The same value at this scale, or else as it is.
+fn at_scale(small: Small, scale: u8) -> Small {
+    let digits = small.digits_at(scale).and_then(|digits| i64::try_from(digits).ok());
+    digits.map_or(small, |digits| Small { digits, scale })
 }
 
 /// Dates or timestamps in a width that holds both, with the infinities at its ends.
