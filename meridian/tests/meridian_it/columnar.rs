@@ -81,7 +81,9 @@ async fn a_copy_follows_its_table_through_regions_partitions_and_changes() {
         assert_read_from_copies(&demo, client, table).await;
     }
 
-    for (store, read) in [("rows", "600 rows of plain"), ("columns", "600 rows of the columnar copy of plain")] {
+    for (store, read) in
+        [("rows", "600 rows of plain"), ("columns", "600 rows of the columnar copy of plain")]
+    {
         run(client, &format!("set meridian.read_from = '{store}'")).await;
         let plan = rows(client, "explain analyze select sum(amount) from plain").await;
         assert!(plan.contains(read), "{plan}");

@@ -134,7 +134,11 @@ mod tests {
 
     #[test]
     fn an_output_counts_as_the_rows_that_it_holds_and_not_as_those_that_passed() {
-        let rows_in = |body| Output::rows_in(&Output { scanned: 200, passed: 100, is_from_copy: false, body }.encode().unwrap());
+        let rows_in = |body| {
+            Output::rows_in(
+                &Output { scanned: 200, passed: 100, is_from_copy: false, body }.encode().unwrap(),
+            )
+        };
         let column: ArrayRef = Arc::new(Int32Array::from(vec![1, 2, 3]));
         let batch = RecordBatch::try_from_iter([("n", column)]).unwrap();
 

@@ -14,7 +14,8 @@ use crate::segment::Column;
 use crate::vector::all_rows;
 use crate::{ExecError, column};
 use arrow::array::{
-    Array, ArrayRef, AsArray, Decimal64Array, DictionaryArray, Int16Array, Int32Array, Int64Array, StringArray, UInt16Array, UInt32Array,
+    Array, ArrayRef, AsArray, Decimal64Array, DictionaryArray, Int16Array, Int32Array, Int64Array,
+    StringArray, UInt16Array, UInt32Array,
 };
 use arrow::compute::{concat, take};
 use arrow::datatypes::DataType;
@@ -194,7 +195,9 @@ impl<'a> Reader<'a> {
 
         let array: ArrayRef = match column::form(self.decoder.types[fetched].id) {
             Form::Int2 => Arc::new(Int16Array::from_iter_values(numbers.iter().map(|n| *n as i16))),
-            Form::Int4 | Form::Date => Arc::new(Int32Array::from_iter_values(numbers.iter().map(|n| *n as i32))),
+            Form::Int4 | Form::Date => {
+                Arc::new(Int32Array::from_iter_values(numbers.iter().map(|n| *n as i32)))
+            }
             Form::Int8 | Form::Timestamp | Form::Timestamptz => Arc::new(Int64Array::from(numbers)),
             _ => return Ok(None),
         };

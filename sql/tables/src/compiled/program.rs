@@ -79,12 +79,14 @@ pub fn read(scan: &Scan, env: Env<'_>, order: Order, txn: &Transaction) -> SqlRe
         ));
     };
 
+    let prefers_columns = scan.store == Store::Columns;
     let rows_max = match order.demand {
         Demand::All => u64::MAX,
+        // Each small answer would decode the columns of a whole segment.
+        Demand::Unknown if prefers_columns && scan.first_rows.is_none() => u64::MAX,
         Demand::AtMost(rows) if scan.filter.is_none() => rows.max(1),
         Demand::AtMost(_) | Demand::Unknown => scan.first_rows.unwrap_or(ROWS_FIRST),
     };
-    let prefers_columns = scan.store == Store::Columns;
     let values = Values::Program(columns, Program { version: wire::VERSION, code, prefers_columns });
     let reader = Reader { txn: txn.clone(), values, reverse: scan.reverse, rows_max, spans: VecDeque::new() };
 
