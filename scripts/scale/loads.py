@@ -27,14 +27,14 @@ class Statement:
     """One statement on a random row."""
 
     text: str
+    rows: int = ROWS
 
     def prepare(self, cluster: Cluster) -> None:
         cluster.ask("create table items (id bigint primary key, v bigint not null, filler text)")
-        for first in range(1, ROWS, ROWS_AT_ONCE):
-            cluster.ask(
-                f"insert into items select i, 0, repeat('x', 84) from generate_series({first}, {first + ROWS_AT_ONCE - 1}) i"
-            )
-        (cluster.directory / "statement.sql").write_text(f"\\set id random(1, {ROWS})\n{self.text}\n")
+        for first in range(1, self.rows + 1, ROWS_AT_ONCE):
+            last = min(first + ROWS_AT_ONCE - 1, self.rows)
+            cluster.ask(f"insert into items select i, 0, repeat('x', 84) from generate_series({first}, {last}) i")
+        (cluster.directory / "statement.sql").write_text(f"\\set id random(1, {self.rows})\n{self.text}\n")
 
     def begin(self, cluster: Cluster, urls: list[str], seconds: int) -> list[subprocess.Popen[str]]:
         script = str(cluster.directory / "statement.sql")

@@ -20,10 +20,7 @@ from limited import Cluster, running
 
 CELLS = 3
 LEVEL_MIN = 0.8
-SETTLE_S = 60
 CROWD = 150
-TIMEOUT_MS = 100
-COPIED_ROWS = 500_000
 # Longer than any of the background work.
 READ_S_MAX = 3_600
 
@@ -51,12 +48,12 @@ def pgbench(cluster: Cluster, url: str, *options: str) -> subprocess.Popen[str]:
     return subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
 
 
-def prepare(cluster: Cluster, text: str, percent: int) -> float:
+def prepare(cluster: Cluster, text: str, options: argparse.Namespace) -> float:
     """Fills and limits the cluster, lets it settle, and returns its rate."""
-    load = loads.Statement(text)
+    load = loads.Statement(text, options.rows)
     load.prepare(cluster)
-    cluster.limit(percent)
-    return load.rate(cluster, SETTLE_S)
+    cluster.limit(options.percent)
+    return load.rate(cluster, options.settle)
 
 
 def level(options: argparse.Namespace) -> bool:
@@ -64,7 +61,7 @@ def level(options: argparse.Namespace) -> bool:
     holds = True
     for name, text in [("read", loads.READ), ("update", loads.UPDATE)]:
         with running(CELLS) as cluster:
-            prepare(cluster, text, options.percent)
+            prepare(cluster, text, options)
             best = 0.0
             for clients in options.clients:
                 lost_before, waits_before = leases_lost(), metric("meridian_admission_waits_total")
@@ -80,13 +77,13 @@ def level(options: argparse.Namespace) -> bool:
 
 def timeouts(options: argparse.Namespace) -> bool:
     with running(CELLS) as cluster, ExitStack() as crowd:
-        prepare(cluster, loads.UPDATE, options.percent)
+        prepare(cluster, loads.UPDATE, options)
         before = int(cluster.ask("select sum(v) from items")[0][0])
         logs = [cluster.directory / f"client{number}.out" for number in range(CROWD)]
         for log in logs:
-            ids = (random.randint(1, loads.ROWS) for _ in range(options.seconds * 200))
+            ids = (random.randint(1, options.rows) for _ in range(options.seconds * 200))
             statements = "".join(loads.UPDATE.replace(":id", str(row)) + "\n" for row in ids)
-            log.with_suffix(".sql").write_text(f"set statement_timeout = {TIMEOUT_MS};\n{statements}")
+            log.with_suffix(".sql").write_text(f"set statement_timeout = {options.timeout_ms};\n{statements}")
 
         for log in logs:
             command = ["psql", "-X", "-v", "VERBOSITY=verbose", "-f", str(log.with_suffix(".sql")), cluster.urls[0]]
@@ -99,10 +96,10 @@ def timeouts(options: argparse.Namespace) -> bool:
 
         said = "".join(log.read_text() for log in logs)
         served, cancelled, unknown = said.count("UPDATE 1"), said.count("ERROR:  57014"), said.count("ERROR:  40003")
-        refused = said.count("is overloaded") + said.count("is too busy")
+        refused = said.count("is overloaded")
         written = int(cluster.ask("select sum(v) from items")[0][0]) - before
 
-    print(f"{CROWD} clients with {TIMEOUT_MS} ms: {served} served; {cancelled} cancelled, {refused} of them at once")
+    print(f"{CROWD} clients with {options.timeout_ms} ms: {served} served; {cancelled} cancelled, {refused} of them at once")
     print(f"{waiting} were seen waiting; {written} updates have happened, and the outcome of {unknown} was unknown")
     # Each client was ended with one statement under way.
     return served <= written <= served + unknown + CROWD
@@ -135,14 +132,14 @@ def reads_beside(cluster: Cluster, rate: float, sql: str) -> tuple[float, float]
 def beside(options: argparse.Namespace) -> bool:
     with running(CELLS) as cluster:
         # Half of what the clients of one cell get while all cells are full.
-        rate = prepare(cluster, loads.READ, options.percent) / CELLS / 2
+        rate = prepare(cluster, loads.READ, options) / CELLS / 2
         cluster.ask("create table copied (id bigint primary key)")
         cluster.ask(f"create backup location bench at 'file://{cluster.directory}/backups'")
         works = {
             "nothing": f"select pg_sleep({options.seconds})",
             "index build": "create index on items (filler, v)",
             "backup": "backup database app into location bench",
-            "COPY": f"\\copy copied from program 'seq {COPIED_ROWS}'",
+            "COPY": f"\\copy copied from program 'seq {options.rows}'",
         }
 
         print(f"{rate:.0f} point reads a second\n{'beside':12} {'seconds':>8} {'p99, ms':>8}")
@@ -159,6 +156,9 @@ def main() -> None:
     parser.add_argument("--percent", type=int, default=30, help="of a core, for each cell")
     parser.add_argument("--clients", type=int, nargs="+", default=[2, 8, 32, 128, 256], help="at each cell, ascending")
     parser.add_argument("--seconds", type=int, default=30, help="of each measurement")
+    parser.add_argument("--settle", type=int, default=60, help="seconds of load before a cluster is measured")
+    parser.add_argument("--rows", type=int, default=loads.ROWS, help="of the table, and of the COPY")
+    parser.add_argument("--timeout-ms", type=int, default=100, help="the statement_timeout of the crowd")
     options = parser.parse_args()
 
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
