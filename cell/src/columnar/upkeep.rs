@@ -230,8 +230,9 @@ impl Copies {
     fn is_outdated(&self, segment: &Segment, outlook: Outlook) -> bool {
         let (limits, origin, versions) = (self.config.limits, segment.file.origin(), segment.delta_len());
         let versions_max = (segment.file.rows() / DELTA_DIVISOR).max(limits.segment_rows / DELTA_MIN_DIVISOR);
-        // A deleted row leaves the file no later than it leaves the store, and a restart can still fetch the delta.
-        let is_old = origin.at.add_ns(outlook.history_ns / 4) < segment.through;
+        // A deleted row leaves the file no later than it leaves the store, and a restart can still fetch the delta. `through` stands
+        // still once nothing is written, so it cannot tell the age.
+        let is_old = origin.at.add_ns(outlook.history_ns / 4) < outlook.now;
 
         segment.span != origin.span
             || versions > versions_max

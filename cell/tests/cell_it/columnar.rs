@@ -1,6 +1,6 @@
 //! A columnar copy gives the answer of the rows, whatever happens to the rows, to the range and to its files.
 
-use crate::columnar_toy::{ROWS, Toy, both_ways, by_program, table, value};
+use crate::columnar_toy::{HISTORY, ROWS, Toy, both_ways, by_program, table, value};
 use crate::raft_cluster::{key, until};
 use crate::wishes::range_of;
 use cell::{
@@ -247,6 +247,17 @@ async fn a_disk_that_fills_up_loses_the_copy_and_no_write() {
 
     disk.set_free_bytes(u64::MAX);
     toy.until_read_from_columns().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_deleted_row_leaves_the_files_although_nothing_is_written_any_more() {
+    let toy = Toy::new(2).await;
+    let txn = toy.db.begin(Default::default());
+    txn.delete(key(2)).await.unwrap();
+    txn.commit().await.unwrap();
+
+    sleep(HISTORY / 4).await;
+    toy.until_reported("without the row", |report| report.rows == ROWS - 1).await;
 }
 
 #[tokio::test(start_paused = true)]

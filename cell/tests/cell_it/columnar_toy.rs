@@ -30,6 +30,8 @@ use txn::{Db, DbOptions, ScanOptions, Transaction, TxnError, Values};
 
 /// The rows at first have the even keys below twice this.
 pub const ROWS: u64 = 100;
+/// For how long the cells keep old versions.
+pub const HISTORY: Duration = Duration::from_secs(600);
 const COLUMN: u32 = 1;
 const VALUE_BYTES: usize = 8;
 /// A row of this value ends its stretch, as a large output would.
@@ -174,6 +176,7 @@ impl Toy {
             config.programs = Some(Arc::new(Listing(Vec::new())));
             config.program_limits.turns_max = 3;
             config.merge_after = Duration::ZERO;
+            config.collect_after = HISTORY;
         })
         .await;
 
