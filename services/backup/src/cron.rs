@@ -1,6 +1,7 @@
 //! When something is due: cron's five fields in UTC, or a fixed interval. Also lengths of time as options give them.
 
 use crate::moment::{DAY_S, HOUR_S, MINUTE_S, SECOND_NS};
+use datum::datetime::{civil_from_days, days_from_civil};
 use kv::Timestamp;
 
 /// The longest time between two leap days. A text that is not due within it never is.
@@ -82,7 +83,8 @@ impl Fields {
 
     /// `day` counts from 1970-01-01, a Thursday.
     fn has_day(&self, day: u64) -> bool {
-        let (month, of_month) = month_and_day(day);
+        let (_, month, of_month) = civil_from_days(days_from_civil(1970, 1, 1) + day as i64);
+        let (month, of_month) = (month as u64, of_month as u64);
         let (by_month, by_week) = (has(self.days, of_month), has(self.weekdays, (day + 4) % 7));
         has(self.months, month)
             && if self.takes_either_day { by_month || by_week } else { by_month && by_week }
@@ -91,15 +93,6 @@ impl Fields {
 
 fn has(bits: u64, value: u64) -> bool {
     (bits >> value) & 1 == 1
-}
-
-/// Source: Hinnant, chrono-Compatible Low-Level Date Algorithms, `civil_from_days`.
-fn month_and_day(day: u64) -> (u64, u64) {
-    let of_era = (day + 719_468) % 146_097;
-    let year = (of_era - of_era / 1_460 + of_era / 36_524 - of_era / 146_096) / 365;
-    let of_year = of_era - (365 * year + year / 4 - year / 100);
-    let from_march = (5 * of_year + 2) / 153;
-    ((from_march + 2) % 12 + 1, of_year - (153 * from_march + 2) / 5 + 1)
 }
 
 /// A field with numbers for its names, of which the first stands for `least`.
