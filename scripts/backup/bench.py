@@ -101,7 +101,6 @@ class Bench:
         dump_s = self.measure(f"pg_dump --jobs 2 of {server}", dumps, dump)
         execute(url, f"create database {copy}")
         restore_s = self.measure(f"pg_restore --jobs 2 into {server}", restores)
-        execute(url, f"drop database {copy}")
         shutil.rmtree(dump)
         return dump_s, restore_s
 
@@ -119,7 +118,6 @@ class Bench:
             query = f"select count(*), sum(customer), sum(length(body)) from t{table}"
             if self.cluster.ask(query, f"{database}_restored") != self.cluster.ask(query, database):
                 raise SystemExit(f"the restored t{table} differs")
-        execute(self.meridian, f"drop database {database}_restored")
 
         for percent in CHANGED_PERCENTS:
             changes = (f"update t{table} set at = now() where id % 100 < {percent}" for table in range(TABLES))
@@ -132,7 +130,11 @@ class Bench:
             print(
                 f"  BACKUP takes {backup_s / dump_s:.2f} of that dump's time, and RESTORE {restore_s / load_s:.2f} of that restore's"
             )
-            execute(url, f"drop database {database}")
+
+        # Last, because the cells erase a dropped database in the background.
+        execute(self.meridian, f"drop database {database}_restored")
+        for url in self.options.postgres, self.meridian:
+            execute(url, f"drop database {database}", f"drop database {database}_dumped")
 
     def log(self) -> None:
         """Rounds with and without the log take turns."""
