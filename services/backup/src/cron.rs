@@ -1,7 +1,7 @@
 //! When something is due: cron's five fields in UTC, or a fixed interval. Also lengths of time as options give them.
 
 use crate::moment::{DAY_S, HOUR_S, MINUTE_S, SECOND_NS};
-use datum::datetime::{civil_from_days, days_from_civil};
+use datum::datetime::{UNIX_EPOCH_DAYS, civil_from_days};
 use kv::Timestamp;
 
 /// The longest time between two leap days. A text that is not due within it never is.
@@ -83,7 +83,7 @@ impl Fields {
 
     /// `day` counts from 1970-01-01, a Thursday.
     fn has_day(&self, day: u64) -> bool {
-        let (_, month, of_month) = civil_from_days(days_from_civil(1970, 1, 1) + day as i64);
+        let (_, month, of_month) = civil_from_days(UNIX_EPOCH_DAYS + day as i64);
         let (month, of_month) = (month as u64, of_month as u64);
         let (by_month, by_week) = (has(self.days, of_month), has(self.weekdays, (day + 4) % 7));
         has(self.months, month)
