@@ -29,6 +29,7 @@ pub struct Faults {
     trail_misses_blocks: AtomicBool,
     merge_without_asking: AtomicBool,
     thaw_without_asking: AtomicBool,
+    merge_keeps_trail: AtomicBool,
 }
 
 impl Faults {
@@ -227,6 +228,15 @@ impl Faults {
 
     pub(crate) fn thaw_without_asking(&self) -> bool {
         self.thaw_without_asking.load(Ordering::Relaxed)
+    }
+
+    /// A merged range goes on with its trail, which lacks the writes of the range that it has absorbed.
+    pub fn set_merge_keeps_trail(&self, on: bool) {
+        self.merge_keeps_trail.store(on, Ordering::Relaxed);
+    }
+
+    pub(crate) fn merge_keeps_trail(&self) -> bool {
+        self.merge_keeps_trail.load(Ordering::Relaxed)
     }
 
     pub(crate) fn delete_below_presence(&self) -> bool {

@@ -697,7 +697,9 @@ impl Replica {
             Effect::Split(split) => self.split_applied(split.0, split.1).await?,
             Effect::Merge(_) => {
                 // The trail lacks the neighbour's versions, and its locks in memory were its leaseholder's.
-                self.trail.reset(now.applied.newest_under(&now.lease.lease));
+                if !self.shared.faults.get().is_some_and(|faults| faults.merge_keeps_trail()) {
+                    self.trail.reset(now.applied.newest_under(&now.lease.lease));
+                }
                 self.concurrency.on_locks_lost();
                 self.shared.counters.merges.fetch_add(1, Ordering::Relaxed);
             }

@@ -12,6 +12,7 @@
 //! strain     wrong clocks, tasks that run late, disks that hang       recovery   how soon all answers afterwards
 //! lossy      answers that are lost on live connections                planted    faults that the simulator must find
 //! programs   a program for scans, and how clients read by it          merges     ranges are cut and merged all the time
+//! columns    columnar copies for that program
 //! trace      what happened, in order                                  idle       ranges that sleep, domiciles that go
 //! ```
 //! The code of `control`, `cell` and `txn` is the product's own, and on streams that of `proto` and `cell::server` too, without TLS.
@@ -30,6 +31,7 @@ pub mod cluster;
 pub mod planted;
 pub mod strain;
 pub mod recovery;
+pub mod columns;
 pub mod programs;
 pub mod member;
 pub mod boot;

@@ -3,17 +3,17 @@
 //! Its output lists the rows that it was fed. Audits sum that list, and the other workloads judge it as they judge rows, so a row
 //! that is lost, fed twice or read at another timestamp is found.
 
-use crate::tally::Tally;
+use crate::{columns::Stretches, tally::Tally};
 use cell::node::ProgramLimits;
 use futures::future::try_join_all;
 use kv::{
     Bytes, Key, KvError, Span,
-    program::{Appetite, Program, ProgramRun, ProgramRunner},
+    program::{Appetite, Program, ProgramRun, ProgramRunner, columnar::ColumnarRun},
     reply::{Row, ScanReply},
     request::ColumnIds,
 };
 use prost::Message;
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 use txn::{ScanOptions, Transaction, TxnError, Values};
 
 /// Tables have few rows here, so pages have fewer.
@@ -44,8 +44,9 @@ pub enum Scans {
 pub struct Lister(pub Tally);
 
 impl ProgramRunner for Lister {
-    fn start(&self, _: &Program, _: &[u32]) -> Option<Box<dyn ProgramRun>> {
-        Some(Box::new(Listing { list: ScanReply::default(), pages: 0, tally: self.0.clone() }))
+    fn start(&self, program: &Program, _: &[u32]) -> Option<Box<dyn ProgramRun>> {
+        let (tally, prefers_columns) = (self.0.clone(), program.prefers_columns);
+        Some(Box::new(Listing { list: ScanReply::default(), pages: 0, tally, prefers_columns }))
     }
 }
 
@@ -53,6 +54,7 @@ struct Listing {
     list: ScanReply,
     pages: usize,
     tally: Tally,
+    prefers_columns: bool,
 }
 
 impl ProgramRun for Listing {
@@ -68,6 +70,13 @@ impl ProgramRun for Listing {
         }
         self.list.encode_to_vec().into()
     }
+
+    fn over_columns(&self) -> Option<Arc<dyn ColumnarRun>> {
+        if !self.prefers_columns {
+            return None;
+        }
+        Some(Arc::new(Stretches::new(self.tally.clone())))
+    }
 }
 
 /// The rows of a span, in order.
@@ -75,13 +84,25 @@ impl ProgramRun for Listing {
 /// # Errors
 /// As `Transaction::scan`.
 pub async fn scan(txn: &Transaction, span: Span) -> Result<Vec<(Key, Bytes)>, TxnError> {
+    scan_by(txn, span, Program::default()).await
+}
+
+/// As [`scan`], from columnar copies where there are some.
+///
+/// # Errors
+/// As `Transaction::scan`.
+pub async fn scan_columns(txn: &Transaction, span: Span) -> Result<Vec<(Key, Bytes)>, TxnError> {
+    scan_by(txn, span, Program { prefers_columns: true, ..Default::default() }).await
+}
+
+async fn scan_by(txn: &Transaction, span: Span, program: Program) -> Result<Vec<(Key, Bytes)>, TxnError> {
     let parts = txn.parts(span).await?;
-    let rows = try_join_all(parts.into_iter().map(|part| scan_part(txn, part))).await?;
+    let rows = try_join_all(parts.into_iter().map(|part| scan_part(txn, part, program.clone()))).await?;
     Ok(rows.into_iter().flatten().map(|row| (row.key, row.value)).collect())
 }
 
-async fn scan_part(txn: &Transaction, part: Span) -> Result<Vec<Row>, TxnError> {
-    let values = Values::Program(ColumnIds::default(), Program::default());
+async fn scan_part(txn: &Transaction, part: Span, program: Program) -> Result<Vec<Row>, TxnError> {
+    let values = Values::Program(ColumnIds::default(), program);
     let (mut rows, mut rest) = (Vec::new(), Some(part));
     while let Some(span) = rest {
         let page = txn.scan(span, ScanOptions { values: values.clone(), ..Default::default() }).await?;

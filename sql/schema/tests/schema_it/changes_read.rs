@@ -17,8 +17,8 @@ use txn::{Db, ScanOptions, TxnError, TxnOptions};
 const USUAL_SEEDS: u64 = 4;
 const FAULTS_FOR: Duration = Duration::from_secs(30);
 /// A new range takes its newest version to lie half a minute ahead, and so long its trail is of no use.
-const TRAIL_AFTER: Duration = Duration::from_secs(40);
-const TABLE: u32 = 900;
+pub const TRAIL_AFTER: Duration = Duration::from_secs(40);
+pub const TABLE: u32 = 900;
 const HOT_KEYS: u32 = 40;
 /// More than a transaction buffers, so they lie as pages of intents.
 const LARGE_KEYS: u32 = 5_000;
@@ -111,7 +111,7 @@ async fn replay(
 }
 
 /// As `replay`, by a reader that gets the table as two spans.
-async fn replay_in_order(
+pub async fn replay_in_order(
     db: &Db,
     rows: &mut Rows,
     (from, to): (Timestamp, Timestamp),
@@ -143,7 +143,7 @@ async fn replay_in_order(
     }
 }
 
-fn any_options(rng: &mut StdRng) -> ReaderOptions {
+pub fn any_options(rng: &mut StdRng) -> ReaderOptions {
     ReaderOptions {
         source: if rng.random() { ChangesSource::NearReplicas } else { ChangesSource::Leaseholders },
         newest_only: rng.random_range(0..3) == 0,

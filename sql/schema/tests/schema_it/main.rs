@@ -38,3 +38,4 @@ mod listening;
 mod listening_faults;
 mod round_trips;
 mod merges;
+mod merges_read;

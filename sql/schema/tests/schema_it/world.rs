@@ -4,6 +4,7 @@ use crate::client::Client;
 use crate::seams::{Absent, Places, SimRelays, SqlInCells, Tamper};
 use catalog::{Descriptor, DescriptorKind, TableDescriptor, reserved};
 use control::domiciles::{Domiciles, RemoteSeeder};
+use control::seam::CellPolicies;
 use futures::future::LocalBoxFuture;
 use kv::{DomicileDescriptor, Span, reply::Row};
 use parking_lot::Mutex;
@@ -66,6 +67,16 @@ pub fn simulate<T: Send>(
     regions: &'static [&'static str],
     story: impl for<'w> FnOnce(&'w World) -> LocalBoxFuture<'w, Result<T, Failure>> + Send,
 ) -> Result<T, Failure> {
+    simulate_with(seed, regions, Arc::new(SqlInCells), story)
+}
+
+/// Like [`simulate`], with cells that `policies` complete.
+pub fn simulate_with<T: Send>(
+    seed: u64,
+    regions: &'static [&'static str],
+    policies: Arc<dyn CellPolicies>,
+    story: impl for<'w> FnOnce(&'w World) -> LocalBoxFuture<'w, Result<T, Failure>> + Send,
+) -> Result<T, Failure> {
     tables::policy::keep_compiled_in(concat!(env!("CARGO_TARGET_TMPDIR"), "/policies").into());
     let filter = tracing_subscriber::EnvFilter::new(std::env::var("SIM_LOG").unwrap_or("off".to_owned()));
     drop(tracing_subscriber::fmt().with_env_filter(filter).without_time().with_ansi(false).try_init());
@@ -73,7 +84,7 @@ pub fn simulate<T: Send>(
     let run = move || {
         calls::in_virtual_time(seed, async move {
             let told = timeout(RUN_MAX, async {
-                let world = World::boot(seed, regions).await?;
+                let world = World::boot(seed, regions, policies).await?;
                 let told = story(&world).await;
                 world.cluster.failure().map_or(told, |failure| Err(Failure::Wrong(failure)))
             });
@@ -108,14 +119,18 @@ pub fn in_peace_with(
 }
 
 impl World {
-    async fn boot(seed: u64, regions: &'static [&'static str]) -> Result<World, Failure> {
+    async fn boot(
+        seed: u64,
+        regions: &'static [&'static str],
+        policies: Arc<dyn CellPolicies>,
+    ) -> Result<World, Failure> {
         let mut rng = StdRng::seed_from_u64(seed);
         let time = Time::OneRuntime(Instant::now());
         let trace = Trace::new(time.clone());
         let layout = Layout { regions, lost_after: RUN_MAX, collect_after: COLLECT_AFTER };
         // Seed 1 serves the tests without faults.
         let cluster = Cluster::new(rng.random(), layout, seed != 1, time, trace.clone());
-        cluster.cell_policies.get_or_init(|| Arc::new(SqlInCells));
+        cluster.cell_policies.get_or_init(|| policies);
 
         let (network, act) = (Network::new(rng.random(), trace), Act::default());
         act.set(Phase::Calm);
