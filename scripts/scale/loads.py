@@ -4,6 +4,7 @@ import os
 import re
 import subprocess
 from dataclasses import dataclass
+from pathlib import Path
 from typing import Protocol
 
 from limited import Cluster
@@ -34,10 +35,16 @@ class Statement:
         for first in range(1, self.rows + 1, ROWS_AT_ONCE):
             last = min(first + ROWS_AT_ONCE - 1, self.rows)
             cluster.ask(f"insert into items select i, 0, repeat('x', 84) from generate_series({first}, {last}) i")
-        (cluster.directory / "statement.sql").write_text(f"\\set id random(1, {self.rows})\n{self.text}\n")
+        self.write_script(cluster)
+
+    def write_script(self, cluster: Cluster) -> Path:
+        """For pgbench. One that is starting may read it just now, so it is replaced as a whole."""
+        draft = cluster.directory / "statement.new"
+        draft.write_text(f"\\set id random(1, {self.rows})\n{self.text}\n")
+        return draft.replace(cluster.directory / "statement.sql")
 
     def begin(self, cluster: Cluster, urls: list[str], seconds: int) -> list[subprocess.Popen[str]]:
-        script = str(cluster.directory / "statement.sql")
+        script = str(self.write_script(cluster))
         command = ["pgbench", "-n", "-M", "prepared", "-c", str(CLIENTS_FOR_CELL), "-T", str(seconds), "-f", script]
         return [subprocess.Popen([*command, url], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) for url in urls]
 
@@ -57,8 +64,8 @@ def finish(clients: list[subprocess.Popen[str]]) -> float:
     return total
 
 
-def cut_evenly(cluster: Cluster, ranges: int) -> None:
-    cluster.ask(f"alter table items split at select i * {ROWS} / {ranges} from generate_series(1, {ranges - 1}) i")
+def cut_evenly(cluster: Cluster, rows: int, ranges: int) -> None:
+    cluster.ask(f"alter table items split at select i * {rows} / {ranges} from generate_series(1, {ranges - 1}) i")
 
 
 class Tpcc:
