@@ -64,7 +64,7 @@ impl<'a> Keepers<'a> {
         chosen.sort_unstable();
 
         for store in chosen.iter().filter(|store| !before.contains(store)) {
-            *self.map.replicas.entry(*store).or_default() += 1;
+            self.map.set_count(*store, self.map.count(*store) + 1);
         }
         chosen
     }

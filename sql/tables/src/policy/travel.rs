@@ -157,7 +157,7 @@ impl TravelPolicies {
         let (failure, spans) = (error.to_string(), [reserved::descriptor_span()]);
         let last = self.db.reader_of_standstill(&failure, &spans).await;
         match last.filter(|last| !read_ts.is_zero() && read_ts <= last.read_ts()) {
-            Some(last) => Box::pin(self.load_by(&Reader::Transaction(&last), journey)).await,
+            Some(last) => Box::pin(self.load_by(&Reader::Transaction(&last), id, as_of, read_ts)).await,
             None => Err(error),
         }
     }
