@@ -65,7 +65,7 @@ fn rows_with_intents(
             break;
         }
         let lock = LockRecord::decode_shared(bytes)?;
-        if !at.txn.is_some_and(|txn| txn.id.0[..] == lock.txn_id[..]) && !at.conflicts(&lock) {
+        if at.txn.is_none_or(|txn| txn.id.0[..] != lock.txn_id[..]) && !at.conflicts(&lock) {
             continue;
         }
 
