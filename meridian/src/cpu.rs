@@ -49,9 +49,10 @@ impl Reading {
         Reading { at: Instant::now(), share: cores::share(), used: used(), throttling }
     }
 
-    fn usage_since(self, earlier: Reading) -> Usage {
+    /// A share that has grown beyond the `workers` carries no more requests.
+    fn usage_since(self, earlier: Reading, workers: usize) -> Usage {
         let part = |time: Duration| time.div_duration_f64((self.at - earlier.at).max(TICK));
-        let busy = part(self.used.saturating_sub(earlier.used)) / self.share;
+        let busy = part(self.used.saturating_sub(earlier.used)) / self.share.min(workers as f64);
 
         let periods = self.throttling.periods.saturating_sub(earlier.throttling.periods);
         let stopped = self.throttling.stopped.saturating_sub(earlier.throttling.stopped);
@@ -96,7 +97,7 @@ impl CpuMeter {
             }
         }
 
-        let Usage { load, throttled } = now.usage_since(earlier);
+        let Usage { load, throttled } = now.usage_since(earlier, self.workers);
         let mut usage = USAGE.lock();
         *usage = Usage { load: usage.load + (load - usage.load) * LOOK_WEIGHT, throttled };
     }
@@ -127,13 +128,14 @@ mod tests {
         let earlier =
             Reading { at: Instant::now(), share, used: Duration::ZERO, throttling: Throttling::default() };
         let at = earlier.at + Duration::from_secs(1);
-        Reading { at, share, used, throttling: Throttling { periods, stopped } }.usage_since(earlier)
+        Reading { at, share, used, throttling: Throttling { periods, stopped } }.usage_since(earlier, 4)
     }
 
     #[test]
     fn the_load_is_a_part_of_the_share_and_not_of_a_whole_core() {
         let loads = [0.125, 0.25, 0.5, 4.0].map(|share| usage_of(share, 250, 0, 0).load);
         assert_eq!(loads, [1.0, 1.0, 0.5, 0.0625]);
+        assert_eq!(usage_of(64.0, 250, 0, 0).load, 0.0625, "there are four workers");
     }
 
     #[test]

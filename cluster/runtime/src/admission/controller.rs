@@ -348,8 +348,10 @@ impl Watcher {
 
     /// Says how many waiters it has started. Those who have given up take no start.
     fn begin_round(&self) -> usize {
+        // A limit that has grown in place has brought no workers.
+        let workers = Handle::current().metrics().num_workers();
         let (now, mut state) = (Instant::now(), self.0.state.lock());
-        let starts = state.round_starts * (state.cores.ceil() as usize).max(1);
+        let starts = state.round_starts * (state.cores.ceil() as usize).min(workers).max(1);
         let waiters = std::iter::from_fn(|| state.queue.pop(now)).filter(|waiter| !waiter.start.is_closed());
         let waiters: Vec<_> = waiters.take(starts).collect();
         let started = waiters.len();

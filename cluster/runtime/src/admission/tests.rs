@@ -72,6 +72,8 @@ impl Load {
 async fn under_overload_the_core_stays_busy_and_chores_run_in_time() {
     let measure = async |pacing| {
         let mut load = Load::new(pacing);
+        // Cores for which the runtime has no workers do not help.
+        load.admission.note_share(64.0, 0.0);
         load.add(500, 0, Class::Short, None);
         load.measure().await
     };
