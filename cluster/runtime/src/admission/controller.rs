@@ -45,7 +45,7 @@ static OF_PROCESS: OnceLock<Arc<Admission>> = OnceLock::new();
 pub struct Pacing {
     /// From this lateness on.
     pub lateness_min: Duration,
-    /// The bounds of a round, for each core. Neither may be zero.
+    /// The usual bounds of a round, for each core. Neither may be zero.
     pub starts_min: usize,
     pub starts_max: usize,
 }
@@ -53,6 +53,17 @@ pub struct Pacing {
 impl Default for Pacing {
     fn default() -> Pacing {
         Pacing { lateness_min: Duration::from_millis(5), starts_min: 16, starts_max: 128 }
+    }
+}
+
+impl Pacing {
+    /// After a round of so many `starts` for each core. Costly statements take it below `starts_min`, or leases would end behind them.
+    pub(super) fn next_starts(&self, starts: usize, took: Duration) -> usize {
+        if took <= ROUND_TIME {
+            return (starts + 1).min(self.starts_max);
+        }
+        let least = if took > ROUND_TIME_MAX { 1 } else { self.starts_min.min(starts) };
+        (starts * 3 / 4).max(least)
     }
 }
 
@@ -363,9 +374,8 @@ impl Watcher {
     }
 
     fn end_round(&self, took: Duration) {
-        let (Pacing { starts_min, starts_max, .. }, mut state) = (self.0.pacing, self.0.state.lock());
-        let starts = if took > ROUND_TIME { state.round_starts * 3 / 4 } else { state.round_starts + 1 };
-        state.round_starts = starts.clamp(starts_min, starts_max);
+        let mut state = self.0.state.lock();
+        state.round_starts = self.0.pacing.next_starts(state.round_starts, took);
     }
 
     fn note_lateness(&self, lateness: Duration) {

@@ -84,6 +84,14 @@ async fn under_overload_the_core_stays_busy_and_chores_run_in_time() {
     assert!(late > 300 * COST, "without admission only {late:?} late");
 }
 
+#[test]
+fn rounds_of_costly_statements_are_small() {
+    let settled = |cost: Duration| {
+        (0..200).fold(16, |starts: usize, _| Pacing::default().next_starts(starts, cost * starts as u32))
+    };
+    assert_eq!([COST / 100, 5 * COST, 20 * COST, 500 * COST].map(settled), [128, 16, 4, 1]);
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_database_with_few_clients_gets_as_much_as_one_with_many() {
     let mut load = Load::new(Pacing::default());
