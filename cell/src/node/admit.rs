@@ -1,15 +1,19 @@
 //! Lets a batch wait for the admission controller, before it has touched anything.
 
 use super::{Cell, Inner};
-use kv::{BatchRequest, KvError, RangeId, Request, TxnId};
+use kv::{BatchRequest, Header, KvError, RangeId, Request, TxnId};
 use runtime::admission::{Admission, Class, Tenant, Ticket};
 use std::{sync::Arc, time::Duration};
-use tokio::time::Instant;
+use tokio::{sync::OwnedSemaphorePermit, time::Instant};
 
 impl Cell {
     pub fn admission(&self) -> &Arc<Admission> {
         &self.inner.config.admission
     }
+}
+
+pub(super) fn txn_of(header: &Header) -> Option<TxnId> {
+    TxnId::from_slice(&header.txn.as_ref()?.id).ok()
 }
 
 impl Inner {
@@ -34,6 +38,15 @@ impl Inner {
         Ok(())
     }
 
+    /// Waits until a program of `txn` may compute, which it may until it drops the result.
+    pub(super) async fn program_turn(&self, txn: Option<TxnId>) -> OwnedSemaphorePermit {
+        let at_once = self.config.program_limits.turns();
+        if let Some(turn) = self.program_turns.try_take(at_once) {
+            return turn;
+        }
+        self.config.admission.show_scan_wait(txn, self.program_turns.take(at_once)).await
+    }
+
     fn ticket(&self, batch: &BatchRequest) -> Option<Ticket> {
         let replica = self.slot(RangeId(batch.header.range_id))?.replica;
         let domicile = replica.descriptor().domicile();
@@ -52,7 +65,6 @@ impl Inner {
 
         let timeout = Some(Duration::from_millis(batch.header.timeout_ms)).filter(|time| !time.is_zero());
         let deadline = timeout.and_then(|time| Instant::now().checked_add(time));
-        let txn = batch.header.txn.as_ref().and_then(|txn| TxnId::from_slice(&txn.id).ok());
-        Some(Ticket { class, tenant: Tenant::Domicile(domicile), deadline, txn })
+        Some(Ticket { class, tenant: Tenant::Domicile(domicile), deadline, txn: txn_of(&batch.header) })
     }
 }

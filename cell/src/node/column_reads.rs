@@ -9,7 +9,7 @@
 //! Only the first request may wait, fail or move the read timestamp. Whatever is in the way later only ends the answer. If nothing can
 //! be answered from columns, the scan is served like any other.
 
-use super::{Inner, Slot};
+use super::{Inner, Slot, admit::txn_of};
 use crate::{
     columnar::{Copies, Kept, Segment},
     panics,
@@ -291,13 +291,12 @@ impl<'a> Answer<'a> {
 
     /// Runs consecutive shares side by side, and takes their outputs as far as they leave no gap.
     async fn run_together(&mut self, shares: Vec<Share>) {
-        let (rows_max, at_once) = (self.rows_max - self.rows, self.cell.config.program_limits.turns());
+        let (rows_max, cell, txn) = (self.rows_max - self.rows, self.cell, txn_of(&self.header));
         let mut running = Vec::new();
         for (place, share) in (self.places..).zip(shares) {
-            let (run, turns, end) =
-                (self.run.clone(), self.cell.program_turns.clone(), share.span.end.clone());
+            let (run, end) = (self.run.clone(), share.span.end.clone());
             running.push(async move {
-                let permit = turns.take(at_once).await;
+                let permit = cell.program_turn(txn).await;
                 let work = move || {
                     let _permit = permit;
                     panics::catch(|| share.run(&*run, place, rows_max)).ok().flatten()

@@ -11,7 +11,7 @@
 //! runs without a latch. A later page that cannot be read soon only ends the answer. The sender asks again from there, and then
 //! meets the obstacle on a first page.
 
-use super::{Inner, Slot};
+use super::{Inner, Slot, admit::txn_of};
 use crate::panics;
 use kv::{
     BatchReply, BatchRequest, Header, KvError, Reply, Request, Span, key,
@@ -125,7 +125,7 @@ impl Inner {
             return Ok(reply);
         }
 
-        let (turns, limits) = (self.program_turns.clone(), self.config.program_limits);
+        let (cell, txn) = (self.clone(), txn_of(&batch.header));
         let mut answer = Box::new(Answer::new(self, slot, batch, run)?);
         answer.read_first_page().await?;
         if answer.is_complete() {
@@ -133,7 +133,7 @@ impl Inner {
         }
 
         loop {
-            let permit = turns.take(limits.turns()).await;
+            let permit = cell.program_turn(txn).await;
             let turn = async move {
                 let _permit = permit;
                 answer.take_turn().await

@@ -9,6 +9,7 @@ use super::queue::{Queue, Refusal, Ticket};
 use crate::{cores, trace, watch};
 use kv::TxnId;
 use parking_lot::Mutex;
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock};
 use tokio::runtime::Handle;
@@ -97,6 +98,8 @@ struct Waiter {
 
 struct State {
     queue: Queue<Waiter>,
+    /// The waits outside the queue, by their transactions.
+    scans: BTreeMap<TxnId, usize>,
     /// The size of a round for each core, and the starts that the present one has left.
     round_starts: usize,
     starts_left: usize,
@@ -152,6 +155,7 @@ impl Admission {
     fn within(pacing: Pacing, runtime: Option<Handle>) -> Arc<Admission> {
         let state = State {
             queue: Queue::new(),
+            scans: BTreeMap::new(),
             round_starts: pacing.starts_min,
             starts_left: 0,
             lateness: Duration::ZERO,
@@ -201,6 +205,19 @@ impl Admission {
         Ok(())
     }
 
+    /// Shows that a scan of `txn` waits for a `core` that other scans have.
+    pub async fn show_scan_wait<F: Future>(&self, txn: Option<TxnId>, core: F) -> F::Output {
+        let mut waiting = self.waiting(Class::Long);
+        if let Some(txn) = txn {
+            *self.state.lock().scans.entry(txn).or_default() += 1;
+            waiting.scan_of = Some(txn);
+        }
+
+        let output = core.await;
+        drop(waiting);
+        output
+    }
+
     /// Returns when a piece of background work may begin. It leaves the piece half of the time until `deadline`.
     pub async fn take_turn(&self, deadline: Option<Instant>) {
         let now = Instant::now();
@@ -248,11 +265,12 @@ impl Admission {
         Report { lateness: state.lateness, background_share: state.allowance.share(), classes: state.classes }
     }
 
-    /// The transactions whose batches are queued now.
+    /// The transactions whose batches wait now.
     pub fn waiting_txns(&self) -> Vec<(TxnId, Class)> {
         let state = self.state.lock();
         let waiters = state.queue.waiters().filter(|waiter| !waiter.start.is_closed());
-        waiters.filter_map(|waiter| Some((waiter.txn?, waiter.class))).take(SHOWN_MAX).collect()
+        let queued = waiters.filter_map(|waiter| Some((waiter.txn?, waiter.class)));
+        queued.chain(state.scans.keys().map(|txn| (*txn, Class::Long))).take(SHOWN_MAX).collect()
     }
 
     /// `None`: the work may start.
@@ -288,7 +306,7 @@ impl Admission {
         self.state.lock().classes[class as usize].waiting += 1;
         let span =
             trace::span("admission wait").with_text("meridian.admission.class", || class.name().to_owned());
-        Waiting { admission: self, class, since: Instant::now(), _span: span }
+        Waiting { admission: self, class, scan_of: None, since: Instant::now(), _span: span }
     }
 
     #[cold]
@@ -310,6 +328,8 @@ impl Admission {
 struct Waiting<'a> {
     admission: &'a Admission,
     class: Class,
+    /// It is counted in `State::scans`.
+    scan_of: Option<TxnId>,
     since: Instant,
     _span: trace::Span,
 }
@@ -321,6 +341,12 @@ impl Drop for Waiting<'_> {
         tally.waiting -= 1;
         tally.waits += 1;
         tally.waited += self.since.elapsed();
+
+        if let Some(txn) = self.scan_of
+            && let Some(count @ 2..) = state.scans.remove(&txn)
+        {
+            state.scans.insert(txn, count - 1);
+        }
     }
 }
 

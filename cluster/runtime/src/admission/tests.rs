@@ -127,6 +127,23 @@ async fn a_transaction_is_shown_until_it_gives_up_its_place() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_transaction_is_shown_while_any_of_its_scans_waits_for_a_core() {
+    let (admission, txn) = (Admission::new(Pacing::default()), TxnId([7; 16]));
+    let begin = || {
+        let mut wait = Box::pin(admission.show_scan_wait(Some(txn), std::future::pending::<()>()));
+        assert!(wait.as_mut().now_or_never().is_none());
+        wait
+    };
+    let (first, second) = (begin(), begin());
+
+    drop(first);
+    assert_eq!(admission.waiting_txns(), [(txn, Class::Long)]);
+    drop(second);
+    assert!(admission.waiting_txns().is_empty());
+    assert_eq!(admission.report().classes[Class::Long as usize].waits, 2);
+}
+
+#[tokio::test(start_paused = true)]
 async fn early_refusals_leave_the_core_to_statements_that_end_in_time() {
     let mut load = Load::new(Pacing::default());
     load.add(500, 0, Class::Short, Some(250 * COST));
