@@ -154,7 +154,9 @@ class Bench:
             execute(self.meridian, f"create backup schedule log for database tpcb into location {LOCATION}")
             await_restorable(self.cluster, "tpcb", int(time.time()) + 1)
             beside.append(rate())
-            lags.append(time.time() - status(self.cluster, "tpcb").seconds()[-1])
+            last = status(self.cluster, "tpcb").last
+            assert last
+            lags.append(time.time() - last.timestamp())
             execute(self.meridian, "drop backup schedule log")
 
         Job(self.cluster, f"verify backup database tpcb in location {LOCATION}").succeed()
