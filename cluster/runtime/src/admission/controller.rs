@@ -103,7 +103,6 @@ struct State {
     /// The size of a round for each core, and the starts that the present one has left.
     round_starts: usize,
     starts_left: usize,
-    lateness: Duration,
     allowance: Allowance,
     cores: f64,
     throttled: f64,
@@ -158,7 +157,6 @@ impl Admission {
             scans: BTreeMap::new(),
             round_starts: pacing.starts_min,
             starts_left: 0,
-            lateness: Duration::ZERO,
             allowance: Allowance::FULL,
             cores: 1.0,
             throttled: 0.0,
@@ -262,7 +260,7 @@ impl Admission {
 
     pub fn report(&self) -> Report {
         let state = self.state.lock();
-        Report { lateness: state.lateness, background_share: state.allowance.share(), classes: state.classes }
+        Report { lateness: state.queue.lateness, background_share: state.allowance.share(), classes: state.classes }
     }
 
     /// The transactions whose batches wait now.
@@ -406,8 +404,8 @@ impl Watcher {
 
     fn note_lateness(&self, lateness: Duration) {
         let mut state = self.0.state.lock();
-        state.lateness = (state.lateness * 3 + lateness) / 4;
-        let is_paced = state.lateness >= self.0.pacing.lateness_min || !state.queue.is_empty();
+        state.queue.lateness = (state.queue.lateness * 3 + lateness) / 4;
+        let is_paced = state.queue.lateness >= self.0.pacing.lateness_min || !state.queue.is_empty();
         self.0.is_paced.store(is_paced, Relaxed);
     }
 
@@ -420,7 +418,7 @@ impl Watcher {
 
         let is_contended = self.0.is_core_wanted.swap(false, Relaxed)
             || has_waiters
-            || state.lateness >= CONTENDED_LATENESS
+            || state.queue.lateness >= CONTENDED_LATENESS
             || state.throttled >= CONTENDED_THROTTLING;
         if is_busy && is_contended {
             state.allowance.lower();
@@ -437,7 +435,7 @@ impl Drop for Watcher {
         for flag in [&self.0.is_watched, &self.0.is_paced, &self.0.is_busy] {
             flag.store(false, Relaxed);
         }
-        (state.lateness, state.allowance) = (Duration::ZERO, Allowance::FULL);
+        state.allowance = Allowance::FULL;
         let waiters = std::mem::replace(&mut state.queue, Queue::new());
 
         drop(state);

@@ -18,8 +18,8 @@ const OLDEST_EVERY: u32 = 16;
 const LEFT_MIN: u32 = 16;
 /// Older starts count half for that speed.
 const SPEED_HALF_LIFE: Duration = Duration::from_secs(1);
-/// A wait may take so many quarters of the time that is left. The work needs the rest.
-const WAIT_QUARTERS_MAX: u32 = 3;
+/// Once it has started, a short write passes the queue of a runtime about so often. The wait must leave it the time for that.
+const PASSES: u32 = 6;
 /// Marks a cell's refusal. It travels as an error that all releases know.
 const TOO_BUSY: &str = "is too busy for the request";
 
@@ -70,7 +70,7 @@ struct Line<T> {
 }
 
 impl<T> Line<T> {
-    fn check_room(&self, ticket: &Ticket, now: Instant) -> Result<(), Refusal> {
+    fn check_room(&self, ticket: &Ticket, now: Instant, lateness: Duration) -> Result<(), Refusal> {
         let waiting = self.waiters.len();
         if waiting >= WAITERS_MAX {
             return Err(Refusal::Full { waiting });
@@ -80,7 +80,7 @@ impl<T> Line<T> {
         let may_give_up = ticket.class != Class::Awaited && self.left >= LEFT_MIN;
         let Some(deadline) = ticket.deadline.filter(|_| may_give_up) else { return Ok(()) };
         let (wait, left) = ((now - self.since) * waiting as u32 / self.left, deadline - now);
-        if wait > left / 4 * WAIT_QUARTERS_MAX {
+        if wait > left.saturating_sub(lateness * PASSES).clamp(left / 4, left / 4 * 3) {
             return Err(Refusal::Late { wait_ms: wait.as_millis(), left_ms: left.as_millis() });
         }
         Ok(())
@@ -124,6 +124,8 @@ impl<T> Lane<T> {
 pub(super) struct Queue<T> {
     lanes: [Lane<T>; 4],
     starts: u32,
+    /// How long after their time tasks have run lately.
+    pub lateness: Duration,
 }
 
 impl<T> Queue<T> {
@@ -131,6 +133,7 @@ impl<T> Queue<T> {
         Queue {
             lanes: std::array::from_fn(|_| Lane { lines: BTreeMap::new(), turns: VecDeque::new() }),
             starts: 0,
+            lateness: Duration::ZERO,
         }
     }
 
@@ -157,7 +160,7 @@ impl<T> Queue<T> {
         });
 
         // A new line refuses nobody, and so does not stay empty.
-        line.check_room(ticket, now)?;
+        line.check_room(ticket, now, self.lateness)?;
         line.waiters.push_back((now, waiter));
         Ok(())
     }
@@ -239,16 +242,21 @@ mod tests {
 
     #[test]
     fn who_would_wait_for_most_of_its_time_is_refused_at_once_unless_it_is_awaited() {
-        let answer = |class, left_ms: u32| {
+        let answer = |class, left_ms: u32, lateness_ms: u32| {
             // One has started in each of 20 ms, and 100 are left.
             let (mut queue, began) = (Queue::new(), Instant::now());
             (0..120).for_each(|_| queue.push(&ticket(class, 1), began, ()).unwrap());
             (1..=20u32).for_each(|ms| queue.pop(began + MS * ms).unwrap());
 
             let now = began + MS * 20;
+            queue.lateness = MS * lateness_ms;
             queue.push(&Ticket { deadline: Some(now + MS * left_ms), ..ticket(class, 1) }, now, ())
         };
-        assert_eq!(answer(Class::Short, 120), Err(Refusal::Late { wait_ms: 100, left_ms: 120 }));
-        assert_eq!([answer(Class::Short, 140), answer(Class::Awaited, 1)], [Ok(()); 2]);
+        assert_eq!(answer(Class::Short, 120, 0), Err(Refusal::Late { wait_ms: 100, left_ms: 120 }));
+        assert_eq!([answer(Class::Short, 140, 0), answer(Class::Awaited, 1, 0)], [Ok(()); 2]);
+
+        // Late tasks make the work itself slow, but a quarter of the time is always there for the wait.
+        let fits = [(200, 10), (200, 20), (400, 1_000)].map(|(left, late)| answer(Class::Short, left, late).is_ok());
+        assert_eq!(fits, [true, false, true]);
     }
 }
