@@ -8,10 +8,13 @@ beside     the p99 of point reads beside an index build, a backup and a COPY, an
 import argparse
 import os
 import random
+import re
 import signal
 import subprocess
 import sys
 import time
+from collections import Counter
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from http.client import HTTPConnection
 
@@ -21,9 +24,17 @@ from limited import Cluster, running
 CELLS = 3
 LEVEL_MIN = 0.8
 CROWD = 150
-# Longer than any of the background work.
-READ_S_MAX = 3_600
+LOGINS_AT_ONCE = 8
+# Longer than any measurement. The script ends its clients itself.
+CLIENT_S_MAX = 3_600
 
+# What psql says of each. The first that fits counts.
+OUTCOMES = {
+    "served": "UPDATE 1",
+    "refused at once": "is overloaded",
+    "cancelled late": "ERROR:  57014",
+    "of unknown outcome": "ERROR:  40003",
+}
 WAITING = "select count(*) from pg_stat_activity where wait_event_type = 'Admission'"
 
 
@@ -40,12 +51,44 @@ def metric(name: str) -> float:
 
 def leases_lost() -> float:
     """Those that a cell has taken without being given them."""
-    return metric("meridian_cell_leases_acquired_total") - metric("meridian_cell_leases_transferred_total")
+    return metric("meridian_cell_leases_taken_over_total")
 
 
 def pgbench(cluster: Cluster, url: str, *options: str) -> subprocess.Popen[str]:
     command = ["pgbench", "-n", "-M", "prepared", "-f", str(cluster.directory / "statement.sql"), *options, url]
     return subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+
+
+def await_progress(client: subprocess.Popen[str]) -> None:
+    """Returns at the first report of a pgbench, which comes when all its clients have logged in. In a limited cell that takes long."""
+    said = ""
+    while not (line := client.stdout.readline()).startswith("progress:"):
+        if not line:
+            raise SystemExit(f"the clients did not begin:\n{said}")
+        said += line
+
+
+def rate_of(cluster: Cluster, clients: int, seconds: int) -> float:
+    """With so many clients at each cell, from the moment at which all work."""
+    arguments = ["-c", str(clients), "-j", "2", "-T", str(CLIENT_S_MAX), "-P", "1", "--progress-timestamp"]
+    with ExitStack() as stack:
+        runs = [pgbench(cluster, url, *arguments) for url in cluster.urls]
+        for run in runs:
+            stack.callback(run.wait)
+            stack.callback(run.terminate)
+        for run in runs:
+            await_progress(run)
+        began = time.time()
+        time.sleep(seconds)
+
+    total = 0.0
+    for said in (run.stdout.read() for run in runs):
+        reports = [(float(at), float(rate)) for at, rate in re.findall(r"progress: ([\d.]+) s, ([\d.]+) tps", said)]
+        spans = [(at - since, rate) for (since, _), (at, rate) in zip(reports, reports[1:]) if since >= began]
+        if not spans or re.search(r"error|[1-9]\d* failed", said):
+            raise SystemExit(f"a statement has failed:\n{said}")
+        total += sum(length * rate for length, rate in spans) / sum(length for length, _ in spans)
+    return total
 
 
 def prepare(cluster: Cluster, text: str, options: argparse.Namespace) -> float:
@@ -65,8 +108,7 @@ def level(options: argparse.Namespace) -> bool:
             best = 0.0
             for clients in options.clients:
                 lost_before, waits_before = leases_lost(), metric("meridian_admission_waits_total")
-                arguments = ["-c", str(clients), "-T", str(options.seconds)]
-                rate = loads.finish([pgbench(cluster, url, *arguments) for url in cluster.urls])
+                rate = rate_of(cluster, clients, options.seconds)
 
                 best = max(best, rate)
                 lost, waits = leases_lost() - lost_before, metric("meridian_admission_waits_total") - waits_before
@@ -75,42 +117,66 @@ def level(options: argparse.Namespace) -> bool:
     return holds
 
 
+class Hasty:
+    """A client with a statement_timeout, which pauses after an error."""
+
+    def __init__(self, url: str, timeout_ms: int) -> None:
+        command = ["psql", "-X", "-v", "VERBOSITY=verbose", url]
+        pipe = subprocess.PIPE
+        self.psql = subprocess.Popen(command, stdin=pipe, stdout=pipe, stderr=subprocess.STDOUT, text=True)
+        self.pause_s = timeout_ms / 1_000
+        self.ask(f"set statement_timeout = {timeout_ms};")
+
+    def ask(self, sql: str) -> str:
+        print(f"{sql}\n\\echo .", file=self.psql.stdin, flush=True)
+        said = ""
+        while (line := self.psql.stdout.readline()) != ".\n":
+            if not line:
+                raise SystemExit(f"a client has lost its session:\n{said}")
+            said += line
+        return said
+
+    def update_until(self, end: float, rows: int) -> Counter[str]:
+        outcomes: Counter[str] = Counter()
+        while time.time() < end:
+            said = self.ask(loads.UPDATE.replace(":id", str(random.randint(1, rows))))
+            outcome = next((name for name, text in OUTCOMES.items() if text in said), None)
+            if outcome is None:
+                raise SystemExit(f"a statement has failed:\n{said}")
+
+            outcomes[outcome] += 1
+            if outcome != "served":
+                time.sleep(random.uniform(0, 2 * self.pause_s))
+        self.psql.communicate()
+        return outcomes
+
+
 def timeouts(options: argparse.Namespace) -> bool:
-    with running(CELLS) as cluster, ExitStack() as crowd:
+    with running(CELLS) as cluster, ThreadPoolExecutor(CROWD) as threads:
         prepare(cluster, loads.UPDATE, options)
         before = int(cluster.ask("select sum(v) from items")[0][0])
-        logs = [cluster.directory / f"client{number}.out" for number in range(CROWD)]
-        for log in logs:
-            ids = (random.randint(1, options.rows) for _ in range(options.seconds * 200))
-            statements = "".join(loads.UPDATE.replace(":id", str(row)) + "\n" for row in ids)
-            log.with_suffix(".sql").write_text(f"set statement_timeout = {options.timeout_ms};\n{statements}")
+        with ThreadPoolExecutor(LOGINS_AT_ONCE) as logins:
+            crowd = list(logins.map(lambda _: Hasty(cluster.urls[0], options.timeout_ms), range(CROWD)))
 
-        for log in logs:
-            command = ["psql", "-X", "-v", "VERBOSITY=verbose", "-f", str(log.with_suffix(".sql")), cluster.urls[0]]
-            client = subprocess.Popen(command, stdout=crowd.enter_context(log.open("w")), stderr=subprocess.STDOUT)
-            crowd.callback(client.wait)
-            crowd.callback(client.terminate)
-        time.sleep(options.seconds)
+        end = time.time() + options.seconds
+        runs = [threads.submit(client.update_until, end, options.rows) for client in crowd]
+        time.sleep(options.seconds / 2)
         waiting = int(cluster.ask(WAITING)[0][0])
-        crowd.close()
-
-        said = "".join(log.read_text() for log in logs)
-        served, cancelled, unknown = said.count("UPDATE 1"), said.count("ERROR:  57014"), said.count("ERROR:  40003")
-        refused = said.count("is overloaded")
+        outcomes = sum((run.result() for run in runs), Counter())
         written = int(cluster.ask("select sum(v) from items")[0][0]) - before
 
-    print(f"{CROWD} clients with {options.timeout_ms} ms: {served} served; {cancelled} cancelled, {refused} of them at once")
-    print(f"{waiting} were seen waiting; {written} updates have happened, and the outcome of {unknown} was unknown")
-    # Each client was ended with one statement under way.
-    return served <= written <= served + unknown + CROWD
+    rates = ", ".join(f"{outcomes[name] / options.seconds:.0f} {name}" for name in OUTCOMES)
+    print(f"{CROWD} clients at one cell with {options.timeout_ms} ms, a second: {rates}")
+    print(f"{waiting} were seen waiting; {written} updates have happened, and {outcomes['served']} were acknowledged")
+    return outcomes["served"] <= written <= outcomes["served"] + outcomes["of unknown outcome"]
 
 
 def reads_beside(cluster: Cluster, rate: float, sql: str) -> tuple[float, float]:
     """The seconds that `sql` takes, and the p99 of point reads meanwhile in milliseconds."""
-    logged = ["-l", f"--log-prefix={cluster.directory / 'reads'}"]
-    reader = pgbench(cluster, cluster.urls[1], "-c", "8", "-T", str(READ_S_MAX), "-R", f"{rate:.0f}", *logged)
+    logged = ["-P", "1", "-l", f"--log-prefix={cluster.directory / 'reads'}"]
+    reader = pgbench(cluster, cluster.urls[1], "-c", "8", "-T", str(CLIENT_S_MAX), "-R", f"{rate:.0f}", *logged)
     try:
-        time.sleep(3)
+        await_progress(reader)
         began = time.time()
         cluster.ask(sql)
         ended = time.time()
@@ -158,7 +224,7 @@ def main() -> None:
     parser.add_argument("--seconds", type=int, default=30, help="of each measurement")
     parser.add_argument("--settle", type=int, default=60, help="seconds of load before a cluster is measured")
     parser.add_argument("--rows", type=int, default=loads.ROWS, help="of the table, and of the COPY")
-    parser.add_argument("--timeout-ms", type=int, default=100, help="the statement_timeout of the crowd")
+    parser.add_argument("--timeout-ms", type=int, default=250, help="the statement_timeout of the crowd")
     options = parser.parse_args()
 
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))

@@ -29,6 +29,7 @@ impl Cell {
             entries_applied: "log entries applied",
             runs_applied: "batches in which log entries were applied",
             leases_acquired: "leases acquired",
+            leases_taken_over: "leases in use that another store had and did not hand over",
             leases_extended: "leases extended",
             leases_transferred: "leases given to another store",
             early_elections: "elections called because a majority missed the leader",

@@ -143,6 +143,7 @@ pub struct Counters {
     pub entries_applied: AtomicU64,
     pub runs_applied: AtomicU64,
     pub leases_acquired: AtomicU64,
+    pub leases_taken_over: AtomicU64,
     pub leases_extended: AtomicU64,
     pub leases_transferred: AtomicU64,
     pub early_elections: AtomicU64,
@@ -744,6 +745,8 @@ impl Replica {
             let just_now = lease.start < before.expiration.add_ns(LEASE.as_nanos() as u64) && !has_slept;
             if before.sequence > 0 && !held && just_now {
                 self.concurrency.on_locks_lost();
+                let is_taken_over = asked && before.store_id != lease.store_id;
+                self.shared.counters.leases_taken_over.fetch_add(u64::from(is_taken_over), Ordering::Relaxed);
             }
             if before.store_id != lease.store_id {
                 self.load.restart();

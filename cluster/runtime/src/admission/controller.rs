@@ -260,7 +260,11 @@ impl Admission {
 
     pub fn report(&self) -> Report {
         let state = self.state.lock();
-        Report { lateness: state.queue.lateness, background_share: state.allowance.share(), classes: state.classes }
+        Report {
+            lateness: state.queue.lateness,
+            background_share: state.allowance.share(),
+            classes: state.classes,
+        }
     }
 
     /// The transactions whose batches wait now.

@@ -256,7 +256,8 @@ mod tests {
         assert_eq!([answer(Class::Short, 140, 0), answer(Class::Awaited, 1, 0)], [Ok(()); 2]);
 
         // Late tasks make the work itself slow, but a quarter of the time is always there for the wait.
-        let fits = [(200, 10), (200, 20), (400, 1_000)].map(|(left, late)| answer(Class::Short, left, late).is_ok());
+        let fits =
+            [(200, 10), (200, 20), (400, 1_000)].map(|(left, late)| answer(Class::Short, left, late).is_ok());
         assert_eq!(fits, [true, false, true]);
     }
 }
