@@ -195,7 +195,9 @@ impl Driver {
         moves.extend(advise_leases_together(&leases, &view.matching, cpu_percent));
         move_leases(db, view, moves).await;
 
-        if let Some(limits) = self.merge_limits.filter(|_| self.groups.is_known()) {
+        if let Some(limits) = self.merge_limits.filter(|_| self.merges.has_work(view))
+            && self.groups.confirm(db, view).await
+        {
             self.merges.round(db, view, &pins, limits).await;
         }
         Ok(())

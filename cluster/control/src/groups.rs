@@ -19,8 +19,6 @@ const PAGE_ROWS: u64 = 2_000;
 #[derive(Default)]
 pub struct Groups {
     looked: Option<Instant>,
-    /// The catalog has answered at the last look.
-    is_known: bool,
     /// Of the catalog that `spans` come from.
     version: Option<Bytes>,
     /// For each group and each of its domiciles, the spans of the primary indexes.
@@ -36,18 +34,24 @@ impl Groups {
             return;
         }
         if self.looked.is_none_or(|at| at.elapsed() >= LOOK_EVERY) {
-            self.is_known = matches!(timeout(LOOK_WAIT, self.refresh(db)).await, Ok(Ok(())));
-            if !self.is_known {
-                tracing::info!("the catalog has not said which tables belong together");
-            }
-            self.looked = Some(Instant::now());
+            self.look(db).await;
         }
         view.matching = matching_ranges(&view.ranges, &self.spans);
     }
 
-    /// Whether the last view has got the groups of the catalog, and not those of before.
-    pub(crate) fn is_known(&self) -> bool {
-        self.is_known
+    /// Whether a view's ranges match as the catalog says now. A merge by older groups could undo the cut that a new one needs.
+    pub(crate) async fn confirm(&mut self, db: &Db, view: &View) -> bool {
+        self.look(db).await && matching_ranges(&view.ranges, &self.spans) == view.matching
+    }
+
+    /// Says whether the catalog has answered.
+    async fn look(&mut self, db: &Db) -> bool {
+        let has_answered = matches!(timeout(LOOK_WAIT, self.refresh(db)).await, Ok(Ok(())));
+        if !has_answered {
+            tracing::info!("the catalog has not said which tables belong together");
+        }
+        self.looked = Some(Instant::now());
+        has_answered
     }
 
     async fn refresh(&mut self, db: &Db) -> ControlResult<()> {

@@ -57,6 +57,11 @@ impl Merges {
         self.pairs.keys().copied().collect()
     }
 
+    /// Whether a round may find anything to do.
+    pub(crate) fn has_work(&self, view: &View) -> bool {
+        !self.pairs.is_empty() || view.loads().any(|(_, load)| !load.mergeable.is_empty())
+    }
+
     /// Takes each merge a step further. The view must know the groups.
     pub(crate) async fn round(&mut self, db: &Db, view: &View, pins: &Pins, limits: MergeLimits) {
         self.declined.retain(|_, at| at.elapsed() < limits.cold_for / 2);
