@@ -132,7 +132,7 @@ bench-overload: ## three limited cells under overload, and reads beside backgrou
 	@$(if $(MERIDIAN),,scripts/release.sh)
 	@MERIDIAN="$$(realpath $(or $(MERIDIAN),$(TARGET_DIR)/release/meridian))" scripts/bench-overload.sh $(ARGS)
 
-bench-placement: ## the placement driver in a model of 1,000 cells with 100,000 ranges, or CELLS=N
+bench-placement: ## the placement driver in a model of 1,000 cells with 100,000 ranges, or CELLS=N; CHANGES=N for --changes-max
 	@CELLS=$(or $(CELLS),1000) RANGES_FOR_CELL=100 $(CARGO) test --workspace --test cell_it a_large_cluster_with_new_cells -- --nocapture
 
 bench-copies: ## bytes replicated beside PostgreSQL, and the start after a crash with a long log; release build or MERIDIAN=binary

@@ -9,6 +9,9 @@ use kv::{DomicileDescriptor, DomicileId, RangeDescriptor, StoreId, SurvivalGoal}
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 
+/// Sets of voters whose flaws a [`Map`] remembers.
+const JUDGED_MAX: usize = 65_536;
+
 /// What speaks against a set of voters, the worst first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Flaw {
@@ -69,6 +72,9 @@ pub(super) struct Target {
 /// it votes.
 type Layout = (DomicileId, String, Vec<(Option<usize>, bool)>);
 
+/// All that decides the flaws of a set of voters: the domicile, the kind of each voter's cell, and the class.
+type Voting = (DomicileId, Vec<Option<usize>>, String);
+
 /// The cells, and how many replicas each has.
 pub(super) struct Map<'a> {
     /// Equally good cells are chosen in the order in which they were given.
@@ -77,6 +83,8 @@ pub(super) struct Map<'a> {
     replicas: BTreeMap<StoreId, usize>,
     /// The layouts whose voters were found to lie as well as they can. Most ranges share theirs with many others.
     settled: RefCell<BTreeSet<Layout>>,
+    /// The balance asks about the same few sets for every range.
+    judged: RefCell<BTreeMap<Voting, Flaws>>,
     /// The regions that have only witness cells.
     without_rows: BTreeSet<&'a str>,
 }
@@ -105,7 +113,14 @@ impl<'a> Map<'a> {
         };
         let without_rows = &regions(true) - &regions(false);
         let (kinds, by_store) = (Kinds::new(cells, &replicas), cells.iter().map(|c| (c.store, c)).collect());
-        Map { kinds, by_store, replicas, settled: RefCell::default(), without_rows }
+        Map {
+            kinds,
+            by_store,
+            replicas,
+            settled: RefCell::default(),
+            judged: RefCell::default(),
+            without_rows,
+        }
     }
     pub(super) fn cell(&self, store: StoreId) -> Option<&'a CellState> {
         self.by_store.get(&store).copied()
@@ -196,10 +211,20 @@ impl<'a> Map<'a> {
     }
     /// What speaks against a set of voters of a range that wishes for `class`.
     pub(super) fn flaws(&self, domicile: &DomicileDescriptor, class: &str, voters: &[StoreId]) -> Flaws {
+        let kinds = voters.iter().map(|store| self.kinds.of(*store)).collect();
+        let voting: Voting = (domicile.id(), kinds, class.to_owned());
+        let mut judged = self.judged.borrow_mut();
+        if let Some(known) = judged.get(&voting) {
+            return *known;
+        }
+
         let mut sum = Flaws::default();
         for (n, store) in voters.iter().enumerate() {
             let more = self.adds(domicile, class, &voters[..n], *store);
             sum.0.iter_mut().zip(more.0).for_each(|(s, m)| *s += m);
+        }
+        if judged.len() < JUDGED_MAX {
+            judged.insert(voting, sum);
         }
         sum
     }

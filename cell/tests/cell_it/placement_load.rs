@@ -1,6 +1,7 @@
 //! The placement driver under load, in a model: every order is carried out at once, and the cells report exactly what they carry.
 //!
 //! `WORLDS=5000` tries more random clusters. `CELLS` and `RANGES_FOR_CELL` size the large one, as `make bench-placement` does.
+//! `CHANGES` stands for `--changes-max`.
 
 use crate::wishes::range_on;
 use cell::placement::{
@@ -164,7 +165,7 @@ impl World {
         let mut relief = advise_relief(&self.cells, &self.ranges, &loads, &leases, |_| true, domicile);
         relief.leases.extend(advise_leases_together(&leases, &self.matching, cpu_percent));
         let steering = Steering { loads, swaps: relief.swaps, ..Default::default() };
-        let budget = Budget::among(self.cells.len(), CHANGES_MAX);
+        let budget = Budget::among(self.cells.len(), asked("CHANGES", CHANGES_MAX as u64) as usize);
         let mut advice =
             advise_within(budget, &steering, &self.cells, &self.ranges, &self.matching, domicile);
         self.longest_round = self.longest_round.max(began.elapsed());
