@@ -178,7 +178,7 @@ spec:
                         Where the rows of tables live. Tables that are not named here are SQL's; one
                         that does not exist yet is waited for.
                       items:
-                        description: Where the rows of a table live.
+                        description: Where the rows of a table live, and how many columnar copies it has.
                         properties:
                           as:
                             description: "For RegionalByRow: the column that says a row's region. Without it, the hidden column `meridian_region`, which by default holds the region where the row was inserted."
@@ -189,12 +189,22 @@ spec:
                             x-kubernetes-validations:
                             - message: tables[].as is the column's name without quotes
                               rule: "!self.contains('\"')"
+                          columnarReplicas:
+                            description: >-
+                              Its columnar copies, for analytics; 0 removes them. Without it, that is SQL's
+                              affair.
+                            format: int32
+                            maximum: 8.0
+                            minimum: 0.0
+                            nullable: true
+                            type: integer
                           locality:
                             description: Kinds of tables, by where their rows live.
                             enum:
                             - RegionalByRow
                             - RegionalByTable
                             - Global
+                            nullable: true
                             type: string
                           name:
                             description: "Its name as `pg_tables` shows it, with its schema in front unless that is public: `orders` or `sales.orders`."
@@ -233,16 +243,17 @@ spec:
                             - module
                             type: object
                         required:
-                        - locality
                         - name
                         type: object
                         x-kubernetes-validations:
                         - message: "tables[].region is for locality: RegionalByTable"
-                          rule: "!has(self.region) || self.locality == 'RegionalByTable'"
+                          rule: "!has(self.region) || (has(self.locality) && self.locality == 'RegionalByTable')"
                         - message: "tables[].as is for locality: RegionalByRow"
-                          rule: "!has(self.__as__) || self.locality == 'RegionalByRow'"
+                          rule: "!has(self.__as__) || (has(self.locality) && self.locality == 'RegionalByRow')"
                         - message: "tables[].residency is for locality: RegionalByRow without as, since the policy says the region of each row"
-                          rule: "!has(self.residency) || (self.locality == 'RegionalByRow' && !has(self.__as__))"
+                          rule: "!has(self.residency) || (has(self.locality) && self.locality == 'RegionalByRow' && !has(self.__as__))"
+                        - message: a table needs locality or columnarReplicas
+                          rule: has(self.locality) || has(self.columnarReplicas)
                       maxItems: 100
                       nullable: true
                       type: array
@@ -315,6 +326,79 @@ spec:
                       maximum: 100.0
                       minimum: 1.0
                       type: integer
+                    columnar:
+                      description: >-
+                        Further cells, which keep the columnar copies of the region's tables, so that
+                        analytics take nothing from transactions. Without them those copies lie beside the
+                        rows.
+                      nullable: true
+                      properties:
+                        cells:
+                          description: How many. Each copy of a range needs a cell of its own.
+                          format: int32
+                          maximum: 100.0
+                          minimum: 1.0
+                          type: integer
+                        nodeSelector:
+                          additionalProperties:
+                            type: string
+                          description: >-
+                            Labels that their nodes have beside those of the region, such as that of a pool
+                            with more cores.
+                          nullable: true
+                          type: object
+                        resources:
+                          default:
+                            requests:
+                              cpu: 100m
+                              memory: 256Mi
+                          description: CPU and memory of each. A change restarts them one after the other.
+                          properties:
+                            limits:
+                              additionalProperties:
+                                description: An amount, such as 500m or 2Gi.
+                                x-kubernetes-int-or-string: true
+                              description: What it gets at most.
+                              nullable: true
+                              type: object
+                            requests:
+                              additionalProperties:
+                                description: An amount, such as 500m or 2Gi.
+                                x-kubernetes-int-or-string: true
+                              description: What a node must have left, such as cpu and memory.
+                              nullable: true
+                              type: object
+                          type: object
+                        storage:
+                          default:
+                            size: 10Gi
+                          description: The volume of each. It holds the rows of the copied tables, and their columns.
+                          properties:
+                            size:
+                              default: 10Gi
+                              description: >-
+                                How much, such as 100Gi. It can grow where the storage class allows it, and
+                                never shrink.
+                              maxLength: 20
+                              type: string
+                              x-kubernetes-validations:
+                              - message: storage.size must be an amount of at least 1Gi, such as 100Gi
+                                rule: isQuantity(self) && quantity(self).compareTo(quantity('1Gi')) >= 0
+                              - message: "storage.size cannot shrink: add cells with smaller volumes in another zone, then remove these"
+                                rule: "!isQuantity(self) || !isQuantity(oldSelf) || quantity(self).compareTo(quantity(oldSelf)) >= 0"
+                            storageClassName:
+                              description: Without it, the cluster's default class.
+                              nullable: true
+                              type: string
+                          type: object
+                          x-kubernetes-validations:
+                          - message: "storageClassName cannot change for volumes that exist: add a region or zone with the new class, then remove the old one"
+                            rule: >-
+                              has(self.storageClassName) == has(oldSelf.storageClassName) &&
+                              (!has(self.storageClassName) || self.storageClassName == oldSelf.storageClassName)
+                      required:
+                      - cells
+                      type: object
                     name:
                       description: >-
                         As SQL names it, such as eu-west. Without `nodeSelector` its cells run on nodes
@@ -410,6 +494,10 @@ spec:
                     rule: "!has(self.zones) || self.zones.size() <= self.cells"
                   - message: "witness cannot change for cells that exist: add another region, then remove this one"
                     rule: (has(self.witness) && self.witness) == (has(oldSelf.witness) && oldSelf.witness)
+                  - message: a witness region holds no rows, so it cannot have columnar cells
+                    rule: "!has(self.columnar) || !has(self.witness) || !self.witness"
+                  - message: "a region with columnar cells has a name of at most 21 characters: the names of their pods contain it"
+                    rule: "!has(self.columnar) || self.name.size() <= 21"
                 maxItems: 16
                 minItems: 1
                 type: array
@@ -618,6 +706,10 @@ spec:
                 self.regions.all(r, (r.cells >= 6 && has(r.zones) && size(r.zones) >= 3) ||
                 (has(d.regions) && !(r.name in d.regions) && has(d.primaryRegion) && r.name !=
                 d.primaryRegion)))
+            - message: "beside regions[].columnar no region or zone may have a name that ends in -columnar: the pods of columnar cells are called so"
+              rule: >-
+                self.regions.all(a, !has(a.columnar) || self.regions.all(b,
+                !b.name.endsWith('-columnar') && (!has(b.zones) || b.zones.all(z, !z.endsWith('-columnar')))))
             - message: schema[].database must be one of databases[].name
               rule: "!has(self.schema) || self.schema.all(s, !has(s.database) || self.databases.exists(d, d.name == s.database))"
             - message: "users[].name is the owner of a database already: remove it from users"
