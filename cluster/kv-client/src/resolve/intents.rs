@@ -208,8 +208,10 @@ mod tests {
 
         assert_eq!(time_for(1, &Range::default(), unawaited).await, work);
         assert_eq!(time_for(1, &busy, Haste::Awaited).await, work);
-        assert_eq!(time_for(UNAWAITED_MAX + 1, &busy, unawaited).await, work);
         assert_eq!(time_for(UNAWAITED_MAX, &busy, unawaited).await, work + TURN * 9);
+
+        // The first writes wait once before the last is counted, and twice after it has ended.
+        assert_eq!(time_for(UNAWAITED_MAX + 1, &busy, unawaited).await, work + TURN * 3);
     }
 
     #[tokio::test(start_paused = true)]
