@@ -66,7 +66,7 @@ impl Asking {
             let Some(sent) = self.sender.send(part, &slice, code.clone()).await.map_err(of_source)? else {
                 continue;
             };
-            if let Some(reason) = &sent.answer.withheld {
+            if let wire::Answer { withheld: Some(reason), .. } = &sent.answer {
                 let message = format!("an aggregate of table \"{table}\" does not leave {region}: {reason}");
                 return Err(DatumError::InsufficientPrivilege(message).into());
             }
