@@ -2,7 +2,7 @@
 
 use std::io::{BufRead, BufReader};
 use std::path::Path;
-use std::process::{Child, Stdio};
+use std::process::{Child, Command, Stdio};
 use std::sync::mpsc;
 use std::time::Duration;
 
@@ -28,8 +28,17 @@ impl Demo {
         Self::start_with(&[])
     }
     pub fn start_with(options: &[&str]) -> Self {
+        Self::start_by(crate::binary::command(), options)
+    }
+    /// One that a few clients can overload on any machine.
+    pub fn with_one_worker() -> Self {
+        let mut command = crate::binary::command();
+        command.env("TOKIO_WORKER_THREADS", "1");
+        Self::start_by(command, &[])
+    }
+    fn start_by(command: Command, options: &[&str]) -> Self {
         let data = tempfile::tempdir().expect("a temporary directory");
-        let mut demo = Self::open(data.path(), options, Stdio::inherit());
+        let mut demo = Self::open_by(command, data.path(), options, Stdio::inherit());
         demo.data = Some(data);
         demo
     }
@@ -58,7 +67,10 @@ impl Demo {
     }
     /// Over a directory that outlives it; `log` takes standard error.
     pub fn open(data: &Path, options: &[&str], log: Stdio) -> Self {
-        let child = crate::binary::command()
+        Self::open_by(crate::binary::command(), data, options, log)
+    }
+    fn open_by(mut command: Command, data: &Path, options: &[&str], log: Stdio) -> Self {
+        let child = command
             .args([
                 "demo",
                 "--no-sample",
