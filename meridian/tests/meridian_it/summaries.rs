@@ -1,11 +1,11 @@
 //! An aggregate leaves a region where its column may not, if the policy says so and its groups are large enough.
 
+use super::backends::session;
 use super::cut_off::until;
 use super::demo::Demo;
 use super::monitoring::get;
 use super::sql::{refused, rows, run};
 use tokio_postgres::Client;
-use workload::postgres::connect;
 
 const REGIONS: &str =
     "'eu-west' = 'DE FR', 'us-east' = 'US', 'ap-south' = 'IN', stay = 'amount quantity iban'";
@@ -21,7 +21,9 @@ const STAYS: &str = "does not let rows travel";
 #[tokio::test(flavor = "multi_thread")]
 async fn aggregates_leave_and_their_rows_stay() {
     let demo = Demo::start();
-    let open = async |n: usize| connect(&demo.urls[n]).await.unwrap();
+    let create = r#"create database shop primary region "eu-west" regions "us-east", "ap-south""#;
+    run(&session(&demo, 0, "app").await.0, create).await;
+    let open = async |n: usize| session(&demo, n, "shop").await.0;
     let (eu, us) = (open(0).await, open(1).await);
     run(&us, &format!("create policy module m from builtin 'by-country' with ({REGIONS}, {AGGREGATES})"))
         .await;
@@ -72,8 +74,8 @@ async fn answers_are_those_of_the_rows(client: &Client) {
         "select sum(amount), count(*) filter (where id = 4) from sales where country = 'DE' and year = 2020",
         "select sum(amount), count(*) from sales where year = 1999",
         "select sum(quantity) from sales where id > 40",
-        "select c, total from (values ('DE'), ('IN')) v (c)
-         join (select country, sum(amount) total from sales group by 1) s on c = country order by 1",
+        "with s as materialized (select country, sum(amount) total from sales group by 1)
+         select c, total from (values ('DE'), ('IN')) v (c) join s on c = country order by 1",
     ] {
         agrees(client, sql).await;
     }
