@@ -1,7 +1,8 @@
 //! Columnar copies from SQL: the statement, its view and its job, changes of the table, and cells of a class.
 
+use super::backends::session;
 use super::cluster::{Cluster, REGIONS};
-use super::cut_off::{connect, until};
+use super::cut_off::until;
 use super::demo::Demo;
 use super::monitoring::get;
 use super::sql::{refused, rows, run};
@@ -48,7 +49,9 @@ async fn assert_read_from_copies(demo: &Demo, client: &Client, table: &str) {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_copy_follows_its_table_through_regions_partitions_and_changes() {
     let demo = Demo::start();
-    let client = &connect(&demo.url).await;
+    let create = r#"create database shop primary region "eu-west" regions "us-east", "ap-south""#;
+    run(&session(&demo, 0, "app").await.0, create).await;
+    let client = &session(&demo, 0, "shop").await.0;
     run(
         client,
         &format!("create table plain ({COLUMNS}); create table spread ({COLUMNS}) locality regional by row"),
