@@ -1,7 +1,8 @@
 //! Hands commands to the group and learns their fate.
 //!
 //! A proposal that the group refuses at its door (no leader here, or no quorum heard yet) was certainly not appended and
-//! may be handed over again at a new lease index. Once appended, only apply decides; see `proposals`.
+//! may be handed over again at a new lease index. Once appended, only apply decides; see `proposals`. Another leader may truncate
+//! the entry while the lease goes on. An empty command at a later index then decides it, since its latches keep all others out.
 
 use super::{Replica, fault::Suspect, invariants, proposals::Fate};
 use crate::raft::{ClientWriteError, ClientWriteResult, ProgressResponder};
@@ -25,6 +26,8 @@ const LEADERSHIP_WAIT: Duration = Duration::from_millis(1_500);
 /// A proposal without a fate is given up when its lease has long expired: after this long at least. That is safe for
 /// the latches, because the next lease is applied after it or instead of it.
 const FATE_WAIT: Duration = Duration::from_millis(6_000);
+/// Time between two empty commands behind one that the group has forgotten.
+const OVERTAKE_EVERY: Duration = Duration::from_millis(250);
 /// Time between two tries.
 const RETRY: Duration = Duration::from_millis(10);
 
@@ -153,9 +156,7 @@ impl Replica {
             return Err(ProposeError::NotApplied(self.stopped(fault)));
         }
         let mut order = self.order.lock().await;
-        // The successor's read summary is final, and may lack the reads that this command has proved.
-        let is_given_over = self.giving.load(Ordering::Acquire) == lease.sequence;
-        if is_given_over || self.granted.load(Ordering::Acquire) != lease.sequence {
+        if !self.may_propose_under(lease) {
             return Err(ProposeError::NotApplied(self.not_leaseholder()));
         }
         *order = (*order).max(self.order_floor.load(Ordering::Acquire));
@@ -206,7 +207,8 @@ impl Replica {
             ))),
         }
     }
-    /// Ends when the lease has long expired and was not extended.
+
+    /// Ends when the lease has long expired and was not extended. While it is extended, the command is overtaken.
     async fn lapsed(&self, lease: &Lease) -> Result<Fate, oneshot::error::RecvError> {
         loop {
             tokio::time::sleep(FATE_WAIT).await;
@@ -217,17 +219,54 @@ impl Replica {
                 drop(tx);
                 return rx.await;
             }
+            self.overtake(lease).await;
         }
     }
+
     async fn await_fate(
         &self,
         lease: &Lease,
         fate: &mut oneshot::Receiver<Fate>,
     ) -> Result<Fate, oneshot::error::RecvError> {
+        let overtaking = async {
+            loop {
+                tokio::time::sleep(OVERTAKE_EVERY).await;
+                self.overtake(lease).await;
+            }
+        };
         tokio::select! {
             biased;
             fate = fate => fate,
             lapsed = self.lapsed(lease) => lapsed,
+            never = overtaking => never,
         }
+    }
+
+    /// Hands over an empty command, whose apply decides all earlier ones of the lease. Does nothing if that cannot be done now.
+    async fn overtake(&self, lease: &Lease) {
+        let Ok(mut order) = self.order.try_lock() else { return };
+        if !self.may_propose_under(lease) {
+            return;
+        }
+
+        *order = (*order).max(self.order_floor.load(Ordering::Acquire));
+        let command = Command {
+            version: COMMAND_VERSION,
+            range_id: self.range_id.0,
+            lease_sequence: lease.sequence,
+            lease_index: *order,
+            closed: self.closed_for(&self.lease()),
+            ..Default::default()
+        };
+        if Box::pin(self.hand_over(&command)).await.is_ok() {
+            *order += 1;
+        }
+    }
+
+    /// The caller holds `order`.
+    fn may_propose_under(&self, lease: &Lease) -> bool {
+        // The successor's read summary is final, and may lack the reads that a command has proved.
+        let is_given_over = self.giving.load(Ordering::Acquire) == lease.sequence;
+        !is_given_over && self.granted.load(Ordering::Acquire) == lease.sequence
     }
 }

@@ -3,7 +3,11 @@
 use crate::raft_cluster::{Cluster, FIRST, first_range, key, until};
 use async_trait::async_trait;
 use cell::transport::{LocalPeers, Verdict};
-use kv::{BatchReply, BatchRequest, CellDescriptor, KvError, RangeDescriptor, StoreId, error::Message};
+use kv::{
+    BatchReply, BatchRequest, CellDescriptor, Header, KvError, RangeDescriptor, Request, StoreId,
+    error::Message,
+    request::{Get, Put},
+};
 use kv_client::{CellTransport, Distributor, RouteOptions};
 use runtime::SeededEntropy;
 use std::{
@@ -172,4 +176,39 @@ async fn a_leader_that_answers_or_that_a_majority_hears_is_not_replaced_early() 
     cut(&c, move |from, _| from == holder);
     sleep(Duration::from_secs(10)).await;
     assert_eq!(early_elections(&c), 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_write_that_another_leader_has_truncated_frees_its_key_while_the_lease_goes_on() {
+    for cut_ms in (1_200..4_000).step_by(200) {
+        let (c, _, _, holder) = started().await;
+        let at_holder = async |request: Request| {
+            let range_generation = c.statuses(FIRST)[&holder].descriptor.generation;
+            let header = Header {
+                version: kv::WIRE_VERSION,
+                range_id: FIRST.0,
+                range_generation,
+                ..Default::default()
+            };
+            c.peers.send(StoreId(holder), BatchRequest::new(header, [request])).await
+        };
+        cut(&c, move |from, to| from == holder || to == holder);
+
+        // Reads have the lease extended, and propose no command that would decide the write.
+        let reads = async {
+            sleep(Duration::from_millis(cut_ms)).await;
+            c.peers.set_hook(None);
+            for _ in 0..300 {
+                drop(at_holder(Request::Get(Get { key: key(2), lock: 0 })).await);
+                sleep(Duration::from_millis(50)).await;
+            }
+        };
+        tokio::select! {
+            _ = at_holder(Request::Put(Put { key: key(1), value: "cut off".into(), sequence: 0 })) => {}
+            () = reads => panic!("the write has no fate after a cut of {cut_ms} ms"),
+        }
+
+        c.peers.set_hook(None);
+        c.put(1, "after").await.unwrap();
+    }
 }
