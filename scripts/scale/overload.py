@@ -6,6 +6,7 @@ beside     the p99 of point reads beside an index build, a backup and a COPY, an
 """
 
 import argparse
+import itertools
 import os
 import random
 import re
@@ -61,6 +62,7 @@ def pgbench(cluster: Cluster, url: str, *options: str) -> subprocess.Popen[str]:
 
 def await_progress(client: subprocess.Popen[str]) -> None:
     """Returns at the first report of a pgbench, which comes when all its clients have logged in. In a limited cell that takes long."""
+    assert client.stdout
     said = ""
     while not (line := client.stdout.readline()).startswith("progress:"):
         if not line:
@@ -82,9 +84,9 @@ def rate_of(cluster: Cluster, clients: int, seconds: int) -> float:
         time.sleep(seconds)
 
     total = 0.0
-    for said in (run.stdout.read() for run in runs):
+    for said in (run.stdout.read() for run in runs if run.stdout):
         reports = [(float(at), float(rate)) for at, rate in re.findall(r"progress: ([\d.]+) s, ([\d.]+) tps", said)]
-        spans = [(at - since, rate) for (since, _), (at, rate) in zip(reports, reports[1:]) if since >= began]
+        spans = [(at - since, rate) for (since, _), (at, rate) in itertools.pairwise(reports) if since >= began]
         if not spans or re.search(r"error|[1-9]\d* failed", said):
             raise SystemExit(f"a statement has failed:\n{said}")
         total += sum(length * rate for length, rate in spans) / sum(length for length, _ in spans)
@@ -128,6 +130,7 @@ class Hasty:
         self.ask(f"set statement_timeout = {timeout_ms};")
 
     def ask(self, sql: str) -> str:
+        assert self.psql.stdout
         print(f"{sql}\n\\echo .", file=self.psql.stdin, flush=True)
         said = ""
         while (line := self.psql.stdout.readline()) != ".\n":
