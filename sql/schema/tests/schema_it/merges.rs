@@ -34,7 +34,8 @@ fn a_cut_by_hand_stays_until_unsplit_or_its_expiry() {
     in_peace(ONE_REGION, async |world| {
         let client = world.connect(0, "client").await;
         client.lines("create table t (id int8 primary key)").await;
-        client.lines("insert into t select generate_series(1, 50)").await;
+        let ids: Vec<String> = (1..=50).map(|id| id.to_string()).collect();
+        client.lines(&format!("insert into t values ({})", ids.join("), ("))).await;
         client.lines("alter table t split at values (10), (20), (30)").await;
         client
             .lines("alter table t split at values (40) with expiration now() + interval '60 seconds'")
@@ -50,7 +51,7 @@ fn a_cut_by_hand_stays_until_unsplit_or_its_expiry() {
 
         client.lines("alter table t unsplit all").await;
         await_cuts(world, "t", 0).await;
-        assert_eq!(client.lines("select count(*), sum(id) from t").await, ["50|1275"]);
+        assert_eq!(client.lines("select id from t where id between 1 and 99 order by id").await, ids);
     });
 }
 
@@ -88,9 +89,11 @@ fn an_expiry_lies_in_the_future_and_comes_from_no_row() {
     in_peace(ONE_REGION, async |world| {
         let client = world.connect(0, "client").await;
         client.lines("create table t (id int8 primary key, at timestamptz)").await;
-        for (expiry, code) in
-            [("now() - interval '1 hour'", "22023"), ("null", "22023"), ("(select max(at) from t)", "0A000")]
-        {
+        for (expiry, code) in [
+            ("now() - interval '1 hour'", "22023"),
+            ("null", "22023"),
+            ("(select at from t where id = 1)", "0A000"),
+        ] {
             let sql = format!("alter table t split at values (1) with expiration {expiry}");
             assert_eq!(client.refusal(&sql).await, code, "{sql}");
         }
