@@ -319,7 +319,16 @@ async fn nothing_of_a_restricted_region_leaves_it_and_planted_leaks_are_found() 
         .await;
     analyze_everywhere(&place, homes).await;
     read_columnar_copies(&place, homes).await;
-    for table in ["ranges", "hot_ranges", "table_ranges", "jobs", "cells", "traffic", "replica_lag", "columnar_replicas"] {
+    for table in [
+        "ranges",
+        "hot_ranges",
+        "table_ranges",
+        "jobs",
+        "cells",
+        "traffic",
+        "replica_lag",
+        "columnar_replicas",
+    ] {
         run(&client, &format!("select * from meridian_catalog.{table}")).await;
     }
     let of_homes = "select count(*) >= 2 from pg_stat_statements where query like 'update notes%'";
