@@ -146,7 +146,9 @@ impl Inner {
                     let closed = ClosedRange { range_id: range.0, lease_index, closed };
                     news.closed.entry(other.store()).or_default().ranges.push(closed);
                 }
-                replica.make_up_for_lost(lease_index);
+                if replica.has_lost(lease_index) {
+                    replica.overtake();
+                }
             } else if replica.closes_future() {
                 replica.clone().hold_lease();
             } else if lease.store() != self.config.store_id && looks.is_multiple_of(TELL_EVERY) {

@@ -214,7 +214,7 @@ impl Inner {
         let (inner, replica) = (self.clone(), replica.clone());
         tokio::spawn(async move {
             if let Err(error) = inner.thaw_if_void(&replica, frozen_for).await {
-                tracing::info!(%range, %error, "a frozen range does not know yet what became of its merge");
+                tracing::info!(%range, %error, "a frozen range stays frozen until the next look");
             }
             inner.thawing.lock().remove(&range);
         });
@@ -238,7 +238,7 @@ impl Inner {
         }
 
         if is_void(&neighbour) {
-            replica.thaw(&range).await;
+            replica.thaw(&range).await?;
             if !replica.is_frozen() {
                 self.shared.counters.merges_given_up.fetch_add(1, Ordering::Relaxed);
             }

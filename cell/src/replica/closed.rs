@@ -79,17 +79,10 @@ impl Replica {
         self.learn_closed(last, closed);
         Some((last, closed))
     }
-    /// A command that has a lease index and was lost before it reached the log would keep what is closed from holding anywhere:
-    /// an empty one takes its place.
-    pub(crate) fn make_up_for_lost(self: &Arc<Self>, lease_index: u64) {
-        if self.applied().lease_index >= lease_index || self.proposals.in_flight() > 0 {
-            return;
-        }
-        let replica = self.clone();
-        tokio::spawn(async move {
-            let lease = replica.lease();
-            drop(replica.propose_command(&lease, Proposal::default(), None).await);
-        });
+    /// Whether the command of `lease_index` was lost before it reached the log. It keeps what is closed from holding anywhere, until
+    /// it is overtaken.
+    pub(crate) fn has_lost(&self, lease_index: u64) -> bool {
+        self.applied().lease_index < lease_index && self.proposals.in_flight() == 0
     }
 
     /// Whether this replica leads an idle range whose non-voters, or readers of changes, have fallen behind. Should the voters die

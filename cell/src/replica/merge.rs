@@ -102,9 +102,15 @@ impl Replica {
         if Frozen::of(&range) == merge { self.describe(&lease, &range, |_| ()).await } else { Ok(()) }
     }
 
-    /// As leader: ends the freeze of `seen`, whose merge is void. The next look tells whether it has.
-    pub(crate) async fn thaw(&self, seen: &RangeDescriptor) {
-        drop(self.ask_for(&self.lease(), Change::Thaw(seen.generation)).await);
+    /// As leader: ends the freeze of `seen`, whose merge is void.
+    ///
+    /// # Errors
+    /// The command was not applied in time, and may yet be.
+    pub(crate) async fn thaw(&self, seen: &RangeDescriptor) -> Result<(), KvError> {
+        if self.ask_for(&self.lease(), Change::Thaw(seen.generation)).await? {
+            return Ok(());
+        }
+        Err(KvError::unavailable(format!("no quorum has taken the thaw of range {}", self.range_id)))
     }
 
     /// Sets until when the cut at the start of the range is kept. `None`: for ever.

@@ -318,6 +318,8 @@ pub struct Replica {
     /// The next lease index is at least this: set by apply, which never waits for `order`.
     order_floor: AtomicU64,
     proposals: Proposals,
+    /// Held while an empty command is under way to decide earlier ones.
+    overtaking: Arc<tokio::sync::Mutex<()>>,
     /// The lease was asked for since the maintenance last looked.
     used: AtomicBool,
     tenure: Mutex<tenure::Tenure>,
@@ -418,6 +420,7 @@ impl Replica {
             describing: tokio::sync::Mutex::default(),
             settling: tokio::sync::Mutex::default(),
             proposals: Proposals::default(),
+            overtaking: Arc::default(),
             used: AtomicBool::new(false),
             tenure: Mutex::default(),
             past_read: Mutex::default(),

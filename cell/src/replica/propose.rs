@@ -26,8 +26,10 @@ const LEADERSHIP_WAIT: Duration = Duration::from_millis(1_500);
 /// A proposal without a fate is given up when its lease has long expired: after this long at least. That is safe for
 /// the latches, because the next lease is applied after it or instead of it.
 const FATE_WAIT: Duration = Duration::from_millis(6_000);
-/// Time between two empty commands behind one that the group has forgotten.
+/// How often a proposal that the group has forgotten asks to be overtaken.
 const OVERTAKE_EVERY: Duration = Duration::from_millis(250);
+/// An empty command that has no fate after this time may be lost too, and the next one may go.
+const OVERTAKE_WAIT: Duration = Duration::from_millis(2_000);
 /// Time between two tries.
 const RETRY: Duration = Duration::from_millis(10);
 
@@ -219,7 +221,7 @@ impl Replica {
                 drop(tx);
                 return rx.await;
             }
-            self.overtake(lease).await;
+            self.overtake();
         }
     }
 
@@ -231,7 +233,7 @@ impl Replica {
         let overtaking = async {
             loop {
                 tokio::time::sleep(OVERTAKE_EVERY).await;
-                self.overtake(lease).await;
+                self.overtake();
             }
         };
         tokio::select! {
@@ -242,25 +244,21 @@ impl Replica {
         }
     }
 
-    /// Hands over an empty command, whose apply decides all earlier ones of the lease. Does nothing if that cannot be done now.
-    async fn overtake(&self, lease: &Lease) {
-        let Ok(mut order) = self.order.try_lock() else { return };
-        if !self.may_propose_under(lease) {
+    /// Proposes an empty command, whose apply decides all earlier ones of the lease, and does not wait for it. A range has one
+    /// under way at most, however many ask.
+    pub(crate) fn overtake(&self) {
+        let (Ok(only_one), Some(replica)) = (self.overtaking.clone().try_lock_owned(), self.this.upgrade())
+        else {
             return;
-        }
-
-        *order = (*order).max(self.order_floor.load(Ordering::Acquire));
-        let command = Command {
-            version: COMMAND_VERSION,
-            range_id: self.range_id.0,
-            lease_sequence: lease.sequence,
-            lease_index: *order,
-            closed: self.closed_for(&self.lease()),
-            ..Default::default()
         };
-        if Box::pin(self.hand_over(&command)).await.is_ok() {
-            *order += 1;
-        }
+
+        self.shared.runtime.spawn(async move {
+            let (_only_one, lease) = (only_one, replica.lease());
+            let empty = Box::pin(replica.propose_command(&lease, Proposal::default(), None));
+            if let Ok(Err(error)) = tokio::time::timeout(OVERTAKE_WAIT, empty).await {
+                tracing::debug!(range = %replica.range_id, ?error, "an empty command was not applied");
+            }
+        });
     }
 
     /// The caller holds `order`.
