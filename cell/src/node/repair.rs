@@ -57,23 +57,43 @@ struct Held {
 }
 
 /// The ranges that were merged away, as a newer range that holds their first key shows. A replica that has stopped shows nothing,
-/// because its range goes on from another log, which may lack the merge.
+/// because its range goes on from another log, which may lack the merge. Nor does a witness whose range has gone on without it.
 fn merged_away(held: &[Held]) -> BTreeSet<RangeId> {
+    let newest = newest_of_each(held.iter());
+    let is_left_behind = |held: &Held| held.range.generation < newest[&held.range.id()].generation;
+    let shows_merges = |held: &Held| !(held.has_stopped || held.is_witness && is_left_behind(held));
     let mut ranges: Vec<(&RangeDescriptor, bool)> =
-        held.iter().map(|held| (&held.range, held.has_stopped)).collect();
+        held.iter().map(|held| (&held.range, shows_merges(held))).collect();
     ranges.sort_by(|(a, _), (b, _)| (&a.span.start, b.generation).cmp(&(&b.span.start, a.generation)));
 
     let (mut gone, mut open) = (BTreeSet::new(), Vec::<&RangeDescriptor>::new());
-    for (range, has_stopped) in ranges {
+    for (range, shows_merges) in ranges {
         open.retain(|earlier| earlier.contains(&range.span.start));
         if open.iter().any(|other| other.id() != range.id() && other.generation > range.generation) {
             gone.insert(range.id());
         }
-        if !has_stopped {
+        if shows_merges {
             open.push(range);
         }
     }
     gone
+}
+
+fn without_merged(mut held: Vec<Held>) -> Vec<Held> {
+    let gone = merged_away(&held);
+    held.retain(|held| !gone.contains(&held.range.id()));
+    held
+}
+
+fn newest_of_each<'a>(held: impl Iterator<Item = &'a Held>) -> BTreeMap<RangeId, &'a RangeDescriptor> {
+    let mut newest: BTreeMap<RangeId, &RangeDescriptor> = BTreeMap::new();
+    for range in held.map(|held| &held.range) {
+        let known = newest.entry(range.id()).or_insert(range);
+        if known.generation < range.generation {
+            *known = range;
+        }
+    }
+    newest
 }
 
 /// Where the ranges begin whose rows a survivor has. A range that has only a witness left never serves again.
@@ -88,17 +108,13 @@ fn next_start(span: &Span, starts: &BTreeSet<Key>) -> Option<Key> {
 
 /// Those of the domiciles that have keys which no replica would serve after the revivals.
 fn uncovered(domicile_ids: Vec<u32>, held: &[Held]) -> Vec<u32> {
-    let mut newest: BTreeMap<RangeId, &RangeDescriptor> = BTreeMap::new();
-    for range in held.iter().filter(|held| !held.has_stopped && !held.is_witness).map(|held| &held.range) {
-        let known = newest.entry(range.id()).or_insert(range);
-        if known.generation < range.generation {
-            *known = range;
-        }
-    }
+    // A merge that only witnesses have applied loses no key. The others have the rows of both ranges, whether it reaches them or not.
+    let held = without_merged(held.iter().filter(|held| !held.is_witness).cloned().collect());
+    let newest = newest_of_each(held.iter().filter(|held| !held.has_stopped));
 
     let mut ranges: Vec<&RangeDescriptor> = newest.into_values().collect();
     ranges.sort_by(|a, b| a.span.start.cmp(&b.span.start));
-    let (starts, mut covered_to) = (starts(held), BTreeMap::<u32, Key>::new());
+    let (starts, mut covered_to) = (starts(&held), BTreeMap::<u32, Key>::new());
     for range in ranges {
         let end =
             covered_to.entry(range.domicile_id).or_insert_with(|| key::domicile_span(range.domicile()).start);
@@ -140,7 +156,7 @@ impl Cell {
     pub async fn revive(&self, mut revivals: Vec<Revival>, survivors: &[u64]) -> Result<(), AdminError> {
         let slots = revivals.iter().filter_map(|revival| self.inner.slot(RangeId(revival.range_id)));
         let domicile_ids: BTreeSet<u32> = slots.map(|slot| slot.replica.descriptor().domicile_id).collect();
-        let held = self.inner.gather_spans(&Vec::from_iter(domicile_ids), survivors).await?;
+        let held = without_merged(self.inner.gather_spans(&Vec::from_iter(domicile_ids), survivors).await?);
 
         // What is left of a merged range goes by itself once its keys are served again (`absorbed`).
         let alive: BTreeSet<u64> = held.iter().map(|held| held.range.range_id).collect();
@@ -232,7 +248,7 @@ impl Inner {
         Ok(Spans { held: self.held_in(&wanted.domicile_ids) }.encode_to_vec().into())
     }
 
-    /// The replicas that all survivors have in some domiciles, but for those of ranges that were merged away.
+    /// The replicas that all survivors have in some domiciles.
     async fn gather_spans(&self, domicile_ids: &[u32], survivors: &[u64]) -> Result<Vec<Held>, AdminError> {
         let (mut held, own) = (self.held_in(domicile_ids), self.config.store_id);
         let here: BTreeSet<u32> = held.iter().map(|held| held.range.domicile_id).collect();
@@ -247,9 +263,6 @@ impl Inner {
         for answer in answers.map_err(|_| failed("a survivor does not answer"))?.map_err(failed)? {
             held.extend(Spans::decode(answer).map_err(failed)?.held);
         }
-
-        let gone = merged_away(&held);
-        held.retain(|held| !gone.contains(&held.range.id()));
         Ok(held)
     }
 
@@ -332,12 +345,17 @@ mod tests {
         Held { range, has_stopped: false, is_witness: false }
     }
 
+    fn at(generation: u64, mut held: Held) -> Held {
+        held.range.generation = generation;
+        held
+    }
+
+    fn is_whole(held: &[Held]) -> bool {
+        uncovered(vec![DOMICILE.0], held).is_empty()
+    }
+
     #[test]
     fn a_range_is_merged_away_only_if_a_newer_one_has_its_first_key() {
-        let at = |generation, mut held: Held| {
-            held.range.generation = generation;
-            held
-        };
         assert!(merged_away(&[at(1, held(0, 3)), at(2, held(0, 1)), at(2, held(1, 3))]).is_empty());
 
         let missed_merge = [at(2, held(0, 1)), at(3, held(1, 3)), at(4, held(0, 3))];
@@ -348,8 +366,22 @@ mod tests {
     }
 
     #[test]
+    fn a_merge_that_only_a_witness_has_applied_leaves_the_keys_covered() {
+        let (left, right) = (at(2, held(0, 1)), at(3, held(1, 3)));
+        let witness = at(4, Held { is_witness: true, ..held(0, 3) });
+        let survivors = [left.clone(), right.clone(), witness.clone()];
+        assert!(is_whole(&survivors));
+        assert!(!is_whole(&[left.clone(), witness.clone()]), "nobody has the rows of the right range");
+
+        // The log of the witness brings the merge, so the right range is not revived, and does not end the left one.
+        assert_eq!(merged_away(&survivors), BTreeSet::from([RangeId(1)]));
+
+        // If no replica with rows could get that log, the left range has gone on without the merge.
+        assert!(merged_away(&[at(2 + Repair::LEAP, left), right, witness]).is_empty());
+    }
+
+    #[test]
     fn a_replica_that_has_missed_splits_covers_only_what_a_revival_leaves_it() {
-        let is_whole = |held: &[Held]| uncovered(vec![DOMICILE.0], held).is_empty();
         assert!(is_whole(&[held(0, 3), held(1, 3)]));
         assert!(is_whole(&[held(0, 3), Held { is_witness: true, ..held(1, 2) }]));
         assert!(!is_whole(&[held(0, 3), held(1, 2)]));
