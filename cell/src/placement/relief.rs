@@ -5,7 +5,8 @@
 //! replica   a calmer cell gets a voter, to take the lease in a later round, or to follow in the busy cell's place
 //! cut       a range that is too hot to move as a whole is cut, if a cell has room for a part
 //! ```
-//! A cut comes last, because a commit over two ranges costs more than within one. `loads` says why this comes to rest.
+//! A cut comes last, because a commit over two ranges costs more than within one. But it comes before the copies of ranges that
+//! cost little beside the one to be cut. `loads` says why this comes to rest.
 
 use super::{
     CellState, Standing,
@@ -20,6 +21,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// Replicas that move for one cell in one round.
 const SWAPS_MAX: usize = 4;
+/// A cell that could cut a range copies no replica away that relieves it of less than this part of that range's cost.
+const WORTH_DIVISOR: u64 = 8;
 
 /// A voter that is to take the place of another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -112,6 +115,11 @@ impl<'a> Piece<'a> {
         Some(Piece { unit, first, domicile: domicile(first), voters, leased, candidates, is_aligned })
     }
 
+    /// What it costs a cell that has one of its voters.
+    fn cost_us_at(&self, cell: StoreId) -> u64 {
+        if self.unit.holder == cell { self.unit.cost_us } else { self.unit.follower_cost_us }
+    }
+
     fn may_swap(&self, map: &Map<'_>, old: StoreId, new: StoreId) -> bool {
         self.first.replica_on(new).is_none()
             && map.is_witness(self.domicile, old) == map.is_witness(self.domicile, new)
@@ -167,10 +175,17 @@ impl<'a> Round<'a> {
         }
 
         let (mut takers, swaps_max) = (self.takers_for(cell), self.relief.swaps.len() + SWAPS_MAX);
+        let mut worth_us = 0;
         for piece in held.iter().chain(&followed) {
             let is_due = self.loads.cost_us(from) > enough_us && self.relief.swaps.len() < swaps_max;
-            if is_due && self.move_replica(piece, from, &takers) {
+            if !is_due || piece.cost_us_at(from) < worth_us {
+                continue;
+            }
+
+            if self.move_replica(piece, from, &takers) {
                 takers.sort_by_key(|to| self.loads.cost_us(*to));
+            } else if piece.unit.holder == from && self.cut_of(piece, &takers).is_some_and(may_cut) {
+                worth_us = worth_us.max(piece.unit.cost_us / WORTH_DIVISOR);
             }
         }
 
@@ -213,8 +228,7 @@ impl<'a> Round<'a> {
             return false;
         }
 
-        let is_holder = piece.unit.holder == from;
-        let cost_us = if is_holder { piece.unit.cost_us } else { piece.unit.follower_cost_us };
+        let (is_holder, cost_us) = (piece.unit.holder == from, piece.cost_us_at(from));
         let mut able = takers.iter().copied().filter(|to| self.loads.relieves(from, *to, cost_us));
         let found = able.find_map(|new| {
             let old = match is_holder {

@@ -259,6 +259,24 @@ fn leases_move_before_replicas_do() {
 }
 
 #[test]
+fn a_range_that_fills_its_cell_is_cut_before_its_cool_neighbours_are_copied() {
+    let mut world = World::new(1, 6, Some(1_000_000));
+    world.add(0, [1, 2, 3], 1_000_000, 0);
+    (0..20).for_each(|_| world.add(0, [2, 1, 3], 2_000, 50));
+
+    let heartbeats = world.heartbeats();
+    let loads = Loads::new(heartbeats.iter(), &world.ranges, &[]);
+    let advise = |may_cut: bool| {
+        let domicile = |_: &RangeDescriptor| &world.domiciles[0];
+        let relief =
+            advise_relief(&world.cells, &world.ranges, &loads, &world.leases(), |_| may_cut, domicile);
+        (relief.cuts, relief.swaps.len())
+    };
+    assert_eq!(advise(true), (vec![RangeId(0)], 0));
+    assert_eq!(advise(false), (Vec::new(), 4), "what cannot be cut gets room by other means");
+}
+
+#[test]
 fn matching_ranges_move_as_one() {
     let mut world = World::new(1, 6, None);
     for first in (0..24).step_by(2) {
