@@ -5,7 +5,7 @@
 //! ```
 //! A follower learns a new commit index once in `pace::LAG`, so it applies in batches and no commit costs a message of its own. A spare
 //! follower gets entries as seldom, unless a commit waits for them. The first of each goes at once, unless the cell has several
-//! active groups: then it waits for theirs.
+//! active groups: then it waits for theirs. Among many groups a commit index goes only with entries or with a heartbeat.
 
 use super::{
     Appended, LogId, Types,
@@ -170,8 +170,9 @@ impl<S: Stream<Item = Request> + Unpin, F: FnMut(&Request) -> Reply> Appends<S, 
             cx.waker().wake_by_ref();
         }
 
+        let lone_commit_wait = self.lone_commit_wait(urgent);
         let due = if held.request.entries.is_empty() {
-            self.commit_due
+            self.commit_due + lone_commit_wait
         } else if urgent == Urgent::Nothing && now >= self.stands_in_until && !held.is_full() {
             held.awaited
                 .map_or(self.entries_due, |(_, late)| self.pace.end_of_slot(late).min(self.entries_due))
@@ -187,7 +188,15 @@ impl<S: Stream<Item = Request> + Unpin, F: FnMut(&Request) -> Reply> Appends<S, 
             self.stands_in_until = now + STANDS_IN;
         }
         self.send(held.request, now);
-        self.held.as_ref().map(|_| self.commit_due)
+        self.held.as_ref().map(|_| self.commit_due + lone_commit_wait)
+    }
+
+    /// A heartbeat is a new stream that ends at once, so it never waits. A spare follower gets the index with its batches.
+    fn lone_commit_wait(&self, urgent: Urgent) -> Duration {
+        if urgent != Urgent::Entries || self.accepted.is_none() || self.requests.is_done() {
+            return Duration::ZERO;
+        }
+        self.pace.lone_commit_wait(self.to)
     }
 
     /// A new stream does not wait: its first appends only look for the end of the follower's log.

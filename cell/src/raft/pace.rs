@@ -9,7 +9,7 @@
 //!
 //! Nothing here bears on safety. A wrong choice delays a commit by a few slots, as a network may.
 
-use super::{Membership, rounds::Rounds};
+use super::{HEARTBEAT_MS, Membership, rounds::Rounds};
 use kv::StoreId;
 use parking_lot::{Mutex, MutexGuard};
 use smallvec::SmallVec;
@@ -22,7 +22,12 @@ pub(super) const SLOT: Duration = Duration::from_millis(8);
 pub(super) const LAG: Duration = SLOT.saturating_mul(5);
 /// A cell with so many active groups shares one lag between them, and each further so many add one.
 pub(super) const GROUPS_PER_LAG: u32 = 4;
-pub(super) const LAGS_MAX: u32 = 5;
+/// Together they stay below a heartbeat, and within what a follower read allows for the way to a replica.
+pub(super) const LAGS_MAX: u32 = 10;
+/// From this shared lag on, heartbeats bring a commit index about as soon as a message of its own would.
+const LONG_LAG: Duration = Duration::from_millis(HEARTBEAT_MS / 2);
+/// The index then waits so long for entries to go with. The next extension of a lease comes sooner.
+pub(super) const LONE_COMMIT_WAIT: Duration = Duration::from_secs(2);
 /// A group is active for one to two such spans after a command. One is longer than the time between two extensions of a lease.
 pub(super) const ACTIVE_SPAN: Duration = Duration::from_secs(2);
 /// A store that can answer an append within this time is near.
@@ -184,6 +189,12 @@ impl Pace {
     /// When the cell next sends to `store` what all its groups have held back. `None`: this group's first batch goes at once.
     pub(super) fn end_of_shared_lag(&self, store: StoreId, now: Instant) -> Option<Instant> {
         self.choice.lock().shared_lag(store).map(|lag| self.end_of(lag, now))
+    }
+
+    /// How long a commit index that is due for `store` waits for entries to go with.
+    pub(super) fn lone_commit_wait(&self, store: StoreId) -> Duration {
+        let is_long = self.choice.lock().shared_lag(store).is_some_and(|lag| lag >= LONG_LAG);
+        if is_long { LONE_COMMIT_WAIT } else { Duration::ZERO }
     }
 
     fn end_of(&self, period: Duration, now: Instant) -> Instant {

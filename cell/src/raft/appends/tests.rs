@@ -3,7 +3,7 @@
 use super::*;
 use crate::raft::{
     Entry, EntryPayload, Member, Membership, Vote, log_id,
-    pace::{CellPace, LAG, LAGS_MAX, SLOT},
+    pace::{CellPace, LAG, LAGS_MAX, LONE_COMMIT_WAIT, SLOT},
 };
 use rand::{RngExt, SeedableRng, rngs::SmallRng};
 use std::collections::BTreeMap;
@@ -108,7 +108,7 @@ fn follow(shared: Arc<Mutex<Seen>>, request: &Request, answers_after: Duration) 
 async fn nothing_is_lost_reordered_or_acknowledged_early() {
     for seed in 0..200 {
         let mut rng = SmallRng::seed_from_u64(seed);
-        let cell = cell_with(seed % 3 * 10);
+        let cell = cell_with(seed % 3 * 20);
         let mut leader = Leader::in_cell(
             &cell,
             [NEEDED, SPARE][rng.random_range(0..2usize)],
@@ -122,7 +122,7 @@ async fn nothing_is_lost_reordered_or_acknowledged_early() {
             sleep(MS * rng.random_range(0..4u32)).await;
         }
 
-        sleep(ANSWER_WAIT).await;
+        sleep(ANSWER_WAIT + LONE_COMMIT_WAIT).await;
         let seen = *leader.seen.lock();
         assert_eq!((seen.matched, seen.commit), (leader.last, commit), "seed {seed}");
     }
@@ -149,9 +149,14 @@ async fn commits_ride_along_and_a_spare_follower_gets_batches() {
 #[tokio::test(start_paused = true)]
 async fn rare_writes_of_one_among_many_groups_cost_one_message_each_and_few_more() {
     const WRITES: u64 = 40;
-    for (groups, follower, expected) in
-        [(0, NEEDED, 76..=80), (0, SPARE, 76..=80), (35, NEEDED, 48..=52), (35, SPARE, 8..=12)]
-    {
+    for (groups, follower, expected) in [
+        (0, NEEDED, 76..=80),
+        (0, SPARE, 76..=80),
+        (19, NEEDED, 48..=52),
+        (19, SPARE, 8..=12),
+        (255, NEEDED, 41..=42),
+        (255, SPARE, 5..=7),
+    ] {
         let mut leader = Leader::in_cell(&cell_with(groups), follower, MS);
         for index in 1..=WRITES {
             let seen = leader.append(1, index - 1).await;
@@ -160,11 +165,25 @@ async fn rare_writes_of_one_among_many_groups_cost_one_message_each_and_few_more
             sleep(LAG + MS).await;
         }
 
-        sleep(LAG * LAGS_MAX).await;
+        sleep(LAG * LAGS_MAX + LONE_COMMIT_WAIT).await;
         let seen = *leader.seen.lock();
         assert_eq!((seen.received, seen.commit), (WRITES, WRITES));
         assert!(expected.contains(&seen.messages), "{} to {follower} among {groups}", seen.messages);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn among_many_groups_a_commit_index_goes_alone_only_if_somebody_waits_for_it() {
+    let mut leader = Leader::in_cell(&cell_with(255), NEEDED, MS);
+    leader.append(1, 0).await;
+    sleep(SLOT).await;
+    leader.append(0, 1).await;
+    sleep(2 * LAG * LAGS_MAX).await;
+    assert_eq!(leader.seen.lock().messages, 1);
+    assert_eq!(leader.append(1, 1).await.commit, 1, "it goes with the next entries");
+
+    leader.pace.hurry();
+    assert_eq!(leader.append(0, 2).await.commit, 2);
 }
 
 #[tokio::test(start_paused = true)]
