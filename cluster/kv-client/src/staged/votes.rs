@@ -23,13 +23,16 @@ pub struct Staged {
 }
 
 impl Staged {
-    fn requests(&self, step: Step) -> impl Iterator<Item = Request> + '_ {
-        let keys = match step {
+    pub(super) fn keys_of(&self, step: Step) -> &[Key] {
+        match step {
             Step::Ask | Step::Forget => &self.parts,
             Step::Announce | Step::Resolve => &self.keys,
-        };
+        }
+    }
+
+    fn requests(&self, step: Step) -> impl Iterator<Item = Request> + '_ {
         let (id, commit_ts) = (Bytes::copy_from_slice(&self.staged_id.0), self.commit_ts);
-        keys.iter().map(move |key| {
+        self.keys_of(step).iter().map(move |key| {
             Request::Conclude(Conclude {
                 key: key.clone(),
                 staged_id: id.clone(),
@@ -96,6 +99,11 @@ pub async fn decide(sender: &dyn Sender, staged_id: TxnId, vote_key: Key) -> Res
 /// # Errors
 /// A part is left; calling it again is harmless.
 pub async fn clean_up(sender: &dyn Sender, lot: &[Staged]) -> Result<(), KvError> {
-    send(sender, lot, Step::Resolve, CLEAN_TIMEOUT_MS).await?;
-    send(sender, lot, Step::Forget, CLEAN_TIMEOUT_MS).await.map(drop)
+    take_step(sender, lot, Step::Resolve).await?;
+    take_step(sender, lot, Step::Forget).await
+}
+
+/// One half of [`clean_up`]. `Step::Forget` is only for commits whose `Step::Resolve` has succeeded.
+pub(super) async fn take_step(sender: &dyn Sender, lot: &[Staged], step: Step) -> Result<(), KvError> {
+    send(sender, lot, step, CLEAN_TIMEOUT_MS).await.map(drop)
 }
