@@ -172,15 +172,15 @@ impl Options {
         move |bound: u64| StoreOptions::within(bound.saturating_sub(FIXED_BYTES) / parts)
     }
 
-    fn columnar_limits(&self, disk_bytes: u64) -> ColumnarLimits {
+    /// The limits of columnar copies for a bound of memory.
+    fn columnar_limits(&self, disk_bytes: u64) -> impl Fn(u64) -> ColumnarLimits + Send + use<> {
         let (memory_part, disk_part) = if self.is_columnar() { (3, 2) } else { (8, 4) };
-        let memory_bytes = match self.memory {
-            0 => COLUMNAR_BYTES_USUAL,
-            bytes => bytes.saturating_sub(FIXED_BYTES) / memory_part,
-        };
         let files_bytes =
             self.columnar_disk.map_or(disk_bytes / disk_part, |mib| mib.saturating_mul(1 << 20));
-        ColumnarLimits::within(memory_bytes, files_bytes)
+        move |bound: u64| match bound {
+            0 => ColumnarLimits::within(COLUMNAR_BYTES_USUAL, files_bytes),
+            _ => ColumnarLimits::within(bound.saturating_sub(FIXED_BYTES) / memory_part, files_bytes),
+        }
     }
 }
 
@@ -220,11 +220,7 @@ pub async fn run(mut options: Options, stop: CancellationToken) -> anyhow::Resul
         .with_context(|| format!("cannot make --store {}", options.store.display()))?;
     tables::policy::keep_compiled_in(options.store.join(sql::POLICY_CACHE));
     let disk_bytes = cell::store::room_at(&options.store)?.total_bytes;
-    let sizes_for = options.store_sizes();
-    let sizes = sizes_for(options.memory).on_disk_of(disk_bytes).on_cores(runtime::cores::count());
-    let log = LogOptions::on_disk_of(disk_bytes).within(options.memory / 16);
-    let (stores, resize_cache) = store::open_resizable(&options.store, &sizes, log)?;
-    crate::memory::on_change(options.memory, move |bound| resize_cache(sizes_for(bound).row_cache_bytes));
+    let stores = open_store(&options, disk_bytes)?;
     crate::queries::follow_memory(options.memory, 4);
     let node = Node::new(
         NodeOptions {
@@ -284,6 +280,30 @@ pub async fn run(mut options: Options, stop: CancellationToken) -> anyhow::Resul
     outcome.and(stopped.map_err(Into::into))
 }
 
+/// Opens the store, whose caches then follow the bound of memory.
+fn open_store(options: &Options, disk_bytes: u64) -> anyhow::Result<Stores> {
+    let store_sizes = options.store_sizes();
+    let sizes_for = move |bound: u64| store_sizes(bound).on_disk_of(disk_bytes);
+    let log_for = move |bound: u64| LogOptions::on_disk_of(disk_bytes).within(bound / 16);
+
+    // Its threads cannot grow in number, and compactions wait for their turns anyway.
+    let sizes = sizes_for(options.memory).on_cores(runtime::cores::count_max());
+    let (stores, caches) = store::open_resizable(&options.store, &sizes, log_for(options.memory))?;
+    crate::memory::on_change(options.memory, move |bound| {
+        caches.resize(sizes.row_cache_bytes_for(&sizes_for(bound)), log_for(bound).cache_bytes);
+    });
+    Ok(stores)
+}
+
+fn follow_columnar_limits(node: &Arc<Node>, options: &Options, disk_bytes: u64) {
+    let (node, limits_for) = (Arc::downgrade(node), options.columnar_limits(disk_bytes));
+    crate::memory::on_change(options.memory, move |bound| {
+        if let Some(cell) = node.upgrade().as_deref().and_then(Node::cell) {
+            cell.set_columnar_limits(limits_for(bound));
+        }
+    });
+}
+
 /// Wires the machine and SQL to the seams of the control plane.
 fn node_parts(
     options: &Options,
@@ -313,13 +333,10 @@ fn node_parts(
             collect_after: Duration::from_secs(options.collect_after),
             merge_after: Duration::from_secs(options.merge_after),
             split_sizes: options.split_bytes.map_or(SplitSizes::on_disk_of(disk_bytes), SplitSizes::all),
-            columnar_limits: options.columnar_limits(disk_bytes),
+            columnar_limits: options.columnar_limits(disk_bytes)(options.memory),
             store: options.store.clone(),
             query_memory: crate::queries::shared_memory(options.memory / 4),
-            build_bytes_max: match options.memory {
-                0 => usize::MAX,
-                bytes => usize::try_from(bytes / 8).unwrap_or(usize::MAX),
-            },
+            memory_bytes: options.memory,
         }),
         stop,
     }
@@ -350,6 +367,7 @@ async fn live(
         waited = node.wait_for_cluster() => waited?,
     };
     readiness.waits_for("the system domicile has not answered yet");
+    follow_columnar_limits(node, options, cell::store::room_at(&options.store)?.total_bytes);
     metrics.register(Box::new(metrics::Cells::new(vec![cell.clone()])?))?;
     readiness.needs_clock(&node.clock);
     metrics::register_clock(metrics, node.clock.clone())?;

@@ -64,7 +64,7 @@ impl Reading {
 /// Follows the limit and the load of the process.
 pub struct CpuMeter {
     last: Reading,
-    /// The threads that serve requests. Their number cannot change.
+    /// The most threads that can ever serve requests.
     workers: usize,
 }
 
@@ -72,11 +72,7 @@ impl CpuMeter {
     /// Call it before anything is sized by `runtime::cores`.
     pub fn start() -> CpuMeter {
         let last = Reading::take(&Groups::of_process());
-        CpuMeter { last, workers: cores::count() }
-    }
-
-    pub fn workers(&self) -> usize {
-        self.workers
+        CpuMeter { last, workers: cores::count_max() }
     }
 
     /// For about every second.

@@ -141,10 +141,10 @@ impl LocalCluster {
                     ColumnarLimits::within(COLUMNAR_MEMORY_BYTES, COLUMNAR_DISK_BYTES),
                 )),
                 task_host: Some(crate::sql::task_host(
-                    db,
+                    db.clone(),
                     &dir.join(&place.region).join(&place.zone),
                     crate::queries::shared_memory(0),
-                    usize::MAX,
+                    Arc::new(schema::CellTasks::new(db, usize::MAX)),
                 )),
                 ..CellConfig::with_executors(
                     store_id,

@@ -6,6 +6,7 @@ mod memory;
 mod traces;
 mod telemetry;
 mod cpu;
+mod workers;
 mod watchdog;
 mod admission_metrics;
 mod clock;
@@ -140,6 +141,12 @@ impl Role {
 /// Stack of each thread: expressions and joins nest as deeply as the parser's limits allow. Only what is used costs memory.
 pub const STACK_BYTES: usize = 128 << 20;
 
+/// One worker for each core, unless tokio's own variable says otherwise.
+fn workers_for(cores: usize) -> usize {
+    let stated = std::env::var("TOKIO_WORKER_THREADS").ok().and_then(|text| text.parse::<usize>().ok());
+    stated.filter(|workers| *workers > 0).unwrap_or(cores)
+}
+
 fn main() -> ExitCode {
     allocator::purge_seldom();
     runtime::beat::start(runtime::PhysicalClock::wall_ns(&runtime::SystemClock));
@@ -147,19 +154,15 @@ fn main() -> ExitCode {
     languages::install();
     let cli = Cli::parse();
     let cpu = cpu::CpuMeter::start();
-    let mut builder = tokio::runtime::Builder::new_multi_thread();
-    // tokio rounds a limit down, and obeys this variable.
-    if std::env::var_os("TOKIO_WORKER_THREADS").is_none() {
-        builder.worker_threads(cpu.workers());
-    }
-    let runtime = match builder.thread_stack_size(STACK_BYTES).enable_all().build() {
-        Ok(runtime) => runtime,
+    let workers = match workers::Workers::start(&mut tokio::runtime::Builder::new_multi_thread(), workers_for)
+    {
+        Ok(workers) => workers,
         Err(error) => {
             eprintln!("meridian: no threads could be started: {error}");
             return ExitCode::FAILURE;
         }
     };
-    let done = runtime.block_on(async {
+    let done = workers.runtime().block_on(async {
         let _telemetry = telemetry::init(&cli.telemetry, cli.role.name())?;
         // A storm of connections must not take the descriptors that the store needs; the usual soft limit is 1,024.
         if let Err(error) = rlimit::increase_nofile_limit(u64::MAX) {

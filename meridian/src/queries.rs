@@ -2,6 +2,7 @@
 //!
 //! They run on threads of their own: an operator may compute for long before it gives way, and everything else must go on.
 
+use crate::workers::Workers;
 use async_trait::async_trait;
 use datum::{Datum, Function};
 use exec::{
@@ -41,16 +42,11 @@ const CORES_SETTING: &str = "meridian.query_cores";
 const BATCHES_AHEAD: usize = 2;
 
 pub fn threads() -> Result<&'static Runtime, QueryError> {
-    static THREADS_OF_QUERIES: OnceLock<std::io::Result<Runtime>> = OnceLock::new();
-    let build = || {
-        let mut builder = Builder::new_multi_thread();
-        let cores = runtime::cores::count();
-        let threads = (THREADS_PER_CORE_MAX * cores).min(2 * cores + SPARE_THREADS);
-        builder.worker_threads(threads).thread_name("query").thread_stack_size(crate::STACK_BYTES);
-        builder.enable_all().build()
-    };
-    let threads = THREADS_OF_QUERIES.get_or_init(build);
-    threads.as_ref().map_err(|e| QueryError::Internal(format!("no threads for queries: {e}")))
+    static THREADS_OF_QUERIES: OnceLock<std::io::Result<Workers>> = OnceLock::new();
+    let wanted = |cores: usize| (THREADS_PER_CORE_MAX * cores).min(2 * cores + SPARE_THREADS);
+    let start = || Workers::start(Builder::new_multi_thread().thread_name("query"), wanted);
+    let threads = THREADS_OF_QUERIES.get_or_init(start).as_ref().map(Workers::runtime);
+    threads.map_err(|e| QueryError::Internal(format!("no threads for queries: {e}")))
 }
 
 /// What a query sends to its session, in this order.

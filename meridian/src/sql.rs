@@ -82,9 +82,8 @@ pub fn task_host(
     db: Db,
     store: &Path,
     memory: Arc<exec::SharedMemory>,
-    build_bytes_max: usize,
+    tasks: Arc<schema::CellTasks>,
 ) -> Arc<TaskHost> {
-    let tasks = Arc::new(schema::CellTasks::new(db.clone(), build_bytes_max));
     let queries = Queries::new(Some(store.join("fragments")), memory);
     let fragments = Arc::new(FragmentReader::new(queries, tables::policy::TravelPolicies::new(db.clone())));
     TaskHost::with_reader(db, tasks, Some(fragments))

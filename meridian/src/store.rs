@@ -10,7 +10,7 @@ use cell::{
 use control::identity::Stores;
 use runtime::{PhysicalClock, SystemClock};
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 /// Environment variable with which a test shows that without syncs rows are lost. No help text names it.
 const SKIP_SYNC: &str = "MERIDIAN_UNSAFE_SKIP_SYNC";
@@ -23,28 +23,34 @@ pub fn open(dir: &Path, state: &StoreOptions, log: LogOptions) -> anyhow::Result
     Ok(open_resizable(dir, state, log)?.0)
 }
 
-/// As `open`, with a way to change `row_cache_bytes` that does not keep the store open.
-pub fn open_resizable(
-    dir: &Path,
-    state: &StoreOptions,
-    log: LogOptions,
-) -> anyhow::Result<(Stores, Box<dyn Fn(u64) + Send>)> {
+/// Resizes the caches of a store, and does not keep it open.
+pub struct Caches {
+    rows: Weak<CachedStore<BufferedStore<FjallStore>>>,
+    log: Weak<RaftEngineLog>,
+}
+
+impl Caches {
+    pub fn resize(&self, row_cache_bytes: u64, log_cache_bytes: usize) {
+        if let (Some(rows), Some(log)) = (self.rows.upgrade(), self.log.upgrade()) {
+            rows.resize(row_cache_bytes);
+            log.resize_cache(log_cache_bytes);
+        }
+    }
+}
+
+/// As `open`, with its caches.
+pub fn open_resizable(dir: &Path, state: &StoreOptions, log: LogOptions) -> anyhow::Result<(Stores, Caches)> {
     let place = || dir.display().to_string();
     let log = may_skip_sync(log)?;
     let store = FjallStore::open(&dir.join("state"), state).with_context(place)?;
     let store = BufferedStore::new(store, state.buffer_bytes()).with_flusher().with_context(place)?;
     let state = Arc::new(CachedStore::new(store, state.row_cache_bytes));
-    let log = RaftEngineLog::open(&dir.join("log"), log).with_context(place)?;
+    let log = Arc::new(RaftEngineLog::open(&dir.join("log"), log).with_context(place)?);
     log.complete_on_runtime().with_context(place)?;
 
-    let cached = Arc::downgrade(&state);
-    let resize = move |bytes: u64| {
-        if let Some(cached) = cached.upgrade() {
-            cached.resize(bytes);
-        }
-    };
-    let stores = Stores::load(state, Arc::new(log), SystemClock.wall_ns() / 1_000_000).with_context(place)?;
-    Ok((stores, Box::new(resize)))
+    let caches = Caches { rows: Arc::downgrade(&state), log: Arc::downgrade(&log) };
+    let stores = Stores::load(state, log, SystemClock.wall_ns() / 1_000_000).with_context(place)?;
+    Ok((stores, caches))
 }
 
 /// Turns syncs of the log off if the test's variable is set: loudly, and only in builds with debug assertions.

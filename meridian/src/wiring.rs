@@ -10,7 +10,7 @@ use control::{ControlError, ControlResult, view::View};
 use kv::{Bytes, DomicileId};
 use parking_lot::Mutex;
 use proto::{Dialer, admin::AdminError, wire};
-use schema::{SeedOptions, seed, set_password, used_domiciles};
+use schema::{CellTasks, SeedOptions, seed, set_password, used_domiciles};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -112,10 +112,29 @@ pub struct CellSettings {
     /// The directory of its store.
     pub store: std::path::PathBuf,
     pub query_memory: Arc<exec::SharedMemory>,
-    /// Memory for the index builds that routers leave to the cell.
-    pub build_bytes_max: usize,
+    /// The bound of the process at its start; 0: it has none.
+    pub memory_bytes: u64,
     /// `None`: faults on request are refused.
     pub injected: Option<Arc<InjectedFaults>>,
+}
+
+impl CellSettings {
+    /// The index builds that routers leave to the cell get an eighth of its bound of memory, whatever that becomes.
+    fn tasks(&self, db: &Db) -> Arc<CellTasks> {
+        let build_bytes = |bound: u64| match bound {
+            0 => usize::MAX,
+            _ => usize::try_from(bound / 8).unwrap_or(usize::MAX),
+        };
+        let tasks = Arc::new(CellTasks::new(db.clone(), build_bytes(self.memory_bytes)));
+
+        let follower = Arc::downgrade(&tasks);
+        crate::memory::on_change(self.memory_bytes, move |bound| {
+            if let Some(tasks) = follower.upgrade() {
+                tasks.set_build_bytes_max(build_bytes(bound));
+            }
+        });
+        tasks
+    }
 }
 
 impl CellPolicies for CellSettings {
@@ -137,7 +156,7 @@ impl CellPolicies for CellSettings {
                 db.clone(),
                 &self.store,
                 self.query_memory.clone(),
-                self.build_bytes_max,
+                self.tasks(db),
             )),
             ..config
         }

@@ -54,7 +54,7 @@ pub(super) struct LiveKeys {
     keyspace: Keyspace,
     shards: [RwLock<Shard>; SHARDS],
     bytes: AtomicUsize,
-    bytes_max: usize,
+    bytes_max: AtomicUsize,
     reloading: Mutex<()>,
 }
 
@@ -69,9 +69,15 @@ impl LiveKeys {
             keyspace,
             shards: Default::default(),
             bytes: AtomicUsize::new(0),
-            bytes_max,
+            bytes_max: AtomicUsize::new(bytes_max),
             reloading: Mutex::new(()),
         }
+    }
+
+    /// A shard that no longer fits is dropped. One that fits again comes back with the next `reload`.
+    pub fn resize(&self, bytes_max: usize) {
+        self.bytes_max.store(bytes_max, Relaxed);
+        (0..SHARDS).for_each(|_| self.keep_bound());
     }
 
     fn shard(&self, key: &[u8]) -> &RwLock<Shard> {
@@ -140,7 +146,7 @@ impl LiveKeys {
     }
 
     fn keep_bound(&self) {
-        if self.bytes.load(Relaxed) > self.bytes_max
+        if self.bytes.load(Relaxed) > self.bytes_max.load(Relaxed)
             && let Some(largest) = self.shards.iter().max_by_key(|shard| shard.read().bytes)
         {
             let dropped = std::mem::take(&mut *largest.write());

@@ -54,9 +54,12 @@ impl<S: StateStore> CachedStore<S> {
         cached
     }
 
-    /// Gives the cache of newest versions its part of another `bytes_max`. The keys of locks and markers keep their bounds.
+    /// Gives each cache its part of another `bytes_max`.
     pub fn resize(&self, bytes_max: u64) {
-        self.newest.resize(12 * sixteenth_of(bytes_max));
+        let sixteenth = sixteenth_of(bytes_max);
+        self.newest.resize(12 * sixteenth);
+        self.locks.resize(3 * sixteenth);
+        self.markers.resize(sixteenth);
     }
 
     fn live_keys(&self, keyspace: Keyspace) -> Option<&LiveKeys> {

@@ -155,6 +155,21 @@ fn the_cache_follows_a_new_size_and_answers_as_before() {
 }
 
 #[test]
+fn the_keys_of_locks_follow_a_new_bound() {
+    let cached = CachedStore::new(MemoryStore::default(), 1 << 20);
+    (0..100).for_each(|n| write(&cached, Keyspace::Locks, &key(1, n), Some(b"lock")));
+    let full = cached.locks.bytes();
+    assert!(full > 0);
+
+    cached.resize(0);
+    assert_eq!(cached.locks.bytes(), 0);
+    assert!(cached.get(Keyspace::Locks, &key(1, 7)).unwrap().is_some());
+    cached.resize(1 << 20);
+    cached.reload_caches();
+    assert_eq!(cached.locks.bytes(), full);
+}
+
+#[test]
 fn a_miss_does_not_keep_what_a_write_has_overtaken() {
     let cached = CachedStore::new(MemoryStore::default(), 1 << 20);
     let neighbour = mvcc::version_key(&key(1, 2), t(5));

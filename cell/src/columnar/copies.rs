@@ -30,6 +30,7 @@ const INCOMPLETE_MILLIONTHS_MAX: u64 = 990_000;
 pub struct ColumnarConfig {
     pub files: Arc<dyn SegmentFiles>,
     pub encoder: Arc<dyn SegmentEncoder>,
+    /// At the start.
     pub limits: ColumnarLimits,
 }
 
@@ -82,6 +83,7 @@ impl Kept {
 
 pub(crate) struct Copies {
     pub(super) config: ColumnarConfig,
+    limits: Mutex<ColumnarLimits>,
     pub(super) home: Arc<CachedFiles>,
     next_number: AtomicU64,
     state: Mutex<State>,
@@ -115,7 +117,18 @@ impl State {
 impl Copies {
     pub fn new(config: ColumnarConfig) -> Copies {
         let home = Arc::new(CachedFiles::new(config.files.clone(), config.limits.cache_bytes));
-        Copies { config, home, next_number: AtomicU64::new(1), state: Mutex::default() }
+        let limits = Mutex::new(config.limits);
+        Copies { config, limits, home, next_number: AtomicU64::new(1), state: Mutex::default() }
+    }
+
+    pub(super) fn limits(&self) -> ColumnarLimits {
+        *self.limits.lock()
+    }
+
+    /// The cache follows at once, and the deltas as their segments are built anew.
+    pub fn set_limits(&self, limits: ColumnarLimits) {
+        *self.limits.lock() = limits;
+        self.home.resize(limits.cache_bytes);
     }
 
     /// Takes up the files of an earlier process, and removes those that are of no use. Before all other upkeep.

@@ -101,6 +101,10 @@ impl CachedFiles {
         let columns = (cache_bytes / COLUMN_BYTES_USUAL).max(1) as usize;
         CachedFiles { files, cache: quick_cache::sync::Cache::with_weighter(columns, cache_bytes, ByBytes) }
     }
+
+    pub fn resize(&self, cache_bytes: u64) {
+        self.cache.set_capacity(cache_bytes);
+    }
 }
 
 pub(crate) struct SegmentFile {

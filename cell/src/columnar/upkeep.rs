@@ -138,7 +138,7 @@ impl Copies {
         let Some(closed) = Closed::of(range, outlook) else { return Ok(()) };
         segments.retain(|segment| segment.through < closed.to);
 
-        let mut room = self.config.limits.delta_bytes.saturating_sub(self.delta_bytes().0);
+        let mut room = self.limits().delta_bytes.saturating_sub(self.delta_bytes().0);
         for old in segments {
             match self.advance_one(&closed, &old, room).map_err(|error| failure("read", error))? {
                 Advance::Stays => {}
@@ -157,7 +157,7 @@ impl Copies {
             return Ok(Advance::Dropped);
         }
 
-        let limits = self.config.limits;
+        let limits = self.limits();
         let versions_max = (limits.segment_rows / 2).saturating_sub(old.delta_len());
         let (mut versions, mut bytes, mut through) = (Vec::new(), 0, closed.to);
         let mut ask = Changes { span: old.span.clone(), from: old.through, ..Default::default() };
@@ -205,7 +205,7 @@ impl Copies {
             return Ok(false);
         }
 
-        if !outlook.has_room || self.disk_bytes() >= self.config.limits.disk_bytes {
+        if !outlook.has_room || self.disk_bytes() >= self.limits().disk_bytes {
             // It would otherwise keep deleted rows, and grow ever slower to read.
             if let Some(old) = segments.iter().find(|segment| self.is_outdated(segment, outlook)) {
                 self.replace(old, None);
@@ -228,7 +228,7 @@ impl Copies {
     }
 
     fn is_outdated(&self, segment: &Segment, outlook: Outlook) -> bool {
-        let (limits, origin, versions) = (self.config.limits, segment.file.origin(), segment.delta_len());
+        let (limits, origin, versions) = (self.limits(), segment.file.origin(), segment.delta_len());
         let versions_max = (segment.file.rows() / DELTA_DIVISOR).max(limits.segment_rows / DELTA_MIN_DIVISOR);
         // A deleted row leaves the file no later than it leaves the store, and a restart can still fetch the delta. `through` stands
         // still once nothing is written, so it cannot tell the age.
@@ -242,14 +242,14 @@ impl Copies {
 
     /// The size beyond which a delta is worked in: half a segment, or the average while memory is short.
     pub fn delta_bytes_max(&self) -> usize {
-        let (limits, (bytes, count)) = (self.config.limits, self.delta_bytes());
+        let (limits, (bytes, count)) = (self.limits(), self.delta_bytes());
         let usual = usize::try_from(limits.segment_bytes / 2).unwrap_or(usize::MAX);
         if bytes > limits.delta_bytes / 2 { usual.min((bytes - 1) / count) } else { usual }
     }
 
     /// The first span of several neighbours that would together fill half a segment at most.
     fn scattered(&self, segments: &[Arc<Segment>], outlook: Outlook) -> Option<Span> {
-        let limits = self.config.limits;
+        let limits = self.limits();
         (0..segments.len()).find_map(|first| {
             // The deletions that have cut it short lie in the store for so long.
             let origin = segments[first].file.origin();
@@ -275,7 +275,7 @@ impl Copies {
 
     /// Builds a segment from the start of a span.
     fn build(&self, closed: &Closed<'_>, mut span: Span, cause: Cause) -> Result<(), CopyObstacle> {
-        let limits = self.config.limits;
+        let limits = self.limits();
         let ask = Changes { span: span.clone(), newest_only: true, ..Default::default() };
         let page = closed.page(&ask, Limits::new(limits.segment_rows as u64, limits.segment_bytes));
         let ChangesReply { versions, resume, resolved, undecided, .. } =

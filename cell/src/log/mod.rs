@@ -163,6 +163,8 @@ struct Inner {
     poisoned: Mutex<Option<String>>,
     next_submission: AtomicU64,
     cached_bytes: AtomicUsize,
+    /// `LogOptions::cache_bytes`, or what has taken its place.
+    cached_bytes_max: AtomicUsize,
     completions: OnceLock<Completions>,
 }
 
@@ -204,6 +206,7 @@ impl RaftEngineLog {
         let inner = Arc::new(Inner {
             engine,
             id: fetch::EngineId::unused(),
+            cached_bytes_max: AtomicUsize::new(options.cache_bytes),
             options,
             groups: RwLock::new(groups),
             queue: Mutex::default(),
@@ -233,6 +236,11 @@ impl RaftEngineLog {
             drop(self.inner.completions.set(Completions::start()?));
         }
         Ok(())
+    }
+
+    /// Takes the place of `LogOptions::cache_bytes`, from the next write on.
+    pub fn resize_cache(&self, bytes: usize) {
+        self.inner.cached_bytes_max.store(bytes, Ordering::Relaxed);
     }
 
     /// Bytes of entries in memory; for metrics.

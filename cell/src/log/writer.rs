@@ -58,7 +58,8 @@ pub(super) fn run(inner: &Inner) {
         if written.is_ok() {
             let full = |synced: &VecDeque<_>| {
                 synced.len() > SYNCED_MAX
-                    || inner.cached_bytes.load(Ordering::Relaxed) > inner.options.cache_bytes
+                    || inner.cached_bytes.load(Ordering::Relaxed)
+                        > inner.cached_bytes_max.load(Ordering::Relaxed)
             };
             while full(&synced) {
                 let Some((group, submission)) = synced.pop_front() else { break };

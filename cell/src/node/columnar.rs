@@ -1,8 +1,8 @@
 //! The task that keeps a cell's columnar copies (`crate::columnar`) as the wishes of its ranges want them. It wakes no range.
 
-use super::{Inner, RangeStatus, quiet};
+use super::{Cell, Inner, RangeStatus, quiet};
 use crate::{
-    columnar::{ColumnarConfig, Copies, Kept, Outlook},
+    columnar::{ColumnarConfig, ColumnarLimits, Copies, Kept, Outlook},
     execute::RangeReplica,
     panics,
     replica::Replica,
@@ -52,6 +52,15 @@ impl Columnar {
 
     fn is_paused(&self, range: RangeId) -> bool {
         matches!(self.obstacles.lock().get(&range), Some((CopyObstacle::Failure, at)) if at.elapsed() < FAILURE_PAUSE)
+    }
+}
+
+impl Cell {
+    /// Takes the place of `ColumnarConfig::limits`.
+    pub fn set_columnar_limits(&self, limits: ColumnarLimits) {
+        if let Some(columnar) = &self.inner.columnar {
+            columnar.copies.set_limits(limits);
+        }
     }
 }
 

@@ -10,6 +10,8 @@ use kv::command::Keyspace;
 const VERSIONS_BLOCK_BYTES: u32 = 8 << 10;
 /// Half of it holds the writes of some hundred commits over several ranges. A larger buffer would make each flush longer.
 const BUFFER_BYTES_MAX: u64 = 6 << 20;
+/// The least size of a cache or a memtable.
+const PART_BYTES_MIN: u64 = 4 << 20;
 /// The keyspaces seldom have more flushes and compactions to do at a time.
 const WORKER_THREADS_MAX: usize = 16;
 
@@ -47,13 +49,19 @@ impl Default for StoreOptions {
 impl StoreOptions {
     /// Sizes for a process that may take `bytes` for its caches and what is not saved yet; 0: the default.
     pub fn within(bytes: u64) -> Self {
-        const LEAST: u64 = 4 << 20;
         if bytes == 0 {
             return Self::default();
         }
-        let memtable_bytes = (bytes / 8).clamp(LEAST, 256 << 20);
-        let cache_bytes = (bytes.saturating_sub(3 * memtable_bytes) / 2).max(LEAST);
+        let memtable_bytes = (bytes / 8).clamp(PART_BYTES_MIN, 256 << 20);
+        let cache_bytes = (bytes.saturating_sub(3 * memtable_bytes) / 2).max(PART_BYTES_MIN);
         StoreOptions { cache_bytes, row_cache_bytes: cache_bytes, memtable_bytes, ..Self::default() }
+    }
+
+    /// The `row_cache_bytes` with which a store that is open with these sizes takes as much as `wanted` in all. fjall can resize neither
+    /// its block cache nor its memtables.
+    pub fn row_cache_bytes_for(&self, wanted: &StoreOptions) -> u64 {
+        let fixed = |sizes: &StoreOptions| sizes.cache_bytes + 3 * sizes.memtable_bytes;
+        (fixed(wanted) + wanted.row_cache_bytes).saturating_sub(fixed(self)).max(PART_BYTES_MIN)
     }
 
     /// These sizes, lowered so that journals and flushes fit a disk of `total_bytes`.
@@ -102,5 +110,17 @@ impl StoreOptions {
                 .filter_policy(FilterPolicy::disabled()),
             _ => options.max_memtable_size(self.memtable_bytes / 4),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_row_cache_makes_up_for_what_cannot_be_resized() {
+        let open = StoreOptions::within(1_024 << 20);
+        let row_cache_mib = |mib: u64| open.row_cache_bytes_for(&StoreOptions::within(mib << 20)) >> 20;
+        assert_eq!([1_024, 2_048, 768, 256].map(row_cache_mib), [320, 1_344, 64, 4]);
     }
 }

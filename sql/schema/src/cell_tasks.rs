@@ -27,6 +27,11 @@ impl CellTasks {
             index_passes,
         }
     }
+
+    /// Builds that have begun go on.
+    pub fn set_build_bytes_max(&self, bytes: usize) {
+        self.index_passes.set_bytes_max(bytes);
+    }
 }
 
 impl TaskRunner for CellTasks {

@@ -387,7 +387,7 @@ impl Watcher {
 
     /// Says how many waiters it has started. Those who have given up take no start.
     fn begin_round(&self) -> usize {
-        // A limit that has grown in place has brought no workers.
+        // The share may have outgrown the workers.
         let workers = Handle::current().metrics().num_workers();
         let (now, mut state) = (Instant::now(), self.0.state.lock());
         let starts = state.round_starts * (state.cores.ceil() as usize).min(workers).max(1);

@@ -9,6 +9,7 @@ use kv::Bytes;
 use parking_lot::Mutex;
 use prost::Message;
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Weak};
 use tables::error::SqlResult;
 use tokio::sync::{Notify, watch};
@@ -27,7 +28,7 @@ type MakeWork = fn(Bytes) -> SqlResult<Arc<dyn PageWork>>;
 pub struct CellPasses {
     db: Db,
     make_work: MakeWork,
-    running_max: usize,
+    bytes_max: AtomicUsize,
     running: Mutex<BTreeMap<u64, Weak<Running>>>,
 }
 
@@ -51,12 +52,15 @@ impl Running {
 impl CellPasses {
     /// The passes together stay below `bytes_max` of memory.
     pub fn new(db: Db, make_work: MakeWork, bytes_max: usize) -> CellPasses {
-        CellPasses {
-            db,
-            make_work,
-            running_max: PASSES_MAX.min(bytes_max / PASS_BYTES),
-            running: Mutex::default(),
-        }
+        CellPasses { db, make_work, bytes_max: AtomicUsize::new(bytes_max), running: Mutex::default() }
+    }
+
+    pub fn set_bytes_max(&self, bytes_max: usize) {
+        self.bytes_max.store(bytes_max, Ordering::Relaxed);
+    }
+
+    fn running_max(&self) -> usize {
+        PASSES_MAX.min(self.bytes_max.load(Ordering::Relaxed) / PASS_BYTES)
     }
 
     /// Does a remote task in a cell of `region`. `None`: the task is of another kind.
@@ -96,7 +100,7 @@ impl CellPasses {
     fn admit(&self, pass_id: u64, reached: &Reached) -> Option<Arc<Running>> {
         let mut running = self.running.lock();
         running.retain(|_, pass| pass.strong_count() > 0);
-        if running.len() >= self.running_max || running.contains_key(&pass_id) {
+        if running.len() >= self.running_max() || running.contains_key(&pass_id) {
             return None;
         }
 
