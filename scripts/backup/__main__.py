@@ -13,13 +13,14 @@ from random import Random, randrange
 
 from .bank import REGIONS, Bank
 from .bucket import Failure, minio
-from .cases import ALL, NEED_PROXY, SHORT, Case, Trial
+from .cases import ALL, NEED_PROXY, SHORT, Case, Trial, merges
 from .cluster import running
 from .location import create_location, folder_site, s3_site
 from .proxy import proxy
 
 # Small, so that the bank's ranges split.
 CELL_ARGUMENTS = "--split-bytes 100000"
+MERGE_SOON = " --merge-after 2"
 SHORT_DEFAULTS = {"seed": 1, "kills": 1, "restores": 2}
 LOG_LINES_SHOWN = 15
 
@@ -66,7 +67,8 @@ def run(options: argparse.Namespace, work: Path, cleanup: ExitStack) -> None:
         sites = [folder_site(work / "sites", region) for region in REGIONS]
 
     base_port = int(os.environ["BASE_PORT"])
-    cluster = cleanup.enter_context(running(options.binary, work / "cells", base_port, REGIONS * 3, CELL_ARGUMENTS))
+    arguments = CELL_ARGUMENTS + (MERGE_SOON if merges in chosen(options) else "")
+    cluster = cleanup.enter_context(running(options.binary, work / "cells", base_port, REGIONS * 3, arguments))
     create_location(cluster, sites)
     trial = Trial(options, cluster, Bank(cluster, options.seed), sites, between, Random(options.seed))
 

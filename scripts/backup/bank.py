@@ -177,6 +177,7 @@ class Bank:
             ("transfers", "meridian_region, *"),
             ("rates", "*"),
             ("scratch", "*"),
+            ("parcels", "*"),
         ):
             query = f"select {columns} from {table}"
             past = rows_if_any(self.cluster, f"{query} as of system time {timestamp(moment)} order by id", DATABASE)

@@ -8,6 +8,7 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from datetime import UTC
+from functools import partial
 from random import Random
 
 from . import markers
@@ -30,6 +31,10 @@ GROWTH_BYTES_MAX = 200 << 20
 HOLD_S = 60
 RETENTION_S = 60
 NEW_CLUSTER_PORTS = 30
+PARCELS = 160
+PARCEL_RANGES = 16
+# Two rounds of the placement driver leave so many, or a few more if a merge is given up.
+MERGED_RANGES_MAX = 6
 
 
 @dataclass
@@ -143,6 +148,37 @@ def no_row_abroad(trial: Trial) -> None:
     for log in trial.cluster.logs():
         if any(markers.has(log.read_bytes(), text) for text in hidden):
             raise Failure(f"{log.name} holds a marker or a key")
+
+
+def merges(trial: Trial) -> None:
+    """Ranges merge under the log and under backups. The seconds at which there are fewer of them are restored."""
+    cluster = trial.cluster
+    ask = partial(cluster.ask, database=DATABASE, region=REGIONS[0])
+    ask("create table if not exists parcels (id int primary key, n int)")
+    ask(f"insert into parcels select g, 0 from generate_series(1, {PARCELS}) g on conflict do nothing")
+    cuts = ", ".join(f"({PARCELS * at // PARCEL_RANGES})" for at in range(1, PARCEL_RANGES))
+    ask(f"alter table parcels split at values {cuts}")
+
+    # The first second at which each number of ranges was seen.
+    seconds: dict[int, int] = {}
+
+    def have_merged() -> bool:
+        """Writes too, and seldom enough for the ranges to stay cold."""
+        ask(f"update parcels set n = n + 1 where id = {trial.random.randint(1, PARCELS)}")
+        count: int = ask("select count(distinct range_id) from meridian_catalog.table_ranges where table_name = 'parcels'")[0][0]
+        seconds.setdefault(count, int(time.time()))
+        return count <= MERGED_RANGES_MAX
+
+    with trial.schedule("full = '@every 15 s'", "incremental = '@every 5 s'") as first:
+        with trial.bank.open():
+            if have_merged():
+                raise Failure(f"parcels has {min(seconds)} ranges, and not {PARCEL_RANGES}")
+            ask("alter table parcels unsplit all")
+            until("the ranges merge", have_merged)
+        last = trial.catch_up()
+
+    for second in [last, *(max(first, second) for _, second in sorted(seconds.items()))][: trial.options.restores]:
+        trial.restore(second)
 
 
 def damage(trial: Trial) -> None:
@@ -314,4 +350,4 @@ Case = Callable[[Trial], None]
 SHORT: list[Case] = [any_second, no_row_abroad, damage]
 NEED_PROXY: list[Case] = [outage, hold_ends, cancelled, each_step]
 # The search for markers comes after the faults, and before retention deletes what they have left.
-ALL: list[Case] = [any_second, damage, *NEED_PROXY, empty_cluster, no_row_abroad, retention]
+ALL: list[Case] = [any_second, merges, damage, *NEED_PROXY, empty_cluster, no_row_abroad, retention]
