@@ -1,6 +1,7 @@
 """A cluster on loopback whose cells can be limited to a share of a core."""
 
 import os
+import select
 import shutil
 import signal
 import subprocess
@@ -10,10 +11,33 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
+from cases import FAILURES, Failure
+
 ZONES = 3
 # A short period keeps a throttled cell responsive.
 PERIOD_US = 10_000
 CGROUPS = Path("/sys/fs/cgroup")
+COMMAND_S_MAX = 180
+EXIT_S_MAX = 20
+LOG_LINES_SHOWN = 5
+
+
+def output_of(command: list[str], seconds: float = COMMAND_S_MAX, env: dict[str, str] | None = None) -> str:
+    try:
+        done = subprocess.run(command, env=env, check=False, capture_output=True, text=True, timeout=seconds)
+    except subprocess.TimeoutExpired:
+        raise Failure(f"{command[0]} has not ended within {seconds:.0f} s") from None
+    if done.returncode != 0:
+        raise Failure(f"{command[0]} has failed: {done.stderr.strip()}")
+    return done.stdout
+
+
+def set_quota(group: Path, quota_us: int | None) -> None:
+    if (group / "cpu.max").exists():
+        (group / "cpu.max").write_text(f"{quota_us or 'max'} {PERIOD_US}")
+    else:
+        (group / "cpu.cfs_period_us").write_text(str(PERIOD_US))
+        (group / "cpu.cfs_quota_us").write_text(str(quota_us or -1))
 
 
 class Cluster:
@@ -25,8 +49,7 @@ class Cluster:
     def grow_to(self, cells: int) -> None:
         zones = " ".join(f"zone-{number % ZONES}" for number in range(cells))
         settings = {"CELL_REGIONS": " ".join(["local"] * cells), "CELL_ZONES": zones, "ROUTER": "none"}
-        command = ["scripts/three-cells.sh", "start", str(self.directory)]
-        said = subprocess.run(command, env=os.environ | settings, check=True, stdout=subprocess.PIPE, text=True).stdout
+        said = output_of(["scripts/three-cells.sh", "start", str(self.directory)], env=os.environ | settings)
         self.urls = [word for word in said.split() if word.startswith("postgresql://")]
 
     def pids(self) -> list[int]:
@@ -35,16 +58,11 @@ class Cluster:
     def limit(self, percent: int) -> None:
         """Puts each cell that has no limit yet into a cgroup of its own."""
         is_v2 = (CGROUPS / "cgroup.controllers").exists()
-        quota_us = PERIOD_US * percent // 100
         for pid in self.pids()[len(self.groups) :]:
             group = (CGROUPS if is_v2 else CGROUPS / "cpu") / f"meridian-scale-{pid}"
             group.mkdir()
             self.groups.append(group)
-            if is_v2:
-                (group / "cpu.max").write_text(f"{quota_us} {PERIOD_US}")
-            else:
-                (group / "cpu.cfs_period_us").write_text(str(PERIOD_US))
-                (group / "cpu.cfs_quota_us").write_text(str(quota_us))
+            set_quota(group, PERIOD_US * percent // 100)
             (group / "cgroup.procs").write_text(str(pid))
 
     def cpu_s(self) -> float:
@@ -53,29 +71,37 @@ class Cluster:
         return sum(int(fields[11]) + int(fields[12]) for fields in stats) / os.sysconf("SC_CLK_TCK")
 
     def ask(self, sql: str) -> list[list[str]]:
-        command = ["psql", "-XqAt", "-v", "ON_ERROR_STOP=1", "-c", sql, self.urls[0]]
-        said = subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout
+        said = output_of(["psql", "-XqAt", "-v", "ON_ERROR_STOP=1", "-c", sql, self.urls[0]])
         return [line.split("|") for line in said.splitlines()]
 
     def pin(self, range_id: str, store: str) -> None:
         cluster = ["--join", f"127.0.0.1:{int(os.environ['BASE_PORT']) + 1}", "--certs", str(self.directory / "certs/admin")]
-        command = [os.environ["MERIDIAN"], "cell", "pin", store.removeprefix("s"), "--range", range_id, *cluster]
-        subprocess.run(command, check=True, stdout=subprocess.DEVNULL)
+        output_of([os.environ["MERIDIAN"], "cell", "pin", store.removeprefix("s"), "--range", range_id, *cluster])
+
+    def show_logs(self) -> None:
+        for log in sorted(self.directory.glob("cell*.log")):
+            print(f"--- the end of {log.name}", *log.read_text(errors="replace").splitlines()[-LOG_LINES_SHOWN:], sep="\n")
 
     def end(self) -> None:
-        pids = self.pids()
-        for pid in pids:
-            with suppress(ProcessLookupError):
-                os.kill(pid, signal.SIGKILL)
+        # It takes processor time to end, too.
+        for group in self.groups:
+            with suppress(OSError):
+                set_quota(group, None)
 
         # A killed process keeps its cgroup and its ports until its last thread has ended.
-        for _ in range(100):
-            if not any(len(list(Path(f"/proc/{pid}/task").glob("*"))) > 1 for pid in pids):
-                break
-            time.sleep(0.1)
-        time.sleep(0.5)
+        for pid in self.pids():
+            with suppress(OSError), open(os.pidfd_open(pid)) as process:
+                if str(self.directory) in Path(f"/proc/{pid}/cmdline").read_text():
+                    os.kill(pid, signal.SIGKILL)
+                    select.select([process], [], [], EXIT_S_MAX)
+
         for group in self.groups:
-            group.rmdir()
+            end = time.monotonic() + EXIT_S_MAX
+            while group.exists() and time.monotonic() < end:
+                try:
+                    group.rmdir()
+                except OSError:
+                    time.sleep(0.1)
 
 
 @contextmanager
@@ -85,6 +111,9 @@ def running(cells: int) -> Iterator[Cluster]:
     try:
         cluster.grow_to(cells)
         yield cluster
+    except FAILURES:
+        cluster.show_logs()
+        raise
     finally:
         cluster.end()
-        shutil.rmtree(directory)
+        shutil.rmtree(directory, ignore_errors=True)

@@ -1,174 +1,223 @@
 """What more cells carry.
 
-sizes    each load on a new cluster of each number of cells, with nothing done by hand; draws the plot
-hand     reads and updates with even cuts and pinned leases
-ranges   the processor time of an update in 1 and in 256 ranges, without limits
-grow     one cluster grows under load, and is measured at each size; the quickest way to the plot, without tpcc
+grow     one cluster grows under reads and updates, and is measured at each size, with nothing done by hand
+hand     the same on the largest size, with even cuts and pinned leases
+tpcc     one cluster grows, and is measured with order entry at each size
+ranges   the processor time of an update in 1, 32 and 256 ranges, without limits
+tenant   that of a transaction of one tenant over three distributed tables, and over three in one range
 """
 
 import argparse
 import os
-import signal
-import sys
 import time
 from collections import Counter
+from functools import partial
 from pathlib import Path
 
+import cases
+import costs
 import loads
 import plot
 from limited import Cluster, running
 
 STATEMENTS = {"read": loads.READ, "update": loads.UPDATE}
-LOADS = [*STATEMENTS, "tpcc"]
-RANGES_FOR_CELL = 4
-MANY_RANGES = 256
-# Longer than the driver takes for two rounds.
-STILL_S = 30
-LOOK_S = 15
+SHORT_DEFAULTS = {"settle": 35, "grow": 65, "grow_max": 110, "seconds": 7, "rows": 50_000, "shrink": 50}
+RANGES_FOR_CELL = 2
+LOOK_S = 10
+# Longer than the driver takes for two looks.
+STILL_S = 7
+PLACED_S_MAX = 60
 
 LAYOUT = "select range_id, array_to_string(replicas, ' '), leaseholder from meridian_catalog.table_ranges order by 1"
 COSTS = """select coalesce(sum(cpu_ms_per_second), 0) from meridian_catalog.cells
     left join meridian_catalog.hot_ranges on leaseholder = 's' || store_id::text group by address order by address"""
 
-
-def load_of(name: str, options: argparse.Namespace) -> loads.Load:
-    return loads.Tpcc() if name == "tpcc" else loads.Statement(STATEMENTS[name], options.rows)
-
-
-def measure(cluster: Cluster, load: loads.Load, settle_s: int, options: argparse.Namespace) -> tuple[float, str]:
-    """The rate after the cluster has settled, and where the leases are."""
-    cluster.limit(options.percent)
-    load.rate(cluster, settle_s)
-    rate = load.rate(cluster, options.seconds)
-    holders = Counter({row[0]: row[2] for row in cluster.ask(LAYOUT)}.values())
-    return rate, " ".join(str(count) for holder, count in holders.most_common() if holder)
+# The rate of each load for each number of cells.
+Rates = dict[str, dict[int, float]]
 
 
-def draw(rates: dict[str, dict[int, float]], options: argparse.Namespace) -> None:
-    if rates and len(options.cells) > 1:
-        options.plot.write_text(plot.draw(rates))
-        print(f"the plot is in {options.plot}")
+def holders(cluster: Cluster) -> dict[str, str]:
+    return {row[0]: row[2] for row in cluster.ask(LAYOUT)}
 
 
-def by_itself(options: argparse.Namespace) -> dict[str, dict[int, float]]:
-    print(f"{'load':8} {'cells':>5} {'a second':>9} {'growth':>7}  leases")
-    rates: dict[str, dict[int, float]] = {name: {} for name in options.loads}
-    for name, of_load in rates.items():
+def show_leases(cluster: Cluster) -> None:
+    counts = Counter(holder for holder in holders(cluster).values() if holder)
+    print("  leases in each cell that has any:", *sorted(counts.values(), reverse=True))
+
+
+def note(rates: Rates, name: str, cells: int, rate: float, options: argparse.Namespace) -> None:
+    """Prints a rate, and draws all loads that have been measured at every size."""
+    of_load = rates.setdefault(name, {})
+    of_load[cells], fewest = rate, options.cells[0]
+    print(f"{name} on {cells} cells: {rate:.0f} a second, {rate / of_load[fewest]:.2f} times that on {fewest}")
+
+    if len(of_load) == len(options.cells) > 1:
+        options.plot.write_text(plot.draw({load: of for load, of in rates.items() if len(of) == len(of_load)}))
+        print(f"  the plot is in {options.plot}")
+
+
+def rate_of(cluster: Cluster, statement: str, options: argparse.Namespace) -> tuple[float, int]:
+    """The rate, and the statements that have failed."""
+    with loads.clients(cluster, loads.on_random_row(statement, options.rows)) as clients:
+        return clients.rate(options.seconds), clients.failures()
+
+
+def have_share(cluster: Cluster, old: int, passed_s: float) -> bool:
+    """Whether the leases of each new cell cost half of an even share."""
+    try:
+        costs_ms = [float(row[0]) for row in cluster.ask(COSTS)]
+    except cases.Failure as failure:
+        print(f"  after {passed_s:3.0f} s: {failure}")
+        return False
+    print(f"  after {passed_s:3.0f} s the leases cost", *(f"{cost:.0f}" for cost in costs_ms), "ms a second")
+    return min(costs_ms[old:], default=0) > sum(costs_ms) / len(cluster.urls) / 2
+
+
+def add_cells(cluster: Cluster, script: str, cells: int, options: argparse.Namespace) -> bool:
+    """Adds cells and their clients under load. Says whether they have taken their share, and no statement has failed."""
+    old, shared_s = len(cluster.urls), None
+    with loads.clients(cluster, script) as old_clients:
+        began = time.monotonic()
+        cluster.grow_to(cells)
+        cluster.limit(options.percent)
+        with loads.clients(cluster, script, cluster.urls[old:]) as new_clients:
+            while (left_s := began + (options.grow if shared_s else options.grow_max) - time.monotonic()) > 0:
+                time.sleep(min(LOOK_S, left_s))
+                passed_s = time.monotonic() - began
+                if have_share(cluster, old, passed_s):
+                    shared_s = shared_s or passed_s
+            failures = old_clients.failures() + new_clients.failures()
+
+    when = f"after {shared_s:.0f} s" if shared_s else f"not within {options.grow_max} s"
+    print(f"from {old} to {cells} cells: each new one has half an even share {when}; {failures} statements have failed")
+    return bool(shared_s) and not failures
+
+
+def grow(rates: Rates, options: argparse.Namespace) -> bool:
+    both, holds = loads.on_random_row("\n".join(STATEMENTS.values()), options.rows), True
+    with running(options.cells[0]) as cluster:
+        loads.fill(cluster, options.rows)
+        cluster.limit(options.percent)
+        with loads.clients(cluster, both):
+            time.sleep(options.settle)
+
         for cells in options.cells:
-            with running(cells) as cluster:
-                load_of(name, options).prepare(cluster)
-                of_load[cells], leases = measure(cluster, load_of(name, options), options.settle, options)
-            print(f"{name:8} {cells:5} {of_load[cells]:9.0f} {of_load[cells] / of_load[options.cells[0]]:7.2f}  {leases}")
+            if cells > len(cluster.urls):
+                holds &= add_cells(cluster, both, cells, options)
+            for name, statement in STATEMENTS.items():
+                rate, failures = rate_of(cluster, statement, options)
+                note(rates, name, cells, rate, options)
+                holds &= not failures
+            show_leases(cluster)
+    return holds
 
-    draw(rates, options)
-    return rates
 
-
-def pin_evenly(cluster: Cluster) -> None:
-    """Waits until the replicas rest, and gives each lease to the voter that has fewest."""
-    replicas: dict[str, str] = {}
-    while (now := {row[0]: row[1] for row in cluster.ask(LAYOUT)}) != replicas:
-        replicas = now
+def await_replicas(cluster: Cluster) -> dict[str, list[str]]:
+    """The stores of each range, once they rest and all cells have some."""
+    end, before = time.monotonic() + PLACED_S_MAX, None
+    while True:
+        stores = {row[0]: row[1].split() for row in cluster.ask(LAYOUT)}
+        is_spread = len({store for of_range in stores.values() for store in of_range}) == len(cluster.urls)
+        if (stores == before and is_spread) or time.monotonic() > end:
+            return stores
+        before = stores
         time.sleep(STILL_S)
 
-    pins: Counter[str] = Counter()
-    for range_id, stores in replicas.items():
-        store = min(stores.split(), key=lambda store: pins[store])
-        pins[store] += 1
-        cluster.pin(range_id, store)
+
+def even_pins(stores: dict[str, list[str]]) -> dict[str, str]:
+    """A store for each range, such that the store with the most has as few as can be."""
+    pins: dict[str, str] = {}
+
+    def place(range_id: str, most: int, seen: set[str]) -> bool:
+        for store in stores[range_id]:
+            if store not in seen:
+                seen.add(store)
+                there = [other for other, pinned in pins.items() if pinned == store]
+                if len(there) < most or any(place(other, most, seen) for other in there):
+                    pins[range_id] = store
+                    return True
+        return False
+
+    for most in range(1, len(stores) + 1):
+        for range_id in [range_id for range_id in stores if range_id not in pins]:
+            place(range_id, most, set())
+    return pins
 
 
-def by_hand(options: argparse.Namespace, rates: dict[str, dict[int, float]]) -> None:
-    print(f"{'by hand':8} {'cells':>5} {'a second':>9} {'by itself':>9}  leases")
-    for name in [name for name in options.loads if name in STATEMENTS]:
-        for cells in options.cells:
-            with running(cells) as cluster:
-                load_of(name, options).prepare(cluster)
-                loads.cut_evenly(cluster, options.rows, cells * RANGES_FOR_CELL)
-                pin_evenly(cluster)
-                rate, leases = measure(cluster, load_of(name, options), STILL_S, options)
-            share = f"{rates[name][cells] / rate:.2f}" if rates else ""
-            print(f"{name:8} {cells:5} {rate:9.0f} {share:>9}  {leases}")
+def hand(rates: Rates, options: argparse.Namespace) -> bool:
+    cells = options.cells[-1]
+    with running(cells) as cluster:
+        loads.fill(cluster, options.rows)
+        loads.cut_evenly(cluster, options.rows, cells * RANGES_FOR_CELL)
+        pins = even_pins(await_replicas(cluster))
+        for range_id, store in pins.items():
+            try:
+                cluster.pin(range_id, store)
+            except cases.Failure as failure:
+                print(f"  range {range_id} is not pinned: {failure}")
 
-
-def many_ranges(options: argparse.Namespace) -> None:
-    update, costs_ms = load_of("update", options), []
-    with running(3) as cluster:
-        update.prepare(cluster)
-        for ranges in (1, MANY_RANGES):
-            loads.cut_evenly(cluster, options.rows, ranges)
-            update.rate(cluster, min(STILL_S, options.settle))
-            before_s = cluster.cpu_s()
-            updates = update.rate(cluster, options.seconds) * options.seconds
-            costs_ms.append((cluster.cpu_s() - before_s) * 1000 / updates)
-    one, many = costs_ms
-    print(
-        f"an update takes {one:.2f} ms of the cells' processors in one range, {many:.2f} in {MANY_RANGES}: {many / one:.2f} times"
-    )
-
-
-def add_cells(cluster: Cluster, load: loads.Statement, cells: int, options: argparse.Namespace) -> None:
-    """Adds cells and their clients under load, and says when they have taken their share."""
-    old, began = len(cluster.urls), time.monotonic()
-    clients = load.begin(cluster, cluster.urls, options.grow)
-    cluster.grow_to(cells)
-    cluster.limit(options.percent)
-    clients += load.begin(cluster, cluster.urls[old:], max(1, options.grow - int(time.monotonic() - began)))
-
-    verdict = f"not within {options.grow} s"
-    while time.monotonic() - began < options.grow - LOOK_S:
-        time.sleep(LOOK_S)
-        costs, passed_s = [float(row[0]) for row in cluster.ask(COSTS)], time.monotonic() - began
-        print(f"after {passed_s:3.0f} s the leases cost {' '.join(f'{cost:.0f}' for cost in costs)} ms a second")
-        if verdict.startswith("not") and min(costs[old:], default=0) > sum(costs) / cells / 2:
-            verdict = f"after {passed_s:.0f} s"
-    loads.finish(clients)
-    print(f"from {old} to {cells} cells: each new one has half an even share {verdict}, and no statement has failed")
-
-
-def grow(options: argparse.Namespace) -> None:
-    both, fewest = loads.Statement(loads.READ + "\n" + loads.UPDATE, options.rows), options.cells[0]
-    rates: dict[str, dict[int, float]] = {name: {} for name in options.loads if name in STATEMENTS}
-    with running(fewest) as cluster:
-        both.prepare(cluster)
+        # Only the lease of a range in use follows its pin.
         cluster.limit(options.percent)
-        both.rate(cluster, options.settle)
-        for cells in options.cells:
-            if cells > fewest:
-                add_cells(cluster, both, cells, options)
-            for name, of_load in rates.items():
-                of_load[cells] = load_of(name, options).rate(cluster, options.seconds)
-                print(f"{name} on {cells} cells: {of_load[cells]:.0f} a second, {of_load[cells] / of_load[fewest]:.2f} times")
+        with loads.clients(cluster, loads.on_random_row(loads.READ, options.rows), each=1):
+            try:
+                cases.until("the leases follow their pins", lambda: pins.items() <= holders(cluster).items(), PLACED_S_MAX / 2)
+            except cases.Failure as failure:
+                print(f"  {failure}")
 
-    if "sizes" not in options.cases:
-        draw(rates, options)
+        for name, statement in STATEMENTS.items():
+            rate, _ = rate_of(cluster, statement, options)
+            by_itself = rates.get(name, {}).get(cells)
+            share = f"; by itself {by_itself / rate:.2f} of that" if by_itself else ""
+            print(f"{name} on {cells} cells by hand: {rate:.0f} a second{share}")
+        show_leases(cluster)
+    return True
+
+
+def tpcc(rates: Rates, options: argparse.Namespace) -> bool:
+    with running(options.cells[0]) as cluster:
+        loads.tpcc(cluster, options.shrink, 0)
+        for cells in options.cells:
+            # It has fewer transactions to count than the other loads, and is measured for twice as long.
+            load_s = options.settle if cells == options.cells[0] else options.grow - 2 * options.seconds
+            cluster.grow_to(cells)
+            cluster.limit(options.percent)
+            loads.tpcc(cluster, options.shrink, max(1, load_s))
+            note(rates, "tpcc", cells, loads.tpcc(cluster, options.shrink, 2 * options.seconds), options)
+            show_leases(cluster)
+    return True
 
 
 def main() -> None:
-    def words(text: str) -> list[str]:
-        return text.split(",")
+    rates: Rates = {}
+    known = {
+        "grow": partial(grow, rates),
+        "hand": partial(hand, rates),
+        "tpcc": partial(tpcc, rates),
+        "ranges": partial(costs.ranges),
+        "tenant": partial(costs.tenant),
+    }
 
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--cases", type=words, default="sizes,hand,ranges,grow")
-    parser.add_argument("--loads", type=words, default=",".join(LOADS), help=",".join(LOADS))
-    parser.add_argument("--cells", type=lambda text: sorted(map(int, words(text))), default="3,6,9", help="up to 9")
-    parser.add_argument("--percent", type=int, default=15, help="of a core, for each cell; at least 10")
-    parser.add_argument("--settle", type=int, default=180, help="seconds of load before a measurement")
-    parser.add_argument("--grow", type=int, default=300, help="seconds of load after cells were added")
-    parser.add_argument("--rows", type=int, default=loads.ROWS, help="of the table that is read and updated")
-    parser.add_argument("--seconds", type=int, default=30, help="of a measurement")
-    parser.add_argument("--plot", type=Path, default="docs/pictures/scale.svg")
+    option = parser.add_argument
+    option("--short", action="store_true", help="less time to settle and to measure, and smaller tables")
+    option("--cases", nargs="+", choices=list(known), default=list(known))
+    option("--cells", type=int, nargs="+", choices=range(3, 10), default=[3, 6, 9])
+    option("--percent", type=int, default=15, help="of a core, for each cell; at least 10")
+    option("--settle", type=int, default=120, help="seconds of load before the first measurement")
+    option("--grow", type=int, default=240, help="seconds of load after cells were added")
+    option("--grow-max", type=int, default=300, help="the same while they have not taken their share")
+    option("--seconds", type=int, default=30, help="of a measurement; at least 3")
+    option("--rows", type=int, default=loads.ROWS, help="of the table that is read and updated")
+    option("--shrink", type=int, default=20, help="divides the sizes of the tables of order entry")
+    option("--plot", type=Path, default="docs/pictures/scale.svg")
+    if parser.parse_args().short:
+        parser.set_defaults(**SHORT_DEFAULTS)
     options = parser.parse_args()
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
+    options.cells = sorted(set(options.cells))
 
-    print(f"{os.cpu_count()} cores, load {os.getloadavg()[0]:.1f} at the start; each cell has {options.percent} % of a core")
-    rates = by_itself(options) if "sizes" in options.cases else {}
-    if "hand" in options.cases:
-        by_hand(options, rates)
-    if "ranges" in options.cases:
-        many_ranges(options)
-    if "grow" in options.cases:
-        grow(options)
+    print(f"{os.cpu_count()} cores, load {os.getloadavg()[0]:.1f} at the start; a limited cell has {options.percent} % of a core")
+    cases.run({name: partial(known[name], options) for name in options.cases})
 
 
-main()
+if __name__ == "__main__":
+    main()
