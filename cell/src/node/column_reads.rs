@@ -243,7 +243,11 @@ impl<'a> Answer<'a> {
             let Some(rest) = page.resume else { return Ok((rows, span)) };
 
             let next = match bytes < CHANGED_BYTES_MAX && Instant::now() < self.ends_at {
-                true => self.read_page(rest.clone(), since).await.ok(),
+                true => {
+                    let read = self.read_page(rest.clone(), since).await;
+                    read.inspect_err(|error| tracing::debug!(%error, "a columnar read lacks later changes, and answers early"))
+                        .ok()
+                }
                 false => None,
             };
             let Some(next) = next else {
