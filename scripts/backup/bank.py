@@ -178,6 +178,7 @@ class Bank:
             ("rates", "*"),
             ("scratch", "*"),
             ("parcels", "*"),
+            ("ledger", "meridian_region, *"),
         ):
             query = f"select {columns} from {table}"
             past = rows_if_any(self.cluster, f"{query} as of system time {timestamp(moment)} order by id", DATABASE)

@@ -11,7 +11,7 @@ from datetime import UTC
 from functools import partial
 from random import Random
 
-from . import markers
+from . import ledger, markers
 from .bank import DATABASE, REGIONS, Bank, timestamp
 from .bucket import Failure, until
 from .cluster import Cluster, running
@@ -135,6 +135,36 @@ def any_second(trial: Trial) -> None:
             if not options.short and trial.random.random() < 0.5:
                 trial.kill_some()
             trial.judge(job, name, second)
+
+
+def rewrites(trial: Trial) -> None:
+    """A rewritten table is in the buckets before its switch, so the log has little left to copy. The seconds around it are whole."""
+    cluster, seconds = trial.cluster, []
+    rewrite = "alter table ledger alter column n type bigint using n + 1"
+
+    def stored() -> dict[str, int]:
+        names = ((site.store, name) for site in trial.sites for name in site.store.names() if name.endswith(".data"))
+        return {name: len(store.get(name) or b"") for store, name in names}
+
+    with ledger.filled(trial.bank):
+        with trial.schedule(), ledger.changing(trial.bank):
+            cluster.ask(rewrite, DATABASE)
+            at_switch, switched = stored(), int(time.time())
+            trial.kill_some()
+            seconds += [switched - 1, switched + 1, trial.catch_up()]
+            behind = sum(size for name, size in stored().items() if name not in at_switch)
+            if behind > ledger.STORED_BYTES / 2:
+                raise Failure(f"after the switch the log has written {behind} bytes, of a table of {ledger.STORED_BYTES}")
+
+        # Other backups fall between copy and switch. The commit of a block does not wait for the copy.
+        with trial.schedule("full = '@every 10 s'", "incremental = '@every 3 s'"), ledger.changing(trial.bank):
+            for statement in rewrite, f"begin; {rewrite}; select pg_sleep(12); commit", f"begin; {rewrite}; commit":
+                cluster.ask(statement, DATABASE)
+                seconds.append(int(time.time()) + 1)
+            trial.catch_up()
+
+        for second in seconds:
+            trial.restore(second)
 
 
 def no_row_abroad(trial: Trial) -> None:
@@ -350,4 +380,4 @@ Case = Callable[[Trial], None]
 SHORT: list[Case] = [any_second, no_row_abroad, damage]
 NEED_PROXY: list[Case] = [outage, hold_ends, cancelled, each_step]
 # The search for markers comes after the faults, and before retention deletes what they have left.
-ALL: list[Case] = [any_second, merges, damage, *NEED_PROXY, empty_cluster, no_row_abroad, retention]
+ALL: list[Case] = [any_second, merges, rewrites, damage, *NEED_PROXY, empty_cluster, no_row_abroad, retention]

@@ -250,7 +250,7 @@ async fn the_log_passes_large_new_indexes_without_a_copy_and_a_restore_builds_th
         .await;
     let status = |test: &str| format!("select {test} from meridian_catalog.backup_status");
     until(&admin, &status("last_full is not null"), "t").await;
-    let bytes = || data_files(folder.path()).iter().map(|path| path.metadata().unwrap().len()).sum::<u64>();
+    let bytes = || data_bytes(folder.path());
     let full_bytes = bytes();
 
     run(&shop, "create unique index wide_body on wide (body)").await;
@@ -269,6 +269,66 @@ async fn the_log_passes_large_new_indexes_without_a_copy_and_a_restore_builds_th
 
     let verified = job(&admin, "verify backup database shop in location vault with level = 'restore'").await;
     assert!(verified.detail.contains("equal to the database"), "{}", verified.detail);
+}
+
+fn data_bytes(folder: &Path) -> u64 {
+    data_files(folder).iter().map(|path| path.metadata().unwrap().len()).sum()
+}
+
+/// Returns the present moment, once the log has passed it.
+async fn logged_moment(admin: &Client) -> String {
+    let moment = rows(admin, "select clock_timestamp()").await;
+    let passed =
+        format!("select last_restorable > '{moment}' and error is null from meridian_catalog.backup_status");
+    until(admin, &passed, "t").await;
+    moment
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn rewritten_and_restored_rows_are_in_the_bucket_before_clients_see_them() {
+    let (demo, folder) = (Demo::start(), tempfile::tempdir().unwrap());
+    let admin = session(&demo, 0, "app").await.0;
+    run(&admin, "create database shop").await;
+    add_site(&admin, "", folder.path()).await;
+    let shop = session(&demo, 0, "shop").await.0;
+    run(&shop, "create table wide (id int not null, body text)").await;
+    let body = "(select string_agg(md5(i || '/' || j), '') from generate_series(1, 5) j)";
+    run(&shop, &format!("insert into wide select i, {body} from generate_series(1, 1500) i")).await;
+
+    run(&admin, "create backup schedule s for cluster into location vault with log_every = '1 s'").await;
+    until(&admin, "select last_full is not null from meridian_catalog.backup_status", "t").await;
+    let table_bytes = data_bytes(folder.path());
+
+    let (picture, mut seen) =
+        ("select count(*), md5(string_agg(id || body, '' order by id)) from wide", Vec::new());
+    for (id, change) in [
+        (1, "alter table wide add primary key (id)"),
+        (2, "alter table wide alter column body type text using upper(body)"),
+    ] {
+        let before = data_bytes(folder.path());
+        run(&shop, change).await;
+        let at_switch = data_bytes(folder.path());
+        run(&shop, &format!("update wide set body = 'changed' where id = {id}")).await;
+        seen.push((logged_moment(&admin).await, rows(&shop, picture).await));
+
+        let (ahead, behind) = (at_switch - before, data_bytes(folder.path()) - at_switch);
+        assert!(
+            ahead > table_bytes / 2 && behind < table_bytes / 4,
+            "{change}: {ahead} and {behind} of {table_bytes}"
+        );
+    }
+
+    for (number, (moment, expected)) in seen.iter().enumerate() {
+        let as_of = format!("as of system time '{moment}' with new_db_name = 'again{number}'");
+        job(&admin, &format!("restore database shop from location vault {as_of}")).await;
+        assert_eq!(rows(&session(&demo, 1, &format!("again{number}")).await.0, picture).await, *expected);
+    }
+    let at_opening = data_bytes(folder.path());
+    logged_moment(&admin).await;
+    assert!(data_bytes(folder.path()) - at_opening < table_bytes / 4);
+
+    job(&admin, "restore database again1 from location vault with new_db_name = 'third'").await;
+    assert_eq!(rows(&session(&demo, 2, "third").await.0, picture).await, seen[1].1);
 }
 
 /// From the headers of the data files.

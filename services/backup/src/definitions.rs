@@ -212,6 +212,7 @@ fn follow_change(status: &mut Status, old: &Schedule, new: &Schedule) {
     }
     if !new.is_continuous {
         (status.log_error, status.held_back_by, status.merged_until) = Default::default();
+        status.standby_copies.clear();
     }
 }
 
@@ -221,6 +222,7 @@ async fn leave_status(txn: &Transaction, schedule: &Schedule) -> SqlResult<()> {
         (status.log_error, status.retention_error, status.backup_error, status.held_back_by) =
             Default::default();
         (status.turns, status.merged_until) = (Turns::default(), Timestamp::ZERO);
+        status.standby_copies.clear();
     };
     records::update_status_in(txn, &schedule.location, &schedule.database, &leave).await.map(drop)
 }

@@ -7,9 +7,16 @@
 //! ```
 //! `Ingest` writes below what a reader of changes has taken as final, but only where nobody reads: into an index that is being built,
 //! and into a database that is being restored. So keys are followed from the moment at which clients can read them.
+//!
+//! ```text
+//! new rows    being filled        on standby              public
+//!             ---- ingested ----|-----------------------|==============>
+//!             not read          each change             a copy, which may have been made during the standby
+//! ```
 
+use crate::life::{Life, Lives, Period};
 use crate::moment;
-use catalog::{DatabaseDescriptor, Descriptor, DescriptorKind, RoleDescriptor, reserved};
+use catalog::{DatabaseDescriptor, Descriptor, DescriptorKind, IndexDescriptor, RoleDescriptor, reserved};
 use kv::changes::Version;
 use kv::{DomicileId, Span, Timestamp, key};
 use layers::Window;
@@ -36,38 +43,6 @@ impl Stage {
         self.descriptor.as_ref()?.kind.as_ref()
     }
 }
-
-/// When the keys of a span belong to the subject, within a window.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Life {
-    /// The start of the window, unless they begin to belong later.
-    pub since: Timestamp,
-    /// `Timestamp::MAX` if they still do at its end.
-    pub until: Timestamp,
-    /// When they belong again after a break, the oldest first. The span of sequences has one while its domicile has no sequence.
-    pub returns: Vec<Timestamp>,
-}
-
-impl Life {
-    fn unbroken(since: Timestamp, until: Timestamp) -> Life {
-        Life { since, until, returns: Vec::new() }
-    }
-
-    /// From when on the keys belong without a break.
-    pub fn last_start(&self) -> Timestamp {
-        self.returns.last().copied().unwrap_or(self.since)
-    }
-
-    /// Adds a time that begins no earlier than those that it has.
-    fn prolong(&mut self, since: Timestamp, until: Timestamp) {
-        if since > self.until {
-            self.returns.push(since);
-        }
-        self.until = self.until.max(until);
-    }
-}
-
-pub type Lives = BTreeMap<Span, Life>;
 
 /// The descriptors at `from`, and their versions up to `to`.
 pub struct History {
@@ -149,30 +124,32 @@ impl History {
         (database_of(&stored) == Some(self.database_id)).then_some(stored)
     }
 
-    /// Each stage that lasts into the window, with the id of its object and its life.
-    fn stages(&self) -> impl Iterator<Item = (u32, &DescriptorKind, Life)> {
+    /// Each stage that lasts into the window, with the id of its object and its time.
+    fn stages(&self) -> impl Iterator<Item = (u32, &DescriptorKind, Period)> {
         self.objects.iter().flat_map(move |(id, stages)| {
             stages.iter().enumerate().filter_map(move |(position, stage)| {
                 let until = stages.get(position + 1).map_or(Timestamp::MAX, |next| next.at);
                 let since = stage.at.max(self.from);
-                Some((*id, stage.kind()?, Life::unbroken(since, until))).filter(|_| since < until)
+                Some((*id, stage.kind()?, Period { since, until, standby_for: None }))
+                    .filter(|_| since < until)
             })
         })
     }
 
-    fn open_databases(&self) -> impl Iterator<Item = (u32, &DatabaseDescriptor, Life)> {
-        self.stages().filter_map(|(id, kind, life)| match kind {
-            DescriptorKind::Database(database) if is_open(database) => Some((id, database, life)),
-            _ => None,
-        })
-    }
-
-    /// The spans of indexes and of sequences that clients could read at some time in the window, by domicile. Every domicile of the
-    /// subject is there, also if it has none.
+    /// The spans of indexes and of sequences that clients could read at some time in the window, and those of rows on standby, by
+    /// domicile. Every domicile of the subject is there, also if it has none.
     pub fn lives(&self) -> BTreeMap<DomicileId, Lives> {
-        let (mut all, mut opened) = (BTreeMap::<DomicileId, Lives>::new(), BTreeMap::new());
-        for (id, database, life) in self.open_databases() {
-            opened.entry(id).or_insert(life.since);
+        let mut all = BTreeMap::<DomicileId, Lives>::new();
+        let (mut opened, mut filled) = (BTreeMap::<u32, Period>::new(), BTreeMap::<u32, Period>::new());
+        for (id, kind, period) in self.stages() {
+            let DescriptorKind::Database(database) = kind else { continue };
+            if is_open(database) {
+                opened.entry(id).or_insert(Period { until: Timestamp::MAX, ..period });
+            } else if let Some(job_id) = database.standby_job_id() {
+                filled.entry(id).or_insert(period.on_standby_for(job_id)).until = period.until;
+            } else {
+                continue;
+            }
             for domicile in domiciles_of(database) {
                 all.entry(domicile).or_default();
             }
@@ -181,19 +158,44 @@ impl History {
             self.stages().filter(|(_, kind, _)| is_temporary(kind)).map(|(id, ..)| id).collect();
 
         let mut stages: Vec<_> = self.stages().collect();
-        stages.sort_by_key(|(_, _, life)| life.since);
-        for (id, kind, life) in stages {
+        stages.sort_by_key(|(_, _, period)| period.since);
+        for (id, kind, period) in stages {
             let Some((database_id, schema_id, spans)) = stored_in(id, kind) else { continue };
-            let Some(opened) = opened.get(&database_id).filter(|_| !temporary.contains(&schema_id)) else {
+            if temporary.contains(&schema_id) {
                 continue;
-            };
-            let (since, until) = (life.since.max(*opened), life.until);
-            for (domicile, span) in spans.into_iter().filter(|_| since < until) {
-                let of_domicile = all.entry(domicile).or_default();
-                of_domicile.entry(span).or_insert(Life::unbroken(since, until)).prolong(since, until);
+            }
+
+            if let (DescriptorKind::Table(table), Some(filled)) = (kind, filled.get(&database_id)) {
+                prolong(&mut all, spans_of(id, &table.primary), filled.within(period));
+            }
+            let Some(open) = opened.get(&database_id).map(|opened| opened.within(period)) else { continue };
+            prolong(&mut all, spans, open);
+            if let DescriptorKind::Table(table) = kind {
+                for (job_id, index) in table.standby_primaries() {
+                    prolong(&mut all, spans_of(id, index), open.on_standby_for(job_id));
+                }
             }
         }
         all
+    }
+
+    /// The jobs that have rows on standby at the end of the window, or may have them there again.
+    pub fn standby_job_ids(&self) -> BTreeSet<u64> {
+        let mut ids = BTreeSet::new();
+        for kind in self.objects.values().filter_map(|stages| stages.last()?.kind()) {
+            match kind {
+                DescriptorKind::Table(table) if !table.dropped => ids.extend(table.standby_job_ids()),
+                DescriptorKind::Database(database) => ids.extend(database.standby_job_id()),
+                _ => {}
+            }
+        }
+        ids
+    }
+
+    /// The jobs whose rows go from standby to public within the window.
+    pub fn switched_job_ids(&self) -> BTreeSet<u64> {
+        let lives = self.lives().into_values().flat_map(BTreeMap::into_values);
+        lives.flat_map(|life| life.returns).filter_map(|start| start.after_standby_for).collect()
     }
 
     /// As `lives`, for a backup of this window. One without history needs only what is there at its end.
@@ -296,17 +298,25 @@ pub fn bare_role(role: &RoleDescriptor, database_id: u32) -> RoleDescriptor {
     RoleDescriptor { name: role.name.clone(), connection_limit: -1, settings, ..Default::default() }
 }
 
+fn spans_of(table_id: u32, index: &IndexDescriptor) -> Vec<(DomicileId, Span)> {
+    index.domiciles().into_iter().map(|home| (home, key::index_span(home, table_id, index.id))).collect()
+}
+
+/// Adds a period to the lives of spans, unless it is empty.
+fn prolong(all: &mut BTreeMap<DomicileId, Lives>, spans: Vec<(DomicileId, Span)>, period: Period) {
+    for (domicile, span) in spans.into_iter().filter(|_| period.since < period.until) {
+        all.entry(domicile).or_default().entry(span).or_insert(Life::of(period)).prolong(period);
+    }
+}
+
 /// The database and the schema of an object that stores something, and the spans in which clients find it.
 fn stored_in(id: u32, kind: &DescriptorKind) -> Option<(u32, u32, Vec<(DomicileId, Span)>)> {
     match kind {
         DescriptorKind::Table(table) if !table.dropped && !table.is_plain_view() => {
-            let mut spans = Vec::new();
-            for index in table.all_indexes().filter(|index| index.is_public() || index.id == table.primary.id)
-            {
-                spans.extend(
-                    index.domiciles().into_iter().map(|home| (home, key::index_span(home, id, index.id))),
-                );
-            }
+            let public =
+                table.all_indexes().filter(|index| index.is_public() || index.id == table.primary.id);
+            // The way back from a switch then needs no copy.
+            let spans = public.chain(table.former_primary()).flat_map(|index| spans_of(id, index)).collect();
             Some((table.database_id, table.schema_id, spans))
         }
         DescriptorKind::Sequence(sequence) if !sequence.dropped => {
@@ -355,12 +365,15 @@ impl Histories {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::life::Return;
     use catalog::descriptor::{ElementState, TemporarySession};
-    use catalog::{IndexDescriptor, SchemaDescriptor, SequenceDescriptor, TableDescriptor};
+    use catalog::rewrite::Rewrite;
+    use catalog::{SchemaDescriptor, SequenceDescriptor, TableDescriptor};
 
     const DATABASE: u32 = 20_000;
     const TABLE: u32 = 20_010;
     const HOME: DomicileId = DomicileId(7);
+    const JOB: u64 = 5;
 
     fn t(micros: u64) -> Timestamp {
         Timestamp::new(micros * 1_000, 0)
@@ -402,6 +415,28 @@ mod tests {
         history
     }
 
+    /// With the primary index `own`, and in another shape with `other`.
+    fn rewritten(own: u32, other: Option<u32>, is_on_standby: bool) -> DescriptorKind {
+        let shape = |id| TableDescriptor {
+            primary: IndexDescriptor { id, domicile_id: HOME.0, ..Default::default() },
+            ..Default::default()
+        };
+        let rewrite = other.map(|id| {
+            Box::new(Rewrite { job_id: JOB, other: shape(id), is_on_standby, ..Default::default() })
+        });
+        DescriptorKind::Table(TableDescriptor { database_id: DATABASE, rewrite, ..shape(own) })
+    }
+
+    fn unbroken(since: Timestamp, until: Timestamp) -> Life {
+        Life::of(Period { since, until, standby_for: None })
+    }
+
+    /// On standby from `since`, and public from `switch` on.
+    fn switched(since: u64, switch: u64) -> Life {
+        let returns = vec![Return { at: t(switch), after_standby_for: Some(JOB) }];
+        Life { returns, begins_on_standby: true, ..unbroken(t(since), Timestamp::MAX) }
+    }
+
     fn life_of(history: &History, index: u32) -> Option<Life> {
         history.lives().get(&HOME)?.get(&key::index_span(HOME, TABLE, index)).cloned()
     }
@@ -417,8 +452,8 @@ mod tests {
                 (TABLE, 60, table(None)),
             ],
         );
-        assert_eq!(life_of(&history, 1), Some(Life::unbroken(t(10), Timestamp::MAX)));
-        assert_eq!(life_of(&history, 2), Some(Life::unbroken(t(30), t(60))));
+        assert_eq!(life_of(&history, 1), Some(unbroken(t(10), Timestamp::MAX)));
+        assert_eq!(life_of(&history, 2), Some(unbroken(t(30), t(60))));
         assert_eq!(history.secondary_spans(), BTreeSet::from([key::index_span(HOME, TABLE, 2)]));
     }
 
@@ -438,10 +473,8 @@ mod tests {
         }
 
         let lives = history(DATABASE, versions).lives();
-        assert_eq!(
-            lives[&HOME][&counters_span(HOME)],
-            Life { since: t(10), until: t(80), returns: vec![t(60)] }
-        );
+        let returns = vec![Return { at: t(60), after_standby_for: None }];
+        assert_eq!(lives[&HOME][&counters_span(HOME)], Life { returns, ..unbroken(t(10), t(80)) });
     }
 
     #[test]
@@ -450,7 +483,54 @@ mod tests {
         assert!(history(0, closed.clone()).lives().is_empty());
 
         let opened = history(0, [closed, vec![(DATABASE, 40, database("shop", 0))]].concat());
-        assert_eq!(life_of(&opened, 1), Some(Life::unbroken(t(40), Timestamp::MAX)));
+        assert_eq!(life_of(&opened, 1), Some(unbroken(t(40), Timestamp::MAX)));
+    }
+
+    #[test]
+    fn a_new_shape_is_followed_from_its_standby_and_needs_its_copy_at_the_switch() {
+        let mut versions = vec![
+            (DATABASE, 1, database("shop", 0)),
+            (TABLE, 2, rewritten(1, Some(2), false)),
+            (TABLE, 30, rewritten(1, Some(2), true)),
+        ];
+        let resting = history(DATABASE, versions.clone());
+        let life = life_of(&resting, 2).expect("it is followed");
+        assert_eq!((life.since, life.standby_for, life.returns), (t(30), Some(JOB), Vec::new()));
+        assert_eq!((resting.standby_job_ids(), resting.switched_job_ids().len()), (BTreeSet::from([JOB]), 0));
+
+        versions.push((TABLE, 50, rewritten(2, None, false)));
+        let done = history(DATABASE, versions);
+        assert_eq!(life_of(&done, 1), Some(unbroken(t(10), t(50))));
+        assert_eq!(life_of(&done, 2), Some(switched(30, 50)));
+        assert_eq!((done.standby_job_ids().len(), done.switched_job_ids()), (0, BTreeSet::from([JOB])));
+    }
+
+    #[test]
+    fn the_way_back_from_a_switch_needs_no_copy() {
+        let versions = vec![
+            (DATABASE, 1, database("shop", 0)),
+            (TABLE, 2, rewritten(1, Some(2), true)),
+            (TABLE, 40, rewritten(2, Some(1), true)),
+            (TABLE, 60, rewritten(1, Some(2), true)),
+        ];
+        let history = history(DATABASE, versions);
+        assert_eq!(life_of(&history, 1), Some(unbroken(t(10), Timestamp::MAX)));
+        assert_eq!(life_of(&history, 2), Some(Life { standby_for: Some(JOB), ..switched(10, 40) }));
+    }
+
+    #[test]
+    fn the_rows_of_a_restored_database_are_on_standby_until_it_opens() {
+        let DescriptorKind::Database(closed) = database("shop", JOB) else { unreachable!() };
+        let filled = DescriptorKind::Database(DatabaseDescriptor { is_on_standby: true, ..closed });
+        let versions = vec![
+            (DATABASE, 1, database("shop", JOB)),
+            (DATABASE, 20, filled),
+            (DATABASE, 40, database("shop", 0)),
+            (TABLE, 1, table(Some(ElementState::Public))),
+        ];
+        let history = history(0, versions);
+        assert_eq!(life_of(&history, 1), Some(switched(20, 40)));
+        assert_eq!(life_of(&history, 2), Some(unbroken(t(40), Timestamp::MAX)));
     }
 
     #[test]

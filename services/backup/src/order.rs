@@ -1,7 +1,7 @@
 //! What the worker of a job asks of a site, what it gets back, and what a root says about its backup. None of it holds row data.
 
 use crate::failure::malformed;
-use catalog::backup::{Destination, RestoreOptions, Site};
+use catalog::backup::{Destination, RestoreOptions, Site, StandbyCopy};
 use kv::{Bytes, Span, Timestamp};
 use layers::{Kind, LayerRef, Root, RootName, Window};
 use prost::Message;
@@ -42,7 +42,7 @@ pub struct Order {
     /// Empty in a survey of all.
     #[prost(string, tag = "2")]
     pub series: String,
-    #[prost(oneof = "Task", tags = "3, 4, 5, 6, 7, 8, 9, 10, 11")]
+    #[prost(oneof = "Task", tags = "3, 4, 5, 6, 7, 8, 9, 10, 11, 12")]
     pub task: Option<Task>,
 }
 
@@ -70,6 +70,8 @@ pub enum Task {
     /// Compares them with those that the backup was made from.
     #[prost(message, tag = "11")]
     Compare(Part),
+    #[prost(message, tag = "12")]
+    CopyStandby(CopyStandby),
 }
 
 /// The moments that a survey looks for.
@@ -105,6 +107,9 @@ pub struct Step {
     /// It is one of the log's small pieces, which must not wake ranges.
     #[prost(bool, tag = "5")]
     pub is_current: bool,
+    /// Finished copies of the rows that become public in its window.
+    #[prost(message, repeated, tag = "6")]
+    pub standby_copies: Vec<StandbyCopy>,
 }
 
 impl Step {
@@ -130,8 +135,23 @@ pub struct Commit {
     pub counters_until: Timestamp,
 }
 
+/// Writes layers with the rows that a job has on standby, and no root.
+#[derive(Clone, PartialEq, Message)]
+pub struct CopyStandby {
+    /// Its window is a copy.
+    #[prost(message, required, tag = "1")]
+    pub step: Step,
+    #[prost(uint64, tag = "2")]
+    pub job_id: u64,
+}
+
+/// A reference that does not decode is left out, so its rows count as not copied.
+pub fn layers_of(copy: &StandbyCopy) -> Vec<LayerRef> {
+    copy.layers.iter().filter_map(|bytes| LayerRef::decode(&bytes[..]).ok()).collect()
+}
+
 /// See `layers::Retention` and `layers::needed`.
-#[derive(Clone, Copy, PartialEq, Message)]
+#[derive(Clone, PartialEq, Message)]
 pub struct Expire {
     #[prost(message, required, tag = "1")]
     pub keep_from: Timestamp,
@@ -139,6 +159,9 @@ pub struct Expire {
     pub replace_before: Timestamp,
     #[prost(message, required, tag = "3")]
     pub sweep_before: Timestamp,
+    /// No root names them yet, and they stay all the same.
+    #[prost(fixed64, repeated, tag = "4")]
+    pub spared_layer_ids: Vec<u64>,
 }
 
 /// Reads the first rows that a span of the system domicile has in a backup.

@@ -4,7 +4,7 @@
 //! choose   series and moment, which the job keeps
 //! make     roles, domiciles, and each database with all its descriptors, closed       taken back by dropping it
 //! fill     each region ingests its own rows from its own bucket
-//! check    each region compares them with their indexes
+//! check    each region compares them with their indexes, while the cluster's own log copies them
 //! open     all databases in one commit
 //! ```
 //! The job records a database before it makes it, so whoever takes the job over or back knows of every one.
@@ -17,6 +17,7 @@ use crate::records;
 use crate::selection::{self, region_here};
 use crate::sites::{Asker, Sites};
 use crate::source::Source;
+use crate::standby;
 use crate::transplant::{self, Selection};
 use catalog::backup::{Destination, RestoreOptions, Work, WorkKind};
 use catalog::descriptor::StoredSetting;
@@ -25,6 +26,7 @@ use futures::future::try_join_all;
 use kv::{Bytes, DomicileId, Span};
 use schema::{Restoring, ServiceWorker};
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 use tables::error::{SqlError, SqlResult, SqlState};
 
 /// Remarks or problems in one message.
@@ -39,7 +41,10 @@ pub async fn run(cx: &Context, worker: &ServiceWorker, work: Work) -> SqlResult<
         records::save(worker, &restore.work).await?;
     }
 
-    let ids: Vec<u32> = restore.work.destinations.iter().map(|own| own.database_id).collect();
+    let age = Duration::from_nanos(cx.now().wall_ns.saturating_sub(worker.job().created.wall_ns));
+    worker.waiting("the backup of its new rows", Box::pin(restore.have_copied(Some(age)))).await?;
+
+    let ids = restore.database_ids();
     let settings = restore.role_settings();
     restore.catalog.open(&ids, &settings).await
 }
@@ -95,7 +100,13 @@ impl<'a> Restore<'a> {
 
             let domicile_ids: Vec<u32> = destination.domiciles.values().copied().collect();
             records::forget_positions(&self.sites.cx.db, self.sites.worker.job().id, &domicile_ids).await;
-            remarks.extend(self.check(&destination).await?);
+        }
+
+        if self.work.kind() == WorkKind::Restore {
+            Box::pin(self.have_copied(None)).await?;
+        }
+        for destination in &self.work.destinations {
+            remarks.extend(self.check(destination).await?);
             let selection =
                 selection::select(&self.source.descriptors, destination.source_id, &self.work.restore)?;
             remarks.extend_from_slice(selection.notes());
@@ -106,6 +117,20 @@ impl<'a> Restore<'a> {
         remarks.extend((further > 0).then(|| format!("and {further} more remarks")));
         self.work.detail = remarks.join("; ");
         Ok(())
+    }
+
+    fn database_ids(&self) -> Vec<u32> {
+        self.work.destinations.iter().map(|own| own.database_id).collect()
+    }
+
+    /// Puts the filled databases on standby, if the cluster has a log, and has that copy them. With the job's `age` it waits for the copy.
+    async fn have_copied(&self, age: Option<Duration>) -> SqlResult<()> {
+        let (cx, ids) = (self.sites.cx, self.database_ids());
+        if ids.is_empty() || standby::logs_of(cx, "").await?.is_empty() {
+            return Ok(());
+        }
+        self.catalog.put_on_standby(&ids).await?;
+        standby::copy_ahead(cx, self.sites.worker.job().id, "", age).await
     }
 
     fn check_region_map(&self) -> SqlResult<()> {

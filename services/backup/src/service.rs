@@ -5,7 +5,7 @@ use crate::definitions::{self, Notice};
 use crate::failure::malformed;
 use crate::options::{Given, Waiting};
 use crate::order::Order;
-use crate::{backup, listing, records, restore, schedule, site, submit, verify};
+use crate::{backup, listing, records, restore, schedule, site, standby, submit, verify};
 use catalog::Feature;
 use catalog::backup::{Site, Work, WorkKind};
 use futures::future::BoxFuture;
@@ -17,6 +17,7 @@ use schema::{
     Backups, DdlOutcome, DdlSession, DomicileMaker, JobService, Report, ServiceJobs, ServiceWorker,
 };
 use std::sync::Arc;
+use std::time::Duration;
 use tables::error::SqlResult;
 use txn::Db;
 
@@ -137,5 +138,18 @@ impl JobService for Service {
             let order = Order::decode(order).map_err(|error| malformed("the order to a site", error))?;
             Ok(site::work(&self.0, &order, report).await?.encode_to_vec().into())
         })
+    }
+
+    fn logs<'a>(&'a self, database: &'a str) -> BoxFuture<'a, SqlResult<bool>> {
+        Box::pin(async move { Ok(!standby::logs_of(&self.0, database).await?.is_empty()) })
+    }
+
+    fn copy_ahead<'a>(
+        &'a self,
+        job_id: u64,
+        database: &'a str,
+        age: Option<Duration>,
+    ) -> BoxFuture<'a, SqlResult<()>> {
+        Box::pin(standby::copy_ahead(&self.0, job_id, database, age))
     }
 }

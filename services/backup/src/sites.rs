@@ -34,6 +34,7 @@ pub enum Asker {
     /// The parts of a schedule, which work side by side and begin anew after every error.
     Log,
     Upkeep,
+    Standby,
 }
 
 pub struct Sites<'a> {
@@ -142,6 +143,11 @@ impl<'a> Sites<'a> {
         if self.asker == Asker::Job {
             self.worker.set_trouble(self.waits());
         }
+    }
+
+    /// Adds to `waits` what the asker itself waits for; empty: that is over.
+    pub fn note_own(&self, text: String) {
+        self.note(&(String::new(), u32::MAX), text);
     }
 
     /// What its errands wait for; empty: nothing.

@@ -37,7 +37,7 @@ pub async fn plan(
     let (cx, Subject { origin, database_id }) = (sites.cx, subject);
     let about = About { origin, database_id, database: database.to_owned(), homes: BTreeMap::new() };
     let mut step =
-        Step { kind: kind as i32, window, about, job_id: sites.worker.job().id, is_current: false };
+        Step { kind: kind as i32, window, about, job_id: sites.worker.job().id, ..Default::default() };
 
     let history = match cx.histories.read(&cx.db, database_id, step.start(), window.to).await {
         Err(error) if is_collected(&error) => return Ok(None),

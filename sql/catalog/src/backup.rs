@@ -10,7 +10,7 @@
 //! A database's name is empty where the whole cluster is meant. The buckets are the authority on what can be restored, and a `Status`
 //! only reports on them.
 
-use kv::{DomicileId, Key, Span, Timestamp, encoding, key};
+use kv::{Bytes, DomicileId, Key, Span, Timestamp, encoding, key};
 use prost::Message;
 use std::collections::BTreeMap;
 
@@ -162,6 +162,30 @@ pub struct Status {
     /// Where the small pieces of the log begin that no wide one replaces yet; zero: the log has nothing to build on.
     #[prost(message, required, tag = "18")]
     pub merged_until: Timestamp,
+    /// In the order in which their jobs have asked.
+    #[prost(message, repeated, tag = "19")]
+    pub standby_copies: Vec<StandbyCopy>,
+}
+
+/// The copy that a schedule makes of the rows that one job has on standby. The log names it when the job switches to them.
+#[derive(Clone, PartialEq, Message)]
+pub struct StandbyCopy {
+    #[prost(uint64, tag = "1")]
+    pub job_id: u64,
+    /// Its moment; zero: it has not begun.
+    #[prost(message, required, tag = "2")]
+    pub at: Timestamp,
+    #[prost(bool, tag = "3")]
+    pub is_done: bool,
+    /// The references to its layers in all sites, each encoded.
+    #[prost(bytes = "bytes", repeated, tag = "4")]
+    pub layers: Vec<Bytes>,
+}
+
+impl StandbyCopy {
+    pub fn is_under_way(&self) -> bool {
+        !self.at.is_zero() && !self.is_done
+    }
 }
 
 /// Where a schedule stands with the jobs that it starts.

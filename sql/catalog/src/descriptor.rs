@@ -170,6 +170,9 @@ pub struct DatabaseDescriptor {
     /// The job that still restores it. Until then nobody connects to it or alters it. 0: it is open.
     #[prost(uint64, tag = "641")]
     pub restoring_job_id: u64,
+    /// That job has put all rows in, and backups follow them (`standby`).
+    #[prost(bool, tag = "642")]
+    pub is_on_standby: bool,
 }
 
 /// A region of a database: the domicile of rows that live there.

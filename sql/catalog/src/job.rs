@@ -335,6 +335,9 @@ pub struct Validate {
 pub struct ConvertRows {
     #[prost(uint32, tag = "1")]
     pub table_id: u32,
+    /// Its statement is a transaction by itself, and no writer waits for it.
+    #[prost(bool, tag = "550")]
+    pub holds_up_nobody: bool,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]

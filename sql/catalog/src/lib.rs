@@ -22,6 +22,7 @@ pub mod types;
 pub mod extension;
 pub mod scaffold;
 pub mod rewrite;
+mod standby;
 pub mod index;
 pub mod exclusion;
 mod range_types;

@@ -3,6 +3,7 @@
 //! It keeps no position of its own. After a start, an error or a change of the location it asks the buckets where they stand, so it
 //! never builds on a root that is not there. If it has nothing to build on, it makes a full backup due and waits for that.
 
+use super::copies;
 use super::following::{Following, Frontier};
 use crate::failure::{is_collected, not_now};
 use crate::moment::{self, MINUTE_S, SECOND_NS};
@@ -100,10 +101,13 @@ impl Log<'_> {
 
         let series = base.subject.series();
         let taken = match self.plan(sites, &base, wanted).await? {
-            Some(step) => step::take(sites, &series, &step).await?.map(|_| step),
+            Some(mut step) => {
+                let spent = copies::provide(following, sites, &mut step).await?;
+                step::take(sites, &series, &step).await?.map(|_| (step, spent))
+            }
             None => None,
         };
-        let Some(step) = taken else {
+        let Some((step, spent)) = taken else {
             (self.floor, self.subject, self.surveyed) = (base.at, None, None);
             return Ok(Pace::Soon);
         };
@@ -114,6 +118,7 @@ impl Log<'_> {
             status.last_restorable.forward(at);
             status.log_error.clear();
             status.held_back_by.clear();
+            status.standby_copies.retain(|copy| !spent.contains(&copy.job_id));
         };
         following.update_of(&series, note).await?;
         Ok(if wanted < present { Pace::AtOnce } else { Pace::Regular })

@@ -1,7 +1,8 @@
-//! The standing job of a schedule. Its three parts run side by side, so that none holds another up.
+//! The standing job of a schedule. Its four parts run side by side, so that none holds another up.
 //!
 //! ```text
 //! turns     starts backups and checks when they are due, each as a job of its own, and holds old versions
+//! copies    copies the new rows of rewrites and restores before the log needs them
 //! log       writes the changes of every few seconds
 //! upkeep    replaces the log's small pieces by wide ones, and deletes what retention does not need
 //! ```
@@ -10,6 +11,7 @@
 
 mod following;
 mod turns;
+mod copies;
 mod log;
 mod upkeep;
 
@@ -37,6 +39,7 @@ pub async fn run(cx: &Context, worker: &ServiceWorker, work: Work) -> SqlResult<
             () = until_changed(cx, &following.schedule) => {}
             never = Box::pin(turns::run(&following)), if !is_paused => match never {},
             never = Box::pin(log::run(&following)), if !is_paused && is_continuous => match never {},
+            never = Box::pin(copies::run(&following)), if !is_paused && is_continuous => match never {},
             never = Box::pin(upkeep::run(&following)), if !is_paused => match never {},
         }
     }

@@ -217,8 +217,8 @@ impl Clerk<'_> {
         Ok(())
     }
 
-    /// Holds the oldest moment from which something will be read: by a wide piece of the log, or by what builds on the last backup or
-    /// on the `running` one.
+    /// Holds the oldest moment from which something will be read: by a wide piece of the log, by a copy of rows on standby, or by what
+    /// builds on the last backup or on the `running` one.
     async fn hold(&mut self, status: &Status, running: Timestamp) -> SqlResult<()> {
         if self.looked_at_hold.is_some_and(|at| at.elapsed() < HOLD_EVERY) {
             return Ok(());
@@ -226,7 +226,9 @@ impl Clerk<'_> {
         let following = self.following;
         let Following { cx, worker, schedule, .. } = following;
         let builds_on_past = schedule.is_continuous || !schedule.incremental_cron.is_empty();
-        let moments = [status.merged_until, status.last_restorable, running];
+        let copies = status.standby_copies.iter().filter(|copy| copy.is_under_way()).map(|copy| copy.at);
+        let moments: Vec<Timestamp> =
+            copies.chain([status.merged_until, status.last_restorable, running]).collect();
         let oldest = moments.into_iter().filter(|at| builds_on_past && following.may_hold(*at)).min();
 
         let before = match self.held.take() {

@@ -5,11 +5,11 @@
 
 use super::following::Following;
 use crate::moment::{self, HOUR_S, MINUTE_S, SECOND_NS};
-use crate::order::{Expire, Task, Wanted};
+use crate::order::{Expire, Task, Wanted, layers_of};
 use crate::records;
 use crate::sites::{Asker, Sites};
 use crate::step;
-use catalog::backup::{Schedule, Status, Work, WorkKind};
+use catalog::backup::{Schedule, StandbyCopy, Status, Work, WorkKind};
 use kv::Timestamp;
 use layers::{Kind, Window};
 use std::convert::Infallible;
@@ -101,14 +101,22 @@ async fn expire(following: &Following<'_>) -> SqlResult<()> {
         keep_from: moment::seconds_before(now, schedule.retention_s).min(full.moment),
         replace_before: moment::seconds_before(now, period_s(schedule)),
         sweep_before: sweep_before(schedule, &status, now),
+        spared_layer_ids: Vec::new(),
     };
 
-    // A backup that begins from here on sees this mark, and one that has begun is among the open jobs.
+    // A backup that begins from here on sees this mark, and one that has begun is among the open jobs or the copies.
     let mark = asked.sweep_before;
     following.update(|status| status.swept_before = status.swept_before.max(mark)).await?;
     for job in cx.jobs.open().await? {
         spare(&mut asked, schedule, series, &records::work_of(&job)?);
     }
+
+    // Another series or another schedule forgets the copies, while a last step of the log may be naming one.
+    let later = following.status().await?;
+    if later.series != series || records::schedule(&cx.db, &schedule.name).await?.as_ref() != Some(schedule) {
+        return Ok(());
+    }
+    spare_copies(&mut asked, &later.standby_copies);
     sites.ask_all(series, Task::Expire(asked)).await?;
 
     let Some(left) = sites.newest_common(series, Wanted::Any, Timestamp::MAX).await? else { return Ok(()) };
@@ -137,16 +145,43 @@ fn spare(asked: &mut Expire, schedule: &Schedule, series: &str, work: &Work) {
     }
 }
 
+/// A copy that is done may wait for days, so it is spared by its layers and holds no other sweep back.
+fn spare_copies(asked: &mut Expire, copies: &[StandbyCopy]) {
+    for copy in copies {
+        if copy.is_under_way() {
+            asked.sweep_before = asked.sweep_before.min(copy.at);
+        }
+        asked.spared_layer_ids.extend(layers_of(copy).iter().map(|layer| layer.id));
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+    use layers::LayerRef;
+    use prost::Message;
+
+    #[test]
+    fn copies_of_rows_on_standby_are_spared() {
+        let t = |wall_ns: u64| Timestamp::new(wall_ns, 0);
+        let layers = vec![LayerRef { id: 42, ..Default::default() }.encode_to_vec().into()];
+        let copies = [
+            StandbyCopy { job_id: 1, at: t(10), is_done: true, layers },
+            StandbyCopy { job_id: 2, at: t(20), ..Default::default() },
+            StandbyCopy { job_id: 3, ..Default::default() },
+        ];
+        let mut asked = Expire { sweep_before: t(70), ..Default::default() };
+        spare_copies(&mut asked, &copies);
+        assert_eq!((asked.sweep_before, asked.spared_layer_ids), (t(20), vec![42]));
+    }
 
     #[test]
     fn open_jobs_keep_their_files_and_their_moments() {
         let t = |seconds: u64| Timestamp::new(seconds * SECOND_NS, 0);
         let schedule = Schedule { location: "main".into(), ..Default::default() };
         let after = |kind: WorkKind, series: &str| {
-            let mut asked = Expire { keep_from: t(50), replace_before: t(60), sweep_before: t(70) };
+            let mut asked =
+                Expire { keep_from: t(50), replace_before: t(60), sweep_before: t(70), ..Default::default() };
             let work = Work {
                 kind: kind as i32,
                 location: "main".into(),

@@ -30,9 +30,10 @@ pub fn work<'a>(cx: &'a Context, order: &'a Order, report: &'a Report) -> BoxFut
         let work: BoxFuture<'_, SqlResult<Answer>> = match task {
             Task::Survey(asked) => Box::pin(survey::survey(cx, order, *asked)),
             Task::Write(step) => Box::pin(write::write(cx, order, step, report)),
+            Task::CopyStandby(asked) => Box::pin(write::copy_standby(cx, order, asked, report)),
             Task::Commit(commit) => Box::pin(write::commit(cx, order, commit, report)),
             Task::Expire(asked) => {
-                Box::pin(async move { expire(&cx.series(&order.site, &order.series).await?, *asked).await })
+                Box::pin(async move { expire(&cx.series(&order.site, &order.series).await?, asked).await })
             }
             Task::ReadCatalog(asked) => Box::pin(stored::read_catalog(cx, order, asked)),
             Task::Verify(asked) => Box::pin(stored::verify(cx, order, *asked, report)),
@@ -49,13 +50,14 @@ pub fn work<'a>(cx: &'a Context, order: &'a Order, report: &'a Report) -> BoxFut
 }
 
 /// Deletes the roots that no kept moment needs, and then the files that no root names. A site's roots name only its own files.
-async fn expire(series: &Series, asked: Expire) -> SqlResult<Answer> {
+async fn expire(series: &Series, asked: &Expire) -> SqlResult<Answer> {
     let retention =
         Retention { keep_from: asked.keep_from, replace_before: asked.replace_before, in_use: Vec::new() };
     let expired = series.timeline().await.map_err(of_bucket)?.expired(&retention);
     series.delete_roots(&expired).await.map_err(of_bucket)?;
 
-    let needed = layers::needed(series, asked.sweep_before).await.map_err(of_bucket)?;
+    let mut needed = layers::needed(series, asked.sweep_before).await.map_err(of_bucket)?;
+    needed.layer_ids.extend(&asked.spared_layer_ids);
     let swept = layers::sweep(series, &needed).await.map_err(of_bucket)?;
     Ok(Answer { files: expired.len() as u64 + swept, ..Default::default() })
 }

@@ -5,11 +5,15 @@
 //!
 //! A small piece of the log leaves large new secondary indexes out, so that their copy does not hold it up. It does not follow their
 //! changes either: the gap in their layers is what tells a restore to build them from the rows.
+//!
+//! Every step follows the rows on standby, and a full backup copies them. So every chain of roots leads from a copy that was made during
+//! the standby to the switch, and the piece with the switch only has to name that copy.
 
 use crate::context::Context;
 use crate::failure::of_bucket;
-use crate::history::{History, Life, Lives, counters_span};
-use crate::order::{Answer, Commit, Order, Step};
+use crate::history::{History, counters_span};
+use crate::life::{Life, Lives, Return};
+use crate::order::{Answer, Commit, CopyStandby, Order, Step, layers_of};
 use crate::records;
 use catalog::backup::Site;
 use catalog::reserved;
@@ -18,7 +22,7 @@ use futures::{StreamExt, TryFutureExt, TryStreamExt, stream};
 use kv::changes::Version;
 use kv::key::INDEX_PREFIX_LEN;
 use kv::{DomicileId, Key, Span, Timestamp};
-use layers::{Kind, LayerRef, LayerWriter, Root, Series, Window};
+use layers::{ErrorKind, Kind, LayerRef, LayerWriter, Root, Series, Stack, Window};
 use prost::Message;
 use schema::Report;
 use std::collections::BTreeMap;
@@ -94,6 +98,27 @@ pub async fn write(cx: &Context, order: &Order, step: &Step, report: &Report) ->
     let rows = layers.iter().map(|layer| layer.versions).sum();
     layers.push(writing.catalog(&history).await?);
     Ok(Answer { rows, layers, ..Default::default() })
+}
+
+pub async fn copy_standby(
+    cx: &Context,
+    order: &Order,
+    asked: &CopyStandby,
+    report: &Report,
+) -> SqlResult<Answer> {
+    let (step, series) = (&asked.step, cx.series(&order.site, &order.series).await?);
+    let writing = Writing { cx, site: &order.site, series, step, report, takes_turns: true };
+    let history = writing.history().await?;
+    let mut shares = writing.shares(&history);
+    for (_, lives) in &mut shares {
+        lives.retain(|_, life| life.standby_for == Some(asked.job_id));
+    }
+
+    let writes: Vec<_> =
+        shares.iter().map(|(domicile, lives)| writing.spans(*domicile, lives, step.window, None)).collect();
+    let written =
+        stream::iter(writes).buffer_unordered(DOMICILES_AT_ONCE).try_collect::<Vec<Vec<LayerRef>>>().await?;
+    Ok(Answer { layers: written.concat(), ..Default::default() })
 }
 
 pub async fn commit(cx: &Context, order: &Order, commit: &Commit, report: &Report) -> SqlResult<Answer> {
@@ -205,7 +230,8 @@ impl Writing<'_> {
         let (mut copied, mut followed) = (BTreeMap::<Timestamp, Vec<Span>>::new(), Vec::new());
         for (span, life) in lives {
             let since = if window.has_history { life.since } else { life.last_start() };
-            let is_new = window.is_copy() || since > window.from;
+            let awaits_switch = window.has_history && life.begins_on_standby;
+            let is_new = window.is_copy() || (since > window.from && !awaits_switch);
             if is_new {
                 copied
                     .entry(if window.has_history { since } else { window.to })
@@ -226,7 +252,7 @@ impl Writing<'_> {
         };
         let mut layers = self.layers(domicile, copies, reads, &date_back, position_key).await?;
         if window.has_history {
-            layers.extend(self.copies_after_breaks(domicile, lives, window.from).await?);
+            layers.extend(self.copies_at_returns(domicile, lives, window.from).await?);
         }
 
         if !followed.is_empty() {
@@ -248,26 +274,55 @@ impl Writing<'_> {
         Ok(layers)
     }
 
-    /// A restore may build on a backup that was made during a break, and so lacks the span.
-    async fn copies_after_breaks(
+    /// A restore may build on a backup that was made before a standby or during a break, and so lacks the span.
+    async fn copies_at_returns(
         &self,
         domicile: DomicileId,
         lives: &Lives,
         after: Timestamp,
     ) -> SqlResult<Vec<LayerRef>> {
-        let mut returning = BTreeMap::<Timestamp, Vec<Span>>::new();
+        let mut returning = BTreeMap::<Return, Vec<Span>>::new();
         for (span, life) in lives {
-            for at in life.returns.iter().filter(|at| **at > after) {
-                returning.entry(*at).or_default().push(span.clone());
+            for start in life.returns.iter().filter(|start| start.at > after) {
+                returning.entry(*start).or_default().push(span.clone());
             }
         }
 
         let (mut layers, unchanged) = (Vec::new(), |_: &mut Vec<Version>| {});
-        for (to, spans) in returning {
-            let reads = vec![Read { spans, from: Timestamp::ZERO, to }];
-            layers.extend(self.layers(domicile, Window::copy(to), reads, &unchanged, None).await?);
+        for (start, spans) in returning {
+            if let Some(made) = self.made_on_standby(domicile, start, &spans).await? {
+                layers.extend(made);
+                continue;
+            }
+            let reads = vec![Read { spans, from: Timestamp::ZERO, to: start.at }];
+            layers.extend(self.layers(domicile, Window::copy(start.at), reads, &unchanged, None).await?);
         }
         Ok(layers)
+    }
+
+    /// The layers of a copy that serves all of `spans` at their return. Only the bucket can tell, since it may be another one by now.
+    async fn made_on_standby(
+        &self,
+        domicile: DomicileId,
+        start: Return,
+        spans: &[Span],
+    ) -> SqlResult<Option<Vec<LayerRef>>> {
+        let copies = &self.step.standby_copies;
+        let found =
+            copies.iter().find(|copy| Some(copy.job_id) == start.after_standby_for && copy.at < start.at);
+        let Some(copy) = found else { return Ok(None) };
+        let mut layers = layers_of(copy);
+        layers.retain(|layer| layer.domicile() == domicile);
+
+        let loaded = Stack::load(&self.series, &layers).await;
+        match loaded {
+            Ok(stack) => Ok(spans.iter().all(|span| stack.covers(span, copy.at)).then_some(layers)),
+            Err(error) if error.kind() == ErrorKind::Transient => Err(of_bucket(error)),
+            Err(error) => {
+                tracing::warn!(job = copy.job_id, %error, "the log copies the new rows of a job again");
+                Ok(None)
+            }
+        }
     }
 
     /// Writes what `reads` yield, after `adjust`. With a `position_key` there is one read, and it goes on where an earlier one stood.

@@ -62,6 +62,7 @@ fn settle_table(table: &mut TableDescriptor, database: &DatabaseDescriptor) {
         }
     }
     (table.rewrite, table.job_ids, table.residency_job_id) = (None, Vec::new(), 0);
+    table.standby_job_id = 0;
     if let Some(other) = table.new_primary.take() {
         forget_other_primary(table, &other, database);
     }

@@ -81,6 +81,9 @@ pub struct TableDescriptor {
     /// was replaced, which writers keep right for readers at the version before.
     #[prost(message, optional, boxed, tag = "15")]
     pub new_primary: Option<Box<IndexDescriptor>>,
+    /// The job that has filled `new_primary` and put it on standby; 0: none.
+    #[prost(uint64, tag = "550")]
+    pub standby_job_id: u64,
     /// Comment on it and its columns ((column id, text); column 0: the table).
     #[prost(message, repeated, tag = "16")]
     pub comments: Vec<Comment>,

@@ -46,8 +46,9 @@ pub async fn fill(edit: &mut Editor<'_>, table_id: u32, mut draft: TableDescript
         );
         Ok(())
     };
-    attach::run(edit, job_id, JobDetails::ConvertRows(ConvertRows { table_id }), &[table_id], &scaffolding)
-        .await
+    let holds_up_nobody = !edit.session.in_block && edit.schema.attached.held.is_empty();
+    let details = JobDetails::ConvertRows(ConvertRows { table_id, holds_up_nobody });
+    attach::run(edit, job_id, details, &[table_id], &scaffolding).await
 }
 
 /// The needs of a table that the transaction has rewritten, as a draft that shares its rows with the shape before. `None`: no

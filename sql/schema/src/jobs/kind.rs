@@ -79,4 +79,7 @@ pub fn forget_job(table: &mut TableDescriptor, job_id: u64) {
     table.job_ids.retain(|id| *id != job_id);
     table.unproven_not_null.retain(|_, id| *id != job_id);
     table.residency_change.take_if(|change| change.job_id == job_id);
+    if table.standby_job_id == job_id {
+        table.standby_job_id = 0;
+    }
 }

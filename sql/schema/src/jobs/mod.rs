@@ -19,6 +19,7 @@ mod service_worker;
 mod context;
 mod step;
 mod worker;
+mod standby;
 pub(crate) mod pages;
 mod in_cell;
 pub(crate) mod pass;

@@ -176,6 +176,21 @@ impl Restoring {
         })
     }
 
+    /// Notes that all rows of these databases are in (`DatabaseDescriptor::standby_job_id`).
+    ///
+    /// # Errors
+    /// The system domicile cannot be written, or the job has been taken over.
+    pub fn put_on_standby<'a>(&'a self, ids: &'a [u32]) -> BoxFuture<'a, SqlResult<()>> {
+        Box::pin(step::run(&self.cx, &self.job, ids, move |mut step| async move {
+            for id in ids {
+                if let Some(DescriptorKind::Database(database)) = step.descriptors.0.get_mut(id) {
+                    database.is_on_standby = database.restoring_job_id == self.job.id;
+                }
+            }
+            self.commit(&step, &step.changes()).await
+        }))
+    }
+
     /// Opens databases that this job has made, all at once. Each role in `settings` gets that setting.
     ///
     /// # Errors
@@ -189,7 +204,7 @@ impl Restoring {
             for id in ids {
                 match step.descriptors.0.get_mut(id) {
                     Some(DescriptorKind::Database(database)) if !database.dropped => {
-                        database.restoring_job_id = 0
+                        (database.restoring_job_id, database.is_on_standby) = (0, false)
                     }
                     _ => return Err(dropped_meanwhile()),
                 }

@@ -43,6 +43,21 @@ pub trait JobService: Send + Sync {
 
     /// Does one order of `ServiceWorker::ask`, and returns the answer.
     fn work<'a>(&'a self, order: Bytes, report: &'a Report) -> BoxFuture<'a, SqlResult<Bytes>>;
+
+    /// Whether the service keeps a continuous log of this database.
+    fn logs<'a>(&'a self, _database: &'a str) -> BoxFuture<'a, SqlResult<bool>> {
+        Box::pin(async { Ok(false) })
+    }
+
+    /// Has those logs copy the rows that a job has put on standby. With the job's age it waits for them, for a time that follows from it.
+    fn copy_ahead<'a>(
+        &'a self,
+        _job_id: u64,
+        _database: &'a str,
+        _age: Option<Duration>,
+    ) -> BoxFuture<'a, SqlResult<()>> {
+        Box::pin(async { Ok(()) })
+    }
 }
 
 /// How far the work on an order is. Clones share it.
@@ -120,6 +135,14 @@ impl ServiceWorker {
     /// Lets SHOW JOBS name a wait that an operator may have to end, as the job's error too; empty: it is over.
     pub fn set_trouble(&self, text: String) {
         self.progress.lock().trouble = text;
+    }
+
+    /// Lets SHOW JOBS name an ordinary wait while it lasts.
+    pub async fn waiting<T>(&self, what: &str, wait: impl Future<Output = T>) -> T {
+        self.progress.lock().waiting_for = what.to_owned();
+        let done = wait.await;
+        self.progress.lock().waiting_for.clear();
+        done
     }
 
     /// A report that counts towards the job's progress.

@@ -14,6 +14,7 @@ use crate::jobs::everywhere::everywhere;
 use crate::jobs::failure;
 use crate::jobs::kind::{JobKind, RowWork, TakenBack, forget_job};
 use crate::jobs::pass::Part;
+use crate::jobs::standby;
 use crate::jobs::step::Descriptors;
 use crate::jobs::worker::Worker;
 use crate::publish::Users;
@@ -52,7 +53,12 @@ impl JobKind for BuildIndex {
             let Some(fill) = Fill::new(table, self)? else { return Ok(()) };
             everywhere(worker, self, domiciles).await?;
             Box::pin(fill_index::check_exclusions(worker, self, &fill)).await?;
-            fill_index::check_over_regions(worker, id, &fill).await
+            fill_index::check_over_regions(worker, id, &fill).await?;
+
+            if self.new_primary {
+                standby::copy_new_primary(worker, id, self.index_id).await?;
+            }
+            Ok(())
         })
     }
 

@@ -10,6 +10,7 @@ use crate::jobs::context::Context;
 use crate::jobs::everywhere::everywhere;
 use crate::jobs::kind::{JobKind, RowWork, TakenBack};
 use crate::jobs::pass::Part;
+use crate::jobs::standby::{self, Patience};
 use crate::jobs::step::Descriptors;
 use crate::jobs::worker::Worker;
 use crate::publish::Users;
@@ -57,7 +58,14 @@ impl JobKind for ConvertRows {
                 .step_without_wait(&[self.table_id], |all| advance(all, worker.job.id, RewriteStage::Filled))
                 .await?;
             everywhere(worker, self, domiciles).await?;
-            rewrite_rows::check_over_regions(&worker.cx.db, &conversion).await
+            rewrite_rows::check_over_regions(&worker.cx.db, &conversion).await?;
+
+            // A transaction block may have locked rows, whose other writers must not wait for a bucket.
+            if conversion.old.codec.descriptor().primary.id != conversion.new.codec.descriptor().primary.id {
+                let patience = if self.holds_up_nobody { Patience::Waits } else { Patience::GoesOn };
+                standby::copy_shapes(worker, &[self.table_id], patience).await?;
+            }
+            Ok(())
         })
     }
 

@@ -14,6 +14,7 @@ use crate::jobs::everywhere::everywhere;
 use crate::jobs::kind::{JobKind, RowWork, TakenBack, forget_job};
 use crate::jobs::pass;
 use crate::jobs::pass::Part;
+use crate::jobs::standby::{self, Patience};
 use crate::jobs::step::Descriptors;
 use crate::jobs::worker::Worker;
 use crate::publish::Manner;
@@ -74,7 +75,8 @@ impl JobKind for RewriteTables {
 
                         let keeps_keys = tables.iter().all(|table| endangered(&catalog, table).is_empty());
                         if keeps_keys && catalog.cluster_version.allows(Feature::IndependentChanges) {
-                            return Ok(());
+                            let ids: Vec<u32> = tables.iter().map(|table| table.id).collect();
+                            return standby::copy_shapes(worker, &ids, Patience::Waits).await;
                         }
                         RewriteStage::Switching
                     }
