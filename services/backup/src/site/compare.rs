@@ -7,6 +7,7 @@ use crate::context::Context;
 use crate::failure::without_values;
 use crate::order::{Answer, Check, Order, Part};
 use crate::transplant::Transplant;
+use futures::{StreamExt, stream};
 use kv::reply::Row;
 use kv::{DomicileId, Span, Timestamp, key};
 use runtime::background::Class;
@@ -15,9 +16,12 @@ use sha2::{Digest, Sha256};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use tables::error::{SqlError, SqlResult};
-use txn::{ScanOptions, TxnOptions};
+use tokio_util::task::AbortOnDropHandle;
+use txn::{Db, ScanOptions, TxnOptions};
 
 const PROBLEMS_MAX: usize = 5;
+/// The check of one table computes and waits for its next page in turn, so it leaves cores idle.
+const TABLES_AT_ONCE: usize = 3;
 const PAGE_BYTES: u64 = 1 << 20;
 
 /// The number of entries and the sum of their hashes, by the id of the restored table.
@@ -26,10 +30,14 @@ type Sums = BTreeMap<u32, (u64, u128)>;
 pub async fn check(cx: &Context, asked: &Check, report: &Report) -> SqlResult<Answer> {
     cx.db.clock().reach(asked.at).await;
     let checked = async {
+        let (db, domicile, at) = (cx.db.clone(), DomicileId(asked.domicile_id), asked.at);
+        let begin =
+            move |id: u32| AbortOnDropHandle::new(tokio::spawn(check_table(db.clone(), id, domicile, at)));
+        let mut checks = stream::iter(asked.table_ids.clone()).map(begin).buffer_unordered(TABLES_AT_ONCE);
+
         let mut answer = Answer::default();
-        for id in &asked.table_ids {
-            let findings = schema::check_here(&cx.db, *id, DomicileId(asked.domicile_id), asked.at).await;
-            let findings = findings.map_err(|error| without_values("the check", *id, error))?;
+        while let Some(findings) = checks.next().await {
+            let findings = findings.map_err(SqlError::internal)??;
             report.advance(findings.first().map_or(0, |rows| rows.checked));
             for finding in findings {
                 let Finding { name, kind, missing, dangling, wrong, duplicate, violating, .. } = finding;
@@ -44,6 +52,11 @@ pub async fn check(cx: &Context, asked: &Check, report: &Report) -> SqlResult<An
         Ok::<_, SqlError>(answer)
     };
     txn::history::keep(&cx.db, asked.at, Box::pin(checked)).await
+}
+
+async fn check_table(db: Db, id: u32, domicile: DomicileId, at: Timestamp) -> SqlResult<Vec<Finding>> {
+    let findings = schema::check_here(&db, id, domicile, at).await;
+    findings.map_err(|error| without_values("the check", id, error))
 }
 
 /// The originals are read by plain scans, so that no fault of the read of changes can hide on both sides.

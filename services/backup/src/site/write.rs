@@ -35,6 +35,8 @@ use txn::{ChangesOptions, ChangesReader, ChangesSource, Hindered, ReaderOptions}
 
 const DOMICILES_AT_ONCE: usize = 8;
 const PAGE_BYTES: u64 = 2 << 20;
+/// What is read ahead while a file is packed and sent: about the next file.
+const READ_AHEAD_BYTES: usize = 8 << 20;
 /// Of new secondary indexes, a small piece of the log copies so much in each domicile.
 const NEW_INDEX_BYTES_MAX: usize = 1 << 20;
 /// How often a reader is asked what it waits for.
@@ -208,9 +210,7 @@ impl Writing<'_> {
             let read = Read { spans: spans.clone(), from: Timestamp::ZERO, to: *to };
             let mut reader = self.reader(&read, spans.clone(), Window::copy(*to), hindered);
             while let Some(page) = reader.next_page().await? {
-                for version in &page {
-                    bytes += version.key.len() + version.value.as_ref().map_or(0, |value| value.len());
-                }
+                bytes += page.iter().map(stored_bytes).sum::<usize>();
                 if bytes > NEW_INDEX_BYTES_MAX {
                     return Ok(true);
                 }
@@ -454,7 +454,7 @@ impl Sink<'_> {
         let mut uncovered = split_at(read.spans.clone(), &self.position.next).1;
         let mut reader = self.writing.reader(&read, uncovered.clone(), self.position.window, hindered);
 
-        let (mut next, mut last_key) = (reader.next_page().await?, Key::new());
+        let (mut next, mut last_key) = (read_ahead(&mut reader).await?, Key::new());
         while let Some(mut page) = next {
             // All versions of a key lie in one layer.
             if let Some(first) = page.first().filter(|first| self.writer.is_full() && first.key > last_key) {
@@ -467,7 +467,7 @@ impl Sink<'_> {
             adjust(&mut page);
             report.advance(page.len() as u64);
             let pushed = self.writer.push(page).map_err(of_bucket);
-            next = try_join(reader.next_page().map_err(SqlError::from), pushed).await?.0;
+            next = try_join(read_ahead(&mut reader), pushed).await?.0;
         }
 
         uncovered.into_iter().for_each(|span| self.writer.cover(span));
@@ -491,6 +491,21 @@ impl Sink<'_> {
         self.turn = self.writing.turn().await;
         Ok(())
     }
+}
+
+/// The versions of the next pages, at least one; `None` after the last.
+async fn read_ahead(reader: &mut ChangesReader) -> SqlResult<Option<Vec<Version>>> {
+    let (mut versions, mut bytes) = (Vec::new(), 0);
+    while bytes < READ_AHEAD_BYTES {
+        let Some(mut page) = reader.next_page().await? else { break };
+        bytes += page.iter().map(|version| size_of::<Version>() + stored_bytes(version)).sum::<usize>();
+        versions.append(&mut page);
+    }
+    Ok((!versions.is_empty()).then_some(versions))
+}
+
+fn stored_bytes(version: &Version) -> usize {
+    version.key.len() + version.value.as_ref().map_or(0, |value| value.len())
 }
 
 /// The parts of spans below a key, and from it on.
