@@ -4,30 +4,32 @@ import argparse
 import os
 import re
 import shutil
+import signal
 import subprocess
+import sys
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
-from statistics import median
 from urllib.parse import urlsplit
 
 import psycopg
 
+from . import sample
+from .bucket import Failure, until
 from .cluster import Cluster
-from .location import LOCATION, Job, await_restorable, create_location, folder_site, status
+from .location import LOCATION, create_location, folder_site, status
 
 CASES = ["full", "log"]
-TABLES = 4
-ROW_BYTES = 500
-ROWS_PER_INSERT = 50_000
-# Half of a row's text is random, so that it packs about as a shop's data does.
-ROWS = """select g, g * 7919 % 100000, timestamptz '2026-01-01' + g * interval '1 s',
-    (select string_agg(md5(g || '-{table}-' || n), ' ') from generate_series(1, 7) n) || repeat(' lorem ipsum', 20)
-    from generate_series({first}::int8, {last}) g"""
-CHANGED_PERCENTS = [0, 1, 10]
 SAMPLE_S = 0.1
+# Before a measurement the cells get so long to finish their compactions. They count as quiet below this share of a core.
+SETTLE_S_MAX = 10
+QUIET_CORES = 0.25
+# No peer is started with less time left.
+PEER_S_MIN = 5
+LOG_LINES_SHOWN = 15
 
 
 def in_database(url: str, database: str) -> str:
@@ -40,131 +42,205 @@ def execute(url: str, *statements: str) -> None:
             client.execute(statement)
 
 
-def program(*command: str) -> str:
-    return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout
+def program(*command: str, seconds: float | None = None) -> str:
+    """Gives its output. After so many seconds it is stopped with its workers, and TimeoutExpired is raised."""
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True, process_group=0) as process:
+        try:
+            said = process.communicate(timeout=seconds)[0]
+        finally:
+            if process.returncode is None:
+                os.killpg(process.pid, signal.SIGKILL)
+    if process.returncode:
+        raise Failure(f"{command[0]} has ended with status {process.returncode}")
+    return said
 
 
 def megabytes_in(folder: Path) -> float:
     return sum(file.stat().st_size for file in folder.rglob("*") if file.is_file()) / 1e6
 
 
-def fill(url: str, database: str, rows: int) -> None:
-    execute(url, f"create database {database}")
-    for table in (f"t{number}" for number in range(TABLES)):
-        lots = (
-            ROWS.format(table=table, first=at + 1, last=min(at + ROWS_PER_INSERT, rows)) for at in range(0, rows, ROWS_PER_INSERT)
-        )
-        execute(
-            in_database(url, database),
-            f"create table {table} (id int8 primary key, customer int, at timestamptz, body text)",
-            *(f"insert into {table} {lot}" for lot in lots),
-            f"create index on {table} (customer)",
-        )
-
-
 class Bench:
     def __init__(self, options: argparse.Namespace) -> None:
-        self.options = options
+        self.options, self.began = options, time.monotonic()
+        self.failed: list[str] = []
         self.cluster = Cluster(options.binary, options.work / "three", int(os.environ["BASE_PORT"]), ["local"] * 3, "")
         self.meridian = self.cluster.url(1, "app")
         self.folder: Path = options.work / "sites/local"
-        site = folder_site(self.folder.parent, "local")
-        create_location(self.cluster, [site])
+        create_location(self.cluster, [folder_site(self.folder.parent, "local")])
+
+    def say(self, text: str) -> None:
+        print(f"[{time.monotonic() - self.began:3.0f} s] {text}")
+
+    @contextmanager
+    def part(self, name: str) -> Iterator[None]:
+        """A failure costs only the figures of its part."""
+        try:
+            yield
+        except (Failure, psycopg.Error, OSError) as error:
+            self.say(f"FAILED {name}: {error}")
+            self.failed.append(name)
+
+    def processor_seconds(self) -> float:
+        stats = (Path(f"/proc/{self.cluster.process_id(cell)}/stat").read_text() for cell in self.cluster.cells)
+        ticks = sum(int(field) for stat in stats for field in stat.rpartition(")")[2].split()[11:13])
+        return ticks / os.sysconf("SC_CLK_TCK")
+
+    def settle(self) -> None:
+        """Waits until the cells have digested what went before, and says so if they have not."""
+        for _ in range(2 * SETTLE_S_MAX):
+            before = self.processor_seconds()
+            time.sleep(0.5)
+            if (cores := 2 * (self.processor_seconds() - before)) < QUIET_CORES:
+                return
+        self.say(f"  the cells still use {cores:.1f} cores for earlier work")
 
     def measure(self, name: str, action: Callable[[], object], written: Path | None = None) -> float:
         """Prints a line, and gives the seconds. The memory is that of the cell that grew most, with its router and its caches."""
         before, size = self.cluster.memory_bytes(), megabytes_in(written) if written else 0
         peaks, done = list(before), threading.Event()
 
-        def sample() -> None:
+        def watch_memory() -> None:
             while not done.wait(SAMPLE_S):
                 peaks[:] = map(max, peaks, self.cluster.memory_bytes())
 
-        sampler = threading.Thread(target=sample, daemon=True)
-        sampler.start()
+        watcher = threading.Thread(target=watch_memory, daemon=True)
+        watcher.start()
         started = time.monotonic()
-        action()
-        seconds = time.monotonic() - started
-        done.set()
-        sampler.join()
+        try:
+            action()
+        finally:
+            seconds = time.monotonic() - started
+            done.set()
+            watcher.join()
 
         grown, peak = max((peak - start, peak) for peak, start in zip(peaks, before))
         stored = f"{megabytes_in(written) - size:.1f}" if written else ""
-        print(f"{name:44}{seconds:9.1f}{stored:>12}{grown >> 20:11}{peak >> 20:10}")
+        self.say(f"{name:52}{seconds:9.1f}{stored:>12}{grown >> 20:11}{peak >> 20:10}")
         return seconds
 
-    def dump_and_restore(self, server: str, url: str, database: str) -> tuple[float, float]:
-        dump, copy = self.options.work / "dump", f"{database}_dumped"
-        dumps = partial(program, "pg_dump", "--format=directory", "--jobs=2", f"--file={dump}", in_database(url, database))
-        restores = partial(program, "pg_restore", "--exit-on-error", "--jobs=2", f"--dbname={in_database(url, copy)}", str(dump))
+    def peer(self, name: str, command: list[str], ours: tuple[str, float], written: Path | None = None) -> bool:
+        """Runs pg_dump or pg_restore for as long as the limit allows, and compares. Says whether it has ended."""
+        left = self.began + self.options.limit - time.monotonic() if self.options.limit else None
+        if left is not None and left < PEER_S_MIN:
+            self.say(f"{name}: left out, because the time is over")
+            return False
 
-        dump_s = self.measure(f"pg_dump --jobs 2 of {server}", dumps, dump)
-        execute(url, f"create database {copy}")
-        restore_s = self.measure(f"pg_restore --jobs 2 into {server}", restores)
-        shutil.rmtree(dump)
-        return dump_s, restore_s
+        statement, our_seconds = ours
+        try:
+            seconds = self.measure(name, partial(program, *command, seconds=left), written)
+        except subprocess.TimeoutExpired as stopped:
+            self.say(f"{name}: stopped after {stopped.timeout:.1f} s")
+            self.say(f"  {statement} takes less than {our_seconds / stopped.timeout:.2f} of its time")
+            return False
+        self.say(f"  {statement} takes {our_seconds / seconds:.2f} of that time")
+        return True
+
+    def peers(self, database: str, backup_s: float, restore_s: float | None) -> None:
+        """PostgreSQL gets its rows from Meridian's dump. What says most comes first, because the time may run out."""
+        folder, copy = self.options.work / "dump", f"{database}_dumped"
+        shutil.rmtree(folder, ignore_errors=True)
+
+        def dump(server: str, url: str) -> bool:
+            command = ["pg_dump", "--format=directory", "--jobs=2", f"--file={folder}", url]
+            return self.peer(f"pg_dump --jobs 2 of {server}", command, ("BACKUP", backup_s), folder)
+
+        def restore(server: str, url: str) -> bool:
+            if restore_s is None:
+                return False
+            execute(url, f"create database {copy}")
+            command = ["pg_restore", "--exit-on-error", "--jobs=2", f"--dbname={in_database(url, copy)}", str(folder)]
+            return self.peer(f"pg_restore --jobs 2 into {server}", command, ("RESTORE", restore_s))
+
+        self.settle()
+        if not dump("Meridian", in_database(self.meridian, database)):
+            return
+        is_in_postgres = False
+        with self.part(f"pg_restore of {database} into PostgreSQL"):
+            is_in_postgres = restore("PostgreSQL", self.options.postgres)
+        with self.part(f"pg_restore of {database} into Meridian"):
+            if not restore("Meridian", self.meridian):
+                return
+
+        if is_in_postgres:
+            shutil.rmtree(folder)
+            self.settle()
+            dump("PostgreSQL", in_database(self.options.postgres, copy))
+
+    def incrementals(self, database: str, rows: int) -> None:
+        for name, condition in (
+            ("nothing changed", None),
+            ("1 % changed, side by side", f"id > {rows - rows // 100}"),
+            ("1 % changed, all over", "id % 100 = 0"),
+        ):
+            changes = [f"update {table} set changed = now() where {condition}" for table in sample.TABLES if condition]
+            execute(in_database(self.meridian, database), *changes)
+            backup = f"backup database {database} into location {LOCATION} with incremental"
+            self.measure(f"BACKUP WITH incremental, {name}", partial(execute, self.meridian, backup), self.folder)
+
+    def restore(self, database: str) -> float:
+        restore = f"restore database {database} from location {LOCATION} with new_db_name = '{database}_restored'"
+        seconds = self.measure("RESTORE", partial(execute, self.meridian, restore))
+
+        # The restore has checked all tables against their indexes.
+        query = f"select count(*), sum(customer), max(changed), sum(length(body)) from {sample.TABLES[-1]}"
+        if self.cluster.ask(query, f"{database}_restored") != self.cluster.ask(query, database):
+            raise Failure(f"the restored {sample.TABLES[-1]} differs")
+        return seconds
 
     def full(self, megabytes: int) -> None:
-        database, rows = f"d{megabytes}", megabytes * 10**6 // ROW_BYTES // TABLES
-        for url in self.options.postgres, self.meridian:
-            fill(url, database, rows)
-        print(f"\n{f'{megabytes} MB in {TABLES * rows} rows':44}  seconds  written_MB  grown_MiB  peak_MiB")
+        database, rows = f"d{megabytes}", sample.rows_per_table(megabytes)
+        is_last = megabytes == self.options.megabytes[-1]
+        print()
+        self.say(f"{f'{megabytes} MB in {len(sample.TABLES) * rows} rows':52}  seconds  written_MB  grown_MiB  peak_MiB")
+        execute(self.meridian, f"create database {database}")
+        self.measure("the load by COPY, and its indexes", partial(sample.load, in_database(self.meridian, database), rows))
 
+        self.settle()
         backup = f"backup database {database} into location {LOCATION}"
-        restore = f"restore database {database} from location {LOCATION} with new_db_name = '{database}_restored'"
         backup_s = self.measure("BACKUP", partial(execute, self.meridian, backup), self.folder)
-        restore_s = self.measure("RESTORE", partial(execute, self.meridian, restore))
-        for table in range(TABLES):
-            query = f"select count(*), sum(customer), sum(length(body)) from t{table}"
-            if self.cluster.ask(query, f"{database}_restored") != self.cluster.ask(query, database):
-                raise SystemExit(f"the restored t{table} differs")
-
-        for percent in CHANGED_PERCENTS:
-            changes = (f"update t{table} set at = now() where id % 100 < {percent}" for table in range(TABLES))
-            execute(in_database(self.meridian, database), *changes)
-            incremental = partial(execute, self.meridian, f"{backup} with incremental")
-            self.measure(f"BACKUP WITH incremental, {percent} % changed", incremental, self.folder)
-
-        for server, url in ("Meridian", self.meridian), ("PostgreSQL", self.options.postgres):
-            dump_s, load_s = self.dump_and_restore(server, url, database)
-            print(
-                f"  BACKUP takes {backup_s / dump_s:.2f} of that dump's time, and RESTORE {restore_s / load_s:.2f} of that restore's"
-            )
+        restore_s: float | None = None
+        if is_last:
+            with self.part(f"the incremental backups of {database}"):
+                self.incrementals(database, rows)
+        with self.part(f"the restore of {database}"):
+            restore_s = self.restore(database)
+        self.peers(database, backup_s, restore_s)
 
         # Last, because the cells erase a dropped database in the background.
-        execute(self.meridian, f"drop database {database}_restored")
-        for url in self.options.postgres, self.meridian:
-            execute(url, f"drop database {database}", f"drop database {database}_dumped")
+        for name in [] if is_last else [database, f"{database}_restored", f"{database}_dumped"]:
+            execute(self.meridian, f"drop database if exists {name} with (force)")
 
     def log(self) -> None:
-        """Rounds with and without the log take turns."""
-        options, url = self.options, in_database(self.meridian, "tpcb")
+        """The round with the log lies between two halves without, so that a drift of the rate counts for neither."""
+        seconds, url = self.options.seconds, in_database(self.meridian, "tpcb")
         execute(self.meridian, "create database tpcb")
-        program("pgbench", "--initialize", "--quiet", f"--scale={options.scale}", url)
+        # With the keys before the rows, nothing is rewritten, and no old copy is erased during the rounds.
+        program("pgbench", "--initialize", "--quiet", "--init-steps=tpg", f"--scale={self.options.scale}", url)
 
-        def rate() -> float:
-            said = program(
-                "pgbench", "-n", "-M", "prepared", "-c", "8", "-j", "2", "--max-tries=0", "-T", str(options.seconds), url
-            )
+        def rate(seconds: int) -> float:
+            said = program("pgbench", "-n", "-M", "prepared", "-c", "8", "-j", "2", "--max-tries=0", "-T", str(seconds), url)
             return float(re.findall(r"tps = ([\d.]+)", said)[0])
 
-        without, beside, lags = [], [], []
-        for _ in range(options.rounds):
-            without.append(rate())
-            execute(self.meridian, f"create backup schedule log for database tpcb into location {LOCATION}")
-            await_restorable(self.cluster, "tpcb", int(time.time()) + 1)
-            beside.append(rate())
+        self.settle()
+        rate(2)
+        before = rate(seconds // 2)
+        self.say(f"TPC-B without the continuous log: {before:.0f} a second")
+
+        execute(self.meridian, f"create backup schedule log for database tpcb into location {LOCATION}")
+        try:
+            has_begun = "select last_restorable > last_full from meridian_catalog.backup_status where database = 'tpcb'"
+            until("the log begins", lambda: self.cluster.value(has_begun), 60)
+            beside = rate(seconds)
             last = status(self.cluster, "tpcb").last
             assert last
-            lags.append(time.time() - last.timestamp())
+            self.say(f"TPC-B with it: {beside:.0f} a second; it lags by {time.time() - last.timestamp():.0f} s at the end")
+        finally:
             execute(self.meridian, "drop backup schedule log")
 
-        Job(self.cluster, f"verify backup database tpcb in location {LOCATION}").succeed()
-        print(f"\nTPC-B: {median(without):.0f} a second without the continuous log, and {median(beside):.0f} with it")
-        print(
-            f"  it costs {100 * (1 - median(beside) / median(without)):.1f} %, and has lagged {max(lags):.0f} s at most after a round"
-        )
-        print("  rounds: " + ", ".join(f"{plain:.0f} and {logged:.0f}" for plain, logged in zip(without, beside)))
+        after = rate(seconds // 2)
+        self.say(f"TPC-B without it again: {after:.0f} a second")
+        self.say(f"  the log costs {100 * (1 - 2 * beside / (before + after)):.1f} %")
+        execute(self.meridian, f"verify backup database tpcb in location {LOCATION}", "drop database tpcb with (force)")
 
 
 def main() -> None:
@@ -176,16 +252,28 @@ def main() -> None:
     option("--cases", nargs="+", choices=CASES, default=CASES)
     option("--megabytes", type=int, nargs="+", default=[200, 2000], help="sizes of the database (%(default)s)")
     option("--scale", type=int, default=10, help="of TPC-B (%(default)s)")
-    option("--seconds", type=int, default=30, help="of a round of TPC-B (%(default)s)")
-    option("--rounds", type=int, default=3, help="with the log, and as many without (%(default)s)")
+    option("--seconds", type=int, default=20, help="of TPC-B with the log, and as many without (%(default)s)")
+    option("--limit", type=int, default=450, help="seconds from the start until pg_dump and pg_restore are stopped; 0: never")
     options = parser.parse_args()
+    if options.seconds < 2:
+        parser.error("--seconds must be at least 2")
 
     bench = Bench(options)
     # First, because the cells digest a large database for a long time.
     if "log" in options.cases:
-        bench.log()
+        with bench.part("the continuous log"):
+            bench.log()
     for megabytes in options.megabytes if "full" in options.cases else []:
-        bench.full(megabytes)
+        with bench.part(f"{megabytes} MB"):
+            bench.full(megabytes)
+
+    with bench.part("the cells"):
+        bench.cluster.check_health()
+    if bench.failed:
+        # They go with the temporary folder.
+        for log in bench.cluster.logs():
+            print(f"--- the end of {log.name}", *log.read_text().splitlines()[-LOG_LINES_SHOWN:], sep="\n")
+        sys.exit("FAILED: " + "; ".join(bench.failed))
 
 
 if __name__ == "__main__":
