@@ -175,7 +175,7 @@ impl<'a> Round<'a> {
         }
 
         let (mut takers, swaps_max) = (self.takers_for(cell), self.relief.swaps.len() + SWAPS_MAX);
-        let mut worth_us = 0;
+        let mut worth_us: u64 = 0;
         for piece in held.iter().chain(&followed) {
             let is_due = self.loads.cost_us(from) > enough_us && self.relief.swaps.len() < swaps_max;
             if !is_due || piece.cost_us_at(from) < worth_us {
