@@ -49,6 +49,9 @@ pub struct Options {
     /// Do not let a new demo back itself up; one without the sample never does
     #[arg(long)]
     no_backup: bool,
+    /// Keep the sample shop busy in all regions, so that there is something to see
+    #[arg(long, conflicts_with = "no_sample")]
+    load: bool,
     /// Whether the routers analyse tables in the background
     #[arg(long, value_name = "on|off", env = "MERIDIAN_AUTO_ANALYZE", default_value = "on", hide_possible_values = true,
         action = clap::ArgAction::Set, value_parser = clap::builder::BoolishValueParser::new())]
@@ -225,7 +228,7 @@ async fn start(
     background.push(runtime::watch::spawn("idle ranges", cluster.tend_idle_ranges()));
     let registries =
         crate::metrics::of_demo(&cluster, routers.iter().map(|(name, router, _)| (*name, router)))?;
-    let readiness = Readiness::new("starting", stop);
+    let readiness = Readiness::new("starting", stop.clone());
     let (shown, closing) = (readiness.clone(), CancellationToken::new());
     let ready = Arc::new(move || shown.check());
     let http = health::serve(options.listen_http, registries, ready, closing.clone()).await?;
@@ -257,6 +260,13 @@ async fn start(
     }
     wan::apply(cluster.peers.traffic(), options.wan_ms, options.tap_file.as_deref())?;
     let Remembered { password, to_try, .. } = remembered;
+    if options.load {
+        anyhow::ensure!(to_try, "--load needs the sample, which this demo lacks; choose a new --data-dir");
+        let gateways =
+            routers.iter().map(|(region, _, listener)| listener.local_addr().map(|at| (*region, at)));
+        let load = crate::demo_load::run(gateways.collect::<Result<_, _>>()?, password.clone());
+        background.push(tokio::spawn(async move { stop.run_until_cancelled(load).await.unwrap_or(()) }));
+    }
     let _closing = closing.drop_guard();
     Ok(Running { cluster, routers, background, password, to_try, http, readiness, _closing })
 }

@@ -30,6 +30,7 @@ mod backup_metrics;
 mod sql;
 mod metrics;
 mod sample;
+mod demo_load;
 mod wan;
 mod upgrade;
 mod demo;

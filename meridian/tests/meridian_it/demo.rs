@@ -69,17 +69,16 @@ impl Demo {
     pub fn open(data: &Path, options: &[&str], log: Stdio) -> Self {
         Self::open_by(crate::binary::command(), data, options, log)
     }
-    fn open_by(mut command: Command, data: &Path, options: &[&str], log: Stdio) -> Self {
+    /// As `open`, with the bookshop.
+    pub fn with_sample(data: &Path, options: &[&str], log: Stdio) -> Self {
+        Self::spawn(crate::binary::command(), data, options, log)
+    }
+    fn open_by(command: Command, data: &Path, options: &[&str], log: Stdio) -> Self {
+        Self::spawn(command, data, &[&["--no-sample"][..], options].concat(), log)
+    }
+    fn spawn(mut command: Command, data: &Path, options: &[&str], log: Stdio) -> Self {
         let child = command
-            .args([
-                "demo",
-                "--no-sample",
-                "--listen-sql",
-                "127.0.0.1:0",
-                "--listen-http",
-                "127.0.0.1:0",
-                "--data-dir",
-            ])
+            .args(["demo", "--listen-sql", "127.0.0.1:0", "--listen-http", "127.0.0.1:0", "--data-dir"])
             .arg(data)
             .args(options)
             // It would change plans and traffic at moments that no test knows.

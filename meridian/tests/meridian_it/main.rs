@@ -24,6 +24,7 @@ mod ctid;
 mod cut_off;
 mod definitions;
 mod demo;
+mod demo_load;
 mod drawing;
 mod drivers;
 mod dumps;
