@@ -269,7 +269,7 @@ roll "$new" cell3 router
 touch "$work/enough"
 kill -TERM $ledger
 wait $ledger || fail "the ledger has every acknowledged row"
-ok "the ledger: $(paste -sd, "$work/ledger.log")"
+ok "the ledger: $(grep -v '^after ' "$work/ledger.log" | paste -sd,)"
 wait
 [ -s "$work/acknowledged" ] || fail "no transfer was acknowledged"
 is "all $(wc -l <"$work/acknowledged") acknowledged transfers are there" "" \

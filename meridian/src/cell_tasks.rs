@@ -1,9 +1,11 @@
 //! `meridian cell list|drain|decommission|pin|unpin|password|replicas|repair`: what people do to cells that run. The cells answer; the tool asks them.
 
+use crate::progress::{self, Step};
 use crate::{remote, repair_task};
 use anstream::println;
 use anyhow::Context;
 use clap::{Args, Subcommand};
+use parking_lot::Mutex;
 use proto::{AdminClient, wire};
 use std::path::PathBuf;
 use std::time::Duration;
@@ -176,22 +178,38 @@ async fn list(cluster: &Cluster) -> anyhow::Result<()> {
 /// Waits until the cell holds nothing. Ctrl-C ends only the waiting.
 async fn decommission(store_id: u64, cluster: &Cluster, cancel: bool) -> anyhow::Result<()> {
     let mut client = cluster.connect().await.context("nothing was changed")?;
-    let mut said = wire::DecommissionReply::default();
+    if cancel {
+        client.decommission(wire::DecommissionRequest { store_id, cancel }).await?;
+        println!("cell {store_id} stays");
+        return Ok(());
+    }
+
+    if progress::is_drawn() {
+        let shown = Mutex::new(Step { text: format!("cell {store_id}: asking"), count: None });
+        let emptied = until_empty(&mut client, store_id, |step| *shown.lock() = step);
+        progress::of(|| shown.lock().clone(), emptied).await?;
+    } else {
+        until_empty(&mut client, store_id, |step| println!("{}", step.text)).await?;
+    }
+    println!("cell {store_id} holds nothing any more: stop it, and remove its directory");
+    Ok(())
+}
+
+/// Decommissions a cell, and tells of each change in what is left.
+async fn until_empty(client: &mut AdminClient, store_id: u64, tell: impl Fn(Step)) -> anyhow::Result<()> {
+    let (mut said, mut most) = (wire::DecommissionReply::default(), 0);
     loop {
-        let request = wire::DecommissionRequest { store_id, cancel };
-        let reply = client.decommission(request).await?;
+        let reply = client.decommission(wire::DecommissionRequest { store_id, cancel: false }).await?;
         let left = reply.replicas_left;
-        if cancel {
-            println!("cell {store_id} stays");
-            return Ok(());
-        }
         if left == 0 {
-            println!("cell {store_id} holds nothing any more: stop it, and remove its directory");
             return Ok(());
         }
+
+        most = left.max(most);
         if reply != said {
             let separator = if reply.progress.is_empty() { "" } else { "; " };
-            println!("cell {store_id}: {left} replicas to go{separator}{}", reply.progress);
+            let text = format!("cell {store_id}: {left} replicas to go{separator}{}", reply.progress);
+            tell(Step { text, count: Some((most - left, most)) });
             said = reply;
         }
         tokio::time::sleep(ASK_EVERY).await;

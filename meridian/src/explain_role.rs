@@ -1,6 +1,7 @@
 //! `meridian explain`: draws the plan of a statement.
 
 use crate::drawing::{self, Operator};
+use crate::progress;
 use anstream::println;
 use anyhow::Context;
 use clap::{ArgGroup, Args};
@@ -36,7 +37,7 @@ pub struct Options {
 pub async fn run(options: Options) -> anyhow::Result<()> {
     let document = match &options.plan {
         Some(plan) => read(plan)?,
-        None => ask(&options).await?,
+        None => progress::during("waiting for the database", ask(&options)).await?,
     };
     let root = Operator::of_document(&document)?;
 

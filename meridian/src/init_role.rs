@@ -1,6 +1,6 @@
 //! `meridian init`: makes a cluster of cells that wait for it, once.
 
-use crate::remote;
+use crate::{progress, remote};
 use anyhow::Context;
 use clap::Args;
 use control::registry;
@@ -60,7 +60,8 @@ pub async fn run(options: Options) -> anyhow::Result<()> {
         password: password.clone(),
         ..Default::default()
     };
-    let reply = AdminClient::connect(&dialer, to, INIT).await?.init(request).await?;
+    let mut cell = AdminClient::connect(&dialer, to, INIT).await?;
+    let reply = progress::during("making the first ranges and the catalog", cell.init(request)).await?;
 
     // A password that was not written is lost, so a closed pipe is an error here.
     let mut out = std::io::stdout();

@@ -13,6 +13,7 @@ mod clock;
 mod health;
 mod store;
 mod remote;
+mod progress;
 mod faults;
 mod domiciles;
 mod local;

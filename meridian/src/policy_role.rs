@@ -1,5 +1,6 @@
 //! `meridian policy`: sends policy modules to a database.
 
+use crate::progress;
 use anstream::{eprintln, println};
 use anyhow::Context;
 use clap::{Args, Subcommand};
@@ -54,6 +55,7 @@ pub async fn run(options: Options) -> anyhow::Result<()> {
     };
     let hear = |notice: DbError| {
         let text = with_advice(notice.message(), notice.detail(), notice.hint());
+        progress::erase();
         eprintln!("{}: {text}", notice.severity().to_lowercase());
     };
     let client = connect_and_hear(&url, hear).await.context("cannot connect to the database")?;
@@ -70,7 +72,9 @@ pub async fn run(options: Options) -> anyhow::Result<()> {
         }
         None => e.into(),
     };
-    client.execute(&statement(&name, &settings, replace), &[&code]).await.map_err(refused)?;
+    let sql = statement(&name, &settings, replace);
+    let doing = if replace { "testing the module, also on the stored rows" } else { "testing the module" };
+    progress::during(doing, client.execute(&sql, &[&code])).await.map_err(refused)?;
     let shown =
         "SELECT kind FROM meridian_catalog.policy_modules WHERE database = current_database() AND name = $1";
     let kind: String = client.query_one(shown, &[&name]).await.map_err(refused)?.get(0);

@@ -1,6 +1,6 @@
 //! `meridian cell repair`: shows what `control::repair` would do, and does it if told so.
 
-use crate::remote;
+use crate::{progress, remote};
 use anstream::println;
 use anyhow::Context;
 use async_trait::async_trait;
@@ -62,8 +62,11 @@ pub async fn run(options: Options) -> anyhow::Result<()> {
     let cells = Dialed(remote::dialer(&options.certs)?.0);
     let (join, lost) =
         (remote::resolve(&options.join).await, options.lost.iter().copied().map(StoreId).collect());
-    let repair = Repair::find(&cells, &join, lost).await.context("nothing was changed")?;
-    let plan = repair.plan().await.context("nothing was changed")?;
+    let repair = progress::during("looking for the surviving cells", Repair::find(&cells, &join, lost)).await;
+    let repair = repair.context("nothing was changed")?;
+    let plan = progress::during("asking them about their ranges", repair.plan())
+        .await
+        .context("nothing was changed")?;
     show(&plan);
 
     if !options.yes {
@@ -72,7 +75,8 @@ pub async fn run(options: Options) -> anyhow::Result<()> {
         return Ok(());
     }
     let loss = if options.accept_loss { Loss::Accepted } else { Loss::Refused };
-    let left = repair.carry_out(&plan, loss).await.context("the repair is not complete")?;
+    let left = progress::during("repairing the ranges", repair.carry_out(&plan, loss)).await;
+    let left = left.context("the repair is not complete")?;
     for range in &left {
         println!("{}", describe(&plan, range));
     }

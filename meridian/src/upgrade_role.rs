@@ -1,6 +1,7 @@
 //! `meridian upgrade status|finish`: shows how far a rolling upgrade is, and ends it.
 
 use crate::cell_tasks::Cluster;
+use crate::progress;
 use anstream::println;
 use catalog::ClusterVersion;
 use clap::{Args, Subcommand};
@@ -32,7 +33,7 @@ pub async fn run(options: Options) -> anyhow::Result<()> {
     if matches!(options.task, Task::Finish(_)) {
         let obstacles = upgrade.obstacles.join("; ");
         anyhow::ensure!(obstacles.is_empty(), "the upgrade cannot be finished yet: {obstacles}");
-        cell.finish_upgrade().await?;
+        progress::during("finishing the upgrade", cell.finish_upgrade()).await?;
         upgrade = status(&mut cell).await?;
     }
 

@@ -1,7 +1,9 @@
 //! `meridian workload`: writes against any PostgreSQL URL and checks what came of it.
 
+use crate::progress::{self, Step};
 use anstream::println;
 use clap::{Args, Subcommand, ValueEnum, value_parser};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 use tokio_util::sync::CancellationToken;
 use workload::tpcc;
@@ -100,7 +102,10 @@ pub async fn run(options: Options, stop: CancellationToken) -> anyhow::Result<()
 async fn run_ledger(url: &str, clients: u64, seconds: u64, stop: CancellationToken) -> anyhow::Result<()> {
     let end = Instant::now() + Duration::from_secs(seconds);
     let is_over = move || Instant::now() >= end || stop.is_cancelled();
-    let report = workload::ledger::run(url, clients, is_over).await.map_err(anyhow::Error::msg)?;
+    let report =
+        progress::for_seconds("writing the ledger", seconds, workload::ledger::run(url, clients, is_over))
+            .await;
+    let report = report.map_err(anyhow::Error::msg)?;
     println!("acknowledged {}", report.acknowledged);
     println!("retried {}", report.retried);
     println!("missing {}", report.missing);
@@ -115,8 +120,14 @@ async fn run_tpcc(options: Tpcc, stop: CancellationToken) -> anyhow::Result<()> 
     let Tpcc { url: urls, warehouses, shrink, regions, seconds, no_check, .. } = options;
     let database = tpcc::Database { urls, warehouses, shrink, regions };
 
-    let started = Instant::now();
-    let Some(loaded) = stop.run_until_cancelled(tpcc::load(&database)).await else {
+    let (started, parts_done, parts) = (Instant::now(), AtomicU64::new(0), tpcc::load_parts(&database));
+    let loading = || Step {
+        text: "loading the tables".to_owned(),
+        count: Some((parts_done.load(Ordering::Relaxed), parts)),
+    };
+    let Some(loaded) =
+        progress::of(loading, stop.run_until_cancelled(tpcc::load(&database, &parts_done))).await
+    else {
         anyhow::bail!("the load was stopped; drop schema tpcc before the next");
     };
     if loaded? == tpcc::Loaded::Now {
@@ -124,13 +135,15 @@ async fn run_tpcc(options: Tpcc, stop: CancellationToken) -> anyhow::Result<()> 
     }
 
     if seconds > 0 {
-        print_report(&tpcc::run(&database, run, Duration::from_secs(seconds), || stop.is_cancelled()).await?);
+        let running = tpcc::run(&database, run, Duration::from_secs(seconds), || stop.is_cancelled());
+        print_report(&progress::for_seconds("running the transactions", seconds, running).await?);
     }
     if no_check {
         return Ok(());
     }
 
-    let violations = tpcc::check(&database).await?;
+    let violations =
+        progress::during("checking the conditions of consistency", tpcc::check(&database)).await?;
     for tpcc::Violation { number, condition, rows } in &violations {
         println!("condition {number} fails for {rows} rows: {condition}");
     }

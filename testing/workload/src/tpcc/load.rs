@@ -5,6 +5,7 @@ use super::schema::{self, DISTRICTS, Database, SCHEMA, Table};
 use super::session::{Cents, Error, Session, Values};
 use bytes::Bytes;
 use futures::{SinkExt, StreamExt, TryStreamExt, stream};
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 /// Rows of one COPY, which is a transaction.
 const COPY_ROWS_MAX: usize = 10_000;
@@ -20,11 +21,16 @@ pub enum Loaded {
     Earlier,
 }
 
+/// In so many parts `load` counts: the items, the stock and the districts of each warehouse, and the statistics.
+pub fn load_parts(database: &Database) -> u64 {
+    2 + database.warehouses as u64 * (1 + DISTRICTS as u64)
+}
+
 /// Loads the database, unless an earlier call has. The comment on the schema says what a complete load holds.
 ///
 /// # Errors
 /// `OtherLoad`: the schema exists with other contents, which are left alone.
-pub async fn load(database: &Database) -> Result<Loaded, Error> {
+pub async fn load(database: &Database, parts_done: &AtomicU64) -> Result<Loaded, Error> {
     let Database { warehouses, shrink, regions, .. } = database;
     let wanted = format!("warehouses: {warehouses}, shrink: {shrink}, regions: [{}]", regions.join(", "));
     let mut session = Session::open(database.url_of(1), Values::InText).await?;
@@ -45,7 +51,9 @@ pub async fn load(database: &Database) -> Result<Loaded, Error> {
     }
 
     Loader::open(database, 1).await?.items().await?;
-    let fill = |warehouse| async move { Loader::open(database, warehouse).await?.warehouse().await };
+    parts_done.fetch_add(1, Relaxed);
+    let fill =
+        |warehouse| async move { Loader::open(database, warehouse).await?.warehouse(parts_done).await };
     stream::iter(1..=*warehouses).map(fill).buffer_unordered(WAREHOUSES_AT_ONCE).try_collect::<()>().await?;
 
     session.run(&format!("analyze {}", schema::table_names())).await?;
@@ -104,7 +112,7 @@ impl Loader<'_> {
         copy(&self.session, &schema::ITEM, (1..=self.database.items()).map(line)).await
     }
 
-    async fn warehouse(mut self) -> Result<(), Error> {
+    async fn warehouse(mut self, parts_done: &AtomicU64) -> Result<(), Error> {
         let (warehouse, customers, random) = (self.warehouse, self.database.customers(), &mut self.random);
         let mut place = || format!("{}|{}|{}", random.text(6, 10), address(random), rate(random, 2_000));
         let paid = Cents(FIRST_PAYMENT.0 * customers);
@@ -114,9 +122,11 @@ impl Loader<'_> {
         copy(&self.session, &schema::DISTRICT, (1..=DISTRICTS).map(line)).await?;
 
         self.stock().await?;
+        parts_done.fetch_add(1, Relaxed);
         for district in 1..=DISTRICTS {
             self.customers(district).await?;
             self.orders(district).await?;
+            parts_done.fetch_add(1, Relaxed);
         }
         Ok(())
     }

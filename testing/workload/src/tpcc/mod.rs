@@ -14,7 +14,7 @@ mod terminal;
 mod consistency;
 
 pub use consistency::{Violation, check};
-pub use load::{Loaded, load};
+pub use load::{Loaded, load, load_parts};
 pub use schema::{Database, SHRINK_MAX};
 pub use session::{Error, Isolation, Values};
 pub use terminal::{Pace, Report, Run, Times, run};
