@@ -24,14 +24,21 @@ crds:
 podMonitor:
   enabled: false
 
-# A PrometheusRule with the alerts of backups, for the Prometheus operator. It covers the databases of all namespaces that Prometheus
-# lets it see.
-backupAlerts:
+# A PrometheusRule with the alerts of docs/monitoring.md, for the Prometheus operator. It covers the databases of all namespaces that
+# Prometheus lets it see.
+alerts:
   enabled: false
   # Those by which your Prometheus selects its rules.
   labels: {}
   # The greatest age of the last restorable moment, for schedules with a continuous log. Raise it with their logEvery.
-  lagSeconds: 60
+  backupLagSeconds: 60
+
+# A ConfigMap with a dashboard, for a Grafana that loads dashboards from ConfigMaps.
+dashboard:
+  enabled: false
+  # Those by which your Grafana selects them, and files them into a folder.
+  labels: { grafana_dashboard: "1" }
+  annotations: {}
 
 # Traces of the operator's reconciliations. Those of a database are turned on by its `spec.traces`.
 traces:

@@ -14,6 +14,7 @@ mod binary;
 mod buckets;
 mod catalog_keys;
 mod catalogs;
+mod chart;
 mod closed_output;
 mod cluster;
 mod collector;
