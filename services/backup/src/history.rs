@@ -422,7 +422,8 @@ mod tests {
             ..Default::default()
         };
         let rewrite = other.map(|id| {
-            Box::new(Rewrite { job_id: JOB, other: shape(id), is_on_standby, ..Default::default() })
+            let standby_job_id = if is_on_standby { JOB } else { 0 };
+            Box::new(Rewrite { job_id: JOB, other: shape(id), standby_job_id, ..Default::default() })
         });
         DescriptorKind::Table(TableDescriptor { database_id: DATABASE, rewrite, ..shape(own) })
     }

@@ -56,9 +56,9 @@ pub struct Rewrite {
     /// The old key may come once in each region, so it cannot serve as the id of a row that loses it. Release 0.8 takes it anyway.
     #[prost(bool, tag = "9")]
     pub hashes_row_ids: bool,
-    /// The new shape is filled, and backups follow its rows (`standby`).
-    #[prost(bool, tag = "550")]
-    pub is_on_standby: bool,
+    /// The job that has put the filled new shape on standby; 0: none. It stays the same if later jobs go on with the rewrite.
+    #[prost(uint64, tag = "550")]
+    pub standby_job_id: u64,
 }
 
 /// Assignments that all read the row as it was before the first of them.

@@ -7,21 +7,23 @@
 use crate::descriptor::{DatabaseDescriptor, IndexDescriptor, TableDescriptor};
 
 impl TableDescriptor {
-    /// Marks the new shape that this job has filled, if the table has one.
-    pub fn put_shape_on_standby(&mut self, job_id: u64) {
+    /// Marks the filled new shape on which this job works, if the table has one. Returns the job under which it is on standby.
+    pub fn put_shape_on_standby(&mut self, job_id: u64) -> Option<u64> {
         let of_scaffolds =
             self.scaffolds.iter_mut().filter_map(|scaffold| scaffold.rewritten.as_mut()?.rewrite.as_mut());
-        for rewrite in self.rewrite.iter_mut().chain(of_scaffolds) {
-            rewrite.is_on_standby |= rewrite.job_id == job_id;
+        let rewrite = self.rewrite.iter_mut().chain(of_scaffolds).find(|own| own.job_id == job_id)?;
+        if rewrite.standby_job_id == 0 {
+            rewrite.standby_job_id = job_id;
         }
+        Some(rewrite.standby_job_id)
     }
 
     /// The primary indexes on standby, each with the job that has filled it.
     pub fn standby_primaries(&self) -> impl Iterator<Item = (u64, &IndexDescriptor)> {
         let of_rewrites = self.rewritten_versions().filter_map(|version| {
-            let rewrite = version.rewrite.as_deref().filter(|rewrite| rewrite.is_on_standby)?;
+            let rewrite = version.rewrite.as_deref().filter(|rewrite| rewrite.standby_job_id != 0)?;
             (rewrite.other.primary.id > version.primary.id)
-                .then_some((rewrite.job_id, &rewrite.other.primary))
+                .then_some((rewrite.standby_job_id, &rewrite.other.primary))
         });
 
         let job_id = self.standby_job_id;
@@ -32,13 +34,13 @@ impl TableDescriptor {
 
     /// The primary index of the old shape, while a rewrite that has switched may still go back to it.
     pub fn former_primary(&self) -> Option<&IndexDescriptor> {
-        let rewrite = self.rewrite.as_deref().filter(|rewrite| rewrite.is_on_standby)?;
+        let rewrite = self.rewrite.as_deref().filter(|rewrite| rewrite.standby_job_id != 0)?;
         Some(&rewrite.other.primary).filter(|other| other.id < self.primary.id)
     }
 
     /// The jobs whose rows are on standby, or will be again if the job goes back.
     pub fn standby_job_ids(&self) -> impl Iterator<Item = u64> {
-        let switched = self.rewrite.as_deref().filter(|own| own.is_on_standby).map(|own| own.job_id);
+        let switched = self.rewrite.as_deref().map(|own| own.standby_job_id).filter(|id| *id != 0);
         self.standby_primaries().map(|(job_id, _)| job_id).chain(switched)
     }
 }
@@ -84,6 +86,12 @@ mod tests {
         assert!(on_standby(&table).is_empty());
         assert_eq!(table.former_primary().map(|index| index.id), Some(1));
         assert_eq!(Vec::from_iter(table.standby_job_ids()), [JOB]);
+
+        // A later job goes back, and finds the copy of the first.
+        table.flip(RewriteStage::Filled);
+        table.rewrite.iter_mut().for_each(|rewrite| rewrite.job_id = JOB + 1);
+        assert_eq!(table.put_shape_on_standby(JOB + 1), Some(JOB));
+        assert_eq!(on_standby(&table), [(JOB, 2)]);
     }
 
     #[test]

@@ -51,7 +51,7 @@ pub async fn begin(edit: &mut Editor<'_>, id: u32) -> SqlResult<()> {
         hashes_row_ids: old.primary.unique_by_region
             && !old.primary.over_row_ids
             && edit.snapshot().cluster_version.allows(Feature::Of0_9("row ids that differ between regions")),
-        is_on_standby: false,
+        standby_job_id: 0,
         after_jobs: old.job_ids,
         settings: settings::capture(&edit.session.eval),
     }));

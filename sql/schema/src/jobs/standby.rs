@@ -3,8 +3,10 @@
 //! No moment after the switch can be restored without those rows. So the job waits for their copy, while writers go on. Backups never
 //! fail a schema change: after an error, or when the wait is over, the job switches, and only the log falls behind.
 
+use super::step::Descriptors;
 use super::worker::Worker;
 use catalog::{DescriptorKind, TableDescriptor};
+use parking_lot::Mutex;
 use std::time::Duration;
 use tables::error::{SqlError, SqlResult};
 
@@ -27,20 +29,20 @@ pub async fn copy_shapes(worker: &Worker, table_ids: &[u32], patience: Patience)
 pub async fn copy_new_primary(worker: &Worker, table_id: u32, index_id: u32) -> SqlResult<()> {
     let job_id = worker.job.id;
     let mark = move |table: &mut TableDescriptor| {
-        if table.new_primary.as_ref().is_some_and(|new| new.id == index_id) {
-            table.standby_job_id = job_id;
-        }
+        table.new_primary.as_ref().filter(|new| new.id == index_id)?;
+        table.standby_job_id = job_id;
+        Some(job_id)
     };
     Box::pin(copy_ahead(worker, &[table_id], Patience::Waits, mark)).await
 }
 
 /// Puts rows of these tables on standby and has them copied, if a log covers their database. Nothing may be ingested into them
-/// afterwards. It may be called again.
+/// afterwards. It may be called again. `mark` returns the job under which a table's rows are on standby.
 async fn copy_ahead(
     worker: &Worker,
     table_ids: &[u32],
     patience: Patience,
-    mark: impl Fn(&mut TableDescriptor),
+    mark: impl Fn(&mut TableDescriptor) -> Option<u64>,
 ) -> SqlResult<()> {
     let (cx, job) = (&worker.cx, &worker.job);
     let (Some(service), Some(&first_id)) = (cx.service(), table_ids.first()) else { return Ok(()) };
@@ -61,10 +63,13 @@ async fn copy_ahead(
         }
     };
 
-    worker.step_without_wait(table_ids, |all| all.tables().for_each(&mark)).await?;
+    let marked = Mutex::new(Vec::<u64>::new());
+    let mark_all = |all: &mut Descriptors| *marked.lock() = all.tables().filter_map(&mark).collect();
+    worker.step_without_wait(table_ids, mark_all).await?;
+    let Some(standby_job_id) = marked.into_inner().pop() else { return Ok(()) };
 
     let age = Duration::from_nanos(cx.now().wall_ns.saturating_sub(job.created.wall_ns));
-    let copied = service.copy_ahead(job.id, &database, (patience == Patience::Waits).then_some(age));
+    let copied = service.copy_ahead(standby_job_id, &database, (patience == Patience::Waits).then_some(age));
     if let Err(error) = worker.waiting("the backup of its new rows", copied).await {
         go_on_without_copy(job.id, &error);
     }
