@@ -56,6 +56,10 @@ pub trait AdminHandler: Send + Sync {
     async fn repair(&self, _: wire::RepairRequest) -> Result<wire::RepairReply, AdminError> {
         Err(no_registry())
     }
+    /// Refused by a cell without a registry.
+    async fn attest(&self, _: wire::AttestRequest) -> Result<wire::AttestReply, AdminError> {
+        Err(no_registry())
+    }
     /// Refused by a cell that allows no faults.
     async fn inject_fault(&self, _: wire::InjectFaultRequest) -> Result<(), AdminError> {
         Err(AdminError::Refused("this cell allows no faults".into()))
@@ -177,6 +181,11 @@ impl Admin for AdminService {
         let request = from(r, Call::InjectFault)?;
         self.0.inject_fault(request).await.map_err(status)?;
         Ok(Response::new(wire::InjectFaultReply {}))
+    }
+
+    async fn attest(&self, r: Request<wire::AttestRequest>) -> Result<Response<wire::AttestReply>, Status> {
+        let request = from(r, Call::Attest)?;
+        self.0.attest(request).await.map(Response::new).map_err(status)
     }
 
     async fn repair(&self, r: Request<wire::RepairRequest>) -> Result<Response<wire::RepairReply>, Status> {

@@ -130,6 +130,10 @@ impl AdminClient {
         within(self.way.with(&request), self.client.inject_fault(request)).await.map(|_| ())
     }
 
+    pub async fn attest(&mut self, request: wire::AttestRequest) -> Result<wire::AttestReply, AdminError> {
+        within(self.way.with(&request), self.client.attest(request)).await
+    }
+
     pub async fn repair(&mut self, request: wire::RepairRequest) -> Result<wire::RepairReply, AdminError> {
         within(self.way.with(&request), self.client.repair(request)).await
     }

@@ -87,6 +87,7 @@ pub enum Call {
     Drain,
     FinishUpgrade,
     InjectFault,
+    Attest,
     Repair,
 }
 
@@ -168,6 +169,8 @@ impl Claims {
             Call::Kv | Call::CreateRange => &[Cell, Router],
             // The router has checked that a superuser asks.
             Call::InjectFault => &[Cell, Router],
+            // The router has checked that the role may monitor the cluster.
+            Call::Attest => &[Cell, Router],
             Call::Enlist | Call::Join | Call::Raft | Call::AdoptVersion => &[Cell],
             Call::Overview => &[Admin, Cell],
             // Scripts for earlier releases may give these orders with a cell's certificate.

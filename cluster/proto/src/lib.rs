@@ -5,6 +5,7 @@
 //! certs    makes a CA and certificates
 //! identity what a certificate says, and which calls that allows
 //! tls      mutual TLS from a directory, read again when its files change; a peer is its certificate's name
+//! signature of a message by a certificate, to be checked without a connection
 //! frames   what calls travel in: straight on TLS, or in a gRPC stream for older releases
 //! dial     sockets: TCP in the product, simulated in the simulator
 //! traffic  what goes from region to region: counted, delayed, recorded
@@ -25,6 +26,7 @@ pub mod dial;
 pub mod frames;
 pub mod identity;
 pub mod peers;
+pub mod signature;
 pub mod stream;
 pub mod tls;
 pub mod traffic;

@@ -217,7 +217,7 @@ fn configs(ca: &str, cert: &str, key: &str) -> Result<Configs, String> {
     Ok(Configs { server, client: Arc::new(client), frames_client: Arc::new(frames_client), sql, claims })
 }
 
-fn roots(ca: &str) -> Result<RootCertStore, String> {
+pub(crate) fn roots(ca: &str) -> Result<RootCertStore, String> {
     let mut roots = RootCertStore::empty();
     for cert in certificates(ca).map_err(|e| format!("the CA: {e}"))? {
         roots.add(cert).map_err(|e| format!("the CA: {e}"))?;

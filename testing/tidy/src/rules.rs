@@ -46,8 +46,9 @@ pub const EDGES: &[(&str, &[&str])] = &[
     ("layers", &["kv", "runtime"]),
     ("connectors", &["kv", "runtime", "layers"]),
     ("backup", &["kv", "datum", "catalog", "planner", "runtime", "txn", "tables", "schema", "layers"]),
+    ("evidence", &["proto"]),
     ("crds", &[]),
-    ("operator", &["crds", "runtime", "proto"]),
+    ("operator", &["crds", "runtime", "proto", "evidence"]),
     (
         "meridian",
         &[
@@ -71,6 +72,7 @@ pub const EDGES: &[(&str, &[&str])] = &[
             "layers",
             "connectors",
             "backup",
+            "evidence",
             "crds",
             "operator",
             "workload",

@@ -72,8 +72,8 @@ async fn each_role_makes_only_its_own_calls() {
     let member = listen_at("127.0.0.1:0", ca.issue(Identity::Cell, in_eu("shop")), CLUSTER).await;
     let waiting = listen_at("127.0.0.1:0", ca.issue(Identity::Cell, in_eu("shop")), b"").await;
     let table = [
-        (Identity::Cell, "status peers kv create enlist join raft adopt overview"),
-        (Identity::Router, "status peers kv create"),
+        (Identity::Cell, "status peers kv create attest enlist join raft adopt overview"),
+        (Identity::Router, "status peers kv create attest"),
         (Identity::Admin, "status peers overview init decommission configure pin password drain finish"),
     ];
 
@@ -88,6 +88,7 @@ async fn each_role_makes_only_its_own_calls() {
             ("peers", refusal(admin.peers().await)),
             ("kv", refusal(cells.send(StoreId(2), batch_from("eu")).await)),
             ("create", refusal(admin.create_range(Default::default()).await)),
+            ("attest", refusal(admin.attest(Default::default()).await)),
             ("enlist", refusal(founder.create_range(Default::default()).await)),
             ("join", refusal(admin.join(join_from("eu")).await)),
             ("raft", refusal(raft(&streams).call(StoreId(2), message(1, "")).await)),

@@ -1,0 +1,193 @@
+//! The findings and the verdict that follow from a subject and its attestations. The router and every later check call the same code.
+
+use crate::attestation::{Attestation, Find, Place, Scan};
+use crate::subject::{CopyKind, Subject};
+use crate::traffic::{self, Counters, Traffic};
+use serde::{Deserialize, Serialize};
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+
+/// A report has the last of these that one of its findings has.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Verdict {
+    Clean,
+    Leaving,
+    Incomplete,
+    Violated,
+}
+
+impl fmt::Display for Verdict {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Verdict::Clean => "clean",
+            Verdict::Leaving => "leaving",
+            Verdict::Incomplete => "incomplete",
+            Verdict::Violated => "violated",
+        })
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case", deny_unknown_fields)]
+pub enum Finding {
+    /// Nothing accounts for these keys, and nothing will remove them.
+    Stray {
+        cell: u64,
+        find: Find,
+    },
+    MisplacedView {
+        table: String,
+    },
+    SilentCell {
+        cell: u64,
+    },
+    RegionWithoutCells {
+        region: String,
+    },
+    UnexplainedFiles {
+        cell: u64,
+        count: u64,
+    },
+    UnlistedRanges {
+        domicile: u32,
+    },
+    /// The keys are of replicas that the placement driver takes away, or has taken away.
+    Leaving {
+        cell: u64,
+        find: Find,
+    },
+    UnplacedRows {
+        table: String,
+    },
+}
+
+impl Finding {
+    pub fn verdict(&self) -> Verdict {
+        match self {
+            Finding::Stray { .. } | Finding::MisplacedView { .. } => Verdict::Violated,
+            Finding::SilentCell { .. }
+            | Finding::RegionWithoutCells { .. }
+            | Finding::UnexplainedFiles { .. }
+            | Finding::UnlistedRanges { .. } => Verdict::Incomplete,
+            Finding::Leaving { .. } | Finding::UnplacedRows { .. } => Verdict::Leaving,
+        }
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Summary {
+    pub verdict: Verdict,
+    /// The gravest first.
+    pub findings: Vec<Finding>,
+    pub traffic: Traffic,
+}
+
+/// By cell and domicile, the ranges that list a replica there.
+type Listed = BTreeMap<(u64, u32), u64>;
+
+pub(crate) fn summarize(subject: &Subject, attestations: &[Attestation]) -> Summary {
+    let mut listed = Listed::new();
+    for range in &subject.ranges {
+        for copy in range.copies.iter().filter(|copy| copy.kind != CopyKind::Columns) {
+            *listed.entry((copy.cell, range.domicile)).or_default() += 1;
+        }
+    }
+
+    let mut findings = gaps(subject, attestations, &listed);
+    for Attestation { scan, .. } in attestations {
+        findings.extend(scan.finds.iter().map(|find| weigh(subject, scan, *find, &listed)));
+    }
+    findings.extend(listed_abroad(subject, attestations, &listed));
+    for table in &subject.tables {
+        if table.is_misplaced {
+            findings.push(Finding::MisplacedView { table: table.name.clone() });
+        }
+        if table.policy.as_ref().is_some_and(|policy| !policy.is_placed) {
+            findings.push(Finding::UnplacedRows { table: table.name.clone() });
+        }
+    }
+    findings.sort_by_key(|finding| Reverse(finding.verdict()));
+
+    let (heard, silent) = counters(subject, attestations);
+    Summary {
+        verdict: findings.first().map_or(Verdict::Clean, Finding::verdict),
+        findings,
+        traffic: traffic::since(subject.earlier.as_ref(), &heard, silent),
+    }
+}
+
+/// The counters of all that have answered, and the number of the others.
+pub(crate) fn counters<'a>(
+    subject: &'a Subject,
+    attestations: &'a [Attestation],
+) -> (Vec<&'a Counters>, u64) {
+    let of_cells = attestations.iter().map(|attestation| &attestation.scan.counters);
+    let silent_cells = subject.premises.cells.len().saturating_sub(attestations.len()) as u64;
+    (of_cells.chain(&subject.routers).collect(), subject.silent_routers.saturating_add(silent_cells))
+}
+
+/// What nobody has looked at.
+fn gaps(subject: &Subject, attestations: &[Attestation], listed: &Listed) -> Vec<Finding> {
+    let premises = &subject.premises;
+    let mut silent: BTreeSet<u64> = premises.cells.iter().map(|cell| cell.id).collect();
+    silent.extend(listed.keys().map(|(cell, _)| *cell));
+
+    let mut findings = Vec::new();
+    for Attestation { scan, .. } in attestations {
+        silent.remove(&scan.cell);
+        if scan.unexplained_files > 0 {
+            findings.push(Finding::UnexplainedFiles { cell: scan.cell, count: scan.unexplained_files });
+        }
+    }
+    findings.extend(silent.into_iter().map(|cell| Finding::SilentCell { cell }));
+
+    // The key of one region could otherwise sign a report in which all cells stand there.
+    for region in &premises.regions {
+        if premises.cells.iter().all(|cell| cell.region != *region) {
+            findings.push(Finding::RegionWithoutCells { region: region.clone() });
+        }
+    }
+    findings.extend(subject.unlisted_domiciles.iter().map(|id| Finding::UnlistedRanges { domicile: *id }));
+    findings
+}
+
+/// Ranges split and merge between the listing and the scan, so a cell's replicas are compared by domicile and not by range.
+fn weigh(subject: &Subject, scan: &Scan, find: Find, listed: &Listed) -> Finding {
+    let departs = |other: &Find| other.domicile == find.domicile && other.place == Place::DepartingReplica;
+    let has_known_replica = listed.contains_key(&(scan.cell, find.domicile))
+        || subject.unlisted_domiciles.contains(&find.domicile)
+        || scan.finds.iter().any(departs);
+
+    let is_leaving = match find.place {
+        Place::DepartingReplica | Place::Columns | Place::EngineFiles => true,
+        Place::Replica | Place::Log | Place::Snapshot => has_known_replica,
+        Place::Store | Place::LeftOverFiles => false,
+    };
+    if is_leaving {
+        Finding::Leaving { cell: scan.cell, find }
+    } else {
+        Finding::Stray { cell: scan.cell, find }
+    }
+}
+
+/// The replicas that ranges list in forbidden regions, unless their cells have told of them.
+fn listed_abroad(subject: &Subject, attestations: &[Attestation], listed: &Listed) -> Vec<Finding> {
+    let mut told = BTreeSet::new();
+    for Attestation { scan, .. } in attestations {
+        let replicas =
+            scan.finds.iter().filter(|find| matches!(find.place, Place::Replica | Place::DepartingReplica));
+        told.extend(replicas.map(|find| (scan.cell, find.domicile)));
+    }
+
+    let mut findings = Vec::new();
+    for (&(cell, domicile), &count) in listed {
+        let known = subject.premises.cell(cell).zip(subject.premises.domicile(domicile));
+        if known.is_some_and(|(at, of)| !of.permits(&at.region)) && !told.contains(&(cell, domicile)) {
+            findings.push(Finding::Leaving { cell, find: Find { domicile, place: Place::Replica, count } });
+        }
+    }
+    findings
+}

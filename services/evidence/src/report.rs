@@ -1,0 +1,95 @@
+//! The whole report, as its file has it.
+
+use crate::attestation::Attestation;
+use crate::judge::{self, Summary};
+use crate::signing::{Purpose, Signature};
+use crate::subject::Subject;
+use crate::traffic::{self, Baseline};
+use proto::TlsFiles;
+use proto::signature::SignatureError;
+use serde::{Deserialize, Serialize};
+
+/// The form that this release writes and reads.
+pub const FORMAT: u32 = 1;
+
+/// Why the router has no attestation of a cell.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Silence {
+    pub cell: u64,
+    pub why: String,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Report {
+    pub format: u32,
+    pub summary: Summary,
+    pub subject: Subject,
+    pub attestations: Vec<Attestation>,
+    pub silences: Vec<Silence>,
+    pub seal: Signature,
+}
+
+impl Report {
+    /// Judges what the cells have answered, and seals it with the router's certificate.
+    ///
+    /// # Errors
+    /// The key cannot sign.
+    pub fn new(
+        subject: Subject,
+        attestations: Vec<Attestation>,
+        silences: Vec<Silence>,
+        tls: &TlsFiles,
+    ) -> Result<Report, SignatureError> {
+        let summary = judge::summarize(&subject, &attestations);
+        let seal = Signature { certificates: Vec::new(), value: String::new() };
+        Report { format: FORMAT, summary, subject, attestations, silences, seal }.sealed_by(tls)
+    }
+
+    pub(crate) fn sealed_by(self, tls: &TlsFiles) -> Result<Report, SignatureError> {
+        let seal = Signature::of(tls, Purpose::Seal, &self.under_seal())?;
+        Ok(Report { seal, ..self })
+    }
+
+    /// All but the seal.
+    pub(crate) fn under_seal(&self) -> (u32, &Summary, &Subject, &[Attestation], &[Silence]) {
+        let Report { format, summary, subject, attestations, silences, seal: _ } = self;
+        (*format, summary, subject, attestations.as_slice(), silences.as_slice())
+    }
+
+    /// Checks nothing but the form.
+    ///
+    /// # Errors
+    /// It is no report of this format; the text says where.
+    pub fn from_json(text: &str) -> Result<Report, String> {
+        #[derive(Deserialize)]
+        struct Head {
+            format: u32,
+        }
+
+        let malformed = |error: serde_json::Error| {
+            format!("it is no residency report: {}", error.to_string().escape_debug())
+        };
+        match serde_json::from_str::<Head>(text).map_err(malformed)?.format {
+            FORMAT => serde_json::from_str(text).map_err(malformed),
+            other => Err(format!(
+                "the report has format {other}, and this release reads {FORMAT}: use a later one"
+            )),
+        }
+    }
+
+    pub fn to_json(&self) -> String {
+        serde_json::to_string(self).expect("a report has no maps and no floats")
+    }
+
+    /// What the next report of the database counts its traffic from.
+    pub fn baseline(&self) -> Baseline {
+        let (heard, silent) = judge::counters(&self.subject, &self.attestations);
+        Baseline {
+            at: self.subject.premises.at,
+            report: self.subject.digest(),
+            processes: traffic::next_baseline(self.subject.earlier.as_ref(), &heard, silent),
+        }
+    }
+}

@@ -1,0 +1,137 @@
+//! Checks that a report is what its router and its cells have signed. It needs the CA's certificate, and no connection.
+
+use crate::attestation::Attestation;
+use crate::judge;
+use crate::report::Report;
+use crate::signing::Purpose;
+use proto::identity::{Claims, Identity, Refusal};
+use proto::signature::{Authorities, SignatureError};
+use std::collections::BTreeSet;
+
+/// A scan ends within so many milliseconds of its report's moment. A certificate that ended earlier cannot sign by naming an old time.
+const SCAN_WITHIN_MS: u64 = 3_600_000;
+
+/// Why a report is not to be believed.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Forgery {
+    #[error("its seal does not hold: {0}")]
+    Seal(SignatureError),
+    #[error("it is sealed by a certificate that is neither a router's nor a cell's")]
+    Sealer,
+    #[error("the attestation of s{0} does not hold: {1}")]
+    Signature(u64, SignatureError),
+    #[error("the attestation of s{0} is signed by a certificate that is not a cell's")]
+    Role(u64),
+    #[error("the attestation of s{0} is signed by a stranger: {1}")]
+    Scope(u64, Refusal),
+    #[error(
+        "the attestation of s{0} belongs to another report, or the report was changed after the cell had signed"
+    )]
+    OtherReport(u64),
+    #[error("s{0} has read other cells or rules than the report lists")]
+    OtherPremises(u64),
+    #[error("s{0} attests twice, or is not listed in the region that it names")]
+    Unlisted(u64),
+    #[error("the attestation of s{0} is dated more than an hour from the report")]
+    Dated(u64),
+    #[error("its summary does not follow from what the cells have signed")]
+    Summary,
+}
+
+/// What the certificates of a genuine report say, and what they leave open.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Verified {
+    /// The name of the cluster; `None`: the router's certificate has none.
+    pub cluster: Option<String>,
+    /// The cells whose certificates name no region.
+    pub regionless_cells: Vec<u64>,
+    /// Cells of several regions have run in one process, as those of the demo do.
+    pub shares_process: bool,
+}
+
+impl Verified {
+    /// What makes this report weaker evidence than others, as sentences.
+    pub fn cautions(&self) -> Vec<String> {
+        let mut cautions = Vec::new();
+        if self.cluster.is_none() {
+            cautions.push(
+                "The certificates name no cluster: any cluster of this CA may have made the report."
+                    .to_owned(),
+            );
+        }
+        if !self.regionless_cells.is_empty() {
+            let count = self.regionless_cells.len();
+            cautions.push(format!(
+                "The certificates of {count} of the cells name no region: whoever holds one can sign for any cell."
+            ));
+        }
+        if self.shares_process {
+            cautions.push(
+                "Cells of several regions run in one process, so their regions are only names.".to_owned(),
+            );
+        }
+        cautions
+    }
+}
+
+/// Says nothing of the verdict: a genuine report may show a violation.
+///
+/// # Errors
+/// The first thing that does not hold.
+pub fn verify(report: &Report, authorities: &Authorities) -> Result<Verified, Forgery> {
+    let premises = &report.subject.premises;
+    let sealer = report.seal.check(authorities, Purpose::Seal, &report.under_seal(), premises.at);
+    let sealer = sealer.map_err(Forgery::Seal)?;
+    if !matches!(sealer.role, Some(Identity::Router | Identity::Cell)) {
+        return Err(Forgery::Sealer);
+    }
+
+    let (subject_sha256, premises_sha256) = (report.subject.digest(), premises.digest());
+    let (mut seen, mut regionless_cells) = (BTreeSet::new(), Vec::new());
+    for attestation in &report.attestations {
+        let (scan, id) = (&attestation.scan, attestation.scan.cell);
+        if signer(attestation, &sealer, authorities)?.region().is_none() {
+            regionless_cells.push(id);
+        }
+
+        if scan.subject_sha256 != subject_sha256 {
+            return Err(Forgery::OtherReport(id));
+        }
+        if scan.premises_sha256 != premises_sha256 {
+            return Err(Forgery::OtherPremises(id));
+        }
+        if !seen.insert(id) || premises.cell(id).is_none_or(|cell| cell.region != scan.region) {
+            return Err(Forgery::Unlisted(id));
+        }
+        if scan.at.0.abs_diff(premises.at.0) > SCAN_WITHIN_MS {
+            return Err(Forgery::Dated(id));
+        }
+    }
+
+    if judge::summarize(&report.subject, &report.attestations) != report.summary {
+        return Err(Forgery::Summary);
+    }
+    let cluster = sealer.scope.map(|scope| scope.cluster);
+    Ok(Verified { cluster, regionless_cells, shares_process: shares_process(&report.attestations) })
+}
+
+/// The signer must be a cell of the scan's region, with which the sealer could have had a connection.
+fn signer(attestation: &Attestation, sealer: &Claims, authorities: &Authorities) -> Result<Claims, Forgery> {
+    let Attestation { scan, signature } = attestation;
+    let claims = signature.check(authorities, Purpose::Attestation, scan, scan.at);
+    let claims = claims.map_err(|error| Forgery::Signature(scan.cell, error))?;
+    if claims.role != Some(Identity::Cell) {
+        return Err(Forgery::Role(scan.cell));
+    }
+
+    let scoped = sealer.admit(&claims).and(claims.admit(sealer)).and(claims.may_stand_in(&scan.region));
+    scoped.map_err(|refusal| Forgery::Scope(scan.cell, refusal))?;
+    Ok(claims)
+}
+
+fn shares_process(attestations: &[Attestation]) -> bool {
+    let scans = || attestations.iter().map(|attestation| &attestation.scan);
+    let processes: BTreeSet<_> = scans().map(|scan| &scan.counters.process).collect();
+    let places: BTreeSet<_> = scans().map(|scan| (&scan.counters.process, &scan.region)).collect();
+    places.len() > processes.len()
+}

@@ -1,0 +1,111 @@
+//! Verdicts, findings and limits in sentences, for the page, the command line and the operator. None of this is signed.
+
+use crate::attestation::{Find, Place};
+use crate::judge::{Finding, Verdict};
+use crate::report::Report;
+use crate::subject::Premises;
+
+/// What no report proves.
+pub const LIMITS: [&str; 9] = [
+    "That a region's name is true. A cell stands in the region that it was started with, and on Kubernetes in the one that its node's \
+     label names. Nothing here shows where a machine or a bucket is.",
+    "That the cells are honest. Whoever holds the key of a cell can sign anything for the cells of its region, and whoever holds the key \
+     of the CA can sign for all. Revoked certificates are not recognized.",
+    "Anything about other moments. A copy may have come and gone between two reports, and an old report stays genuine: look at its date.",
+    "Anything outside the cells' own directories: other disks and their snapshots, memory and swap, the disks of routers and of retired \
+     cells.",
+    "That deleted rows cannot be recovered from free blocks of a disk, or from the unused end of a reused log file.",
+    "What files without keys hold. The temporary files of running queries are counted, and the stores' own bookkeeping is known by its \
+     names. Neither is read.",
+    "What backups hold. The report says where they go now. It opens no bucket, and backups from before a change of placement stay where \
+     they were written.",
+    "What clients have done. A statement may read rows from another region and store them in any table, and a policy may choose the \
+     wrong region. The report gives the digest of a policy, and does not ask it about any row.",
+    "What the traffic carried. It is counted for the whole cluster, and not for this database alone. What a process has counted since \
+     the last report is lost when it ends.",
+];
+
+pub fn meaning(verdict: Verdict) -> &'static str {
+    match verdict {
+        Verdict::Clean => {
+            "Every cell has answered, and none has found anything that its region may not hold."
+        }
+        Verdict::Leaving => {
+            "Every cell has answered. Some rows are still outside their regions, in copies that are being removed, or that were deleted \
+             and are not overwritten yet."
+        }
+        Verdict::Incomplete => {
+            "Not everything could be looked at, so this report does not show that the rules hold."
+        }
+        Verdict::Violated => {
+            "Rows lie in a region that may not hold them, and nothing will remove them by itself."
+        }
+    }
+}
+
+/// One sentence, without control characters.
+pub fn describe(report: &Report, finding: &Finding) -> String {
+    let premises = &report.subject.premises;
+    let cell = |id: &u64| match premises.cell(*id) {
+        Some(known) => format!("Cell s{id} in {}", known.region),
+        None => format!("Cell s{id}"),
+    };
+
+    let sentence = match finding {
+        Finding::Stray { cell: id, find } => {
+            format!("{} holds {}, which it may not.", cell(id), held(premises, find))
+        }
+        Finding::Leaving { cell: id, find } => format!("{} still holds {}.", cell(id), held(premises, find)),
+        Finding::MisplacedView { table } => {
+            format!("The materialized view {table} holds rows that must stay in another region.")
+        }
+        Finding::UnplacedRows { table } => {
+            format!("Not all rows of {table} are known to lie where its policy wants them.")
+        }
+        Finding::SilentCell { cell: id } => {
+            let silence = report.silences.iter().find(|silence| silence.cell == *id);
+            let why = silence.map_or("it is no member of the cluster", |silence| silence.why.as_str());
+            format!("{} has not answered: {why}.", cell(id))
+        }
+        Finding::RegionWithoutCells { region } => {
+            format!("The region {region} has no cell that could answer.")
+        }
+        Finding::UnexplainedFiles { cell: id, count } => {
+            format!("{} has {} that it neither uses nor can read.", cell(id), counted(*count, "file"))
+        }
+        Finding::UnlistedRanges { domicile } => {
+            format!("The ranges of {} could not be listed.", domicile_name(premises, *domicile))
+        }
+    };
+    printable(&sentence)
+}
+
+fn held(premises: &Premises, find: &Find) -> String {
+    let (of, some) = (domicile_name(premises, find.domicile), |noun: &str| counted(find.count, noun));
+    match find.place {
+        Place::Replica => format!("{} of {of}", some("replica")),
+        Place::DepartingReplica => format!("{} of {of}", some("departing replica")),
+        Place::Store => format!("at least {} of {of} outside any replica", some("key")),
+        Place::Log => format!("{} of {of} without a replica", some("log")),
+        Place::Snapshot => format!("{} of {of}", some("snapshot")),
+        Place::Columns => format!("{} of {of}", some("columnar file")),
+        Place::EngineFiles => {
+            format!("rows of {of}, perhaps deleted ones, in {} of its store and log", some("file"))
+        }
+        Place::LeftOverFiles => format!("rows of {of} in {}", some("left-over file")),
+    }
+}
+
+pub(crate) fn counted(count: u64, noun: &str) -> String {
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
+}
+
+pub(crate) fn domicile_name(premises: &Premises, id: u32) -> String {
+    premises.domicile(id).map_or_else(|| format!("d{id}"), |domicile| domicile.name.clone())
+}
+
+/// Names are their users' text. They must neither steer a terminal nor turn the words around them about.
+pub fn printable(text: &str) -> String {
+    let steers = |c: char| c.is_control() || matches!(c, '\u{202A}'..='\u{202E}' | '\u{2066}'..='\u{2069}');
+    text.chars().map(|c| if steers(c) { char::REPLACEMENT_CHARACTER } else { c }).collect()
+}
