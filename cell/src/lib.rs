@@ -25,6 +25,7 @@ pub mod execute;
 pub mod raft;
 pub mod replica;
 pub mod columnar;
+pub mod audit;
 pub mod node;
 pub mod server;
 pub mod placement;

@@ -263,6 +263,10 @@ impl Copies {
         }
     }
 
+    pub fn file_numbers(&self) -> BTreeSet<u64> {
+        self.state.lock().files.keys().copied().collect()
+    }
+
     pub fn is_empty(&self) -> bool {
         self.state.lock().files.is_empty()
     }

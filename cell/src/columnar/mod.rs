@@ -12,6 +12,7 @@
 
 mod files;
 mod file;
+mod inspect;
 mod segment;
 mod copies;
 mod upkeep;
@@ -19,5 +20,8 @@ mod upkeep;
 pub use copies::{ColumnarConfig, ColumnarLimits};
 pub(crate) use copies::{Copies, Kept};
 pub use files::{MemoryFiles, SegmentDirectory, SegmentFiles};
+#[cfg(test)]
+pub(crate) use inspect::segment_with;
+pub(crate) use inspect::span_of_segment;
 pub(crate) use segment::Segment;
 pub(crate) use upkeep::Outlook;

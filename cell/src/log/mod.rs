@@ -21,6 +21,7 @@ mod completions;
 mod files;
 mod group;
 mod fetch;
+pub(crate) mod inspect;
 mod writer;
 
 use crate::{

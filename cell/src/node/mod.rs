@@ -21,12 +21,13 @@
 //! meridian cell repair  -> repair                        forward:  for who cannot reach the leaseholder
 //! a wrong clock         -> fence                         idle, roll_call: ranges that sleep
 //! orders to reshape     -> orders: loads, merges         absorbed: replicas that a merge has ended
-//!                                                        quiet:    fewer looks while nothing happens
+//! a residency report    -> audit                         quiet:    fewer looks while nothing happens
 //! ```
 
 mod absorbed;
 mod admit;
 mod arrivals;
+mod audit;
 mod tallies;
 mod batches;
 mod births;

@@ -15,6 +15,8 @@ mod directory;
 mod read;
 mod write;
 
+pub(crate) use page::PAGES;
+
 use crate::seam::{Draft, Pair, Pairs, Room, StateReader, StateStore, StoreError, StoredVersion, TakeIntent};
 use directory::Directory;
 use kv::{
@@ -30,6 +32,11 @@ use std::{
         atomic::{AtomicBool, Ordering},
     },
 };
+
+/// Whether the value at this key of the inner store is a compressed page.
+pub(crate) fn is_page(stored_key: &[u8]) -> bool {
+    page::Page::id_of(stored_key).is_some()
+}
 
 /// A store, or a snapshot of one, with the directory of its pages.
 pub struct Paged<S> {

@@ -10,7 +10,7 @@ use kv::{
 use std::sync::OnceLock;
 
 /// Above the keys of all domiciles.
-pub(super) const PAGES: &[u8] = &[0xFF; 4];
+pub(crate) const PAGES: &[u8] = &[0xFF; 4];
 const CONTENT: u8 = 0;
 const GONE: u8 = 1;
 /// Sixteen bits for each key let one in two hundred other keys through.

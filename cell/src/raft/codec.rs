@@ -212,6 +212,17 @@ pub fn decode_entry(bytes: &Bytes) -> Result<Entry, CodecError> {
     Ok(Entry { log_id: log_id(u64_at(6), u64_at(14), u64_at(22)), payload })
 }
 
+/// The encoded command in the bytes of an entry, which the caller has checked.
+pub(crate) fn command_in(entry: &Bytes) -> Option<Bytes> {
+    (entry.len() >= ENTRY_HEAD && entry[5] == COMMAND).then(|| entry.slice(ENTRY_HEAD..))
+}
+
+/// The bytes of the first entry of a log.
+#[cfg(test)]
+pub(crate) fn entry_with(command: Bytes) -> Bytes {
+    encode_entry(&Entry { log_id: log_id(1, 1, 1), payload: EntryPayload::Normal(Data(command)) })
+}
+
 fn seal(body: &[u8]) -> Bytes {
     let mut out = BytesMut::with_capacity(4 + body.len());
     out.put_u32_le(crc32fast::hash(body));

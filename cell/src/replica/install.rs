@@ -9,7 +9,7 @@
 //! blocks: it is for threads that may.
 
 use super::state::{self, LocalState, TAG_CLEARING, TAG_INSTALL, row};
-use crate::seam::{StateStore, StoreError};
+use crate::seam::{StateReader, StateStore, StoreError};
 use bytes::Bytes;
 use kv::{
     RangeId, Span,
@@ -19,11 +19,11 @@ use kv::{
 use prost::Message;
 
 /// Parts that have come lie here, by range and number.
-const STAGED: &[u8] = b"staged/";
+pub(crate) const STAGED: &[u8] = b"staged/";
 /// Rows that are deleted in one write.
 const CLEAR_ROWS: usize = 1_000;
 /// What a range's data lies in.
-pub(super) const DATA: [Keyspace; 3] = [Keyspace::Versions, Keyspace::Locks, Keyspace::Markers];
+pub(crate) const DATA: [Keyspace; 3] = [Keyspace::Versions, Keyspace::Locks, Keyspace::Markers];
 
 /// From here on the staged parts are the truth.
 #[derive(Clone, PartialEq, Message)]
@@ -39,7 +39,12 @@ struct Install {
 fn staged(range: RangeId, part: u32) -> Vec<u8> {
     [STAGED, &range.0.to_be_bytes(), &part.to_be_bytes()].concat()
 }
-fn staged_span(range: RangeId) -> (Vec<u8>, Vec<u8>) {
+/// The range and the number of the part that lies at a key.
+pub(crate) fn staged_part(key: &[u8]) -> Option<(RangeId, u32)> {
+    let (range, part) = key.strip_prefix(STAGED)?.split_first_chunk()?;
+    Some((RangeId(u64::from_be_bytes(*range)), u32::from_be_bytes(part.try_into().ok()?)))
+}
+pub(crate) fn staged_span(range: RangeId) -> (Vec<u8>, Vec<u8>) {
     (staged(range, 0), [STAGED, &(range.0 + 1).to_be_bytes()].concat())
 }
 fn corrupt(what: &str, e: impl std::fmt::Display) -> StoreError {
@@ -174,7 +179,7 @@ pub fn clear_buried(store: &dyn StateStore, range: RangeId) -> Result<(), StoreE
 ///
 /// # Errors
 /// The store failed.
-pub fn uncleared(store: &dyn StateStore, range: RangeId) -> Result<Option<Span>, StoreError> {
+pub fn uncleared(store: &dyn StateReader, range: RangeId) -> Result<Option<Span>, StoreError> {
     let span = store.get(Keyspace::Local, &row(range, TAG_CLEARING))?;
     span.map(Span::decode).transpose().map_err(|e| corrupt("span of a removed replica", e))
 }
@@ -240,7 +245,7 @@ fn delete(store: &dyn StateStore, keyspace: Keyspace, start: Bytes, end: &[u8]) 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{memory::MemoryStore, replica::state::LeaseState, seam::StateReader};
+    use crate::{memory::MemoryStore, replica::state::LeaseState};
     use kv::{RangeDescriptor, ReplicaDescriptor, ReplicaId, Timestamp};
 
     fn range(end: &'static str) -> LocalState {

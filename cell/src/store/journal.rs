@@ -92,16 +92,24 @@ fn u64_at(bytes: &[u8], at: usize) -> u64 {
 
 /// The position after the last whole batch.
 pub(super) fn last_whole_batch(path: &Path) -> std::io::Result<u64> {
+    visit_batches(path, &mut |_, _, _| Ok(()))
+}
+
+/// Takes the key of an item, its stored value, and the value's length if it is compressed.
+type Visit<'a> = &'a mut dyn FnMut(&[u8], &[u8], Option<usize>) -> std::io::Result<()>;
+
+/// As `last_whole_batch`. `visit` sees each item before its batch is checked.
+pub(super) fn visit_batches(path: &Path, visit: Visit<'_>) -> std::io::Result<u64> {
     let from = BufReader::with_capacity(READ_BYTES, File::open(path)?);
     let mut scan = Scanner { from, sum: Xxh3::new(), position: 0, buffer: Vec::new() };
     let mut good = 0;
-    while whole_batch(&mut scan)? {
+    while whole_batch(&mut scan, &mut *visit)? {
         good = scan.position;
     }
     Ok(good)
 }
 
-fn whole_batch(scan: &mut Scanner) -> std::io::Result<bool> {
+fn whole_batch(scan: &mut Scanner, visit: Visit<'_>) -> std::io::Result<bool> {
     scan.sum.reset();
     let Some(start) = scan.take(START_BYTES as usize, false)? else { return Ok(false) };
     if start[0] != 1 {
@@ -109,26 +117,31 @@ fn whole_batch(scan: &mut Scanner) -> std::io::Result<bool> {
     }
     for _ in 0..u32_at(start, 1) {
         let Some(tag) = scan.take(1, true)? else { return Ok(false) };
-        let rest = match tag[0] {
-            2 => {
-                let Some(head) = scan.take(20, true)? else { return Ok(false) };
-                let key = u16::from_le_bytes([head[10], head[11]]);
-                let stored = u32_at(head, 16);
-                if stored > STORED_BYTES_MAX {
-                    return Ok(false);
-                }
-                usize::from(key) + stored as usize
-            }
-            4 => 8,
-            _ => return Ok(false),
+        let is_whole = match tag[0] {
+            2 => whole_item(scan, &mut *visit)?,
+            4 => scan.take(8, true)?.is_some(),
+            _ => false,
         };
-        if scan.take(rest, true)?.is_none() {
+        if !is_whole {
             return Ok(false);
         }
     }
     let sum = scan.sum.digest();
     let Some(end) = scan.take(END_BYTES as usize, false)? else { return Ok(false) };
     Ok(end[0] == 3 && u64_at(end, 1) == sum && end[9..] == *b"FJL\x03")
+}
+
+fn whole_item(scan: &mut Scanner, visit: Visit<'_>) -> std::io::Result<bool> {
+    let Some(head) = scan.take(20, true)? else { return Ok(false) };
+    let key = usize::from(u16::from_le_bytes([head[10], head[11]]));
+    let (is_compressed, value, stored) = (head[1] != 0, u32_at(head, 12), u32_at(head, 16));
+    if stored > STORED_BYTES_MAX {
+        return Ok(false);
+    }
+
+    let Some(item) = scan.take(key + stored as usize, true)? else { return Ok(false) };
+    visit(&item[..key], &item[key..], is_compressed.then_some(value.min(STORED_BYTES_MAX) as usize))?;
+    Ok(true)
 }
 
 /// Bytes that are not zero from `position` on.

@@ -18,6 +18,7 @@ mod snapshot;
 mod drafts;
 mod tables;
 mod scrub;
+pub(crate) mod inspect;
 
 pub use directory::{make_private_directory, room_at};
 pub use options::StoreOptions;
