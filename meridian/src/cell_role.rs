@@ -5,6 +5,7 @@ use crate::clock::ClockOptions;
 use crate::domiciles::CatalogDomiciles;
 use crate::health::{self, Readiness};
 use crate::own_relay::OwnRelay;
+use crate::residency::{DiskAttester, Reporter};
 use crate::traffic::{Counted, Meter};
 use crate::wiring::{CellSettings, SqlCatalog};
 use crate::{cell_tasks, faults, metrics, remote, sql, store, wan};
@@ -235,6 +236,13 @@ pub async fn run(mut options: Options, stop: CancellationToken) -> anyhow::Resul
         },
         node_parts(&options, dialer, stores, disk_bytes, stop.clone()),
     );
+    node.attest_by(DiskAttester::new(
+        node.db.clone(),
+        &options.region,
+        &options.store,
+        tls.clone(),
+        traffic.clone(),
+    ));
     let (metrics, closing) = (Registry::new(), CancellationToken::new());
     metrics.register(Box::new(Meter::new(traffic)?))?;
     let readiness = Readiness::new("starting", stop.clone());
@@ -439,13 +447,14 @@ async fn serve_sql(
         local_cells: None,
         traffic: Counted::Everywhere(node.peers.clone()),
         relays: Arc::new(OwnRelay { cell, relay, peers: node.peers.clone() }),
-        spill_directory: Some(options.store.join("spill")),
+        spill_directory: Some(options.store.join(sql::SPILL)),
         query_memory: crate::queries::shared_memory(options.memory / 4),
     };
     let router_options = RouterOptions {
         router_id: store.0,
         region: options.region.clone(),
         drain_timeout: Duration::from_secs(options.drain_timeout),
+        residency: Some(Reporter::remote(node.db.clone(), tls.clone(), &node.peers)),
         ..options.clients.router_options(tls.clone(), &node.peers)
     };
     let (router, upkeep) = sql::router(parts, router_options);

@@ -6,6 +6,7 @@ use crate::faults::LocalFaults;
 use crate::health::{self, Readiness};
 use crate::local::{LocalCluster, Place};
 use crate::local_relays::LocalRelays;
+use crate::residency::DemoReports;
 use crate::traffic::Counted;
 use crate::{sample, sql, wan};
 use anstream::println;
@@ -188,6 +189,7 @@ async fn start(
     crate::upgrade::open_catalog(&cluster.home()).await.context("the upgrade was not finished")?;
 
     let tls = sql::self_signed_tls()?;
+    let reports = DemoReports::open(&cluster, &options.data_dir)?;
     let relays = LocalRelays::new(cluster.local_cells()(), cluster.peers.traffic().clone());
     let memory_bytes = crate::memory::settle(options.memory, crate::memory::CELL_BYTES_MIN);
     let query_memory = crate::queries::shared_memory(memory_bytes / 4);
@@ -209,6 +211,7 @@ async fn start(
             region: region.to_owned(),
             tls: Some(tls.clone()),
             auto_analyze: options.auto_analyze,
+            residency: Some(reports.reporter(&cluster, region)?),
             faults: Some(Arc::new(LocalFaults {
                 peers: cluster.peers.clone(),
                 cells: cluster.cells.clone(),

@@ -29,6 +29,7 @@ mod local_relays;
 mod own_relay;
 mod backup_metrics;
 mod sql;
+mod residency;
 mod metrics;
 mod sample;
 mod demo_load;
@@ -45,6 +46,7 @@ mod router_role;
 mod certs_role;
 mod operator_role;
 mod policy_role;
+mod residency_role;
 mod drawing;
 mod explain_role;
 mod workload_role;
@@ -87,6 +89,8 @@ enum Role {
     Crds,
     /// Sends policy modules in WebAssembly to a database
     Policy(policy_role::Options),
+    /// Makes and checks signed reports of where a database's rows are
+    Residency(residency_role::Options),
     /// Draws the plan of a statement: who computes what, and what crosses which border
     Explain(explain_role::Options),
     /// Writes against a database, and checks that nothing acknowledged is lost
@@ -109,6 +113,7 @@ impl Role {
             Role::Operator(_) => "operator",
             Role::Crds => "crds",
             Role::Policy(_) => "policy",
+            Role::Residency(_) => "residency",
             Role::Explain(_) => "explain",
             Role::Workload(_) => "workload",
             Role::Completions(_) => "completions",
@@ -129,6 +134,7 @@ impl Role {
                 Ok(())
             }
             Role::Policy(options) => policy_role::run(options).await,
+            Role::Residency(options) => residency_role::run(options).await,
             Role::Explain(options) => explain_role::run(options).await,
             Role::Workload(options) => workload_role::run(options, stop).await,
             Role::Completions(options) => {

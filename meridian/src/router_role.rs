@@ -5,6 +5,7 @@ use crate::clients::ClientOptions;
 use crate::clock::ClockOptions;
 use crate::domiciles::CatalogDomiciles;
 use crate::health::{self, Readiness};
+use crate::residency::Reporter;
 use crate::traffic::{Counted, Meter};
 use crate::{remote, sql, wan};
 use anyhow::Context;
@@ -129,6 +130,7 @@ pub async fn run(options: Options, stop: CancellationToken) -> anyhow::Result<()
         router_id: rand::random::<u64>() >> 1,
         region: options.region.clone(),
         drain_timeout: Duration::from_secs(options.drain_timeout),
+        residency: Some(Reporter::remote(parts.db.clone(), tls.clone(), &peers)),
         ..options.clients.router_options(tls.clone(), &peers)
     };
     if let Some(directory) = options.policy_cache {

@@ -19,6 +19,9 @@ use virtual_catalog::Virtuals;
 
 /// Folder for compiled policy modules, where a process has a directory of its own.
 pub const POLICY_CACHE: &str = "policy-cache";
+/// Folders in a cell's directory for the temporary files of its router's queries, and of the fragments that it runs.
+pub const SPILL: &str = "spill";
+pub const FRAGMENT_SPILL: &str = "fragments";
 
 /// What a router stands on.
 pub struct Parts {
@@ -84,7 +87,7 @@ pub fn task_host(
     memory: Arc<exec::SharedMemory>,
     tasks: Arc<schema::CellTasks>,
 ) -> Arc<TaskHost> {
-    let queries = Queries::new(Some(store.join("fragments")), memory);
+    let queries = Queries::new(Some(store.join(FRAGMENT_SPILL)), memory);
     let fragments = Arc::new(FragmentReader::new(queries, tables::policy::TravelPolicies::new(db.clone())));
     TaskHost::with_reader(db, tasks, Some(fragments))
 }

@@ -393,7 +393,26 @@ fn order_key(store: StoreId) -> Key {
 /// The system domicile does not answer.
 pub async fn orders(db: &Db) -> ControlResult<BTreeMap<StoreId, Order>> {
     let span = key::index_span(DomicileId::SYSTEM, key::TABLE_CELL, ORDER_INDEX);
-    let page = db.scan(span, ScanOptions::default()).await?;
+    orders_in(db.scan(span, ScanOptions::default()).await?)
+}
+
+/// As [`cells`] and [`orders`], at the timestamp of a reader.
+///
+/// # Errors
+/// The system domicile does not answer, or a row is corrupt.
+pub async fn cells_and_orders(
+    reader: &txn::Transaction,
+) -> ControlResult<(Vec<CellDescriptor>, BTreeMap<StoreId, Order>)> {
+    let scan = |index| {
+        reader.scan(key::index_span(DomicileId::SYSTEM, key::TABLE_CELL, index), ScanOptions::default())
+    };
+    let (cells, orders) = (scan(1).await?, scan(ORDER_INDEX).await?);
+    let cells: ControlResult<_> =
+        cells.rows.iter().map(|row| decode(&row.value, "the row of a cell")).collect();
+    Ok((cells?, orders_in(orders)?))
+}
+
+fn orders_in(page: txn::ScanPage) -> ControlResult<BTreeMap<StoreId, Order>> {
     let mut out = BTreeMap::new();
     for row in page.rows {
         let order = match row.value.as_ref() {

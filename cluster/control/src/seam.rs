@@ -3,7 +3,7 @@
 use crate::error::ControlResult;
 use crate::view::View;
 use async_trait::async_trait;
-use cell::node::CellConfig;
+use cell::node::{Cell, CellConfig};
 use kv::DomicileId;
 use proto::{admin::AdminError, wire};
 use std::collections::BTreeSet;
@@ -51,4 +51,14 @@ pub trait Catalog: Send + Sync {
 pub trait CellPolicies: Send + Sync {
     /// Completes the configuration of a cell that is about to start. `db` is the cell's own client.
     fn apply(&self, config: CellConfig, db: &Db) -> CellConfig;
+}
+
+/// Answers for a cell in a residency report.
+#[async_trait]
+pub trait Attester: Send + Sync {
+    async fn attest(
+        &self,
+        cell: &Cell,
+        request: wire::AttestRequest,
+    ) -> Result<wire::AttestReply, AdminError>;
 }

@@ -419,6 +419,17 @@ impl View {
     }
 }
 
+/// As [`View::read_ranges`] finds them, for one domicile. `None`: it does not answer.
+///
+/// # Errors
+/// The system domicile does not answer.
+pub async fn ranges_of_domicile(db: &Db, id: DomicileId) -> ControlResult<Option<Vec<RangeDescriptor>>> {
+    Ok(match registry::first_range(db, id).await? {
+        Some(only) if only.span == key::domicile_span(id) => Some(vec![only]),
+        first => ranges_of(db, id, first.as_ref()).await.map(without_merged),
+    })
+}
+
 /// The ranges of a domicile. Its first range is woken only if the nearest replica is silent, or knows less than the root.
 async fn ranges_of(db: &Db, id: DomicileId, first: Option<&RangeDescriptor>) -> Option<Vec<RangeDescriptor>> {
     let near = timeout(LOOKUP_WAIT, registry::look_up_ranges(db, id)).await.ok().and_then(Result::ok);

@@ -6,8 +6,12 @@
 //! text is not made shorter, and of two equal ones the first is there in full. A few characters may go, so pieces are searched for.
 
 use super::cluster::{Cluster, REGIONS};
+use super::reports::{is_clean, plant_log_files, report_that, residency, strays};
 use super::sql::{refused, rows, run};
 use bytes::Bytes;
+use cell::seam::StateStore as _;
+use cell::store::{FjallStore, StoreOptions};
+use evidence::{Verdict, attestation};
 use futures::SinkExt as _;
 use rand::RngExt as _;
 use std::collections::{BTreeMap, HashSet};
@@ -331,6 +335,7 @@ async fn nothing_of_a_restricted_region_leaves_it_and_planted_leaks_are_found() 
     ] {
         run(&client, &format!("select * from meridian_catalog.{table}")).await;
     }
+    keep_reports(&place).await;
     let of_homes = "select count(*) >= 2 from pg_stat_statements where query like 'update notes%'";
     becomes_true(&client, of_homes).await;
     let log =
@@ -349,6 +354,53 @@ async fn nothing_of_a_restricted_region_leaves_it_and_planted_leaks_are_found() 
         }
     }
     leaks_on_purpose_are_found(&place, &eu, &us).await;
+    a_report_finds_what_is_planted_and_shows_none_of_it(&mut place, &us).await;
+}
+
+/// Each region makes a residency report, also those that know boundaries of ranges. Reports and pages lie among the logs, and are searched
+/// with them.
+async fn keep_reports(place: &Place) {
+    let dir = place.dir.path();
+    for region in REGIONS {
+        let report = report_that(&place.connect(region).await, is_clean).await;
+        assert!(report.attestations.len() == 9 && report.subject.ranges.len() > 8);
+
+        let (json, html) = (format!("logs/{region}.json"), format!("logs/{region}.html"));
+        std::fs::write(dir.join(&json), report.to_json()).expect("a file");
+        let (is_done, said) = residency(dir, &["verify", &json, "--ca", "certs/ca/ca.crt", "--html", &html]);
+        assert!(is_done && said.contains("name no region"), "{said}");
+    }
+}
+
+async fn a_report_finds_what_is_planted_and_shows_none_of_it(place: &mut Place, us: &Markers) {
+    let (client, data) = (place.connect("eu-west").await, place.dir.path().join("data"));
+    let of_us =
+        "select domicile_id from meridian_catalog.regions where database = 'vault' and region = 'us-east'";
+    let domicile = kv::DomicileId(rows(&client, of_us).await.parse().expect("a number"));
+
+    place.cluster.kill_cell("ap-south-b");
+    let report = report_that(&client, |report| report.silences.len() == 1).await;
+    assert_eq!(report.summary.verdict, Verdict::Incomplete);
+
+    let mut copy = kv::block::BlockBuilder::default();
+    copy.push(
+        &[&kv::key::index_prefix(domicile, 20_000, 1)[..], us.all[1].as_bytes()].concat(),
+        Some(b"row"),
+    );
+    let store =
+        FjallStore::open(&data.join("ap-south/ap-south-b/state"), &StoreOptions::small()).expect("a store");
+    store.write(&[&copy.finish(kv::Timestamp::new(1, 0)).to_batch()]).expect("a write");
+    drop(store);
+    place.cluster.start_cell("ap-south-b");
+    plant_log_files(&data.join("us-east"), &data.join("ap-south/ap-south-c"), &us.all[2]);
+
+    let report = report_that(&client, |report| report.silences.is_empty()).await;
+    assert_eq!(report.summary.verdict, Verdict::Violated);
+    assert_eq!(strays(&report, attestation::Place::Store), [("ap-south-b", "vault/us-east")]);
+    assert_eq!(strays(&report, attestation::Place::LeftOverFiles), [("ap-south-c", "vault/us-east")]);
+    for shown in [report.to_json(), evidence::page(&report, None)] {
+        assert_eq!(us.find(shown.as_bytes()), None);
+    }
 }
 
 /// They are wished and watched from abroad, and more of them than their regions have cells.

@@ -58,6 +58,7 @@ mod programs;
 mod pure_routines;
 mod regions;
 mod releases;
+mod reports;
 mod requests;
 mod residency;
 mod routine_definitions;

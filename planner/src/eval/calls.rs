@@ -18,7 +18,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 type Result<T> = std::result::Result<T, DatumError>;
 
 /// Beside the advisory locks.
-const WAITING: [&str; 5] = ["nextval", "setval", "pg_sleep", "pg_sleep_for", "pg_sleep_until"];
+const WAITING: [&str; 6] =
+    ["nextval", "setval", "pg_sleep", "pg_sleep_for", "pg_sleep_until", "meridian_residency_report"];
 
 /// What an expression or a plan asks of the session while it runs. Each includes those before it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -82,7 +83,7 @@ pub fn has_calls(scalar: &Scalar) -> bool {
 /// What an expression waits for.
 pub enum Wanted {
     Call(Arc<Callee>, Vec<Datum>),
-    /// What `SequenceEmpty`, `Sleep`, `LockWanted` or `SnapshotWanted` asks for.
+    /// What `SequenceEmpty`, `Sleep`, `LockWanted`, `SnapshotWanted` or `ReportWanted` asks for.
     Wait(DatumError),
 }
 
@@ -128,7 +129,8 @@ impl Answers {
                 wait @ (DatumError::SequenceEmpty(_)
                 | DatumError::Sleep(_)
                 | DatumError::LockWanted(..)
-                | DatumError::SnapshotWanted),
+                | DatumError::SnapshotWanted
+                | DatumError::ReportWanted(_)),
             ) => Ok(Evaluated::Wants(Wanted::Wait(wait))),
             Err(error) => self.log().call.take().map(Evaluated::Wants).ok_or(error),
         }

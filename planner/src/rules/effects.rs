@@ -11,7 +11,7 @@ use datum::functions::advisory::scope_of;
 use datum::{Datum, Function, TypeId};
 
 /// Beside the advisory locks and `nextval`.
-const ACTIONS: [&str; 11] = [
+const ACTIONS: [&str; 12] = [
     "set_config",
     "setval",
     "setseed",
@@ -23,6 +23,7 @@ const ACTIONS: [&str; 11] = [
     "pg_terminate_backend",
     "pg_advisory_unlock_all",
     "meridian_inject_fault",
+    "meridian_residency_report",
 ];
 
 fn calls(scalar: &Scalar, test: impl Fn(&'static Function) -> bool) -> bool {

@@ -34,4 +34,5 @@ mod definitions;
 mod listing;
 mod service;
 
+pub use placement::site_for;
 pub use service::Service;

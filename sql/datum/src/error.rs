@@ -4,8 +4,8 @@
 use crate::TypeId;
 use crate::functions::advisory::{AdvisoryLock, Patience};
 
-/// What the caller should do: all of these are the client's to mend, except `SequenceEmpty`, `Sleep`, `LockWanted`, `SnapshotWanted`, `Call`
-/// and `UnknownEnumPlace`.
+/// What the caller should do: all of these are the client's to mend, except `SequenceEmpty`, `Sleep`, `LockWanted`, `SnapshotWanted`,
+/// `ReportWanted`, `Call` and `UnknownEnumPlace`.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DatumError {
     /// 22P02
@@ -224,6 +224,9 @@ pub enum DatumError {
     /// Not the client's, unless the statement cannot start over: settle the transaction's snapshot and evaluate again.
     #[error("a snapshot cannot be exported after rows were sent or received, or at a commit")]
     SnapshotWanted,
+    /// Not the client's, unless the statement cannot start over: make the residency report of this database and evaluate again.
+    #[error("a residency report cannot be made after rows were sent or received, or at a commit")]
+    ReportWanted(u32),
     /// Not the client's where a session serves the expression: run this routine and evaluate again.
     #[error("function {0} needs a session, and cannot be called here")]
     Call(std::sync::Arc<str>),

@@ -55,7 +55,7 @@ pub use engine::Engine;
 pub use error::{BoxError, ExecError};
 pub use memory::SharedMemory;
 pub use outbox::Outbox;
-pub use resources::clear_spill_directory;
+pub use resources::{clear_spill_directory, is_spill_folder};
 pub use rows::RowStream;
 pub use sender::{FragmentSender, Sent};
 pub use source::{ExecContext, Lookup, LookupBounds, Matches, ScanEnv, ScanSource};

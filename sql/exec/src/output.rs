@@ -51,6 +51,7 @@ fn next_piece(rest: &mut IntoIter<Row>, exprs: &[Scalar], scope: &Scope) -> Vec<
             | DatumError::Sleep(_)
             | DatumError::LockWanted(..)
             | DatumError::SnapshotWanted
+            | DatumError::ReportWanted(_)
     ) {
         out.rows.clear();
     }

@@ -45,6 +45,11 @@ impl TempFileFactory for Files {
     }
 }
 
+/// Whether queries give this name to their folders in a spill directory.
+pub fn is_spill_folder(name: &str) -> bool {
+    name.starts_with(FOLDER_PREFIX)
+}
+
 /// Removes what queries of an earlier process have left in its spill directory, and nothing else.
 ///
 /// # Errors
@@ -55,7 +60,7 @@ pub fn clear_spill_directory(directory: &Path) -> io::Result<()> {
     }
     for entry in fs::read_dir(directory)? {
         let entry = entry?;
-        if entry.file_name().to_string_lossy().starts_with(FOLDER_PREFIX) && entry.file_type()?.is_dir() {
+        if is_spill_folder(&entry.file_name().to_string_lossy()) && entry.file_type()?.is_dir() {
             fs::remove_dir_all(entry.path())?;
         }
     }

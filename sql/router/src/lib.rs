@@ -29,6 +29,7 @@ mod history;
 pub mod metrics;
 mod notifications;
 pub mod delivery;
+pub mod residency;
 pub mod server;
 pub mod session;
 mod signals;

@@ -7,6 +7,7 @@ use crate::distances::Distances;
 use crate::faults::FaultInjector;
 use crate::history::History;
 use crate::metrics::Metrics;
+use crate::residency::ResidencyReports;
 use crate::session::Session;
 use crate::session::shared::SessionShared;
 use crate::signals::{Demand, Signals};
@@ -61,6 +62,8 @@ pub struct RouterOptions {
     pub backups: Option<Arc<dyn schema::Backups>>,
     /// `None`: `meridian_inject_fault` is refused.
     pub faults: Option<Arc<dyn FaultInjector>>,
+    /// `None`: `meridian_residency_report` is refused.
+    pub residency: Option<Arc<dyn ResidencyReports>>,
 }
 
 impl Default for RouterOptions {
@@ -80,6 +83,7 @@ impl Default for RouterOptions {
             drain_timeout: Duration::from_secs(10),
             backups: None,
             faults: None,
+            residency: None,
         }
     }
 }

@@ -289,6 +289,8 @@ pub enum Retry {
     Lock(AdvisoryLock, Patience),
     /// The session settles its snapshot for an export, then runs the statement again.
     Snapshot,
+    /// The session makes the residency report of this database, then runs the statement again.
+    Report(u32),
 }
 
 /// A failed statement, or a notice. Boxed: a result of it stays small.
@@ -521,7 +523,7 @@ impl From<DatumError> for SqlError {
                     .with_detail("It reads a table, sends a notice or does something else that a pure function cannot.")
                     .with_hint("For USING, fill a new column by UPDATE. For a check, drop it first, and add it again afterwards.");
             }
-            DatumError::SnapshotWanted => SqlState::FEATURE_NOT_SUPPORTED,
+            DatumError::SnapshotWanted | DatumError::ReportWanted(_) => SqlState::FEATURE_NOT_SUPPORTED,
             DatumError::InvalidArgumentForWidthBucket(_) => SqlState::INVALID_ARGUMENT_FOR_WIDTH_BUCKET,
             DatumError::InvalidArgumentForNtile(_) => SqlState::INVALID_ARGUMENT_FOR_NTILE,
             DatumError::InvalidArgumentForNthValue(_) => SqlState::INVALID_ARGUMENT_FOR_NTH_VALUE,
@@ -570,6 +572,7 @@ impl From<DatumError> for SqlError {
             DatumError::Sleep(micros) => error.with_retry(Retry::Sleep(micros)),
             DatumError::LockWanted(lock, patience) => error.with_retry(Retry::Lock(lock, patience)),
             DatumError::SnapshotWanted => error.with_retry(Retry::Snapshot),
+            DatumError::ReportWanted(database_id) => error.with_retry(Retry::Report(database_id)),
             DatumError::UnknownEnumPlace(_) => error.with_hint(RETRY_HINT).with_retry(Retry::NewCatalog),
             _ => error,
         }

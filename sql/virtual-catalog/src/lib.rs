@@ -120,6 +120,7 @@ mod tests;
 
 pub use cluster::{BackupRows, CellRow, ClusterInfo, HotRangeRow, JobRow, RangeRow, TrafficRow};
 pub use create_table::create_statements;
+pub use locality::locality_in;
 pub use sizes::measured_tables;
 pub use sources::{Source, need_searched, source_of};
 

@@ -1,6 +1,6 @@
 //! Where a table's rows live, as `CREATE TABLE` says it.
 
-use catalog::{LocalityKind, TableDescriptor};
+use catalog::{DatabaseDescriptor, LocalityKind, TableDescriptor};
 use planner::REGION_COLUMN;
 use tables::SessionCatalog;
 
@@ -11,7 +11,14 @@ pub fn locality_clause(catalog: &SessionCatalog, table: &TableDescriptor) -> Str
 
 /// What follows `LOCALITY`; `None`: the database has no regions.
 pub fn locality(catalog: &SessionCatalog, table: &TableDescriptor) -> Option<String> {
-    catalog.snapshot.database_by_id(table.database_id).filter(|d| !d.regions.is_empty())?;
+    locality_in(catalog.snapshot.database_by_id(table.database_id)?, table)
+}
+
+/// As `locality`, without a session.
+pub fn locality_in(database: &DatabaseDescriptor, table: &TableDescriptor) -> Option<String> {
+    if database.regions.is_empty() {
+        return None;
+    }
     let locality = &table.locality;
     Some(match LocalityKind::try_from(locality.kind).unwrap_or(LocalityKind::ByTable) {
         LocalityKind::Global => "GLOBAL".to_owned(),

@@ -137,6 +137,12 @@ impl AdminHandler for Node {
         self.cell().ok_or(ControlError::NotMember)?.inject_fault(request)
     }
 
+    async fn attest(&self, request: wire::AttestRequest) -> Result<wire::AttestReply, AdminError> {
+        let attester =
+            self.attester.get().ok_or_else(|| AdminError::Refused("this cell signs no reports".into()))?;
+        attester.attest(self.cell().ok_or(ControlError::NotMember)?, request).await
+    }
+
     async fn repair(&self, request: wire::RepairRequest) -> Result<wire::RepairReply, AdminError> {
         self.take_repair_step(request).await
     }

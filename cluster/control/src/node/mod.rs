@@ -22,7 +22,7 @@ use crate::lineage::Claim;
 use crate::network::Network;
 use crate::registry::{self, ClusterRow};
 use crate::removal::Remover;
-use crate::seam::{Catalog, CellPolicies};
+use crate::seam::{Attester, Catalog, CellPolicies};
 use bytes::Bytes;
 use catalog::{ClusterVersion, Feature};
 use cell::{
@@ -96,6 +96,7 @@ pub struct Node {
     /// Held from the decision to start the cell until it runs.
     starting: Mutex<()>,
     cell: OnceLock<Cell>,
+    attester: OnceLock<Arc<dyn Attester>>,
     started: Notify,
     cluster: RwLock<Option<ClusterRow>>,
     init: Mutex<()>,
@@ -129,11 +130,17 @@ impl Node {
             stores: Arc::new(Mutex::new(stores)),
             starting: Mutex::new(()),
             cell: OnceLock::new(),
+            attester: OnceLock::new(),
             started: Notify::new(),
             cluster: RwLock::new(None),
             init: Mutex::new(()),
             caught_up: AtomicBool::new(false),
         })
+    }
+
+    /// Until then the node refuses to attest. The first call counts.
+    pub fn attest_by(&self, attester: Arc<dyn Attester>) {
+        self.attester.get_or_init(|| attester);
     }
 
     /// The running cell, once this store is part of a cluster.

@@ -36,10 +36,18 @@ pub static FUNCTIONS: &[Function] = &[
         .since(Release::V0_9),
     optional(1, fv(9971, INJECT_FAULT, &[T::TEXT, T::TEXT, T::INTERVAL, T::INTERVAL], T::INT4, inject_fault))
         .since(Release::V0_9),
+    // Of the database with this name, or else of the session's.
+    optional(1, fv(9961, RESIDENCY_REPORT, &[T::TEXT], T::JSON, residency_report)).since(Release::V0_9),
 ];
 
 const INJECT_FAULT: &str = "meridian_inject_fault";
 
 fn inject_fault(ctx: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
     session(ctx)?.catalog_function(INJECT_FAULT, args)
+}
+
+const RESIDENCY_REPORT: &str = "meridian_residency_report";
+
+fn residency_report(ctx: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
+    session(ctx)?.catalog_function(RESIDENCY_REPORT, args)
 }

@@ -88,6 +88,10 @@ async fn answer(services: &Services, question: Question, via: &RelayCell) -> Ans
                 answer.catalog = lease.answer_encoded(question).await;
             }
         }
+        Some(Wish::Traffic(())) => {
+            answer.traffic =
+                services.options.residency.as_ref().map(|own| own.counters()).unwrap_or_default();
+        }
         Some(Wish::Analysed(news)) => crate::statistics::exchange::hear(services, &news.table_ids, news.at),
         Some(Wish::Notified(news)) if services.db.clock().update(news.now).is_ok() => {
             news.commits

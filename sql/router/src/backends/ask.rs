@@ -2,6 +2,7 @@
 
 use super::message::{Analysed, Answer, Notified, Patterns, Question, Wish};
 use super::{Backend, Signal, Survey};
+use crate::residency::OtherRouters;
 use crate::server::{PID_ROUTER_MASK, PID_SESSION_BITS, Services};
 use crate::session::shared::SessionShared;
 use bytes::Bytes;
@@ -103,6 +104,12 @@ pub async fn announce_notifications(
 /// Drops entries of `pg_stat_statements` in the other routers. Says how many cells and routers did not answer.
 pub async fn reset_statements(services: &Services, patterns: Vec<StatementKey>) -> usize {
     gather(send(services, RelayAsk::default(), 0, Wish::Reset(Patterns { patterns }))).await.silent
+}
+
+pub async fn traffic_counters(services: &Services) -> OtherRouters {
+    let Gathered { answers, silent, .. } =
+        gather(send(services, RelayAsk::default(), 0, Wish::Traffic(()))).await;
+    OtherRouters { counters: answers.into_values().map(|answer| answer.traffic).collect(), silent }
 }
 
 /// The sessions of this router and of all that answer, with the lock waits of all cells that answer.

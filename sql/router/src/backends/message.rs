@@ -21,7 +21,7 @@ pub(super) struct Question {
     /// Of the session that is to be cancelled or signalled.
     #[prost(int32, tag = 2)]
     pub pid: i32,
-    #[prost(oneof = "Wish", tags = "3, 4, 5, 110, 111, 120, 180, 900")]
+    #[prost(oneof = "Wish", tags = "3, 4, 5, 110, 111, 120, 180, 610, 900")]
     pub wish: Option<Wish>,
     /// The statements that the router has run. It stands beside the wish, so that a router that keeps none still answers that.
     #[prost(bool, tag = 121)]
@@ -50,6 +50,9 @@ pub(super) enum Wish {
     Reset(Patterns),
     #[prost(message, tag = 180)]
     Analysed(Analysed),
+    /// What the router has counted of the traffic between regions.
+    #[prost(message, tag = 610)]
+    Traffic(()),
     #[prost(message, tag = 900)]
     Notified(Notified),
 }
@@ -93,6 +96,9 @@ pub(super) struct Answer {
     pub catalog: Option<Bytes>,
     #[prost(message, optional, tag = 120)]
     pub past: Option<Report>,
+    /// For `residency::OtherRouters`.
+    #[prost(bytes = "bytes", tag = 610)]
+    pub traffic: Bytes,
     /// Comes with the sessions. Routers before 0.9 send none.
     #[prost(message, optional, tag = 700)]
     pub router: Option<RouterReport>,

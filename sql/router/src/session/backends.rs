@@ -28,6 +28,8 @@ pub struct Others {
     pub(super) resets: Vec<StatementKey>,
     /// What the statement's calls of `meridian_inject_fault` have ordered: the last for each cell and kind.
     faults: BTreeMap<(u64, i32), InjectFaultRequest>,
+    /// The residency reports that the statement has asked for, by the ids of their databases.
+    pub(super) reports: BTreeMap<u32, Arc<str>>,
     /// The first `Waiter` of an attempt makes them, and the next attempt or the statement's end drops them.
     pub(super) waits: Option<Arc<schema::StatementWaits>>,
 }
@@ -36,6 +38,7 @@ impl Others {
     /// The session has no transaction left whose cursors could read the survey.
     pub fn forget(&mut self) {
         self.survey = None;
+        self.reports.clear();
     }
 }
 
@@ -77,6 +80,7 @@ impl Session {
     pub(super) async fn await_signals(&mut self, wire: &mut Wire) {
         let (signals, resets, faults) = {
             let mut others = self.shared.others.lock();
+            others.reports.clear();
             if others.signals.is_empty() && others.resets.is_empty() && others.faults.is_empty() {
                 return;
             }

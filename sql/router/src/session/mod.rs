@@ -48,6 +48,7 @@
 //! lock_table   LOCK TABLE, and the statements that meet its locks
 //! long_read    the snapshot of pg_dump
 //! exported     pg_export_snapshot, SET TRANSACTION SNAPSHOT
+//! residency    meridian_residency_report
 //! deferring    schema changes that lock at their commit
 //! temporary    temporary tables
 //! traces       which messages make up the span of a statement
@@ -112,6 +113,7 @@ mod queueing;
 mod read_only;
 mod reading;
 mod recent_catalogs;
+mod residency;
 mod rewrite;
 mod routine_notices;
 mod run;

@@ -273,6 +273,11 @@ impl Session {
                     Box::pin(self.take_advisory(lock, patience)).await?;
                     continue;
                 }
+                Retry::Report(database_id) => {
+                    self.take_back_statement()?;
+                    Box::pin(self.make_residency_report(database_id)).await?;
+                    continue;
+                }
                 Retry::Snapshot => {
                     self.take_back_statement()?;
                     let Err(error) = Box::pin(self.settle_snapshot()).await else { continue };

@@ -294,6 +294,7 @@ impl SessionInfo for SessionShared {
             "txid_current_if_assigned" => {
                 Ok(self.settings.lock().transaction_id.map_or(Datum::Null, Datum::Int8))
             }
+            "meridian_residency_report" => self.residency_report(args),
             "pg_export_snapshot" => self.export_snapshot(),
             "meridian_commit_timestamp" => Ok(self.commit_timestamp()),
             "pg_trigger_depth" => Ok(Datum::Int4(self.within().depth)),

@@ -495,9 +495,12 @@ impl Session {
     pub(super) async fn recover(&mut self, error: SqlError, first_of_block: bool) -> SqlResult<()> {
         let anew = first_of_block && self.txn.statements == 0 && !self.has_savepoints();
         match error.retry() {
-            Retry::Never | Retry::Sequence(_) | Retry::Sleep(_) | Retry::Lock(..) | Retry::Snapshot => {
-                Err(error)
-            }
+            Retry::Never
+            | Retry::Sequence(_)
+            | Retry::Sleep(_)
+            | Retry::Lock(..)
+            | Retry::Snapshot
+            | Retry::Report(_) => Err(error),
             Retry::Restart(at) => {
                 if let (Some(txn), Some(e)) = (self.txn.txn.clone(), error.0.txn.clone()) {
                     // The same transaction keeps its locks, and so its place in the queues.

@@ -177,6 +177,7 @@ impl Session {
                 self.take_advisory(lock, patience).await
             }
             Retry::Snapshot => Box::pin(self.settle_snapshot()).await,
+            Retry::Report(database_id) => Box::pin(self.make_residency_report(database_id)).await,
             _ => Err(SqlError::internal(format!("nothing to wait for after {cause:?}"))),
         }
     }

@@ -203,8 +203,10 @@ impl Session {
     async fn prepare_again(&mut self, enclosing: &mut Enclosing, mut error: SqlError) -> SqlResult<()> {
         let history = self.frames.history();
         let is_undoable = (history.endings, history.lasting) == (enclosing.endings, enclosing.lasting);
-        let waits =
-            matches!(error.retry(), Retry::Sequence(_) | Retry::Sleep(_) | Retry::Lock(..) | Retry::Snapshot);
+        let waits = matches!(
+            error.retry(),
+            Retry::Sequence(_) | Retry::Sleep(_) | Retry::Lock(..) | Retry::Snapshot | Retry::Report(_)
+        );
         let is_stale = std::mem::take(&mut error.0.is_stale) && enclosing.stale_plans < STALE_PLANS_MAX;
         enclosing.stale_plans += u32::from(is_stale);
         let has_lacked = is_undoable && (self.loading.wanted.grow(self.database_id)? || is_stale);

@@ -1,0 +1,184 @@
+//! A cell's part of a report: it reads the rules, searches its disk, and signs what it has found.
+
+use super::{counters, premises};
+use crate::sql::{FRAGMENT_SPILL, POLICY_CACHE, SPILL};
+use async_trait::async_trait;
+use cell::audit::{self, Audit, Auditor, FileRole};
+use cell::node::Cell;
+use control::seam::Attester;
+use evidence::Time;
+use evidence::attestation::{Attestation, Find, OddFile, Place, Scan};
+use evidence::subject::Premises;
+use kv::DomicileId;
+use proto::admin::AdminError;
+use proto::wire::{AttestReply, AttestRequest};
+use proto::{TlsFiles, Traffic};
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::{Mutex, Semaphore};
+use tokio::time::timeout;
+use txn::Db;
+
+/// Reports that a cell works on, or lets wait for its disk.
+const REPORTS_MAX: usize = 16;
+/// The rules of an older moment may have been looser.
+const MOMENT_AGE_MAX: Duration = Duration::from_secs(300);
+const PREMISES_WAIT: Duration = Duration::from_secs(20);
+const DIGEST_CHARS: usize = 64;
+
+pub struct DiskAttester {
+    db: Db,
+    region: String,
+    tls: Arc<TlsFiles>,
+    traffic: Traffic,
+    auditor: Arc<Mutex<Auditor>>,
+    reports: Semaphore,
+}
+
+/// What lies below `--store`.
+fn layout(path: &[&str]) -> FileRole {
+    let is_compiled_module = |name: &str| {
+        name.starts_with(".tmp") || name.bytes().all(|byte| byte.is_ascii_hexdigit() || byte == b'-')
+    };
+    match path {
+        ["state", "columns", rest @ ..] => FileRole::in_segments(rest),
+        ["state", rest @ ..] => FileRole::in_state(rest),
+        ["log", rest @ ..] => FileRole::in_log(rest),
+        [SPILL | FRAGMENT_SPILL | POLICY_CACHE] => FileRole::Folder,
+        [SPILL | FRAGMENT_SPILL, query, _] if exec::is_spill_folder(query) => FileRole::Spill,
+        [POLICY_CACHE, name] if is_compiled_module(name) => FileRole::Bookkeeping,
+        // Only root may list it. What it holds counts like any other file.
+        ["lost+found"] => FileRole::Bookkeeping,
+        _ => FileRole::Foreign,
+    }
+}
+
+impl DiskAttester {
+    /// For the cell of `region` whose directory is `store`. `db` is its own client. Call it before the process runs a query.
+    pub fn new(
+        db: Db,
+        region: &str,
+        store: &Path,
+        tls: Arc<TlsFiles>,
+        traffic: Traffic,
+    ) -> Arc<DiskAttester> {
+        let auditor = Arc::new(Mutex::new(Auditor::new(store.to_owned(), layout)));
+        let (region, reports) = (region.to_owned(), Semaphore::new(REPORTS_MAX));
+        Arc::new(DiskAttester { db, region, tls, traffic, auditor, reports })
+    }
+
+    fn now(&self) -> Time {
+        Time::of_ns(self.db.clock().now().wall_ns)
+    }
+
+    fn check(&self, cell: &Cell, request: &AttestRequest) -> Result<(), String> {
+        let (store, now, at) = (cell.store_id(), self.now(), Time(request.at_ms));
+        let digest = &request.subject_sha256;
+        let ahead_max_ms = self.db.clock().max_offset_ns().div_ceil(1_000_000) + 1;
+
+        if request.store_id != store.0 {
+            Err(format!("{store} answers at its address"))
+        } else if cell.is_out_of_order() {
+            Err("it has a fault on request".to_owned())
+        } else if digest.len() != DIGEST_CHARS || !digest.bytes().all(|byte| byte.is_ascii_hexdigit()) {
+            Err(format!("a digest has {DIGEST_CHARS} hexadecimal digits"))
+        } else if at.0 > now.0 + ahead_max_ms
+            || now.since_1970().saturating_sub(at.since_1970()) > MOMENT_AGE_MAX
+        {
+            Err(format!("the report is of {at}, and the cell's clock says {now}"))
+        } else {
+            Ok(())
+        }
+    }
+
+    async fn read_premises(&self, request: &AttestRequest) -> Result<Premises, String> {
+        let read = premises::read(&self.db, request.database_id, Time(request.at_ms));
+        match timeout(PREMISES_WAIT, read).await {
+            Ok(Ok((_, premises))) => Ok(premises),
+            Ok(Err(error)) => Err(format!("it cannot read the rules: {}", error.0.message)),
+            Err(_) => Err(format!("it cannot read the rules within {PREMISES_WAIT:?}")),
+        }
+    }
+
+    async fn scan(&self, cell: &Cell, request: AttestRequest) -> Result<Scan, String> {
+        self.check(cell, &request)?;
+        let _turn =
+            self.reports.try_acquire().map_err(|_| format!("it works on {REPORTS_MAX} other reports"))?;
+        let premises = self.read_premises(&request).await?;
+
+        let forbidden = premises.forbidden_in(&self.region).into_iter().map(DomicileId).collect();
+        let searched = cell.audit(self.auditor.clone(), forbidden).await;
+        let Audit { finds, files, spill_files, unexplained_files, odd_files } =
+            searched.map_err(|error| format!("it cannot search its disk: {error}"))?;
+
+        let find = |((domicile, place), count): ((DomicileId, audit::Place), u64)| Find {
+            domicile: domicile.0,
+            place: place_in_report(place),
+            count,
+        };
+        let odd_file = |file: audit::OddFile| OddFile {
+            inode: file.inode,
+            bytes: file.bytes,
+            domiciles: file.domiciles.into_iter().map(u32::from).collect(),
+        };
+        Ok(Scan {
+            cell: request.store_id,
+            region: self.region.clone(),
+            subject_sha256: request.subject_sha256,
+            premises_sha256: premises.digest(),
+            at: self.now(),
+            files,
+            spill_files,
+            finds: finds.into_iter().map(find).collect(),
+            unexplained_files,
+            odd_files: odd_files.into_iter().map(odd_file).collect(),
+            counters: counters::read(&self.traffic),
+        })
+    }
+}
+
+fn place_in_report(place: audit::Place) -> Place {
+    match place {
+        audit::Place::Replica => Place::Replica,
+        audit::Place::DepartingReplica => Place::DepartingReplica,
+        audit::Place::Store => Place::Store,
+        audit::Place::Log => Place::Log,
+        audit::Place::Snapshot => Place::Snapshot,
+        audit::Place::Columns => Place::Columns,
+        audit::Place::EngineFiles => Place::EngineFiles,
+        audit::Place::LeftOverFiles => Place::LeftOverFiles,
+    }
+}
+
+#[async_trait]
+impl Attester for DiskAttester {
+    async fn attest(&self, cell: &Cell, request: AttestRequest) -> Result<AttestReply, AdminError> {
+        let scan = self.scan(cell, request).await.map_err(AdminError::Refused)?;
+        let signed =
+            Attestation::sign(scan, &self.tls).map_err(|error| AdminError::Refused(error.to_string()))?;
+        Ok(AttestReply { attestation: signed.to_json().into() })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_what_a_cell_writes_has_a_role() {
+        for (path, role) in [
+            ("log", FileRole::Folder),
+            ("state/columns/12.segment", FileRole::Segment(12)),
+            ("state/data/3.jnl", FileRole::Engine),
+            ("fragments/datafusion-x1/.tmpAb", FileRole::Spill),
+            ("policy-cache/0a1b-00ff", FileRole::Bookkeeping),
+            ("spill/people.csv", FileRole::Foreign),
+            ("policy-cache/people.csv", FileRole::Foreign),
+            ("state.old/data/3.jnl", FileRole::Foreign),
+            ("lost+found/#12", FileRole::Foreign),
+        ] {
+            assert_eq!(layout(&path.split('/').collect::<Vec<_>>()), role, "{path}");
+        }
+    }
+}

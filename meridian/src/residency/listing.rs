@@ -1,0 +1,136 @@
+//! What a router lists for a report: the rules of the tables, the copies of the ranges, and the sites of backups.
+
+use super::premises::{present_domiciles, unavailable};
+use backup::records;
+use catalog::backup::Site;
+use catalog::{DatabaseDescriptor, TableDescriptor};
+use control::{registry, view};
+use datum::functions::string_any::quote_ident;
+use evidence::Time;
+use evidence::subject::{Backup, CopyKind, Policy, Premises, Range, RangeCopy, Table, settings_digest};
+use futures::future::try_join_all;
+use kv::{DomicileId, RangeDescriptor};
+use std::collections::BTreeMap;
+use tables::policy::{self, Purpose};
+use tables::snapshot::CatalogSnapshot;
+use tables::{SqlResult, residency};
+use txn::Db;
+
+/// By name. `catalog` has all of the database.
+pub fn tables(catalog: &CatalogSnapshot, database_id: u32, database: &DatabaseDescriptor) -> Vec<Table> {
+    let listed = |table: &TableDescriptor| {
+        let schema = catalog.schema_name(table.schema_id).unwrap_or_default();
+        let indexes = table.all_indexes().chain(table.other_indexes());
+        let mut domiciles: Vec<u32> = indexes.flat_map(|index| index.domiciles()).map(u32::from).collect();
+        domiciles.sort_unstable();
+        domiciles.dedup();
+        Table {
+            name: format!("{}.{}", quote_ident(&schema), quote_ident(&table.name)),
+            locality: virtual_catalog::locality_in(database, table),
+            domiciles,
+            policy: policy_of(catalog, table),
+            is_misplaced: residency::leak_of_view(catalog, table).is_some(),
+        }
+    };
+
+    let mut all: Vec<Table> = catalog.tables(database_id).map(|(_, table)| listed(table)).collect();
+    all.sort_by(|a, b| a.name.cmp(&b.name));
+    all
+}
+
+fn policy_of(catalog: &CatalogSnapshot, table: &TableDescriptor) -> Option<Policy> {
+    let used = policy::uses(table).map(|(_, used)| used).find(|used| used.purpose == Purpose::Region)?;
+    let module = &catalog.policy_module(used.module)?.descriptor;
+    let settings = module.settings.iter().map(|setting| (setting.name.as_str(), setting.value.as_str()));
+    Some(Policy {
+        module: module.name.clone(),
+        columns: used.columns,
+        code_sha256: module.sha256.iter().map(|byte| format!("{byte:02x}")).collect(),
+        settings_sha256: settings_digest(settings.collect()),
+        is_placed: table.placed,
+    })
+}
+
+/// The ranges of all domiciles, and the ids of those that do not tell theirs.
+///
+/// # Errors
+/// The system domicile does not answer.
+pub async fn ranges(db: &Db, premises: &Premises) -> SqlResult<(Vec<Range>, Vec<u32>)> {
+    let asked: Vec<_> =
+        premises.domiciles.iter().map(|domicile| ranges_of(db, DomicileId(domicile.id))).collect();
+    let answers = try_join_all(asked).await?;
+
+    let (mut ranges, mut unlisted) = (Vec::new(), Vec::new());
+    for (domicile, answer) in premises.domiciles.iter().zip(answers) {
+        match answer {
+            Some(found) => ranges.extend(found.iter().map(|range| copies_of(range, premises))),
+            None => unlisted.push(domicile.id),
+        }
+    }
+    Ok((ranges, unlisted))
+}
+
+/// A domicile that was removed or given up has none.
+async fn ranges_of(db: &Db, id: DomicileId) -> SqlResult<Option<Vec<RangeDescriptor>>> {
+    if registry::domicile(db, id).await.map_err(unavailable)?.is_none_or(|row| row.abandoned) {
+        return Ok(Some(Vec::new()));
+    }
+    view::ranges_of_domicile(db, id).await.map_err(unavailable)
+}
+
+fn copies_of(range: &RangeDescriptor, premises: &Premises) -> Range {
+    let mut copies = Vec::new();
+    for replica in &range.replicas {
+        let (cell, region) =
+            (replica.store_id, premises.cell(replica.store_id).map(|cell| cell.region.clone()));
+        let kind = match (replica.is_witness, replica.votes()) {
+            (true, _) => CopyKind::Witness,
+            (false, true) => CopyKind::Voter,
+            (false, false) => CopyKind::NonVoter,
+        };
+        if range.keeps_columns_on(replica.store()) {
+            copies.push(RangeCopy { kind: CopyKind::Columns, region: region.clone(), cell });
+        }
+        copies.push(RangeCopy { kind, region, cell });
+    }
+    copies.sort();
+    Range { id: range.range_id, domicile: range.domicile_id, copies }
+}
+
+/// Of every location that has, or is to get, backups of the database or of the whole cluster.
+///
+/// # Errors
+/// The system domicile does not answer.
+pub async fn backups(db: &Db, database: &DatabaseDescriptor) -> SqlResult<Vec<Backup>> {
+    let (sites, schedules, statuses) =
+        tokio::try_join!(records::all_sites(db), records::all_schedules(db), records::all_statuses(db))?;
+    let covers = |name: &str| name.is_empty() || name == database.name;
+
+    let mut newest: BTreeMap<String, Option<Time>> = BTreeMap::new();
+    for schedule in schedules.into_iter().filter(|schedule| covers(&schedule.database)) {
+        newest.insert(schedule.location, None);
+    }
+    for status in statuses.into_iter().filter(|status| covers(&status.database)) {
+        let restorable =
+            (!status.last_restorable.is_zero()).then(|| Time::of_ns(status.last_restorable.wall_ns));
+        let known = newest.entry(status.location).or_default();
+        *known = restorable.max(*known);
+    }
+
+    let (domiciles, mut backups) = (present_domiciles(database), Vec::new());
+    for (location, restorable) in newest {
+        let own: Vec<Site> = sites.iter().filter(|site| site.location == location).cloned().collect();
+        for domicile in &domiciles {
+            // Without a site its backups fail, and so make no copy.
+            let Ok(site) = backup::site_for(&own, domicile) else { continue };
+            let region = Some(site.region.clone()).filter(|region| !region.is_empty());
+            backups.push(Backup {
+                location: location.clone(),
+                domicile: domicile.domicile_id,
+                region,
+                restorable,
+            });
+        }
+    }
+    Ok(backups)
+}

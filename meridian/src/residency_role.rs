@@ -1,0 +1,146 @@
+//! `meridian residency`: fetches a report of where a database's rows are, and checks one without a connection.
+
+use anstream::{eprintln, println};
+use anyhow::Context;
+use clap::{Args, Subcommand};
+use evidence::{Report, Verdict, Verified, printable};
+use proto::signature::Authorities;
+use std::path::{Path, PathBuf};
+
+/// Findings that are printed. The report and its page have all.
+const PRINTED_MAX: usize = 20;
+
+#[derive(Args)]
+pub struct Options {
+    #[command(subcommand)]
+    what: What,
+}
+
+#[derive(Subcommand)]
+enum What {
+    /// Has every cell search its disk for rows of a database that it may not hold; fails unless the verdict is clean
+    Report {
+        /// The database; that of the URL unless given
+        #[arg(long, value_name = "NAME")]
+        database: Option<String>,
+        /// Where the report goes, as JSON; standard output unless given
+        #[arg(long, value_name = "FILE")]
+        out: Option<PathBuf>,
+        /// Also writes it as a page for people
+        #[arg(long, value_name = "FILE")]
+        html: Option<PathBuf>,
+        /// Also checks it as `verify` does, with this certificate of the cluster's CA
+        #[arg(long, value_name = "FILE")]
+        ca: Option<PathBuf>,
+        /// Such as postgresql://user:password@host:5432/database?sslmode=require
+        #[arg(long, env = "DATABASE_URL", hide_env_values = true)]
+        url: Option<String>,
+    },
+    /// Checks the signatures of a report without a connection; fails unless it is genuine and its verdict is clean
+    Verify {
+        /// The report, as JSON
+        file: PathBuf,
+        /// The certificate of the cluster's CA, or of several
+        #[arg(long, value_name = "FILE")]
+        ca: PathBuf,
+        /// Writes a genuine report as a page for people
+        #[arg(long, value_name = "FILE")]
+        html: Option<PathBuf>,
+    },
+}
+
+/// Does what is asked for. Files are written whatever the verdict is.
+///
+/// # Errors
+/// A file or the database cannot be reached, the report is not genuine, or its verdict is not clean: the text says which.
+pub async fn run(options: Options) -> anyhow::Result<()> {
+    match options.what {
+        What::Report { database, out, html, ca, url } => {
+            let url = url.context("no database is named: give --url, or set DATABASE_URL")?;
+            let authorities = ca.as_deref().map(authorities).transpose()?;
+            let report = fetch(&url, database).await?;
+
+            let json = serde_json::to_string_pretty(&report)?;
+            match &out {
+                Some(path) => write(path, &(json + "\n"))?,
+                None => println!("{json}"),
+            }
+            let verified = authorities.map(|authorities| verify(&report, &authorities)).transpose()?;
+            summary(&report, verified.as_ref()).iter().for_each(|line| eprintln!("{line}"));
+            conclude(&report, verified.as_ref(), html.as_deref())
+        }
+        What::Verify { file, ca, html } => {
+            let report = Report::from_json(&read(&file)?).map_err(anyhow::Error::msg);
+            let report = report.with_context(|| file.display().to_string())?;
+            let verified = verify(&report, &authorities(&ca)?)?;
+
+            summary(&report, Some(&verified)).iter().for_each(|line| println!("{line}"));
+            conclude(&report, Some(&verified), html.as_deref())
+        }
+    }
+}
+
+fn read(path: &Path) -> anyhow::Result<String> {
+    let text = std::fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))?;
+    Ok(text.trim_start_matches('\u{feff}').to_owned())
+}
+
+fn write(path: &Path, text: &str) -> anyhow::Result<()> {
+    std::fs::write(path, text).with_context(|| format!("cannot write {}", path.display()))
+}
+
+fn authorities(ca: &Path) -> anyhow::Result<Authorities> {
+    Authorities::from_pem(&read(ca)?).with_context(|| format!("--ca {}", ca.display()))
+}
+
+async fn fetch(url: &str, database: Option<String>) -> anyhow::Result<Report> {
+    let client = workload::postgres::connect(url).await.context("cannot connect to the database")?;
+    let sql =
+        "SELECT pg_catalog.meridian_residency_report(coalesce($1::text, current_database()::text))::text";
+    let row = client.query_one(sql, &[&database]).await.context("the database has made no report")?;
+    Report::from_json(row.try_get::<_, &str>(0)?).map_err(anyhow::Error::msg)
+}
+
+fn verify(report: &Report, authorities: &Authorities) -> anyhow::Result<Verified> {
+    let refused = |forgery: evidence::Forgery| {
+        anyhow::anyhow!("the report is not genuine: {}", printable(&forgery.to_string()))
+    };
+    evidence::verify(report, authorities).map_err(refused)
+}
+
+fn summary(report: &Report, verified: Option<&Verified>) -> Vec<String> {
+    let (premises, verdict, findings) =
+        (&report.subject.premises, report.summary.verdict, &report.summary.findings);
+    let placement = if premises.is_restricted { "PLACEMENT RESTRICTED" } else { "not PLACEMENT RESTRICTED" };
+    let cluster = verified.and_then(|verified| verified.cluster.as_deref());
+    let of_cluster = cluster.map_or_else(String::new, |name| format!(" of cluster {name}"));
+    let signatures =
+        if verified.is_some() { "the report is genuine" } else { "the signatures were not checked" };
+
+    let mut lines = vec![
+        format!("database {}{of_cluster}, {placement}, at {}", premises.database, premises.at),
+        format!("{} of {} cells have signed; {signatures}", report.attestations.len(), premises.cells.len()),
+        format!("verdict: {verdict}. {}", evidence::meaning(verdict)),
+    ];
+    for finding in findings.iter().take(PRINTED_MAX) {
+        lines.push(format!("  {}: {}", finding.verdict(), evidence::describe(report, finding)));
+    }
+    if findings.len() > PRINTED_MAX {
+        lines.push(format!("  and {} more, which --html shows", findings.len() - PRINTED_MAX));
+    }
+
+    lines.extend(
+        verified.iter().flat_map(|verified| verified.cautions()).map(|caution| format!("caution: {caution}")),
+    );
+    lines.push("It does not prove that a region's name is true, nor that a cell is honest. --html lists all its limits.".to_owned());
+    lines.iter().map(|line| printable(line)).collect()
+}
+
+fn conclude(report: &Report, verified: Option<&Verified>, html: Option<&Path>) -> anyhow::Result<()> {
+    if let Some(path) = html {
+        write(path, &evidence::page(report, verified))?;
+    }
+    let verdict = report.summary.verdict;
+    anyhow::ensure!(verdict == Verdict::Clean, "the verdict is {verdict}");
+    Ok(())
+}
