@@ -96,7 +96,7 @@ impl TaskReader for FragmentReader {
             if matches!(fragment.delivery.output, Output::Summary(_)) {
                 let terms = match self.terms(&fragment, &txn).await? {
                     Ok(terms) => terms,
-                    Err(reason) => return Ok(withheld(reason)),
+                    Err(reason) => return Ok(refused(reason)),
                 };
                 rows_min = terms.rows_min;
                 fragment.delivery.output = Output::Summary(terms);
@@ -119,7 +119,7 @@ impl TaskReader for FragmentReader {
                     let reason = format!(
                         "a group has fewer than {rows_min} rows or values there, or cannot be computed"
                     );
-                    return Ok(withheld(reason));
+                    return Ok(refused(reason));
                 }
                 Err(error) => return Err(no_findings(error)),
             };
@@ -168,8 +168,8 @@ async fn may_run(fragment: &Fragment, leaf: &Transaction) -> bool {
     true
 }
 
-fn withheld(reason: String) -> Findings {
-    Findings { bytes: Answer { withheld: Some(reason), ..Answer::default() }.encode().into(), rows: 0 }
+fn refused(reason: String) -> Findings {
+    Findings { bytes: Answer { refusal: Some(reason), ..Answer::default() }.encode().into(), rows: 0 }
 }
 
 /// The error itself is not logged: it may show values of rows.

@@ -228,10 +228,10 @@ fn answers_and_requests_read_back_and_are_refused_when_cut_off() {
         pages: vec![9, 0],
         bytes: 10,
         first_page: vec![1],
-        withheld: None,
+        refusal: None,
     };
-    let withheld = Answer { withheld: Some("too few".into()), ..Answer::default() };
-    assert_eq!(Answer::decode(&withheld.encode()), Some(withheld));
+    let refused = Answer { refusal: Some("too few".into()), ..Answer::default() };
+    assert_eq!(Answer::decode(&refused.encode()), Some(refused));
 
     let bytes = answer.encode();
     assert_eq!(Answer::decode(&bytes), Some(answer));

@@ -66,7 +66,7 @@ impl Asking {
             let Some(sent) = self.sender.send(part, &slice, code.clone()).await.map_err(of_source)? else {
                 continue;
             };
-            if let wire::Answer { withheld: Some(reason), .. } = &sent.answer {
+            if let Some(reason) = &sent.answer.refusal {
                 let message = format!("an aggregate of table \"{table}\" does not leave {region}: {reason}");
                 return Err(DatumError::InsufficientPrivilege(message).into());
             }

@@ -140,8 +140,7 @@ const MEMBERSHIP_KEEPERS: &[&str] = &[
 /// A field that says who may do what, and the only places that name it. All others ask `catalog::rights::may`.
 pub const RIGHTS: &[(&str, &[&str])] = &[
     (".grants", &["sql/catalog/src/rights"]),
-    // The answer of a fragment has a field of this name too, which is about residency.
-    (".withheld", &["sql/catalog/src/rights", "planner/src/wire/fragment/delivery.rs"]),
+    (".withheld", &["sql/catalog/src/rights"]),
     (".superuser", ROLE_KEEPERS),
     (".create_role", ROLE_KEEPERS),
     (".bypass_rls", ROLE_KEEPERS),

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! delivery   destination, bounds, timing, claims of each shuffle that it reads, output
-//! answer     figures, keys read, outbox, pages of each partition, bytes of all, the first page, perhaps why it is withheld
+//! answer     figures, keys read, outbox, pages of each partition, bytes of all, the first page, perhaps why it is refused
 //! request    outbox, kind, partition, page
 //! ```
 
@@ -91,7 +91,7 @@ pub struct Answer {
     /// Empty in a shuffle.
     pub first_page: Vec<u8>,
     /// Why a summary stays in its region. The answer then holds nothing else.
-    pub withheld: Option<String>,
+    pub refusal: Option<String>,
 }
 
 impl Answer {
@@ -113,7 +113,7 @@ impl Answer {
         out.numbers(self.pages.iter().map(|pages| *pages as u64));
         out.number(self.bytes);
         out.bytes(&self.first_page);
-        self.withheld.iter().for_each(|reason| out.bytes(reason.as_bytes()));
+        self.refusal.iter().for_each(|reason| out.bytes(reason.as_bytes()));
         out.0
     }
 
@@ -136,7 +136,7 @@ impl Answer {
             pages: input.list(Reader::number)?,
             bytes: input.number()?,
             first_page: input.bytes()?.to_vec(),
-            withheld: if input.is_empty() { None } else { Some(input.text()?.to_owned()) },
+            refusal: if input.is_empty() { None } else { Some(input.text()?.to_owned()) },
         };
         input.is_empty().then_some(answer)
     }
