@@ -1,6 +1,7 @@
 //! Lets a cell run the programs that ride in scans, over rows and over columnar copies.
 
 use cell::columnar::{ColumnarConfig, ColumnarLimits, SegmentDirectory};
+use exec::ExecError;
 use exec::program::{Output, Prepared, Run};
 use kv::Bytes;
 use kv::program::columnar::{ColumnarRun, EncodedColumn, SegmentEncoder, Stretch, Taken};
@@ -69,7 +70,13 @@ impl ColumnarRun for ColumnarAnswer {
     fn run(&self, place: usize, stretch: Stretch<'_>) -> Option<Taken> {
         let started = Instant::now();
         let is_late = || started.elapsed() >= STRETCH_TIME;
-        let (output, taken) = within_budget(|| self.prepared.run_stretch(stretch, &is_late)).ok()?;
+        let outcome = within_budget(|| self.prepared.run_stretch(stretch, &is_late));
+        // The text of the error may show a row.
+        if matches!(outcome, Err(ExecError::Internal(_))) {
+            tracing::error!("a program has met an internal error in a segment, which is left to the rows");
+        }
+
+        let (output, taken) = outcome.ok()?;
         self.outputs.lock().insert(place, output);
         Some(taken)
     }

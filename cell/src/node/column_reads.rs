@@ -16,7 +16,7 @@ use crate::{
 };
 use futures::future::join_all;
 use kv::{
-    BatchReply, BatchRequest, Header, Key, KvError, Reply, Request, Span, Timestamp,
+    BatchReply, BatchRequest, Header, Key, KvError, RangeId, Reply, Request, Span, Timestamp,
     error::ErrorKind,
     program::{self, columnar::ColumnarRun},
     reply::{Row, ScanReply},
@@ -80,6 +80,14 @@ struct Done {
     output_bytes: usize,
     /// The first key that was left out.
     stopped_at: Option<Key>,
+}
+
+/// Why nothing has come of a [`Share`]. Neither the error of a program nor the message of a panic is kept, for they may show a row.
+enum Failure {
+    /// The segment's file is damaged, or has just been replaced.
+    Unreadable,
+    Program,
+    Panic,
 }
 
 impl Inner {
@@ -296,16 +304,17 @@ impl<'a> Answer<'a> {
     /// Runs consecutive shares side by side, and takes their outputs as far as they leave no gap.
     async fn run_together(&mut self, shares: Vec<Share>) {
         let (rows_max, cell, txn) = (self.rows_max - self.rows, self.cell, txn_of(&self.header));
-        let mut running = Vec::new();
+        let (range, mut running) = (self.slot.replica.range_id(), Vec::new());
         for (place, share) in (self.places..).zip(shares) {
-            let (run, end) = (self.run.clone(), share.span.end.clone());
+            let (run, end, file) = (self.run.clone(), share.span.end.clone(), share.segment.file.number);
             running.push(async move {
                 let permit = cell.program_turn(txn).await;
                 let work = move || {
                     let _permit = permit;
-                    panics::catch(|| share.run(&*run, place, rows_max)).ok().flatten()
+                    panics::catch(|| share.run(&*run, place, rows_max)).unwrap_or(Err(Failure::Panic))
                 };
-                (Class::Long.run(work).await, end)
+                let done = Class::Long.run(work).await;
+                (done.inspect_err(|failure| failure.log(range, file)).ok(), end)
             });
         }
 
@@ -327,11 +336,28 @@ impl<'a> Answer<'a> {
 }
 
 impl Share {
-    fn run(&self, run: &dyn ColumnarRun, place: usize, rows_max: usize) -> Option<Done> {
-        let picked = self.segment.pick(&self.span, self.at, &self.newer).ok()?;
-        let taken = run.run(place, picked.stretch(rows_max))?;
-        let stopped_at = picked.key_after(taken.picks).ok()?;
-        Some(Done { rows: taken.picks, output_bytes: taken.output_bytes, stopped_at })
+    fn run(&self, run: &dyn ColumnarRun, place: usize, rows_max: usize) -> Result<Done, Failure> {
+        let picked = self.segment.pick(&self.span, self.at, &self.newer).map_err(|_| Failure::Unreadable)?;
+        let Some(taken) = run.run(place, picked.stretch(rows_max)) else {
+            return Err(if self.segment.file.is_damaged() { Failure::Unreadable } else { Failure::Program });
+        };
+        let stopped_at = picked.key_after(taken.picks).map_err(|_| Failure::Unreadable)?;
+        Ok(Done { rows: taken.picks, output_bytes: taken.output_bytes, stopped_at })
+    }
+}
+
+impl Failure {
+    fn log(&self, range: RangeId, file: u64) {
+        match self {
+            Failure::Unreadable => {
+                tracing::info!(%range, file, "a read ends before a segment that is damaged or replaced");
+            }
+            // Any client can cause it, and gets the error from the rows.
+            Failure::Program => tracing::debug!(%range, file, "a program has failed over a segment"),
+            Failure::Panic => {
+                tracing::error!(%range, file, "the read of a segment has panicked, and is left to the rows");
+            }
+        }
     }
 }
 

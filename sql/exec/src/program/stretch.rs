@@ -12,7 +12,7 @@ use crate::column::Form;
 use crate::lean::{self, Coded};
 use crate::segment::Column;
 use crate::vector::all_rows;
-use crate::{ExecError, column};
+use crate::{BoxError, ExecError, column};
 use arrow::array::{
     Array, ArrayRef, AsArray, Decimal64Array, DictionaryArray, Int16Array, Int32Array, Int64Array,
     StringArray, UInt16Array, UInt32Array,
@@ -121,7 +121,11 @@ struct Reader<'a> {
 }
 
 fn unreadable(_: Unreadable) -> ExecError {
-    ExecError::Internal("a segment of a columnar copy does not read back".into())
+    ExecError::Source(BoxError::from("the file of a segment is damaged or gone").into())
+}
+
+fn malformed() -> ExecError {
+    ExecError::Internal("a column of a segment does not decode".into())
 }
 
 impl<'a> Reader<'a> {
@@ -153,8 +157,7 @@ impl<'a> Reader<'a> {
         let (ty, rows) = (decoder.types[fetched].id, segment.rows());
         let bytes =
             decoder.value_id(fetched).map(|id| segment.column(id)).transpose().map_err(unreadable)?.flatten();
-        let decoded =
-            bytes.as_ref().map(|bytes| Column::decode(bytes, rows).ok_or_else(|| unreadable(Unreadable)));
+        let decoded = bytes.as_ref().map(|bytes| Column::decode(bytes, rows).ok_or_else(malformed));
         let decoded = decoded.transpose()?;
 
         let is_lacked = decoded.as_ref().is_none_or(Column::is_lacked);
