@@ -2,6 +2,7 @@
 //! version for the whole of a statement.
 
 pub use crate::callee::RoutineRef;
+use crate::distribute::Summary;
 use crate::plan::{Access, Store, VirtualKey};
 use crate::statistics::TableStatistics;
 use catalog::routine_copies::RoutineCopies;
@@ -262,6 +263,10 @@ pub trait CatalogView {
     /// The longest round trip to the regions of a remote table, if it is known.
     fn measured_round_trip_ms(&self, _table: &TableRef) -> Option<u32> {
         None
+    }
+    /// Whether a residency policy keeps the rows of this aggregate in some other region, and lets the aggregate come here.
+    fn needs_summary(&self, _summary: &Summary) -> bool {
+        false
     }
     /// The id of the policy module of that name.
     fn policy_module(&self, _name: &str) -> Option<u32> {

@@ -74,8 +74,12 @@ async fn answers_are_those_of_the_rows(client: &Client) {
         "select sum(amount), count(*) filter (where id = 4) from sales where country = 'DE' and year = 2020",
         "select sum(amount), count(*) from sales where year = 1999",
         "select sum(quantity) from sales where id > 40",
-        "with s as materialized (select country, sum(amount) total from sales group by 1)
-         select c, total from (values ('DE'), ('IN')) v (c) join s on c = country order by 1",
+        "select c, total from (values ('DE'), ('IN')) v (c)
+         join (select country, sum(amount) total from sales group by 1) s on c = country order by 1",
+        "select total from (select country, sum(amount) total from sales group by 1) s
+         where country = (select country from plain where id = 4)",
+        "select c, total from (values ('DE'), ('IN')) v (c),
+         lateral (select country, sum(amount) total from sales group by 1 having country = c) s order by 1",
     ] {
         agrees(client, sql).await;
     }

@@ -23,6 +23,7 @@ use kv::{DomicileId, key};
 use std::collections::BTreeSet;
 
 /// What an aggregate tells of the rows of a table. Columns are named by their ids.
+#[derive(Clone)]
 pub struct Summary {
     pub table: TableRef,
     /// They choose the rows or form the groups.
@@ -34,7 +35,7 @@ pub struct Summary {
 }
 
 /// The columns of a table from which a value is computed.
-#[derive(Clone)]
+#[derive(Clone, Debug)]
 pub struct Lineage {
     pub column_ids: BTreeSet<u32>,
     /// It is made of sums and products in which each column occurs once. A condition could pick one row out of a group, and

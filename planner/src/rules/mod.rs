@@ -13,6 +13,7 @@ pub mod effects;
 mod equal_keys;
 mod estimate;
 mod expand_partitions;
+mod fence_summaries;
 mod fold;
 mod goal;
 mod group_subqueries;
@@ -377,7 +378,11 @@ impl Rules<'_, '_> {
         if self.binder.has_policies {
             self.settle_operands(&mut rel);
         }
+        let has_summaries = self.fence_summaries(&mut rel);
         rel = push_down_filter::push_down(rel, vec![]);
+        if has_summaries {
+            fence_summaries::pass_conditions(&mut rel);
+        }
         if has_calls {
             self.free_joins_of_calls(&mut rel)?;
         }
@@ -388,6 +393,9 @@ impl Rules<'_, '_> {
         self.limit_windows(&mut rel);
         self.read_ends(&mut rel)?;
         rel = self.choose(rel, wanted)?.plan;
+        if has_summaries {
+            fence_summaries::remove_fences(&mut rel);
+        }
         if has_calls {
             self.lift_calls(&mut rel)?;
         }

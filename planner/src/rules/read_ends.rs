@@ -2,6 +2,7 @@
 //! subquery with `ORDER BY ... LIMIT 1`, if an index has the order and that is quicker than reading all rows.
 
 use super::conditions::fails_by_row;
+use super::fence_summaries::is_fence;
 use super::goal::Wanted;
 use super::push_down_filter::{is_harmless, push_down};
 use super::{
@@ -19,6 +20,11 @@ const CALLS_MAX: usize = 16;
 impl Rules<'_, '_> {
     /// Runs before joins are ordered, when conditions have reached the scans.
     pub(super) fn read_ends(&mut self, rel: &mut Rel) -> Result<()> {
+        // The first row of an order is a row, which may not leave its region where a summary may.
+        if is_fence(rel) {
+            return Ok(());
+        }
+
         rel.inputs_mut().into_iter().try_for_each(|input| self.read_ends(input))?;
         let RelKind::Aggregate(aggregate) = &mut rel.kind else { return Ok(()) };
         let AggregateRel { input, groups, sets, calls, .. } = aggregate.as_mut();

@@ -13,4 +13,5 @@ mod oracle;
 mod plans;
 mod programs;
 mod pushed;
+mod summaries;
 mod warehouse;

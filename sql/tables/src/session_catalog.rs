@@ -12,6 +12,7 @@ use catalog::descriptor::{LocalityKind, privilege};
 use catalog::rights::{self, Denied, Need};
 use datum::{Datum, DatumError, EnumTypes, TypeId, types};
 use kv::DomicileId;
+use planner::distribute::Summary;
 use planner::parse::ddl::{ObjectName, TEMPORARY_SCHEMA};
 use planner::plan::{Access, Pinned};
 use planner::statistics::TableStatistics;
@@ -277,6 +278,10 @@ impl CatalogView for SessionCatalog {
             .into_iter()
             .filter_map(|region| router.round_trip_ms(region))
             .max()
+    }
+    fn needs_summary(&self, summary: &Summary) -> bool {
+        let sources = self.other_regions_of(&summary.table.descriptor);
+        crate::policy::needs_summary(&self.snapshot, summary, &sources, &self.gateway_region)
     }
     fn schema_exists(&self, name: &str) -> bool {
         VIRTUAL_SCHEMAS.contains(&name) || self.snapshot.schema(self.database_id, name).is_some()

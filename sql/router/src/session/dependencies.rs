@@ -5,6 +5,7 @@
 
 use catalog::{ColumnDescriptor, RoleDescriptor};
 use datum::{DatumError, EnumTypes, TypeId};
+use planner::distribute::Summary;
 use planner::{CatalogView, Relation, RoutineRef, TableRef};
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -125,6 +126,12 @@ impl CatalogView for Recorder<'_> {
     fn measured_round_trip_ms(&self, table: &TableRef) -> Option<u32> {
         let (id, table) = (table.id.to_string(), table.clone());
         self.ask(("round_trip", None, &id), move |c, _, _| c.measured_round_trip_ms(&table), PartialEq::eq)
+    }
+
+    fn needs_summary(&self, summary: &Summary) -> bool {
+        let Summary { table, keys, calls, carried } = summary;
+        let (name, summary) = (format!("{} {keys:?} {calls:?} {carried:?}", table.id), summary.clone());
+        self.ask(("needs_summary", None, &name), move |c, _, _| c.needs_summary(&summary), PartialEq::eq)
     }
 
     fn schema_exists(&self, name: &str) -> bool {

@@ -28,7 +28,7 @@ pub use functions::load_function;
 pub use modules::{PolicyModule, PolicyModules, Reader, keep_compiled_in, load};
 pub use monitor::{Monitor, WRITTEN, Watch};
 pub use planner::policy::{Purpose, Use, all_uses, call_sql, uses, watched};
-pub use summaries::summarise;
+pub use summaries::{needs_summary, summarise};
 pub use travel::{TravelPolicies, named_columns};
 
 use crate::error::{SqlError, SqlState};

@@ -33,10 +33,8 @@ pub fn summarise(
     gateway: Gateway<'_>,
     env: &Env<'_>,
 ) -> Option<Vec<(Portion, Terms)>> {
-    let module_of = |table: &TableDescriptor| {
-        catalog.policy_module(uses(table).find(|(_, used)| used.purpose == Purpose::Region)?.1.module)
-    };
-    let are_guarded = summarised_scans(rel)?.iter().all(|scan| module_of(&scan.table.descriptor).is_some());
+    let are_guarded =
+        summarised_scans(rel)?.iter().all(|scan| module_of(catalog, &scan.table.descriptor).is_some());
     if !are_guarded || !catalog.cluster_version.allows(SUMMARIES) {
         return None;
     }
@@ -45,11 +43,32 @@ pub fn summarise(
     for portion in portions(plan, rel, gateway, env)? {
         let table = &portion.summary.table.descriptor;
         let way = Way { source: &portion.home.region, destination: gateway.region };
-        let demanded = terms(module_of(table)?, table, &portion.summary, way).ok()?;
+        let demanded = terms(module_of(catalog, table)?, table, &portion.summary, way).ok()?;
         is_needed |= demanded.is_some();
         all.push((portion, demanded.unwrap_or(Terms::FREE)));
     }
     is_needed.then_some(all)
+}
+
+/// For the planner: whether a policy keeps the rows in one of `sources` from `destination`, and lets the aggregate go there. Blocks the
+/// thread while the module computes.
+pub fn needs_summary(
+    catalog: &CatalogSnapshot,
+    summary: &Summary,
+    sources: &[&str],
+    destination: &str,
+) -> bool {
+    let table = &summary.table.descriptor;
+    let Some(module) = module_of(catalog, table) else { return false };
+
+    let has_terms =
+        |source: &str| matches!(terms(module, table, summary, Way { source, destination }), Ok(Some(_)));
+    catalog.cluster_version.allows(SUMMARIES) && sources.iter().copied().any(has_terms)
+}
+
+fn module_of<'c>(catalog: &'c CatalogSnapshot, table: &TableDescriptor) -> Option<&'c PolicyModule> {
+    let (_, used) = uses(table).find(|(_, used)| used.purpose == Purpose::Region)?;
+    catalog.policy_module(used.module).map(|module| &**module)
 }
 
 impl TravelPolicies {
