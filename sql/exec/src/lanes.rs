@@ -14,7 +14,7 @@ use futures::future::BoxFuture;
 use futures::stream::{self, BoxStream};
 use futures::{FutureExt, StreamExt, TryStreamExt};
 use planner::Scalar;
-use planner::program::is_portable;
+use planner::program::{KeyFilter, is_portable};
 use runtime::background::{self, Class};
 use std::collections::VecDeque;
 use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError};
@@ -33,11 +33,16 @@ static THREADS: LazyLock<runtime::Turns> = LazyLock::new(runtime::Turns::default
 
 pub(crate) type Flow<T> = BoxStream<'static, Result<T, ExecError>>;
 
+/// Whether so many rows are worth several lanes. Any are, to a query that was given a number of cores.
+pub(crate) fn is_enough(rows: f64, scope: &Scope) -> bool {
+    rows >= ROWS_MIN || scope.run.ctx.cores > 0
+}
+
 /// How many lanes an operator gets that is expected to take so many rows, and computes these expressions.
 pub(crate) fn count<'s>(rows: f64, scalars: impl IntoIterator<Item = &'s Scalar>, scope: &Scope) -> usize {
     let ctx = &scope.run.ctx;
     let wanted = match ctx.cores {
-        0 if rows < ROWS_MIN => 1,
+        _ if !is_enough(rows, scope) => 1,
         0 => runtime::cores::count().min(ctx.memory_limit_bytes / LANE_BYTES),
         cores => cores,
     };
@@ -146,6 +151,11 @@ pub(crate) fn in_turn<I: 'static>(lanes: usize) -> Deal<I> {
         dealt += 1;
         Ok(vec![((dealt - 1) % lanes, piece)])
     })
+}
+
+/// Mixes once more: the files of a lane and the slices of a shuffle are chosen by hashes of the same keys.
+pub(crate) fn lane_of(hash: u64, lanes: usize) -> usize {
+    (((KeyFilter::hash_integer(hash as i64) >> 32) * lanes as u64) >> 32) as usize
 }
 
 enum State<I, O> {

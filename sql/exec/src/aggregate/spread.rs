@@ -10,7 +10,7 @@ use super::groups::Groups;
 use super::inputs::Evaluator;
 use super::keys::put_value;
 use super::passes::{self, Block, Blocks, Definition, Output};
-use crate::lanes::{self, Deal, Flow, Lane};
+use crate::lanes::{self, Deal, Flow, Lane, lane_of};
 use crate::rows::{Row, RowStream};
 use crate::scope::Scope;
 use crate::vector::{Values, Vector, int_parts, is_int};
@@ -144,9 +144,4 @@ fn deal_states(rows: Vec<Row>, types: &[TypeId], lanes: usize) -> Vec<(usize, Bl
     }
     let pieces = pieces.into_iter().enumerate().filter(|(_, rows)| !rows.is_empty());
     pieces.map(|(lane, rows)| (lane, Block::Rows(rows))).collect()
-}
-
-/// Mixes once more: the files of a lane and the slices of a shuffle are chosen by hashes of the same keys.
-fn lane_of(hash: u64, lanes: usize) -> usize {
-    (((KeyFilter::hash_integer(hash as i64) >> 32) * lanes as u64) >> 32) as usize
 }

@@ -5,12 +5,13 @@
 //! it does not                  both sides are split on disk by their keys, and each pair of files is joined in the same way
 //! splitting does not help      one side is held piece by piece, and the other is read again for each piece
 //! ```
-//! A large probe side is dealt to several cores (`lanes`), which share one hash table.
+//! A large probe side is dealt to several cores (`lanes`), which share one hash table. Of a large build side, each core builds and
+//! probes a table of its own (`parts`).
 //!
 //! Memory is charged here, before DataFusion sees a row, so that its join never fails halfway.
 
 use super::condition::{Condition, Expr, evaluate};
-use super::join_type;
+use super::{join_type, parts};
 use crate::ExecError;
 use crate::batches::{BatchExec, Batches, later, renamed};
 use crate::lanes::{self, Inlet, Lane};
@@ -71,7 +72,10 @@ struct HashJoin {
     /// Left and right.
     schemas: [SchemaRef; 2],
     scope: Scope,
+    /// Of a shared table.
     lanes: usize,
+    /// Of a build side that turns out to be large.
+    parts: usize,
     task: Arc<TaskContext>,
     /// Kept from one partition to the next, or a sort above would take it.
     memory: MemoryReservation,
@@ -95,8 +99,11 @@ pub(super) fn lower(
         if join.strategy == (JoinStrategy::Hash { build_left: false }) { Side::Right } else { Side::Left };
     let shape = Shape { kind: join_type(join.kind), output: join.output.clone(), schema: schema.clone() };
     let [_, probe] = build.first([&join.left, &join.right]);
-    let scalars = join.on.iter().flat_map(|key| [&key.left, &key.right]).chain(&join.residual);
-    let lanes = lanes::count(probe.rows, scalars, scope);
+    let probe_rows = probe.rows;
+    let [lanes, parts] = [probe_rows, f64::INFINITY].map(|rows| {
+        let scalars = join.on.iter().flat_map(|key| [&key.left, &key.right]).chain(&join.residual);
+        lanes::count(rows, scalars, scope)
+    });
 
     let (schemas, scope) = (inputs.each_ref().map(|input| input.schema()), scope.clone());
     BatchExec::plan("HashJoin", schema, inputs, move |inputs, task| {
@@ -106,10 +113,11 @@ pub(super) fn lower(
             schemas: schemas.clone(),
             scope: scope.clone(),
             lanes,
+            parts,
             memory: MemoryConsumer::new("hash join").register(task.memory_pool()),
             task,
         });
-        Ok(later(join.of_inputs(build, inputs)))
+        Ok(later(join.of_inputs(build, inputs, probe_rows)))
     })
 }
 
@@ -118,10 +126,17 @@ fn replay(batches: Vec<RecordBatch>) -> Batches {
 }
 
 impl HashJoin {
-    async fn of_inputs(self: Arc<Self>, build: Side, inputs: [Batches; 2]) -> DfResult<Batches> {
+    async fn of_inputs(
+        self: Arc<Self>,
+        build: Side,
+        inputs: [Batches; 2],
+        probe_rows: f64,
+    ) -> DfResult<Batches> {
         let [built, probe] = build.first(inputs);
         let Held { batches, rest } = self.hold(built, |bytes| self.admits_input(bytes)).await?;
-        let Some(rest) = rest else { return Ok(self.in_memory(&self.shape, build, batches, probe)) };
+        let Some(rest) = rest else {
+            return Ok(self.in_memory(&self.shape, build, batches, probe, probe_rows));
+        };
 
         let mut partitioner = self.partitioner(build, 0);
         self.split(build, replay(batches), &mut partitioner).await?;
@@ -150,7 +165,8 @@ impl HashJoin {
         let [built, probe] = build.first(files.clone());
         let held = self.hold(built.read()?.boxed(), |bytes| Ok(self.admits_file(bytes))).await?;
         if held.rest.is_none() {
-            return Ok(self.in_memory(&self.shape, build, held.batches, probe.read()?.boxed()));
+            let probe_rows = probe.rows as f64;
+            return Ok(self.in_memory(&self.shape, build, held.batches, probe.read()?.boxed(), probe_rows));
         }
         drop(held);
 
@@ -175,7 +191,7 @@ impl HashJoin {
         let schema = self.schemas[1].clone();
         let alone = Shape { kind: JoinType::RightAnti, output: (0..schema.fields().len()).collect(), schema };
         let alone = self.clone().by_pieces(alone, Side::Right, files)?;
-        let padded = self.in_memory(&self.shape, Side::Left, Vec::new(), alone);
+        let padded = self.in_memory(&self.shape, Side::Left, Vec::new(), alone, f64::INFINITY);
         Ok(with_left.chain(padded).boxed())
     }
 
@@ -186,18 +202,23 @@ impl HashJoin {
             async move {
                 let Some(rest) = rest else { return Ok::<_, DataFusionError>(None) };
                 let held = join.hold(rest, |bytes| Ok(join.admits_file(bytes))).await?;
-                Ok(Some((join.in_memory(&shape, build, held.batches, probe.read()?.boxed()), held.rest)))
+                // Rows of one key would all have one part.
+                let joined =
+                    join.in_memory(&shape, build, held.batches, probe.read()?.boxed(), f64::INFINITY);
+                Ok(Some((joined, held.rest)))
             }
         });
         Ok(pieces.try_flatten().boxed())
     }
 
+    /// `probe_rows` are expected.
     fn in_memory(
         self: &Arc<Self>,
         shape: &Shape,
         build: Side,
         built: Vec<RecordBatch>,
         probe: Batches,
+        probe_rows: f64,
     ) -> Batches {
         let (join, shape) = (self.clone(), shape.clone());
         later(async move {
@@ -209,12 +230,47 @@ impl HashJoin {
             let needs_probe = held.rows > 0 || keeps_probe;
             let probe = Sample::read(probe, move |read| needs_probe && read.rows == 0).await?;
 
-            let rows = Widths::rows_within(&[held, probe.widths], join.scope.batch_bytes() / join.lanes);
-            let probe = widths::guarded(probe.batches, rows, join.partners_max(build, &built, held.rows)?);
+            let is_cut = join.admits_parts(build, &built, held, probe_rows)?;
+            let lanes = if is_cut { join.parts } else { join.lanes };
+            let rows = Widths::rows_within(&[held, probe.widths], join.scope.batch_bytes() / lanes);
+            let partners = join.partners_max(build, &built, held.rows)?;
+            let task = resources::with_batch_rows(&resources::uncharged(&join.task), rows);
             // DataFusion copies the held rows into one batch.
             widths::reserve(held.bytes)?;
-            join.run(&shape, build, built, probe, rows)
+
+            let joined = if is_cut {
+                let [built_keys, probe_keys] = [join.keys(build), join.keys(build.other())];
+                let built = parts::of_build(replay(built), built_keys, lanes, &join.scope).await?;
+                parts::join(built, probe.batches, probe_keys, &join.scope, |built, probe| {
+                    let probes = vec![widths::guarded(probe, rows, partners)];
+                    Ok(join.operator(&shape, build, built, probes)?.execute(0, task.clone())?.boxed())
+                })?
+            } else {
+                let probe = widths::guarded(probe.batches, rows, partners);
+                join.with_one_table(&shape, build, built, probe, task)?
+            };
+            Ok(join.charged(renamed(joined, shape.schema)))
         })
+    }
+
+    /// Whether each core is to build a table of its own. If so, these tables are charged.
+    fn admits_parts(
+        &self,
+        build: Side,
+        built: &[RecordBatch],
+        held: Widths,
+        probe_rows: f64,
+    ) -> DfResult<bool> {
+        let options = &self.task.session_config().options().execution;
+        if !lanes::is_enough(held.rows as f64, &self.scope)
+            || !parts::saves_time(self.parts, held.rows, probe_rows)
+            || parts::is_dense(self.keys(build), built, options)?
+        {
+            return Ok(false);
+        }
+
+        let bytes = parts::bytes(self.parts, held)?;
+        Ok(bytes <= self.memory.size() || self.reserves(bytes))
     }
 
     /// No row of the probe side has more matches. It is 1 if those rows have no strings, whose copies need no guard.
@@ -238,25 +294,46 @@ impl HashJoin {
         Ok(counters.into_iter().max().unwrap_or(0).max(1) as usize)
     }
 
-    /// Joins rows in memory with a stream, in batches of `rows`.
-    fn run(
-        self: &Arc<Self>,
+    fn with_one_table(
+        &self,
         shape: &Shape,
         build: Side,
         built: Vec<RecordBatch>,
         probe: Batches,
-        rows: usize,
+        task: Arc<TaskContext>,
     ) -> DfResult<Batches> {
+        if self.lanes == 1 || built.is_empty() {
+            return Ok(self.operator(shape, build, built, vec![probe])?.execute(0, task)?.boxed());
+        }
+
+        let (inlets, pieces): (Vec<_>, Vec<_>) =
+            (0..self.lanes).map(|_| Inlet::<RecordBatch>::open()).unzip();
+        let probes = pieces.into_iter().map(|pieces| pieces.map_err(DataFusionError::from).boxed());
+        let join = self.operator(shape, build, built, probes.collect())?;
+
+        // The lane that ends last yields the held rows that have had no match.
+        let lane =
+            |(number, inlet): (usize, Inlet<RecordBatch>)| -> DfResult<Lane<RecordBatch, RecordBatch>> {
+                Ok(Lane {
+                    inlet,
+                    outputs: join.execute(number, task.clone())?.map_err(self.scope.fail()).boxed(),
+                })
+            };
+        let all = inlets.into_iter().enumerate().map(lane).collect::<DfResult<_>>()?;
+        let joined = lanes::run(probe.map_err(self.scope.fail()).boxed(), lanes::in_turn(self.lanes), all);
+        Ok(joined.map_err(DataFusionError::from).boxed())
+    }
+
+    /// Joins rows in memory with some streams. It has an output for each of those.
+    fn operator(
+        &self,
+        shape: &Shape,
+        build: Side,
+        built: Vec<RecordBatch>,
+        probes: Vec<Batches>,
+    ) -> DfResult<HashJoinExec> {
         let [built_schema, probe_schema] = build.first(self.schemas.clone());
-        let (inlets, probes, dealt) = if self.lanes > 1 && !built.is_empty() {
-            let (inlets, pieces): (Vec<_>, Vec<_>) =
-                (0..self.lanes).map(|_| Inlet::<RecordBatch>::open()).unzip();
-            let probes = pieces.into_iter().map(|pieces| pieces.map_err(DataFusionError::from).boxed());
-            (inlets, probes.collect(), Some(probe))
-        } else {
-            (Vec::new(), vec![probe], None)
-        };
-        let probes = probes.into_iter().map(|probe: Batches| BatchExec::once(probe_schema.clone(), probe));
+        let probes = probes.into_iter().map(|probe| BatchExec::once(probe_schema.clone(), probe));
         let (built, probe) =
             (BatchExec::once(built_schema, replay(built)), UnionExec::try_new(probes.collect())?);
         let on = self.keys(build).iter().cloned().zip(self.keys(build.other()).iter().cloned()).collect();
@@ -273,28 +350,15 @@ impl HashJoin {
         }
 
         let (mode, nulls) = (PartitionMode::CollectLeft, NullEquality::NullEqualsNothing);
-        let join = HashJoinExec::try_new(built, probe, on, filter, &kind, Some(output), mode, nulls, false)?;
-        let task = resources::with_batch_rows(&resources::uncharged(&self.task), rows);
-        let joined: Batches = match dealt {
-            None => join.execute(0, task)?.boxed(),
-            Some(probe) => {
-                // The lane that ends last yields the held rows that have had no match.
-                let lane = |(number, inlet): (usize, Inlet<RecordBatch>)| -> DfResult<Lane<RecordBatch, RecordBatch>> {
-                    Ok(Lane { inlet, outputs: join.execute(number, task.clone())?.map_err(self.scope.fail()).boxed() })
-                };
-                let all = inlets.into_iter().enumerate().map(lane).collect::<DfResult<_>>()?;
-                let joined =
-                    lanes::run(probe.map_err(self.scope.fail()).boxed(), lanes::in_turn(self.lanes), all);
-                joined.map_err(DataFusionError::from).boxed()
-            }
-        };
-        let joined = renamed(joined, shape.schema.clone());
+        HashJoinExec::try_new(built, probe, on, filter, &kind, Some(output), mode, nulls, false)
+    }
 
-        // The charge lasts until the last row is out, and no longer than that.
+    /// The charge lasts until the last row is out, and no longer than that.
+    fn charged(self: &Arc<Self>, joined: Batches) -> Batches {
         let charged = stream::unfold((joined, self.clone()), |(mut joined, join)| async move {
             Some((joined.next().await?, (joined, join)))
         });
-        Ok(charged.fuse().boxed())
+        charged.fuse().boxed()
     }
 
     /// Reads until `admits` refuses the bytes of the rows and their hash table. The batch that was too much is held, too.

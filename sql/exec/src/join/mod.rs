@@ -12,6 +12,7 @@
 mod condition;
 mod pairs;
 mod nested;
+mod parts;
 mod hash;
 mod merge;
 mod interval;

@@ -203,7 +203,9 @@ async fn hash_and_nested_joins_agree_with_a_nested_loop() {
 async fn hash_joins_on_several_cores_agree_with_a_nested_loop() {
     let directory = tempfile::tempdir().expect("a directory");
     let small = (0..25).map(|seed| (Case::random(seed), 64 * MEGABYTE));
-    for (case, memory_bytes) in small.chain([(Case::wide(600, 400), MEGABYTE / 2)]) {
+    // The cores share one table of integers, and each has its own of other keys.
+    let spilled = [TYPES[1], TYPES[5]].map(|types| (Case { types, ..Case::wide(600, 400) }, MEGABYTE / 2));
+    for (case, memory_bytes) in small.chain(spilled) {
         let matching = case.nested_loop();
         for (kind, strategy) in KINDS.into_iter().flat_map(|kind| HASH.map(|strategy| (kind, strategy))) {
             let ctx = exec::ExecContext { cores: 3, ..context(memory_bytes, Some(directory.path())) };
