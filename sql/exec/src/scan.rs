@@ -28,13 +28,14 @@ pub(crate) fn lower(rel: &Rel, chain: &Chain<'_>, scope: &Scope) -> Result<Node,
     match chain.top {
         Top::Scan => Ok(batches(reader, rel)),
         Top::First { keys, .. } => sorted(batches(reader, rel), &types(rel), keys, count, scope),
-        Top::Aggregate(a) => aggregate::lower_final(rel, a, scope, move || reader.states()),
+        Top::Aggregate(a) => aggregate::lower_final_of_encoded(rel, a, scope, move || reader.states()),
     }
 }
 
 /// Rows of `Groups::into_states` for a chain that ends in an aggregate, any number for each group.
 pub(crate) fn states(chain: &Chain<'_>, scope: &Scope) -> Result<RowStream, ExecError> {
-    Ok(Arc::new(Reader::new(chain, None, scope)?).states())
+    let states = Arc::new(Reader::new(chain, None, scope)?).states();
+    Ok(states.map(|states| aggregate::decode_states(&states?)).boxed())
 }
 
 fn other_kind() -> ExecError {
@@ -87,7 +88,7 @@ impl Reader {
         stream::iter([self.clone()]).map(|reader| reader.start()).try_flatten().boxed()
     }
 
-    fn states(self: &Arc<Self>) -> RowStream {
+    fn states(self: &Arc<Self>) -> BoxStream<'static, Result<Vec<u8>, ExecError>> {
         let states = self.outputs().try_filter_map(|output| {
             std::future::ready(match output.body {
                 Body::States(states) => Ok(Some(states).filter(|states| !states.is_empty())),

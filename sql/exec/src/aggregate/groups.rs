@@ -10,6 +10,7 @@ use crate::rows::{BATCH_ROWS, Row};
 use crate::vector::{Vector, is_int};
 use crate::{ExecError, column};
 use arrow::record_batch::RecordBatch;
+use datum::value_format::{encode_named, put_varint};
 use datum::{EvalContext, SqlType, TypeId};
 use planner::plan::{AggregateCall, AggregateFunction};
 use planner::{Env, Scalar};
@@ -49,6 +50,14 @@ impl Groups {
     /// For the client (overflow).
     pub fn into_states(self) -> Result<Vec<Row>, ExecError> {
         self.table.states()
+    }
+
+    /// The same as bytes, which `decode_states` reads.
+    ///
+    /// # Errors
+    /// As `into_states`.
+    pub fn into_encoded(self) -> Result<Vec<u8>, ExecError> {
+        self.table.encoded_states()
     }
 }
 
@@ -154,6 +163,26 @@ impl GroupTable {
             }
         }
         Ok(rows)
+    }
+
+    fn encoded_states(&self) -> Result<Vec<u8>, ExecError> {
+        let calls: Vec<&dyn States> = self.calls.iter().filter_map(Call::states).collect();
+        let mut out = Vec::new();
+        for start in (0..self.keys.len()).step_by(BATCH_ROWS) {
+            let groups = start..self.keys.len().min(start + BATCH_ROWS);
+            let values = self.keys.values(groups.clone())?;
+            let mut width = values.len();
+            for states in &calls {
+                width += states.state(start)?.len();
+            }
+
+            for group in groups {
+                put_varint(&mut out, width as u64);
+                values.iter().for_each(|value| encode_named(&mut out, &value.datum(group - start)));
+                calls.iter().try_for_each(|states| states.put_state(group, &mut out))?;
+            }
+        }
+        Ok(out)
     }
 
     /// The output for some groups: their values, then the calls' results.

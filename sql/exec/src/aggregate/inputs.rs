@@ -44,14 +44,22 @@ impl Inputs<'_> {
             }
             columns.iter_mut().zip(row).for_each(|(column, value)| column.push(value));
         }
+        Ok(Inputs::of_states(len, columns.into_iter().map(Vector::from_datums), key_count, widths))
+    }
 
-        let mut columns = columns.into_iter().map(Vector::from_datums);
+    /// As `from_rows`, for the columns of `len` such rows.
+    pub fn of_states(
+        len: usize,
+        mut columns: impl Iterator<Item = Vector<'static>>,
+        key_count: usize,
+        widths: &[usize],
+    ) -> Inputs<'static> {
         let keys = columns.by_ref().take(key_count).collect();
         let call = |width: &usize| CallInput {
             rows: all_rows(len),
             values: columns.by_ref().take(*width).collect(),
         };
-        Ok(Inputs { len, keys, calls: widths.iter().map(call).collect(), sets: None, codes: None })
+        Inputs { len, keys, calls: widths.iter().map(call).collect(), sets: None, codes: None }
     }
 
     pub fn counts_for(&self, row: usize, set: usize) -> bool {

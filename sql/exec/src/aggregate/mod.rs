@@ -8,6 +8,7 @@
 
 mod table;
 mod inputs;
+mod encoded;
 mod keys;
 mod states;
 mod sums;
@@ -21,9 +22,11 @@ mod merged;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use encoded::decode_states;
 pub(crate) use groups::Groups;
 pub(crate) use merged::Merged;
 
+use crate::lanes::Flow;
 use crate::rows::{Node, Row, RowStream, types};
 use crate::runs::Runs;
 use crate::scope::Scope;
@@ -33,7 +36,7 @@ use futures::{StreamExt, TryStreamExt, stream};
 use groups::Feed;
 use inputs::Evaluator;
 use operator::{GroupExec, Input};
-use passes::{Block, Definition, Emission, Output};
+use passes::{Definition, Emission, Output};
 use planner::Scalar;
 use planner::plan::{AggregateRel, Rel};
 use std::sync::Arc;
@@ -95,11 +98,27 @@ pub(crate) fn lower_final(
     scope: &Scope,
     states: impl Fn() -> RowStream + Send + Sync + 'static,
 ) -> Result<Node, ExecError> {
+    final_over(rel, a, Input::States(Arc::new(states)), scope)
+}
+
+/// As `lower_final`, for states of `Groups::into_encoded`.
+///
+/// # Errors
+/// As `lower_final`.
+pub(crate) fn lower_final_of_encoded(
+    rel: &Rel,
+    a: &AggregateRel,
+    scope: &Scope,
+    states: impl Fn() -> Flow<Vec<u8>> + Send + Sync + 'static,
+) -> Result<Node, ExecError> {
+    final_over(rel, a, Input::Encoded(Arc::new(states)), scope)
+}
+
+fn final_over(rel: &Rel, a: &AggregateRel, input: Input, scope: &Scope) -> Result<Node, ExecError> {
     if a.sets.is_some() || !a.calls.iter().all(|call| call.can_be_partial()) {
         return Err(ExecError::Internal("this aggregate cannot be computed in parts".into()));
     }
     let definition = aggregation(a, Feed::PartialStates).in_lanes(lanes_of(a, rel.rows, scope));
-    let input = Input::States(Arc::new(states));
     Ok(GroupExec::plan("FinalAggregate", definition, input, &types(rel), scope))
 }
 
@@ -118,9 +137,9 @@ pub(crate) fn distinct(scope: Scope, input: RowStream, types: &[SqlType]) -> Row
     let to_rows = |Output { len, columns }| -> Vec<Row> {
         (0..len).map(|row| columns.iter().map(|column| column.datum(row).into_owned()).collect()).collect()
     };
-    passes::run(Arc::new(distinction(types)), scope, input.map_ok(Block::Rows).boxed())
-        .map_ok(to_rows)
-        .boxed()
+    let definition = Arc::new(distinction(types));
+    let blocks = passes::of_rows(input, &definition);
+    passes::run(definition, scope, blocks).map_ok(to_rows).boxed()
 }
 
 fn lower_over(

@@ -3,6 +3,7 @@
 use super::inputs::Evaluator;
 use super::passes::{self, Block, Definition, Output};
 use super::spread;
+use crate::lanes::Flow;
 use crate::rows::{Node, RowStream};
 use crate::scope::Scope;
 use crate::{ExecError, column};
@@ -25,6 +26,8 @@ pub(super) enum Input {
     Plan(Node, Arc<Evaluator>),
     /// Opens a stream of rows of `Groups::into_states`.
     States(Arc<dyn Fn() -> RowStream + Send + Sync>),
+    /// Opens a stream of states of `Groups::into_encoded`.
+    Encoded(Arc<dyn Fn() -> Flow<Vec<u8>> + Send + Sync>),
 }
 
 /// It implements DataFusion's operator by itself, where a `BatchExec` would do.
@@ -89,7 +92,7 @@ impl ExecutionPlan for GroupExec {
     fn children(&self) -> Vec<&Node> {
         match &self.input {
             Input::Plan(child, _) => vec![child],
-            Input::States(_) => Vec::new(),
+            Input::States(_) | Input::Encoded(_) => Vec::new(),
         }
     }
 
@@ -117,7 +120,8 @@ impl ExecutionPlan for GroupExec {
                     .map_err(self.scope.fail())
                     .boxed()
             }
-            Input::States(open) => open().map_ok(Block::Rows).boxed(),
+            Input::States(open) => passes::of_rows(open(), &self.definition),
+            Input::Encoded(open) => passes::of_encoded(open(), &self.definition),
         };
 
         let (schema, types) = (self.schema(), self.types.clone());

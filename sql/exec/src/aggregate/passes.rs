@@ -5,12 +5,14 @@
 //! finishes at least the groups of its first batch. Groups whose own states outgrow memory, as those of `array_agg` can,
 //! still fail.
 
+use super::encoded::take_inputs;
 use super::groups::{Feed, GroupTable};
 use super::inputs::{Evaluator, Inputs};
 use super::overflow::{self, Overflow};
 use super::table::Admission;
 use crate::ExecError;
-use crate::rows::{BATCH_ROWS, Row};
+use crate::lanes::Flow;
+use crate::rows::{BATCH_ROWS, Row, RowStream};
 use crate::scope::Scope;
 use crate::spill::Spilled;
 use crate::vector::Vector;
@@ -54,12 +56,34 @@ pub(super) enum Emission {
 
 pub(super) enum Block {
     Columns(RecordBatch, Arc<Evaluator>),
-    /// The values of a group, then the partial states of the calls.
-    Rows(Vec<Row>),
+    /// Of `Inputs::of_states`.
+    States(Inputs<'static>),
     Spilled(RecordBatch),
 }
 
 pub(super) type Blocks = BoxStream<'static, Result<Block, ExecError>>;
+
+/// Each row has the values of a group, then the partial states of the calls.
+pub(super) fn of_rows(rows: RowStream, definition: &Definition) -> Blocks {
+    let (key_count, widths) = (definition.groups.len(), state_widths(&definition.calls));
+    let block = move |rows: Vec<Row>| Inputs::from_rows(rows, key_count, &widths).map(Block::States);
+    rows.map(move |rows| rows.and_then(&block)).boxed()
+}
+
+/// The same for states of `Groups::into_encoded`.
+pub(super) fn of_encoded(states: Flow<Vec<u8>>, definition: &Definition) -> Blocks {
+    let (key_count, widths) = (definition.groups.len(), state_widths(&definition.calls));
+    let blocks = states.map_ok(move |states| {
+        let (widths, mut done) = (widths.clone(), 0usize);
+        stream::iter(std::iter::from_fn(move || {
+            let mut rest: &[u8] = states.get(done..).filter(|rest| !rest.is_empty())?;
+            let inputs = take_inputs(&mut rest, key_count, &widths);
+            done = if inputs.is_ok() { states.len() - rest.len() } else { states.len() };
+            Some(inputs.map(Block::States))
+        }))
+    });
+    blocks.try_flatten().boxed()
+}
 
 /// Some groups, at least one.
 pub(super) struct Output {
@@ -171,10 +195,7 @@ impl Pass {
 
         match block {
             Block::Columns(batch, evaluator) => scope.with_env(|env| evaluator.feed(&batch, env, take)),
-            Block::Rows(rows) => {
-                let widths: Vec<usize> = definition.calls.iter().map(state_width).collect();
-                take(&Inputs::from_rows(rows, definition.groups.len(), &widths)?)
-            }
+            Block::States(inputs) => take(&inputs),
             Block::Spilled(batch) => take(&overflow::read(&batch, definition.calls.len())?),
         }
     }
@@ -206,6 +227,10 @@ impl Pass {
     fn files(&mut self) -> Result<Vec<Spilled>, ExecError> {
         self.overflow.take().map_or(Ok(Vec::new()), Overflow::finish).map_err(self.scope.fail())
     }
+}
+
+fn state_widths(calls: &[AggregateCall]) -> Vec<usize> {
+    calls.iter().map(state_width).collect()
 }
 
 pub(super) fn state_width(call: &AggregateCall) -> usize {

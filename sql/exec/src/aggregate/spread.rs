@@ -7,7 +7,7 @@
 //! The second way serves every call, since each group still sees its rows in their order.
 
 use super::groups::Groups;
-use super::inputs::Evaluator;
+use super::inputs::{Evaluator, Inputs};
 use super::keys::put_value;
 use super::passes::{self, Block, Blocks, Definition, Output};
 use crate::lanes::{self, Deal, Flow, Lane, lane_of};
@@ -79,7 +79,7 @@ fn deal(definition: &Definition, scope: &Scope) -> Deal<Block> {
     let (lanes, scope) = (definition.lanes, scope.clone());
     Box::new(move |block| match block {
         Block::Columns(batch, evaluator) => deal_columns(&batch, &evaluator, &types, lanes, &scope),
-        Block::Rows(rows) => Ok(deal_states(rows, &types, lanes)),
+        Block::States(inputs) => Ok(deal_states(&inputs, &types, lanes)),
         Block::Spilled(_) => Err(ExecError::Internal("spilled rows belong to their lane".into())),
     })
 }
@@ -103,11 +103,8 @@ fn deal_columns(
         (0..batch.num_rows()).try_for_each(|row| hash(&batch.slice(row, 1)))?;
     }
 
-    let mut rows = vec![Vec::new(); lanes];
-    (0u32..).zip(hashes).for_each(|(row, hash)| rows[lane_of(hash, lanes)].push(row));
-
     let mut pieces = Vec::with_capacity(lanes);
-    for (lane, rows) in rows.into_iter().enumerate().filter(|(_, rows)| !rows.is_empty()) {
+    for (lane, rows) in rows_of_lanes(hashes, lanes) {
         let piece = match rows.len() == batch.num_rows() {
             true => batch.clone(),
             false => take_record_batch(batch, &UInt32Array::from(rows))?,
@@ -135,13 +132,21 @@ fn mix(hashes: &mut [u64], vector: &Vector<'_>, ty: TypeId) {
     }
 }
 
-fn deal_states(rows: Vec<Row>, types: &[TypeId], lanes: usize) -> Vec<(usize, Block)> {
-    let (mut pieces, mut key) = (vec![Vec::new(); lanes], Vec::new());
-    for row in rows {
-        key.clear();
-        row.iter().zip(types).for_each(|(value, ty)| datum::key::encode(&mut key, *ty, value));
-        pieces[lane_of(KeyFilter::hash_bytes(&key), lanes)].push(row);
-    }
-    let pieces = pieces.into_iter().enumerate().filter(|(_, rows)| !rows.is_empty());
-    pieces.map(|(lane, rows)| (lane, Block::Rows(rows))).collect()
+fn deal_states(inputs: &Inputs<'static>, types: &[TypeId], lanes: usize) -> Vec<(usize, Block)> {
+    let mut hashes = vec![0; inputs.len];
+    inputs.keys.iter().zip(types).for_each(|(values, ty)| mix(&mut hashes, values, *ty));
+
+    let widths: Vec<usize> = inputs.calls.iter().map(|call| call.values.len()).collect();
+    let piece = |rows: &[u32]| {
+        let columns = inputs.keys.iter().chain(inputs.calls.iter().flat_map(|call| &call.values));
+        Inputs::of_states(rows.len(), columns.map(|column| column.take(rows)), inputs.keys.len(), &widths)
+    };
+    rows_of_lanes(hashes, lanes).map(|(lane, rows)| (lane, Block::States(piece(&rows)))).collect()
+}
+
+/// The lanes that get any rows, each with these.
+fn rows_of_lanes(hashes: Vec<u64>, lanes: usize) -> impl Iterator<Item = (usize, Vec<u32>)> {
+    let mut rows: Vec<Vec<u32>> = vec![Vec::new(); lanes];
+    (0u32..).zip(hashes).for_each(|(row, hash)| rows[lane_of(hash, lanes)].push(row));
+    rows.into_iter().enumerate().filter(|(_, rows)| !rows.is_empty())
 }

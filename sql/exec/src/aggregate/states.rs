@@ -5,7 +5,7 @@ use crate::key::{compare, sort_by};
 use crate::rows::{Row, row_size};
 use crate::vector::Vector;
 use datum::function::Accumulator;
-use datum::{Datum, EvalContext, TypeId};
+use datum::{Datum, EvalContext, TypeId, value_format};
 use planner::plan::{AggregateCall, AggregateFunction};
 use std::ops::Range;
 
@@ -17,7 +17,13 @@ pub(super) trait States: Send {
     fn add(&mut self, groups: &[u32], values: &[Vector<'_>], ctx: &EvalContext) -> Result<(), ExecError>;
     /// As `add`, for rows that hold partial states.
     fn merge(&mut self, groups: &[u32], states: &[Vector<'_>], ctx: &EvalContext) -> Result<(), ExecError>;
+    /// It has as many values for every group.
     fn state(&self, group: usize) -> Result<Vec<Datum>, ExecError>;
+    /// Appends the values of `state`.
+    fn put_state(&self, group: usize, out: &mut Vec<u8>) -> Result<(), ExecError> {
+        self.state(group)?.iter().for_each(|value| value_format::encode_named(out, value));
+        Ok(())
+    }
     /// May be asked once for each group.
     fn results(&mut self, groups: Range<usize>, ctx: &EvalContext) -> Result<Vector<'static>, ExecError>;
     fn size_bytes(&self) -> usize;

@@ -5,7 +5,7 @@ use crate::ExecError;
 use crate::column::Form;
 use crate::vector::{Values, Vector};
 use datum::numeric::{self, Small};
-use datum::{Datum, EvalContext, Numeric, TypeId};
+use datum::{Datum, EvalContext, Numeric, TypeId, value_format};
 use std::collections::HashMap;
 use std::ops::Range;
 
@@ -38,6 +38,11 @@ impl States for Counts {
         Ok(vec![Datum::Int8(self.0[group])])
     }
 
+    fn put_state(&self, group: usize, out: &mut Vec<u8>) -> Result<(), ExecError> {
+        value_format::encode(out, &Datum::Int8(self.0[group]));
+        Ok(())
+    }
+
     fn results(&mut self, groups: Range<usize>, _: &EvalContext) -> Result<Vector<'static>, ExecError> {
         Ok(Vector { values: Values::Int(Form::Int8, self.0[groups].to_vec()), nulls: None })
     }
@@ -61,8 +66,17 @@ impl Sum {
     fn checked_add(&mut self, value: Small) -> Option<()> {
         if value.scale == self.scale {
             self.digits = self.digits.checked_add(value.digits.into())?;
-        } else if value.scale < self.scale {
+            return Some(());
+        }
+        self.add_at_other_scale(value)
+    }
+
+    #[inline(never)]
+    fn add_at_other_scale(&mut self, value: Small) -> Option<()> {
+        if value.scale < self.scale {
             self.digits = self.digits.checked_add(value.digits_at(self.scale)?)?;
+        } else if self.digits == 0 {
+            (self.digits, self.scale) = (value.digits.into(), value.scale);
         } else {
             let factor = 10i128.checked_pow((value.scale - self.scale).into())?;
             self.digits = self.digits.checked_mul(factor)?.checked_add(value.digits.into())?;
@@ -91,6 +105,12 @@ impl Sums {
         vector: &Vector<'_>,
         count: impl Fn(usize) -> i64,
     ) -> Result<(), ExecError> {
+        let done = match &vector.values {
+            Values::Int(_, v) => self.add_smalls(groups, v.iter().map(|v| Small::integer(*v)), &count),
+            Values::Numeric(v) => self.add_smalls(groups, v.iter().copied(), &count),
+            _ => 0,
+        };
+
         let mut add = |row: usize, small: Option<Small>| {
             let group = groups[row] as usize;
             let sum = &mut self.sums[group];
@@ -102,15 +122,34 @@ impl Sums {
         };
         match &vector.values {
             Values::Int(_, v) => {
-                v.iter().enumerate().try_for_each(|(row, v)| add(row, Some(Small::integer(*v))))
+                v.iter().enumerate().skip(done).try_for_each(|(row, v)| add(row, Some(Small::integer(*v))))
             }
-            Values::Numeric(v) => v.iter().enumerate().try_for_each(|(row, v)| add(row, Some(*v))),
+            Values::Numeric(v) => v.iter().enumerate().skip(done).try_for_each(|(row, v)| add(row, Some(*v))),
             Values::Datums(v) => v.iter().enumerate().try_for_each(|(row, datum)| match datum {
                 Datum::Numeric(numeric) => add(row, Small::of(numeric)),
                 _ => add(row, None),
             }),
             _ => Err(foreign_values()),
         }
+    }
+
+    /// As `add_counted`, up to the first value whose sum would not fit. Says how many it has added.
+    fn add_smalls(
+        &mut self,
+        groups: &[u32],
+        values: impl Iterator<Item = Small>,
+        count: impl Fn(usize) -> i64,
+    ) -> usize {
+        let (sums, mut done) = (self.sums.as_mut_slice(), 0);
+        for (group, value) in groups.iter().zip(values) {
+            let sum = &mut sums[*group as usize];
+            if sum.checked_add(value).is_none() {
+                break;
+            }
+            sum.count += count(done);
+            done += 1;
+        }
+        done
     }
 
     /// The results of `sum`, if all of them fit a word.
@@ -159,6 +198,18 @@ impl States for Sums {
             total = total.add(large)?;
         }
         Ok(vec![Datum::Int8(count), Datum::Numeric(total)])
+    }
+
+    fn put_state(&self, group: usize, out: &mut Vec<u8>) -> Result<(), ExecError> {
+        let Sum { digits, count, scale } = self.sums[group];
+        match i64::try_from(digits) {
+            Ok(digits) if !self.large.contains_key(&group) => {
+                value_format::encode(out, &Datum::Int8(count));
+                value_format::encode_small_numeric(out, Small { digits, scale });
+            }
+            _ => self.state(group)?.iter().for_each(|value| value_format::encode(out, value)),
+        }
+        Ok(())
     }
 
     fn results(&mut self, groups: Range<usize>, ctx: &EvalContext) -> Result<Vector<'static>, ExecError> {

@@ -8,7 +8,7 @@ use crate::{BoxError, ExecContext, ScanEnv, ScanSource, column};
 use datafusion_execution::TaskContext;
 use datafusion_execution::disk_manager::{DiskManagerBuilder, DiskManagerMode};
 use datafusion_execution::runtime_env::RuntimeEnvBuilder;
-use datum::{Aggregate, Datum, EvalContext, TypeId, aggregates, value_format};
+use datum::{Aggregate, Datum, EvalContext, TypeId, aggregates};
 use futures::stream::{self, BoxStream};
 use planner::plan::{AggregateCall, AggregateFunction, Column, RelKind, Scan, SortKey, VirtualScan};
 use planner::program::{Order, Piece};
@@ -277,21 +277,20 @@ async fn in_parts(
     parts: &[&[Row]],
     scope: &Scope,
 ) -> Result<Vec<Row>, ExecError> {
-    let mut states = Vec::new();
+    let (mut states, mut encoded): (Vec<Row>, Vec<Vec<u8>>) = (Vec::new(), Vec::new());
     for rows in parts {
-        let mut groups = Groups::new(&a.groups, &a.calls, input);
         let batch = column::to_batch(&column::schema(input), input, rows)?;
-        scope.with_env(|env| groups.add(&batch, env))?;
-        states.extend(groups.into_states()?);
+        let groups = || {
+            let mut groups = Groups::new(&a.groups, &a.calls, input);
+            scope.with_env(|env| groups.add(&batch, env)).map(|()| groups)
+        };
+        states.extend(groups()?.into_states()?);
+        encoded.push(groups()?.into_encoded()?);
     }
-    for value in states.iter_mut().flatten() {
-        let mut bytes = Vec::new();
-        value_format::encode_named(&mut bytes, value);
-        *value = value_format::decode(&mut bytes.as_slice())?;
-    }
+    assert_eq!(lines(decode_states(&encoded.concat())), lines(Ok(states)));
 
     let rel = output_of(a);
-    let node = lower_final(&rel, a, scope, move || stream_of(&states, 1 + states.len() / 20))?;
+    let node = lower_final_of_encoded(&rel, a, scope, move || stream::iter(encoded.clone()).map(Ok).boxed())?;
     rows_of(&node, &rel, scope).await
 }
 
@@ -363,6 +362,23 @@ async fn partial_states_merge_to_the_whole() {
         assert_eq!(lines(got), expected, "seed {seed}");
     }
     assert!(answered > SEEDS / 2, "{answered} of {SEEDS} aggregates have an answer");
+}
+
+#[tokio::test]
+async fn many_states_merge_in_lanes_whether_or_not_their_sums_fit_a_word() {
+    let (mut rows, input, a) = (many_groups(9_000), MANY.map(|ty| ty.plain()), sums_by(0));
+    for at in [100, 9_100, 26_000] {
+        rows[at][2] = Datum::Numeric(datum::Numeric::new(i64::MAX, 0));
+    }
+    let one = roomy(&[]);
+    let ctx = ExecContext { cores: 3, ..one.run.ctx.clone() };
+    let three = Scope { run: Arc::new(Run { ctx, ..Run::clone(&one.run) }), ..one.clone() };
+
+    let parts: Vec<&[Row]> = rows.chunks(20_000).collect();
+    assert_eq!(
+        sorted(in_parts(&a, &input, &parts, &three).await),
+        sorted(by_blocks(&a, &input, &rows, &one).await)
+    );
 }
 
 #[test]
@@ -485,7 +501,7 @@ async fn partial_states_and_distinct_rows_spill_too() {
     let (rows, input) = (many_groups(3_000), MANY.map(|ty| ty.plain()));
     let tight = || scope(&[], 16 << 10, DiskManagerMode::OsTmpDirectory);
 
-    let (a, parts): (_, Vec<&[Row]>) = (sums_by(1), rows.chunks(4_000).collect());
+    let (a, parts): (_, Vec<&[Row]>) = (sums_by(1), rows.chunks(350).collect());
     let expected = sorted(by_blocks(&a, &input, &rows, &roomy(&[])).await);
     assert_eq!(sorted(in_parts(&a, &input, &parts, &tight()).await), expected);
 

@@ -7,12 +7,12 @@
 //! ```
 
 use crate::ExecError;
-use crate::rows::Row;
+use crate::aggregate::decode_states;
 use arrow::ipc::MetadataVersion;
 use arrow::ipc::reader::StreamReader;
 use arrow::ipc::writer::{IpcWriteOptions, StreamWriter};
 use arrow::record_batch::RecordBatch;
-use datum::value_format::{self, put_varint, take_varint};
+use datum::value_format::{put_varint, take_varint};
 
 const BATCHES: u8 = 0;
 const STATES: u8 = 1;
@@ -30,7 +30,8 @@ pub struct Output {
 
 pub(crate) enum Body {
     Batches(Vec<RecordBatch>),
-    States(Vec<Row>),
+    /// Of `Groups::into_encoded`.
+    States(Vec<u8>),
 }
 
 impl Output {
@@ -64,10 +65,7 @@ impl Output {
             }
             Body::States(groups) => {
                 out.push(STATES);
-                for group in groups {
-                    put_varint(&mut out, group.len() as u64);
-                    group.iter().for_each(|value| value_format::encode_named(&mut out, value));
-                }
+                out.extend_from_slice(groups);
             }
         }
         Ok(out)
@@ -77,7 +75,7 @@ impl Output {
     pub fn rows_in(bytes: &[u8]) -> u64 {
         match Output::decode(bytes).map(|output| output.body) {
             Ok(Body::Batches(batches)) => batches.iter().map(|batch| batch.num_rows() as u64).sum(),
-            Ok(Body::States(groups)) => groups.len() as u64,
+            Ok(Body::States(groups)) => decode_states(&groups).map_or(0, |groups| groups.len() as u64),
             Err(_) => 0,
         }
     }
@@ -97,7 +95,7 @@ impl Output {
             [BATCHES, stream @ ..] => {
                 Body::Batches(StreamReader::try_new(stream, None)?.collect::<Result<_, _>>()?)
             }
-            [STATES, states @ ..] => Body::States(take_states(states)?),
+            [STATES, states @ ..] => Body::States(states.to_vec()),
             _ => {
                 return Err(ExecError::Internal("a cell has answered with an unknown kind of output".into()));
             }
@@ -116,21 +114,22 @@ fn put_batches(out: &mut Vec<u8>, batches: &[RecordBatch]) -> Result<(), ExecErr
     Ok(writer.finish()?)
 }
 
-fn take_states(mut bytes: &[u8]) -> Result<Vec<Row>, ExecError> {
-    let mut groups = Vec::new();
-    while !bytes.is_empty() {
-        let values = (0..take_varint(&mut bytes)?).map(|_| value_format::decode(&mut bytes));
-        groups.push(values.collect::<Result<Row, _>>()?);
-    }
-    Ok(groups)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use arrow::array::{ArrayRef, Int32Array};
-    use datum::Datum;
+    use datum::{Datum, value_format};
     use std::sync::Arc;
+
+    /// Groups of one value each.
+    fn states(values: &[i32]) -> Body {
+        let mut bytes = Vec::new();
+        for value in values {
+            put_varint(&mut bytes, 1);
+            value_format::encode(&mut bytes, &Datum::Int4(*value));
+        }
+        Body::States(bytes)
+    }
 
     #[test]
     fn an_output_counts_as_the_rows_that_it_holds_and_not_as_those_that_passed() {
@@ -143,14 +142,14 @@ mod tests {
         let batch = RecordBatch::try_from_iter([("n", column)]).unwrap();
 
         assert_eq!(rows_in(Body::Batches(vec![batch.clone(), batch])), 6);
-        assert_eq!(rows_in(Body::States(vec![vec![Datum::Int4(1)], vec![Datum::Int4(2)]])), 2);
+        assert_eq!(rows_in(states(&[1, 2])), 2);
         assert_eq!(Output::rows_in(planner::wire::FAILED), 0);
     }
 
     #[test]
     fn an_output_says_whether_a_copy_gave_it() {
         for is_from_copy in [false, true] {
-            let body = Body::States(vec![vec![Datum::Int4(1)]]);
+            let body = states(&[1]);
             let bytes = Output { scanned: 200, passed: 2, is_from_copy, body }.encode().unwrap();
             assert_eq!((Output::scanned_for(&bytes), Output::rows_in(&bytes)), ((200, is_from_copy), 1));
         }

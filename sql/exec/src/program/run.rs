@@ -251,7 +251,7 @@ impl Run {
             Sink::Rows { batches, .. } => Body::Batches(joined(&batches)?),
             Sink::First(_) if self.passed == 0 => Body::Batches(Vec::new()),
             Sink::First(first) => Body::Batches(vec![first.finish()?]),
-            Sink::Groups(groups) => Body::States(groups.into_states()?),
+            Sink::Groups(groups) => Body::States(groups.into_encoded()?),
         };
         Ok(Output { scanned: self.scanned, passed: self.passed, is_from_copy: false, body })
     }

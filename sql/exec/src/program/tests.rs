@@ -221,7 +221,7 @@ impl Columns for Segment {
 /// The rows or the states of an output, as text.
 fn shown(run: Run, types: &[SqlType]) -> String {
     match Output::decode(&run.finish().unwrap().encode().unwrap()).unwrap().body {
-        Body::States(groups) => format!("{groups:?}"),
+        Body::States(groups) => format!("{:?}", crate::aggregate::decode_states(&groups).unwrap()),
         Body::Batches(batches) => {
             assert!(
                 batches.iter().all(|batch| *batch.schema_ref() == column::schema(types)),
