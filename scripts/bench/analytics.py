@@ -14,6 +14,7 @@ from psycopg.rows import TupleRow
 Client = psycopg.Connection[TupleRow]
 
 BUILD_WAIT_S = 1800
+BUILD_TELL_S = 30
 COPIES = "from meridian_catalog.columnar_replicas where database_name = current_database()"
 PGBENCH_TABLES = [f"pgbench_{name}" for name in ("accounts", "tellers", "branches", "history")]
 # Each transaction adds one amount to all of these, so at one timestamp they are equal.
@@ -29,18 +30,22 @@ class Tally(Protocol):
     def percentile_ms(self, percent: int) -> float: ...
 
 
-def build_copies(client: Client, tables: Iterable[str]) -> None:
-    """Copies that are there stay as they are."""
-    started = time.monotonic()
+def build_copies(client: Client, tables: Iterable[str]) -> float:
+    """Gives their size in MiB. Copies that are there stay as they are."""
+    started = told = time.monotonic()
     for table in tables:
         client.execute(f"alter table {table} set columnar replica 1")
     while unbuilt := client.execute(f"select table_name, progress, waiting_for {COPIES} and progress < 1").fetchall():
         if time.monotonic() > started + BUILD_WAIT_S:
             raise SystemExit(f"columnar copies are not built after {BUILD_WAIT_S} s: {unbuilt}")
+        if time.monotonic() > told + BUILD_TELL_S:
+            told = time.monotonic()
+            print(f"columnar copies after {told - started:.0f} s: {unbuilt}")
         time.sleep(0.5)
 
     [(rows, size)] = client.execute(f"select sum(rows), sum(bytes) {COPIES}").fetchall()
     print(f"columnar copies of {rows} rows take {size / 2**20:.0f} MiB, and were ready after {time.monotonic() - started:.0f} s")
+    return float(size) / 2**20
 
 
 @dataclass

@@ -49,6 +49,13 @@ def is_ready(http_port):
     return False
 
 
+def has_ended(pid):
+    with suppress(OSError):
+        status = Path(f"/proc/{pid}/status").read_text()
+        return "State:\tZ" in status and "Threads:\t1\n" in status
+    return True
+
+
 class Peers:
     """A cell with a router for each of `regions`, and one PostgreSQL."""
 
@@ -128,8 +135,12 @@ class Peers:
 
     def stop(self):
         """What is committed is durable, so nothing needs a gentle end."""
-        for pid in self.running().values():
+        cells = self.running()
+        for pid in cells.values():
             os.kill(pid, signal.SIGKILL)
+        # The next cells may want the same ports, which a process holds until its memory is given back.
+        while not all(map(has_ended, cells.values())):
+            time.sleep(0.05)
         if (self.work / "postgres").exists():
             self.script("bench-postgres.sh", "stop", "postgres")
 

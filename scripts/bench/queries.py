@@ -2,6 +2,7 @@
 
 import argparse
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -9,6 +10,7 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
+from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
 from statistics import median
@@ -45,6 +47,9 @@ LOSS_RATIO_MIN = 1.1
 P99_RATIO_MAX = 2
 RANGE_BYTES_MAX = 2048
 SCAN = "select sum(l_extendedprice) from lineitem where l_quantity < 24"
+# A sum of many, a filter, and joins. Processor time comes in ticks, so each runs several times.
+PROBED = ["Q1", "Q6", "Q9"]
+PROBE_ROUNDS = 5
 PGBENCH_SCALE = 10
 CANCEL_S_MAX = 1
 CANCEL_LOOK_S = 0.25
@@ -69,6 +74,7 @@ def parse_options():
     option("--cases", type=words, default="tpch,scan,columns", help="; ".join(map(": ".join, CASES.items())) + "; or all (%(default)s)")
     option("--queries", type=lambda text: list(map(int, words(text))), default=range(1, 23), help="their numbers, such as 1,6 (all)")
     option("--rounds", type=int, default=3, help="how often each query runs (%(default)s)")
+    option("--row-rounds", type=int, help="in so many of these, PostgreSQL and the rows take part in the case columns (all)")
     option("--timeout", type=float, default=120, help="seconds for one query (%(default)s)")
     option("--seconds", type=int, default=30, help="of short transactions in the cases mixed and tpcb (%(default)s)")
     option("--join-rows", type=int, default=1_000_000, help="of each table in the cases joins and shuffle (%(default)s)")
@@ -87,6 +93,10 @@ def parse_options():
         parser.error(f"unknown case {min(unknown)}; there are {', '.join(CASES)}")
     if not set(options.queries) <= set(range(1, 23)):
         parser.error("the queries have the numbers 1 to 22")
+    if options.row_rounds is None:
+        options.row_rounds = options.rounds
+    if not 1 <= options.row_rounds <= options.rounds:
+        parser.error("--rounds is at least 1, and --row-rounds from 1 to --rounds")
     if (options.leave or options.stop) and not options.keep:
         parser.error("--leave and --stop need --keep")
     if options.leave and len(options.scales) > 1:
@@ -98,6 +108,27 @@ def aim(what, figure, limit):
     print(f"{what}: {figure:.2f}; the aim of at most {limit} is {'met' if figure <= limit else 'MISSED'}")
 
 
+def plan_mb(plan, what):
+    """The sum over the operators in the lines of EXPLAIN ANALYZE."""
+    return sum(map(int, re.findall(rf"{what}: (\d+) kB", "\n".join(plan)))) / 1024
+
+
+@dataclass
+class Turns:
+    """One query in the case columns."""
+
+    postgres_s: float
+    rows_s: float
+    columns_s: float
+    duckdb_s: float
+    # Of the first round, in which columns may come from their files.
+    first_s: float
+    # The sum of the peaks of its operators.
+    memory_mb: float
+    # Of the largest cell, with its caches.
+    rss_peak_mb: int
+
+
 class Bench:
     """The measurements at one scale."""
 
@@ -107,6 +138,8 @@ class Bench:
         texts = tpch.queries(scale)
         self.queries = {f"Q{number}": texts[number] for number in options.queries}
         self.faults = 0
+        # What is compared between scales.
+        self.figures = {}
 
     @contextmanager
     def first_time(self, name):
@@ -141,13 +174,11 @@ class Bench:
                 tpch.load(server, self.rows, 'primary region "local"')
             if is_new or self.options.analyze:
                 self.analyze(server.in_database("tpch"))
-                server.await_rest()
 
     def load_pgbench(self):
         with self.first_time("pgbench") as is_new:
             if is_new:
                 bulk.load_pgbench(self.peers.meridian, PGBENCH_SCALE)
-                self.meridian.await_rest()
 
     def load_joins(self):
         with self.first_time("joins") as is_new:
@@ -159,6 +190,10 @@ class Bench:
         with self.first_time("duckdb") as is_new:
             if is_new:
                 tpch.load_duckdb(self.work / "tpch.duckdb", self.rows)
+
+    def load_copies(self):
+        with self.meridian.connect() as client:
+            self.figures["files of the copies, MB"] = analytics.build_copies(client, tpch.TABLES)
 
     def connect(self, server, read_from="rows"):
         client = server.connect()
@@ -211,47 +246,79 @@ class Bench:
         their_s, our_s = self.compare({"scan": SCAN}, self.meridian)["scan"]
         aim("the ratio", our_s / their_s, SCAN_RATIO_MAX)
 
-    def in_turns(self, name, query, duckdb):
-        """Prints a line, and gives the seconds of PostgreSQL, the rows, the planner's choice and DuckDB."""
-        turns, fault = [], None
-        with self.connect(self.postgres) as postgres, self.connect(self.meridian) as rows, self.connect(self.meridian, "cost") as columns:
-            while len(turns) < self.options.rounds and not fault:
-                theirs, by_rows = (answers.ask(client, query) for client in (postgres, rows))
-                self.meridian.forget_peak_memory()
-                ours, peak_mb = answers.ask(columns, query), self.meridian.memory_mb("VmHWM")
-                started = time.perf_counter()
-                duckdb.execute(query).fetchall()
-                turns.append([theirs.seconds, by_rows.seconds, ours.seconds, time.perf_counter() - started])
-                fault = answers.difference(query, theirs, by_rows) or answers.difference(query, theirs, ours)
-            explain = "explain analyze" if self.options.explain and not fault else "explain"
-            plan = [line.decode() for (line,) in answers.ask(columns, f"{explain} {query}").rows]
+    def declined_reads(self):
+        return launch.counter(self.peers.http_ports, "meridian_cell_columnar_reads_declined_total")
 
-        times, scans = [median(side) for side in zip(*turns)], sum("Columnar Scan" in line for line in plan)
-        print(f"{name:6}", *(f"{seconds:10.3f}" for seconds in times), f"{scans:14} {peak_mb:>15}  {f'FAULT {fault}' if fault else 'equal'}")
+    def in_turns(self, name, query, duckdb):
+        """Prints a line. Every answer of Meridian is compared with PostgreSQL's."""
+        their_s, rows_s, our_s, duckdb_s, peaks_mb, fault, declined = [], [], [], [], [], None, self.declined_reads()
+        with self.connect(self.postgres) as postgres, self.connect(self.meridian) as rows, self.connect(self.meridian, "cost") as columns:
+            while len(our_s) < self.options.rounds and not fault:
+                if len(rows_s) < self.options.row_rounds:
+                    theirs, by_rows = (answers.ask(client, query) for client in (postgres, rows))
+                    their_s.append(theirs.seconds)
+                    rows_s.append(by_rows.seconds)
+                    fault = answers.difference(query, theirs, by_rows)
+
+                self.meridian.forget_peak_memory()
+                ours = answers.ask(columns, query)
+                our_s.append(ours.seconds)
+                peaks_mb += map(int, self.meridian.memory_mb("VmHWM").split("/"))
+                duckdb_s.append(bulk.timed_s(lambda: duckdb.execute(query).fetchall()))
+                fault = f"by rows, {fault}" if fault else answers.difference(query, theirs, ours)
+
+            declined = self.declined_reads() - declined
+            plan = [line.decode() for (line,) in answers.ask(columns, f"explain {'' if ours.error else 'analyze'} {query}").rows]
+
+        times = [*map(median, [their_s, rows_s, our_s, duckdb_s]), our_s[0]]
+        turns, scans = Turns(*times, plan_mb(plan, "Peak Memory Usage"), max(peaks_mb)), sum("Columnar Scan" in line for line in plan)
+        sizes = f"{turns.memory_mb:9.0f} {plan_mb(plan, 'Disk Usage'):7.0f} {turns.rss_peak_mb:11}"
+        print(f"{name:6}", *(f"{seconds:10.3f}" for seconds in times), f"{scans:12} {declined:8} {sizes}  {f'FAULT {fault}' if fault else 'equal'}")
         self.faults += bool(fault)
         if self.options.explain:
             print(*(f"    {line}" for line in plan), sep="\n")
-        return times
+        return turns
 
     def columns(self):
-        """Nothing forces the planner to read the copies."""
-        with self.meridian.connect() as client:
-            analytics.build_copies(client, tpch.TABLES)
-        self.meridian.await_rest()
-
-        print(f"{'':6} postgres_s     rows_s  columns_s   duckdb_s columnar_scans     rss_peak_MB  answer")
+        """Nothing forces the planner to read the copies. `declined` counts the reads that these have left to the rows."""
+        print(f"{'':6} postgres_s     rows_s  columns_s   duckdb_s    first_s copy_in_plan declined memory_MB disk_MB rss_peak_MB  answer")
         with tpch.duckdb(self.work / "tpch.duckdb") as duckdb:
-            times = {name: self.in_turns(name, query, duckdb) for name, query in self.queries.items()}
-            their_s, _, our_s, duckdb_s = sums = list(map(sum, zip(*times.values())))
-            print(f"{'sum':6}", *(f"{seconds:10.3f}" for seconds in sums))
-            times["scan"] = self.in_turns("scan", SCAN, duckdb)
+            turns = {name: self.in_turns(name, query, duckdb) for name, query in self.queries.items()}
+            sums = {side: sum(getattr(one, f"{side}_s") for one in turns.values()) for side in ("postgres", "rows", "columns", "duckdb", "first")}
+            print(f"{'sum':6}", *(f"{seconds:10.3f}" for seconds in sums.values()))
+            scan = turns["scan"] = self.in_turns("scan", SCAN, duckdb)
 
-        aim("the ratio of the sums, to PostgreSQL", our_s / their_s, COLUMNS_TO_POSTGRES_MAX)
-        aim("the ratio of the sums, to DuckDB", our_s / duckdb_s, COLUMNS_TO_DUCKDB_MAX)
-        aim("the ratio of the scan, to the rows", times["scan"][2] / times["scan"][1], COLUMNS_TO_ROWS_MAX)
-        for at, rival in enumerate(["PostgreSQL", "the rows"]):
-            losses = [f"{name} ({sides[2] / sides[at]:.1f})" for name, sides in times.items() if sides[2] > sides[at] * LOSS_RATIO_MIN]
+        aim("the ratio of the sums, to PostgreSQL", sums["columns"] / sums["postgres"], COLUMNS_TO_POSTGRES_MAX)
+        aim("the ratio of the sums, to DuckDB", sums["columns"] / sums["duckdb"], COLUMNS_TO_DUCKDB_MAX)
+        aim("the ratio of the scan, to the rows", scan.columns_s / scan.rows_s, COLUMNS_TO_ROWS_MAX)
+        for rival, side in ("PostgreSQL", "postgres_s"), ("the rows", "rows_s"):
+            ratios = {name: one.columns_s / getattr(one, side) for name, one in turns.items()}
+            losses = [f"{name} ({ratio:.1f})" for name, ratio in ratios.items() if ratio > LOSS_RATIO_MIN]
             print(f"columns lose to {rival} in: {', '.join(losses) or 'none'}")
+
+        largest = max(turns, key=lambda name: turns[name].memory_mb)
+        rss_peak_mb = max(one.rss_peak_mb for one in turns.values())
+        print(f"the operators of {largest} take most memory, {turns[largest].memory_mb:.0f} MB; the largest cell has held {rss_peak_mb} MB")
+        self.figures |= {f"queries, {side}_s": seconds for side, seconds in sums.items() if side != "first"}
+        self.figures |= {"scan, rows_s": scan.rows_s, "scan, columns_s": scan.columns_s}
+        self.figures |= {"most memory of a query, MB": turns[largest].memory_mb, "largest cell, MB": rss_peak_mb}
+        self.probe([name for name in PROBED if name in self.queries])
+
+    def probe(self, names):
+        """What a row of lineitem costs when its columns are in memory."""
+        if not names:
+            return
+        print(f"\nscale {self.scale}: columns in memory\n{'':6}  columns_s      cpu_s  cpu_ns_per_row")
+        with self.connect(self.meridian, "cost") as client:
+            [(rows,)] = client.execute("select count(*) from lineitem").fetchall()
+            for name in names:
+                if error := answers.ask(client, self.queries[name]).error:
+                    print(f"{name:6} {answers.describe(error)}")
+                    continue
+                before = self.meridian.cpu_s()
+                seconds = median(answers.ask(client, self.queries[name]).seconds for _ in range(PROBE_ROUNDS))
+                cpu_s = (self.meridian.cpu_s() - before) / PROBE_ROUNDS
+                print(f"{name:6} {seconds:10.3f} {cpu_s:10.3f} {cpu_s * 1e9 / rows:15.1f}")
 
     def point_reads(self):
         """Two clients at each router."""
@@ -362,20 +429,21 @@ class Bench:
             self.load_meridian(self.peers.meridian)
         if "columns" in cases:
             self.load_duckdb()
+            self.load_copies()
         if "mixed" in cases:
             self.load_pgbench()
         shutil.rmtree(self.work / "rows", ignore_errors=True)
+        self.meridian.await_rest()
         if self.options.load_only:
             return
 
-        self.meridian.await_rest()
         for case in filter(cases.__contains__, self.options.cases):
             print(f"\nscale {self.scale}: {CASES[case]}")
             getattr(self, case)()
 
 
-def at_scale(options, scale, work):
-    """Gives the number of answers that were wrong or missing."""
+def at_scale(options, scale, work, figures):
+    """Gives the number of answers that were wrong or missing. `figures` gets those of this scale."""
     peers = launch.Peers(options.binary, work / f"scale-{scale}")
     try:
         if options.stop:
@@ -386,6 +454,8 @@ def at_scale(options, scale, work):
 
         bench = Bench(options, scale, peers)
         bench.run()
+        figures[scale] = bench.figures
+        print(f"\nscale {scale} took {time.monotonic() - started:.0f} s")
         if options.leave:
             for server in bench.postgres, bench.meridian:
                 print(f"\n{server.name}, process {' '.join(server.pids)}", *dict.fromkeys(server.urls), sep="\n")
@@ -393,6 +463,17 @@ def at_scale(options, scale, work):
     finally:
         if not options.leave:
             peers.stop()
+
+
+def show_growth(figures):
+    """From the first scale to the last."""
+    scales = list(figures)
+    if len(scales) < 2 or not figures[scales[0]]:
+        return
+    print(f"\n{'scale':28}", *(f"{scale:>10}" for scale in scales), f"{float(scales[-1]) / float(scales[0]):8.1f} times")
+    for name in figures[scales[0]]:
+        values = [figures[scale][name] for scale in scales]
+        print(f"{name:28}", *(f"{value:10.3f}" for value in values), f"{values[-1] / values[0]:8.1f} times" if values[0] else "")
 
 
 def beside_tpcb(options, work):
@@ -429,7 +510,9 @@ def main():
 
     with launch.directory(options.keep) as work:
         scales = options.scales if options.cases != ["tpcb"] or options.stop else []
-        faults = sum(at_scale(options, scale, work) for scale in scales)
+        figures = {}
+        faults = sum(at_scale(options, scale, work, figures) for scale in scales)
+        show_growth(figures)
         if "tpcb" in options.cases and not options.stop and not options.load_only:
             faults += beside_tpcb(options, work / "tpcb")
     if faults:
