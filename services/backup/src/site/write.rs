@@ -109,7 +109,8 @@ pub async fn copy_standby(
     report: &Report,
 ) -> SqlResult<Answer> {
     let (step, series) = (&asked.step, cx.series(&order.site, &order.series).await?);
-    let writing = Writing { cx, site: &order.site, series, step, report, takes_turns: true };
+    // The log waits for this copy, and must not wait for the turns that a restore keeps.
+    let writing = Writing { cx, site: &order.site, series, step, report, takes_turns: false };
     let history = writing.history().await?;
     let mut shares = writing.shares(&history);
     for (_, lives) in &mut shares {
