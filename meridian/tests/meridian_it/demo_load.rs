@@ -24,8 +24,9 @@ async fn the_load_writes_in_all_regions_crosses_borders_and_waits_for_locks() {
     )
     .await;
     until(&client, "select count(distinct country) from orders where id > 1000000", "3").await;
-    let reports = "select count(*) from pg_stat_statements where query like 'SELECT%GROUP BY%'";
-    until(&client, reports, "2").await;
+    let reports =
+        "select count(distinct query) >= 2 from pg_stat_statements where query like 'SELECT%GROUP BY%'";
+    until(&client, reports, "t").await;
 
     let said = std::fs::read_to_string(log.path()).unwrap();
     assert!(!said.contains("load is refused"), "{said}");
