@@ -9,8 +9,8 @@ use std::sync::Arc;
 
 const GROUPS: &str = "(select land, sum(id) total from p group by 1) s";
 
-/// The policy of `p` keeps its rows in their regions, and lets every aggregate leave but `min`.
-struct Guarded(Small);
+/// The policy of `p` keeps its rows in their regions. If the flag is set, it lets every aggregate leave but `min`.
+struct Guarded(Small, bool);
 
 impl CatalogView for Guarded {
     fn current_database(&self) -> &str {
@@ -41,12 +41,12 @@ impl CatalogView for Guarded {
         table.descriptor.name == "p"
     }
     fn needs_summary(&self, summary: &Summary) -> bool {
-        summary.calls.iter().all(|(function, _)| *function != "min")
+        self.1 && summary.calls.iter().all(|(function, _)| *function != "min")
     }
 }
 
 fn plan(sql: &str) -> Plan {
-    bind(&parse(sql).unwrap()[0], &Guarded(Small::new()), &[])
+    bind(&parse(sql).unwrap()[0], &Guarded(Small::new(), true), &[])
         .unwrap_or_else(|error| panic!("{sql}: {error}"))
 }
 
@@ -90,9 +90,9 @@ fn neither_a_join_nor_the_value_of_another_query_goes_into_a_summary() {
 #[test]
 fn a_condition_on_groups_and_constants_narrows_a_summary_as_it_does_any_aggregate() {
     let sql = format!("select total from {GROUPS} where land = 'FR' and total > 7");
-    let unguarded = bind(&parse(&sql).unwrap()[0], &Small::new(), &[]).unwrap();
+    let unfenced = bind(&parse(&sql).unwrap()[0], &Guarded(Small::new(), false), &[]).unwrap();
     let text = planner::explain(&plan(&sql)).join("\n");
 
     assert!(text.contains("policy_region(501::oid, 'FR'::text)"), "{text}");
-    assert_eq!(text, planner::explain(&unguarded).join("\n"));
+    assert_eq!(text, planner::explain(&unfenced).join("\n"));
 }

@@ -80,7 +80,7 @@ impl Column {
 
 #[inline]
 fn take_small(bytes: &mut &[u8]) -> Option<Small> {
-    let (value, rest) = peek::split_first(*bytes)?;
+    let (value, rest) = peek::split_first(bytes)?;
     let small = small_numeric(value)?;
     *bytes = rest;
     Some(small)
