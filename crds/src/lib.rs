@@ -10,6 +10,7 @@ mod backup_jobs;
 mod logical;
 mod database;
 mod module;
+mod residency_report;
 mod yaml;
 
 pub use backup_jobs::{Backup, BackupSource, BackupSpec, Job, JobStatus, Restore, RestoreSpec};
@@ -23,6 +24,10 @@ pub use logical::{Locality, LogicalDatabase, Placement, Residency, Survive, Tabl
 pub use module::{
     CONDITION_SETTINGS_KNOWN, ConfigMapKey, Mode, PolicyKind, PolicyModule, PolicyModuleSpec,
     PolicyModuleStatus,
+};
+pub use residency_report::{
+    CONDITION_RESIDENCY_HOLDS, LastReport, ResidencyReport, ResidencyReportSpec, ResidencyReportStatus,
+    ResidencyVerdict,
 };
 pub use status::{
     CONDITION_BACKUP_CURRENT, CONDITION_DEGRADED, CONDITION_PROGRESSING, CONDITION_READY,

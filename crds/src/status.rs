@@ -25,6 +25,7 @@ pub struct DatabaseStatus {
     pub observed_generation: Option<i64>,
     /// Ready, Progressing and Degraded, with a reason for programs and a message for people. With a BackupLocation or a
     /// BackupSchedule also BackupCurrent and RestoreProven.
+    /// With a restricted database or a ResidencyReport also ResidencyHolds.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["type".to_owned()]))]
     pub conditions: Vec<Condition>,

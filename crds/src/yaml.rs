@@ -1,6 +1,6 @@
 //! The definitions as YAML, as the chart carries them.
 
-use crate::{Backup, BackupLocation, BackupSchedule, Database, PolicyModule, Restore};
+use crate::{Backup, BackupLocation, BackupSchedule, Database, PolicyModule, ResidencyReport, Restore};
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use kube::CustomResourceExt;
 use serde_json::Value;
@@ -18,7 +18,7 @@ pub fn definitions() -> String {
 }
 
 /// All definitions, as the API server gets them.
-pub fn definitions_as_json() -> [Value; 6] {
+pub fn definitions_as_json() -> [Value; 7] {
     let all = [
         Database::crd(),
         PolicyModule::crd(),
@@ -26,6 +26,7 @@ pub fn definitions_as_json() -> [Value; 6] {
         BackupSchedule::crd(),
         Backup::crd(),
         Restore::crd(),
+        ResidencyReport::crd(),
     ];
     all.each_ref().map(to_json)
 }

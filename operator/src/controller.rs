@@ -8,6 +8,7 @@ use crate::modules;
 use crate::names::{LABEL_DATABASE, OPERATOR_NAME};
 use crate::reach::Reach;
 use crate::reconcile::{Context, reconcile};
+use crate::reports;
 use crds::{BackupLocation, BackupSchedule, Database, PolicyModule};
 use futures::StreamExt;
 use k8s_openapi::api::{
@@ -92,7 +93,9 @@ pub async fn run(
             .run(watched, retry, context.clone())
             .for_each(|_| std::future::ready(()));
         let modules = modules::run(reach.clone(), reporter.clone(), stop.clone());
-        futures::future::join3(databases, modules, backups::run(reach, reporter.clone(), stop.clone()))
+        let reports = reports::run(reach.clone(), reporter.clone(), stop.clone());
+        let backups = backups::run(reach, reporter.clone(), stop.clone());
+        futures::future::join4(databases, modules, backups, reports)
     };
     let outcome = tokio::select! {
         _ = futures::future::join_all(reaches.into_iter().map(work)) => Ok(()),

@@ -20,10 +20,12 @@
 //!     their columnar copies                                (columnar)
 //!   backups     what can be restored                       (backup_status)
 //!   status      conditions for people and programs         (status, pure)
+//!               whether reports show that rows stay home (residency_holds)
 //!               and events, when they change               (events)
 //! finalize    what goes with a deleted database
 //! modules     PolicyModules, by a controller of their own
 //! backups     BackupLocations, BackupSchedules, Backups and Restores, likewise
+//! reports     ResidencyReports, likewise
 //! ```
 //! Nothing is remembered between two reconciles that could not be read again: an operator that is killed at any point goes on
 //! where it was. Whether a cluster exists is asked of its cells, never read from the status.
@@ -32,6 +34,7 @@
 
 mod error;
 mod traces;
+mod durations;
 mod names;
 mod zones;
 mod sites;
@@ -51,6 +54,7 @@ mod first_restore;
 mod backup_status;
 mod converge;
 mod status;
+mod residency_holds;
 mod events;
 mod finalize;
 mod metrics;
@@ -58,6 +62,7 @@ mod reconcile;
 mod reach;
 mod modules;
 mod backups;
+mod reports;
 mod leader;
 mod controller;
 

@@ -14,6 +14,7 @@ use crate::metrics::Metrics;
 use crate::names::{Names, OPERATOR_NAME};
 use crate::observe::{Observed, observe};
 use crate::places;
+use crate::residency_holds;
 use crate::secrets::{self, Keys};
 use crate::sites;
 use crate::status::{Seen, condition, status};
@@ -406,11 +407,14 @@ fn explain_pods(observed: &Observed, problems: &mut Vec<Problem>) {
 /// Writes the status if it says something new, and tells what has changed.
 async fn report(database: &Database, context: &Context, new: &DatabaseStatus) -> Result<(), OperatorError> {
     let names = Names::of(database);
+    let new = &residency_holds::with_condition(&context.client, database, new.clone()).await?;
     for condition in &new.conditions {
         let labels = [names.namespace.as_str(), &names.database, &condition.type_];
         context.metrics.conditions.with_label_values(&labels).set(i64::from(condition.status == "True"));
     }
-    for kind in [crds::CONDITION_BACKUP_CURRENT, crds::CONDITION_RESTORE_PROVEN] {
+    for kind in
+        [crds::CONDITION_BACKUP_CURRENT, crds::CONDITION_RESTORE_PROVEN, crds::CONDITION_RESIDENCY_HOLDS]
+    {
         if new.conditions.iter().all(|c| c.type_ != kind) {
             let labels = [names.namespace.as_str(), &names.database, kind];
             // Most databases never had it.
@@ -450,6 +454,7 @@ fn events(old: &DatabaseStatus, new: &DatabaseStatus) -> Vec<Event> {
         let turned = before.is_none_or(|b| (&b.status, &b.reason) != (&condition.status, &condition.reason));
         let is_bad = match condition.type_.as_str() {
             crds::CONDITION_DEGRADED => condition.status == "True",
+            crds::CONDITION_RESIDENCY_HOLDS => condition.status == "False",
             crds::CONDITION_BACKUP_CURRENT | crds::CONDITION_RESTORE_PROVEN => {
                 condition.status == "False" && before.is_some_and(|b| b.status == "True")
             }

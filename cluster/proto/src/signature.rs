@@ -7,6 +7,7 @@ use crate::identity::Claims;
 use crate::tls::{self, TlsFiles};
 use rustls::{RootCertStore, SignatureScheme};
 use rustls_pki_types::{CertificateDer, UnixTime};
+use std::sync::Arc;
 use std::time::Duration;
 use webpki::{EndEntityCert, KeyUsage};
 
@@ -53,13 +54,18 @@ pub fn sign(tls: &TlsFiles, message: &[u8]) -> Result<Signature, SignatureError>
 }
 
 /// The CAs that a reader of signatures trusts.
-pub struct Authorities(RootCertStore);
+pub struct Authorities(Arc<RootCertStore>);
 
 impl Authorities {
+    /// Those by which a process trusts its peers.
+    pub fn of(tls: &TlsFiles) -> Authorities {
+        Authorities(tls.roots())
+    }
+
     /// # Errors
     /// `Authority`: the text holds no certificate, or a damaged one.
     pub fn from_pem(pem: &str) -> Result<Authorities, SignatureError> {
-        tls::roots(pem).map(Authorities).map_err(SignatureError::Authority)
+        tls::roots(pem).map(Arc::new).map(Authorities).map_err(SignatureError::Authority)
     }
 
     /// Says who has signed. The certificate must have been valid at `signed_at`, which counts from 1970, and may have ended since.

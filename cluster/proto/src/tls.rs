@@ -45,6 +45,7 @@ struct Configs {
     frames_client: Arc<ClientConfig>,
     sql: SqlServer,
     claims: Claims,
+    roots: Arc<RootCertStore>,
 }
 
 /// What a SQL listener offers at one moment. A renewal replaces all of it together.
@@ -110,6 +111,10 @@ impl TlsFiles {
     /// What this process's own certificate says.
     pub fn claims(&self) -> Claims {
         self.current().claims
+    }
+
+    pub(crate) fn roots(&self) -> Arc<RootCertStore> {
+        self.current().roots
     }
 
     /// For accepting: the client must show a certificate of our CA.
@@ -209,12 +214,19 @@ fn configs(ca: &str, cert: &str, key: &str) -> Result<Configs, String> {
 
     let mut client = ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
-        .and_then(|b| b.with_root_certificates(roots).with_client_auth_cert(chain, key))
+        .and_then(|b| b.with_root_certificates(roots.clone()).with_client_auth_cert(chain, key))
         .map_err(text)?;
     client.alpn_protocols = vec![GRPC_PROTOCOL.to_vec()];
     let mut frames_client = client.clone();
     frames_client.alpn_protocols.insert(0, FRAMES_PROTOCOL.to_vec());
-    Ok(Configs { server, client: Arc::new(client), frames_client: Arc::new(frames_client), sql, claims })
+    Ok(Configs {
+        server,
+        client: Arc::new(client),
+        frames_client: Arc::new(frames_client),
+        sql,
+        claims,
+        roots,
+    })
 }
 
 pub(crate) fn roots(ca: &str) -> Result<RootCertStore, String> {

@@ -19,10 +19,13 @@ rules:
     resources: [policymodules, backupschedules, backups, restores]
     verbs: [list, watch]
   - apiGroups: [meridiandb.dev]
-    resources: [backuplocations]
+    resources: [backuplocations, residencyreports]
     verbs: [get, list, watch]
   - apiGroups: [meridiandb.dev]
     resources: [databases/status, policymodules/status, backuplocations/status, backupschedules/status, backups/status, restores/status]
+    verbs: [patch]
+  - apiGroups: [meridiandb.dev]
+    resources: [residencyreports/status]
     verbs: [patch]
   - apiGroups: [meridiandb.dev]
     resources: [databases/finalizers]
@@ -38,7 +41,7 @@ rules:
     verbs: [get, create, patch, deletecollection]
   - apiGroups: [""]
     resources: [configmaps]
-    verbs: [get, list, watch]
+    verbs: [get, list, watch, create, delete]
   - apiGroups: [""]
     resources: [pods]
     verbs: [list, watch, delete]
@@ -111,7 +114,7 @@ roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ include "me
 subjects:
   - { kind: ServiceAccount, name: {{ include "meridian.name" . }}, namespace: {{ .Release.Namespace }} }
 ---
-# For people: `kubectl create rolebinding ... --clusterrole=edit` includes Databases, their PolicyModules and their backups.
+# For people: `kubectl create rolebinding ... --clusterrole=edit` includes Databases, their PolicyModules, backups and reports.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -122,7 +125,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
   - apiGroups: [meridiandb.dev]
-    resources: [databases, databases/scale, policymodules, backuplocations, backupschedules, backups, restores]
+    resources: [databases, databases/scale, policymodules, backuplocations, backupschedules, backups, restores, residencyreports]
     verbs: [get, list, watch, create, update, patch, delete]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -134,5 +137,5 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
   - apiGroups: [meridiandb.dev]
-    resources: [databases, policymodules, backuplocations, backupschedules, backups, restores]
+    resources: [databases, policymodules, backuplocations, backupschedules, backups, restores, residencyreports]
     verbs: [get, list, watch]

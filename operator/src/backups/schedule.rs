@@ -2,6 +2,7 @@
 
 use super::kind::{Kind, Outcome, without_job};
 use crate::backup_sql::{Session, With, location_name, not_now, schedule_name, target};
+use crate::durations::seconds;
 use crate::sql::{SqlProblem, quoted};
 use crds::{BackupSchedule, BackupScheduleSpec, JobStatus, VerifyLevel};
 use futures::future::BoxFuture;
@@ -93,14 +94,6 @@ impl Stored {
             (quoted(name), target(self.database.as_deref()), quoted(&self.location));
         format!("CREATE OR REPLACE BACKUP SCHEDULE {name} FOR {target} INTO LOCATION {location}{with}")
     }
-}
-
-/// Of a duration as the schema lets it through. Any other text gives zero, which SQL refuses.
-fn seconds(duration: &str) -> i64 {
-    const UNITS: [(char, i64); 5] = [('s', 1), ('m', 60), ('h', 3_600), ('d', 86_400), ('w', 604_800)];
-    let in_unit =
-        |(unit, seconds): (char, i64)| duration.strip_suffix(unit)?.parse::<i64>().ok()?.checked_mul(seconds);
-    UNITS.into_iter().find_map(in_unit).unwrap_or(0)
 }
 
 async fn keep(schedule: &BackupSchedule, session: &Session<'_>) -> Result<Outcome, SqlProblem> {

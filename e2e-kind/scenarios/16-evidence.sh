@@ -1,0 +1,70 @@
+# A ResidencyReport shows that rows are at home, in ConfigMaps that can be checked offline. Files of one region that are put on a volume
+# of the other turn the Database's condition, until they are gone.
+# shellcheck shell=bash source=e2e-kind/lib.sh
+. "$(dirname "$0")/../lib.sh"
+
+cells='cells: 3, resources: {requests: {cpu: 20m, memory: 128Mi}}'
+kubectl create configmap shop-schema --from-literal=001.sql="
+  create table people (id uuid primary key default gen_random_uuid(), name text);
+  insert into people (name) select 'Ada Lovelace' from generate_series(1, 20)" >/dev/null
+database shop "{regions: [{name: eu-west, $cells}, {name: us-east, $cells}], schema: [{configMapName: shop-schema}],
+  databases: [{name: app, owner: app, primaryRegion: eu-west, placement: Restricted}]}"
+ready shop 300
+settled shop 180
+
+holds() { status shop ".conditions[?(@.type==\"ResidencyHolds\")].$1"; }
+says() { holds message && [ "$(holds status) $(holds reason)" = "$1" ]; }
+last() { kubectl get residencyreport daily -o "jsonpath={.status.last.$1}"; }
+is_made() { [ "$(last generation)" = "$(kubectl get residencyreport daily -o 'jsonpath={.metadata.generation}')" ]; }
+stored() { kubectl get configmap "$(last configMap)" -o "jsonpath={.data.report\\.$1}"; }
+kept() { kubectl get configmaps -l meridiandb.dev/residency-report=daily -o name | wc -l; }
+# report: has one made now, by a change of the spec.
+days=0
+report() {
+  days=$((days + 1))
+  printf 'apiVersion: meridiandb.dev/v1alpha1\nkind: ResidencyReport\nmetadata: {name: daily}\nspec: %s\n' \
+    "{databaseRef: shop, every: ${days}d, keep: 2}" | kubectl apply -f - >/dev/null
+  until_true "a report is made" 120 is_made
+}
+
+is "without a report, nothing is known" "Unknown NotScheduled" "$(holds status) $(holds reason)"
+report
+until_true "residency holds" 60 says "True Clean"
+ok "residency holds: $(holds message)"
+[[ $(stored html) == *"does not prove"* ]] || fail "the page says what it does not prove"
+[[ $(stored json) != *Lovelace* ]] || fail "the report has no value of a row"
+
+if own_cluster; then
+  stored json >"$E2E_LOGS/report.json"
+  secret shop-app 'ca\.crt' >"$E2E_LOGS/ca.crt"
+  verify() { bin/meridian residency verify "$E2E_LOGS/$1" --ca "$E2E_LOGS/ca.crt" 2>&1; }
+  said=$(verify report.json) || fail "the report holds offline: $said"
+  [[ $said == *"6 of 6 cells"* && $said != *caution* ]] || fail "each cell signs for its own region: $said"
+  sed 's/"public\.people"/"public.others"/' "$E2E_LOGS/report.json" >"$E2E_LOGS/forged.json"
+  [[ $(verify forged.json) == *"not genuine"* ]] || fail "a forged report is refused"
+  ok "the report holds offline, and a forged one does not"
+
+  store_of() { # REGION: the directory of its first cell
+    local pod volume
+    pod=$(kubectl get pods -l "app.kubernetes.io/component=cell,meridiandb.dev/region=$1" -o 'jsonpath={.items[0].metadata.name}')
+    volume=$(kubectl get pvc "data-$pod" -o 'jsonpath={.spec.volumeName}')
+    echo "$(kubectl get pv "$volume" -o 'jsonpath={.spec.hostPath.path}{.spec.local.path}')/store"
+  }
+  stray=$(store_of us-east)/old
+  install -d -m 755 "$stray"
+  install -m 644 "$(store_of eu-west)"/log/data/*.raftlog "$stray"
+  report
+  until_true "stray files are found" 60 says "False Violated"
+  [[ $(holds message) == *"in us-east"*"left-over file"* ]] || fail "the condition says where: $(holds message)"
+  ok "stray files are found: $(holds message)"
+
+  rm -r "$stray"
+  report
+  until_true "residency holds again" 60 says "True Clean"
+  is "the oldest report has gone" 2 "$(kept)"
+fi
+
+before=$(kept)
+kubectl delete residencyreport daily >/dev/null
+until_true "the condition follows" 60 says "Unknown NotScheduled"
+is "reports outlive their resource" "$before" "$(kept)"

@@ -1,0 +1,235 @@
+//! A Database's condition `ResidencyHolds`, from what its ResidencyReports say. It is true only by recent, clean reports.
+
+use crate::durations::seconds;
+use crate::error::OperatorError;
+use crate::status::condition;
+use crds::{
+    CONDITION_RESIDENCY_HOLDS, Database, DatabaseStatus, LastReport, Placement, ResidencyReport,
+    ResidencyVerdict,
+};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use k8s_openapi::jiff::Timestamp;
+use kube::{Api, Client, ResourceExt, api::ListParams};
+
+/// A report still counts for so many seconds after the next one was due.
+const OVERDUE_MAX_S: i64 = 3_600;
+
+/// The gravest first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Doubt {
+    Violated,
+    RowsLeaving,
+    Incomplete,
+    Outdated,
+    NoReportYet,
+    NotScheduled,
+    Paused,
+}
+
+impl Doubt {
+    fn value_and_reason(self) -> (&'static str, &'static str) {
+        match self {
+            Doubt::Violated => ("False", "Violated"),
+            Doubt::RowsLeaving => ("False", "RowsLeaving"),
+            Doubt::Incomplete => ("Unknown", "Incomplete"),
+            Doubt::Outdated => ("Unknown", "Outdated"),
+            Doubt::NoReportYet => ("Unknown", "NoReportYet"),
+            Doubt::NotScheduled => ("Unknown", "NotScheduled"),
+            Doubt::Paused => ("Unknown", "Paused"),
+        }
+    }
+}
+
+/// The database in SQL that a resource reports on.
+pub fn subject<'a>(resource: &'a ResidencyReport, database: &'a Database) -> &'a str {
+    let first = database.spec.databases.first().map(|logical| logical.name.as_str());
+    resource.spec.database.as_deref().or(first).unwrap_or_default()
+}
+
+/// Its newest report, unless that is about another database than the spec names now.
+pub fn last<'a>(resource: &'a ResidencyReport, database: &Database) -> Option<&'a LastReport> {
+    let last = resource.status.as_ref()?.last.as_ref()?;
+    let is_same = database.metadata.uid.as_ref() == Some(&last.database_uid);
+    (is_same && last.database == subject(resource, database)).then_some(last)
+}
+
+fn restricted(database: &Database) -> impl Iterator<Item = &str> {
+    let all = database.spec.databases.iter();
+    all.filter(|logical| logical.placement == Some(Placement::Restricted))
+        .map(|logical| logical.name.as_str())
+}
+
+/// Whether it is clean, and by the placement that the manifest asks for.
+pub fn satisfies(last: &LastReport, database: &Database) -> bool {
+    last.verdict == ResidencyVerdict::Clean
+        && (last.restricted || restricted(database).all(|name| name != last.database))
+}
+
+/// A status with the condition as it is now. A Database with neither a restricted database nor a ResidencyReport does not have it.
+///
+/// # Errors
+/// Kubernetes does not answer.
+pub async fn with_condition(
+    client: &Client,
+    database: &Database,
+    mut status: DatabaseStatus,
+) -> Result<DatabaseStatus, OperatorError> {
+    let api = Api::<ResidencyReport>::namespaced(client.clone(), &database.namespace().unwrap_or_default());
+    let mut resources = api.list(&ListParams::default()).await?.items;
+    resources.retain(|resource| resource.spec.database_ref == database.name_any());
+
+    let now = Time(Timestamp::now());
+    let old = database.status.as_ref().map(|old| old.conditions.as_slice()).unwrap_or_default();
+    status.conditions.retain(|other| other.type_ != CONDITION_RESIDENCY_HOLDS);
+    if let Some((value, reason, message)) = judge(database, &resources, now.0) {
+        let generation = database.metadata.generation;
+        let holds = condition(old, CONDITION_RESIDENCY_HOLDS, value, reason, message, generation, &now);
+        status.conditions.push(holds);
+    }
+    Ok(status)
+}
+
+/// The condition's value, reason and message.
+fn judge(
+    database: &Database,
+    resources: &[ResidencyReport],
+    now: Timestamp,
+) -> Option<(&'static str, &'static str, String)> {
+    let (mut proofs, mut doubts) = (Vec::new(), Vec::new());
+    for resource in resources {
+        let about =
+            format!("ResidencyReport {} of database {}", resource.name_any(), subject(resource, database));
+        match weigh(resource, database, now) {
+            Ok(last) => proofs.push(format!("{about}: clean at {}", last.at.0)),
+            Err((doubt, why)) => doubts.push((doubt, format!("{about}: {why}"))),
+        }
+    }
+    for name in restricted(database) {
+        if resources.iter().all(|resource| subject(resource, database) != name) {
+            doubts.push((
+                Doubt::NotScheduled,
+                format!("database {name} is restricted: give it a ResidencyReport"),
+            ));
+        }
+    }
+    if database.spec.paused && !proofs.is_empty() {
+        doubts.push((Doubt::Paused, "spec.paused: no report is made".to_owned()));
+    }
+
+    doubts.sort();
+    let Some((gravest, _)) = doubts.first() else {
+        return (!proofs.is_empty()).then(|| ("True", "Clean", proofs.join("; ")));
+    };
+    let (value, reason) = gravest.value_and_reason();
+    let messages: Vec<&str> = doubts.iter().map(|(_, why)| why.trim_end_matches('.')).collect();
+    Some((value, reason, messages.join("; ")))
+}
+
+/// The report that shows that residency holds, or why there is none.
+fn weigh<'a>(
+    resource: &'a ResidencyReport,
+    database: &Database,
+    now: Timestamp,
+) -> Result<&'a LastReport, (Doubt, String)> {
+    const SEE: &str = "`kubectl get residencyreports` says why";
+    let last = last(resource, database)
+        .ok_or_else(|| (Doubt::NoReportYet, format!("there is none yet, and {SEE}")))?;
+    let (at, gravest) = (last.at.0, last.findings.first().map(String::as_str).unwrap_or_default());
+    let is_old = now.as_second() - at.as_second() > seconds(&resource.spec.every) + OVERDUE_MAX_S;
+
+    Err(match (last.verdict, &last.violated_at) {
+        (ResidencyVerdict::Violated, _) => (Doubt::Violated, format!("violated at {at}. {gravest}")),
+        (_, Some(then)) => {
+            (Doubt::Violated, format!("violated at {}, and incomplete since. {gravest}", then.0))
+        }
+        (ResidencyVerdict::Leaving, _) => (Doubt::RowsLeaving, format!("leaving at {at}. {gravest}")),
+        (ResidencyVerdict::Incomplete, _) => (Doubt::Incomplete, format!("incomplete at {at}. {gravest}")),
+        _ if !satisfies(last, database) => (Doubt::Outdated, format!("at {at} it was not restricted yet")),
+        _ if is_old => (Doubt::Outdated, format!("the last one is of {at}, and {SEE}")),
+        _ => return Ok(last),
+    })
+}
+
+#[cfg(test)]
+pub mod tests {
+    use super::*;
+    use serde_json::{Value, from_value, json};
+
+    /// So many minutes after the report of `resource`.
+    pub fn minute(minutes: i64) -> Timestamp {
+        Timestamp::from_second(minutes * 60).unwrap()
+    }
+
+    /// With the databases `app` and `bank`, of these placements.
+    pub fn database(app: &str, bank: &str) -> Database {
+        from_value(json!({
+            "apiVersion": "meridiandb.dev/v1alpha1", "kind": "Database", "metadata": { "name": "shop", "uid": "u1" },
+            "spec": {
+                "regions": [{ "name": "eu", "cells": 3 }],
+                "databases": [
+                    { "name": "app", "owner": "app", "placement": app },
+                    { "name": "bank", "owner": "bank", "placement": bank },
+                ],
+            },
+        }))
+        .unwrap()
+    }
+
+    /// Daily. Its last report is a clean one of `app`, but for the `changes`.
+    pub fn resource(changes: &Value) -> ResidencyReport {
+        let mut last = json!({
+            "at": "1970-01-01T00:00:00Z", "verdict": "Clean", "digest": "d1", "database": "app", "restricted": true,
+            "databaseUid": "u1", "generation": 1, "repeats": 0,
+        });
+        last.as_object_mut().unwrap().extend(changes.as_object().unwrap().clone());
+        from_value(json!({
+            "apiVersion": "meridiandb.dev/v1alpha1", "kind": "ResidencyReport", "metadata": { "name": "daily", "generation": 1 },
+            "spec": { "databaseRef": "shop" },
+            "status": { "observedGeneration": 1, "last": last },
+        }))
+        .unwrap()
+    }
+
+    fn said(database: &Database, resources: &[ResidencyReport], minutes: i64) -> String {
+        let judged = judge(database, resources, minute(minutes));
+        judged.map(|(value, reason, _)| format!("{value} {reason}")).unwrap_or_default()
+    }
+
+    #[test]
+    fn only_a_recent_clean_report_of_this_database_by_its_present_rules_is_a_proof() {
+        let shop = database("Restricted", "Default");
+        for (changes, minutes, wanted) in [
+            (json!({}), 25 * 60, "True Clean"),
+            (json!({}), 25 * 60 + 1, "Unknown Outdated"),
+            (json!({ "restricted": false }), 0, "Unknown Outdated"),
+            (json!({ "databaseUid": "u0" }), 0, "Unknown NoReportYet"),
+            (json!({ "database": "bank" }), 0, "Unknown NoReportYet"),
+            (json!({ "verdict": "Incomplete" }), 0, "Unknown Incomplete"),
+            (json!({ "verdict": "Leaving" }), 0, "False RowsLeaving"),
+            (json!({ "verdict": "Violated" }), 99_999, "False Violated"),
+            (json!({ "verdict": "Incomplete", "violatedAt": "1970-01-01T00:00:00Z" }), 0, "False Violated"),
+        ] {
+            assert_eq!(said(&shop, &[resource(&changes)], minutes), wanted, "{changes}");
+        }
+    }
+
+    #[test]
+    fn every_restricted_database_needs_its_report_and_the_gravest_doubt_decides() {
+        let (clean, mut both) = ([resource(&json!({}))], database("Restricted", "Restricted"));
+        assert_eq!(said(&database("Default", "Default"), &[], 0), "");
+        assert_eq!(said(&both, &clean, 0), "Unknown NotScheduled");
+
+        let violated = resource(&json!({ "verdict": "Violated", "findings": ["Cell s4 holds a replica."] }));
+        let (_, reason, message) = judge(&both, &[clean[0].clone(), violated], minute(0)).unwrap();
+        assert_eq!(reason, "Violated");
+        assert_eq!(
+            message,
+            "ResidencyReport daily of database app: violated at 1970-01-01T00:00:00Z. Cell s4 holds a replica; \
+             database bank is restricted: give it a ResidencyReport"
+        );
+
+        both.spec.databases.pop();
+        both.spec.paused = true;
+        assert_eq!(said(&both, &clean, 0), "Unknown Paused");
+    }
+}
