@@ -407,7 +407,7 @@ fn explain_pods(observed: &Observed, problems: &mut Vec<Problem>) {
 /// Writes the status if it says something new, and tells what has changed.
 async fn report(database: &Database, context: &Context, new: &DatabaseStatus) -> Result<(), OperatorError> {
     let names = Names::of(database);
-    let new = &residency_holds::with_condition(&context.client, database, new.clone()).await?;
+    let new = &residency_holds::with_condition(&context.client, database, new.clone()).await;
     for condition in &new.conditions {
         let labels = [names.namespace.as_str(), &names.database, &condition.type_];
         context.metrics.conditions.with_label_values(&labels).set(i64::from(condition.status == "True"));

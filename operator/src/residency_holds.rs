@@ -1,13 +1,12 @@
 //! A Database's condition `ResidencyHolds`, from what its ResidencyReports say. It is true only by recent, clean reports.
 
 use crate::durations::seconds;
-use crate::error::OperatorError;
 use crate::status::condition;
 use crds::{
     CONDITION_RESIDENCY_HOLDS, Database, DatabaseStatus, LastReport, Placement, ResidencyReport,
     ResidencyVerdict,
 };
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use k8s_openapi::jiff::Timestamp;
 use kube::{Api, Client, ResourceExt, api::ListParams};
 
@@ -67,26 +66,52 @@ pub fn satisfies(last: &LastReport, database: &Database) -> bool {
 
 /// A status with the condition as it is now. A Database with neither a restricted database nor a ResidencyReport does not have it.
 ///
-/// # Errors
-/// Kubernetes does not answer.
+/// It cannot fail: the rest of the status is due also where the definition of ResidencyReport, or the right to list them, is missing.
 pub async fn with_condition(
     client: &Client,
     database: &Database,
     mut status: DatabaseStatus,
-) -> Result<DatabaseStatus, OperatorError> {
+) -> DatabaseStatus {
     let api = Api::<ResidencyReport>::namespaced(client.clone(), &database.namespace().unwrap_or_default());
-    let mut resources = api.list(&ListParams::default()).await?.items;
-    resources.retain(|resource| resource.spec.database_ref == database.name_any());
+    let listed = api.list(&ListParams::default()).await;
 
     let now = Time(Timestamp::now());
     let old = database.status.as_ref().map(|old| old.conditions.as_slice()).unwrap_or_default();
+    let judged = match listed {
+        Ok(list) => {
+            let mut resources = list.items;
+            resources.retain(|resource| resource.spec.database_ref == database.name_any());
+            judge(database, &resources, now.0)
+        }
+        Err(kube::Error::Api(refusal)) if refusal.is_not_found() => {
+            judge_unlisted(database, old, "apply their definition, which `meridian crds` prints")
+        }
+        Err(error) => judge_unlisted(database, old, &error.to_string()),
+    };
+
     status.conditions.retain(|other| other.type_ != CONDITION_RESIDENCY_HOLDS);
-    if let Some((value, reason, message)) = judge(database, &resources, now.0) {
+    if let Some((value, reason, message)) = judged {
         let generation = database.metadata.generation;
         let holds = condition(old, CONDITION_RESIDENCY_HOLDS, value, reason, message, generation, &now);
         status.conditions.push(holds);
     }
-    Ok(status)
+    status
+}
+
+/// As `judge`, while the ResidencyReports cannot be listed. That ends a proof, but no violation.
+fn judge_unlisted(
+    database: &Database,
+    old: &[Condition],
+    why: &str,
+) -> Option<(&'static str, &'static str, String)> {
+    let before = old.iter().find(|other| other.type_ == CONDITION_RESIDENCY_HOLDS);
+    let (value, reason) = Doubt::Violated.value_and_reason();
+    if let Some(violation) = before.filter(|before| before.reason == reason) {
+        return Some((value, reason, violation.message.clone()));
+    }
+
+    let is_wanted = before.is_some() || restricted(database).next().is_some();
+    is_wanted.then(|| ("Unknown", "NotListed", format!("ResidencyReports cannot be listed: {why}")))
 }
 
 /// The condition's value, reason and message.
@@ -211,6 +236,23 @@ pub mod tests {
         ] {
             assert_eq!(said(&shop, &[resource(&changes)], minutes), wanted, "{changes}");
         }
+    }
+
+    #[test]
+    fn without_a_list_of_reports_nothing_is_proven_and_a_violation_stays() {
+        let reason_after = |placement: &str, before: Option<&str>| {
+            let now = Time(minute(0));
+            let old = before.map(|reason| {
+                condition(&[], CONDITION_RESIDENCY_HOLDS, "", reason, String::new(), None, &now)
+            });
+            judge_unlisted(&database(placement, "Default"), old.as_slice(), "refused")
+                .map(|(_, reason, _)| reason)
+        };
+
+        assert_eq!(reason_after("Default", None), None);
+        assert_eq!(reason_after("Restricted", None), Some("NotListed"));
+        assert_eq!(reason_after("Default", Some("Clean")), Some("NotListed"));
+        assert_eq!(reason_after("Restricted", Some("Violated")), Some("Violated"));
     }
 
     #[test]
