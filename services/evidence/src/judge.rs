@@ -46,6 +46,7 @@ pub enum Finding {
     RegionWithoutCells {
         region: String,
     },
+    NoCells,
     UnexplainedFiles {
         cell: u64,
         count: u64,
@@ -69,6 +70,7 @@ impl Finding {
             Finding::Stray { .. } | Finding::MisplacedView { .. } => Verdict::Violated,
             Finding::SilentCell { .. }
             | Finding::RegionWithoutCells { .. }
+            | Finding::NoCells
             | Finding::UnexplainedFiles { .. }
             | Finding::UnlistedRanges { .. } => Verdict::Incomplete,
             Finding::Leaving { .. } | Finding::UnplacedRows { .. } => Verdict::Leaving,
@@ -144,6 +146,10 @@ fn gaps(subject: &Subject, attestations: &[Attestation], listed: &Listed) -> Vec
     }
     findings.extend(silent.into_iter().map(|cell| Finding::SilentCell { cell }));
 
+    // A router's key could otherwise seal a clean report that needs no attestation.
+    if premises.cells.is_empty() {
+        findings.push(Finding::NoCells);
+    }
     // The key of one region could otherwise sign a report in which all cells stand there.
     for region in &premises.regions {
         if premises.cells.iter().all(|cell| cell.region != *region) {

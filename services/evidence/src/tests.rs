@@ -249,6 +249,20 @@ fn a_router_that_leaves_a_cell_out_is_given_away_by_the_others() {
 }
 
 #[test]
+fn a_router_that_leaves_all_cells_out_has_no_clean_report() {
+    let (world, mut shown) = (World::new(), subject());
+    shown.premises.cells.clear();
+    shown.premises.regions.clear();
+    shown.ranges.clear();
+
+    let mut report = world.report(shown, &[]);
+    assert_eq!(report.summary.findings, [Finding::NoCells]);
+    report.summary.findings.clear();
+    report.summary.verdict = Verdict::Clean;
+    assert_eq!(world.verify(&report.sealed_by(&world.router()).unwrap()), Err(Forgery::Summary));
+}
+
+#[test]
 fn only_a_cell_of_the_cluster_and_the_region_signs_for_a_cell() {
     let (world, subject) = (World::new(), subject());
     let clean = scan(&subject, &subject.premises.cells[1], &[]);

@@ -70,6 +70,7 @@ pub fn describe(report: &Report, finding: &Finding) -> String {
         Finding::RegionWithoutCells { region } => {
             format!("The region {region} has no cell that could answer.")
         }
+        Finding::NoCells => "The report lists no cell, so none has signed it.".to_owned(),
         Finding::UnexplainedFiles { cell: id, count } => {
             format!("{} has {} that it neither uses nor can read.", cell(id), counted(*count, "file"))
         }
