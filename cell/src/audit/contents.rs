@@ -24,6 +24,8 @@ pub(super) enum Reading {
     Blank,
     /// It is of another kind, damaged, or being written.
     Failed,
+    /// It cannot be opened or read, or is a finished table that does not decode. No writer will mend that.
+    Unreadable,
 }
 
 #[derive(Clone)]
@@ -38,10 +40,14 @@ pub(super) fn read(path: &Path, len: u64, pace: &mut Pace<'_>) -> Contents {
     let mut seen = Sightings::default();
     // lsm-tree panics on some tables that it has not written.
     let reading = panics::catch(|| read_by_kind(path, len, &mut seen, pace));
-    Contents {
-        reading: reading.ok().and_then(Result::ok).unwrap_or(Reading::Failed),
-        domiciles: seen.domiciles,
-    }
+    let reading = match reading.map(|read| read.map_err(|error| error.kind())) {
+        Ok(Ok(reading)) => reading,
+        Ok(Err(io::ErrorKind::InvalidData | io::ErrorKind::UnexpectedEof | io::ErrorKind::NotFound)) => {
+            Reading::Failed
+        }
+        _ => Reading::Unreadable,
+    };
+    Contents { domiciles: seen.domiciles, reading }
 }
 
 fn read_by_kind(path: &Path, len: u64, seen: &mut Sightings, pace: &mut Pace<'_>) -> io::Result<Reading> {

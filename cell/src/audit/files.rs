@@ -147,6 +147,7 @@ impl Walk<'_, '_> {
 
         let is_explained = match (role, reading) {
             (_, Reading::Whole) | (FileRole::Bookkeeping, _) | (FileRole::Engine, Reading::Blank) => true,
+            (FileRole::Engine | FileRole::Segment(_), Reading::Unreadable) => false,
             (FileRole::Engine | FileRole::Segment(_), _) => rested_for(found) < UNFINISHED_FOR,
             _ => is_in_use || found.len() == 0,
         };

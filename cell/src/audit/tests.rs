@@ -299,6 +299,14 @@ fn a_file_that_cannot_be_read_is_pointed_out_unless_the_cell_is_writing_it() {
 }
 
 #[test]
+fn a_finished_table_that_does_not_decode_is_pointed_out_however_young() {
+    let mut disk = Disk::new();
+    let table = [&lsm_tree::file::MAGIC_BYTES[..], &[0; 100], b"SFA!", &[0; 34]].concat();
+    disk.put_file("state/data/keyspaces/1/tables/999", &table);
+    assert_eq!(disk.audit_with(&[]).unexplained_files, 1);
+}
+
+#[test]
 fn a_search_that_is_given_up_has_no_result() {
     let (mut disk, is_abandoned) = (Disk::new(), || true);
     let (forbidden, mut audit) = (BTreeSet::from([ABROAD]), Audit::default());

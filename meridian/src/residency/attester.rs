@@ -110,7 +110,11 @@ impl DiskAttester {
         let forbidden = premises.forbidden_in(&self.region).into_iter().map(DomicileId).collect();
         let searched = cell.audit(self.auditor.clone(), forbidden).await;
         let Audit { finds, files, spill_files, unexplained_files, odd_files } =
-            searched.map_err(|error| format!("it cannot search its disk: {error}"))?;
+            searched.map_err(|error| {
+                // The reply leaves the region, and an error of a store may quote what it has read.
+                tracing::warn!(%error, "the search for a residency report has failed");
+                "it cannot search its disk, and its log says why".to_owned()
+            })?;
 
         let find = |((domicile, place), count): ((DomicileId, audit::Place), u64)| Find {
             domicile: domicile.0,
