@@ -39,7 +39,8 @@ impl Inner {
         }
         if kv_client::time::asks_for_time(&batch) {
             let positions = if batch.header.wants_positions { self.positions() } else { Vec::new() };
-            return Ok(self.config.clock.tell_time(positions));
+            let room_bytes = batch.header.wants_positions.then(|| self.room_bytes());
+            return Ok(self.config.clock.tell_time(positions, room_bytes));
         }
         self.check_clock(&batch)?;
         if batch.header.range_id == 0 {
@@ -102,6 +103,7 @@ impl Inner {
             closed: range.closed,
             is_leaseholder: range.leaseholder,
             is_asleep: range.asleep,
+            bytes: range.bytes,
             columnar: self.copy_report(&range),
         };
         self.ranges().into_iter().map(position).collect()

@@ -92,6 +92,11 @@ impl Inner {
         self.disk().level != DiskLevel::Plenty || !self.shared.full.read().is_empty()
     }
 
+    /// What the disk takes before writes are refused.
+    pub(super) fn room_bytes(&self) -> u64 {
+        self.disk().free_bytes.saturating_sub(self.config.disk_reserve_bytes)
+    }
+
     fn note_room(&self, room: Result<Room, StoreError>) {
         let (store, reserve) = (self.config.store_id, self.config.disk_reserve_bytes);
         let free = match room {

@@ -10,6 +10,9 @@ pub struct CellReport {
     /// Empty unless `Header::wants_positions` asks for them.
     #[prost(message, repeated, tag = "2")]
     pub positions: Vec<ReplicaPosition>,
+    /// What its disk takes before it refuses writes. It comes with the positions.
+    #[prost(uint64, optional, tag = "560")]
+    pub room_bytes: Option<u64>,
 }
 
 /// One reading of a process's wall clock, with its error.
@@ -45,6 +48,8 @@ pub struct ReplicaPosition {
     pub is_leaseholder: bool,
     #[prost(bool, tag = "5")]
     pub is_asleep: bool,
+    #[prost(uint64, tag = "601")]
+    pub bytes: u64,
     /// Absent unless its cell is to keep a columnar copy of the range.
     #[prost(message, optional, tag = "800")]
     pub columnar: Option<CopyReport>,

@@ -232,8 +232,8 @@ impl Clock {
 
     /// The answer to a batch that asks for the time. It gives the wall clock, trusted or not, so that cells can confirm a step
     /// that all of them have made.
-    pub fn tell_time(&self, positions: Vec<ReplicaPosition>) -> BatchReply {
-        let replies = vec![Reply::Report(CellReport { clock: self.report(), positions }).into()];
+    pub fn tell_time(&self, positions: Vec<ReplicaPosition>, room_bytes: Option<u64>) -> BatchReply {
+        let replies = vec![Reply::Report(CellReport { clock: self.report(), positions, room_bytes }).into()];
         BatchReply { replies, now: ClockTimestamp::new(self.physical.wall_ns(), 0), ..Default::default() }
     }
 
