@@ -106,9 +106,15 @@ pub fn module_ids(table: &TableDescriptor) -> impl Iterator<Item = u32> {
     })
 }
 
-/// All of them, followed or not.
+/// The module of SHARD BY. `shape` may be a table's other shape.
+pub fn shard_key(shape: &TableDescriptor) -> Option<Use> {
+    used_by(shape.column(shape.primary.policy_column_id())?)
+}
+
+/// All of them, followed or not, with the shard key of a reshard's shape that is not in force.
 pub fn all_uses(table: &TableDescriptor) -> impl Iterator<Item = Use> {
-    uses(table).map(|(_, used)| used).chain(watched(table)).chain(changing(table))
+    let other = table.reshard().and(table.rewrite.as_ref()).and_then(|rewrite| shard_key(&rewrite.other));
+    uses(table).map(|(_, used)| used).chain(watched(table)).chain(changing(table)).chain(other)
 }
 
 fn called(sql: &str) -> Option<Use> {

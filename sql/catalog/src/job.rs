@@ -1,5 +1,6 @@
 //! Long-running work on the catalog: claimed by a lease row, with progress, and able to go on after its worker died.
 
+use crate::reshard::ReshardTables;
 use crate::{Locality, PolicyVersion};
 use kv::{Bytes, Timestamp};
 use std::collections::BTreeMap;
@@ -68,7 +69,7 @@ pub struct Job {
     #[prost(message, required, tag = "11")]
     pub claim_expiration: Timestamp,
     /// The kind of work, and its parameters.
-    #[prost(oneof = "JobDetails", tags = "12,13,14,16,17,18,21,24,50,140,150,335,600,800")]
+    #[prost(oneof = "JobDetails", tags = "12,13,14,16,17,18,21,24,50,140,150,335,560,600,800")]
     pub details: Option<JobDetails>,
     /// SQLSTATE of the failure for the client that waits; empty: none.
     #[prost(string, tag = "15")]
@@ -111,9 +112,24 @@ impl Job {
         }
     }
 
-    /// Whether the statement that files it, and later changes of its table, wait for its end.
+    pub fn reshard(&self) -> Option<&ReshardTables> {
+        match &self.details {
+            Some(JobDetails::ReshardTables(reshard)) => Some(reshard),
+            _ => None,
+        }
+    }
+
+    pub fn reshard_mut(&mut self) -> Option<&mut ReshardTables> {
+        match &mut self.details {
+            Some(JobDetails::ReshardTables(reshard)) => Some(reshard),
+            _ => None,
+        }
+    }
+
+    /// Whether the statement that files it waits for its end.
     pub fn is_awaited(&self) -> bool {
         !matches!(self.details, Some(JobDetails::BuildCopies(_)))
+            && self.reshard().is_none_or(|reshard| !reshard.is_detached)
     }
 
     /// The owner of its hold on old versions.
@@ -220,6 +236,9 @@ pub enum JobDetails {
     /// Replaces the deferrable indexes of a table that releases 0.6 to 0.8 have stored.
     #[prost(message, tag = "335")]
     RebuildKeys(RebuildKeys),
+    /// Takes the tables of a reshard to a goal.
+    #[prost(message, tag = "560")]
+    ReshardTables(ReshardTables),
     /// Work that is no schema change, such as a backup.
     #[prost(message, tag = "600")]
     Service(ServiceJob),

@@ -4,6 +4,7 @@
 pub mod reserved;
 pub mod error;
 pub mod policy;
+pub mod reshard;
 pub mod foreign_key;
 pub mod together;
 pub mod view;
@@ -31,6 +32,7 @@ pub mod storage;
 pub mod partitioning;
 mod partition_order;
 pub mod group;
+mod reshard_shapes;
 pub mod wishes;
 pub mod copies;
 mod stored_sql;

@@ -42,6 +42,9 @@ pub struct PolicyModuleDescriptor {
     /// A new row must get the same shard key from both, and be refused by neither.
     #[prost(bool, tag = "9")]
     pub must_agree: bool,
+    /// The reshard that moves the rows of its tables from one version to the other; 0: none. No further table may use it meanwhile.
+    #[prost(uint64, tag = "560")]
+    pub reshard_id: u64,
 }
 
 /// All that decides what a module computes.
@@ -134,14 +137,14 @@ impl PolicyModuleDescriptor {
     /// The module as it is with this version in force and no other beside it.
     pub fn with(&self, version: PolicyVersion) -> PolicyModuleDescriptor {
         let PolicyVersion { sha256, code_bytes, settings } = version;
-        let (other, must_agree) = (None, false);
-        PolicyModuleDescriptor { sha256, code_bytes, settings, other, must_agree, ..self.clone() }
+        let (other, must_agree, reshard_id) = (None, false, 0);
+        PolicyModuleDescriptor { sha256, code_bytes, settings, other, must_agree, reshard_id, ..self.clone() }
     }
     /// Puts the other version in force, and keeps the one before beside it. `false`: there is none.
     pub fn switch(&mut self) -> bool {
         let Some(new) = self.other.take() else { return false };
-        let before = self.version();
-        *self = PolicyModuleDescriptor { other: Some(before), must_agree: self.must_agree, ..self.with(new) };
+        let (other, must_agree, reshard_id) = (Some(self.version()), self.must_agree, self.reshard_id);
+        *self = PolicyModuleDescriptor { other, must_agree, reshard_id, ..self.with(new) };
         true
     }
     /// Whether one of its versions is of the code with this digest.

@@ -38,9 +38,12 @@ pub struct Rewrite {
     // Tag 2 named the declaring transaction until release 0.4.
     #[prost(enumeration = "RewriteStage", tag = "3")]
     pub stage: i32,
-    /// The new shape, or in a draft the old one. Only the fields of a shape are set.
+    /// The new shape, or the old one in a draft and after the switch of a reshard. Only the fields of a shape are set.
     #[prost(message, required, tag = "4")]
     pub other: TableDescriptor,
+    /// Set if only the shard key changes. There are no `steps` then.
+    #[prost(message, optional, boxed, tag = "560")]
+    pub reshard: Option<Box<crate::reshard::Reshard>>,
     /// What turns an old row into a new one, in order. A column that no step assigns keeps its value.
     #[prost(message, repeated, tag = "5")]
     pub steps: Vec<ConversionStep>,

@@ -132,6 +132,7 @@ impl Feature {
     pub const MARKED_KEYS: Feature = Feature::Of0_9("this form of a deferrable key");
     pub const ROUTINES: Feature = Feature::Of0_9("functions and procedures");
     pub const COLUMNAR_COPIES: Feature = Feature::Of0_9("columnar copies");
+    pub const RESHARDING: Feature = Feature::Of0_9("resharding");
     pub const BACKUPS: Feature = Feature::Of0_9("backups");
 
     /// The version that introduced the feature, and its name in "cannot use ...".
@@ -377,6 +378,10 @@ fn table_features(table: &TableDescriptor) -> Vec<Feature> {
     if table.rewrite.is_some() {
         used.push(Feature::AlterColumnType);
     }
+    used.extend(table.reshard().map(|_| Feature::RESHARDING));
+    if table.primary.policy_column_id() != 0 && table.primary.together.is_some() {
+        used.push(Feature::Of0_9("SHARD BY in a group of tables"));
+    }
     used
 }
 
@@ -406,6 +411,7 @@ pub fn job_feature(details: &JobDetails) -> Option<Feature> {
         JobDetails::FitRows(_) | JobDetails::ConvertRows(_) => Some(Feature::IndependentChanges),
         JobDetails::RewriteTables(_) => Some(Feature::AlterColumnType),
         JobDetails::RebuildKeys(_) => Some(Feature::MARKED_KEYS),
+        JobDetails::ReshardTables(_) => Some(Feature::RESHARDING),
         JobDetails::BuildCopies(_) => Some(Feature::COLUMNAR_COPIES),
         JobDetails::Service(_) => Some(Feature::Of0_9("this kind of job")),
     }

@@ -38,12 +38,13 @@ pub fn unfinished_changes(objects: &mut Objects, database: &DatabaseDescriptor, 
                 own.former_domicile_ids.clear();
             }
             DescriptorKind::Table(table) => {
-                if !table.job_ids.is_empty() {
+                // After its switch a reshard leaves out only the way back.
+                if table.reshard().map_or(!table.job_ids.is_empty(), |reshard| !reshard.is_switched) {
                     notes.push(format!("an unfinished change of table \"{}\" is left out", table.name));
                 }
                 settle_table(table, database);
             }
-            DescriptorKind::PolicyModule(module) => (module.other, module.must_agree) = (None, false),
+            DescriptorKind::PolicyModule(module) => *module = module.with(module.version()),
             _ => {}
         }
     }

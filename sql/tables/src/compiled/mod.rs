@@ -29,6 +29,7 @@ mod travel;
 pub mod triggers;
 pub mod unsettled;
 pub mod write;
+mod write_resharded;
 pub mod fitting;
 mod field;
 

@@ -2,6 +2,7 @@
 
 use super::eval::{Env, eval};
 use super::rewrite::mirror::Mirror;
+use super::rewrite::resharding::OtherShape;
 use super::row_entries::{Computation, Parts, RowEntries};
 use super::stored::OneTable;
 use crate::error::{SqlError, SqlResult, SqlState};
@@ -194,6 +195,8 @@ pub struct TableCodec {
     watch: Option<Watch>,
     /// The other shapes of the table to which writes must go, too.
     pub(super) mirrors: Vec<Mirror>,
+    /// The same for a reshard.
+    pub(super) resharded: Option<Box<OtherShape>>,
 }
 
 impl TableCodec {
@@ -231,6 +234,7 @@ impl TableCodec {
             row_id,
             watch,
             mirrors: Mirror::chain(table)?,
+            resharded: OtherShape::of(table)?.map(Box::new),
         })
     }
     /// Lets a policy that is only watched be asked about a row that a statement has written. Returns at once.

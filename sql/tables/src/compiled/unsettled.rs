@@ -39,6 +39,8 @@ pub struct EntryList {
     bytes: usize,
     /// All are of rows that ON CONFLICT DO NOTHING has let in, so a conflict is not the statement's fault.
     would_yield: bool,
+    /// The index is of a reshard's shape that is not in force. The check of the other shape's list holds for it too.
+    is_mirrored: bool,
 }
 
 impl Unsettled {
@@ -83,6 +85,21 @@ impl Unsettled {
         Ok(Some(distinct))
     }
 
+    /// As `note`, for the shape of a reshard that is not in force.
+    pub(super) fn note_mirrored(
+        &mut self,
+        table: &TableRef,
+        index: &IndexEntry,
+        key: &[u8],
+        row: &[Datum],
+    ) -> SqlResult<Option<Key>> {
+        let distinct = self.note(table, index, key, row)?;
+        if distinct.is_some() {
+            self.list_of(table, written_index(table, index)?).is_mirrored = true;
+        }
+        Ok(distinct)
+    }
+
     /// Notes a new entry of a searched exclusion constraint.
     pub(super) fn note_searched(
         &mut self,
@@ -116,7 +133,8 @@ impl Unsettled {
             if !may_wait(&table, &index) {
                 index.set_timing(Timing::NotDeferrable);
             }
-            self.lists.push(EntryList { table, index, keys: Vec::new(), bytes: 0, would_yield: false });
+            let (would_yield, is_mirrored) = (false, false);
+            self.lists.push(EntryList { table, index, keys: Vec::new(), bytes: 0, would_yield, is_mirrored });
             self.lists.len() - 1
         });
         &mut self.lists[at]
@@ -283,6 +301,10 @@ impl EntryList {
                 let Some(value) = value else { continue };
                 let key = codec.indexes[tag].codec.settled_key(distinct, *length);
                 txn.delete(distinct.clone()).await?;
+                if self.is_mirrored {
+                    txn.put(key, value).await?;
+                    continue;
+                }
                 for other in codec.elsewhere(tag, &key) {
                     txn.require_absent(other, tag as u64).await?;
                 }

@@ -42,6 +42,8 @@ const MOVED_BYTES_MAX: usize = 8 << 20;
 pub struct MovedEntries {
     entries: Vec<MovedEntry>,
     bytes: usize,
+    /// Those of a reshard's other shape count apart, so that an update may move as many keys as without it.
+    mirrored_bytes: usize,
     /// Entries of searched exclusion constraints that are checked as soon as they are written.
     searched: Unsettled,
 }
@@ -59,6 +61,11 @@ impl MovedEntries {
         self.bytes +=
             size_of::<MovedEntry>() + entry.key.len() * (1 + entry.elsewhere.len()) + entry.value.len();
         self.entries.push(entry);
+    }
+
+    pub(super) fn push_mirrored(&mut self, key: Key, value: Bytes) {
+        self.mirrored_bytes += size_of::<MovedEntry>() + key.len() + value.len();
+        self.entries.push(MovedEntry { key, value, unique_tag: None, elsewhere: Vec::new() });
     }
 
     /// # Errors
@@ -138,6 +145,10 @@ impl TableCodec {
                 }
             }
         }
+
+        if let Some(other) = &self.resharded {
+            Box::pin(other.write(txn, None, Some(row), None, unsettled)).await?;
+        }
         self.write_mirror(txn, None, Some(row)).await
     }
 
@@ -166,6 +177,10 @@ impl TableCodec {
             for key in entries.keys() {
                 self.take_out(txn, index, key, row).await?;
             }
+        }
+
+        if let Some(other) = &self.resharded {
+            Box::pin(other.write(txn, Some(row), None, None, None)).await?;
         }
         self.write_mirror(txn, Some(row), None).await
     }
@@ -298,8 +313,13 @@ impl TableCodec {
             }
         }
 
+        if let Some(other) = &self.resharded {
+            Box::pin(other.write(txn, Some(old), Some(new), Some(&mut *moved), unsettled)).await?;
+        }
+
         // Indexes that are being built or dropped are kept right row by row.
         if moved.bytes >= MOVED_BYTES_MAX
+            || moved.mirrored_bytes >= 2 * MOVED_BYTES_MAX
             || self.indexes.iter().any(|index| index.state != ElementState::Public)
             || !self.mirrors.is_empty()
         {

@@ -187,6 +187,14 @@ pub fn shard_keys(
     module: &PolicyModule,
     rows: &[&[Datum]],
 ) -> Result<Vec<Datum>, DatumError> {
+    keys_by(module, rows)
+}
+
+/// As `shard_keys`, for whoever has no catalog.
+///
+/// # Errors
+/// As `shard_keys`.
+pub fn keys_by(module: &PolicyModule, rows: &[&[Datum]]) -> Result<Vec<Datum>, DatumError> {
     let Policy::ShardKey(policy) = module.policy().map_err(|e| no_answer(&e))? else {
         return Err(wrong_kind(module, "shard keys"));
     };

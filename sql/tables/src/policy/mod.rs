@@ -21,13 +21,13 @@ mod travel;
 mod summaries;
 
 pub use ask::{
-    NEW_SHARD_KEY, accepts, check_columns, check_rename, check_travel, function, is_same_key, place,
+    NEW_SHARD_KEY, accepts, check_columns, check_rename, check_travel, function, is_same_key, keys_by, place,
     shard_keys, shard_shape, unmatched_names, warnings,
 };
 pub use functions::load_function;
-pub use modules::{PolicyModule, PolicyModules, Reader, keep_compiled_in, load};
+pub use modules::{PolicyModule, PolicyModules, Reader, keep_compiled_in, load, shard_key_module};
 pub use monitor::{Monitor, WRITTEN, Watch};
-pub use planner::policy::{Purpose, Use, all_uses, call_sql, uses, watched};
+pub use planner::policy::{Purpose, Use, all_uses, call_sql, shard_key, uses, watched};
 pub use summaries::{needs_summary, summarise};
 pub use travel::{TravelPolicies, named_columns};
 
@@ -35,8 +35,8 @@ use crate::error::{SqlError, SqlState};
 use datum::DatumError;
 use policies::{Error, Kind};
 
-/// What to do where a new version of a module makes other shard keys.
-pub const OTHER_KEYS_HINT: &str = "Rows lie where their keys have put them. Make a policy module of the new version, and copy the rows to a table that uses it.";
+/// What to do where a new version of a module makes other shard keys, and tables cannot be resharded yet.
+pub const OTHER_KEYS_HINT: &str = "Rows lie where their keys have put them. The statement moves them once the cluster's upgrade is finished.";
 
 impl From<Error> for SqlError {
     fn from(e: Error) -> SqlError {

@@ -1,12 +1,12 @@
 //! The policy modules of a catalog. Each is loaded, with its code's own tests, before a statement can go by that catalog.
 
 use crate::error::{SqlError, SqlResult};
-use catalog::{PolicyModuleDescriptor, reserved};
+use catalog::{PolicyModuleDescriptor, PolicyVersion, reserved};
 use parking_lot::Mutex;
 use policies::{Error, Host, Loaded, Policy};
 use std::collections::{HashMap, VecDeque};
 use std::path::PathBuf;
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, Weak};
 use txn::{Db, Transaction};
 
 use crate::snapshot::CatalogSnapshot;
@@ -41,6 +41,36 @@ impl PolicyModule {
     }
 }
 
+/// The loaded shard-key modules of all snapshots in this process. The writer of a resharded table has only the table's descriptor, and
+/// finds here the module of the shape that is not in force. A module is a function of its version, so any snapshot's will do.
+static SHARD_KEYS: Mutex<Vec<Weak<PolicyModule>>> = Mutex::new(Vec::new());
+
+/// Gives a module its policy. Whoever came first has loaded the same.
+fn set_policy(module: &Arc<PolicyModule>, policy: policies::Result<Policy>) {
+    // It is listed first, since others use the snapshot as soon as it has its policies.
+    if matches!(policy, Ok(Policy::ShardKey(_))) {
+        let mut all = SHARD_KEYS.lock();
+        all.retain(|known| known.strong_count() > 0);
+        all.push(Arc::downgrade(module));
+    }
+    drop(module.policy.set(policy));
+}
+
+/// A shard-key module of some snapshot that is in use.
+///
+/// # Errors
+/// None has loaded this version.
+pub fn shard_key_module(name: &str, version: &PolicyVersion) -> policies::Result<Arc<PolicyModule>> {
+    let is_meant = |module: &Arc<PolicyModule>| {
+        let own = &module.descriptor;
+        own.name == name
+            && (&own.sha256, &own.settings) == (&version.sha256, &version.settings)
+            && module.policy().is_ok()
+    };
+    let found = SHARD_KEYS.lock().iter().filter_map(Weak::upgrade).find(is_meant);
+    found.ok_or_else(|| Error::Unavailable { reason: format!("{name} is not loaded") })
+}
+
 /// Modules of transactions that are kept; the oldest is loaded again if its transaction still needs it.
 const ADDED_MAX: usize = 16;
 
@@ -71,8 +101,7 @@ impl PolicyModules {
                 Some(policy) => policy,
                 None => self.fetch(&alone, &reader).await?,
             };
-            // Whoever came first has loaded the same.
-            drop(module.policy.set(policy));
+            set_policy(module, policy);
         }
         Ok(())
     }
@@ -81,7 +110,7 @@ impl PolicyModules {
     pub fn provide_known(&self, snapshot: &CatalogSnapshot) -> bool {
         versions(snapshot).filter(|module| module.policy.get().is_none()).all(|module| {
             let known = self.known(&module.descriptor.with(module.descriptor.version()));
-            known.map(|policy| module.policy.set(policy)).is_some()
+            known.map(|policy| set_policy(module, policy)).is_some()
         })
     }
 

@@ -12,7 +12,7 @@ pub(super) enum Key {
     Databases,
     Roles,
     Modules,
-    /// Tables that are being rewritten: every statement asks for them.
+    /// Tables that are being rewritten, other than by a reshard: every statement asks for them.
     Rewritten,
     InDatabase(u32),
     InSchema(u32),
@@ -101,7 +101,7 @@ fn keys(entry: &Entry) -> Vec<Key> {
 }
 
 fn add_table_keys(keys: &mut Vec<Key>, table: &TableDescriptor) {
-    keys.extend(table.rewrite.as_ref().map(|_| Key::Rewritten));
+    keys.extend(table.rewrite.as_ref().filter(|own| own.reshard.is_none()).map(|_| Key::Rewritten));
     keys.extend(table.enums.iter().map(|used| Key::UsesEnum(used.type_id)));
     keys.extend(table.all_indexes().map(|index| Key::HasElement(index.oid)));
     for (name, oid) in table.constraints() {

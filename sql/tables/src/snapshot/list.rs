@@ -81,7 +81,7 @@ impl CatalogSnapshot {
         of_kind!(Table, self.in_database(database))
     }
 
-    /// Of the loaded tables, those that are being rewritten.
+    /// Of the loaded tables, those that are being rewritten. A reshard, which may rest for days, does not count.
     pub fn rewritten_tables(&self) -> Vec<TableRef> {
         self.index.ids(Key::Rewritten).filter_map(|id| self.table(id)).collect()
     }

@@ -45,13 +45,13 @@ pub struct RowChange<'a> {
 }
 
 impl Mirror {
-    /// The mirrors that the writers of a table go through, in order.
+    /// The mirrors that the writers of a table go through, in order. A reshard has its own (`resharding`).
     pub fn chain(table: &TableRef) -> SqlResult<Vec<Mirror>> {
         let mut chain = Vec::new();
         let mut primary_id = table.descriptor.primary.id;
         let mut first_tag = table.descriptor.written_indexes().count() as u64;
 
-        for version in table.descriptor.rewritten_versions() {
+        for version in table.descriptor.rewritten_versions().filter(|version| version.reshard().is_none()) {
             // The rewrite that made its rows is being taken back, or its transaction has converted them itself.
             if version.primary.id != primary_id || version.rewrite_stage() == Some(RewriteStage::Declared) {
                 continue;

@@ -5,3 +5,4 @@ pub mod conversion;
 pub mod draft;
 pub mod mirror;
 pub mod references;
+pub mod resharding;
