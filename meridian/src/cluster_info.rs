@@ -173,6 +173,11 @@ impl ClusterInfo for ClusterTables {
         let (sites, schedules, statuses) = read.map_err(QueryError::Sql)?;
         Ok(BackupRows { sites, schedules, statuses })
     }
+    async fn reshard_jobs(&self) -> Result<Vec<Job>, QueryError> {
+        let mut jobs: Vec<Job> = registry::jobs(&self.db).await.map_err(query_error)?;
+        jobs.retain(|job| job.reshard().is_some());
+        Ok(jobs)
+    }
     async fn backup_jobs(&self) -> Result<Vec<(Job, Work)>, QueryError> {
         let mut jobs: Vec<Job> = registry::jobs(&self.db).await.map_err(query_error)?;
         jobs.retain(|job| job.service().is_some());

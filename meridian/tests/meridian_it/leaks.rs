@@ -328,6 +328,7 @@ async fn nothing_of_a_restricted_region_leaves_it_and_planted_leaks_are_found() 
         "hot_ranges",
         "table_ranges",
         "jobs",
+        "reshards",
         "cells",
         "traffic",
         "replica_lag",

@@ -64,6 +64,11 @@ pub trait ClusterInfo: Send + Sync {
     async fn backup_jobs(&self) -> Result<Vec<(Job, Work)>, QueryError> {
         Ok(Vec::new())
     }
+    /// # Errors
+    /// The system domicile cannot be read.
+    async fn reshard_jobs(&self) -> Result<Vec<Job>, QueryError> {
+        Ok(Vec::new())
+    }
 }
 
 /// What the system domicile holds of backups.

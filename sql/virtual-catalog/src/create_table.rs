@@ -57,7 +57,11 @@ pub fn create_statements(catalog: &SessionCatalog, table: &TableDescriptor) -> S
     let place = [
         super::partitions::clause(catalog, table),
         clauses.of_table(catalog),
-        policies::clause(catalog, table, Purpose::ShardKey),
+        if clauses.is_interleaved() {
+            String::new()
+        } else {
+            policies::clause(catalog, table, Purpose::ShardKey)
+        },
         locality_clause(catalog, table),
         policies::clause(catalog, table, Purpose::Region),
     ];

@@ -9,6 +9,7 @@
 //! audience            who sees which rows
 //! backends            the sessions of all routers, and their locks
 //! backups             meridian_catalog: locations, schedules and jobs of backups
+//! reshards            meridian_catalog: the stage of each table that gets another shard key
 //! built_in            what pg_dump must take for part of the system
 //! extensions          pg_extension and its kin
 //! cluster             meridian_catalog: what the cluster tells
@@ -91,6 +92,7 @@ mod privileges;
 mod range_types;
 mod regions;
 mod relations;
+mod reshards;
 mod roles;
 mod routines;
 mod row_security;
@@ -216,6 +218,7 @@ impl VirtualCatalog for Virtuals {
                 "scripts" => roles::scripts(&mut rows, catalog),
                 "statement_plans" => statements::statement_plans(&mut rows, catalog),
                 "jobs" => cluster::jobs(&mut rows, self.cluster.jobs().await?),
+                "reshards" => reshards::reshards(&mut rows, catalog, self.cluster.reshard_jobs().await?),
                 "backup_locations" => backups::locations(&mut rows, &self.cluster.backups().await?),
                 "backup_schedules" => backups::schedules(&mut rows, &self.cluster.backups().await?),
                 "backup_status" => backups::statuses(&mut rows, &self.cluster.backups().await?),

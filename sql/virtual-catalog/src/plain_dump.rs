@@ -30,9 +30,10 @@ pub fn allow(catalog: &SessionCatalog, table: &TableDescriptor) -> SqlResult<()>
 
     let has_regions =
         catalog.snapshot.database_by_id(table.database_id).is_some_and(|d| !d.regions.is_empty());
+    let has_policy = policy::all_uses(table).any(|used| used.purpose == policy::Purpose::Region);
     let traits = [
         (has_regions, "locality"),
-        (policy::all_uses(table).next().is_some(), "policies"),
+        (has_policy || policy::shard_key(table).is_some(), "policies"),
         (table.columns.iter().any(|column| is_hidden(table, column)), "hidden columns"),
     ];
     let lost: Vec<&str> = traits.into_iter().filter_map(|(has, what)| has.then_some(what)).collect();

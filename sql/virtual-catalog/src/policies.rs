@@ -93,10 +93,18 @@ pub fn clause(catalog: &SessionCatalog, table: &TableDescriptor, purpose: Purpos
 
 /// The residency policy in force and the one that is watched, as `"module"("column", ...)`: with all quotes, so that it can be compared.
 pub fn residency(catalog: &SessionCatalog, table: &TableDescriptor) -> (Option<String>, Option<String>) {
-    let quoted = |name: &str| format!("\"{}\"", name.replace('"', "\"\""));
     let in_force = policy::uses(table).map(|(_, used)| used).find(|used| used.purpose == Purpose::Region);
     let text = |used: Option<Use>| call_with(catalog, &used?, quoted);
     (text(in_force), text(policy::watched(table)))
+}
+
+/// The SHARD BY that is in force, written as by `residency`.
+pub fn shard_by(catalog: &SessionCatalog, table: &TableDescriptor) -> Option<String> {
+    call_with(catalog, &policy::shard_key(table)?, quoted)
+}
+
+fn quoted(name: &str) -> String {
+    format!("\"{}\"", name.replace('"', "\"\""))
 }
 
 /// The policy that a table watches without following it, as SET RESIDENCY names it.

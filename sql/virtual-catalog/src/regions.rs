@@ -59,7 +59,7 @@ pub fn tables(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             row!(rows, {
                 database: &database.name, schema_name: &schema, table_name: &table.name, table_id: id,
                 locality: locality(catalog, table), state: state,
-                residency: residency, watched_residency: watched,
+                residency: residency, watched_residency: watched, shard_by: policies::shard_by(catalog, table),
                 buckets: table.primary.buckets.map(|buckets| buckets.count.cast_signed()),
                 group_id: groups.of(table), group_columns: groups.of(table).map(|_| texts(shared)),
             });

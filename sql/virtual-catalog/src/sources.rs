@@ -21,7 +21,7 @@ pub fn source_of(schema: &str, name: &str) -> Source {
     match (schema, name) {
         (
             "meridian_catalog",
-            "tables" | "table_ranges" | "misplaced_views" | "policy_modules" | "policy_warnings"
+            "tables" | "reshards" | "table_ranges" | "misplaced_views" | "policy_modules" | "policy_warnings"
             | "watched_policies" | "columnar_replicas",
         ) => Source::AllDatabases,
         ("meridian_catalog", "hot_ranges") => Source::AllDatabases,

@@ -68,6 +68,11 @@ impl<'a> Clauses<'a> {
         Clauses { catalog, table, parent: parent.filter(|parent| cut_alike(parent, table).is_some()) }
     }
 
+    /// Whether it takes its buckets or its shard key from a parent.
+    pub fn is_interleaved(&self) -> bool {
+        self.parent.is_some()
+    }
+
     /// The list of a key's columns with what says its hash, and the clause that must follow the whole definition.
     fn key(&self, index: &IndexDescriptor) -> (String, String) {
         let columns = print::key_columns(self.catalog, self.table, index, Style::Plain);
