@@ -11,7 +11,9 @@ use crate::parse::ddl::{
     AlterTable, AlterType, CommentObject, Ddl, GrantObject, ObjectName, OwnedObject, RoleOptions,
     SequenceOptions, Session, TableConstraint,
 };
-use crate::parse::distribute::{Colocation, Distribution};
+use crate::parse::distribute::{
+    Colocation, Distribution, ReshardAction, ReshardStatement, ReshardTarget, WantedKey,
+};
 use crate::parse::extension::AlterExtension;
 use crate::parse::partitions::PartitionAction;
 use crate::parse::reindex::Reindexed;
@@ -278,6 +280,7 @@ pub fn of_change(ddl: &Ddl) -> Vec<Requirement<'_>> {
 
         Ddl::CreatePolicyModule { .. } => vec![CreateInDatabase],
         Ddl::ReplacePolicyModule { name, .. } => vec![Own(PolicyModule(name))],
+        Ddl::Reshard(statement) => of_reshard(statement),
         Ddl::DropPolicyModules { names, .. } => names.iter().map(|name| Own(PolicyModule(name))).collect(),
 
         Ddl::Collation(statement) => match statement {
@@ -374,6 +377,22 @@ fn of_type(statement: &TypeStatement) -> Vec<Requirement<'_>> {
         TypeStatement::AlterComposite { name, .. } => vec![Own(Type(name))],
         TypeStatement::DropDomain { names, .. } => names.iter().map(|name| Remove(Type(name))).collect(),
         TypeStatement::SetTableType { table, .. } => vec![Own(Relation(table))],
+    }
+}
+
+/// The statement itself asks for the other tables of a group, which only the catalog names.
+fn of_reshard(statement: &ReshardStatement) -> Vec<Requirement<'_>> {
+    let own = match &statement.target {
+        ReshardTarget::Table { name, .. } => Own(Relation(name)),
+        ReshardTarget::Module(name) => Own(PolicyModule(name)),
+    };
+    match &statement.action {
+        ReshardAction::To(WantedKey::Distribution(wanted)) => match &wanted.colocation {
+            Some(Colocation::With(other)) => vec![own, Own(Relation(other))],
+            _ => vec![own],
+        },
+        ReshardAction::To(_) | ReshardAction::Steer => vec![own],
+        ReshardAction::InjectWrongRow => vec![Superuser("inject a fault"), own],
     }
 }
 

@@ -350,13 +350,9 @@ async fn a_module_makes_shard_keys(client: &Client) {
     assert_eq!(rows(client, "select count(*), max(id) from events").await, "999|5000");
     let refuse = |sql: &'static str, code, text: &'static str| refused(client, sql, code, text);
     refuse("insert into events values (5000, 'x')", "23505", "duplicate key value").await;
-    refuse("alter table events shard by spread(id)", "0A000", "changing SHARD BY").await;
-    refuse(
-        "alter policy module spread replace from builtin 'hash' with ()",
-        "55000",
-        "makes shard keys of 4 bytes",
-    )
-    .await;
+    run(client, "alter policy module spread replace from builtin 'hash' with ()").await;
+    assert!(plan("id > 998").await.contains("Shards: all"), "the keys are too many to list now");
+    assert_eq!(rows(client, "select v from events where id = 77").await, "v77");
     refuse("create table t (a int primary key, b int) shard by spread(b)", "42P16", "in the primary key")
         .await;
     refuse("drop policy module spread", "2BP01", "because tables use it").await;
@@ -434,12 +430,13 @@ async fn shard_keys_are_compared_in_all_regions(vault: &[Client]) {
     }
     let replace =
         |with: &str| format!("alter policy module near replace from builtin 'tenant' with ({with})");
-    let others = "makes other shard keys for 10 of 50 rows of table \"docs\"";
-    refused(&vault[0], &replace("t1 = 't2'"), "55000", others).await;
+    run(&vault[0], &replace("t1 = 't2'")).await;
     let settings = "select settings from meridian_catalog.policy_modules where name = 'near'";
-    assert_eq!(rows(&vault[0], settings).await, "{}");
+    assert_eq!(rows(&vault[0], settings).await, "{t1=t2}");
+    let resharded = "select stage, new_rows from meridian_catalog.reshards where table_name = 'docs'";
+    assert_eq!(rows(&vault[0], resharded).await, "complete|150");
 
-    // While somebody writes rows whose keys differ, either they or the new version are refused; no row is lost.
+    // While somebody writes rows whose keys differ, they may be refused for a moment; no row is lost.
     let new = replace("t9 = 't1'");
     let mut written = 0;
     let mut replaced = std::pin::pin!(vault[0].batch_execute(&new));
@@ -453,9 +450,7 @@ async fn shard_keys_are_compared_in_all_regions(vault: &[Client]) {
             },
         }
     };
-    if let Err(e) = outcome {
-        assert_eq!(e.code(), Some(&SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE), "{e:?}");
-    }
+    outcome.expect("the new version is put in force");
     for client in vault {
         let found = rows(client, "select count(*) from docs where tenant = 't9'").await;
         // The last one may have been written though nobody waited for the answer.
@@ -463,7 +458,6 @@ async fn shard_keys_are_compared_in_all_regions(vault: &[Client]) {
     }
 
     run(&vault[0], "delete from docs where tenant = 't9'").await;
-    run(&vault[0], &replace("t9 = 't1'")).await;
     assert_eq!(rows(&vault[2], settings).await, "{t9=t1}");
     for client in vault {
         run(client, "insert into docs (tenant) values ('t9')").await;

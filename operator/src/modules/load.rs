@@ -30,7 +30,7 @@ impl Found {
 }
 
 fn refused(e: tokio_postgres::Error) -> SqlProblem {
-    // Also said of new code that would give stored rows other shard keys, which no waiting mends.
+    // Also said of new code whose shard keys the stored rows cannot get, which no waiting mends.
     let is_of_rows = e.code() == Some(&SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE);
     match passes(&e) && !is_of_rows {
         true => SqlProblem::Busy(explain(&e)),

@@ -153,6 +153,9 @@ impl Parser<'_> {
         if let Some(statement) = self.alter_partition(&name, if_exists)? {
             return Ok(statement);
         }
+        if let Some(statement) = self.reshard_table(&name, if_exists)? {
+            return Ok(statement);
+        }
         if self.is("of") || self.are(&["not", "of"]) {
             return self.set_table_type(name, if_exists);
         }

@@ -276,7 +276,10 @@ pub enum Ddl {
     ReplacePolicyModule {
         name: String,
         source: PolicySource,
+        /// Of the reshard that other shard keys call for.
+        pace: super::distribute::Pace,
     },
+    Reshard(Box<super::distribute::ReshardStatement>),
     DropPolicyModules {
         names: Vec<String>,
         if_exists: bool,

@@ -6,9 +6,10 @@
 use super::ast::{
     Call, Expr, ExprKind, Query, Select, SelectItem, SetExpr, Statement, StatementKind, TableExpr, TypeName,
 };
-use super::ddl::{ObjectName, Session};
+use super::ddl::{ObjectName, PolicyCall, Session};
 use super::parser::Parser;
 use crate::error::{PlanError, PlanErrorKind, Result};
+use catalog::reshard::Goal;
 
 /// ALTER TABLE or ALTER INDEX with SPLIT or UNSPLIT.
 #[derive(Clone, Debug)]
@@ -35,6 +36,7 @@ pub enum CitusFunction {
     CreateDistributedTable,
     CreateReferenceTable,
     UndistributeTable,
+    AlterDistributedTable,
 }
 
 #[derive(Clone, Debug)]
@@ -61,6 +63,73 @@ pub enum Colocation {
     With(ObjectName),
 }
 
+/// A statement that begins a reshard, or moves one on.
+#[derive(Clone, Debug)]
+pub struct ReshardStatement {
+    pub target: ReshardTarget,
+    pub action: ReshardAction,
+    pub pace: Pace,
+}
+
+#[derive(Clone, Debug)]
+pub enum ReshardTarget {
+    Table {
+        name: ObjectName,
+        if_exists: bool,
+    },
+    /// The tables that use a module.
+    Module(String),
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ReshardAction {
+    /// Names the key that the table is to have, whatever it has now or is getting.
+    To(WantedKey),
+    /// RESHARD with a verb, which is the goal of the `Pace`.
+    Steer,
+    /// A fault on request: damages the new shape, so that the next comparison fails.
+    InjectWrongRow,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum WantedKey {
+    /// SET SHARD BY.
+    Module(PolicyCall),
+    /// DROP SHARD BY.
+    NoModule,
+    Distribution(NewDistribution),
+}
+
+/// The arguments of `alter_distributed_table`. What is `None` stays as it is.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct NewDistribution {
+    pub column: Option<String>,
+    pub shard_count: Option<i32>,
+    pub colocation: Option<Colocation>,
+    pub cascades: Option<bool>,
+}
+
+/// How far a statement takes a reshard, and whether it returns before.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Pace {
+    pub goal: Goal,
+    pub is_detached: bool,
+}
+
+impl Pace {
+    /// That of a statement which says nothing.
+    pub const THROUGH: Pace = Pace { goal: Goal::Complete, is_detached: false };
+
+    /// The goal of a reshard that is to rest before this stage.
+    pub fn goal_before(stage: &str) -> Option<Goal> {
+        match stage {
+            "switch" => Some(Goal::Verify),
+            "complete" => Some(Goal::Switch),
+            _ => None,
+        }
+    }
+}
+
 impl CitusFunction {
     fn called_by(expr: &Expr) -> Option<(CitusFunction, &Call)> {
         let ExprKind::Call(call) = &expr.kind else { return None };
@@ -69,6 +138,7 @@ impl CitusFunction {
             "create_distributed_table" => CitusFunction::CreateDistributedTable,
             "create_reference_table" => CitusFunction::CreateReferenceTable,
             "undistribute_table" => CitusFunction::UndistributeTable,
+            "alter_distributed_table" => CitusFunction::AlterDistributedTable,
             _ => return None,
         };
         schema.iter().all(|schema| schema == "pg_catalog").then_some((function, &**call))
@@ -90,6 +160,19 @@ impl CitusFunction {
             ),
             CitusFunction::CreateReferenceTable => (&[TABLE], 1),
             CitusFunction::UndistributeTable => (&[TABLE, ("cascade_via_foreign_keys", "bool")], 1),
+            // Citus lacks the last two.
+            CitusFunction::AlterDistributedTable => (
+                &[
+                    TABLE,
+                    ("distribution_column", "text"),
+                    ("shard_count", "int4"),
+                    ("colocate_with", "text"),
+                    ("cascade_to_colocated", "bool"),
+                    ("rest_before", "text"),
+                    ("detached", "bool"),
+                ],
+                1,
+            ),
         }
     }
 
@@ -238,7 +321,12 @@ impl Parser<'_> {
 mod tests {
     use crate::parse::parse;
 
-    const STATEMENTS: [&str; 8] = [
+    const STATEMENTS: [&str; 13] = [
+        "select alter_distributed_table ( 't' , shard_count => 8 , rest_before => 'switch' )",
+        "alter table if exists t set shard by m ( a , b ) rest before complete detached",
+        "alter table t drop shard by rest before switch",
+        "alter table t reshard reverse detached",
+        "alter policy module m reshard complete",
         "alter table s . t split at values ( 1 , 'a' ) , ( 2 , 'b' ) with expiration '2030-01-01'",
         "alter index t @ i unsplit at select 1",
         "select create_distributed_table ( 't' , 'a' , colocate_with => 'none' , shard_count := 4 ) as done",

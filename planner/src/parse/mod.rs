@@ -38,6 +38,7 @@ pub mod range_type;
 pub mod redact;
 mod region;
 pub mod reindex;
+mod reshard;
 mod role;
 pub mod routine;
 pub mod row_security;

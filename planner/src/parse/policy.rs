@@ -17,8 +17,11 @@ impl Parser<'_> {
     /// What follows `ALTER POLICY MODULE`.
     pub(super) fn alter_policy_module(&mut self) -> Result<Ddl> {
         let name = self.name()?;
+        if self.eat("reshard") {
+            return self.reshard_module(name);
+        }
         self.expect("replace")?;
-        Ok(Ddl::ReplacePolicyModule { name, source: self.policy_source()? })
+        Ok(Ddl::ReplacePolicyModule { name, source: self.policy_source()?, pace: self.pace()? })
     }
     /// What follows `DROP POLICY MODULE`.
     pub(super) fn drop_policy_module(&mut self) -> Result<Ddl> {
@@ -74,7 +77,6 @@ impl Parser<'_> {
     }
     /// What ALTER TABLE does with policies, if it is that.
     pub(super) fn residency_action(&mut self) -> Result<Option<AlterTable>> {
-        let at = self.at();
         if self.eat_all(&["set", "residency"]) {
             let call = self.policy_call()?;
             let monitor = self.eat("mode") && {
@@ -95,13 +97,9 @@ impl Parser<'_> {
             let call = if ends(self.peek()) { None } else { Some(self.policy_call()?) };
             return Ok(Some(AlterTable::DropResidency(call)));
         }
-        if self.are(&["shard", "by"]) || self.are(&["set", "shard", "by"]) || self.are(&["drop", "shard"]) {
-            let what = "changing SHARD BY of a table that exists";
-            return Err(PlanError::not_supported(what)
-                .with_hint(
-                    "Create a table with the wanted SHARD BY, and copy the rows: INSERT INTO ... SELECT.",
-                )
-                .at(at));
+        let is_of_shard_key = |verb| self.are(&[verb, "shard", "by"]);
+        if self.are(&["shard", "by"]) || is_of_shard_key("set") || is_of_shard_key("drop") {
+            return Err(self.reshard_beside_others());
         }
         Ok(None)
     }

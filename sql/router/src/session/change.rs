@@ -6,6 +6,7 @@ use crate::wire::Wire;
 use datum::SqlType;
 use planner::Plan;
 use planner::parse::ddl::Ddl;
+use planner::parse::distribute::ReshardAction;
 use schema::{CheckedBy, DdlSession};
 use std::sync::Arc;
 use tables::SessionCatalog;
@@ -90,6 +91,14 @@ impl Session {
             }
             Ddl::View(statement) if materialize::has_rows(statement) => {
                 Box::pin(self.materialize(wire, catalog, statement, bound)).await
+            }
+            Ddl::Reshard(statement)
+                if statement.action == ReshardAction::InjectWrongRow
+                    && self.services.options.faults.is_none() =>
+            {
+                catalog.allow_change(ddl)?;
+                let text = "this router allows no faults; start it with --allow-faults";
+                Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text))
             }
             Ddl::CreateTableAs(create) => {
                 Box::pin(self.create_table_as(wire, catalog, create, bound, types)).await

@@ -11,7 +11,10 @@ use datum::{Datum, SqlType, TypeId};
 use kv::{Span, Timestamp};
 use planner::parse::Statement;
 use planner::parse::ddl::{AlterTable, Ddl, ObjectName};
-use planner::parse::distribute::{CitusCall, CitusFunction, Colocation, Distribution, Split, SplitVerb};
+use planner::parse::distribute::{
+    CitusCall, CitusFunction, Colocation, Distribution, NewDistribution, Pace, ReshardAction,
+    ReshardStatement, ReshardTarget, Split, SplitVerb, WantedKey,
+};
 use planner::parse::redact::without_literals;
 use planner::plan::{AccessObject, Plan, PlanKind};
 use planner::{CatalogView, Relation};
@@ -317,11 +320,7 @@ fn change_of(function: CitusFunction, arguments: &[Datum], setting: Option<&str>
                         "Use 'hash'. A table that is not distributed is cut into ranges of its primary key.",
                     ));
             }
-            let colocation = match text(3).unwrap_or("default") {
-                word if word.eq_ignore_ascii_case("default") => Colocation::Default,
-                word if word.eq_ignore_ascii_case("none") => Colocation::None,
-                other => Colocation::With(relation_name(other)?),
-            };
+            let colocation = colocation(text(3).unwrap_or("default"))?;
             let setting =
                 setting.filter(|value| !value.is_empty() && !matches!(colocation, Colocation::With(_)));
             let shard_count = match arguments.get(4) {
@@ -340,8 +339,42 @@ fn change_of(function: CitusFunction, arguments: &[Datum], setting: Option<&str>
                 .with_hint("Foreign keys hold between any tables, so undistribute each table by itself."));
         }
         CitusFunction::UndistributeTable => Distribution::None,
+        CitusFunction::AlterDistributedTable => return reshard_of(name, arguments),
     };
     Ok(Ddl::AlterTable { name, if_exists: false, actions: vec![AlterTable::Distribute(distribution)] })
+}
+
+/// The statement that a call of `alter_distributed_table` stands for.
+fn reshard_of(name: ObjectName, arguments: &[Datum]) -> SqlResult<Ddl> {
+    let text = |at: usize| arguments.get(at).and_then(Datum::as_str);
+    let flag = |at: usize| arguments.get(at).and_then(Datum::as_bool);
+    let wanted = NewDistribution {
+        column: text(1).map(str::to_owned),
+        shard_count: if let Some(Datum::Int4(count)) = arguments.get(2) { Some(*count) } else { None },
+        colocation: text(3).map(colocation).transpose()?,
+        cascades: flag(4),
+    };
+
+    let goal = match text(5) {
+        None => Pace::THROUGH.goal,
+        Some(stage) => Pace::goal_before(stage).ok_or_else(|| {
+            let text = format!("invalid value for parameter \"rest_before\": \"{stage}\"");
+            SqlError::new(SqlState::INVALID_PARAMETER_VALUE, text).with_hint("It is 'switch' or 'complete'.")
+        })?,
+    };
+    Ok(Ddl::Reshard(Box::new(ReshardStatement {
+        target: ReshardTarget::Table { name, if_exists: false },
+        action: ReshardAction::To(WantedKey::Distribution(wanted)),
+        pace: Pace { goal, is_detached: flag(6) == Some(true) },
+    })))
+}
+
+fn colocation(argument: &str) -> SqlResult<Colocation> {
+    Ok(match argument {
+        word if word.eq_ignore_ascii_case("default") => Colocation::Default,
+        word if word.eq_ignore_ascii_case("none") => Colocation::None,
+        other => Colocation::With(relation_name(other)?),
+    })
 }
 
 fn shard_count(setting: &str) -> SqlResult<i32> {

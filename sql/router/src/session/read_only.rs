@@ -127,7 +127,7 @@ impl Session {
         Err(read_only(match ddl {
             Ddl::CreateTable(_) => "CREATE TABLE",
             Ddl::CreateTableAs(_) => "CREATE TABLE AS",
-            Ddl::AlterTable { .. } | Ddl::AlterPartition(_) => "ALTER TABLE",
+            Ddl::AlterTable { .. } | Ddl::AlterPartition(_) | Ddl::Reshard(_) => "ALTER TABLE",
             Ddl::DropTable { .. } => "DROP TABLE",
             Ddl::Truncate { .. } => "TRUNCATE TABLE",
             Ddl::CreateIndex(_) => "CREATE INDEX",

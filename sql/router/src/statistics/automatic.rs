@@ -160,5 +160,5 @@ async fn await_rewrite(services: &Services, id: u32, table: &TableDescriptor) {
 }
 
 fn is_being_rewritten(table: &TableDescriptor) -> bool {
-    table.new_primary.is_some() || table.rewritten_versions().next().is_some()
+    table.new_primary.is_some() || table.rewritten_versions().any(|own| own.running_rewrite().is_some())
 }

@@ -51,7 +51,9 @@ impl NewCuts {
 
             let mut has_joined = false;
             for index in table.all_indexes().chain(table.other_indexes()) {
-                let old = before.and_then(|before| before.index(index.id));
+                let is_same = |old: &&IndexDescriptor| old.id == index.id;
+                let old = before
+                    .and_then(|before| before.all_indexes().chain(before.other_indexes()).find(is_same));
                 has_joined |=
                     index.together.is_some() && old.is_none_or(|old| old.together != index.together);
                 for prefix in

@@ -108,7 +108,7 @@ fn must_be_plain(edit: &Editor<'_>, table: &TableDescriptor) -> SqlResult<()> {
     Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, text))
 }
 
-fn distribution_column<'t>(table: &'t TableDescriptor, name: &str) -> SqlResult<&'t ColumnDescriptor> {
+pub fn distribution_column<'t>(table: &'t TableDescriptor, name: &str) -> SqlResult<&'t ColumnDescriptor> {
     let column = &table.columns[position(table, name)?];
     if column.generated_sql.is_some() {
         return Err(SqlError::unsupported(format!("cannot distribute relation: {}", table.name))
@@ -119,7 +119,7 @@ fn distribution_column<'t>(table: &'t TableDescriptor, name: &str) -> SqlResult<
 }
 
 /// The buckets and the group of a table. Only a number of shards that somebody has named costs ranges at once.
-async fn join_group(
+pub async fn join_group(
     edit: &Editor<'_>,
     own: (&TableDescriptor, &ColumnDescriptor),
     colocation: &Colocation,

@@ -46,6 +46,7 @@ pub async fn begin(edit: &mut Editor<'_>, id: u32) -> SqlResult<()> {
         job_id,
         stage: RewriteStage::Draft as i32,
         other: old.shape(),
+        reshard: None,
         steps: Vec::new(),
         changed_column_ids: Vec::new(),
         hashes_row_ids: old.primary.unique_by_region

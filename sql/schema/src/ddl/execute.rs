@@ -3,8 +3,8 @@
 use super::{
     alter_statement, cascades, collation, comment, database, default_privileges, enums, extension,
     foreign_key_regions, grant, index, isolation, membership, owned, owner, partitions, policy, region,
-    reindex, role, routines, row_security, schema, sequence, settings, statistics_object, storage, table,
-    triggers, truncate, types, views,
+    reindex, reshard, role, routines, row_security, schema, sequence, settings, statistics_object, storage,
+    table, triggers, truncate, types, views,
 };
 use crate::attached::{self, Effects};
 use crate::editor::Editor;
@@ -67,6 +67,7 @@ async fn prepare(edit: &mut Editor<'_>, modules: &PolicyModules, ddl: &Ddl) -> S
         Ddl::AlterTable { actions, .. } => actions.iter().any(|action| {
             matches!(action, AlterTable::SetResidency { .. } | AlterTable::RenameColumn { .. })
         }),
+        Ddl::Reshard(_) => true,
         _ => false,
     };
     if asks_module {
@@ -119,6 +120,7 @@ fn edits<'a>(
         Ddl::AlterTable { name, if_exists, actions } =>
             tagged("ALTER TABLE", alter_statement::alter(edit, name, *if_exists, actions)),
         Ddl::AlterPartition(statement) => Box::pin(partitions::alter_partition(edit, statement)),
+        Ddl::Reshard(statement) => Box::pin(reshard::execute(edit, statement)),
         // The session deletes the rows: see `truncate`.
         Ddl::Truncate { restart_identity: false, .. } => tagged("TRUNCATE TABLE", async { Ok(()) }),
         Ddl::Truncate { names, cascade, .. } =>
@@ -165,7 +167,8 @@ fn edits<'a>(
 
         Ddl::CreatePolicyModule { name, if_not_exists, source } =>
             tagged("CREATE POLICY MODULE", policy::create(edit, modules, name, *if_not_exists, source)),
-        Ddl::ReplacePolicyModule { name, source } => tagged("ALTER POLICY MODULE", policy::replace(edit, modules, name, source)),
+        Ddl::ReplacePolicyModule { name, source, pace } =>
+            tagged("ALTER POLICY MODULE", policy::replace(edit, modules, name, source, *pace)),
         Ddl::DropPolicyModules { names, if_exists } => tagged("DROP POLICY MODULE", policy::drop_all(edit, names, *if_exists)),
 
         Ddl::CreateRole { name, user, if_not_exists, options } => tagged("CREATE ROLE", async move {

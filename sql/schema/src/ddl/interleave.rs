@@ -2,7 +2,7 @@
 //!
 //! The rows of the two tables do not alternate on disk. They are cut at the same keys of the root, the topmost parent.
 
-use super::{foreign_key, index};
+use super::{foreign_key, index, policy_column};
 use crate::cuts::must_last;
 use crate::editor::{Editor, undefined_table};
 use catalog::foreign_key::{Action, Timing};
@@ -50,8 +50,10 @@ pub async fn join(edit: &mut Editor<'_>, id: u32, clause: &Interleave) -> SqlRes
         SqlError::new(SqlState::INVALID_TABLE_DEFINITION, text).with_position(clause.parent.at)
     })?;
 
-    let role = Role::Interleaved as i32;
-    let root = Together { role, group: parent_id, columns: columns.len() as u32, ..Default::default() };
+    policy_column::inherit_shard_key(edit, &mut table, &parent)?;
+
+    let (role, shared) = (Role::Interleaved as i32, parent.primary.key_columns().count() as u32);
+    let root = Together { role, group: parent_id, columns: shared, ..Default::default() };
     let group = *parent.primary.together.get_or_insert(root);
     table.primary.buckets = parent.primary.buckets;
     table.primary.together = Some(Together { role, parent_id, foreign_key_oid: 0, ..group });
@@ -87,13 +89,14 @@ fn parent_key(
 ) -> Result<Vec<String>, String> {
     let (own, theirs) = (&table.primary, &parent.primary);
     let is_deferrable = |table: &TableDescriptor| table.primary_key().is_some_and(|key| key.is_deferrable());
+    let given = theirs.key_columns().skip(usize::from(theirs.policy_column_id() != 0));
     let obstacles = [
         (own.oid == theirs.oid && own.constraint, "it is the same table"),
         (is_deferrable(table) || is_deferrable(parent), "a deferrable primary key does not order the rows"),
         (!own.constraint || !theirs.constraint, "both need a primary key"),
         (own.buckets.is_some() || own.shard_column_id != 0, "it takes its hash from its parent"),
         (parent.role() == Some(Role::Reference), "that is a reference table"),
-        (!theirs.key_columns().eq(theirs.columns.iter().cloned()), "that is not stored by its primary key"),
+        (!given.eq(theirs.columns.iter().cloned()), "that is not stored by its primary key"),
         (own.domiciles() != theirs.domiciles(), "their localities differ"),
     ];
     if let Some((_, why)) = obstacles.into_iter().find(|(is_there, _)| *is_there) {

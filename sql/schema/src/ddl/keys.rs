@@ -102,7 +102,7 @@ pub fn drop_primary_key(edit: &Editor<'_>, draft: &mut TableDescriptor) -> SqlRe
         return Err(SqlError::unsupported(
             "dropping the primary key of a table with SHARD BY is not supported",
         )
-        .with_hint("Create a new table with the wanted key and copy the rows."));
+        .with_hint("ALTER TABLE ... DROP SHARD BY must come first."));
     }
     draft.primary = hidden_primary(edit, draft)?;
     Ok(())

@@ -44,6 +44,7 @@ pub use locality::check_by_row;
 mod partitions;
 mod policy;
 mod policy_column;
+mod reshard;
 mod region;
 pub use region::come_home;
 mod sequence;

@@ -4,11 +4,13 @@ use super::index::policy_must_rest;
 use super::locality::regions_must_rest;
 use crate::editor::{Editor, rewrite_must_rest};
 use catalog::job::{JobDetails, ReplaceModule};
+use catalog::reshard::{ModuleChange, ReshardTables};
 use catalog::{
-    ColumnDescriptor, DescriptorKind, PolicyKind, PolicyModuleDescriptor, PolicySetting, ResidencyChange,
-    TableDescriptor, reserved,
+    ColumnDescriptor, DescriptorKind, Feature, PolicyKind, PolicyModuleDescriptor, PolicySetting,
+    ResidencyChange, TableDescriptor, reserved,
 };
 use planner::parse::ddl::{PolicyCode, PolicySource};
+use planner::parse::distribute::Pace;
 use policies::Policy;
 use sha2::{Digest, Sha256};
 use std::borrow::Cow;
@@ -47,13 +49,21 @@ pub async fn create(
 }
 
 /// ALTER POLICY MODULE ... REPLACE. If tables use it, a job asks the new one about all of their rows before it is in force.
+///
+/// Other shard keys call for a reshard. The statement files it if their form differs, or if it says how far that is to go. Otherwise
+/// the job begins it when it meets such a key.
 pub async fn replace(
     edit: &mut Editor<'_>,
     modules: &PolicyModules,
     name: &str,
     source: &PolicySource,
+    pace: Pace,
 ) -> SqlResult<()> {
     let (id, old) = find(edit, name).ok_or_else(|| undefined(name))?;
+    if pace != Pace::THROUGH && old.policy_kind() != Some(PolicyKind::ShardKey) {
+        let text = format!("REST and DETACHED are for shard keys, and policy module \"{name}\" makes none");
+        return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, text));
+    }
     version_must_rest(edit, id)?;
     let new = store(edit, modules, old.clone(), source).await?;
     if new.same_policy(&old) {
@@ -75,9 +85,21 @@ pub async fn replace(
     let both = PolicyModuleDescriptor { other: Some(new.clone()), ..old };
     edit.put(id, DescriptorKind::PolicyModule(both)).await?;
     modules.provide(edit.snapshot(), policy::Reader::Transaction(edit.txn)).await?;
+    let mut reshards = pace != Pace::THROUGH;
     for (table, _) in &users {
-        must_fit(edit, *table, id)?;
+        reshards |= must_fit(edit, *table, id)? == KeyForms::Differ;
     }
+    if reshards {
+        let details = ReshardTables {
+            database_id: edit.session.database_id,
+            goal: pace.goal as i32,
+            is_detached: pace.is_detached,
+            module: Some(ModuleChange { id, old: old_version, new }),
+            ..Default::default()
+        };
+        return edit.add_job(JobDetails::ReshardTables(details)).await.map(drop);
+    }
+
     let details = ReplaceModule { module_id: id, old: Some(old_version), new: Some(new) };
     let job = edit.add_job(JobDetails::ReplaceModule(details)).await?;
     announce(edit, edit.session.database_id, job, |used| used.module == id).await
@@ -105,9 +127,33 @@ pub fn version_must_rest(edit: &Editor<'_>, module: u32) -> SqlResult<()> {
     let module = edit.snapshot().policy_module(module).filter(|m| m.other.is_some());
     module.map_or(Ok(()), |module| {
         let text = format!("policy module \"{}\" is being replaced", module.descriptor.name);
-        Err(SqlError::new(SqlState::OBJECT_IN_USE, text)
-            .with_hint("Wait for its job (SHOW JOBS), or cancel it, then try again."))
+        let hint = match module.descriptor.reshard_id {
+            0 => "Wait for its job (SHOW JOBS), or cancel it, then try again.",
+            _ => "Its tables are being resharded. ALTER POLICY MODULE ... RESHARD COMPLETE or RESHARD CANCEL ends that.",
+        };
+        Err(SqlError::new(SqlState::OBJECT_IN_USE, text).with_hint(hint))
     })
+}
+
+/// Follows the drop of a table. If it was the last of a module's reshard that rests, the version in force stays alone: no statement
+/// could end that reshard. A job that runs sees to this itself.
+pub async fn follow_drop(edit: &mut Editor<'_>, dropped: &TableDescriptor) -> SqlResult<()> {
+    let Some(reshard) = dropped.reshard().filter(|_| dropped.running_rewrite().is_none()) else {
+        return Ok(());
+    };
+    let Some(module) = edit.snapshot().policy_module(reshard.module_id).cloned() else { return Ok(()) };
+    let is_of_reshard = |table: &TableDescriptor| table.reshard().is_some_and(|own| own.id == reshard.id);
+    let has_others = edit.snapshot().tables(dropped.database_id).any(|(_, table)| is_of_reshard(table));
+
+    // It is written in any case, so that the drops of the last two tables take turns.
+    let old = &module.descriptor;
+    let new = if has_others { old.clone() } else { old.with(old.version()) };
+    edit.cascade_to(reshard.module_id);
+    edit.put(reshard.module_id, DescriptorKind::PolicyModule(new)).await?;
+    match &module.other {
+        Some(other) => forget_code(edit, &other.descriptor).await,
+        None => Ok(()),
+    }
 }
 
 /// DROP POLICY MODULE.
@@ -240,12 +286,20 @@ fn described(edit: &Editor<'_>, users: &[(u32, Purpose)], module: &str) -> Strin
     users.iter().map(line).collect::<Vec<_>>().join("\n")
 }
 
-/// Whether the new version of a module takes the columns of a table, and makes keys of the form that the table's have.
+/// Whether the shard keys of two versions have the same width and the same number of buckets.
+#[derive(PartialEq, Eq)]
+enum KeyForms {
+    Agree,
+    Differ,
+}
+
+/// Makes sure that the new version of a module takes the columns of a table.
 ///
 /// # Errors
-/// 55000: they are of another form; 55006: the table's policy is being changed; others of the module.
-fn must_fit(edit: &mut Editor<'_>, table: u32, module: u32) -> SqlResult<()> {
-    let Some(table) = edit.snapshot().table(table) else { return Ok(()) };
+/// 55000: its keys are of another form, during an upgrade; 55006: the table's policy is being changed; others of the module.
+fn must_fit(edit: &mut Editor<'_>, table: u32, module: u32) -> SqlResult<KeyForms> {
+    let mut forms = KeyForms::Agree;
+    let Some(table) = edit.snapshot().table(table) else { return Ok(forms) };
     let new = edit.snapshot().policy_module(module).and_then(|m| m.other.clone());
     let new = new.ok_or_else(|| SqlError::internal("the new version of a policy module is not there"))?;
     let table = &table.descriptor;
@@ -259,7 +313,9 @@ fn must_fit(edit: &mut Editor<'_>, table: u32, module: u32) -> SqlResult<()> {
         let (shape, primary) = (policy.shape(), &table.primary);
         let made = form(u32::try_from(shape.width).unwrap_or(0), shape.buckets.unwrap_or(0));
         let stored = form(primary.shard_key_bytes, primary.shard_buckets);
-        if made != stored {
+        if made != stored && edit.snapshot().cluster_version.allows(Feature::RESHARDING) {
+            forms = KeyForms::Differ;
+        } else if made != stored {
             let text = format!(
                 "the new version of policy module \"{}\" makes shard keys of {made}, and those of table \"{}\" have {stored}",
                 new.descriptor.name, table.name
@@ -274,7 +330,7 @@ fn must_fit(edit: &mut Editor<'_>, table: u32, module: u32) -> SqlResult<()> {
         policy::accepts(edit.snapshot(), &new, used.purpose, &columns)?;
         warn_of_names(edit, module, table, &columns)?;
     }
-    Ok(())
+    Ok(forms)
 }
 
 /// Tells of names in a module's settings that a table or its database does not have. That is no error: other tables that use the module

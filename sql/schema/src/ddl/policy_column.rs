@@ -179,10 +179,61 @@ pub fn shard_key(edit: &mut Editor<'_>, table: &mut TableDescriptor, call: &Poli
             .with_hint("Without it, rows with one primary key could lie in two places.")
             .with_position(call.at));
     }
+    let module = edit.snapshot().policy_module_named(table.database_id, &call.module).map_or(0, |(id, _)| id);
+    add_shard_column(edit, table, module, sql).map_err(|error| error.with_position(call.at))?;
+    if let Some(shape) = policy::shard_shape(edit.snapshot(), table.database_id, &call.module)? {
+        table.primary.shard_buckets = shape.buckets.unwrap_or(0);
+        table.primary.shard_key_bytes = u32::try_from(shape.width).unwrap_or(0);
+    }
+    Ok(())
+}
+
+/// Gives a new table the shard key of the one that it is interleaved in, if that has one. Its primary key begins with that of `parent`.
+///
+/// # Errors
+/// As `add_shard_column`.
+pub fn inherit_shard_key(
+    edit: &Editor<'_>,
+    table: &mut TableDescriptor,
+    parent: &TableDescriptor,
+) -> SqlResult<()> {
+    let Some(used) = policy::shard_key(parent) else { return Ok(()) };
+    let counterpart = |name: &String| {
+        let id = parent.column_by_name(name)?.id;
+        let at = parent.primary.columns.iter().position(|key| key.column_id == id)?;
+        table.column(table.primary.columns.get(at)?.column_id).filter(|own| own.generated_sql.is_none())
+    };
+    let Some(columns) = used.columns.iter().map(counterpart).collect::<Option<Vec<_>>>() else {
+        let text = format!(
+            "table \"{}\" computes a column of the shard key of table \"{}\"",
+            table.name, parent.name
+        );
+        return Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, text));
+    };
+
+    let sql = policy::call_sql(Purpose::ShardKey, used.module, &columns);
+    add_shard_column(edit, table, used.module, sql)?;
+    table.primary.shard_buckets = parent.primary.shard_buckets;
+    table.primary.shard_key_bytes = parent.primary.shard_key_bytes;
+    Ok(())
+}
+
+/// # Errors
+/// 42701: the column's name is taken. 55006: the module's tables are being resharded, and this one would be missed.
+fn add_shard_column(
+    edit: &Editor<'_>,
+    table: &mut TableDescriptor,
+    module: u32,
+    sql: String,
+) -> SqlResult<()> {
     if table.columns.iter().any(|c| c.name == SHARD_COLUMN) {
         let text = format!("column name \"{SHARD_COLUMN}\" is what SHARD BY calls its own");
-        return Err(SqlError::new(SqlState::DUPLICATE_COLUMN, text).with_position(call.at));
+        return Err(SqlError::new(SqlState::DUPLICATE_COLUMN, text));
     }
+    if edit.snapshot().policy_module(module).is_some_and(|module| module.descriptor.reshard_id != 0) {
+        version_must_rest(edit, module)?;
+    }
+
     let id = table.next_column_id;
     table.next_column_id += 1;
     table.columns.push(ColumnDescriptor {
@@ -196,10 +247,6 @@ pub fn shard_key(edit: &mut Editor<'_>, table: &mut TableDescriptor, call: &Poli
         ..Default::default()
     });
     table.primary.shard_column_id = id;
-    if let Some(shape) = policy::shard_shape(edit.snapshot(), table.database_id, &call.module)? {
-        table.primary.shard_buckets = shape.buckets.unwrap_or(0);
-        table.primary.shard_key_bytes = u32::try_from(shape.width).unwrap_or(0);
-    }
     Ok(())
 }
 

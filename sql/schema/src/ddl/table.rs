@@ -338,6 +338,7 @@ pub async fn forget(edit: &mut Editor<'_>, id: u32) -> SqlResult<()> {
             references::detach(edit, id).await?;
             Box::pin(super::triggers::store::follow_drop(edit, id, &t)).await?;
             edit.put_table(id, TableDescriptor { dropped: true, ..edit.table_to_edit(id)? }).await?;
+            Box::pin(super::policy::follow_drop(edit, &t)).await?;
             if t.is_in_partition_tree() {
                 Box::pin(super::partitions::forget(edit, id, t)).await
             } else {

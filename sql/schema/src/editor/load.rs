@@ -28,7 +28,7 @@ pub fn look_ahead(ddl: &Ddl, catalog: &SessionCatalog) {
             }
             return;
         }
-        Ddl::Reindex(_) | Ddl::AlterSequence { .. } | Ddl::ReplacePolicyModule { .. } => {
+        Ddl::Reindex(_) | Ddl::AlterSequence { .. } | Ddl::ReplacePolicyModule { .. } | Ddl::Reshard(_) => {
             return snapshot.need(database);
         }
         Ddl::AlterTable { name, .. } => name,

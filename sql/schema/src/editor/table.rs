@@ -224,6 +224,12 @@ fn reconcile(edit: &Editor<'_>, id: u32, table: &mut TableDescriptor) -> SqlResu
 /// 55000: the table is being rewritten, or will be when this transaction commits.
 pub fn rewrite_must_rest(table: &TableDescriptor) -> SqlResult<()> {
     let Some(rewrite) = &table.rewrite else { return Ok(()) };
+    if rewrite.reshard.is_some() {
+        let text = format!("table \"{}\" is being resharded", table.name);
+        return Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text)
+            .with_hint("ALTER TABLE ... RESHARD COMPLETE or RESHARD CANCEL ends that. Then try again."));
+    }
+
     let hint = match table.is_draft() {
         true => "Commit the change that rewrites it first.".to_owned(),
         false => format!("Wait for job {} (SHOW JOBS), or cancel it, then try again.", rewrite.job_id),

@@ -14,6 +14,7 @@ mod claim;
 mod record;
 mod progress;
 mod stride;
+mod headroom;
 mod errand_row;
 mod service_worker;
 mod context;

@@ -54,7 +54,7 @@ pub async fn file(txn: &Transaction, job: &Job) -> SqlResult<()> {
 pub fn jobs_of(table: &TableDescriptor) -> Vec<u64> {
     let mut ids: BTreeSet<u64> = table.job_ids.iter().copied().collect();
     ids.extend(table.residency_change.as_ref().map(|change| change.job_id));
-    ids.extend(table.rewrite.as_ref().map(|rewrite| rewrite.job_id));
+    ids.extend(table.running_rewrite().map(|rewrite| rewrite.job_id));
     ids.extend(table.scaffolds.iter().map(|scaffold| scaffold.job_id));
     ids.into_iter().filter(|id| *id != 0).collect()
 }

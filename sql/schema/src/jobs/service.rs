@@ -96,6 +96,24 @@ impl Jobs {
         Ok(())
     }
 
+    /// Asks a job to stop and to undo its steps, unless it is past that. The caller has checked the rights.
+    ///
+    /// # Errors
+    /// The system domicile cannot be written.
+    pub async fn cancel(&self, id: u64) -> SqlResult<()> {
+        record::update(&self.0.db, id, record::cancel).await?;
+        self.0.claims.changed.send_replace(());
+        record::fence_off(&self.0.db, id).await
+    }
+
+    /// `None`: it has ended long ago.
+    ///
+    /// # Errors
+    /// The system domicile cannot be read.
+    pub async fn read(&self, id: u64) -> SqlResult<Option<Job>> {
+        record::read(&self.0.db, id).await
+    }
+
     /// Files a job for the transaction `job.client`, which holds the locks of `ids`, and takes its invisible steps.
     ///
     /// # Errors

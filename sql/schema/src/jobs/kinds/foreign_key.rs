@@ -67,9 +67,9 @@ impl JobKind for ValidateForeignKey {
             let catalog = cx.cache.with_objects(&ids).await?;
             for read in [&link.child.codec.table, &link.parent.codec.table] {
                 let now = catalog.table(read.id).map(|table| table.descriptor);
-                if now
-                    .is_some_and(|now| now.rewrite.is_some() || now.primary.id != read.descriptor.primary.id)
-                {
+                if now.is_some_and(|now| {
+                    now.running_rewrite().is_some() || now.primary.id != read.descriptor.primary.id
+                }) {
                     let text = format!("table \"{}\" was rewritten during the check", read.descriptor.name);
                     return Err(SqlError::new(SqlState::SERIALIZATION_FAILURE, text));
                 }
@@ -145,9 +145,8 @@ async fn end_outdated_pass(worker: &Worker, link: &Link) -> SqlResult<()> {
 
 /// Waits for the rewrite of a table, whether it succeeds or not: the rows that count are those of the shape that remains.
 async fn finish_rewrite(worker: &Worker, table_id: u32) -> SqlResult<()> {
-    let Some(rewrite) = worker.cx.table(table_id).await?.and_then(|table| table.rewrite) else {
-        return Ok(());
-    };
+    let table = worker.cx.table(table_id).await?;
+    let Some(rewrite) = table.as_ref().and_then(|table| table.running_rewrite()) else { return Ok(()) };
 
     // Its own client hears how it has ended, and the next attempt sees whether it has.
     worker.outwait_other(rewrite.job_id).await?;

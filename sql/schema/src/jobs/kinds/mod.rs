@@ -15,6 +15,7 @@ mod fit_rows;
 mod replace_module;
 mod region;
 mod rewrite_tables;
+pub(crate) mod reshard;
 mod convert_rows;
 pub(crate) mod rebuild_keys;
 mod build_copies;
@@ -33,6 +34,7 @@ pub fn kind_of(details: &JobDetails) -> &dyn JobKind {
         JobDetails::RebuildKeys(kind) => kind,
         JobDetails::DropIndex(kind) => kind,
         JobDetails::RewriteTables(kind) => kind,
+        JobDetails::ReshardTables(kind) => kind,
         JobDetails::ConvertRows(kind) => kind,
         JobDetails::ChangeRegion(kind) => kind,
         JobDetails::PlaceRows(kind) => kind,

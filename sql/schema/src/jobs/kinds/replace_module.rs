@@ -10,6 +10,8 @@
 //! After each the job waits until no router is at an older catalog. Without the second look a row could get its old key, or be one that the
 //! new version refuses, after the first one has passed; without `agree` after the switch, a new row could lie where a router before it does
 //! not look, and a job that is taken back while rows move could leave some that the old version refuses.
+//!
+//! If a look finds a row with another shard key, the job becomes one that reshards the module's tables.
 
 use super::move_rows::{self, Candidate};
 use super::place_rows;
@@ -19,12 +21,16 @@ use crate::jobs::pages::PageWork;
 use crate::jobs::pass::Part;
 use crate::jobs::step::Descriptors;
 use crate::jobs::worker::Worker;
-use crate::jobs::{failure, pass};
+use crate::jobs::{errand, failure, pass, record};
 use crate::rows;
 use crate::rows::locks::{Fact, Lock};
-use catalog::job::ReplaceModule;
+use catalog::job::{JobDetails, ReplaceModule};
+use catalog::reshard::{Goal, ModuleChange, ReshardTables};
 use catalog::row::IndexCodec;
-use catalog::{Descriptor, DescriptorKind, PolicyKind, PolicyModuleDescriptor, ResidencyStage, reserved};
+use catalog::{
+    Descriptor, DescriptorKind, Feature, PolicyKind, PolicyModuleDescriptor, PolicyVersion, ResidencyStage,
+    reserved,
+};
 use datum::{Datum, EvalContext};
 use futures::future::BoxFuture;
 use kv::reply::Row;
@@ -61,7 +67,7 @@ impl JobKind for ReplaceModule {
     }
 
     /// # Errors
-    /// 55000: rows would get other keys, or another job has changed the module; 23514: the new version refuses rows; 38000: it has no
+    /// 55000: rows would get other keys during an upgrade, or another job has changed the module; 23514: the new version refuses rows; 38000: it has no
     /// answer for one.
     fn prepare<'a>(&'a self, worker: &'a Worker) -> BoxFuture<'a, SqlResult<()>> {
         Box::pin(async move {
@@ -193,10 +199,14 @@ fn forget_other(all: &mut Descriptors, replace: &ReplaceModule, job_id: u64, pla
 async fn forget_code(cx: &Context, replace: &ReplaceModule) -> SqlResult<()> {
     for version in [&replace.old, &replace.new] {
         let Some(version) = version else { continue };
-        let delete = |txn| async move { came_of(delete_unused(cx, &txn, &version.sha256).await) };
-        cx.db.run(Default::default(), delete).await??;
+        forget_unused_code(cx, version).await?;
     }
     Ok(())
+}
+
+pub(super) async fn forget_unused_code(cx: &Context, version: &PolicyVersion) -> SqlResult<()> {
+    let delete = |txn| async move { came_of(delete_unused(cx, &txn, &version.sha256).await) };
+    cx.db.run(Default::default(), delete).await?
 }
 
 async fn delete_unused(cx: &Context, txn: &Transaction, sha256: &[u8]) -> SqlResult<()> {
@@ -233,12 +243,33 @@ fn homes(snapshot: &CatalogSnapshot, module: u32) -> Vec<DomicileId> {
 
 async fn look(worker: &Worker, replace: &ReplaceModule, module: &PolicyModuleDescriptor) -> SqlResult<()> {
     let catalog = worker.cx.cache.with_database(module.database_id).await?;
-    place_rows::ask_everywhere(worker, replace, homes(&catalog, replace.module_id)).await.map_err(|error| {
-        match error.code() {
-            SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE => error.with_hint(policy::OTHER_KEYS_HINT),
-            _ => error,
-        }
-    })
+    let error = match place_rows::ask_everywhere(worker, replace, homes(&catalog, replace.module_id)).await {
+        Err(error) if error.code() == SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE => error,
+        asked => return asked,
+    };
+    if module.policy_kind() != Some(PolicyKind::ShardKey) {
+        return Err(error);
+    }
+    if !catalog.cluster_version.allows(Feature::RESHARDING) {
+        return Err(error.with_hint(policy::OTHER_KEYS_HINT));
+    }
+
+    become_reshard(worker, replace, module.database_id).await?;
+    Err(failure::try_again("the new version of the module makes other shard keys"))
+}
+
+/// The next attempt of the worker is of the new kind. It finds the module with both versions, as a statement would leave it.
+async fn become_reshard(worker: &Worker, replace: &ReplaceModule, database_id: u32) -> SqlResult<()> {
+    let (old, new) = (replace.old.clone().unwrap_or_default(), replace.new.clone().unwrap_or_default());
+    let module = Some(ModuleChange { id: replace.module_id, old, new });
+    let details = ReshardTables { database_id, goal: Goal::Complete as i32, module, ..Default::default() };
+
+    errand::recall(&worker.cx, worker.job.id).await?;
+    let changed = worker.update(|job| {
+        record::end_pass(job, job.read_at);
+        job.details = Some(JobDetails::ReshardTables(details.clone()));
+    });
+    changed.await.map(drop)
 }
 
 struct Compare {

@@ -1,0 +1,191 @@
+//! Whether the cells can take a second copy of some rows: their disks have room, and their replicas keep up.
+//!
+//! It goes by addressing rows and by surveys, which name no key, so it works from any region. A cell that does not answer has no say.
+
+use futures::future::join_all;
+use kv::report::CellReport;
+use kv::{CellDescriptor, DomicileId, RangeDescriptor, Span, key};
+use kv_client::time::{Wanted, survey};
+use prost::Message;
+use std::collections::{BTreeMap, BTreeSet};
+use std::convert::Infallible;
+use std::fmt;
+use std::time::Duration;
+use tables::error::{SqlError, SqlResult, SqlState};
+use tokio::time::{sleep, timeout};
+use txn::{Db, ScanOptions};
+
+/// What a copy leaves of a disk, besides the cell's reserve. It is room for the blocks that are under way.
+const ROOM_BYTES_MIN: u64 = 32 << 20;
+/// A replica lags if it lacks what another had applied so long ago.
+const LAG_MAX: Duration = Duration::from_secs(1);
+/// How often the cells are asked while there is an obstacle.
+const LOOK_AGAIN: Duration = Duration::from_millis(250);
+const READ_WAIT: Duration = Duration::from_secs(2);
+
+/// Why a copy should not go on now.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Obstacle {
+    Lag { store_id: u64 },
+    Room { store_id: u64 },
+}
+
+/// Completes "waits for".
+impl fmt::Display for Obstacle {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Obstacle::Lag { store_id } => write!(f, "replicas on cell {store_id}, which lag"),
+            Obstacle::Room { store_id } => write!(f, "room on the disk of cell {store_id}"),
+        }
+    }
+}
+
+/// The highest applied index of each range, by its id.
+type Marks = BTreeMap<u64, u64>;
+
+/// The reports of the cells that keep rows of some ranges, cut down to those ranges.
+struct Holders(Vec<(u64, CellReport)>);
+
+impl Holders {
+    async fn of(db: &Db, spans: &[Span]) -> Holders {
+        let domiciles: BTreeSet<DomicileId> =
+            spans.iter().filter_map(|span| key::domicile_of(&span.start).ok()).collect();
+        let reads: Vec<_> = domiciles.into_iter().map(|domicile| ranges_of(db, domicile)).collect();
+        let (ranges, cells) =
+            tokio::join!(join_all(reads), survey(&**db.sender(), Wanted::ClockAndPositions));
+
+        let mut ranges: Vec<RangeDescriptor> = ranges.into_iter().flatten().collect();
+        ranges.retain(|range| {
+            let own = range.known_span();
+            spans.iter().any(|span| span.overlaps(&own))
+        });
+        Holders::among(&ranges, cells)
+    }
+
+    fn among(ranges: &[RangeDescriptor], cells: Vec<(CellDescriptor, Option<CellReport>)>) -> Holders {
+        // A cell may still have a replica that its range has given up.
+        let members: BTreeSet<(u64, u64)> = ranges
+            .iter()
+            .flat_map(|range| range.replicas.iter().map(|replica| (replica.store_id, range.range_id)))
+            .collect();
+
+        let holder = |(cell, report): (CellDescriptor, Option<CellReport>)| {
+            let mut report = report.filter(|_| !cell.is_witness)?;
+            report.positions.retain(|own| members.contains(&(cell.store_id, own.range_id)));
+            (!report.positions.is_empty()).then_some((cell.store_id, report))
+        };
+        Holders(cells.into_iter().filter_map(holder).collect())
+    }
+
+    fn marks(&self) -> Marks {
+        let mut marks = Marks::new();
+        for own in self.0.iter().flat_map(|(_, report)| &report.positions) {
+            let mark = marks.entry(own.range_id).or_default();
+            *mark = own.applied_index.max(*mark);
+        }
+        marks
+    }
+
+    /// `marks` are those of an earlier survey.
+    fn obstacle(&self, marks: &Marks) -> Option<Obstacle> {
+        let is_full = |report: &CellReport| report.room_bytes.is_some_and(|room| room < ROOM_BYTES_MIN);
+        let lags = |report: &CellReport| {
+            let mut positions = report.positions.iter();
+            positions.any(|own| marks.get(&own.range_id).is_some_and(|mark| own.applied_index < *mark))
+        };
+
+        let full = self.0.iter().find(|(_, report)| is_full(report));
+        let lagging = self.0.iter().find(|(_, report)| lags(report));
+        full.map(|(store_id, _)| Obstacle::Room { store_id: *store_id })
+            .or(lagging.map(|(store_id, _)| Obstacle::Lag { store_id: *store_id }))
+    }
+
+    /// A copy begins beside the original, so each cell needs as much again as it holds. A range that also has other rows counts whole.
+    fn check_room(&self) -> SqlResult<()> {
+        for (store_id, report) in &self.0 {
+            let needed = ROOM_BYTES_MIN + report.positions.iter().map(|own| own.bytes).sum::<u64>();
+            let Some(room) = report.room_bytes.filter(|room| *room < needed) else { continue };
+
+            let (needed, room) = (needed.div_ceil(1 << 20), room >> 20);
+            let text = format!(
+                "resharding needs up to {needed} MiB on cell {store_id}, whose disk has {room} MiB above its reserve"
+            );
+            return Err(SqlError::new(SqlState::DISK_FULL, text)
+                .with_hint("Both shapes are stored until it is complete. Enlarge the disks, or add cells."));
+        }
+        Ok(())
+    }
+}
+
+/// Empty if the domicile does not answer. In another region's restricted domicile they are outlines.
+async fn ranges_of(db: &Db, domicile: DomicileId) -> Vec<RangeDescriptor> {
+    let rows = key::index_span(domicile, key::TABLE_META, 1);
+    let Ok(Ok(page)) = timeout(READ_WAIT, db.scan(rows, ScanOptions::default())).await else {
+        return Vec::new();
+    };
+    page.rows.into_iter().filter_map(|row| RangeDescriptor::decode(row.value).ok()).collect()
+}
+
+/// # Errors
+/// 53100: a disk has no room for a second copy of these keys.
+pub async fn check_room(db: &Db, spans: &[Span]) -> SqlResult<()> {
+    Box::pin(Holders::of(db, spans)).await.check_room()
+}
+
+/// Keeps telling what stands in the way of writing to these keys. The first answer comes after two surveys.
+pub async fn watch(db: &Db, spans: &[Span], tell: impl Fn(Option<Obstacle>)) -> Infallible {
+    let mut marks = Box::pin(Holders::of(db, spans)).await.marks();
+    loop {
+        let holders = Box::pin(Holders::of(db, spans)).await;
+        let obstacle = holders.obstacle(&marks);
+        tell(obstacle);
+
+        if obstacle.is_none() {
+            marks = holders.marks();
+        }
+        sleep(if obstacle.is_none() { LAG_MAX } else { LOOK_AGAIN }).await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use kv::ReplicaDescriptor;
+    use kv::report::ReplicaPosition;
+
+    const MIB: u64 = 1 << 20;
+
+    /// Range 7 has 100 MiB on cells 1 and 2. Each cell is given by its applied index and its room, and also holds range 8.
+    fn holders(cells: &[(u64, u64)]) -> Holders {
+        let replicas = [1, 2].map(|store_id| ReplicaDescriptor { store_id, ..Default::default() }).into();
+        let cell = |(store_id, &(applied_index, room)): (u64, &(u64, u64))| {
+            let at = |range_id| ReplicaPosition {
+                range_id,
+                applied_index,
+                bytes: 100 * MIB,
+                ..Default::default()
+            };
+            let report =
+                CellReport { positions: vec![at(7), at(8)], room_bytes: Some(room), ..Default::default() };
+            (CellDescriptor { store_id, ..Default::default() }, Some(report))
+        };
+        let range = RangeDescriptor { range_id: 7, replicas, ..Default::default() };
+        Holders::among(&[range], (1..).zip(cells).map(cell).collect())
+    }
+
+    #[test]
+    fn a_replica_lags_until_it_has_what_the_foremost_had_before() {
+        let marks = holders(&[(20, u64::MAX), (10, u64::MAX)]).marks();
+        let obstacle = |second| holders(&[(30, u64::MAX), second, (0, 0)]).obstacle(&marks);
+        assert_eq!(obstacle((19, u64::MAX)), Some(Obstacle::Lag { store_id: 2 }));
+        assert_eq!(obstacle((20, u64::MAX)), None, "cell 3 is no member");
+        assert_eq!(obstacle((19, MIB)), Some(Obstacle::Room { store_id: 2 }));
+    }
+
+    #[test]
+    fn each_cell_needs_room_for_its_own_replicas() {
+        assert!(holders(&[(1, 132 * MIB), (1, 132 * MIB), (1, 0)]).check_room().is_ok());
+        let error = holders(&[(1, 132 * MIB), (1, 131 * MIB)]).check_room().unwrap_err();
+        assert!(error.0.message.contains("132 MiB on cell 2, whose disk has 131 MiB"), "{error}");
+    }
+}
