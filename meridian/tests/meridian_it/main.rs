@@ -60,6 +60,7 @@ mod regions;
 mod releases;
 mod reports;
 mod requests;
+mod reshards;
 mod residency;
 mod routine_definitions;
 mod row_locks;

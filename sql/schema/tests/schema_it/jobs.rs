@@ -15,7 +15,7 @@ const BUILD: &str = "CREATE INDEX CONCURRENTLY by_v ON t (v)";
 const DEAD_ROUTER: u64 = 99;
 
 /// The simulation bounds the wait.
-async fn until(holds: impl AsyncFn() -> bool) {
+pub async fn until(holds: impl AsyncFn() -> bool) {
     while !holds().await {
         tokio::time::sleep(Duration::from_millis(200)).await;
     }
@@ -43,7 +43,7 @@ pub async fn tell(client: &Client, wish: &str) {
     client.lines(&format!("{wish} JOB {}", newest(client, "job_id").await)).await;
 }
 
-async fn table(world: &World, name: &str) -> (u32, TableDescriptor) {
+pub async fn table(world: &World, name: &str) -> (u32, TableDescriptor) {
     world.tables().await.into_iter().find(|(_, table)| table.name == name).unwrap()
 }
 

@@ -37,5 +37,7 @@ mod exported;
 mod listening;
 mod listening_faults;
 mod round_trips;
+mod reshards;
+mod reshard_faults;
 mod merges;
 mod merges_read;

@@ -155,7 +155,7 @@ impl Plot {
 }
 
 /// Makes a few dozen rows a big table, except at one router.
-fn scale_down(router: u64, options: &mut schema::CatalogOptions) {
+pub fn scale_down(router: u64, options: &mut schema::CatalogOptions) {
     (options.page_rows, options.cell_page_rows, options.erase_after) = (4, 4, Duration::from_secs(5));
     if router > 0 {
         options.small_table_rows_max = 0;
@@ -212,7 +212,7 @@ impl Role<'_> {
 }
 
 /// Resumes the paused jobs. Until the healing it also pauses and cancels some.
-async fn steer_jobs(world: &World, client: &Client, rng: &mut StdRng) {
+pub async fn steer_jobs(world: &World, client: &Client, rng: &mut StdRng) {
     for job in client.run("SHOW JOBS").await.unwrap_or_default() {
         let verb = match (job.get("status"), rng.random_range(0..6)) {
             (Some("running" | "paused"), 0) if world.act.phase() != Phase::Peace => "CANCEL",

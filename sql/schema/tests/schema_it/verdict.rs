@@ -19,6 +19,8 @@ macro_rules! job_kinds {
                 $(JobDetails::$kind(_) => stringify!($kind),)*
                 // No schema change: `service_jobs` has seeds of its own.
                 JobDetails::Service(_) => "Service",
+                // `reshard_faults` has seeds of its own.
+                JobDetails::ReshardTables(_) => "ReshardTables",
                 // It changes no descriptor and no row, and only watches the cells.
                 JobDetails::BuildCopies(_) => "BuildCopies",
             }

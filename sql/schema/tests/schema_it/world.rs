@@ -213,6 +213,14 @@ impl World {
         self.network.set_ocean(round_trip / 2, nodes.collect());
     }
 
+    /// Cuts a cell off from the other cells, for good. Routers still reach it.
+    pub fn isolate_cell(&self, host: sim::wires::Host) {
+        for other in self.cluster.hosts().into_iter().filter(|other| *other != host) {
+            self.network.part(host.0, other.0);
+            self.network.part(other.0, host.0);
+        }
+    }
+
     pub fn router(&self, number: u64) -> (Router, Life) {
         self.routers.lock()[&number].clone()
     }
