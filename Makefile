@@ -10,7 +10,7 @@ TARGET_DIR := $(or $(CARGO_TARGET_DIR),target)
 CARGO := scripts/cargo.sh
 
 .PHONY: help demo bin/meridian check test test-sql test-all sim sim-schema test-release test-dist test-root test-starvation test-queries \
-	test-copies test-cuts bench-copies test-mix test-backup test-work test-upgrade test-apps test-drivers test-regress accept e2e generate release dist bench bench-queries bench-schema bench-policies \
+	test-copies test-cuts bench-copies test-mix test-backup test-reshard test-work test-upgrade test-apps test-drivers test-regress accept e2e generate release dist bench bench-queries bench-schema bench-policies \
 	bench-foreign-keys bench-code bench-backup bench-commit-wait bench-scale bench-overload bench-placement test-chrony fmt lint clean
 
 help: ## lists the targets
@@ -71,6 +71,9 @@ test-mix: $(if $(MERIDIAN),,bin/meridian) ## random schemas and writes of all fe
 
 test-backup: $(if $(MERIDIAN),,bin/meridian) ## backs up and restores a bank under kills, into an S3 server that fails; needs micromamba; ARGS=--help
 	@scripts/test-backup.sh $(ARGS)
+
+test-reshard: $(if $(MERIDIAN),,bin/meridian) ## reshards a bank under load and under kills, and takes it back; ARGS=--help
+	@scripts/test-reshard.sh $(ARGS)
 
 test-work: $(if $(MERIDIAN),,bin/meridian) ## selective statements must read about as many rows as in PostgreSQL 15; ARGS=--help
 	@scripts/test-work.sh $(ARGS)

@@ -102,6 +102,8 @@ class Run:
                     generator.fault()
                 if step == steps // 3:
                     generator.back_up()
+                if step == steps * 2 // 3 and generator.draw.rows_max <= MANY_ROWS:
+                    generator.reshard()
                 generator.step()
             generator.audit()
         except Failure as failure:

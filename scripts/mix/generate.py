@@ -2,6 +2,7 @@
 
 from collections import Counter
 from collections.abc import Callable
+from contextlib import suppress
 from copy import deepcopy
 from itertools import cycle, islice
 from random import Random
@@ -9,9 +10,10 @@ from random import Random
 from . import routines  # noqa: F401 (it adds its features)
 from .changes import change, columnar_copy
 from .datatypes import DEFINITIONS
-from .draw import Draw, Features, need
+from .draw import Draw, Features, Inapplicable, need
 from .model import REGION_TYPE, Table
 from .queries import query, search, searchable
+from .reshards import beginning, move
 from .script import HOMES, ROLE, SEVERAL_ROWS, THIRD_REGION, Unit, listed, ours, theirs
 from .tables import create_table, database, if_placement_allows
 from .views import view_kind
@@ -68,7 +70,19 @@ def single_query(draw: Draw, table: Table) -> list[str]:
 
 @transaction(3)
 def single_change(draw: Draw, table: Table) -> list[str]:
+    need(not draw.schema.reshard)
     return atomic(change.draw(draw, table))
+
+
+@transaction(1.5)
+def begin_reshard(draw: Draw, table: Table) -> list[str]:
+    need(not draw.schema.reshard)
+    return beginning.draw(draw, table)
+
+
+@transaction(8)
+def move_reshard_on(draw: Draw, table: Table) -> list[str]:
+    return move.draw(draw, draw.one(filter(None, [draw.schema.reshard])))
 
 
 @transaction(0.5)
@@ -95,6 +109,8 @@ def savepoints(draw: Draw, table: Table) -> list[str]:
 def change_among_writes(draw: Draw, table: Table) -> list[str]:
     def changed(table: Table) -> list[str]:
         return change.draw(draw, table) + statements(draw, table, 1)
+
+    need(not draw.schema.reshard)
 
     # A table with deferred checks cannot be altered, and the servers do not defer the same ones.
     before = ["begin", "set constraints all immediate", *statements(draw, table, 1)]
@@ -211,6 +227,18 @@ class Generator:
     def back_up(self) -> None:
         self.run(["\\backup"])
 
+    def reshard(self) -> None:
+        """Of the first table that allows it. Few seeds would draw one by themselves."""
+
+        def lines() -> Unit:
+            for table in self.draw.schema.tables:
+                with suppress(Inapplicable):
+                    return [*self.session(), *begin_reshard(self.draw, table)]
+            return self.session()
+
+        if begin_reshard.__name__ not in self.draw.without:
+            self.unit(lines)
+
     def step(self) -> None:
         self.unit(lambda: [*self.session(), *transaction.draw(self.draw, self.any_table())])
 
@@ -222,6 +250,8 @@ class Generator:
     def audit(self) -> None:
         """All rows, by the table and by each index; then Meridian's own check, columnar and restored copies, and the markers."""
         draw = self.draw
+        if reshard := draw.schema.reshard:
+            self.run([ours(f"alter table {reshard.table} reshard verify")])
         for table in draw.schema.tables:
             self.run([listed(table.shown, table.name)])
             halves = [

@@ -154,6 +154,8 @@ class Table:
     is_distributed: bool = False
     # It is so by one of Citus's functions, which can be undone.
     is_of_citus: bool = False
+    # The module of its own SHARD BY, which is asked about `id`.
+    shard_module: str = ""
     # Another table is interleaved in it.
     has_children: bool = False
     # It is interleaved with a foreign key.
@@ -201,6 +203,16 @@ class View:
     has_unique_index: bool = False
 
 
+@dataclass(frozen=True)
+class Reshard:
+    table: str
+    # The table's `shard_module` afterwards.
+    module: str
+    # The statements that complete it and that cancel it. The second may be empty.
+    forward: str
+    back: str
+
+
 @dataclass
 class Schema:
     # Empty in a database without regions.
@@ -211,6 +223,9 @@ class Schema:
     views: list[View] = field(default_factory=list)
     # Tables that only triggers write. Each has the columns `op` and `id`.
     logs: list[str] = field(default_factory=list)
+    # The one that is open.
+    reshard: Reshard | None = None
+    last_shard_count: int = 2
 
     def table(self, name: str) -> Table:
         return next(table for table in self.tables if table.name == name)

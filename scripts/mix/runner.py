@@ -55,7 +55,8 @@ DEFINITIONS = [
     "select viewname, definition from pg_views where schemaname = 'public'",
     f"select conname, pg_get_constraintdef(k.oid) from pg_constraint k join pg_class c on c.oid = conrelid {IN_PUBLIC}",
     f"select relname, relacl from pg_class {IN_PUBLIC}",
-    "select table_name, locality, residency from meridian_catalog.tables where database = current_database() and schema_name = 'public'",
+    """select table_name, locality, residency, shard_by, buckets from meridian_catalog.tables
+    where database = current_database() and schema_name = 'public' """,
 ]
 
 

@@ -23,6 +23,7 @@ MODULES = {
     "by_tenant": "'tenant'",
     "by_land": f"'by-country' with ('{HOMES[0]}' = 'DE FR', otherwise = '{HOMES[1]}')",
 }
+SHARD_MODULES = ["by_hash", "by_bucket", "by_tenant"]
 
 
 @dataclass
@@ -281,7 +282,8 @@ def hashed_key(draw: Draw, definition: Definition) -> None:
 def shard_by(draw: Draw, definition: Definition) -> None:
     need(not definition.table.partitions)
     set_key(definition, draw.one([["id"], ["tenant", "id"]]))
-    definition.clauses.append(ours(f"shard by {draw.one(['by_hash', 'by_bucket', 'by_tenant'])}(id)"))
+    definition.table.shard_module = draw.one(SHARD_MODULES)
+    definition.clauses.append(ours(f"shard by {definition.table.shard_module}(id)"))
     definition.table.is_distributed = True
 
 

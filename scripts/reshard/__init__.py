@@ -1,0 +1,1 @@
+"""The acceptance test of resharding; scripts/test-reshard.sh runs it."""
