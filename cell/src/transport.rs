@@ -211,6 +211,9 @@ impl PeerTransport for LocalPeers {
         let crosses = link.crosses();
         if crosses {
             link.note_request(class, &request.clone().into_message());
+            if let Some(border) = link.border().filter(|_| class.is_replicated_data()) {
+                border.note_replication(request.range_id.0, request.payload.len());
+            }
         } else {
             link.note_local_call(class);
         }
@@ -253,6 +256,7 @@ impl kv_client::CellTransport for LocalPeers {
         let handle = move |batch| runtime::driven(cell.kv.handle(batch));
         let answer = if link.crosses() {
             link.note_request(class, &batch);
+            let noted = link.border().map(|border| border.note_batch(&batch));
             let lost = |e| Err(kv_error(e));
             let answer = call(&link, store, move || Box::pin(handle(batch)), lost).await;
             match &answer {
@@ -261,6 +265,9 @@ impl kv_client::CellTransport for LocalPeers {
                     let reply = ErrorReply { error: Some(e.clone()), now: ClockTimestamp::default() };
                     link.note_answer(class, &reply);
                 }
+            }
+            if let (Some(noted), Ok(reply)) = (noted, &answer) {
+                noted.note_reply(reply);
             }
             answer
         } else {

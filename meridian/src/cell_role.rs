@@ -4,6 +4,7 @@ use crate::clients::ClientOptions;
 use crate::clock::ClockOptions;
 use crate::domiciles::CatalogDomiciles;
 use crate::health::{self, Readiness};
+use crate::load_history::{self, OwnLinks};
 use crate::own_relay::OwnRelay;
 use crate::residency::{DiskAttester, Reporter};
 use crate::traffic::{Counted, Meter};
@@ -390,6 +391,12 @@ async fn live(
     let (member, own) = (node.clone(), cell.clone());
     tasks.spawn(runtime::watch::watched("idle ranges", async move {
         member.tend_idle_ranges(&own, control::removal::GRACE).await;
+        Ok(())
+    }));
+    let links = OwnLinks { traffic: node.peers.dialer().traffic().clone(), region: options.region.clone() };
+    let load = load_history::record_cell(cell.clone(), Some(links));
+    tasks.spawn(runtime::watch::watched("load history", async move {
+        load.await;
         Ok(())
     }));
     let (db, own, lost_after) = (node.db.clone(), cell.clone(), Duration::from_secs(options.lost_after));

@@ -1,5 +1,6 @@
 //! What `meridian_catalog` shows of the cluster: cells, ranges and jobs, read when somebody asks.
 
+use crate::range_holders::{RangeHolders, Told};
 use crate::traffic::Counted;
 use async_trait::async_trait;
 use backup::records;
@@ -45,7 +46,20 @@ impl ClusterTables {
     }
 
     /// Leaseholder and bytes of a range, which only it knows. An idle range shows its last leaseholder while that cell is up.
-    async fn ask(&self, view: &View, range: &RangeDescriptor) -> (Option<StoreId>, u64) {
+    async fn ask(
+        &self,
+        view: &View,
+        holders: &RangeHolders,
+        range: &RangeDescriptor,
+    ) -> (Option<StoreId>, u64) {
+        match holders.of(range) {
+            Told::Lease { holder, is_in_use, bytes } => {
+                return ((is_in_use || view.is_up(holder)).then_some(holder), bytes);
+            }
+            Told::Unreachable => return (None, 0),
+            Told::Nothing => {}
+        }
+
         let info = match registry::peek_at_range(&self.db, range.span.start.clone()).await {
             Ok(info) if info.lease.is_none() || info.range.generation < range.generation => {
                 registry::range_info(&self.db, range.span.start.clone(), RANGE_ANSWER_MS).await
@@ -81,9 +95,12 @@ impl ClusterInfo for ClusterTables {
         Ok(view.descriptors.iter().filter(|c| c.store_id != 0).map(row).collect())
     }
     async fn ranges(&self) -> Result<Vec<RangeRow>, QueryError> {
-        let mut view = self.view().await?;
+        // At once, because both may have to wait for the same silent cells.
+        let positions = time::survey_living(&**self.db.sender(), Wanted::ClockAndPositions);
+        let (view, positions) = tokio::join!(self.view(), positions);
+        let (mut view, holders) = (view?, RangeHolders::new(positions));
         self.groups.lock().await.match_ranges(&self.db, &mut view).await;
-        let asked: Vec<_> = view.ranges.iter().map(|range| self.ask(&view, range)).collect();
+        let asked: Vec<_> = view.ranges.iter().map(|range| self.ask(&view, &holders, range)).collect();
         let answers: Vec<_> = futures::stream::iter(asked).buffered(ASKED_AT_ONCE).collect().await;
 
         let region = |store: u64| {
@@ -188,6 +205,12 @@ impl ClusterInfo for ClusterTables {
     async fn copies(&self) -> Result<CopySurvey, QueryError> {
         let ranges = self.view().await?.ranges;
         Ok(CopySurvey::new(ranges, self.positions().await))
+    }
+    async fn figures(&self, topics: kv::figures::Topics) -> Vec<CellAnswer> {
+        time::survey_living(&**self.db.sender(), Wanted::Figures(topics)).await
+    }
+    async fn domiciles(&self) -> Result<Vec<kv::DomicileDescriptor>, QueryError> {
+        registry::domiciles(&self.db).await.map_err(query_error)
     }
     async fn clocks(&self) -> Vec<CellAnswer> {
         time::survey(&**self.db.sender(), Wanted::Clock).await

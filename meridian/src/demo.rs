@@ -8,7 +8,7 @@ use crate::local::{LocalCluster, Place};
 use crate::local_relays::LocalRelays;
 use crate::residency::DemoReports;
 use crate::traffic::Counted;
-use crate::{sample, sql, wan};
+use crate::{load_history, sample, sql, wan};
 use anstream::println;
 use anyhow::Context;
 use clap::Args;
@@ -229,6 +229,9 @@ async fn start(
         driver::run_here(cells, cluster.home(), cluster.local_cells()),
     ));
     background.push(runtime::watch::spawn("idle ranges", cluster.tend_idle_ranges()));
+    for cell in cluster.cells.values() {
+        background.push(runtime::watch::spawn("load history", load_history::record_cell(cell.clone(), None)));
+    }
     let registries =
         crate::metrics::of_demo(&cluster, routers.iter().map(|(name, router, _)| (*name, router)))?;
     let readiness = Readiness::new("starting", stop.clone());

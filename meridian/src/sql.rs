@@ -4,6 +4,7 @@ use crate::backup_metrics;
 use crate::cluster_info::ClusterTables;
 use crate::domiciles::CatalogDomiciles;
 use crate::fragment_reader::FragmentReader;
+use crate::load_history::{self, OwnLinks};
 use crate::queries::Queries;
 use crate::traffic::Counted;
 use control::view::LocalCells;
@@ -59,6 +60,7 @@ pub fn router(parts: Parts, options: RouterOptions) -> (Router, impl Future<Outp
     metrics.further = backup_metrics::gauges();
     let gauges = backup_metrics::follow(parts.db.clone(), metrics.further.clone());
 
+    let links = parts.traffic.of_router().map(|traffic| OwnLinks { traffic, region: options.region.clone() });
     let queries = Arc::new(Queries::new(parts.spill_directory, parts.query_memory));
     let cluster = ClusterTables {
         db: parts.db.clone(),
@@ -72,10 +74,11 @@ pub fn router(parts: Parts, options: RouterOptions) -> (Router, impl Future<Outp
     let listen = backends::listen(router.services().clone(), parts.relays);
     let statistics = router::statistics::upkeep(router.services().clone());
     let notifications = router::delivery::upkeep(router.services().clone());
+    let load = load_history::record_router(router.services().clone(), links);
     let services = router.services().clone();
     let upkeep = async move {
         let distances = services.distances.keep_measuring(&services.db, &services.options.region);
-        tokio::join!(catalog.run(), sweep, listen, statistics, notifications, gauges, distances);
+        tokio::join!(catalog.run(), sweep, listen, statistics, notifications, gauges, distances, load);
     };
     (router, runtime::watch::watched("router upkeep", upkeep))
 }

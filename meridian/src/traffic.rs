@@ -26,6 +26,14 @@ pub enum Counted {
 }
 
 impl Counted {
+    /// The links that a router reports. `None`: the cell in its process does that.
+    pub fn of_router(&self) -> Option<Traffic> {
+        match self {
+            Counted::Here(traffic) => Some(traffic.clone()),
+            Counted::Everywhere(peers) => (peers.store().0 == 0).then(|| peers.dialer().traffic().clone()),
+        }
+    }
+
     /// Each pair of regions and class once.
     pub async fn sum(&self) -> Vec<TrafficRow> {
         let mut counted = match self {

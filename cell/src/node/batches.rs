@@ -6,6 +6,7 @@ use futures::future::BoxFuture;
 use kv::{
     BatchReply, BatchRequest, KvError, RangeId, Reply, Request, StoreId, Timestamp,
     error::{Message, RangeNotFound},
+    figures::FigureSource,
     report::ReplicaPosition,
     request::{Header, Increment},
 };
@@ -20,6 +21,13 @@ impl KvHandler for Cell {
     fn handle(&self, batch: BatchRequest) -> BoxFuture<'static, Result<BatchReply, KvError>> {
         let span = runtime::trace::serve(self.inner.config.store_id, &batch);
         Box::pin(span.run(self.inner.clone().handle(batch)))
+    }
+}
+
+impl Cell {
+    /// Says where the figures come from that surveys ask for. Only the first call counts.
+    pub fn report_figures_from(&self, source: FigureSource) {
+        self.inner.figures.get_or_init(|| source);
     }
 }
 
@@ -40,7 +48,9 @@ impl Inner {
         if kv_client::time::asks_for_time(&batch) {
             let positions = if batch.header.wants_positions { self.positions() } else { Vec::new() };
             let room_bytes = batch.header.wants_positions.then(|| self.room_bytes());
-            return Ok(self.config.clock.tell_time(positions, room_bytes));
+            let figures =
+                batch.header.wants_figures.zip(self.figures.get()).map(|(topics, source)| source(topics));
+            return Ok(self.config.clock.tell_time(positions, room_bytes, figures));
         }
         self.check_clock(&batch)?;
         if batch.header.range_id == 0 {
@@ -103,6 +113,7 @@ impl Inner {
             closed: range.closed,
             is_leaseholder: range.leaseholder,
             is_asleep: range.asleep,
+            lease_store: if range.lease.sequence > 0 { range.lease.store_id } else { 0 },
             bytes: range.bytes,
             columnar: self.copy_report(&range),
         };

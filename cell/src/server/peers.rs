@@ -30,6 +30,11 @@ impl PeerTransport for StreamPeers {
         }
         let class = if request.kind == kind::SNAPSHOT { Class::Snapshot } else { Class::Raft };
         let traffic = request.traffic;
+        if traffic.is_replicated_data()
+            && let Some(border) = self.peers.border_to(to)
+        {
+            border.note_replication(request.range_id.0, request.payload.len());
+        }
         let message = request.into_message().encode_to_vec();
         let answer = self.peers.call(to, class, traffic, message.into());
         Box::pin(async move {

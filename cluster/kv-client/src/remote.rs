@@ -62,6 +62,7 @@ impl CellTransport for RemoteCells {
         let asks_for_time = crate::time::asks_for_time(&batch);
         let traffic = TrafficClass::of_batch(&batch);
         let is_background = batch.header.is_background;
+        let noted = self.peers.border_to(store).map(|border| border.note_batch(&batch));
 
         let (class, payload) = if is_background && batch.encoded_len() > SHORT_BYTES_MAX {
             background::Class::Awaited.run(move || encoded(&batch)).await
@@ -69,7 +70,7 @@ impl CellTransport for RemoteCells {
             encoded(&batch)
         };
 
-        match self.peers.call(store, class, traffic, payload).await {
+        let answer = match self.peers.call(store, class, traffic, payload).await {
             Ok(Reply::Ok(payload)) if is_background && payload.len() > SHORT_BYTES_MAX => {
                 background::Class::Awaited.run(|| BatchReply::decode(payload)).await.map_err(corrupt)
             }
@@ -96,7 +97,11 @@ impl CellTransport for RemoteCells {
             Err(CallError::Refused(text)) => {
                 Err(KvError::NotServing(Text { text: format!("store {store}: {text}") }))
             }
+        };
+        if let (Some(noted), Ok(reply)) = (noted, &answer) {
+            noted.note_reply(reply);
         }
+        answer
     }
     fn cells(&self) -> Vec<CellDescriptor> {
         self.peers.cells()

@@ -5,8 +5,8 @@
 use crate::{CellTransport, Sender};
 use futures::future::{BoxFuture, join_all};
 use kv::{
-    BatchReply, BatchRequest, CellDescriptor, DomicileId, Header, Reply, Request, StoreId, WIRE_VERSION, key,
-    report::CellReport, request::RangeInfo,
+    BatchReply, BatchRequest, CellDescriptor, DomicileId, Header, Reply, Request, StoreId, Timestamp,
+    WIRE_VERSION, figures::Topics, key, report::CellReport, request::RangeInfo,
 };
 use runtime::{
     Clock,
@@ -17,6 +17,8 @@ use tokio::time::{Duration, Instant, timeout};
 
 /// How long a survey or a measurement waits for one cell.
 const ANSWER_WAIT: Duration = Duration::from_secs(2);
+/// A cell whose heartbeat lies this far behind the newest one is taken for dead.
+const DEAD_AFTER_NS: u64 = 30_000_000_000;
 /// Cells of a region whose answers are timed, and how often each is asked. The first answer may have waited for a connection.
 const TIMED_CELLS: usize = 3;
 const TIMED_TRIPS: usize = 3;
@@ -67,14 +69,37 @@ fn report_in(mut reply: BatchReply) -> Option<CellReport> {
 pub enum Wanted {
     Clock,
     ClockAndPositions,
+    Figures(Topics),
 }
 
 /// All known cells with their reports. `None`: the cell did not answer, or is of a release before 0.9.
 pub async fn survey(sender: &dyn Sender, wanted: Wanted) -> Vec<(CellDescriptor, Option<CellReport>)> {
+    survey_since(sender, wanted, Timestamp::ZERO).await
+}
+
+/// As `survey`, but it does not wait for cells that have been silent for long. These have no report.
+pub async fn survey_living(sender: &dyn Sender, wanted: Wanted) -> Vec<(CellDescriptor, Option<CellReport>)> {
+    let cells = sender.transport().map(|transport| transport.cells()).unwrap_or_default();
+    let newest = cells.iter().map(|cell| cell.heartbeat).max().unwrap_or_default();
+    survey_since(sender, wanted, newest.saturating_sub_ns(DEAD_AFTER_NS)).await
+}
+
+async fn survey_since(
+    sender: &dyn Sender,
+    wanted: Wanted,
+    heard_since: Timestamp,
+) -> Vec<(CellDescriptor, Option<CellReport>)> {
     let Some(transport) = sender.transport() else { return Vec::new() };
     let ask = |cell: CellDescriptor| async move {
+        if !cell.heartbeat.is_zero() && cell.heartbeat < heard_since {
+            return (cell, None);
+        }
+
         let mut batch = time_request();
         batch.header.wants_positions = wanted == Wanted::ClockAndPositions;
+        if let Wanted::Figures(topics) = wanted {
+            batch.header.wants_figures = Some(topics);
+        }
         let answer = timeout(ANSWER_WAIT, transport.send(StoreId(cell.store_id), batch)).await;
         (cell, answer.ok().and_then(Result::ok).and_then(report_in))
     };

@@ -20,6 +20,7 @@ pub mod lease;
 pub mod mvcc;
 pub mod outline;
 pub mod draw;
+pub mod figures;
 pub mod report;
 pub mod reply;
 pub mod program;

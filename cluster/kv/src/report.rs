@@ -1,6 +1,7 @@
 //! What a process tells of its clock, and a cell of how far its replicas have come. It names no key, so it may cross any border.
 
 use crate::Timestamp;
+use crate::figures::Figures;
 
 /// A cell's answer to the batch that asks for its time. Cells before 0.9 send only the time.
 #[derive(Clone, PartialEq, Eq, Hash, prost::Message)]
@@ -13,6 +14,9 @@ pub struct CellReport {
     /// What its disk takes before it refuses writes. It comes with the positions.
     #[prost(uint64, optional, tag = "560")]
     pub room_bytes: Option<u64>,
+    /// Absent unless `Header::wants_figures` asks for them.
+    #[prost(message, optional, boxed, tag = "600")]
+    pub figures: Option<Box<Figures>>,
 }
 
 /// One reading of a process's wall clock, with its error.
@@ -48,6 +52,9 @@ pub struct ReplicaPosition {
     pub is_leaseholder: bool,
     #[prost(bool, tag = "5")]
     pub is_asleep: bool,
+    /// Of the last lease that it knows, which may have ended; 0: there was none.
+    #[prost(uint64, tag = "600")]
+    pub lease_store: u64,
     #[prost(uint64, tag = "601")]
     pub bytes: u64,
     /// Absent unless its cell is to keep a columnar copy of the range.

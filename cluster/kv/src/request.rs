@@ -131,6 +131,9 @@ pub struct Header {
     /// A batch that asks for a cell's time also asks how far its replicas have come. Cells before 0.9 skip it.
     #[prost(bool, tag = "700")]
     pub wants_positions: bool,
+    /// Such a batch also asks for these figures of the cell. Cells before 0.9 skip it.
+    #[prost(message, optional, tag = "600")]
+    pub wants_figures: Option<crate::figures::Topics>,
     /// Not 0: the sender cannot reach this store. A replica that hears it as its leader passes the batch on, and names it in the reply's
     /// `lease`. Cells before 0.9 answer as ever.
     #[prost(uint64, tag = "720")]

@@ -76,6 +76,10 @@ impl Dialer {
     pub fn link(&self, address: &str) -> Arc<Link> {
         self.traffic.link(&self.region, self.places.read().get(address).map_or("", String::as_str))
     }
+    /// The border on the way to a region, if there is one.
+    pub fn border_to(&self, region: &str) -> Option<Arc<crate::borders::Border>> {
+        if *self.region == *region { None } else { self.traffic.link(&self.region, region).border() }
+    }
     async fn socket(self, address: String) -> io::Result<Socket> {
         let socket = self.dial.dial(&address).await?;
         match &self.tls {

@@ -9,6 +9,7 @@
 //! frames   what calls travel in: straight on TLS, or in a gRPC stream for older releases
 //! dial     sockets: TCP in the product, simulated in the simulator
 //! traffic  what goes from region to region: counted, delayed, recorded
+//! borders  which tables and ranges those bytes were about
 //! stream   one connection to a peer for a class of traffic: many calls, few writes
 //! peers    the address book, and a connection for each peer and class
 //! admin    clients of the Admin service
@@ -21,6 +22,7 @@ pub mod wire {
     tonic::include_proto!("meridian.cell.v1");
 }
 pub mod admin;
+pub mod borders;
 pub mod certs;
 pub mod dial;
 pub mod frames;

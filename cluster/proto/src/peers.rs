@@ -2,6 +2,7 @@
 
 use crate::{
     admin::{AdminClient, AdminError},
+    borders::Border,
     dial::Dialer,
     stream::{Class, MakeHello, Reply, StreamClient},
     traffic::{CallError, TrafficClass},
@@ -107,6 +108,10 @@ impl Peers {
     }
     pub fn cell(&self, store: StoreId) -> Option<CellDescriptor> {
         self.cells.read().get(&store).cloned()
+    }
+    /// The border on the way to a store, if there is one.
+    pub fn border_to(&self, store: StoreId) -> Option<Arc<Border>> {
+        self.dialer.border_to(&self.cells.read().get(&store)?.region)
     }
     /// Remembers where look-ups start; an older generation is ignored.
     pub fn set_root_range(&self, range: RangeDescriptor) {

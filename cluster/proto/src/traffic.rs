@@ -7,8 +7,9 @@
 //! The caller's process sees to both directions: over all processes each message is counted once, and whoever is asked
 //! need not know from where.
 
+use crate::borders::Border;
 use futures::future::BoxFuture;
-use kv::{BatchRequest, DomicileId, Request, key};
+use kv::{BatchRequest, DomicileId, Request, figures::BorderBytes, key};
 use parking_lot::RwLock;
 use prost::Message;
 use std::{
@@ -77,6 +78,10 @@ impl TrafficClass {
             TrafficClass::Leases => "leases",
             TrafficClass::Registry => "registry",
         }
+    }
+    /// Whether a message of a Raft group carries the data of its range.
+    pub fn is_replicated_data(self) -> bool {
+        matches!(self, TrafficClass::Replication | TrafficClass::Snapshots)
     }
     /// By the first request: a batch is of one kind.
     pub fn of_batch(batch: &BatchRequest) -> TrafficClass {
@@ -159,6 +164,12 @@ impl Traffic {
         let new = || Arc::new(Link::new(from, to, self.settings.clone()));
         links.entry(from.into()).or_default().entry(to.into()).or_insert_with(new).clone()
     }
+    /// What the calls from a region have taken over borders, both ways.
+    pub fn borders_from(&self, region: &str) -> Vec<BorderBytes> {
+        let links = self.links.read();
+        let from_there = links.get(region).into_iter().flat_map(BTreeMap::values);
+        from_there.filter_map(|link| link.border()).flat_map(|border| border.counts()).collect()
+    }
     /// In the order of regions and classes, without those that nothing went by.
     pub fn counts(&self) -> Vec<TrafficCount> {
         let mut sums: BTreeMap<(Arc<str>, Arc<str>, TrafficClass), (u64, u64)> = BTreeMap::new();
@@ -192,6 +203,7 @@ pub struct Link {
     to: Arc<str>,
     requests: [Counter; CLASSES],
     answers: [Counter; CLASSES],
+    border: Option<Arc<Border>>,
     settings: Arc<Settings>,
     /// Calls that are on their way, in order; made by the first that takes time.
     line: OnceLock<mpsc::Sender<Departure>>,
@@ -204,6 +216,8 @@ impl Link {
             to: to.into(),
             requests: Default::default(),
             answers: Default::default(),
+            border: (from != to && !from.is_empty() && !to.is_empty())
+                .then(|| Arc::new(Border::new(from, to))),
             settings,
             line: OnceLock::new(),
         }
@@ -211,6 +225,10 @@ impl Link {
     /// Whether it leads to another region.
     pub fn crosses(&self) -> bool {
         self.from != self.to
+    }
+    /// `None`: it stays within a region, or an end has none.
+    pub fn border(&self) -> Option<Arc<Border>> {
+        self.border.clone()
     }
     /// Counts a function call within a region, and its answer.
     pub fn note_local_call(&self, class: TrafficClass) {

@@ -332,6 +332,8 @@ async fn nothing_of_a_restricted_region_leaves_it_and_planted_leaks_are_found() 
         "cells",
         "traffic",
         "replica_lag",
+        "load_history",
+        "table_traffic",
         "columnar_replicas",
     ] {
         run(&client, &format!("select * from meridian_catalog.{table}")).await;

@@ -4,7 +4,8 @@ use super::node_scalars_mut;
 use crate::plan::{Rel, RelKind};
 use crate::scalar::Scalar;
 
-const VIEWS: [&str; 4] = ["pg_stat_activity", "pg_locks", "clocks", "round_trips"];
+const VIEWS: [&str; 6] =
+    ["pg_stat_activity", "pg_locks", "clocks", "round_trips", "load_history", "table_traffic"];
 /// These need the past statements of all routers too.
 pub const STATEMENT_VIEWS: [&str; 3] = ["pg_stat_statements", "pg_stat_statements_info", "statement_plans"];
 const FUNCTIONS: [&str; 3] = ["pg_blocking_pids", "pg_cancel_backend", "pg_terminate_backend"];

@@ -14,6 +14,7 @@ use crate::signals::{Demand, Signals};
 use crate::wire::Socket;
 use catalog::descriptor::TemporarySession;
 use futures::future::BoxFuture;
+use kv::figures::{FigureSource, Topics};
 use parking_lot::Mutex;
 use schema::CatalogStore;
 use std::collections::HashMap;
@@ -98,6 +99,8 @@ pub struct Services {
     pub monitor: Monitor,
     pub statistics: Statistics,
     pub distances: Distances,
+    /// Set by whoever samples the load of this router.
+    pub figures: OnceLock<FigureSource>,
     pub(crate) history: History,
     pub row_ids: Arc<RowIds>,
     pub(crate) analyses: Arc<crate::statistics::Cache>,
@@ -179,13 +182,14 @@ const RELEASE_WAIT: Duration = Duration::from_secs(1);
 
 impl Services {
     /// What a survey learns of this router itself.
-    pub(crate) fn report(&self) -> RouterReport {
+    pub(crate) fn report(&self, wanted: Option<Topics>) -> RouterReport {
         let micros = |(region, took): (String, Duration)| (region, took.as_micros() as u64);
         RouterReport {
             router_id: self.options.router_id,
             region: self.options.region.clone(),
             clock: self.db.clock().report(),
             round_trips_us: self.distances.measured().into_iter().map(micros).collect(),
+            figures: wanted.zip(self.figures.get()).map(|(topics, source)| source(topics)),
         }
     }
 
@@ -339,6 +343,7 @@ impl Router {
                 monitor,
                 statistics: Statistics::default(),
                 distances: Distances::default(),
+                figures: OnceLock::new(),
                 history: History::new(started_micros),
                 row_ids,
                 analyses: Arc::default(),

@@ -49,6 +49,15 @@ pub trait ClusterInfo: Send + Sync {
     async fn positions(&self) -> Vec<CellAnswer> {
         Vec::new()
     }
+    /// As `clocks`, with what the cells remember of their own work.
+    async fn figures(&self, _topics: kv::figures::Topics) -> Vec<CellAnswer> {
+        Vec::new()
+    }
+    /// # Errors
+    /// The system domicile cannot be read.
+    async fn domiciles(&self) -> Result<Vec<kv::DomicileDescriptor>, QueryError> {
+        Ok(Vec::new())
+    }
     /// # Errors
     /// The addressing records cannot be read.
     async fn copies(&self) -> Result<CopySurvey, QueryError> {

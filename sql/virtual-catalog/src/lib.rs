@@ -14,6 +14,8 @@
 //! extensions          pg_extension and its kin
 //! cluster             meridian_catalog: what the cluster tells
 //! copies              meridian_catalog: how far columnar copies are
+//! figures             meridian_catalog: the last hour of load, and traffic by table
+//! range_index         the ranges that hold a span
 //! regions, policies   meridian_catalog: where databases and tables live, and what decides it
 //! routines, types     pg_proc, pg_type, pg_operator, ...: from datum's registries
 //! hash_classes        the operator classes of hash and BRIN
@@ -72,6 +74,7 @@ mod collations;
 mod text_search;
 mod extensions;
 mod keywords;
+mod figures;
 mod foreign_keys;
 mod index_upkeep;
 mod functions;
@@ -89,6 +92,7 @@ pub mod plain_dump;
 mod print;
 mod policies;
 mod privileges;
+mod range_index;
 mod range_types;
 mod regions;
 mod relations;
@@ -196,6 +200,16 @@ impl VirtualCatalog for Virtuals {
                     let cells = self.cluster.clocks().await;
                     time::clocks(&mut rows, &cells, &(catalog.survey)().routers)
                 }
+                "load_history" => {
+                    let cells = self.cluster.figures(figures::LOAD).await;
+                    figures::load_history(&mut rows, &cells, &(catalog.survey)().routers)
+                }
+                "table_traffic" => {
+                    let ranges = self.cluster.ranges().await?;
+                    let cells = self.cluster.figures(figures::BORDERS).await;
+                    figures::table_traffic(&mut rows, catalog, &ranges, &cells, &(catalog.survey)().routers)
+                }
+                "domiciles" => regions::domiciles(&mut rows, catalog, self.cluster.domiciles().await?),
                 "round_trips" => time::round_trips(&mut rows, &(catalog.survey)().routers),
                 "replica_lag" => {
                     let ranges = audience::ranges(catalog, self.cluster.ranges().await?);

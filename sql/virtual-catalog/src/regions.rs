@@ -3,11 +3,12 @@
 use super::cluster::RangeRow;
 use super::definition::{Rows, row, texts};
 use super::locality::locality;
-use super::policies;
+use super::range_index::RangeIndex;
 use super::together::GroupIds;
+use super::{audience, policies};
 use catalog::{DatabaseDescriptor, IndexDescriptor};
 use kv::key::{Redacted, index_span};
-use kv::{DomicileId, SurvivalGoal};
+use kv::{DomicileDescriptor, DomicileId, SurvivalGoal};
 use tables::SessionCatalog;
 use tables::residency::{self, Rule};
 
@@ -42,6 +43,19 @@ pub fn regions(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
                 domicile_id: i64::from(r.domicile_id),
             });
         }
+    }
+}
+
+/// Where copies may lie, as the placement driver knows it. Without permitted regions they may lie anywhere.
+pub fn domiciles(rows: &mut Rows<'_>, catalog: &SessionCatalog, domiciles: Vec<DomicileDescriptor>) {
+    let sees = audience::sees_domicile(catalog);
+    for d in domiciles.iter().filter(|d| sees(d.id())) {
+        row!(rows, {
+            domicile_id: i64::from(d.domicile_id), domicile: &d.name,
+            permitted_regions: (!d.regions.is_empty()).then(|| texts(d.regions.clone())),
+            home_region: (!d.home_region.is_empty()).then_some(&d.home_region), is_global: d.global,
+            is_restricted: d.hides_keys, voters: d.voters.cast_signed(),
+        });
     }
 }
 
@@ -96,14 +110,14 @@ fn parts(index: &IndexDescriptor) -> Vec<(Option<&str>, DomicileId)> {
 
 /// A row for each range that holds a piece of a part of an index; small tables of a domicile share one.
 pub fn table_ranges(rows: &mut Rows<'_>, catalog: &SessionCatalog, ranges: &[RangeRow]) {
-    let snapshot = &catalog.snapshot;
+    let (snapshot, ranges) = (&catalog.snapshot, RangeIndex::new(ranges));
     for (database_id, database) in snapshot.databases() {
         for (id, table) in snapshot.tables(database_id) {
             let schema = snapshot.schema_name(table.schema_id).unwrap_or_default();
             for index in table.all_indexes().filter(|i| i.is_public() || i.id == table.primary.id) {
                 for (region, domicile) in parts(index) {
                     let span = index_span(domicile, id, index.id);
-                    for r in ranges.iter().filter(|r| r.span.overlaps(&span)) {
+                    for r in ranges.overlapping(&span) {
                         row!(rows, {
                             database: &database.name, schema_name: &schema, table_name: &table.name, table_id: id,
                             index_name: &index.name, index_id: index.oid, region: region,
@@ -112,7 +126,7 @@ pub fn table_ranges(rows: &mut Rows<'_>, catalog: &SessionCatalog, ranges: &[Ran
                             replicas: texts(r.replicas.clone()), replica_regions: texts(r.replica_regions.clone()),
                             start_key: Redacted(&r.span.start).to_string(), end_key: Redacted(&r.span.end).to_string(),
                             bytes: i64::try_from(r.bytes).unwrap_or(i64::MAX), state: &r.state, placement: &r.placement,
-                            witnesses: texts(r.witnesses.clone()),
+                            witnesses: texts(r.witnesses.clone()), non_voters: texts(r.non_voters.clone()),
                         });
                     }
                 }

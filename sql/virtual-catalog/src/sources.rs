@@ -25,6 +25,8 @@ pub fn source_of(schema: &str, name: &str) -> Source {
             | "watched_policies" | "columnar_replicas",
         ) => Source::AllDatabases,
         ("meridian_catalog", "hot_ranges") => Source::AllDatabases,
+        ("meridian_catalog", "table_traffic") => Source::Database,
+        ("meridian_catalog", "domiciles") => Source::Outline,
         ("meridian_catalog", "cluster" | "databases" | "regions" | "scripts") => Source::Outline,
         ("meridian_catalog" | VirtualTable::SEQUENCES, _) => Source::Nothing,
         ("information_schema", "schemata" | "enabled_roles" | "applicable_roles") => Source::Outline,

@@ -42,6 +42,7 @@ pub fn statement_plans(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             row!(rows, {
                 userid: key.user_id, dbid: key.database_id, queryid: key.fingerprint.cast_signed(),
                 last_run: Datum::Timestamptz(tally.last_micros), plan: unless_empty(plan),
+                retries: tally.retries.cast_signed(),
             });
         }
     }

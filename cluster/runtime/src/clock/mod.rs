@@ -13,6 +13,7 @@ use guard::Guard;
 pub use interval::MAX_OFFSET_SOURCE;
 use kv::{
     BatchReply, ClockTimestamp, Header, Reply, StoreId, Timestamp,
+    figures::Figures,
     report::{CellReport, ReplicaPosition},
 };
 use parking_lot::Mutex;
@@ -232,8 +233,15 @@ impl Clock {
 
     /// The answer to a batch that asks for the time. It gives the wall clock, trusted or not, so that cells can confirm a step
     /// that all of them have made.
-    pub fn tell_time(&self, positions: Vec<ReplicaPosition>, room_bytes: Option<u64>) -> BatchReply {
-        let replies = vec![Reply::Report(CellReport { clock: self.report(), positions, room_bytes }).into()];
+    pub fn tell_time(
+        &self,
+        positions: Vec<ReplicaPosition>,
+        room_bytes: Option<u64>,
+        figures: Option<Figures>,
+    ) -> BatchReply {
+        let report =
+            CellReport { clock: self.report(), positions, room_bytes, figures: figures.map(Box::new) };
+        let replies = vec![Reply::Report(report).into()];
         BatchReply { replies, now: ClockTimestamp::new(self.physical.wall_ns(), 0), ..Default::default() }
     }
 

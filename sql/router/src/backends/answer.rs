@@ -63,7 +63,7 @@ async fn listen_at(services: &Services, relays: &dyn Relays, cell: &RelayCell) -
 }
 
 async fn answer(services: &Services, question: Question, via: &RelayCell) -> Answer {
-    let Question { expires_ns, pid, wish, wants_past } = question;
+    let Question { expires_ns, pid, wish, wants_past, wants_figures } = question;
     let now_ns = services.db.clock().now().wall_ns;
     let is_in_time = now_ns <= expires_ns;
 
@@ -74,7 +74,7 @@ async fn answer(services: &Services, question: Question, via: &RelayCell) -> Ans
     match wish {
         Some(Wish::Backends(region)) => {
             answer.backends = backends_for(services, [&region, &via.region]);
-            answer.router = Some(services.report());
+            answer.router = Some(services.report(wants_figures));
         }
         Some(Wish::Cancel(secret)) if is_in_time => answer.is_delivered = services.cancel_here(pid, &secret),
         Some(Wish::Signal(signal)) if is_in_time => {

@@ -1,14 +1,14 @@
 //! Asks other routers. A question goes to all cells, and each passes it to the routers that listen there.
 
 use super::message::{Analysed, Answer, Notified, Patterns, Question, Wish};
-use super::{Backend, Signal, Survey};
+use super::{Backend, RelayCell, Signal, Survey};
 use crate::residency::OtherRouters;
 use crate::server::{PID_ROUTER_MASK, PID_SESSION_BITS, Services};
 use crate::session::shared::SessionShared;
 use bytes::Bytes;
-use futures::{StreamExt, future::BoxFuture, stream::FuturesUnordered};
+use futures::{FutureExt, StreamExt, TryFutureExt, future::BoxFuture, stream::FuturesUnordered};
+use kv::figures::Topics;
 use prost::Message;
-use proto::CallError;
 use proto::wire::{LockWait, RelayAsk, RelayReply, RelayRequest, relay_request::Call};
 use std::collections::{BTreeMap, BTreeSet};
 use tables::activity::past::{Report, StatementKey};
@@ -16,8 +16,8 @@ use tables::activity::past::{Report, StatementKey};
 /// Cancel requests that a router passes on at one time. Anybody may send them, so further ones wait for their turn.
 pub const CANCELS_MAX: usize = 64;
 
-/// The replies of all cells as they come. An unpolled one holds nothing but the slot for its answer.
-type Replies<'a> = FuturesUnordered<BoxFuture<'a, Result<RelayReply, CallError>>>;
+/// The replies of all cells as they come, or the cells that gave none. An unpolled one holds nothing but the slot for its answer.
+type Replies<'a> = FuturesUnordered<BoxFuture<'a, Result<RelayReply, RelayCell>>>;
 
 pub(super) fn request(services: &Services, to: RelayAsk, pid: i32, wish: Wish) -> RelayRequest {
     request_of(services, to, Question { pid, wish: Some(wish), ..Default::default() })
@@ -42,7 +42,8 @@ fn send(services: &Services, to: RelayAsk, pid: i32, wish: Wish) -> Replies<'_> 
 
 fn send_request<'a>(services: &'a Services, request: &RelayRequest) -> Replies<'a> {
     let Some(relays) = services.relays.get() else { return Replies::new() };
-    relays.relay_cells().into_iter().map(|cell| relays.relay(cell.store, request.clone())).collect()
+    let ask = |cell: RelayCell| relays.relay(cell.store, request.clone()).map_err(move |_| cell).boxed();
+    relays.relay_cells().into_iter().map(ask).collect()
 }
 
 /// Ends with the first router that has the session, so a dead cell does not hold it up.
@@ -103,13 +104,13 @@ pub async fn announce_notifications(
 
 /// Drops entries of `pg_stat_statements` in the other routers. Says how many cells and routers did not answer.
 pub async fn reset_statements(services: &Services, patterns: Vec<StatementKey>) -> usize {
-    gather(send(services, RelayAsk::default(), 0, Wish::Reset(Patterns { patterns }))).await.silent
+    gather(send(services, RelayAsk::default(), 0, Wish::Reset(Patterns { patterns }))).await.silent.len()
 }
 
 pub async fn traffic_counters(services: &Services) -> OtherRouters {
     let Gathered { answers, silent, .. } =
         gather(send(services, RelayAsk::default(), 0, Wish::Traffic(()))).await;
-    OtherRouters { counters: answers.into_values().map(|answer| answer.traffic).collect(), silent }
+    OtherRouters { counters: answers.into_values().map(|answer| answer.traffic).collect(), silent: silent.len() }
 }
 
 /// The sessions of this router and of all that answer, with the lock waits of all cells that answer.
@@ -117,20 +118,27 @@ pub async fn survey(services: &Services) -> Survey {
     survey_by(services, Question::default()).await
 }
 
-/// As `survey`, with the statements that these routers have run.
-pub async fn survey_with_past(services: &Services) -> Survey {
-    survey_by(services, Question { wants_past: true, ..Default::default() }).await
+/// As `survey`, with these figures of the routers.
+pub async fn survey_with_figures(services: &Services, wants_figures: Option<Topics>) -> Survey {
+    survey_by(services, Question { wants_figures, ..Default::default() }).await
+}
+
+/// As `survey_with_figures`, with the statements that the routers have run.
+pub async fn survey_with_past(services: &Services, wants_figures: Option<Topics>) -> Survey {
+    survey_by(services, Question { wants_past: true, wants_figures, ..Default::default() }).await
 }
 
 async fn survey_by(services: &Services, question: Question) -> Survey {
     let taken_micros = SessionShared::micros(services.db.clock().now().wall_ns);
     let own_past = question.wants_past.then(|| services.history.report());
+    let wants_figures = question.wants_figures;
     let to = RelayAsk { wants_lock_waits: true, ..Default::default() };
     let question = Question { wish: Some(Wish::Backends(services.options.region.clone())), ..question };
     let Gathered { answers, waits, queued, silent } =
         gather(send_request(services, &request_of(services, to, question))).await;
 
-    let (mut backends, mut pasts, mut routers) = (services.backends(), Vec::new(), vec![services.report()]);
+    let (mut backends, mut pasts, mut routers) =
+        (services.backends(), Vec::new(), vec![services.report(wants_figures)]);
     for answer in answers.into_values() {
         backends.extend(answer.backends);
         pasts.extend(answer.past);
@@ -156,12 +164,15 @@ struct Gathered {
     /// By transaction, the class in which it waits for a cell's admission controller.
     queued: BTreeMap<Bytes, String>,
     /// Cells and routers that did not answer.
-    silent: usize,
+    silent: Vec<String>,
 }
 
 async fn gather(replies: Replies<'_>) -> Gathered {
     let replies: Vec<_> = replies.collect().await;
-    let silent_cells = replies.iter().filter(|reply| reply.is_err()).count();
+    let silent_cells = replies.iter().filter_map(|reply| reply.as_ref().err());
+    let mut silent: Vec<_> =
+        silent_cells.map(|cell| format!("cell {} in {}", cell.store, cell.region)).collect();
+    silent.sort();
 
     let (mut asked, mut answers, mut waits) = (BTreeSet::new(), BTreeMap::new(), Vec::new());
     let mut queued = BTreeMap::new();
@@ -174,5 +185,6 @@ async fn gather(replies: Replies<'_>) -> Gathered {
             answers.extend(Answer::decode(letter.payload).map(|answer| (letter.id, answer)));
         }
     }
-    Gathered { silent: silent_cells + asked.len() - answers.len(), answers, waits, queued }
+    silent.extend(asked.iter().filter(|id| !answers.contains_key(*id)).map(|id| format!("router {id}")));
+    Gathered { answers, waits, queued, silent }
 }

@@ -26,6 +26,9 @@ pub(super) struct Question {
     /// The statements that the router has run. It stands beside the wish, so that a router that keeps none still answers that.
     #[prost(bool, tag = 121)]
     pub wants_past: bool,
+    /// They come with the sessions.
+    #[prost(message, optional, tag = 600)]
+    pub wants_figures: Option<kv::figures::Topics>,
 }
 
 #[derive(Clone, PartialEq, Oneof)]

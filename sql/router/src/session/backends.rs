@@ -8,6 +8,7 @@ use crate::wire::Wire;
 use catalog::rights::Need;
 use datum::context::SessionInfo;
 use datum::{Datum, DatumError};
+use kv::figures::Topics;
 use planner::Plan;
 use planner::rules::backends::STATEMENT_VIEWS;
 use proto::wire::InjectFaultRequest;
@@ -16,6 +17,9 @@ use std::sync::Arc;
 use tables::activity::past::StatementKey;
 use tables::error::{SqlError, SqlState};
 use tokio::task::JoinHandle;
+
+/// Cells and routers that the warning of a survey names.
+const SILENT_NAMED_MAX: usize = 12;
 
 /// A session's dealings with the others.
 #[derive(Default)]
@@ -46,17 +50,24 @@ impl Session {
     /// Asks all routers and cells, for a statement that looks at other sessions.
     pub(super) async fn take_survey(&mut self, plan: &Plan) {
         let wants_past = plan.lookups.views.iter().any(|(_, view)| STATEMENT_VIEWS.contains(&view.as_str()));
+        let reads = |name: &str| plan.lookups.views.iter().any(|(_, view)| view == name);
+        let topics = Topics { load: reads("load_history"), borders: reads("table_traffic") };
+        let topics = (topics != Topics::default()).then_some(topics);
+
         let (survey, detail) = if wants_past {
             (
-                ask::survey_with_past(&self.services).await,
+                ask::survey_with_past(&self.services, topics).await,
                 "Sessions, lock waits and past statements may be missing.",
             )
         } else {
-            (ask::survey(&self.services).await, "Sessions and lock waits may be missing.")
+            let detail =
+                topics.map_or("Sessions and lock waits may be missing.", |_| "Their figures are missing.");
+            (ask::survey_with_figures(&self.services, topics).await, detail)
         };
-        if survey.silent > 0 {
-            let text = format!("{} of the cells and routers did not answer", survey.silent);
-            let warning = SqlError::warning(SqlState::WARNING, text);
+        if !survey.silent.is_empty() {
+            let text = format!("{} of the cells and routers did not answer", survey.silent.len());
+            let named = survey.silent[..survey.silent.len().min(SILENT_NAMED_MAX)].join(", ");
+            let warning = SqlError::warning(SqlState::WARNING, text).with_hint(format!("Look at {named}."));
             self.notice(warning.with_detail(detail));
         }
         self.shared.others.lock().survey = Some(Arc::new(survey));

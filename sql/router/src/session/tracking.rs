@@ -29,20 +29,22 @@ pub struct Unfinished {
     began_micros: i64,
     took: Duration,
     rows: u64,
+    retries: u64,
     has_failed: bool,
 }
 
 impl Drop for Unfinished {
     fn drop(&mut self) {
         if !self.has_failed {
-            self.tracked.add(self.began_micros, self.took, self.rows);
+            self.tracked.add(self.began_micros, self.took, self.rows, self.retries);
         }
     }
 }
 
 impl Tracked {
-    fn add(&self, began_micros: i64, took: Duration, rows: u64) {
-        self.entry.add(&Tally::one(began_micros, took.as_secs_f64() * 1e3, rows), &self.outline);
+    fn add(&self, began_micros: i64, took: Duration, rows: u64, retries: u64) {
+        let execution = Tally { retries, ..Tally::one(began_micros, took.as_secs_f64() * 1e3, rows) };
+        self.entry.add(&execution, &self.outline);
     }
 }
 
@@ -125,11 +127,13 @@ impl Session {
                 outline: planner::outline(&ran.compiled.plan, PLAN_BYTES_MAX).into(),
             }),
         };
+        let retries = u64::from(self.attempt.saturating_sub(1));
         match rest {
-            None => tracked.add(began_micros, took, rows),
+            None => tracked.add(began_micros, took, rows, retries),
             Some(rest) => {
                 let tracked = tracked.clone();
-                rest.execution = Some(Unfinished { tracked, began_micros, took, rows, has_failed: false });
+                rest.execution =
+                    Some(Unfinished { tracked, began_micros, took, rows, retries, has_failed: false });
             }
         }
     }

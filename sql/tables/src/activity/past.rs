@@ -35,6 +35,9 @@ pub struct Tally {
     /// When the last one began, since 2000-01-01.
     #[prost(int64, tag = 7)]
     pub last_micros: i64,
+    /// Attempts that the router has repeated.
+    #[prost(uint64, tag = 600)]
+    pub retries: u64,
 }
 
 impl Tally {
@@ -47,6 +50,7 @@ impl Tally {
             max_ms: ms,
             squares: 0.0,
             last_micros: began_micros,
+            retries: 0,
         }
     }
 
@@ -62,6 +66,7 @@ impl Tally {
         self.squares += other.squares + distance * distance * own * others / (own + others);
         self.calls += other.calls;
         self.rows += other.rows;
+        self.retries += other.retries;
         self.total_ms += other.total_ms;
         self.min_ms = self.min_ms.min(other.min_ms);
         self.max_ms = self.max_ms.max(other.max_ms);

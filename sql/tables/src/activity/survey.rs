@@ -18,6 +18,9 @@ pub struct RouterReport {
     /// To each other region, as last measured.
     #[prost(btree_map = "string, uint64", tag = 4)]
     pub round_trips_us: BTreeMap<String, u64>,
+    /// Absent unless the survey has asked for them.
+    #[prost(message, optional, tag = 600)]
+    pub figures: Option<kv::figures::Figures>,
 }
 
 /// What one statement knows of the sessions of the cluster.
@@ -30,8 +33,8 @@ pub struct Survey {
     waits_by_txn: HashMap<Bytes, Vec<LockWait>>,
     /// Microseconds since 2000-01-01.
     pub taken_micros: i64,
-    /// Cells and routers that did not answer.
-    pub silent: usize,
+    /// Cells and routers that did not answer, as people call them.
+    pub silent: Vec<String>,
     /// Empty unless the statement reads `pg_stat_statements` or its kin.
     pub past: Report,
     pub routers: Vec<RouterReport>,
