@@ -1,7 +1,7 @@
 //! From a fresh connection to a session: TLS, start-up parameters, SCRAM-SHA-256, role and database.
 
 use crate::admission::{Limit, Limits, Slot};
-use crate::server::{Endpoints, Registration, Services};
+use crate::server::{Endpoints, Proxied, Registration, Services};
 use crate::session::settings::Settings;
 use crate::session::stored_settings::StoredSettings;
 use crate::session::{LogIn, identity};
@@ -18,9 +18,13 @@ use tables::snapshot::CatalogSnapshot;
 pub use crate::wire::scram::make_verifier;
 
 /// Brings a connection to a session; `None` when it has ended (a cancel request, a refusal, a client that went).
-pub async fn open(services: &Arc<Services>, stream: Socket) -> Option<(Wire, Registration, LogIn, Slot)> {
+pub async fn open(
+    services: &Arc<Services>,
+    stream: Socket,
+    proxied: Option<Proxied>,
+) -> Option<(Wire, Registration, LogIn, Slot)> {
     let options = &services.options;
-    let endpoints = stream.tcp().and_then(Endpoints::of);
+    let endpoints = proxied.map(|client| client.endpoints).or_else(|| stream.tcp().and_then(Endpoints::of));
     // libpq shows any certificate that it has when it is asked, also one of another CA; so clients are asked only if need be.
     let (config, certificate) = options
         .tls
@@ -31,7 +35,7 @@ pub async fn open(services: &Arc<Services>, stream: Socket) -> Option<(Wire, Reg
         })
         .unzip();
 
-    let (mut wire, startup) = match startup::open(stream, config).await {
+    let (mut wire, mut startup) = match startup::open(stream, config).await {
         Ok((mut wire, Opening::Cancel { pid, secret })) => {
             services.cancel(pid, &secret).await;
             // In order: a client over TLS takes a bare end for a failed cancel.
@@ -51,6 +55,8 @@ pub async fn open(services: &Arc<Services>, stream: Socket) -> Option<(Wire, Reg
     };
 
     let offer = scram::Offer::new(certificate.as_deref().filter(|_| startup.tls));
+    // Only now, because a proxied client cannot bind its proof to a certificate.
+    startup.tls |= proxied.is_some_and(|client| client.is_encrypted);
     let client = endpoints.map(|ends| ends.client.to_string());
     let (role, database) = (startup.parameters.get("user"), startup.parameters.get("database"));
     match log_in(services, &mut wire, &startup, &offer).await {

@@ -133,6 +133,14 @@ impl Endpoints {
     }
 }
 
+/// A client that has reached another port of this process, such as that of the console.
+#[derive(Clone, Copy)]
+pub struct Proxied {
+    pub endpoints: Endpoints,
+    /// On its way to that port.
+    pub is_encrypted: bool,
+}
+
 /// A session as others reach it: cancel requests, `pg_terminate_backend`.
 pub struct SessionHandle {
     pub pid: i32,
@@ -391,7 +399,7 @@ impl Router {
                 };
                 let logging_in = services.admission.begin_log_in().await;
                 let _ = stream.set_nodelay(true);
-                tokio::spawn(connection(services.clone(), Socket::Plain(stream), logging_in));
+                tokio::spawn(connection(services.clone(), Socket::Plain(stream), None, logging_in));
             }
             drop(listener);
             self.drained().await;
@@ -408,7 +416,16 @@ impl Router {
         let services = self.services.clone();
         Box::pin(async move {
             let logging_in = services.admission.begin_log_in().await;
-            connection(services, Socket::Memory(stream), logging_in).await;
+            connection(services, Socket::Memory(stream), None, logging_in).await;
+        })
+    }
+
+    /// As `serve_in_memory`, on behalf of a client elsewhere. The log and `pg_stat_activity` name that one's address.
+    pub fn serve_proxied(&self, stream: DuplexStream, client: Proxied) -> BoxFuture<'static, ()> {
+        let services = self.services.clone();
+        Box::pin(async move {
+            let logging_in = services.admission.begin_log_in().await;
+            connection(services, Socket::Memory(stream), Some(client), logging_in).await;
         })
     }
 
@@ -440,11 +457,16 @@ fn is_transient(e: &std::io::Error) -> bool {
 }
 
 /// One connection from its first byte to its last. It holds `logging_in` until it is a session.
-async fn connection(services: Arc<Services>, stream: Socket, logging_in: OwnedSemaphorePermit) {
+async fn connection(
+    services: Arc<Services>,
+    stream: Socket,
+    proxied: Option<Proxied>,
+    logging_in: OwnedSemaphorePermit,
+) {
     services.metrics.connections_total.inc();
 
     let opening =
-        tokio::time::timeout(services.options.authentication_timeout, auth::open(&services, stream));
+        tokio::time::timeout(services.options.authentication_timeout, auth::open(&services, stream, proxied));
     let opened = tokio::select! {
         opened = opening => opened.ok().flatten(),
         () = services.admission.crowded_out() => {

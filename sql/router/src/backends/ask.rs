@@ -110,7 +110,10 @@ pub async fn reset_statements(services: &Services, patterns: Vec<StatementKey>) 
 pub async fn traffic_counters(services: &Services) -> OtherRouters {
     let Gathered { answers, silent, .. } =
         gather(send(services, RelayAsk::default(), 0, Wish::Traffic(()))).await;
-    OtherRouters { counters: answers.into_values().map(|answer| answer.traffic).collect(), silent: silent.len() }
+    OtherRouters {
+        counters: answers.into_values().map(|answer| answer.traffic).collect(),
+        silent: silent.len(),
+    }
 }
 
 /// The sessions of this router and of all that answer, with the lock waits of all cells that answer.
