@@ -98,6 +98,7 @@ stage_prefix() {
   strip --remove-section=.comment -o "$program" "$binary"
   chmod 755 "$program"
 
+  install -m 644 "$checkout/services/console/assets/vendor/LICENSES.txt" "$share/doc/meridian/LICENSES-console.txt"
   "$program" manual "$share/man/man1" >/dev/null || fail "$binary writes no manual: set MERIDIAN to a binary of this checkout"
   "$program" completions bash >"$share/bash-completion/completions/meridian"
   "$program" completions zsh >"$share/zsh/site-functions/_meridian"

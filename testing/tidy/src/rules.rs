@@ -47,6 +47,7 @@ pub const EDGES: &[(&str, &[&str])] = &[
     ("connectors", &["kv", "runtime", "layers"]),
     ("backup", &["kv", "datum", "catalog", "planner", "runtime", "txn", "tables", "schema", "layers"]),
     ("evidence", &["proto"]),
+    ("console", &[]),
     ("crds", &[]),
     ("operator", &["crds", "runtime", "proto", "evidence"]),
     (
@@ -73,6 +74,7 @@ pub const EDGES: &[(&str, &[&str])] = &[
             "connectors",
             "backup",
             "evidence",
+            "console",
             "crds",
             "operator",
             "workload",

@@ -1,0 +1,75 @@
+-- What the first page of the console and `meridian status` say in words.
+--
+-- Each check is one query, which runs alone. It gives `level` (error, warning, note or ok) and `finding`.
+
+-- check: Cells
+SELECT CASE state WHEN 'silent' THEN 'error' WHEN 'full' THEN 'error' ELSE 'note' END AS level,
+       format('%s %s in %s %s.', CASE count(*) WHEN 1 THEN 'Cell' ELSE 'Cells' END,
+              string_agg('s' || store_id::text, ', ' ORDER BY store_id), region,
+              CASE state WHEN 'silent' THEN 'sent no heartbeat for ten seconds or more'
+                         WHEN 'full' THEN 'ran out of disk, so writes are refused'
+                         WHEN 'leaving' THEN 'will be decommissioned'
+                         ELSE 'can be shut down for good' END) AS finding
+FROM meridian_catalog.cells WHERE state <> 'live' GROUP BY region, state
+UNION ALL
+SELECT 'ok', CASE count(*) WHEN 1 THEN 'The only cell answers.' ELSE format('All %s cells answer.', count(*)) END
+FROM meridian_catalog.cells HAVING bool_and(state <> 'silent')
+
+-- check: Ranges
+WITH counted AS MATERIALIZED (
+  SELECT r.domicile, count(*) AS ranges,
+         count(*) FILTER (WHERE r.state = 'unavailable') AS unavailable,
+         count(*) FILTER (WHERE r.state = 'under_replicated') AS short,
+         count(*) FILTER (WHERE NOT (array_remove(r.replica_regions, '') <@ d.permitted_regions)) AS abroad
+  FROM meridian_catalog.ranges r LEFT JOIN meridian_catalog.domiciles d ON d.domicile = r.domicile
+  GROUP BY r.domicile
+)
+SELECT 'error' AS level,
+       format('%s no majority and cannot be written, in %s.',
+              CASE sum(unavailable) WHEN 1 THEN 'One range has' ELSE format('%s ranges have', sum(unavailable)) END,
+              string_agg(domicile, ', ' ORDER BY domicile)) AS finding
+FROM counted WHERE unavailable > 0 HAVING count(*) > 0
+UNION ALL
+SELECT 'warning',
+       format('%s fewer live copies than wanted, in %s.',
+              CASE sum(short) WHEN 1 THEN 'One range has' ELSE format('%s ranges have', sum(short)) END,
+              string_agg(domicile, ', ' ORDER BY domicile))
+FROM counted WHERE short > 0 HAVING count(*) > 0
+UNION ALL
+SELECT 'ok', format('All %s ranges have their copies.', sum(ranges))
+FROM counted HAVING sum(unavailable + short) = 0
+UNION ALL
+SELECT 'warning', format('Copies of %s still lie in a region that is not permitted.', string_agg(domicile, ', ' ORDER BY domicile))
+FROM counted WHERE abroad > 0 HAVING count(*) > 0
+UNION ALL
+SELECT 'ok', 'Every copy lies in a region that is permitted.'
+FROM counted HAVING sum(abroad) = 0
+
+-- check: Clocks
+SELECT 'warning' AS level, format('The clock of %s %s in %s: %s.', kind, id, region, trouble) AS finding
+FROM meridian_catalog.clocks WHERE error_ms IS NOT NULL AND trouble IS NOT NULL
+
+-- check: Backups
+SELECT CASE WHEN coalesce(error, verify_error) IS NULL THEN 'ok' ELSE 'warning' END AS level,
+       format('%s in %s %s.', coalesce('The backup of ' || database, 'The backup of the cluster'), location,
+              CASE WHEN error IS NOT NULL THEN 'fails: ' || error
+                   WHEN verify_error IS NOT NULL THEN 'was not verified: ' || verify_error
+                   ELSE 'reaches to ' || to_char(last_restorable AT TIME ZONE 'UTC', 'YYYY-MM-DD HH24:MI:SS') || ' UTC' END) AS finding
+FROM meridian_catalog.backup_status WHERE last_restorable IS NOT NULL OR error IS NOT NULL
+UNION ALL
+SELECT 'note', 'No backup can be restored yet.'
+FROM meridian_catalog.backup_status HAVING count(last_restorable) = 0 AND pg_has_role('pg_read_all_stats', 'USAGE')
+
+-- check: Jobs
+SELECT 'warning' AS level, format('Job %s %s.', id, CASE state WHEN 'paused' THEN 'is paused' ELSE 'failed in the last hour' END) AS finding
+FROM meridian_catalog.jobs WHERE state = 'paused' OR (state = 'failed' AND finished > now() - interval '1 hour')
+
+-- check: Failures
+SELECT CASE WHEN bool_and(is_harmless) THEN 'ok' WHEN kind = 'region' THEN 'note' ELSE 'warning' END AS level,
+       CASE WHEN bool_and(is_harmless) THEN format('Any one %s may fail, and %s goes on.', kind, current_database())
+            WHEN NOT bool_or(is_harmless) THEN format('No %s may fail: part of %s would stop taking writes.', kind, current_database())
+            ELSE format('Part of %s would stop taking writes without %s %s. Any other %s may fail.', current_database(), kind,
+                        string_agg(name, ' or ' ORDER BY name) FILTER (WHERE NOT is_harmless), kind) END AS finding
+FROM (SELECT kind, substr(lose, strpos(lose, '=') + 1) AS name, outcome = 'goes on' AS is_harmless
+      FROM meridian_catalog.whatif WHERE database = current_database()) losses
+GROUP BY kind ORDER BY CASE kind WHEN 'cell' THEN 1 WHEN 'zone' THEN 2 ELSE 3 END

@@ -1,0 +1,201 @@
+// Draws the map: a territory for each region, and in it a lane for each domicile. Copies have the colour of their home region.
+
+import { html } from './dom.js';
+import { and, bytes, count, groupBy, number, sum } from './format.js';
+import { copiesIn } from './placement.js';
+import { badge, colourOf, icon } from './widgets.js';
+
+/** @import { Row } from './api.js' */
+/** @import { Cell, Domicile, Region, Zone } from './placement.js' */
+
+/** With more regions the territories take several lines, and the borders become a list. */
+const IN_LINE_MAX = 4;
+const CELLS_NAMED_MAX = 6;
+const KINDS = /** @type {const} */ ([
+  ['voter', 'voting'],
+  ['reader', 'read-only'],
+  ['witness', 'log-only'],
+]);
+
+/**
+ * @param {Region[]} regions
+ * @param {Domicile[]} domiciles
+ * @param {Row[] | undefined} traffic Bytes by `from_region`, `to_region` and `class`.
+ * @param {string} gateway
+ */
+export function drawMap(regions, domiciles, traffic, gateway) {
+  const style = { '--regions': regions.length, '--lanes': domiciles.length + 2 };
+  return html(
+    'div',
+    { class: regions.length > IN_LINE_MAX ? 'map many' : 'map', style },
+    html(
+      'div',
+      { class: 'territories' },
+      regions.map((region) => territory(region, domiciles, gateway)),
+    ),
+    traffic && html('ul', { class: 'borders', 'aria-label': 'Bytes across each border' }, borders(regions, traffic)),
+    legend(domiciles),
+  );
+}
+
+/**
+ * @param {Region} region
+ * @param {Domicile[]} domiciles
+ * @param {string} gateway
+ */
+function territory(region, domiciles, gateway) {
+  const { name, zones } = region;
+  const cells = zones.flatMap((zone) => zone.cells);
+  const silent = cells.filter((cell) => cell.isSilent).length;
+  const isDown = silent > 0 && silent === cells.length;
+
+  const state = isDown ? badge('does not answer', 'error') : silent > 0 && badge(`${count(silent, 'cell')} silent`, 'warning');
+  const header = html(
+    'header',
+    {},
+    html('h3', {}, name || 'Unknown'),
+    name === gateway && html('span', { class: 'here' }, 'you are here'),
+    state,
+  );
+  const style = { ...colourOf(name), '--zones': Math.max(zones.length, 1) };
+  return html(
+    'section',
+    { class: isDown ? 'territory down' : 'territory', 'aria-label': name, style },
+    header,
+    html(
+      'div',
+      { class: 'zones' },
+      zones.map((zone) => zoneHead(zone, name)),
+    ),
+    domiciles.map((domicile) => lane(domicile, region)),
+  );
+}
+
+/**
+ * @param {Zone} zone
+ * @param {string} region
+ */
+function zoneHead({ name, cells }, region) {
+  const isWell = (/** @type {Cell} */ cell) => !cell.isSilent && cell.state === 'live';
+  const named = [...cells.filter((cell) => !isWell(cell)), ...cells.filter(isWell)].slice(0, CELLS_NAMED_MAX);
+  const tag = (/** @type {Cell} */ cell) => {
+    const state = cell.isSilent ? 'silent' : cell.state;
+    return html('span', { class: `cell ${state}`, title: `Cell ${cell.name} is ${state}` }, cell.name, state !== 'live' && ` ${state}`);
+  };
+
+  const label = name.startsWith(`${region}-`) ? `zone ${name.slice(region.length + 1)}` : name || (cells.length === 1 ? 'cell' : 'cells');
+  const others = cells.length > named.length && html('span', { class: 'cell' }, `+${cells.length - named.length}`);
+  return html('div', { class: 'zone' }, html('span', { class: 'name', title: name }, label), html('div', {}, named.map(tag), others));
+}
+
+/**
+ * @param {Domicile} domicile
+ * @param {Region} region
+ */
+function lane(domicile, { name, zones }) {
+  const { label, home, permitted } = domicile;
+  const all = copiesIn(
+    domicile,
+    zones.flatMap((zone) => zone.cells),
+  );
+  const [isPermitted, hasRows] = [permitted?.includes(name) ?? true, all.voter + all.reader > 0];
+  if (!isPermitted && !hasRows && all.witness === 0) {
+    return html('div', { class: 'lane barred' }, html('p', {}, icon('barred'), `Closed to ${label[0].toLowerCase()}${label.slice(1)}`));
+  }
+
+  const isHome = home === name || (!home && all.leases > 0);
+  const isMisplaced = !isPermitted && hasRows;
+  const aside = isMisplaced
+    ? badge('not permitted here', 'error')
+    : domicile.unavailable > 0 && all.voter > 0
+      ? badge(`${number(domicile.unavailable)} unavailable`, 'error')
+      : html(
+          'span',
+          {},
+          isHome ? `${count(domicile.ranges, 'range')} · ${bytes(domicile.bytes)}` : !hasRows && all.witness === 0 && 'permitted, no copy',
+        );
+  return html(
+    'div',
+    { class: isMisplaced ? 'lane misplaced' : 'lane', style: colourOf(home) },
+    html('p', {}, html('strong', {}, label), aside),
+    html(
+      'div',
+      { class: 'zones' },
+      zones.map((zone) => html('div', { class: 'copies' }, chips(domicile, zone))),
+    ),
+  );
+}
+
+/**
+ * @param {Domicile} domicile
+ * @param {Zone} zone
+ */
+function chips(domicile, { name, cells }) {
+  const copies = copiesIn(domicile, cells);
+  const holders = cells.filter((cell) => domicile.byCell.has(cell.name));
+  return KINDS.filter(([kind]) => copies[kind] > 0).map(([kind, word]) => {
+    const leases = kind === 'voter' ? copies.leases : 0;
+    const where = name ? `in ${name}` : `on ${and(holders.map((cell) => cell.name))}`;
+    const told = `${number(copies[kind])} ${word} ${copies[kind] === 1 ? 'copy' : 'copies'} ${where}${leases ? `, with ${count(leases, 'lease')}` : ''}`;
+    const classes = `copy ${kind}${holders.every((cell) => cell.isSilent) ? ' silent' : ''}`;
+    return html(
+      'span',
+      { class: classes, role: 'img', 'aria-label': told, title: told },
+      icon('rows'),
+      number(copies[kind]),
+      leases > 0 && icon('lease'),
+    );
+  });
+}
+
+/**
+ * A bracket below each pair of territories.
+ * @param {Region[]} regions
+ * @param {Row[]} traffic
+ */
+function borders(regions, traffic) {
+  const byWay = groupBy(traffic, (row) => JSON.stringify([row.from_region, row.to_region]));
+  const sent = (/** @type {string} */ from, /** @type {string} */ to) => byWay.get(JSON.stringify([from, to])) ?? [];
+  const way = (/** @type {string} */ from, /** @type {string} */ to) => {
+    const title = sent(from, to)
+      .map((row) => `${row.class}: ${bytes(row.bytes)}`)
+      .join('\n');
+    return html(
+      'span',
+      { title },
+      from,
+      icon('arrow'),
+      html('span', { class: 'unseen' }, ' to '),
+      to,
+      html('b', {}, bytes(sum(sent(from, to), 'bytes'))),
+    );
+  };
+
+  const pairs = regions.flatMap((one, left) =>
+    regions.slice(left + 1).map((other, gap) => ({ one: one.name, other: other.name, left, gap })),
+  );
+  return pairs
+    .sort((first, second) => first.gap - second.gap)
+    .map(({ one, other, left, gap }) => {
+      const isUsed = sent(one, other).length + sent(other, one).length > 0;
+      const words = isUsed ? [way(one, other), way(other, one)] : `No traffic between ${one} and ${other}`;
+      const style = { '--from': 2 * left + 2, '--to': 2 * (left + gap) + 4, '--apart': gap };
+      return html('li', { class: isUsed ? 'used' : undefined, style }, html('p', {}, words));
+    });
+}
+
+/** @param {Domicile[]} domiciles */
+function legend(domiciles) {
+  const hasWitness = domiciles.some(({ byCell }) => [...byCell.values()].some((copies) => copies.witness > 0));
+  const sample = (/** @type {string} */ kind, /** @type {'rows' | 'lease'} */ sign, /** @type {string} */ text) =>
+    html('li', {}, html('span', { class: `copy ${kind}` }, icon(sign)), text);
+  return html(
+    'ul',
+    { class: 'key', style: colourOf('') },
+    sample('voter', 'rows', 'copies that vote, counted in ranges'),
+    sample('voter', 'lease', 'with a lease'),
+    sample('reader', 'rows', 'copies for reading'),
+    hasWitness && sample('witness', 'rows', 'witnesses, with the log only'),
+    html('li', {}, 'Copies have the colour of their home region. Bytes count since each process started.'),
+  );
+}

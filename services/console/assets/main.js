@@ -1,0 +1,172 @@
+// Logs in, draws the frame around the pages, and follows the address.
+
+import { logIn, logInEvents, logOut, query, reportOf, rowsOf, session } from './lib/api.js';
+import { CELLS, SILENT } from './lib/cells.js';
+import { Slot, changes, html, replace } from './lib/dom.js';
+import { and, groupBy } from './lib/format.js';
+import { follow, isDenial } from './lib/panel.js';
+import { colourOf, icon, message, regionTag } from './lib/widgets.js';
+import { editorPage } from './pages/editor.js';
+import { jobsPage } from './pages/jobs.js';
+import { loadPage } from './pages/load.js';
+import { logInPage } from './pages/log-in.js';
+import { mapPage } from './pages/map.js';
+import { sessionsPage } from './pages/sessions.js';
+import { statementsPage } from './pages/statements.js';
+import { tablesPage } from './pages/tables.js';
+
+/** @import { Report, Session } from './lib/api.js' */
+/** @import { Children } from './lib/dom.js' */
+/** @import { Answer } from './lib/panel.js' */
+/** @typedef {{ signal: AbortSignal, session: Session, parameters: URLSearchParams }} Visit */
+
+/** @type {[string, string, (visit: Visit) => Children][]} */
+const PAGES = [
+  ['map', 'Map', mapPage],
+  ['load', 'Load', loadPage],
+  ['tables', 'Tables', tablesPage],
+  ['statements', 'Statements', statementsPage],
+  ['sessions', 'Sessions', sessionsPage],
+  ['jobs', 'Jobs', jobsPage],
+  ['editor', 'Editor', editorPage],
+];
+const REGIONS = `
+SELECT region FROM meridian_catalog.regions WHERE database = current_database() ORDER BY is_primary DESC, domicile_id`;
+const REGIONS_WAIT_MS = 1000;
+
+async function start() {
+  document.documentElement.style.colorScheme = localStorage.getItem('theme') ?? '';
+  const once = /^#once=(\w+)$/.exec(location.hash)?.[1];
+  if (once) history.replaceState(null, '', '/');
+
+  /** @type {Report | undefined} */
+  let refusal;
+  try {
+    let found = await session();
+    if (!found && once) found = await logIn({ once }).then(session);
+    if (found) return await enter(found);
+  } catch (error) {
+    refusal = reportOf(error);
+  }
+  addEventListener('hashchange', () => location.reload());
+  replace(document.body, logInPage(refusal));
+}
+
+/** @param {Session} own */
+async function enter(own) {
+  logInEvents.addEventListener('ended', () => {
+    sessionStorage.setItem('ended', 'yes');
+    location.reload();
+  });
+  // Another tab has logged in or out.
+  addEventListener('storage', ({ key }) => key === 'token' && location.reload());
+  await giveOutColours();
+
+  const forever = new AbortController().signal;
+  const [content, heading] = [new Slot(forever), html('h1', { class: 'unseen' })];
+  const main = html('main', { tabindex: -1 }, heading, content.element);
+  const links = PAGES.map(([name, title]) => html('a', { href: `#/${name}` }, title));
+  const skip = html('button', { class: 'skip', click: () => main.focus() }, 'Skip to the page');
+  replace(document.body, skip, topBar(own, links), banner(forever), main);
+
+  function visit() {
+    const [path, search] = location.hash.slice(2).split('?');
+    const at = Math.max(
+      PAGES.findIndex(([name]) => name === path),
+      0,
+    );
+    const [, title, page] = PAGES[at];
+    links.forEach((link, other) => link.setAttribute('aria-current', other === at ? 'page' : 'false'));
+    [heading.textContent, document.title] = [title, `${title} · ${own.database} · Meridian`];
+    content.show((signal) => page({ signal, session: own, parameters: new URLSearchParams(search) }));
+    scrollTo(0, 0);
+  }
+  addEventListener('hashchange', () => {
+    visit();
+    // The link that was followed has gone with its page.
+    if (document.activeElement === document.body) main.focus({ preventScroll: true });
+  });
+  visit();
+}
+
+/** So that a region has the same colour on every page. If the catalog is away, colours go by first sight. */
+async function giveOutColours() {
+  const outcome = await query(REGIONS, [], AbortSignal.timeout(REGIONS_WAIT_MS)).catch(() => undefined);
+  if (outcome) rowsOf(outcome).forEach(({ region }) => colourOf(region));
+}
+
+/**
+ * @param {Session} own
+ * @param {HTMLElement[]} links
+ */
+function topBar({ user, database, region, version }, links) {
+  const leave = async () => {
+    await logOut().catch(() => undefined);
+    sessionStorage.clear();
+    location.reload();
+  };
+  return html(
+    'header',
+    { class: 'top' },
+    html('span', { class: 'brand', title: `Meridian ${version}` }, html('img', { src: '/icon.svg', alt: '' }), 'Meridian'),
+    html('nav', { 'aria-label': 'Pages' }, links),
+    html(
+      'div',
+      { class: 'who' },
+      html('span', { class: 'role' }, `${user} in ${database}`),
+      region && html('span', { title: `You see what psql sees at this router in ${region}.` }, regionTag(region)),
+      html('button', { class: 'quiet', 'aria-label': 'Switch between light and dark', click: switchTheme }, icon('theme')),
+      html('button', { class: 'quiet', click: leave }, 'Log out'),
+    ),
+  );
+}
+
+/** The second switch follows the system again. */
+function switchTheme() {
+  const { style } = document.documentElement;
+  const opposite = matchMedia('(prefers-color-scheme: dark)').matches ? 'light' : 'dark';
+  style.colorScheme = style.colorScheme === opposite ? '' : opposite;
+  localStorage.setItem('theme', style.colorScheme);
+}
+
+/**
+ * Names the cells that do not answer, on every page.
+ * @param {AbortSignal} signal
+ */
+function banner(signal) {
+  const element = html('div', { class: 'banner' });
+  /** @type {{ silent?: Answer, cells?: Answer }} */
+  const answers = {};
+
+  const areNew = changes();
+  function update() {
+    const { silent, cells } = answers;
+    // Routers also remember cells that were decommissioned. Only the registry tells them apart.
+    const counts = (/** @type {string} */ name) =>
+      cells?.rows ? cells.rows.some(({ cell }) => cell === name) : cells?.error && !isDenial(cells.error);
+    const byRegion = groupBy(silent?.rows?.filter(({ cell }) => counts(cell)) ?? [], (row) => row.region);
+    const names = Array.from(byRegion, ([region, rows]) => `${and(rows.map(({ cell }) => cell))} in ${region}`).join('; ');
+
+    if (!areNew(names)) return;
+    const report = {
+      severity: 'WARNING',
+      code: '01000',
+      message: `No answer from ${names}`,
+      detail: 'What only they know is missing here.',
+    };
+    replace(element, names && message(report, 'error'));
+  }
+
+  for (const [name, source] of /** @type {const} */ ([
+    ['silent', SILENT],
+    ['cells', { ...CELLS, everyMs: 30_000 }],
+  ])) {
+    follow(signal, source, (answer) => {
+      answers[name] = answer;
+      update();
+    });
+  }
+  return element;
+}
+
+start();

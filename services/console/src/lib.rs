@@ -1,0 +1,31 @@
+//! The console: pages for a browser, and the few calls by which they run SQL.
+//!
+//! ```text
+//! outcome     what a statement has answered, as the pages get it
+//! connection  a PostgreSQL client on a stream in memory
+//! log_ins     who is logged in, with the sessions of each
+//! statements  runs those of panels, within a deadline, and those of the editor
+//! export      all rows of a query as CSV
+//! assets      the files of the pages, which lie in the binary
+//! checks      the queries that say what is wrong; `meridian status` runs them too
+//! guard       which requests are answered, and the headers of every answer
+//! api         from a request to its answer
+//! server      sockets and TLS
+//! ```
+//! It is only a SQL client of its own router, so it has no rights of its own and names none of our other crates. The pages and their
+//! SQL are in `assets/`.
+
+mod outcome;
+mod connection;
+mod log_ins;
+mod statements;
+mod export;
+mod assets;
+pub mod checks;
+mod guard;
+mod api;
+mod server;
+
+pub use api::Console;
+pub use connection::{Credentials, SqlPort};
+pub use server::{TlsSource, serve};

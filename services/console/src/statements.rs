@@ -1,0 +1,99 @@
+//! Runs the statements of panels and of the editor.
+//!
+//! Each runs in a task of its own, which reads the answer to its end. So a request that is given up leaves its session usable.
+
+use crate::connection::{Connection, Statement};
+use crate::log_ins::{Editor, LogIn};
+use crate::outcome::{Outcome, Report, Transaction};
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::{OwnedMutexGuard, oneshot};
+use tokio::time::{Instant, timeout};
+
+/// With the wait for a free session. The router's own `statement_timeout` for panels is a little shorter.
+const PANEL_DEADLINE: Duration = Duration::from_secs(12);
+/// Other requests look at the editor for a moment.
+const EDITOR_WAIT: Duration = Duration::from_millis(500);
+const PANEL_ROWS_MAX: usize = 50_000;
+const EDITOR_ROWS_MAX: usize = 1_000;
+/// Of the values in one answer. Each counts some bytes more for its place.
+const ANSWER_BYTES_MAX: usize = 16 << 20;
+const VALUE_OVERHEAD_BYTES: usize = 24;
+
+/// Keeps the first rows, and reads past the others.
+async fn run(connection: &mut Connection, statement: &Statement, rows_max: usize) -> Outcome {
+    let started = Instant::now();
+    // One row more tells whether there are more.
+    let asked = if statement.stops_early { rows_max + 1 } else { 0 };
+    if let Err(error) = connection.send(statement, asked).await {
+        return Outcome { transaction: connection.transaction, ..Outcome::failed(error) };
+    }
+
+    let (mut outcome, mut bytes) = (Outcome::default(), 0);
+    while let Some(row) = connection.next_row(&mut outcome).await {
+        bytes += row.len() * VALUE_OVERHEAD_BYTES + row.iter().flatten().map(String::len).sum::<usize>();
+        outcome.is_cut |= outcome.rows.len() == rows_max || bytes > ANSWER_BYTES_MAX;
+        if !outcome.is_cut {
+            outcome.rows.push(row);
+        }
+    }
+    outcome.milliseconds = started.elapsed().as_secs_f64() * 1e3;
+    outcome
+}
+
+/// The statement is cancelled at the deadline, or when the caller goes.
+pub async fn run_for_panel(log_in: Arc<LogIn>, statement: Statement) -> Outcome {
+    let (answer, answered) = oneshot::channel();
+    tokio::spawn(serve_panel(log_in, statement, answer));
+    match timeout(PANEL_DEADLINE, answered).await {
+        Ok(Ok(outcome)) => outcome,
+        Ok(Err(_)) | Err(_) => Outcome::failed(Report::error(
+            "57014",
+            format!("no answer within {} s", PANEL_DEADLINE.as_secs()),
+        )),
+    }
+}
+
+async fn serve_panel(log_in: Arc<LogIn>, statement: Statement, mut answer: oneshot::Sender<Outcome>) {
+    let _permit = tokio::select! {
+        biased;
+        () = answer.closed() => return,
+        permit = log_in.free_panels.clone().acquire_owned() => permit.expect("it is never closed"),
+    };
+    let Some(mut connection) = log_in.panels.lock().pop() else { return };
+
+    let handle = connection.handle.clone();
+    let outcome = {
+        let mut running = pin!(run(&mut connection, &statement, PANEL_ROWS_MAX));
+        tokio::select! {
+            outcome = &mut running => outcome,
+            () = answer.closed() => tokio::join!(running, handle.cancel()).0,
+        }
+    };
+    // Nobody may wait for it any more.
+    drop(answer.send(outcome));
+
+    if connection.transaction != Transaction::Idle {
+        let rollback = Statement { sql: "ROLLBACK".to_owned(), parameters: Vec::new(), stops_early: false };
+        run(&mut connection, &rollback, 0).await;
+    }
+    log_in.panels.lock().push(connection);
+}
+
+/// # Errors
+/// The editor's session runs a statement, as for another tab.
+pub async fn take_editor(log_in: &LogIn) -> Result<OwnedMutexGuard<Editor>, Box<Report>> {
+    let busy = "the editor's session is still running a statement; wait for it, or cancel it";
+    timeout(EDITOR_WAIT, log_in.editor.clone().lock_owned()).await.map_err(|_| Report::error("55006", busy))
+}
+
+/// As in psql, the statement has no deadline, and goes on when the caller goes.
+pub async fn run_in_editor(mut editor: OwnedMutexGuard<Editor>, statement: Statement) -> Outcome {
+    let running = tokio::spawn(async move {
+        let outcome = run(&mut editor.connection, &statement, EDITOR_ROWS_MAX).await;
+        editor.last_used = Instant::now();
+        outcome
+    });
+    running.await.unwrap_or_else(|error| Outcome::failed(Report::error("XX000", error.to_string())))
+}
