@@ -2,6 +2,7 @@
 
 use crate::clients::ClientOptions;
 use crate::clock::ClockOptions;
+use crate::consoles::ConsolePort;
 use crate::domiciles::CatalogDomiciles;
 use crate::health::{self, Readiness};
 use crate::load_history::{self, OwnLinks};
@@ -91,6 +92,9 @@ pub struct Options {
     /// Carries a router that listens here
     #[arg(long)]
     listen_sql: Option<SocketAddr>,
+    /// Address for browsers: that router serves the console there, over TLS with the certificate that SQL clients see
+    #[arg(long, requires = "listen_sql")]
+    listen_console: Option<SocketAddr>,
     /// Address for /metrics, /healthz and /readyz
     #[arg(long)]
     listen_http: Option<SocketAddr>,
@@ -214,6 +218,7 @@ pub async fn run(mut options: Options, stop: CancellationToken) -> anyhow::Resul
         Some(address) => Some(bind(address, "--listen-sql").await?),
         None => None,
     };
+    let console = ConsolePort::bind_if_wanted(options.listen_console).await?;
     let sql_address = match &sql_listener {
         Some(listener) => listener.local_addr()?.to_string(),
         None => String::new(),
@@ -274,7 +279,7 @@ pub async fn run(mut options: Options, stop: CancellationToken) -> anyhow::Resul
         if resumed {
             node.resume().await.with_context(place)?;
         }
-        let sql = sql_listener.map(|listener| SqlPorts { listener, relay });
+        let sql = sql_listener.map(|listener| SqlPorts { listener, console, relay });
         live(&node, &options, sql, &tls, &metrics, &readiness, &stop).await
     };
     let outcome = outcome.await;
@@ -427,13 +432,14 @@ async fn live(
 /// Where the router inside a cell hears from clients, and from other routers.
 struct SqlPorts {
     listener: TcpListener,
+    console: Option<ConsolePort>,
     relay: Relay,
 }
 
 async fn serve_sql(
     node: &Arc<Node>,
     options: &Options,
-    SqlPorts { listener, relay }: SqlPorts,
+    SqlPorts { listener, console, relay }: SqlPorts,
     tls: &Arc<TlsFiles>,
     metrics: &Registry,
     stop: &CancellationToken,
@@ -466,6 +472,9 @@ async fn serve_sql(
     };
     let (router, upkeep) = sql::router(parts, router_options);
     router.services().metrics.register(metrics)?;
+    if let Some(console) = console {
+        console.serve(&router, tls.clone(), stop.clone());
+    }
     let (stopping, stop) = (router.clone(), stop.clone());
     tokio::spawn(async move {
         stop.cancelled().await;

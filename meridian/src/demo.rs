@@ -1,6 +1,7 @@
 //! `meridian demo`: a whole database in one process. Three regions, three cells in each, a router for each region; the data
 //! lies in a directory and survives a restart.
 
+use crate::consoles::ConsolePort;
 use crate::domiciles::CatalogDomiciles;
 use crate::faults::LocalFaults;
 use crate::health::{self, Readiness};
@@ -44,6 +45,10 @@ pub struct Options {
     /// Address for /metrics, /healthz and /readyz; port 0 picks a free one
     #[arg(long, default_value = "127.0.0.1:26280")]
     listen_http: SocketAddr,
+    /// Address of the first region's console; the others follow on the next ports. Beyond loopback it speaks TLS
+    /// [default: 127.0.0.1:26281, or free ports if those are taken]
+    #[arg(long)]
+    listen_console: Option<SocketAddr>,
     /// Do not load the sample tables into a new database
     #[arg(long)]
     no_sample: bool,
@@ -95,7 +100,7 @@ pub async fn run(options: Options, stop: CancellationToken) -> anyhow::Result<()
         .with_context(|| format!("cannot make the data directory {}", options.data_dir.display()))?;
     let _lock = lock(&options.data_dir)?;
     // Addresses first: a taken port is found before anything is made.
-    let mut listeners = Vec::new();
+    let (mut listeners, mut consoles) = (Vec::new(), Vec::new());
     for (i, region) in (0u16..).zip(REGIONS) {
         let port = match options.listen_sql.port() {
             0 => 0,
@@ -106,11 +111,12 @@ pub async fn run(options: Options, stop: CancellationToken) -> anyhow::Result<()
             format!("cannot listen on {address} for region {region}; choose another --listen-sql")
         })?;
         listeners.push((region, listener));
+        consoles.push(ConsolePort::of_demo(options.listen_console, i).await?);
     }
     tokio::select! {
         biased;
         () = stop.cancelled() => Ok(()),
-        started = start(&options, listeners, stop.clone()) => started?.serve(stop).await,
+        started = start(&options, listeners, stop.clone()) => started?.serve(consoles, stop).await,
     }
 }
 
@@ -322,7 +328,7 @@ pub async fn make_database(cluster: &Arc<LocalCluster>, password: &str) -> anyho
 }
 
 impl Running {
-    async fn serve(self, stop: CancellationToken) -> anyhow::Result<()> {
+    async fn serve(self, consoles: Vec<ConsolePort>, stop: CancellationToken) -> anyhow::Result<()> {
         println!("\nMeridian is ready. Paste one of these:\n");
         for (region, _, listener) in &self.routers {
             let address = listener.local_addr()?;
@@ -330,6 +336,13 @@ impl Running {
                 "  {region:<9} psql 'postgresql://{USER}:{}@{address}/{DATABASE}?sslmode=require'",
                 self.password
             );
+        }
+        println!("\nOr open the console of a region. Each link logs in once:\n");
+        let tls = sql::self_signed_tls()?;
+        for ((region, router, _), port) in self.routers.iter().zip(consoles) {
+            let (user, database) = (USER.to_owned(), DATABASE.to_owned());
+            let credentials = console::Credentials { user, database, password: self.password.clone() };
+            println!("  {region:<9} {}", port.serve_demo(router, tls.clone(), credentials, stop.clone()));
         }
         if self.to_try {
             println!("\nTry, in any region:\n");

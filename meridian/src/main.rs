@@ -37,6 +37,7 @@ mod sample;
 mod demo_load;
 mod wan;
 mod upgrade;
+mod consoles;
 mod demo;
 mod wiring;
 mod repair_task;
@@ -51,6 +52,7 @@ mod policy_role;
 mod residency_role;
 mod drawing;
 mod explain_role;
+mod status_role;
 mod workload_role;
 mod help_role;
 #[cfg(test)]
@@ -81,6 +83,8 @@ enum Role {
     Router(router_role::Options),
     /// Makes a cluster of cells that wait for it, once
     Init(init_role::Options),
+    /// Says what is wrong now, and what may fail without harm
+    Status(status_role::Options),
     /// Shows or finishes a rolling upgrade
     Upgrade(upgrade_role::Options),
     /// Makes a CA, and certificates for the processes
@@ -110,6 +114,7 @@ impl Role {
             Role::Cell(_) => "cell",
             Role::Router(_) => "router",
             Role::Init(_) => "init",
+            Role::Status(_) => "status",
             Role::Upgrade(_) => "upgrade",
             Role::Certs(_) => "certs",
             Role::Operator(_) => "operator",
@@ -128,6 +133,7 @@ impl Role {
             Role::Cell(command) => cell_role::command(command, stop).await,
             Role::Router(options) => router_role::run(options, stop).await,
             Role::Init(options) => init_role::run(options).await,
+            Role::Status(options) => status_role::run(options, stop).await,
             Role::Upgrade(options) => upgrade_role::run(options).await,
             Role::Certs(options) => certs_role::run(&options),
             Role::Operator(options) => operator_role::run(options, stop).await,

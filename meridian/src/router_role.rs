@@ -3,6 +3,7 @@
 use crate::cell_role::serve_router;
 use crate::clients::ClientOptions;
 use crate::clock::ClockOptions;
+use crate::consoles::ConsolePort;
 use crate::domiciles::CatalogDomiciles;
 use crate::health::{self, Readiness};
 use crate::residency::Reporter;
@@ -44,6 +45,9 @@ pub struct Options {
     /// Address for /metrics, /healthz and /readyz
     #[arg(long)]
     listen_http: Option<SocketAddr>,
+    /// Address for browsers: serves the console there, over TLS with the certificate that SQL clients see
+    #[arg(long, env = "MERIDIAN_LISTEN_CONSOLE")]
+    listen_console: Option<SocketAddr>,
     /// Where it stands, such as eu-west
     #[arg(long, default_value = "")]
     region: String,
@@ -87,6 +91,7 @@ pub async fn run(options: Options, stop: CancellationToken) -> anyhow::Result<()
     let listener = TcpListener::bind(options.listen_sql)
         .await
         .with_context(|| format!("cannot listen on {}; choose another --listen-sql", options.listen_sql))?;
+    let console = ConsolePort::bind_if_wanted(options.listen_console).await?;
     let metrics = Registry::new();
     metrics.register(Box::new(Meter::new(traffic)?))?;
     // Ends with this function, so that probes are answered while transactions finish.
@@ -138,6 +143,9 @@ pub async fn run(options: Options, stop: CancellationToken) -> anyhow::Result<()
     }
     let (router, upkeep) = sql::router(parts, router_options);
     router.services().metrics.register(&metrics)?;
+    if let Some(console) = console {
+        console.serve(&router, tls.clone(), stop.clone());
+    }
     let stopping = router.clone();
     tokio::spawn(async move {
         stop.cancelled().await;

@@ -93,7 +93,8 @@ impl Demo {
         // Reads to the end, so that the program never blocks on a full pipe.
         std::thread::spawn(move || {
             for line in BufReader::new(out).lines().map_while(Result::ok) {
-                if let Some(at) = line.find("postgresql://").or_else(|| line.find("http://")) {
+                let metrics = line.find("http://").filter(|_| line.contains("/metrics"));
+                if let Some(at) = line.find("postgresql://").or(metrics) {
                     let url: String = line[at..].chars().take_while(|c| !"';".contains(*c)).collect();
                     drop(found.send(url));
                 }
