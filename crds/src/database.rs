@@ -290,6 +290,9 @@ pub struct Routers {
     /// Logs each log-in. Refused ones are always logged.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub log_connections: Option<bool>,
+    /// Serves the console over TLS, on port 8443 of the Services `NAME-router-REGION`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub console: Option<bool>,
 }
 
 fn two() -> i32 {
@@ -305,6 +308,7 @@ impl Default for Routers {
             require_tls: None,
             require_superuser_certificate: None,
             log_connections: None,
+            console: None,
         }
     }
 }

@@ -79,6 +79,8 @@ pub mod ports {
     pub const SQL: u16 = 26257;
     /// Metrics and probes.
     pub const HTTP: u16 = 8080;
+    /// Of a router, for browsers.
+    pub const CONSOLE: u16 = 8443;
     /// Of the Service for SQL clients: PostgreSQL's.
     pub const CLIENT: u16 = 5432;
 }

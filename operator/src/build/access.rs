@@ -1,6 +1,6 @@
 //! Who may do what: an account without rights, certificates, rules for traffic, and what monitoring reads.
 
-use super::{Input, owned};
+use super::{Input, owned, with_console};
 use crate::names::{LABEL_DATABASE, Names, OPERATOR_NAME};
 use crate::ports;
 use base64::{Engine, engine::general_purpose::STANDARD};
@@ -60,7 +60,8 @@ pub fn cell_policy(input: &Input<'_>, names: &Names) -> Value {
 }
 
 pub fn router_policy(input: &Input<'_>, names: &Names) -> Value {
-    let ingress = json!([{ "ports": [{ "port": ports::SQL }, { "port": ports::HTTP }] }]);
+    let usual = json!([{ "port": ports::SQL }, { "port": ports::HTTP }]);
+    let ingress = json!([{ "ports": with_console(usual, input, json!({ "port": ports::CONSOLE })) }]);
     policy(input, names, &names.routers(), "router", ingress)
 }
 

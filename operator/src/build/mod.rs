@@ -66,6 +66,14 @@ pub fn objects(input: &Input<'_>) -> Vec<Value> {
     out
 }
 
+/// Adds the console's port to a list of ports, if the routers serve it.
+fn with_console(mut ports: Value, input: &Input<'_>, console: Value) -> Value {
+    if let (Some(true), Some(ports)) = (input.database.spec.routers.console, ports.as_array_mut()) {
+        ports.push(console);
+    }
+    ports
+}
+
 /// Metadata of an object that goes with its database.
 fn owned(input: &Input<'_>, names: &Names, name: &str, component: &str) -> Value {
     json!({

@@ -2,7 +2,8 @@
 //! that SQL clients know, and those of a region behind one of its own.
 
 use super::{
-    Input, container_security, nodes_of, owned, pod_security, probe, with_clock_source, with_traces,
+    Input, container_security, nodes_of, owned, pod_security, probe, with_clock_source, with_console,
+    with_traces,
 };
 use crate::names::{LABEL_REGION, Names};
 use crate::{ports, sites};
@@ -41,7 +42,11 @@ pub fn service(input: &Input<'_>, names: &Names) -> Value {
 /// Those of one region, also for clients in other zones of it.
 pub fn region_service(input: &Input<'_>, names: &Names, region: &Region) -> Value {
     let selector = selector(names, region);
-    service_of(input, names, &names.routers_of(&region.name), ServiceType::ClusterIP, &selector)
+    let mut service =
+        service_of(input, names, &names.routers_of(&region.name), ServiceType::ClusterIP, &selector);
+    let console = json!({ "name": "console", "port": ports::CONSOLE, "appProtocol": "https" });
+    service["spec"]["ports"] = with_console(service["spec"]["ports"].take(), input, console);
+    service
 }
 
 fn selector(names: &Names, region: &Region) -> Value {
@@ -68,6 +73,10 @@ fn environment(routers: &Routers) -> Vec<Value> {
         ("MERIDIAN_REQUIRE_TLS", switch(routers.require_tls)),
         ("MERIDIAN_REQUIRE_SUPERUSER_CERTIFICATE", switch(routers.require_superuser_certificate)),
         ("MERIDIAN_LOG_CONNECTIONS", switch(routers.log_connections)),
+        (
+            "MERIDIAN_LISTEN_CONSOLE",
+            (routers.console == Some(true)).then(|| format!("0.0.0.0:{}", ports::CONSOLE)),
+        ),
     ];
     let plain =
         variables.into_iter().filter_map(|(name, value)| Some(json!({ "name": name, "value": value? })));

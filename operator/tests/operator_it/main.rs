@@ -85,6 +85,28 @@ fn cells_and_routers_are_told_where_traces_go_and_who_knows_the_time() {
 }
 
 #[test]
+fn one_field_opens_the_console_in_the_routers_their_regional_service_and_their_policy() {
+    let mut database: crds::Database = serde_saphyr::from_str(include_str!("../scripts/small.yaml")).unwrap();
+    database.spec.routers.console = Some(true);
+    let input = Input {
+        database: &database,
+        cell_image: "meridian:1",
+        router_image: "meridian:1",
+        replicas: &BTreeMap::new(),
+        may_evict: true,
+        certificates: &Certificates { ca: "ca".to_owned(), pairs: BTreeMap::new() },
+        operator_namespace: "meridian-system",
+        has_pod_monitors: false,
+        backup_sites: &[],
+    };
+
+    let objects = objects(&input);
+    let with_port = objects.iter().filter(|object| object.to_string().contains("8443"));
+    let kinds: Vec<_> = with_port.map(|object| object["kind"].as_str().unwrap()).collect();
+    assert_eq!(kinds, ["NetworkPolicy", "Service", "Deployment"]);
+}
+
+#[test]
 fn columnar_cells_have_a_stateful_set_of_their_own_within_their_region() {
     let mut database: crds::Database = serde_saphyr::from_str(include_str!("../scripts/small.yaml")).unwrap();
     let columnar =
