@@ -12,6 +12,7 @@ CARGO := scripts/cargo.sh
 .PHONY: help demo bin/meridian check test test-sql test-all sim sim-schema test-release test-dist test-root test-starvation test-queries \
 	test-copies test-cuts bench-copies test-mix test-backup test-reshard test-work test-upgrade test-apps test-drivers test-regress accept e2e generate release dist bench bench-queries bench-schema bench-policies \
 	bench-foreign-keys bench-code bench-backup bench-commit-wait bench-scale bench-overload bench-placement test-chrony fmt lint clean
+.PHONY: test-console bench-console screenshots
 
 help: ## lists the targets
 	@grep -hE '^[a-zA-Z/_-]+:.*##' Makefile | sed 's/:.*## /\t/' | expand -t 16
@@ -62,6 +63,9 @@ test-starvation: bin/meridian ## starves three cells of processor and disk, and 
 
 test-chrony: $(if $(MERIDIAN),,bin/meridian) ## three cells take their clocks' error from a chronyd on loopback, which is then stopped
 	@MERIDIAN="$(or $(MERIDIAN),bin/meridian)" scripts/test-chrony.sh
+
+test-console: $(if $(MERIDIAN),,bin/meridian) ## the console in Chromium against a demo; needs Node.js; ASSETS=source for pages that are not built in
+	@scripts/console.sh test $(ARGS)
 
 test-queries: $(if $(MERIDIAN),,bin/meridian) ## random queries beside PostgreSQL 15 while ranges split and cells die; ARGS=--help
 	@scripts/test-queries.sh $(ARGS)
@@ -134,6 +138,13 @@ bench-scale: ## what 3, 6 and 9 limited cells carry, with a plot; needs root; re
 bench-overload: ## three limited cells under overload, and reads beside background work; needs root; release build or MERIDIAN=binary; ARGS=--help
 	@$(if $(MERIDIAN),,scripts/release.sh)
 	@MERIDIAN="$$(realpath $(or $(MERIDIAN),$(TARGET_DIR)/release/meridian))" scripts/bench-overload.sh $(ARGS)
+
+bench-console: ## each page of the console with 10,000 ranges and 1,000 tables; release build or MERIDIAN=binary; ARGS=--short
+	@$(if $(MERIDIAN),,scripts/release.sh)
+	@MERIDIAN="$(or $(MERIDIAN),$(TARGET_DIR)/release/meridian)" scripts/console.sh measure $(ARGS)
+
+screenshots: $(if $(MERIDIAN),,bin/meridian) ## the pictures of the console in docs/pictures; ARGS="--all FOLDER" for every page in every form
+	@scripts/console.sh screenshots $(ARGS)
 
 bench-placement: ## the placement driver in a model of 1,000 cells with 100,000 ranges, or CELLS=N; CHANGES=N for --changes-max
 	@CELLS=$(or $(CELLS),1000) RANGES_FOR_CELL=100 $(CARGO) test --workspace --test cell_it a_large_cluster_with_new_cells -- --nocapture

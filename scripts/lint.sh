@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # Lints the shell and Python programs: shellcheck, ruff and mypy. scripts/lint/exempt.txt lists those that were written without them.
+# Then the console's pages.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 scripts/packages.sh shellcheck=shellcheck
@@ -25,3 +26,4 @@ shellcheck --external-sources "${shell[@]}"
 "$tools/bin/ruff" check --quiet --no-cache --line-length 130 "${python[@]}"
 "$tools/bin/ruff" format --check --quiet --no-cache --line-length 130 "${python[@]}"
 "$tools/bin/mypy" --strict --no-error-summary --cache-dir "$tools/mypy" "${python[@]}"
+scripts/console.sh lint

@@ -76,13 +76,21 @@ bin/meridian certs node --ca "$dir/certs/ca" --dir "$work/abroad" --role router 
 refused "a router does not start outside the region of its certificate" 'is for region "us-east", not for "local"' \
   bin/meridian router --join "$join" --certs "$work/abroad" --region local --listen-sql 127.0.0.1:0
 bin/meridian router --join "$join" --certs "$dir/certs/router" --listen-sql "127.0.0.1:$((BASE_PORT + 25))" --max-connections 8 \
-  --require-tls --require-superuser-certificate --log-connections >"$work/strict.log" 2>&1 &
+  --require-tls --require-superuser-certificate --log-connections --listen-console "127.0.0.1:$((BASE_PORT + 26))" >"$work/strict.log" 2>&1 &
 strict=$!
 until_true "a router with strict rules starts" 60 grep -q "serving SQL" "$work/strict.log"
 /usr/bin/python3 scripts/programs/log_ins.py "$url" "${url/:$((BASE_PORT + 20))/:$((BASE_PORT + 25))}" "$dir/certs" || fail "log-ins"
 ok "limits of connections, TLS, certificates of superusers, a client that vanishes"
 is "log-ins are logged with address and role" 5 "$(grep -c 'has logged in.*127.0.0.1.*guest' "$work/strict.log")"
 is "so are refused ones" 1 "$(grep -c 'log-in was refused.*127.0.0.1.*deputy' "$work/strict.log")"
+console_log_in() { # ROLE PASSWORD
+  local origin=https://127.0.0.1:$((BASE_PORT + 26))
+  curl -s -i --cacert "$dir/certs/router/ca.crt" -H "Origin: $origin" "$origin/api/log-in" \
+    -d "{\"user\": \"$1\", \"password\": \"$2\", \"database\": \"app\"}"
+}
+is "the console has the rules of the SQL port" 1 "$(console_log_in root "$(cat "$dir/password")" | grep -c 'must show an admin certificate')"
+sql "$url" "create role viewer login password 'viewer'"
+is "it speaks TLS, which the router counts as such" 1 "$(console_log_in viewer viewer | grep -c '^set-cookie: __Host-.*; Secure')"
 kill $strict
 
 # --- kills under load

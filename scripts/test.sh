@@ -25,6 +25,8 @@ fi
 
 step "psql, pgbench and psycopg against a demo"
 scripts/test-programs.sh
+step "the console in Chromium"
+scripts/console.sh test
 step "tarball, package and image, installed outside the checkout"
 MERIDIAN=bin/meridian scripts/test-dist.sh
 step "cells and a router as processes of their own, stopped and killed"

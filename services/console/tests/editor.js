@@ -1,0 +1,104 @@
+// The editor: a real session whose values stay text.
+
+import assert from 'node:assert/strict';
+import { readFile } from 'node:fs/promises';
+import { test } from 'node:test';
+import { MARKUP, shows } from './fixture.js';
+
+/** @import { Visitor } from './browser.js' */
+/** @import { Fixture } from './fixture.js' */
+
+/** @param {Fixture} fixture */
+export function editorCases(fixture) {
+  test('is a session with values as text, completion, history, plans, the past and exports', (context) =>
+    fixture.as('root', async (visitor) => {
+      await visitor.open('Editor');
+      for (const [name, step] of Object.entries(STEPS)) await context.test(name, () => step(visitor, fixture));
+    }));
+}
+
+/**
+ * @param {Visitor} visitor
+ * @param {string} sql
+ */
+async function values(visitor, sql) {
+  return (await visitor.run(sql)).getByRole('cell').allTextContents();
+}
+
+/**
+ * @param {Visitor} visitor
+ * @param {string} button
+ */
+async function exported({ page }, button) {
+  const [download] = await Promise.all([page.waitForEvent('download'), page.getByRole('button', { name: button }).click()]);
+  return readFile(await download.path(), 'utf8');
+}
+
+/** @type {Record<string, (visitor: Visitor, fixture: Fixture) => Promise<void>>} */
+const STEPS = {
+  async 'values and names stay as the router sends them'(visitor) {
+    const found = await values(visitor, `SELECT 9007199254740993, 1.50, '', NULL, "${MARKUP}" FROM "${MARKUP}"`);
+    assert.deepEqual(found, ['9007199254740993', '1.50', '', 'NULL', MARKUP]);
+    assert.equal(await visitor.page.locator('main img').count(), 0);
+  },
+
+  async 'a transaction lasts over several runs, and a script ends at its first error'(visitor, { demo }) {
+    const state = visitor.page.getByRole('status');
+    await visitor.run('BEGIN; UPDATE counters SET n = 5');
+    await shows(state, 'in a transaction');
+    assert.deepEqual(await values(visitor, 'SELECT n FROM counters'), ['5']);
+
+    await shows(await visitor.run('SELECT 1 / 0; COMMIT'), 'Division by zero');
+    await shows(state, 'failed transaction');
+    await visitor.run('ROLLBACK');
+    assert.equal(await demo.sql('SELECT n FROM counters'), '0');
+    await shows(await visitor.run('COPY counters FROM STDIN'), 'the console sends no files');
+  },
+
+  async 'a statement is cancelled'(visitor, fixture) {
+    await visitor.write('SELECT pg_sleep(600)');
+    await visitor.page.keyboard.press('ControlOrMeta+Enter');
+    await fixture.until(`SELECT count(*) FROM pg_stat_activity WHERE application_name = 'console editor' AND state = 'active'`, '1');
+    await visitor.page.getByRole('button', { name: 'Cancel' }).click();
+    await shows(visitor.panel('Result'), 'error 57014');
+  },
+
+  async 'names are completed, and the history brings a statement back'(visitor) {
+    const { page } = visitor;
+    await visitor.write('SELECT * FROM ');
+    await page.keyboard.type('custo');
+    await page.getByRole('option', { name: 'customers', exact: true }).click();
+    await shows(page.getByRole('textbox', { name: 'SQL' }), 'SELECT * FROM customers');
+
+    await page.getByRole('complementary', { name: 'History' }).getByRole('button', { name: 'pg_sleep' }).click();
+    await shows(page.getByRole('textbox', { name: 'SQL' }), 'SELECT pg_sleep(600)');
+  },
+
+  async 'a plan shows where rows cross a border'(visitor) {
+    await shows(await visitor.run('SELECT name FROM customers', 'Explain analyze'), /crosses from .*(us-east|ap-south).* to eu-west/);
+    assert.equal(await (await visitor.run('SELECT title FROM books', 'Explain')).locator('.crossing').count(), 0);
+  },
+
+  async 'the past is read'(visitor, { demo }) {
+    const before = await demo.sql('SELECT now(); UPDATE counters SET n = 1');
+    await visitor.page.getByLabel('As of').fill(before);
+    assert.deepEqual(await values(visitor, 'SELECT n FROM counters'), ['0']);
+    await visitor.page.getByLabel('As of').fill('');
+    assert.deepEqual(await values(visitor, 'SELECT n FROM counters'), ['1']);
+  },
+
+  async 'an export has all rows, or is not saved'(visitor, { demo }) {
+    const query = `SELECT -n AS n, '=' || n::text || ',"' AS formula, NULL AS nothing FROM generate_series(1, 6000) n`;
+    await shows(await visitor.run(query), 'the first 1,000 rows');
+    assert.equal(await exported(visitor, 'Export CSV'), `${await demo.sql(`COPY (${query}) TO STDOUT (FORMAT csv, HEADER)`)}\n`);
+    await visitor.settled();
+    assert.equal((await exported(visitor, 'CSV for spreadsheets')).split('\n')[1], `-1,"'=1,""",`);
+    await visitor.settled();
+
+    await visitor.run('SELECT 10 / n FROM counters');
+    await demo.sql('UPDATE counters SET n = 0');
+    await visitor.page.getByRole('button', { name: 'Export CSV' }).click();
+    await shows(visitor.page.getByRole('dialog', { name: 'No file was saved' }), 'Division by zero');
+    await visitor.page.keyboard.press('Escape');
+  },
+};

@@ -1,0 +1,86 @@
+// Times each page of the console in a demo with many ranges and tables: from the click until every panel has its answers.
+//   node tools/measure.js [--ranges 10000] [--tables 1000] [--rounds 5]
+//   node tools/measure.js --short      200 ranges and 100 tables, once
+
+import { parseArgs } from 'node:util';
+import { Visitor, launch } from '../tests/browser.js';
+import { Demo } from '../tests/demo.js';
+
+const AIM_MS = 1000;
+const TABLES_AT_ONCE = 50;
+const SPLITS_AT_ONCE = 100;
+const REGIONS = ['eu-west', 'us-east', 'ap-south'];
+
+const text = /** @type {const} */ ({ type: 'string' });
+const { values: options } = parseArgs({ options: { ranges: text, tables: text, rounds: text, short: { type: 'boolean' } } });
+const [ranges, tables, rounds] = [
+  Number(options.ranges ?? (options.short ? 200 : 10_000)),
+  Number(options.tables ?? (options.short ? 100 : 1000)),
+  Number(options.rounds ?? (options.short ? 1 : 5)),
+];
+const demo = new Demo();
+
+/** The first three tables lie in one region each, and get all the splits. */
+async function fill() {
+  for (let first = 0; first < tables; first += TABLES_AT_ONCE) {
+    const numbers = Array.from({ length: Math.min(TABLES_AT_ONCE, tables - first) }, (_, at) => first + at);
+    const create = (/** @type {number} */ n) =>
+      `CREATE TABLE t${n} (id int PRIMARY KEY, v text) LOCALITY REGIONAL BY TABLE IN "${REGIONS[n % 3]}";`;
+    await demo.sql(`BEGIN; ${numbers.map(create).join(' ')} COMMIT;`);
+  }
+
+  const each = Math.ceil(ranges / REGIONS.length);
+  for (let first = 1; first <= each; first += SPLITS_AT_ONCE) {
+    const last = Math.min(first + SPLITS_AT_ONCE - 1, each);
+    await Promise.all(REGIONS.map((region, n) => demo.sql(`ALTER TABLE t${n} SPLIT AT SELECT generate_series(${first}, ${last})`, region)));
+    console.error(`${last * REGIONS.length} ranges`);
+  }
+}
+
+/**
+ * Runs in the page, so that the driver's own delays do not count. The frame's listener draws the page before this one's looks.
+ * @param {string} hash
+ * @returns {Promise<number>}
+ */
+function timeVisit(hash) {
+  const started = performance.now();
+  return new Promise((resolve) => {
+    const look = () => (document.querySelector('[aria-busy=true]') ? requestAnimationFrame(look) : resolve(performance.now() - started));
+    addEventListener('hashchange', () => requestAnimationFrame(look), { once: true });
+    location.hash = hash;
+  });
+}
+
+const browser = await launch();
+try {
+  await demo.start('--no-backup', '--auto-analyze=off');
+  await fill();
+  const counts = await demo.sql('SELECT count(*) FROM meridian_catalog.ranges; SELECT count(*) FROM meridian_catalog.tables');
+  const largest = await demo.sql(`SELECT 't0'::regclass::oid`);
+
+  const visitor = await Visitor.of(browser, demo.origin());
+  await visitor.logIn('root', demo.password);
+  const pages = ['load', 'map', `map?table=${largest}`, 'tables', `tables?table=${largest}`, 'statements', 'sessions', 'jobs', 'editor'];
+  const times = pages.map(() => /** @type {number[]} */ ([]));
+  for (let round = 0; round < rounds; round += 1) {
+    for (const [at, page] of pages.entries()) {
+      times[at].push(await visitor.page.evaluate(timeVisit, `#/${page}`));
+      const troubles = await visitor.page
+        .getByText(/could not be checked/)
+        .or(visitor.page.getByRole('alert'))
+        .allTextContents();
+      if (troubles.length > 0) throw new Error(`${page} has not loaded: ${troubles.join(' ')}`);
+    }
+  }
+
+  console.log(`${counts.replace('\n', ' ranges, ')} tables, ${rounds} rounds; the aim is ${AIM_MS} ms\n`);
+  console.log('| page | first | median | slowest |\n|---|---|---|---|');
+  for (const [at, page] of pages.entries()) {
+    const sorted = times[at].toSorted((one, other) => one - other);
+    const figures = [times[at][0], sorted[Math.floor(rounds / 2)], sorted[rounds - 1]].map((ms) => `${Math.round(ms)} ms`);
+    console.log(`| ${page.replace(/\?.*/, ' (the largest table)')} | ${figures.join(' | ')} |`);
+  }
+} finally {
+  await browser.close();
+  await demo.stop();
+}

@@ -1,0 +1,80 @@
+// Takes pictures of the console of a busy demo.
+//   node tools/screenshots.js                  those of the README and the manual, into docs/pictures
+//   node tools/screenshots.js --all FOLDER     every page, wide and narrow, light and dark
+//   --seconds N                                how much of the load the charts are to show (300)
+
+import { mkdir } from 'node:fs/promises';
+import { join } from 'node:path';
+import { parseArgs } from 'node:util';
+import { Visitor, launch } from '../tests/browser.js';
+import { Demo, until } from '../tests/demo.js';
+
+const SIZES = { wide: { width: 1360, height: 720 }, narrow: { width: 390, height: 800 } };
+const PUBLISHED = ['map-light', 'map-dark', 'load-light', 'plan-light', 'outage-light'];
+const QUERY = `SELECT c.country, count(DISTINCT c.id) AS customers, sum(o.quantity) AS books
+FROM customers c JOIN orders o USING (country)
+GROUP BY c.country`;
+
+const { values: options } = parseArgs({ options: { all: { type: 'string' }, seconds: { type: 'string', default: '300' } } });
+const folder = options.all ?? join(import.meta.dirname, '../../../docs/pictures');
+const demo = new Demo();
+
+/** @type {Record<string, (visitor: Visitor) => Promise<unknown>>} */
+const SCENES = {
+  overview: (visitor) => visitor.open('Map'),
+  map: (visitor) => visitor.open('Map').then(() => visitor.choose('customers')),
+  load: (visitor) => visitor.open('Load'),
+  tables: (visitor) => visitor.open('Tables'),
+  table: (visitor) => visitor.inspect('customers'),
+  statements: (visitor) => visitor.open('Statements'),
+  sessions: (visitor) => visitor.open('Sessions'),
+  jobs: (visitor) => visitor.open('Jobs'),
+  editor: (visitor) => visitor.open('Editor').then(() => visitor.run(QUERY)),
+  plan: (visitor) => visitor.open('Editor').then(() => visitor.run(QUERY, 'Explain analyze')),
+  async outage(visitor) {
+    await SCENES.map(visitor);
+    await demo.sql(`SELECT meridian_inject_fault('cut_off', 'ap-south', '10 min')`);
+    await visitor.panel('ap-south').getByText('unavailable').waitFor();
+    await visitor.panel('Health').getByText('no majority').waitFor();
+  },
+};
+
+/**
+ * @param {Visitor} visitor
+ * @param {string} scene
+ */
+async function photograph({ page }, scene) {
+  await page.mouse.move(0, 0);
+  for (const [size, viewport] of Object.entries(SIZES)) {
+    for (const colorScheme of /** @type {const} */ (['light', 'dark'])) {
+      const name = `${scene}-${colorScheme}${size === 'wide' ? '' : '-narrow'}`;
+      if (!options.all && !PUBLISHED.includes(name)) continue;
+
+      await page.setViewportSize(viewport);
+      await page.emulateMedia({ colorScheme });
+      const path = join(folder, `console-${name}.png`);
+      await page.screenshot({ path, fullPage: true });
+      console.log(path);
+    }
+  }
+  await page.setViewportSize(SIZES.wide);
+}
+
+const browser = await launch();
+try {
+  await mkdir(folder, { recursive: true });
+  await demo.start('--load');
+  const span = `SELECT max(sampled) - min(sampled) >= interval '${Number(options.seconds)} s' FROM meridian_catalog.load_history`;
+  await until('the charts are filled', async () => (await demo.sql(span)) === 't', (Number(options.seconds) + 120) * 1000, 5000);
+  await demo.sql('ANALYZE');
+
+  const visitor = await Visitor.of(browser, demo.origin(), { viewport: SIZES.wide, deviceScaleFactor: options.all ? 1 : 1.5 });
+  await visitor.logIn('root', demo.password);
+  for (const [scene, show] of Object.entries(SCENES)) {
+    await show(visitor);
+    await photograph(visitor, scene);
+  }
+} finally {
+  await browser.close();
+  await demo.stop();
+}
