@@ -108,6 +108,7 @@ pub fn self_signed_tls() -> anyhow::Result<Arc<TlsFiles>> {
 mod tests {
     mod jobs;
     mod leases;
+    mod permits;
     mod loading;
     mod placement;
     mod removal;

@@ -45,6 +45,10 @@ pub trait AdminHandler: Send + Sync {
         Err(no_registry())
     }
     /// Refused by a cell without a registry.
+    async fn permits(&self, _: wire::PermitsRequest) -> Result<wire::PermitsReply, AdminError> {
+        Err(no_registry())
+    }
+    /// Refused by a cell without a registry.
     async fn finish_upgrade(&self) -> Result<(), AdminError> {
         Err(no_registry())
     }
@@ -158,6 +162,15 @@ impl Admin for AdminService {
         self.0.set_password(request).await.map_err(status)?;
         Ok(Response::new(wire::SetPasswordReply {}))
     }
+
+    async fn permits(
+        &self,
+        r: Request<wire::PermitsRequest>,
+    ) -> Result<Response<wire::PermitsReply>, Status> {
+        let request = from(r, Call::Configure)?;
+        self.0.permits(request).await.map(Response::new).map_err(status)
+    }
+
     async fn finish_upgrade(
         &self,
         r: Request<wire::FinishUpgradeRequest>,

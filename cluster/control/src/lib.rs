@@ -8,6 +8,7 @@
 //! view          the registry at one moment, and what follows from it
 //! leases        sends leases back to their home region
 //! pins          leases that an administrator wants in certain cells
+//! permits       lets the operators of several Kubernetes clusters take turns
 //! groups        which tables belong together
 //! wishes        passes what tables wish for on to their ranges
 //! system_goal   how many voters the catalog needs for the databases
@@ -32,6 +33,7 @@ pub mod domiciles;
 pub mod view;
 mod leases;
 mod pins;
+pub mod permits;
 pub mod groups;
 mod wishes;
 mod system_goal;

@@ -118,6 +118,11 @@ impl AdminClient {
     pub async fn set_password(&mut self, request: wire::SetPasswordRequest) -> Result<(), AdminError> {
         within(self.way.with(&request), self.client.set_password(request)).await.map(|_| ())
     }
+
+    pub async fn permits(&mut self, request: wire::PermitsRequest) -> Result<wire::PermitsReply, AdminError> {
+        within(self.way.with(&request), self.client.permits(request)).await
+    }
+
     pub async fn finish_upgrade(&mut self) -> Result<(), AdminError> {
         let request = wire::FinishUpgradeRequest {};
         within(self.way.with(&request), self.client.finish_upgrade(request)).await.map(|_| ())

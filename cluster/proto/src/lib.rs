@@ -13,6 +13,7 @@
 //! stream   one connection to a peer for a class of traffic: many calls, few writes
 //! peers    the address book, and a connection for each peer and class
 //! admin    clients of the Admin service
+//! permits  the rules by which operators take turns
 //! ```
 //! Invariant: a call that fails says whether the request had certainly not been sent.
 
@@ -28,6 +29,7 @@ pub mod dial;
 pub mod frames;
 pub mod identity;
 pub mod peers;
+pub mod permits;
 pub mod signature;
 pub mod stream;
 pub mod tls;

@@ -74,7 +74,10 @@ async fn each_role_makes_only_its_own_calls() {
     let table = [
         (Identity::Cell, "status peers kv create attest enlist join raft adopt overview"),
         (Identity::Router, "status peers kv create attest"),
-        (Identity::Admin, "status peers overview init decommission configure pin password drain finish"),
+        (
+            Identity::Admin,
+            "status peers overview init decommission configure pin permits password drain finish",
+        ),
     ];
 
     for (role, expected) in table {
@@ -98,6 +101,7 @@ async fn each_role_makes_only_its_own_calls() {
             ("decommission", refusal(admin.decommission(Default::default()).await)),
             ("configure", refusal(admin.configure(Default::default()).await)),
             ("pin", refusal(admin.pin_lease(Default::default()).await)),
+            ("permits", refusal(admin.permits(Default::default()).await)),
             ("password", refusal(admin.set_password(Default::default()).await)),
             ("drain", refusal(admin.drain().await)),
             ("finish", refusal(admin.finish_upgrade().await)),

@@ -5,7 +5,7 @@ use crate::error::{ControlError, ControlResult, decode};
 use crate::network::traffic_counts;
 use crate::registry::{self, ClusterRow};
 use crate::view::{Health, NEVER, View};
-use crate::{decommission, domiciles, pins};
+use crate::{decommission, domiciles, permits, pins};
 use async_trait::async_trait;
 use cell::server::AdminHandler;
 use kv::{Bytes, CellDescriptor, DomicileDescriptor, DomicileId, RangeDescriptor, RangeId, StoreId};
@@ -115,6 +115,11 @@ impl AdminHandler for Node {
 
     async fn pin_lease(&self, request: wire::PinLeaseRequest) -> Result<(), AdminError> {
         Ok(pins::set(&self.db, RangeId(request.range_id), request.store_id.map(StoreId)).await?)
+    }
+
+    async fn permits(&self, request: wire::PermitsRequest) -> Result<wire::PermitsReply, AdminError> {
+        proto::permits::check(&request)?;
+        Ok(permits::claim(&self.db, &request).await?)
     }
 
     async fn finish_upgrade(&self) -> Result<(), AdminError> {
