@@ -7,8 +7,12 @@ use runtime::Clock;
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
 pub use control::network::ASK;
+
+/// For one name. Its name server may be lost with its region, which must not hold up the start of a cell elsewhere.
+const LOOKUP: Duration = Duration::from_secs(3);
 
 /// Connections with the certificates of a directory.
 ///
@@ -34,16 +38,17 @@ pub fn password(path: &Path) -> anyhow::Result<String> {
 /// All addresses that the names of `--join` stand for now: a Kubernetes Service without an address of its own stands for every
 /// cell. A name that does not resolve is kept; whoever dials it says why.
 pub async fn resolve(join: &[String]) -> Vec<String> {
-    let mut out = Vec::new();
-    for name in join {
-        match tokio::net::lookup_host(name).await {
-            Ok(found) => out.extend(found.map(|a| a.to_string())),
-            Err(_) => out.push(name.clone()),
-        }
-    }
+    let mut out = futures::future::join_all(join.iter().cloned().map(addresses_of)).await.concat();
     let mut seen = BTreeSet::new();
     out.retain(|a| seen.insert(a.clone()));
     out
+}
+
+async fn addresses_of(name: String) -> Vec<String> {
+    match tokio::time::timeout(LOOKUP, tokio::net::lookup_host(name.clone())).await {
+        Ok(Ok(found)) => found.map(|address| address.to_string()).collect(),
+        _ => vec![name],
+    }
 }
 
 /// The way of a process to the cells, by the system's resolver.
