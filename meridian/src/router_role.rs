@@ -60,6 +60,10 @@ pub struct Options {
     /// Keeps compiled policy modules from one start to the next; nobody else may write there. Without it each start compiles them
     #[arg(long, value_name = "DIR", env = "MERIDIAN_POLICY_CACHE")]
     policy_cache: Option<PathBuf>,
+    /// After a request to stop, how long it waits for its clients to disconnect before it ends any session, in seconds. It serves as
+    /// always meanwhile, but /readyz fails
+    #[arg(long, value_name = "SECONDS", default_value_t = 0, env = "MERIDIAN_LINGER")]
+    linger: u64,
     /// How long transactions may take after a request to stop, in seconds
     #[arg(long, default_value_t = 10)]
     drain_timeout: u64,
@@ -76,7 +80,7 @@ pub struct Options {
     tap_file: Option<PathBuf>,
 }
 
-/// Runs until `stop`, and then until transactions have ended or the drain timeout has passed.
+/// Runs until `stop`, and then until the clients have gone, or until `--linger` and the drain timeout have passed.
 ///
 /// # Errors
 /// An address or the certificates cannot be used, or this binary does not fit the cluster.
@@ -146,9 +150,13 @@ pub async fn run(options: Options, stop: CancellationToken) -> anyhow::Result<()
     if let Some(console) = console {
         console.serve(&router, tls.clone(), stop.clone());
     }
-    let stopping = router.clone();
+    let (stopping, linger_seconds) = (router.clone(), options.linger);
     tokio::spawn(async move {
         stop.cancelled().await;
+        if linger_seconds > 0 {
+            tracing::info!(linger_seconds, "stopping: waiting for the clients to disconnect");
+            stopping.linger(Duration::from_secs(linger_seconds)).await;
+        }
         tracing::info!("stopping: transactions may finish");
         stopping.shutdown();
     });

@@ -70,6 +70,11 @@ impl Admission {
         self.log_ins.clone().acquire_owned().await.expect("it is never closed")
     }
 
+    /// Whether a connection is logging in.
+    pub(crate) fn has_log_ins(&self) -> bool {
+        self.log_ins.available_permits() < LOG_INS_MAX
+    }
+
     /// Ends when a log-in that begins now has to give its place up, so that silent sockets keep nobody out.
     pub async fn crowded_out(&self) {
         tokio::time::sleep(CROWDED_LOG_IN_TIMEOUT).await;

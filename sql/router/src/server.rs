@@ -187,6 +187,8 @@ pub(crate) const PID_ROUTER_MASK: u64 = 0x7FF;
 const SECRET_BYTES: usize = 24;
 /// How long a router that stops tries to give up its lease on the catalog.
 const RELEASE_WAIT: Duration = Duration::from_secs(1);
+/// Between two looks whether the last client has gone.
+const LINGER_POLL: Duration = Duration::from_millis(100);
 
 impl Services {
     /// What a survey learns of this router itself.
@@ -426,6 +428,21 @@ impl Router {
         Box::pin(async move {
             let logging_in = services.admission.begin_log_in().await;
             connection(services, Socket::Memory(stream), Some(client), logging_in).await;
+        })
+    }
+
+    /// Ends when no client is connected, or after `timeout`. The router serves as always meanwhile.
+    ///
+    /// The protocol cannot ask a client to move, and one whose session is ended may just be sending its next statement. So a router
+    /// that is to stop without an error waits here first, until the clients' pools have replaced their connections.
+    pub fn linger(&self, timeout: Duration) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            let (services, begun) = (&self.services, tokio::time::Instant::now());
+            // In this order, because a log-in ends only after its session is registered.
+            let has_clients = || services.admission.has_log_ins() || services.sessions_len() > 0;
+            while has_clients() && begun.elapsed() < timeout {
+                tokio::time::sleep(LINGER_POLL).await;
+            }
         })
     }
 

@@ -125,6 +125,21 @@ async fn stopping_ends_idle_sessions_and_waits_for_transactions() {
 }
 
 #[tokio::test]
+async fn a_router_lingers_until_its_last_client_has_gone_or_its_time_is_over() {
+    let cluster = Cluster::start().await;
+    let client = cluster.client().await;
+    let mut lingering = cluster.router.linger(Duration::from_secs(3_600));
+    for _ in 0..3 {
+        assert!(futures::FutureExt::now_or_never(&mut lingering).is_none());
+        client.batch_execute("begin; commit").await.unwrap();
+    }
+    cluster.router.linger(Duration::from_millis(1)).await;
+
+    drop(client);
+    tokio::time::timeout(Duration::from_secs(60), lingering).await.unwrap();
+}
+
+#[tokio::test]
 async fn bind_refuses_a_query_that_the_role_may_not_run() {
     let cluster = Cluster::start().await;
     let mut client = cluster.client_as("pat", "secret").await.unwrap();
