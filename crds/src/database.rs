@@ -1,5 +1,6 @@
 //! `Database`: what a person asks for.
 
+use crate::clusters::KubernetesCluster;
 use crate::logical::LogicalDatabase;
 use crate::status::DatabaseStatus;
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
@@ -57,14 +58,41 @@ use std::collections::BTreeMap;
     .message("schema[].database must be one of databases[].name"))]
 #[x_kube(validation = Rule::new("!has(self.users) || self.users.all(u, !self.databases.exists(d, d.owner == u.name))")
     .message("users[].name is the owner of a database already: remove it from users"))]
-#[x_kube(validation = Rule::new("(has(self.tls) && has(self.tls.secretName)) == (has(oldSelf.tls) && has(oldSelf.tls.secretName)) && (!has(self.tls) || !has(self.tls.secretName) || self.tls.secretName == oldSelf.tls.secretName)")
+#[x_kube(validation = Rule::new("has(self.clusters) || ((has(self.tls) && has(self.tls.secretName)) == (has(oldSelf.tls) && has(oldSelf.tls.secretName)) && (!has(self.tls) || !has(self.tls.secretName) || self.tls.secretName == oldSelf.tls.secretName))")
     .message("tls.secretName cannot change: running cells would not trust new ones; put the new CA into the same Secret"))]
+#[x_kube(validation = Rule::new("!has(self.tls) || !has(self.tls.secretName) || !has(self.tls.readyMade) || !self.tls.readyMade")
+    .message("tls.secretName and tls.readyMade exclude each other: give either a CA or the certificates"))]
+#[x_kube(validation = Rule::new("self.regions.all(r, has(self.clusters) ? has(r.cluster) && self.clusters.exists(c, c.name == r.cluster && !(has(c.lost) && c.lost)) : !has(r.cluster))")
+    .message("with clusters, and only then, each region names one of them as its cluster: take the regions of a lost cluster out"))]
+#[x_kube(validation = Rule::new("has(self.clusters) == has(self.revision)")
+    .message("clusters and revision go together: begin with revision 1, and raise it with each change"))]
+#[x_kube(validation = Rule::new("!has(oldSelf.revision) || (has(self.revision) && self.revision >= oldSelf.revision)")
+    .message("revision cannot fall, and clusters cannot go: to undo a change, give the earlier manifest a higher revision"))]
+#[x_kube(validation = Rule::new("!has(self.clusters) || (has(self.tls) && (has(self.tls.secretName) || (has(self.tls.readyMade) && self.tls.readyMade)))")
+    .message("all clusters must trust one CA: set tls.secretName or tls.readyMade"))]
+#[x_kube(validation = Rule::new("!has(self.clusters) || (has(self.operatorSecretName) && self.databases.all(d, has(d.secretName)) && (!has(self.users) || self.users.all(u, has(u.secretName))))")
+    .message("all clusters must know the same passwords: set operatorSecretName, and secretName in each of databases and users"))]
 #[serde(rename_all = "camelCase")]
 pub struct DatabaseSpec {
     /// Where rows may live, and how many cells (storage processes) each place has.
     #[x_kube(merge_strategy = ListMerge::Map(vec!["name".to_owned()]))]
     #[schemars(length(min = 1, max = 16))]
     pub regions: Vec<Region>,
+
+    /// The Kubernetes clusters that the database spans. Apply the same manifest in each, in a namespace of the same name: each
+    /// operator builds only its own regions. Adding or removing one restarts the cells, one after the other.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[x_kube(merge_strategy = ListMerge::Map(vec!["name".to_owned()]))]
+    #[x_kube(validation = Rule::new("self.all(a, self.all(b, a.name == b.name || a.domain != b.domain))").message("each cluster needs a domain of its own"))]
+    #[x_kube(validation = Rule::new("self.all(a, self.all(b, a.name == b.name || !(has(a.founder) && a.founder && has(b.founder) && b.founder)))").message("only one cluster can be the founder"))]
+    #[schemars(length(min = 1, max = 16))]
+    pub clusters: Option<Vec<KubernetesCluster>>,
+
+    /// With `clusters`: raise it with each change of the manifest, or of a Secret, ConfigMap or resource that goes with it. A cluster
+    /// with a lower one leaves SQL to the others.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1))]
+    pub revision: Option<i64>,
 
     /// Copies of each range of rows, each on another cell, spread over regions and zones: 3 survive the loss of one, 5 of two; 6 also keep every commit when three are lost.
     #[serde(default = "three")]
@@ -86,6 +114,11 @@ pub struct DatabaseSpec {
     #[x_kube(merge_strategy = ListMerge::Map(vec!["name".to_owned()]))]
     #[schemars(length(max = 64))]
     pub users: Option<Vec<User>>,
+
+    /// A Secret of yours whose key `password` is the password of the operator's own role. Without it, one is generated.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 253))]
+    pub operator_secret_name: Option<String>,
 
     /// SQL from ConfigMaps, run in this order by the database's owner: each text once, and again when it changes. Nothing is ever
     /// dropped unless a text says so. `meridian_catalog.scripts` shows what has run.
@@ -149,6 +182,8 @@ fn app() -> Vec<LogicalDatabase> {
     .message("a witness region holds no rows, so it cannot have columnar cells"))]
 #[x_kube(validation = Rule::new("!has(self.columnar) || self.name.size() <= 21")
     .message("a region with columnar cells has a name of at most 21 characters: the names of their pods contain it"))]
+#[x_kube(validation = Rule::new("!has(oldSelf.cluster) || (has(self.cluster) && self.cluster == oldSelf.cluster)")
+    .message("a region cannot move to another cluster: add another region there, then remove this one"))]
 #[serde(rename_all = "camelCase")]
 pub struct Region {
     /// As SQL names it, such as eu-west. Without `nodeSelector` its cells run on nodes whose label topology.kubernetes.io/region
@@ -156,6 +191,11 @@ pub struct Region {
     #[x_kube(validation = Rule::new("self.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')").message("a region's name has small letters, digits and hyphens, and begins with a letter"))]
     #[schemars(length(min = 1, max = 30))]
     pub name: String,
+
+    /// The one of `clusters` that runs it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 30))]
+    pub cluster: Option<String>,
 
     /// Storage processes, each with a volume of its own, spread over the zones. Fewer than before: their rows move to others first.
     #[schemars(range(min = 1, max = 100))]
@@ -266,8 +306,8 @@ fn router_amounts() -> Amounts {
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct Routers {
-    /// How many, over all regions: each gets its share, the first ones one more. Give every region two, so that its applications
-    /// find one nearby; where there is none, those of other regions answer.
+    /// How many, over all regions of this Kubernetes cluster: each gets its share, the first ones one more. Give every region two, so
+    /// that its applications find one nearby; where there is none, those of other regions answer. Leave it out under an autoscaler.
     #[serde(default = "two")]
     #[schemars(range(min = 1, max = 1000))]
     pub replicas: i32,
@@ -277,6 +317,11 @@ pub struct Routers {
     /// CPU and memory of each.
     #[serde(default = "router_amounts")]
     pub resources: Amounts,
+    /// A router that is to go gets no new clients, and waits up to so many seconds for its present ones to disconnect. Choose more
+    /// than the lifetime of a connection in your pools: then none is ever cut. Without it, sessions end after their transaction.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0, max = 86_400))]
+    pub linger_seconds: Option<i32>,
     /// Sessions that each router serves, 503 if not set. The last three are kept for superusers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 4, max = 100_000))]
@@ -304,6 +349,7 @@ impl Default for Routers {
             replicas: two(),
             service_type: ServiceType::default(),
             resources: router_amounts(),
+            linger_seconds: None,
             max_connections: None,
             require_tls: None,
             require_superuser_certificate: None,
@@ -364,6 +410,16 @@ pub struct Tls {
     /// processes. Without it, the operator makes a CA and keeps it in the Secret `NAME-ca`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub secret_name: Option<String>,
+
+    /// The certificates come ready-made, as from cert-manager, so the cluster holds no key that signs. They are in the Secrets
+    /// `NAME-cert.operator`, `NAME-cert.cell.REGION` and `NAME-cert.router.REGION`, each with `tls.crt`, `tls.key` and `ca.crt`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ready_made: Option<bool>,
+
+    /// A Secret whose key `ca.crt` has further CAs to trust. Several clusters change their CA with it, each at its own pace.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 253))]
+    pub trust_secret_name: Option<String>,
 }
 
 /// Where traces go.

@@ -3,6 +3,7 @@
 //! Defaults and rules live in the schema alone: what the API server has let through needs no second look. What only the cluster
 //! can know (a Secret that is missing, nodes without room) is a condition of the status, written by the operator.
 
+mod clusters;
 mod status;
 mod backup_location;
 mod backup_schedule;
@@ -16,6 +17,7 @@ mod yaml;
 pub use backup_jobs::{Backup, BackupSource, BackupSpec, Job, JobStatus, Restore, RestoreSpec};
 pub use backup_location::{BackupLocation, BackupLocationSpec, SecretKey, Site, SiteVolume};
 pub use backup_schedule::{BackupSchedule, BackupScheduleSpec, VerifyLevel};
+pub use clusters::{ClusterStatus, KubernetesCluster};
 pub use database::{
     Amounts, ClockSource, ColumnarCells, Database, DatabaseSpec, PullSecret, ReclaimPolicy, Region, Routers,
     Script, ServiceType, Storage, Tls, Traces, User,
@@ -30,8 +32,9 @@ pub use residency_report::{
     ResidencyVerdict,
 };
 pub use status::{
-    CONDITION_BACKUP_CURRENT, CONDITION_DEGRADED, CONDITION_PROGRESSING, CONDITION_READY,
-    CONDITION_RESTORE_PROVEN, DatabaseStatus, Endpoint, Operation, ReadyStatus, RegionStatus, Restorable,
+    CONDITION_BACKUP_CURRENT, CONDITION_DEGRADED, CONDITION_MANIFEST_CURRENT, CONDITION_PEERS_REACHABLE,
+    CONDITION_PROGRESSING, CONDITION_READY, CONDITION_RESTORE_PROVEN, DatabaseStatus, Endpoint, Operation,
+    ReadyStatus, RegionStatus, Restorable,
 };
 pub use yaml::{definitions, definitions_as_json};
 

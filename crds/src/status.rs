@@ -1,5 +1,6 @@
 //! What the operator says of a `Database`. Nothing here moves while nothing happens, but for the moments that backups cover.
 
+use crate::clusters::ClusterStatus;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::KubeSchema;
 use schemars::JsonSchema;
@@ -11,6 +12,10 @@ pub const CONDITION_READY: &str = "Ready";
 pub const CONDITION_PROGRESSING: &str = "Progressing";
 /// It answers, with less safety than the spec asks for, or somebody must do something.
 pub const CONDITION_DEGRADED: &str = "Degraded";
+/// The cells of the other Kubernetes clusters answer this one.
+pub const CONDITION_PEERS_REACHABLE: &str = "PeersReachable";
+/// No other Kubernetes cluster has had a newer manifest.
+pub const CONDITION_MANIFEST_CURRENT: &str = "ManifestCurrent";
 /// Every backup schedule keeps up.
 pub const CONDITION_BACKUP_CURRENT: &str = "BackupCurrent";
 /// The last scheduled restore gave what the database held.
@@ -24,7 +29,7 @@ pub struct DatabaseStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
     /// Ready, Progressing and Degraded, with a reason for programs and a message for people. With a BackupLocation or a
-    /// BackupSchedule also BackupCurrent and RestoreProven.
+    /// BackupSchedule also BackupCurrent and RestoreProven. With `spec.clusters` also PeersReachable and ManifestCurrent.
     /// With a restricted database or a ResidencyReport also ResidencyHolds.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["type".to_owned()]))]
@@ -32,14 +37,21 @@ pub struct DatabaseStatus {
     /// Where clients connect.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub endpoint: Option<Endpoint>,
-    /// Ready cells of those wanted, such as 9/9.
+    /// Ready cells of those wanted in this Kubernetes cluster, such as 9/9.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cells: Option<String>,
     /// The same for each region, and how to reach its routers.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["name".to_owned()]))]
     pub regions: Vec<RegionStatus>,
-    /// Ready routers.
+    /// The cells of each of `spec.clusters`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[x_kube(merge_strategy = ListMerge::Map(vec!["name".to_owned()]))]
+    pub clusters: Vec<ClusterStatus>,
+    /// The one of `spec.clusters` whose operator brings SQL to the manifest. What SQL refuses shows in the status there.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub steward: Option<String>,
+    /// Ready routers of this Kubernetes cluster.
     #[serde(default)]
     pub routers: i32,
     /// Selects the routers' pods, for autoscalers.

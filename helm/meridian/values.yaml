@@ -10,6 +10,10 @@ imagePullSecrets: []
 # The namespaces whose Databases the operator looks after; they must exist. It gets no rights in others. Empty: all namespaces.
 namespaces: []
 
+# This Kubernetes cluster's name in `spec.clusters` of Databases that span several. With it the operator may also list nodes, to see
+# which are cordoned.
+clusterName: ""
+
 # Operators: one works, the others take over within seconds.
 replicas: 1
 resources:

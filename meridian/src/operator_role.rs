@@ -18,6 +18,9 @@ pub struct Options {
     /// Looks after Databases only in these namespaces, separated by commas; without it, in all
     #[arg(long, value_delimiter = ',')]
     watch_namespaces: Vec<String>,
+    /// This Kubernetes cluster's name in the spec.clusters of Databases that span several
+    #[arg(long, value_name = "NAME", env = "MERIDIAN_CLUSTER_NAME")]
+    cluster_name: Option<String>,
     /// The operator's own pod
     #[arg(long, env = "POD_NAME", default_value = "operator")]
     pod: String,
@@ -47,7 +50,12 @@ pub async fn run(options: Options, stop: CancellationToken) -> anyhow::Result<()
     let ready = Arc::new(move || shown.check());
     let bound = health::serve(options.listen_http, vec![registry.clone()], ready, closing).await?;
     tracing::info!(address = %bound, "serving metrics");
-    let work =
-        operator::Options { namespace: options.namespace, watched, pod: options.pod, image: options.image };
+    let work = operator::Options {
+        namespace: options.namespace,
+        watched,
+        pod: options.pod,
+        image: options.image,
+        cluster: options.cluster_name,
+    };
     operator::run(work, &registry, || readiness.lasts(), stop).await
 }

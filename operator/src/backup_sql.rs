@@ -7,6 +7,7 @@ use crate::error::{OperatorError, Problem};
 use crate::names::Names;
 use crate::places;
 use crate::sql::{Server, SqlProblem, explain, literal, quoted};
+use crate::steward::Charge;
 use crds::{BackupLocation, BackupSource, BackupSpec, CONDITION_READY, DatabaseSpec, RestoreSpec};
 use k8s_openapi::jiff::Timestamp;
 use kube::Api;
@@ -155,6 +156,7 @@ pub struct Session<'a> {
     pub spec: &'a DatabaseSpec,
     pub server: &'a Server<'a>,
     pub admin: &'a tokio_postgres::Client,
+    pub charge: &'a Charge,
 }
 
 impl Session<'_> {

@@ -8,6 +8,7 @@ use crate::error::OperatorError;
 use crate::names::Names;
 use crate::secrets::Keys;
 use crate::sql::{Server, SqlProblem, quoted};
+use crate::steward::Charge;
 use crds::{BackupSchedule, CONDITION_BACKUP_CURRENT, CONDITION_RESTORE_PROVEN, Database, Restorable, Site};
 use kube::{Api, Client, ResourceExt, api::ListParams};
 use std::collections::BTreeSet;
@@ -140,6 +141,7 @@ pub async fn look(
     database: &Database,
     sites: &[Site],
     keys: Option<&Keys>,
+    charge: &Charge,
 ) -> Result<Backups, OperatorError> {
     let was_used = database
         .status
@@ -152,7 +154,7 @@ pub async fn look(
 
     let names = Names::of(database);
     let late = |_| Err(SqlProblem::Busy(format!("no answer within {} s", ASKING.as_secs())));
-    match tokio::time::timeout(ASKING, ask(client, &names, keys)).await.unwrap_or_else(late) {
+    match tokio::time::timeout(ASKING, ask(client, &names, keys, charge)).await.unwrap_or_else(late) {
         Ok(known) if sites.is_empty() && known.schedules.is_empty() && known.missing.is_empty() => {
             Ok(Backups::Unused)
         }
@@ -165,7 +167,7 @@ pub async fn look(
     }
 }
 
-async fn ask(client: &Client, names: &Names, keys: &Keys) -> Result<Known, SqlProblem> {
+async fn ask(client: &Client, names: &Names, keys: &Keys, charge: &Charge) -> Result<Known, SqlProblem> {
     let admin = Server::new(names, &keys.admin, &keys.password).admin().await?;
     let rows = admin.query(QUERY, &[]).await.map_err(not_now)?;
 
@@ -182,7 +184,8 @@ async fn ask(client: &Client, names: &Names, keys: &Keys) -> Result<Known, SqlPr
     for row in &rows {
         known.restorable.push(restorable(row).map_err(not_now)?);
         let Some(schedule) = Schedule::of(row).map_err(not_now)? else { continue };
-        if wanted.remove(&schedule.name) || !schedule.name.starts_with(SCHEDULE_PREFIX) {
+        if wanted.remove(&schedule.name) || !schedule.name.starts_with(SCHEDULE_PREFIX) || !charge.converges()
+        {
             known.schedules.push(schedule);
         } else {
             let sql = format!("DROP BACKUP SCHEDULE IF EXISTS {}", quoted(&schedule.name));

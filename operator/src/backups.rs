@@ -23,6 +23,7 @@ use crate::names::Names;
 use crate::reach::Reach;
 use crate::secrets;
 use crate::sql::{Server, SqlProblem};
+use crate::steward::Stewards;
 use crds::{Backup, BackupLocation, BackupSchedule, Database, Restore};
 use futures::StreamExt;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
@@ -59,12 +60,13 @@ const LOOK_MAX: Duration = Duration::from_secs(30);
 struct Context {
     client: Client,
     recorder: Recorder,
+    stewards: Arc<Stewards>,
 }
 
 /// Works until `stop`.
-pub async fn run(reach: Reach, reporter: Reporter, stop: CancellationToken) {
+pub async fn run(reach: Reach, reporter: Reporter, stewards: Arc<Stewards>, stop: CancellationToken) {
     let recorder = Recorder::new(reach.client.clone(), reporter);
-    let context = Arc::new(Context { client: reach.client.clone(), recorder });
+    let context = Arc::new(Context { client: reach.client.clone(), recorder, stewards });
     futures::future::join4(
         control::<BackupLocation>(&reach, context.clone(), stop.clone()),
         control::<BackupSchedule>(&reach, context.clone(), stop.clone()),
@@ -100,7 +102,7 @@ async fn reconcile<K: Kind>(resource: &K, context: &Context) -> Result<Action, O
         return Ok(Action::await_change());
     }
 
-    let outcome = match tokio::time::timeout(LOOK_MAX, look(resource, &context.client)).await {
+    let outcome = match tokio::time::timeout(LOOK_MAX, look(resource, context)).await {
         Ok(Ok(outcome)) => outcome,
         Ok(Err(SqlProblem::Operator(error))) => return Err(error),
         Ok(Err(error)) => Outcome::Silent(error.to_string()),
@@ -133,7 +135,8 @@ async fn reconcile<K: Kind>(resource: &K, context: &Context) -> Result<Action, O
     Ok(Action::requeue(again))
 }
 
-async fn look<K: Kind>(resource: &K, client: &Client) -> Result<Outcome, SqlProblem> {
+async fn look<K: Kind>(resource: &K, context: &Context) -> Result<Outcome, SqlProblem> {
+    let client = &context.client;
     let namespace = resource.namespace().unwrap_or_default();
     let names = Names { database: resource.database_ref().to_owned(), namespace };
     let databases = Api::<Database>::namespaced(client.clone(), &names.namespace);
@@ -150,7 +153,14 @@ async fn look<K: Kind>(resource: &K, client: &Client) -> Result<Outcome, SqlProb
     };
     let server = Server::new(&names, &tls, &password);
     let admin = server.admin().await?;
-    let session =
-        Session { kubernetes: client, names: &names, spec: &database.spec, server: &server, admin: &admin };
-    resource.keep(&session).await
+    let charge = context.stewards.charge(&database);
+    let session = Session {
+        kubernetes: client,
+        names: &names,
+        spec: &database.spec,
+        server: &server,
+        admin: &admin,
+        charge: &charge,
+    };
+    charge.run(resource.keep(&session)).await
 }

@@ -7,6 +7,8 @@ use std::time::Duration;
 
 /// For one that is there.
 const ASK: Duration = Duration::from_secs(3);
+/// For one short transaction.
+const PERMIT: Duration = Duration::from_secs(5);
 /// For registry and ranges to be read.
 const OVERVIEW: Duration = Duration::from_secs(10);
 /// For the first ranges, their leases and the catalog.
@@ -36,15 +38,32 @@ pub struct Waiting {
     pub begun: bool,
 }
 
+/// What the cell at an address says of itself.
+#[derive(Clone, Debug)]
+pub struct Answer {
+    pub address: String,
+    pub status: Result<wire::StatusReply, AdminError>,
+}
+
 /// Asks all cells who they are, and one of them how the cluster is.
 pub async fn ask(dialer: &Dialer, addresses: Vec<String>) -> Cluster {
     let _span = runtime::trace::span("ask cells");
+    let answers = statuses(dialer, addresses).await;
+    let answers = answers.into_iter().filter_map(|it| Some((it.address, it.status.ok()?))).collect();
+    judge(dialer, answers).await
+}
+
+/// Asks them all at once.
+pub async fn statuses(dialer: &Dialer, addresses: Vec<String>) -> Vec<Answer> {
     let asked = addresses.into_iter().map(|address| async move {
         let status = async { AdminClient::connect(dialer, &address, ASK).await?.status().await }.await;
-        (address, status)
+        Answer { address, status }
     });
-    let answers: Vec<(String, wire::StatusReply)> =
-        join_all(asked).await.into_iter().filter_map(|(a, s)| Some((a, s.ok()?))).collect();
+    join_all(asked).await
+}
+
+/// Asks the members among these cells, one after the other, how the cluster is.
+pub async fn judge(dialer: &Dialer, answers: Vec<(String, wire::StatusReply)>) -> Cluster {
     if answers.is_empty() {
         return Cluster::Silent;
     }
@@ -121,6 +140,27 @@ pub async fn order(dialer: &Dialer, addresses: &[String], order: &Order) -> Resu
         match given.await {
             Err(error @ (AdminError::Unreachable(_) | AdminError::Failed(_))) => last = error,
             done_or_refused => return done_or_refused,
+        }
+    }
+    Err(last)
+}
+
+/// Claims or returns a permit at the first cell that answers.
+///
+/// # Errors
+/// The first refusal, or what the last cell said.
+pub async fn permits(
+    dialer: &Dialer,
+    addresses: &[String],
+    request: &wire::PermitsRequest,
+) -> Result<wire::PermitsReply, AdminError> {
+    let mut last = AdminError::Unreachable("no cell is there".to_owned());
+    for address in addresses {
+        let asked =
+            async { AdminClient::connect(dialer, address, PERMIT).await?.permits(request.clone()).await };
+        match asked.await {
+            Err(error @ (AdminError::Unreachable(_) | AdminError::Failed(_))) => last = error,
+            granted_or_refused => return granted_or_refused,
         }
     }
     Err(last)

@@ -20,6 +20,8 @@ const VALID: Duration = DAY.saturating_mul(90);
 const RENEW_BEFORE: Duration = DAY.saturating_mul(30);
 /// For the kubelet to bring a changed Secret to every pod.
 const SPREAD: Duration = Duration::from_secs(300);
+const PEM_BEGIN: &str = "-----BEGIN CERTIFICATE-----";
+const PEM_END: &str = "-----END CERTIFICATE-----";
 
 /// What the Secret of a certificate holds now.
 pub struct Stored {
@@ -31,8 +33,8 @@ pub struct Stored {
 
 /// The processes that share a certificate.
 pub struct Holder {
-    role: Identity,
-    region: Option<String>,
+    pub role: Identity,
+    pub region: Option<String>,
 }
 
 impl Holder {
@@ -75,8 +77,7 @@ pub fn issue(
     let issuer = certs::facts(&ca.cert).and_then(|facts| facts.key_id);
     let trusted = stored.values().next().map(|s| s.trusted.clone()).unwrap_or_default();
     let is_trusted = trusted.contains(ca.cert.trim());
-    let has_spread =
-        stored.values().filter_map(|s| s.changed).all(|at| at.elapsed().is_ok_and(|age| age > SPREAD));
+    let has_spread = has_spread(stored);
     let transitional = holders.values().any(Holder::is_of_earlier_release)
         || facts.values().any(|f| f.claims.scope.is_none());
 
@@ -108,6 +109,11 @@ pub fn issue(
     Ok(Certificates { ca, pairs })
 }
 
+/// Whether every process has had time to read what is stored.
+pub fn has_spread(stored: &BTreeMap<String, Stored>) -> bool {
+    stored.values().filter_map(|s| s.changed).all(|at| at.elapsed().is_ok_and(|age| age > SPREAD))
+}
+
 fn serves(facts: &Facts, claims: &Claims, hosts: &[String]) -> bool {
     facts.until > SystemTime::now() + RENEW_BEFORE
         && facts.claims == *claims
@@ -126,8 +132,25 @@ fn sql_hosts(names: &Names, holders: &BTreeMap<String, Holder>) -> Vec<String> {
 }
 
 fn first_certificate(pem: &str) -> &str {
-    const END: &str = "-----END CERTIFICATE-----";
-    pem.find(END).map_or(pem, |at| &pem[..at + END.len()])
+    pem.find(PEM_END).map_or(pem, |at| &pem[..at + PEM_END.len()])
+}
+
+/// The certificates in a text, without what stands between them.
+pub fn pem_blocks(pem: &str) -> impl Iterator<Item = &str> {
+    let blocks = pem.split_inclusive(PEM_END).filter(|block| block.ends_with(PEM_END));
+    blocks.filter_map(|block| block.find(PEM_BEGIN).map(|at| &block[at..]))
+}
+
+/// Adds the CAs of `more` that `trusted` lacks.
+pub fn trusting(trusted: &str, more: &str) -> String {
+    let mut all = trusted.to_owned();
+    for ca in pem_blocks(more) {
+        if !all.contains(ca) {
+            let separator = if all.is_empty() || all.ends_with('\n') { "" } else { "\n" };
+            all = format!("{all}{separator}{ca}\n");
+        }
+    }
+    all
 }
 
 #[cfg(test)]
@@ -184,6 +207,21 @@ mod tests {
         assert_ne!(switched.pairs[CELL].cert, first.pairs[CELL].cert);
         assert_eq!(switched.ca, both.ca, "others may still show a certificate of the old one");
         assert_eq!(look(&new, Some(&switched), &[]).ca, new.cert);
+    }
+
+    #[test]
+    fn a_further_ca_stays_trusted_through_a_change_of_the_one_that_signs() {
+        let (old, new) = (certs::ca(None).unwrap(), certs::ca(None).unwrap());
+        let both = format!("# a comment\n{}{}", old.cert, new.cert);
+        let with_both = |made: Certificates| Certificates { ca: trusting(&made.ca, &both), ..made };
+
+        let first = with_both(look(&old, None, &[]));
+        assert_eq!(with_both(look(&old, Some(&first), &[])).ca, first.ca, "nothing is written at rest");
+
+        let switched = with_both(look(&new, Some(&first), &[]));
+        assert_ne!(switched.pairs[CELL].cert, first.pairs[CELL].cert);
+        let later = with_both(look(&new, Some(&switched), &[]));
+        assert!(pem_blocks(&later.ca).eq([new.cert.trim(), old.cert.trim()]));
     }
 
     #[test]

@@ -53,6 +53,8 @@ pub struct Options {
     pub pod: String,
     /// For databases that name none.
     pub image: String,
+    /// Its name among the `spec.clusters` of a Database.
+    pub cluster: Option<String>,
 }
 
 /// Works until `stop`. `ready` is called once Kubernetes answers; an operator that waits for another to end is ready too.
@@ -92,9 +94,9 @@ pub async fn run(
             .graceful_shutdown_on(stop.clone().cancelled_owned())
             .run(watched, retry, context.clone())
             .for_each(|_| std::future::ready(()));
-        let modules = modules::run(reach.clone(), reporter.clone(), stop.clone());
+        let modules = modules::run(reach.clone(), reporter.clone(), context.stewards.clone(), stop.clone());
         let reports = reports::run(reach.clone(), reporter.clone(), stop.clone());
-        let backups = backups::run(reach, reporter.clone(), stop.clone());
+        let backups = backups::run(reach, reporter.clone(), context.stewards.clone(), stop.clone());
         futures::future::join4(databases, modules, backups, reports)
     };
     let outcome = tokio::select! {

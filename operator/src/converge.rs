@@ -1,7 +1,7 @@
 //! SQL in the background: when a database's roles, scripts and places of rows are due, and what became of them. A long script or a
 //! large table that moves holds up nothing else.
 
-use crate::backup_sql::Session;
+use crate::backup_sql::{Presence, Session, not_now};
 use crate::cells::{self, Order};
 use crate::columnar;
 use crate::decide::Homes;
@@ -12,6 +12,7 @@ use crate::places::{self, Refusals};
 use crate::residency::{self, Policies};
 use crate::secrets::{self, Keys, Login};
 use crate::sql::{self, Server, SqlProblem, Text};
+use crate::steward::Charge;
 use crds::{Database, DatabaseSpec};
 use kube::{Client, ResourceExt};
 use parking_lot::Mutex;
@@ -74,6 +75,7 @@ impl Sql {
 
 /// What is to be done, with all that it needs.
 struct Work {
+    charge: Charge,
     kubernetes: Client,
     names: Names,
     spec: DatabaseSpec,
@@ -97,6 +99,46 @@ struct Outcome {
     refusals: Refusals,
 }
 
+async fn work_or_follow(due: Work) -> Result<Outcome, SqlProblem> {
+    let charge = due.charge.clone();
+    match charge.converges() {
+        true => charge.run(work(due)).await,
+        false => follow(due).await,
+    }
+}
+
+/// Changes nothing, and finds out how far the steward in another cluster has come.
+async fn follow(work: Work) -> Result<Outcome, SqlProblem> {
+    let server = Server::new(&work.names, &work.tls, &work.password);
+    let admin = server.admin().await?;
+    let session = Session {
+        kubernetes: &work.kubernetes,
+        names: &work.names,
+        spec: &work.spec,
+        server: &server,
+        admin: &admin,
+        charge: &work.charge,
+    };
+    for database in &work.spec.databases {
+        if session.presence(&database.name).await? != Presence::Open {
+            return Err(SqlProblem::Busy(format!(
+                "the steward has not opened database {} yet",
+                database.name
+            )));
+        }
+    }
+
+    let done = admin.query(sql::SCRIPTS_DONE, &[]).await.map_err(not_now)?;
+    Ok(Outcome {
+        all: work.all,
+        problems: Vec::new(),
+        is_incomplete: false,
+        restoring: None,
+        waits: !work.texts.iter().all(|text| text.has_run(&done)),
+        refusals: Refusals::new(),
+    })
+}
+
 async fn work(mut work: Work) -> Result<Outcome, SqlProblem> {
     let server = Server::new(&work.names, &work.tls, &work.password);
     let admin = server.admin().await?;
@@ -109,6 +151,7 @@ async fn work(mut work: Work) -> Result<Outcome, SqlProblem> {
         spec: &whole,
         server: &server,
         admin: &admin,
+        charge: &work.charge,
     };
     let closed = first_restore::closed(&session).await?;
     work.spec.databases.retain(|d| closed.iter().all(|c| c.name != d.name));
@@ -175,6 +218,7 @@ impl Converging {
         names: &Names,
         cells: Option<(&Dialer, &[String])>,
         keys: &Keys,
+        charge: &Charge,
         problems: &mut Vec<Problem>,
     ) -> Result<Sql, OperatorError> {
         let (spec, uid) = (&database.spec, database.uid());
@@ -201,7 +245,7 @@ impl Converging {
             return Ok(idle(Err("no router is ready yet".to_owned())));
         };
         let policies = residency::policies(client, names, spec).await?;
-        let wanted = digest(spec, keys, &logins, &texts, &policies);
+        let wanted = digest(spec, keys, charge, &logins, &texts, &policies);
         let ended = {
             let mut all = self.0.lock();
             let state = all.entry(uid.clone()).or_default();
@@ -222,9 +266,19 @@ impl Converging {
                     }
                     let (names, spec, refusals) = (names.clone(), spec.clone(), state.refusals.1.clone());
                     let (tls, password) = (keys.admin.clone(), keys.password.clone());
-                    let kubernetes = client.clone();
-                    let task =
-                        work(Work { kubernetes, names, spec, tls, password, logins, texts, all, refusals });
+                    let (kubernetes, charge) = (client.clone(), charge.clone());
+                    let task = work_or_follow(Work {
+                        charge,
+                        kubernetes,
+                        names,
+                        spec,
+                        tls,
+                        password,
+                        logins,
+                        texts,
+                        all,
+                        refusals,
+                    });
                     (state.running, state.running_for) = (Some(tokio::spawn(task)), wanted);
                     let serves = served("roles and databases are being made");
                     return Ok(Sql { serves, is_changing, is_running: true });
@@ -233,7 +287,7 @@ impl Converging {
         };
         let (task, hash) = ended;
         let outcome = task.await.unwrap_or_else(|e| Err(SqlProblem::Busy(e.to_string())));
-        if let Err(SqlProblem::PasswordRefused) = outcome {
+        if charge.converges() && matches!(outcome, Err(SqlProblem::PasswordRefused)) {
             let request =
                 wire::SetPasswordRequest { role: secrets::ROLE.to_owned(), password: keys.password.clone() };
             cells::order(dialer, addresses, &Order::SetPassword(request)).await?;
@@ -306,8 +360,16 @@ impl State {
 }
 
 /// Changes whenever there may be something to do.
-fn digest(spec: &DatabaseSpec, keys: &Keys, logins: &[Login], texts: &[Text], policies: &Policies) -> u64 {
+fn digest(
+    spec: &DatabaseSpec,
+    keys: &Keys,
+    charge: &Charge,
+    logins: &[Login],
+    texts: &[Text],
+    policies: &Policies,
+) -> u64 {
     let mut hasher = DefaultHasher::new();
+    charge.converges().hash(&mut hasher);
     for login in logins {
         (&login.role, &login.password).hash(&mut hasher);
     }

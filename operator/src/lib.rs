@@ -7,7 +7,7 @@
 //! leader      one operator works, others wait
 //! reconcile   the steps, by name:
 //!   observe     what Kubernetes has                        (observe, sites)
-//!   secrets     CA, certificates, passwords                (secrets, certificates)
+//!   secrets     CA, certificates, passwords                (secrets, certificates, ready_made)
 //!   ask         what the cells say                         (cells)
 //!   decide      the one next step                          (decide, pure)
 //!   build       every object as it should be               (build, pure)
@@ -22,6 +22,7 @@
 //!   status      conditions for people and programs         (status, pure)
 //!               whether reports show that rows stay home (residency_holds)
 //!               and events, when they change               (events)
+//! several     what these steps add for several Kubernetes clusters (clusters, steward)
 //! finalize    what goes with a deleted database
 //! modules     PolicyModules, by a controller of their own
 //! backups     BackupLocations, BackupSchedules, Backups and Restores, likewise
@@ -37,15 +38,18 @@ mod traces;
 mod durations;
 mod names;
 mod zones;
+mod clusters;
 mod sites;
 pub mod build;
 mod apply;
 mod observe;
 mod certificates;
+mod ready_made;
 mod secrets;
 mod cells;
 mod decide;
 mod sql;
+mod steward;
 mod places;
 mod residency;
 mod columnar;
@@ -55,6 +59,7 @@ mod backup_status;
 mod converge;
 mod status;
 mod residency_holds;
+mod several;
 mod events;
 mod finalize;
 mod metrics;

@@ -20,6 +20,7 @@ use crate::names::{Names, module_name};
 use crate::reach::Reach;
 use crate::secrets;
 use crate::sql::{Server, SqlProblem, explain};
+use crate::steward::{self, Stewards};
 use crds::{Database, PolicyModule, PolicyModuleStatus};
 use futures::StreamExt;
 use k8s_openapi::api::core::v1::ConfigMap;
@@ -47,7 +48,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio_postgres::error::SqlState;
 use tokio_util::sync::CancellationToken;
-use wanted::Wanted;
+use wanted::{Code, Wanted};
 
 /// Modules at a time. One that tables use is busy for as long as SQL looks at their rows.
 const AT_ONCE: u16 = 16;
@@ -65,13 +66,14 @@ const PATIENCE: Duration = Duration::from_secs(10);
 struct Modules {
     client: Client,
     recorder: Recorder,
+    stewards: Arc<Stewards>,
     stop: CancellationToken,
     /// What was refused, with the time and the reason, by the resource's uid. Only spares work.
     refused: Mutex<HashMap<Option<String>, (Wanted, Instant, Problem)>>,
 }
 
 /// Works until `stop`.
-pub async fn run(reach: Reach, reporter: Reporter, stop: CancellationToken) {
+pub async fn run(reach: Reach, reporter: Reporter, stewards: Arc<Stewards>, stop: CancellationToken) {
     let controller = Controller::new(reach.api::<PolicyModule>(), watcher::Config::default())
         .with_config(Config::default().concurrency(AT_ONCE).debounce(GATHER));
     let all = controller.store();
@@ -90,7 +92,7 @@ pub async fn run(reach: Reach, reporter: Reporter, stop: CancellationToken) {
     controller
         .watches(maps, watcher::Config::default(), users)
         .graceful_shutdown_on(async move { ending.cancelled().await })
-        .run(traced, retry, Arc::new(Modules { client, recorder, stop, refused: Mutex::default() }))
+        .run(traced, retry, Arc::new(Modules { client, recorder, stewards, stop, refused: Mutex::default() }))
         .for_each(|_| std::future::ready(()))
         .await;
 }
@@ -135,7 +137,7 @@ impl Modules {
         let names =
             Names { database: spec.database_ref.clone(), namespace: module.namespace().unwrap_or_default() };
         let databases = Api::<Database>::namespaced(self.client.clone(), &names.namespace);
-        match databases.get_opt(&names.database).await? {
+        let charge = match databases.get_opt(&names.database).await? {
             None => {
                 return Ok(missing(format!("Database {} does not exist", names.database)));
             }
@@ -143,8 +145,8 @@ impl Modules {
                 let message = format!("spec.paused of Database {}: nothing is changed", names.database);
                 return Ok(waits("Paused", message));
             }
-            Some(_) => {}
-        }
+            Some(database) => self.stewards.charge(&database),
+        };
         let silent = |why: String| {
             tracing::info!(module = module.name_any(), why, "the database is asked again soon");
             waits("DatabaseSilent", format!("Database {} does not answer now", names.database))
@@ -161,7 +163,11 @@ impl Modules {
             }
             Err(error) => return Ok(silent(explain(&error))),
         };
-        match self.keep(&mut sql, module, said).await {
+        let kept = match charge.converges() {
+            true => charge.run(self.keep(&mut sql, module, said)).await,
+            false => self.follow(&mut sql, module).await,
+        };
+        match kept {
             Err(SqlProblem::Operator(error)) => Err(error),
             Err(SqlProblem::Refused { reason, message }) => {
                 let in_force = load::find(&sql, &module_name(module)).await.ok().flatten();
@@ -175,6 +181,33 @@ impl Modules {
         }
     }
 
+    async fn wanted(&self, module: &PolicyModule) -> Result<(Wanted, Option<Vec<u8>>), SqlProblem> {
+        match wanted::read(&self.client, module).await {
+            Err(OperatorError::Missing { reason, message }) => Err(SqlProblem::Refused { reason, message }),
+            other => Ok(other?),
+        }
+    }
+
+    /// Finds out whether the steward in another cluster has made SQL's module what the spec says.
+    ///
+    /// # Errors
+    /// `Busy`: it has not.
+    async fn follow(
+        &self,
+        sql: &mut tokio_postgres::Client,
+        module: &PolicyModule,
+    ) -> Result<Found, SqlProblem> {
+        let (mut wanted, _) = self.wanted(module).await?;
+        let awaited = || SqlProblem::Busy(steward::awaited());
+        let found = load::find(sql, &module_name(module)).await?.ok_or_else(awaited)?;
+
+        if let Code::Builtin { name, sha256: None } = &wanted.code {
+            let sha256 = load::digest_of_builtin(sql, &wanted).await?;
+            wanted.code = Code::Builtin { name: name.clone(), sha256 };
+        }
+        if found.is(&wanted) { Ok(found) } else { Err(awaited()) }
+    }
+
     /// Makes SQL's module what the spec says.
     ///
     /// # Errors
@@ -186,12 +219,7 @@ impl Modules {
         said: &mut PolicyModuleStatus,
     ) -> Result<Found, SqlProblem> {
         let (name, uid) = (module_name(module), module.uid());
-        let (wanted, code) = match wanted::read(&self.client, module).await {
-            Err(OperatorError::Missing { reason, message }) => {
-                return Err(SqlProblem::Refused { reason, message });
-            }
-            other => other?,
-        };
+        let (wanted, code) = self.wanted(module).await?;
         let found = load::find(sql, &name).await?;
         if let Some(found) = found.clone().filter(|found| found.is(&wanted)) {
             return Ok(found);

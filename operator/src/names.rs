@@ -100,6 +100,24 @@ impl Names {
     pub fn join(&self) -> String {
         format!("{}.{}.svc:{}", self.cells(), self.namespace, crate::ports::CELL)
     }
+
+    /// As `cell_address`, for all Kubernetes clusters.
+    pub fn cell_address_in(&self, pod: &str, domain: &str) -> String {
+        format!("{pod}.{}", self.join_in(domain))
+    }
+
+    /// All cells of the Kubernetes cluster with this domain.
+    pub fn join_in(&self, domain: &str) -> String {
+        format!("{}.{domain}:{}", self.host_of(&self.cells()), crate::ports::CELL)
+    }
+
+    /// Takes the address of one of this Database's cells apart. One by `cell_address` has no domain.
+    pub fn pod_and_domain<'t>(&self, address: &'t str) -> Option<(&'t str, Option<&'t str>)> {
+        let (pod, service) = address.rsplit_once(':')?.0.split_once('.')?;
+        let rest = service.strip_prefix(self.host_of(&self.cells()).as_str())?;
+        Some((pod, rest.strip_prefix('.')))
+    }
+
     /// The volume claim of a pod.
     pub fn claim(pod: &str) -> String {
         format!("data-{pod}")

@@ -4,6 +4,7 @@ use crate::apply::{apply, params};
 use crate::backup_status;
 use crate::build::{Input, objects};
 use crate::cells::{self, Cluster, Order};
+use crate::clusters::{Clusters, part};
 use crate::controller::Options;
 use crate::converge::{self, Converging};
 use crate::decide::{Step, decide, leaving_regions};
@@ -16,8 +17,10 @@ use crate::observe::{Observed, observe};
 use crate::places;
 use crate::residency_holds;
 use crate::secrets::{self, Keys};
+use crate::several::{self, Several};
 use crate::sites;
 use crate::status::{Seen, condition, status};
+use crate::steward::{Stewards, Tenure};
 use crds::{Database, DatabaseStatus};
 use k8s_openapi::api::{
     apps::v1::{Deployment, StatefulSet},
@@ -55,6 +58,7 @@ pub struct Context {
     /// Failures in a row, by the database's uid.
     pub failures: Mutex<HashMap<Option<String>, u32>>,
     converging: Converging,
+    pub stewards: Arc<Stewards>,
     /// The certificates that were in use when the others were last deleted, by the database's uid. Only spares work.
     in_use: Mutex<HashMap<Option<String>, Vec<String>>>,
     has_pod_monitors: tokio::sync::OnceCell<bool>,
@@ -64,6 +68,7 @@ impl Context {
     pub fn new(client: Client, options: Options, reporter: Reporter, metrics: Metrics) -> Context {
         Context {
             recorder: Recorder::new(client.clone(), reporter),
+            stewards: Arc::new(Stewards::new(options.cluster.clone())),
             client,
             options,
             metrics,
@@ -101,6 +106,7 @@ pub async fn reconcile(database: &Database, context: &Context) -> Result<Action,
     if database.metadata.deletion_timestamp.is_some() {
         finalize::finalize(client, database).await?;
         context.converging.forget(&database.uid());
+        context.stewards.note(database, Tenure::Over);
         context.in_use.lock().remove(&database.uid());
         return Ok(Action::await_change());
     }
@@ -110,16 +116,46 @@ pub async fn reconcile(database: &Database, context: &Context) -> Result<Action,
     finalize::hold(client, database).await?;
     let names = Names::of(database);
     let mut problems = Vec::new();
+    let began = tokio::time::Instant::now();
     let observed = span("observe").run(observe(client, &names)).await?;
-    let keys = match secrets::keys(client, &names, &database.spec, &observed.mounted).await {
+
+    let clusters =
+        match Clusters::of(&database.spec, context.options.cluster.as_deref(), &names, &observed.sets) {
+            Ok(clusters) => clusters,
+            Err(problem) => return wait_for_person(database, context, problem).await,
+        };
+    let own_cluster = clusters.map(|clusters| clusters.own);
+    // The Database with the regions that this operator runs.
+    let own = Database { spec: part(&database.spec, own_cluster), ..database.clone() };
+
+    let keys = match secrets::keys(client, &names, &own.spec, &observed.mounted).await {
         Err(OperatorError::Missing { reason, message }) => {
             return wait_for_person(database, context, Problem { reason, message }).await;
         }
         other => other?,
     };
+    problems.extend(keys.problems.clone());
+
     let dialer = Dialer::new(Arc::new(TcpDial), Some(keys.admin.clone()));
     let addresses: Vec<String> = observed.cells.iter().map(|c| names.cell_address(&c.name)).collect();
-    let cluster = cells::ask(&dialer, addresses.clone()).await;
+    let (cluster, addresses, mut several) = match clusters {
+        None => (cells::ask(&dialer, addresses.clone()).await, addresses, None),
+        Some(clusters) => {
+            let parts = several::Parts {
+                client,
+                database,
+                clusters,
+                names: &names,
+                observed: &observed,
+                founding: keys.founding(),
+                dialer: &dialer,
+                stewards: &context.stewards,
+                began,
+            };
+            let several = span("ask clusters").run(Several::ask(parts, addresses, &mut problems)).await?;
+            (several.cluster.clone(), several.addresses.clone(), Some(several))
+        }
+    };
     if matches!(cluster, Cluster::Running(_)) && !keys.is_known {
         secrets::note_known(client, &names).await?;
     }
@@ -129,7 +165,11 @@ pub async fn reconcile(database: &Database, context: &Context) -> Result<Action,
         false => converge::homes(&names, &keys).await,
     };
     problems.extend(places::strays(&database.spec, &homes));
-    let mut decision = decide(&database.spec, &names, &observed, &cluster, &homes, keys.is_known);
+    let mut decision = match &mut several {
+        None => decide(&database.spec, &names, &observed, &cluster, &homes, keys.is_known),
+        Some(several) => several.decide(&homes, &mut problems).await?,
+    };
+    let several = several.as_ref();
 
     let cell_image = database.spec.image.as_deref().unwrap_or(&context.options.image);
     decision.rolled &= observed.cell_images.iter().all(|image| image == cell_image);
@@ -143,6 +183,7 @@ pub async fn reconcile(database: &Database, context: &Context) -> Result<Action,
     let backup_sites = sites::read(client, &names).await?;
     let input = Input {
         database,
+        cluster: own_cluster,
         cell_image,
         router_image,
         replicas: &replicas,
@@ -154,6 +195,9 @@ pub async fn reconcile(database: &Database, context: &Context) -> Result<Action,
     };
     let mut wrote = false;
     for object in objects(&input) {
+        if several.is_some_and(|several| several.withholds(&object)) {
+            continue;
+        }
         let kind = || object["kind"].as_str().unwrap_or_default().to_owned();
         match span("apply").with_text("meridian.resource.kind", kind).run(apply(client, &object)).await {
             Ok(changed) => wrote |= changed,
@@ -166,9 +210,9 @@ pub async fn reconcile(database: &Database, context: &Context) -> Result<Action,
         }
     }
     context.delete_unused_certificates(database, &keys).await?;
-    grow_claims(database, client, &names, &observed, &mut problems).await?;
+    grow_claims(&own, client, &names, &observed, &mut problems).await?;
     // A template that was just written makes pods outdated only when Kubernetes has seen it.
-    if !wrote {
+    if !wrote && several.is_none_or(|several| several.is_in_time()) {
         let step = act(&decision.step, client, &names, &dialer, &addresses, &keys, &mut problems);
         match span("act").run(step).await {
             // A second budget or an admission policy may refuse a step for good. The rest goes on, and the status says why.
@@ -179,16 +223,28 @@ pub async fn reconcile(database: &Database, context: &Context) -> Result<Action,
             other => other?,
         }
     }
+    if let Some(several) = several {
+        several.give_up(&mut problems).await;
+    }
+
+    let charge = context.stewards.charge(database);
     let can_ask = matches!(cluster, Cluster::Running(_)) && observed.routers_ready() > 0;
     let cells = (&dialer, addresses.as_slice());
-    let look =
-        context.converging.look(client, database, &names, can_ask.then_some(cells), &keys, &mut problems);
+    let look = context.converging.look(
+        client,
+        database,
+        &names,
+        can_ask.then_some(cells),
+        &keys,
+        &charge,
+        &mut problems,
+    );
     let sql = span("converge").run(look).await?;
-    let backups = backup_status::look(client, database, &backup_sites, can_ask.then_some(&keys));
+    let backups = backup_status::look(client, database, &backup_sites, can_ask.then_some(&keys), &charge);
     let backups = span("backups").run(backups).await?;
     explain_pods(&observed, &mut problems);
     let seen = Seen {
-        database,
+        database: &own,
         observed: &observed,
         cluster: &cluster,
         decision: &decision,
@@ -199,15 +255,32 @@ pub async fn reconcile(database: &Database, context: &Context) -> Result<Action,
         is_known: keys.is_known,
         image: cell_image,
     };
-    let new = status(&seen, Time(Timestamp::now()));
+    let now = Time(Timestamp::now());
+    let mut new = status(&seen, now.clone());
+    if let Some(several) = several {
+        several.add_to(&mut new, &homes, &now);
+    }
     span("report").run(report(database, context, &new)).await?;
-    let is_busy =
-        wrote || decision.step != Step::Nothing || decision.operation.is_some() || seen.sql.is_busy();
+    let is_busy = wrote
+        || decision.step != Step::Nothing
+        || decision.operation.is_some()
+        || seen.sql.is_busy()
+        || several.is_some_and(|several| several.is_busy());
     Ok(Action::requeue(if is_busy { SOON } else { LATER }))
+}
+
+/// The permits of an operator that does nothing run out, so nothing may rely on them.
+async fn stand_aside(database: &Database, context: &Context) -> kube::Result<()> {
+    if database.spec.clusters.is_none() {
+        return Ok(());
+    }
+    context.stewards.note(database, Tenure::Over);
+    several::close_budget(&context.client, &Names::of(database)).await
 }
 
 /// Says that nothing is done.
 async fn pause(database: &Database, context: &Context) -> Result<Action, OperatorError> {
+    stand_aside(database, context).await?;
     let mut new = database.status.clone().unwrap_or_default();
     new.observed_generation = database.metadata.generation;
     let text = "spec.paused: the operator changes nothing".to_owned();
@@ -222,6 +295,7 @@ async fn wait_for_person(
     context: &Context,
     problem: Problem,
 ) -> Result<Action, OperatorError> {
+    stand_aside(database, context).await?;
     let mut new = database.status.clone().unwrap_or_default();
     new.observed_generation = database.metadata.generation;
     set_condition(
@@ -455,7 +529,9 @@ fn events(old: &DatabaseStatus, new: &DatabaseStatus) -> Vec<Event> {
         let is_bad = match condition.type_.as_str() {
             crds::CONDITION_DEGRADED => condition.status == "True",
             crds::CONDITION_RESIDENCY_HOLDS => condition.status == "False",
-            crds::CONDITION_BACKUP_CURRENT | crds::CONDITION_RESTORE_PROVEN => {
+            crds::CONDITION_BACKUP_CURRENT
+            | crds::CONDITION_RESTORE_PROVEN
+            | crds::CONDITION_PEERS_REACHABLE => {
                 condition.status == "False" && before.is_some_and(|b| b.status == "True")
             }
             _ => false,

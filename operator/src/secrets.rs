@@ -2,9 +2,10 @@
 
 use crate::apply::apply;
 use crate::build::Certificates;
-use crate::certificates::{self, CA_VALID, Stored};
-use crate::error::OperatorError;
+use crate::certificates::{self, CA_VALID, Holder, Stored};
+use crate::error::{OperatorError, Problem};
 use crate::names::{Names, OPERATOR_NAME};
+use crate::ready_made::{self, Given};
 use base64::{Engine, engine::general_purpose::STANDARD};
 use crds::DatabaseSpec;
 use k8s_openapi::api::core::v1::Secret;
@@ -26,6 +27,8 @@ use std::time::SystemTime;
 const PASSWORD_CHARS: usize = 24;
 /// In the operator's Secret: a cluster of this name was made.
 const KNOWN: &str = "initialized";
+/// There too: this operator has begun to make one.
+const BEGUN: &str = "founding";
 /// The operator's own role.
 pub const ROLE: &str = "meridian";
 
@@ -38,6 +41,28 @@ pub struct Keys {
     pub password: String,
     /// A cluster of this name was made before, and may have data.
     pub is_known: bool,
+    has_begun: bool,
+    /// Ready-made certificates that were not taken.
+    pub problems: Vec<Problem>,
+}
+
+/// What this Kubernetes cluster remembers of the making of the database.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Founding {
+    NotBegun,
+    /// By its own operator.
+    Begun,
+    Done,
+}
+
+impl Keys {
+    pub fn founding(&self) -> Founding {
+        match (self.is_known, self.has_begun) {
+            (true, _) => Founding::Done,
+            (false, true) => Founding::Begun,
+            (false, false) => Founding::NotBegun,
+        }
+    }
 }
 
 fn text(secret: &Secret, key: &str) -> Option<String> {
@@ -92,14 +117,55 @@ async fn read_or_make(
 /// Reads or makes everything. `mounted`: the Secrets that pods and their templates name.
 ///
 /// # Errors
-/// `Missing`: the Secret of `spec.tls` is not there, or has no CA.
+/// `Missing`: a Secret of `spec.tls` or `spec.operatorSecretName` is not there, or lacks something.
 pub async fn keys(
     client: &Client,
     names: &Names,
     spec: &DatabaseSpec,
     mounted: &BTreeSet<String>,
 ) -> Result<Keys, OperatorError> {
-    let ca = match spec.tls.as_ref().and_then(|t| t.secret_name.as_ref()) {
+    let tls = spec.tls.clone().unwrap_or_default();
+    let ca = match tls.ready_made {
+        Some(true) => None,
+        _ => Some(signing_ca(client, names, spec).await?),
+    };
+    let (own, password) = own_secret(client, names, spec).await?;
+
+    let regions: Vec<&str> = spec.regions.iter().map(|r| r.name.as_str()).collect();
+    let holders = certificates::holders(names, &regions, mounted);
+    let mut there = BTreeMap::new();
+    for name in holders.keys() {
+        there.extend(stored(client, names, name).await?.map(|stored| (name.clone(), stored)));
+    }
+
+    let mut problems = Vec::new();
+    let mut certificates = match &ca {
+        Some(ca) => certificates::issue(ca, names, &holders, &there)?,
+        None => {
+            let given = given_certificates(client, names, &regions, &holders, &there, &mut problems).await?;
+            ready_made::adopt(&given, &there)
+        }
+    };
+    if let Some(name) = &tls.trust_secret_name {
+        let more = api(client, names).get_opt(name).await?.and_then(|secret| text(&secret, CA_CERT));
+        let message = format!("spec.tls.trustSecretName: Secret {name} does not exist, or lacks {CA_CERT}");
+        let more = more.ok_or(OperatorError::Missing { reason: "SecretMissing", message })?;
+        certificates.ca = certificates::trusting(&certificates.ca, &more);
+    }
+
+    Ok(Keys {
+        admin: TlsFiles::from_pem(&certificates.ca, &certificates.pairs[&names.operator_tls()])?,
+        certificates,
+        password,
+        is_known: text(&own, KNOWN).is_some(),
+        has_begun: text(&own, BEGUN).is_some(),
+        problems,
+    })
+}
+
+/// The given one, or the operator's own.
+async fn signing_ca(client: &Client, names: &Names, spec: &DatabaseSpec) -> Result<Pair, OperatorError> {
+    Ok(match spec.tls.as_ref().and_then(|t| t.secret_name.as_ref()) {
         Some(name) => {
             let missing = |what: &str| OperatorError::Missing {
                 reason: "SecretMissing",
@@ -120,28 +186,80 @@ pub async fn keys(
                 message: format!("Secret {name} lacks tls.crt or tls.key; delete it to get a new CA"),
             })?
         }
+    })
+}
+
+/// The operator's Secret, and the password of [`ROLE`]. One that is given is copied there, where the other controllers read it.
+async fn own_secret(
+    client: &Client,
+    names: &Names,
+    spec: &DatabaseSpec,
+) -> Result<(Secret, String), OperatorError> {
+    let given = match &spec.operator_secret_name {
+        Some(name) => Some(given_password(client, names, name).await?),
+        None => None,
     };
     let name = names.operator_secret();
-    let make = || Ok(kept(names, &name, &[("user", ROLE), ("password", &generate_password())]));
+    let make = || {
+        let password = given.clone().unwrap_or_else(generate_password);
+        Ok(kept(names, &name, &[("user", ROLE), ("password", &password)]))
+    };
     let own = read_or_make(client, names, &name, make).await?;
-    let password = text(&own, "password").ok_or_else(|| OperatorError::Missing {
+
+    let there = text(&own, "password");
+    if given.is_some() && given != there {
+        note(client, names, "password", given.as_deref().unwrap_or_default()).await?;
+    }
+    let password = given.or(there).ok_or_else(|| OperatorError::Missing {
         reason: "SecretDamaged",
         message: format!("Secret {name} lacks the password of role {ROLE}"),
     })?;
+    Ok((own, password))
+}
 
-    let regions: Vec<&str> = spec.regions.iter().map(|r| r.name.as_str()).collect();
-    let holders = certificates::holders(names, &regions, mounted);
-    let mut there = BTreeMap::new();
-    for name in holders.keys() {
-        there.extend(stored(client, names, name).await?.map(|stored| (name.clone(), stored)));
+/// Those that can be used, by the names of the mounted Secrets. One that cannot does not hold up the renewal of the others.
+///
+/// # Errors
+/// `Missing`: a holder of the spec would have no certificate at all.
+async fn given_certificates(
+    client: &Client,
+    names: &Names,
+    regions: &[&str],
+    holders: &BTreeMap<String, Holder>,
+    there: &BTreeMap<String, Stored>,
+    problems: &mut Vec<Problem>,
+) -> Result<BTreeMap<String, Given>, OperatorError> {
+    let mut all = BTreeMap::new();
+    for (mounted, holder) in holders {
+        let name = ready_made::secret_name(names, holder);
+        let why = match read_given(api(client, names).get_opt(&name).await?, holder, names) {
+            Ok(given) => {
+                all.insert(mounted.clone(), given);
+                continue;
+            }
+            Err(why) => why,
+        };
+
+        // A region that has left the spec keeps what it has.
+        if holder.region.as_deref().is_none_or(|region| regions.contains(&region)) {
+            let (reason, message) = ("CertificateUnfit", format!("spec.tls.readyMade: Secret {name} {why}"));
+            if !there.contains_key(mounted) {
+                return Err(OperatorError::Missing { reason, message });
+            }
+            problems.push(Problem { reason, message });
+        }
     }
-    let certificates = certificates::issue(&ca, names, &holders, &there)?;
-    Ok(Keys {
-        admin: TlsFiles::from_pem(&certificates.ca, &certificates.pairs[&names.operator_tls()])?,
-        certificates,
-        password,
-        is_known: text(&own, KNOWN).is_some(),
-    })
+    Ok(all)
+}
+
+fn read_given(secret: Option<Secret>, holder: &Holder, names: &Names) -> Result<Given, String> {
+    let secret = secret.ok_or("does not exist")?;
+    let files = text(&secret, CA_CERT).zip(pair(&secret, "tls.crt", "tls.key"));
+    let (ca, pair) = files.ok_or("lacks tls.crt, tls.key or ca.crt")?;
+
+    let given = Given { ca, pair };
+    ready_made::check(&given, holder, names)?;
+    Ok(given)
 }
 
 /// The operator's certificate and the password of [`ROLE`], to log in beside a reconcile; `None`: they have not been made yet.
@@ -190,7 +308,19 @@ fn last_change(secret: &Secret) -> Option<SystemTime> {
 /// # Errors
 /// Kubernetes does not answer.
 pub async fn note_known(client: &Client, names: &Names) -> Result<(), OperatorError> {
-    let patch = json!({ "data": { KNOWN: STANDARD.encode("true") } });
+    note(client, names, KNOWN, "true").await
+}
+
+/// Writes down that this operator begins to make the database, so that it may complete it.
+///
+/// # Errors
+/// Kubernetes does not answer.
+pub async fn note_begun(client: &Client, names: &Names) -> Result<(), OperatorError> {
+    note(client, names, BEGUN, "true").await
+}
+
+async fn note(client: &Client, names: &Names, key: &str, value: &str) -> Result<(), OperatorError> {
+    let patch = json!({ "data": { key: STANDARD.encode(value) } });
     let params = PatchParams { field_manager: Some(OPERATOR_NAME.to_owned()), ..Default::default() };
     api(client, names).patch(&names.operator_secret(), &params, &Patch::Merge(&patch)).await?;
     Ok(())

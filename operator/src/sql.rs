@@ -13,6 +13,7 @@ use tokio_postgres_rustls::MakeRustlsConnect;
 
 /// The database that every cluster has.
 pub const MAINTENANCE: &str = "postgres";
+pub const SCRIPTS_DONE: &str = "select database, name, sha256 from meridian_catalog.scripts";
 const CONNECT: Duration = Duration::from_secs(5);
 /// The Service knows a router for some seconds after its node was lost: another try finds another one.
 const CONNECT_TRIES: usize = 3;
@@ -53,6 +54,16 @@ pub struct Text {
 impl Text {
     fn sha256(&self) -> String {
         hex::encode(Sha256::digest(&self.sql))
+    }
+
+    /// `done`: the answer to [`SCRIPTS_DONE`].
+    pub fn has_run(&self, done: &[tokio_postgres::Row]) -> bool {
+        let hash = self.sha256();
+        done.iter().any(|row| {
+            row.get::<_, &str>(0) == self.database
+                && row.get::<_, &str>(1) == self.name
+                && row.get::<_, &str>(2) == hash
+        })
     }
 }
 
@@ -294,18 +305,12 @@ pub async fn run_scripts(
     if texts.is_empty() {
         return Ok(None);
     }
-    let sql = "select database, name, sha256 from meridian_catalog.scripts";
-    let done = admin.query(sql, &[]).await.map_err(|e| SqlProblem::NotServing(explain(&e)))?;
+    let done = admin.query(SCRIPTS_DONE, &[]).await.map_err(|e| SqlProblem::NotServing(explain(&e)))?;
     for text in texts {
-        let hash = text.sha256();
-        let is_this = |row: &tokio_postgres::Row| {
-            row.get::<_, &str>(0) == text.database
-                && row.get::<_, &str>(1) == text.name
-                && row.get::<_, &str>(2) == hash
-        };
-        if done.iter().any(is_this) {
+        if text.has_run(&done) {
             continue;
         }
+        let hash = text.sha256();
         let failed = |e: String| {
             let message = format!("script {}: {e}; nothing of it was kept", text.name);
             Ok(Some(Problem { reason: "ScriptFailed", message }))

@@ -33,6 +33,9 @@ spec:
             - { name: MERIDIAN_IMAGE, value: {{ include "meridian.image" . | quote }} }
             - { name: POD_NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
             - { name: POD_NAMESPACE, valueFrom: { fieldRef: { fieldPath: metadata.namespace } } }
+            {{- with .Values.clusterName }}
+            - { name: MERIDIAN_CLUSTER_NAME, value: {{ quote . }} }
+            {{- end }}
             {{- with (.Values.traces).endpoint }}
             - { name: OTEL_EXPORTER_OTLP_ENDPOINT, value: {{ quote . }} }
             - { name: OTEL_TRACES_SAMPLER_ARG, value: {{ quote $.Values.traces.sample }} }

@@ -91,6 +91,28 @@ roleRef: { apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ incl
 subjects:
   - { kind: ServiceAccount, name: {{ include "meridian.name" . }}, namespace: {{ .Release.Namespace }} }
 {{- end }}
+{{- if .Values.clusterName }}
+---
+# Among several clusters, a cell may be evicted only from a node that is cordoned.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: {{ include "meridian.name" . }}-nodes
+  labels: {{- include "meridian.labels" . | nindent 4 }}
+rules:
+  - apiGroups: [""]
+    resources: [nodes]
+    verbs: [list]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: {{ include "meridian.name" . }}-nodes
+  labels: {{- include "meridian.labels" . | nindent 4 }}
+roleRef: { apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ include "meridian.name" . }}-nodes }
+subjects:
+  - { kind: ServiceAccount, name: {{ include "meridian.name" . }}, namespace: {{ .Release.Namespace }} }
+{{- end }}
 ---
 # One operator works at a time.
 apiVersion: rbac.authorization.k8s.io/v1

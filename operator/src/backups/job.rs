@@ -1,4 +1,6 @@
 //! Backups and Restores. Each starts one job, whose label is the resource's uid.
+//!
+//! Several clusters have a resource each, with different uids. There the label comes from the name and the spec, so all share one job.
 
 use super::kind::{Kind, Outcome};
 use crate::backup_sql::{self, Session};
@@ -6,6 +8,7 @@ use crate::sql::SqlProblem;
 use crds::{Backup, JobStatus, Restore};
 use futures::future::BoxFuture;
 use kube::ResourceExt;
+use sha2::{Digest, Sha256};
 
 impl Kind for Backup {
     const SPAN: &'static str = "reconcile Backup";
@@ -20,7 +23,8 @@ impl Kind for Backup {
 
     fn keep<'a>(&'a self, session: &'a Session<'a>) -> BoxFuture<'a, Result<Outcome, SqlProblem>> {
         Box::pin(async move {
-            let (spec, label) = (&self.spec, label(self));
+            let (spec, uid, name) = (&self.spec, self.uid(), self.name_any());
+            let label = label(uid, &name, &backup_sql::backup(spec, ""), session).await?;
             if let Some(outcome) = begun(&self.said(), session, &label).await? {
                 return Ok(outcome);
             }
@@ -45,7 +49,8 @@ impl Kind for Restore {
 
     fn keep<'a>(&'a self, session: &'a Session<'a>) -> BoxFuture<'a, Result<Outcome, SqlProblem>> {
         Box::pin(async move {
-            let (spec, label) = (&self.spec, label(self));
+            let (spec, uid, name) = (&self.spec, self.uid(), self.name_any());
+            let label = label(uid, &name, &backup_sql::restore(spec, ""), session).await?;
             if let Some(outcome) = begun(&self.said(), session, &label).await? {
                 return Ok(outcome);
             }
@@ -57,8 +62,18 @@ impl Kind for Restore {
     }
 }
 
-fn label(resource: &impl ResourceExt) -> String {
-    format!("kubernetes/{}", resource.uid().unwrap_or_else(|| resource.name_any()))
+async fn label(
+    uid: Option<String>,
+    name: &str,
+    statement: &str,
+    session: &Session<'_>,
+) -> Result<String, SqlProblem> {
+    let own = format!("kubernetes/{}", uid.as_deref().unwrap_or(name));
+    // A job may have begun before the Database had several clusters.
+    if !session.charge.is_shared() || !session.jobs(&own).await?.is_empty() {
+        return Ok(own);
+    }
+    Ok(format!("kubernetes/shared/{}", hex::encode(Sha256::digest(format!("{name} {statement}")))))
 }
 
 /// What has become of the resource's job; `None`: it has had none.

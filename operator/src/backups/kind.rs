@@ -26,6 +26,11 @@ pub enum Outcome {
 }
 
 impl Outcome {
+    /// SQL differs from the spec, and it is for another cluster to change it.
+    pub fn awaits_steward() -> Outcome {
+        Outcome::Waits(Problem { reason: "StewardAwaited", message: crate::steward::awaited() })
+    }
+
     /// Of a statement that is tried again, whatever its error.
     pub fn of_error(error: &tokio_postgres::Error) -> Outcome {
         let message = explain(error);

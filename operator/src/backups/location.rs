@@ -101,7 +101,8 @@ fn changes(name: &str, sites: &[Site], found: &[Stored]) -> Vec<String> {
 
 async fn keep(location: &BackupLocation, session: &Session<'_>) -> Result<Outcome, SqlProblem> {
     let (name, sites) = (location_name(&location.name_any()), &location.spec.sites);
-    for site in sites {
+    let own = own_sites(sites, session);
+    for site in &own {
         if let Some(problem) = lack(site, session).await.map_err(OperatorError::from)? {
             return Ok(Outcome::Refused(problem));
         }
@@ -110,7 +111,7 @@ async fn keep(location: &BackupLocation, session: &Session<'_>) -> Result<Outcom
     let pods = Api::<Pod>::namespaced(session.kubernetes.clone(), &session.names.namespace);
     let of_routers = ListParams::default().labels(&session.names.selector_text("router"));
     let routers = pods.list(&of_routers).await.map_err(OperatorError::from)?.items;
-    if let Some(problem) = sites.iter().find_map(|site| routers_awaited(site, &routers)) {
+    if let Some(problem) = own.iter().find_map(|site| routers_awaited(site, &routers)) {
         return Ok(Outcome::Waits(problem));
     }
 
@@ -118,15 +119,29 @@ async fn keep(location: &BackupLocation, session: &Session<'_>) -> Result<Outcom
     let rows = session.admin.query(sql, &[&name]).await.map_err(not_now)?;
     let found: Vec<Stored> = rows.iter().map(Stored::found).collect::<Result<_, _>>().map_err(not_now)?;
 
+    let changes = changes(&name, sites, &found);
+    if !changes.is_empty() && !session.charge.converges() {
+        return Ok(Outcome::awaits_steward());
+    }
+
     // A later statement may make room for one that is refused: a bucket can go from one site to another.
     let mut refusal = None;
-    for sql in changes(&name, sites, &found) {
+    for sql in changes {
         match session.admin.batch_execute(&sql).await {
             Ok(()) => tracing::info!(database = session.names.database, sql, "backup location"),
             Err(error) => refusal = refusal.or(Some(Outcome::of_error(&error))),
         }
     }
     Ok(refusal.unwrap_or_else(|| Outcome::Kept(format!("backup location {name}"))))
+}
+
+/// Leaves out the sites of other Kubernetes clusters, whose Secrets and routers are there.
+fn own_sites<'s>(sites: &'s [Site], session: &Session<'_>) -> Vec<&'s Site> {
+    let is_elsewhere = |site: &Site| {
+        let mut regions = session.spec.regions.iter();
+        regions.any(|region| site.region.as_ref() == Some(&region.name) && !session.charge.runs(region))
+    };
+    sites.iter().filter(|site| !is_elsewhere(site)).collect()
 }
 
 /// What a site names that is not there.

@@ -106,6 +106,9 @@ async fn keep(schedule: &BackupSchedule, session: &Session<'_>) -> Result<Outcom
     if found.as_ref() == Some(&wanted) {
         return Ok(kept);
     }
+    if !session.charge.converges() {
+        return Ok(Outcome::awaits_steward());
+    }
 
     // A schedule that runs can be paused or changed, also while its location is in trouble.
     let is_new =

@@ -1,6 +1,6 @@
 //! Who may do what: an account without rights, certificates, rules for traffic, and what monitoring reads.
 
-use super::{Input, owned, with_console};
+use super::{Input, other_clusters, owned, with_console};
 use crate::names::{LABEL_DATABASE, Names, OPERATOR_NAME};
 use crate::ports;
 use base64::{Engine, engine::general_purpose::STANDARD};
@@ -45,15 +45,20 @@ fn policy(input: &Input<'_>, names: &Names, name: &str, component: &str, ingress
     })
 }
 
-/// Only the database's own processes and the operator talk to cells.
+/// Only the database's own processes and the operator talk to cells. Those of other clusters are known by their addresses alone.
 pub fn cell_policy(input: &Input<'_>, names: &Names) -> Value {
     let operator = json!({
         "namespaceSelector": { "matchLabels": { "kubernetes.io/metadata.name": input.operator_namespace } },
         "podSelector": { "matchLabels": { "app.kubernetes.io/name": OPERATOR_NAME } },
     });
     let own = json!({ "podSelector": { "matchLabels": { LABEL_DATABASE: names.database } } });
+    let mut peers = vec![own, operator];
+    for other in other_clusters(input).into_iter().filter(|other| !other.is_lost()) {
+        peers.extend(other.cidrs.iter().map(|cidr| json!({ "ipBlock": { "cidr": cidr } })));
+    }
+
     let ingress = json!([
-        { "from": [own, operator], "ports": [{ "port": ports::CELL }] },
+        { "from": peers, "ports": [{ "port": ports::CELL }] },
         { "ports": [{ "port": ports::HTTP }] },
     ]);
     policy(input, names, &names.cells(), "cell", ingress)

@@ -1,7 +1,8 @@
 //! Cells: one StatefulSet for each zone, a name for each pod, and one budget over all of them.
 
 use super::{
-    Input, container_security, nodes_of, owned, pod_security, probe, with_clock_source, with_traces,
+    Input, container_security, nodes_of, other_clusters, owned, pod_security, probe, with_clock_source,
+    with_traces,
 };
 use crate::names::{LABEL_REGION, LABEL_ZONE, Names};
 use crate::ports;
@@ -41,15 +42,23 @@ pub fn budget(input: &Input<'_>, names: &Names) -> Value {
     })
 }
 
-fn arguments(names: &Names, zone: &Zone<'_>) -> Vec<String> {
+fn arguments(input: &Input<'_>, names: &Names, zone: &Zone<'_>) -> Vec<String> {
+    let address = match input.cluster {
+        Some(own) => names.cell_address_in("$(POD_NAME)", &own.domain),
+        None => names.cell_address("$(POD_NAME)"),
+    };
+    // A lost cluster stays in the list, since no cell can restart while its replicas are rebuilt.
+    let mut join = vec![names.join()];
+    join.extend(other_clusters(input).iter().map(|other| names.join_in(&other.domain)));
+
     let mut all = vec![
         "cell".to_owned(),
         "--store=/data/store".to_owned(),
         format!("--listen=0.0.0.0:{}", ports::CELL),
-        format!("--advertise={}", names.cell_address("$(POD_NAME)")),
+        format!("--advertise={address}"),
         format!("--region={}", zone.region.name),
         format!("--zone={}", zone.name),
-        format!("--join={}", names.join()),
+        format!("--join={}", join.join(",")),
         "--certs=/certs".to_owned(),
         format!("--listen-http=0.0.0.0:{}", ports::HTTP),
         "--memory=$(MEMORY_BYTES)".to_owned(),
@@ -122,7 +131,7 @@ pub fn stateful_set(input: &Input<'_>, names: &Names, zone: &Zone<'_>) -> Value 
                     "containers": [{
                         "name": "cell",
                         "image": input.cell_image,
-                        "args": arguments(names, zone),
+                        "args": arguments(input, names, zone),
                         "env": with_traces(with_clock_source(variables, input), input, region),
                         "ports": [
                             { "name": "cell", "containerPort": ports::CELL },

@@ -6,9 +6,10 @@ mod cells;
 mod routers;
 mod access;
 
+use crate::clusters::part;
 use crate::names::Names;
 use crate::zones::{routers, zones};
-use crds::{Database, Region, Site};
+use crds::{Database, KubernetesCluster, Region, Site};
 use proto::certs::Pair;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -16,6 +17,8 @@ use std::collections::BTreeMap;
 /// What the objects depend on besides the spec.
 pub struct Input<'a> {
     pub database: &'a Database,
+    /// The one of `spec.clusters` whose regions are built. `None`: there are no others.
+    pub cluster: Option<&'a KubernetesCluster>,
     pub cell_image: &'a str,
     /// Routers follow once all cells have the new image.
     pub router_image: &'a str,
@@ -55,8 +58,10 @@ pub fn objects(input: &Input<'_>) -> Vec<Value> {
         access::cell_policy(input, &names),
         access::router_policy(input, &names),
     ]);
-    out.extend(zones(&input.database.spec).iter().map(|zone| cells::stateful_set(input, &names, zone)));
-    for (region, replicas) in routers(&input.database.spec) {
+
+    let own = part(&input.database.spec, input.cluster);
+    out.extend(zones(&own).iter().map(|zone| cells::stateful_set(input, &names, zone)));
+    for (region, replicas) in routers(&own) {
         out.push(routers::region_service(input, &names, region));
         out.push(routers::deployment(input, &names, region, replicas));
     }
@@ -72,6 +77,12 @@ fn with_console(mut ports: Value, input: &Input<'_>, console: Value) -> Value {
         ports.push(console);
     }
     ports
+}
+
+/// The other Kubernetes clusters, lost ones too.
+fn other_clusters<'a>(input: &Input<'a>) -> Vec<&'a KubernetesCluster> {
+    let all = input.database.spec.clusters.iter().flatten();
+    all.filter(|cluster| Some(*cluster) != input.cluster).collect()
 }
 
 /// Metadata of an object that goes with its database.

@@ -69,6 +69,7 @@ fn environment(routers: &Routers) -> Vec<Value> {
     let switch = |value: Option<bool>| value.map(|is_on| is_on.to_string());
     let variables = [
         ("MERIDIAN_POLICY_CACHE", Some("/tmp/policy-cache".to_owned())),
+        ("MERIDIAN_LINGER", routers.linger_seconds.map(|seconds| seconds.to_string())),
         ("MERIDIAN_MAX_CONNECTIONS", routers.max_connections.map(|count| count.to_string())),
         ("MERIDIAN_REQUIRE_TLS", switch(routers.require_tls)),
         ("MERIDIAN_REQUIRE_SUPERUSER_CERTIFICATE", switch(routers.require_superuser_certificate)),
@@ -92,6 +93,7 @@ pub fn deployment(input: &Input<'_>, names: &Names, region: &Region, replicas: i
     let selector = selector(names, region);
     let mut labels = names.labels(COMPONENT);
     labels[LABEL_REGION] = region.name.clone().into();
+    let linger_seconds = spec.routers.linger_seconds.unwrap_or(0);
     let spread = |key: &str| {
         json!({
             "maxSkew": 1,
@@ -130,7 +132,7 @@ pub fn deployment(input: &Input<'_>, names: &Names, region: &Region, replicas: i
                     "serviceAccountName": names.database,
                     "automountServiceAccountToken": false,
                     "enableServiceLinks": false,
-                    "terminationGracePeriodSeconds": FORGET_SECONDS + DRAIN_SECONDS + 5,
+                    "terminationGracePeriodSeconds": FORGET_SECONDS + linger_seconds + DRAIN_SECONDS + 5,
                     "securityContext": pod_security(),
                     "imagePullSecrets": json!(spec.image_pull_secrets.clone().unwrap_or_default()),
                     "nodeSelector": nodes_of(region),

@@ -110,6 +110,21 @@ pub async fn load(
     Ok(found)
 }
 
+/// Only SQL knows the code behind the name of a ready-made module. It tells in a transaction that is rolled back.
+///
+/// # Errors
+/// As [`load`].
+pub async fn digest_of_builtin(sql: &mut Client, wanted: &Wanted) -> Result<Option<String>, SqlProblem> {
+    /// The name of no PolicyModule, since those begin with a letter.
+    const PROBE: &str = "_k8s_probe";
+
+    let transaction = sql.transaction().await.map_err(refused)?;
+    run(&transaction, &wanted.statement(PROBE, false), None).await?;
+    let found = find(&transaction, PROBE).await?;
+    transaction.rollback().await.map_err(refused)?;
+    Ok(found.map(|found| found.sha256))
+}
+
 /// A new module belongs to the database's owner, who can drop it when its PolicyModule is gone.
 async fn become_owner(sql: &Transaction<'_>) -> Result<(), tokio_postgres::Error> {
     let text = "select r.rolname from pg_database d join pg_roles r on r.oid = d.datdba

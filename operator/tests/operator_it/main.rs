@@ -1,5 +1,7 @@
 //! Whole manifests in, every object out, as text: `tests/scripts/*.yaml` and beside each `*.objects.yaml`. `UPDATE=1` writes them.
 
+mod clusters;
+
 use operator::build::{Certificates, Input, objects};
 use proto::certs::Pair;
 use std::collections::BTreeMap;
@@ -28,6 +30,7 @@ fn every_object_of_a_database_is_as_it_was() {
             serde_saphyr::from_str(&std::fs::read_to_string(&path).unwrap()).unwrap();
         let input = Input {
             database: &database,
+            cluster: None,
             cell_image: database.spec.image.as_deref().unwrap_or("meridian:1"),
             router_image: "meridian:1",
             replicas: &BTreeMap::from([("shop-us-east".to_owned(), 4)]),
@@ -61,6 +64,7 @@ fn cells_and_routers_are_told_where_traces_go_and_who_knows_the_time() {
     database.spec.clock_source = Some(crds::ClockSource::NodeChrony);
     let input = Input {
         database: &database,
+        cluster: None,
         cell_image: "meridian:1",
         router_image: "meridian:1",
         replicas: &BTreeMap::new(),
@@ -90,6 +94,7 @@ fn one_field_opens_the_console_in_the_routers_their_regional_service_and_their_p
     database.spec.routers.console = Some(true);
     let input = Input {
         database: &database,
+        cluster: None,
         cell_image: "meridian:1",
         router_image: "meridian:1",
         replicas: &BTreeMap::new(),
@@ -114,6 +119,7 @@ fn columnar_cells_have_a_stateful_set_of_their_own_within_their_region() {
     database.spec.regions[0].columnar = Some(serde_saphyr::from_str(columnar).unwrap());
     let input = Input {
         database: &database,
+        cluster: None,
         cell_image: "meridian:1",
         router_image: "meridian:1",
         replicas: &BTreeMap::new(),
