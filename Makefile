@@ -10,7 +10,7 @@ TARGET_DIR := $(or $(CARGO_TARGET_DIR),target)
 CARGO := scripts/cargo.sh
 
 .PHONY: help demo bin/meridian check test test-sql test-all sim sim-schema test-release test-dist test-root test-starvation test-queries \
-	test-copies test-cuts bench-copies test-mix test-backup test-reshard test-work test-upgrade test-apps test-drivers test-regress accept e2e generate release dist bench bench-queries bench-schema bench-policies \
+	test-copies test-cuts bench-copies test-mix test-backup test-reshard test-work test-upgrade test-apps test-drivers test-regress accept e2e e2e-clusters generate release dist bench bench-queries bench-schema bench-policies \
 	bench-foreign-keys bench-code bench-backup bench-commit-wait bench-scale bench-overload bench-placement test-chrony fmt lint clean
 .PHONY: test-console bench-console screenshots
 
@@ -97,6 +97,9 @@ test-regress: $(if $(MERIDIAN),,bin/meridian) ## PostgreSQL 15's regression scri
 
 e2e: ## scenarios on a real Kubernetes of its own; needs root and Go; ARGS="1 6 7" for some of them
 	@e2e-kind/run $(ARGS)
+
+e2e-clusters: ## scenarios on three Kubernetes clusters of its own, or two with E2E_SMALL=1; ARGS="20 22" for some of them
+	@e2e-kind/run $(or $(ARGS),20 21 22 23 24 25)
 
 generate: ## writes the definitions in the chart, the Kustomize base and docs/reference from their sources
 	@e2e-kind/generate

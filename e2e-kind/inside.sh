@@ -2,10 +2,16 @@
 # inside.sh DIR NODES: the cluster itself, as the first process of its namespaces; when it ends, everything does. Started by `cluster`.
 #   this network namespace   etcd, API server, controllers, scheduler, DNS, volumes; 10.200.0.1 on a bridge that joins the nodes
 #   one for each node        containerd, kubelet, kube-proxy (node.sh); pods have 10.244.NODE.0/24, Services 10.96.0.0/16
+# One of several clusters (see `clusters`) adds its index to 200 and 244, lies in one region, and has a DNS domain of its own.
 set -euo pipefail
 dir=$1 nodes=$2
 here=$(dirname "$0")
 regions=(eu-west us-east ap-south)
+domains=(eu.test us.test ap.test)
+index=$(cat "$dir/index" 2>/dev/null || true)
+lan=10.$((200 + index)).0 pods=10.$((244 + index))
+zones=cluster.local
+[ -z "$index" ] || zones="$zones ${domains[index - 1]}"
 cd "$dir"
 mkdir -p log pki etcd volumes
 export KUBECONFIG=$dir/admin.conf
@@ -26,13 +32,13 @@ kubeconfig() { # FILE CERTIFICATE
   cat >"$1" <<T
 apiVersion: v1
 kind: Config
-clusters: [{name: c, cluster: {server: "https://10.200.0.1:6443", certificate-authority: $dir/pki/ca.crt}}]
+clusters: [{name: c, cluster: {server: "https://$lan.1:6443", certificate-authority: $dir/pki/ca.crt}}]
 users: [{name: u, user: {client-certificate: $dir/pki/$2.crt, client-key: $dir/pki/$2.key}}]
 contexts: [{name: x, context: {cluster: c, user: u}}]
 current-context: x
 T
 }
-certificate apiserver /CN=apiserver "DNS:kubernetes.default.svc,DNS:kubernetes.default,DNS:localhost,IP:127.0.0.1,IP:10.96.0.1,IP:10.200.0.1"
+certificate apiserver /CN=apiserver "DNS:kubernetes.default.svc,DNS:kubernetes.default,DNS:localhost,IP:127.0.0.1,IP:10.96.0.1,IP:$lan.1"
 certificate admin /O=system:masters/CN=admin
 certificate kubelet-client /O=system:masters/CN=apiserver
 certificate manager /CN=system:kube-controller-manager
@@ -44,7 +50,7 @@ openssl rsa -in pki/accounts.key -pubout -out pki/accounts.pub 2>/dev/null
 
 ip link set lo up
 ip link add lan type bridge
-ip addr add 10.200.0.1/24 dev lan
+ip addr add "$lan.1/24" dev lan
 ip link set lan up
 sysctl -qw net.ipv4.ip_forward=1
 ip route add 10.96.0.0/16 dev lan # Services need a route before nftables rewrites their addresses
@@ -52,7 +58,7 @@ ip route add 10.96.0.0/16 dev lan # Services need a route before nftables rewrit
 etcd=http://127.0.0.1:2379
 start etcd etcd --data-dir etcd --unsafe-no-fsync --listen-client-urls $etcd --advertise-client-urls $etcd \
   --listen-peer-urls http://127.0.0.1:2380
-start apiserver kube-apiserver --etcd-servers=$etcd --service-cluster-ip-range=10.96.0.0/16 --advertise-address=10.200.0.1 \
+start apiserver kube-apiserver --etcd-servers=$etcd --service-cluster-ip-range=10.96.0.0/16 --advertise-address="$lan.1" \
   --client-ca-file=pki/ca.crt --tls-cert-file=pki/apiserver.crt --tls-private-key-file=pki/apiserver.key \
   --service-account-key-file=pki/accounts.pub --service-account-signing-key-file=pki/accounts.key \
   --service-account-issuer=https://kubernetes.default.svc \
@@ -67,16 +73,25 @@ start scheduler kube-scheduler --kubeconfig=scheduler.conf --leader-elect=false
 
 cat >Corefile <<T
 .:53 {
-  bind 10.200.0.1
+  bind $lan.1
   errors
   loadbalance
-  kubernetes cluster.local in-addr.arpa {
+  kubernetes $zones in-addr.arpa {
     kubeconfig $dir/admin.conf
     pods insecure
     ttl 2
   }
 }
 T
+for other in 1 2 3; do
+  if [ -z "$index" ] || [ "$other" = "$index" ]; then continue; fi
+  cat >>Corefile <<T
+${domains[other - 1]}:53 {
+  bind $lan.1
+  forward . 10.$((200 + other)).0.1
+}
+T
+done
 start dns coredns -conf Corefile
 
 # The container that holds a pod's namespaces, and a shell for helper pods.
@@ -117,18 +132,18 @@ start volumes env POD_NAMESPACE=local-path-storage local-path-provisioner start 
   --service-account-name default
 
 for i in $(seq "$nodes"); do
-  node=node$i ip=10.200.0.$((10 + i))
-  region=${regions[(i - 1) % 3]}
+  node=node$i ip=$lan.$((10 + i))
+  region=${regions[(${index:-$i} - 1) % 3]}
   zone=$region-$(echo a b c | cut -d' ' -f$(((i - 1) / 3 % 3 + 1)))
   mkdir -p "$node/cni"
   ip netns add "$node"
   ip link add "v$node" type veth peer name eth0 netns "$node"
   ip link set "v$node" master lan up
-  ip route add "10.244.$i.0/24" via "$ip" 2>/dev/null || true
+  ip route add "$pods.$i.0/24" via "$ip" 2>/dev/null || true
   nsenter "--net=/run/netns/$node" sh -c "ip link set lo up; ip addr add $ip/24 dev eth0; ip link set eth0 up
-    ip route add default via 10.200.0.1; sysctl -qw net.ipv4.ip_forward=1"
+    ip route add default via $lan.1; sysctl -qw net.ipv4.ip_forward=1"
   for j in $(seq "$nodes"); do
-    [ "$j" = "$i" ] || nsenter "--net=/run/netns/$node" ip route add "10.244.$j.0/24" via "10.200.0.$((10 + j))"
+    [ "$j" = "$i" ] || nsenter "--net=/run/netns/$node" ip route add "$pods.$j.0/24" via "$lan.$((10 + j))"
   done
   certificate "$node" "/O=system:nodes/CN=system:node:$node" "DNS:$node,IP:$ip"
   kubeconfig "$node/kubelet.conf" "$node"

@@ -3,6 +3,7 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 . scripts/checks.sh
+. e2e-kind/helpers.sh
 
 ns=$(basename "$0" .sh)
 ns=e2e-${ns%%-*}-$RANDOM
@@ -10,8 +11,6 @@ ns=e2e-${ns%%-*}-$RANDOM
 config=$(mktemp)
 kubectl config view --raw --flatten >"$config"
 export KUBECONFIG=$config
-system=meridian-system
-client_image=${E2E_CLIENT_IMAGE:-docker.io/local/client:1}
 
 finish() {
   local code=$?
@@ -38,67 +37,4 @@ trap finish EXIT
 kubectl create namespace "$ns" >/dev/null
 kubectl config set-context --current --namespace="$ns" >/dev/null
 
-# operator [VALUES]: installs or upgrades the chart.
-# shellcheck disable=SC2120 # Scenarios pass the values.
-operator() {
-  helm upgrade --install meridian helm/meridian --namespace $system --create-namespace --wait --timeout 2m \
-    --set image.repository="${E2E_IMAGE%:*}" --set-string image.tag="${E2E_IMAGE##*:}" "$@" >/dev/null
-}
-has_operator() { kubectl -n $system get deployment -l app.kubernetes.io/name=meridian-operator -o name 2>/dev/null | grep -q .; }
 has_operator || [ "${NO_OPERATOR:-}" = 1 ] || operator
-
-# database NAME SPEC: applies one; SPEC is YAML in one line or more. small: three cells on any nodes.
-# shellcheck disable=SC2034 # Scenarios read it.
-small='{regions: [{name: local, cells: 3, nodeSelector: {kubernetes.io/os: linux}}]}'
-database() { printf 'apiVersion: meridiandb.dev/v1alpha1\nkind: Database\nmetadata: {name: %s}\nspec: %s\n' "$1" "$2" | kubectl apply -f - >/dev/null; }
-ready() { kubectl wait --for=condition=Ready "database/$1" --timeout="${2:-180}s" >/dev/null || fail "database $1 becomes ready"; }
-status() { kubectl get database "$1" -o "jsonpath={.status$2}"; }
-# settled NAME SECONDS: nothing is under way, and nothing is missing.
-is_settled() {
-  [ "$(kubectl get database "$1" -o jsonpath='{.metadata.generation}')" = "$(status "$1" .observedGeneration)" ] &&
-    [ "$(status "$1" '.conditions[?(@.type=="Progressing")].status')" = False ] &&
-    [ "$(status "$1" '.conditions[?(@.type=="Degraded")].status')" = False ]
-}
-settled() { until_true "database $1 settles" "$2" is_settled "$1"; }
-secret() { kubectl get secret "$1" -o "jsonpath={.data.$2}" | base64 -d; }
-# client [REGION]: a pod with psql, on any node or one of that region. in_pod URL SQL: through it.
-# shellcheck disable=SC2120 # The region is optional.
-client() {
-  local place="{\"spec\": {\"nodeSelector\": {${1:+\"topology.kubernetes.io/region\": \"$1\"}}}}"
-  kubectl run client --image="$client_image" --restart=Never --overrides="$place" --command -- /bin/sleep 100000 >/dev/null
-  kubectl wait --for=condition=Ready pod/client --timeout=60s >/dev/null || fail "a client pod starts"
-}
-in_pod() { kubectl exec client -- psql "$1" -X -A -t -q -v ON_ERROR_STOP=1 -c "$2"; }
-# at_home URL TABLE PARTS: SHOW RANGES has at least so many parts of a table, and each copy of a region's rows in that region.
-at_home() {
-  # region, then the regions of its copies, for each range
-  in_pod "$1" "show ranges from table $2" | awk -F'|' -v parts="$3" '
-    { n = split($8, at, /[{},]+/); for (i = 1; i <= n; i++) if (at[i] != "" && at[i] != $3) abroad = 1 }
-    END { exit !(NR >= parts && !abroad) }'
-}
-# ledger NAME SECONDS SECRET: a pod that writes rows and looks whether all are there. gap_of NAME: its longest wait, in seconds.
-ledger() {
-  kubectl apply -f - >/dev/null <<T
-apiVersion: v1
-kind: Pod
-metadata: {name: $1}
-spec:
-  restartPolicy: Never
-  terminationGracePeriodSeconds: 120
-  tolerations: [{operator: Exists}]
-  ${LEDGER_NODE:+nodeName: $LEDGER_NODE}
-  containers:
-    - name: ledger
-      image: $E2E_IMAGE
-      args: [workload, ledger, --clients=4, --seconds=$2]
-      env: [{name: DATABASE_URL, valueFrom: {secretKeyRef: {name: $3, key: uri}}}]
-T
-  kubectl wait --for=condition=Ready "pod/$1" --timeout=60s >/dev/null || fail "the ledger starts"
-}
-ledger_ends() {
-  until_true "ledger $1 ends" "$2" sh -c "kubectl get pod $1 -o jsonpath='{.status.phase}' | grep -qE 'Succeeded|Failed'"
-  kubectl logs "$1" | grep -E '^(acknowledged|retried|missing|longest)|^meridian:' | sed 's/^/     /'
-  is "ledger $1 lost nothing" Succeeded "$(kubectl get pod "$1" -o jsonpath='{.status.phase}')"
-}
-gap_of() { kubectl logs "$1" | sed -n 's/^longest gap \(.*\) s$/\1/p'; }
-own_cluster() { [ -d "${E2E_CLUSTER:-}" ]; }

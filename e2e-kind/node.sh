@@ -4,6 +4,9 @@
 set -euo pipefail
 dir=$1 node=$2
 at=$dir/$node
+# One of several clusters has addresses and control groups of its own.
+index=$(cat "$dir/index" 2>/dev/null || true)
+lan=10.$((200 + index)).0 pods=10.$((244 + index)) group=mk8s$index-$node
 mkdir -p "$at"
 cd "$dir"
 start() { # PART COMMAND...
@@ -18,7 +21,7 @@ apiVersion: kubeproxy.config.k8s.io/v1alpha1
 kind: KubeProxyConfiguration
 mode: nftables
 clientConnection: {kubeconfig: $dir/proxy.conf}
-clusterCIDR: 10.244.0.0/16
+clusterCIDR: $pods.0.0/16
 hostnameOverride: $node
 conntrack: {maxPerCore: 0}
 T
@@ -28,9 +31,9 @@ T
 
 read -r number ip region zone <"$at/place"
 # Each kubelet has control groups of its own: they remove what they do not know.
-for c in /sys/fs/cgroup/*/; do if [ -f "${c}cgroup.procs" ]; then mkdir -p "${c}mk8s-$node"; fi; done
+for c in /sys/fs/cgroup/*/; do if [ -f "${c}cgroup.procs" ]; then mkdir -p "${c}$group"; fi; done
 if [ -d /sys/fs/cgroup/cpuset ]; then
-  for file in cpus mems; do cat "/sys/fs/cgroup/cpuset/cpuset.$file" >"/sys/fs/cgroup/cpuset/mk8s-$node/cpuset.$file"; done
+  for file in cpus mems; do cat "/sys/fs/cgroup/cpuset/cpuset.$file" >"/sys/fs/cgroup/cpuset/$group/cpuset.$file"; done
 fi
 cat >"$at/containerd.toml" <<T
 version = 2
@@ -48,7 +51,7 @@ T
 cat >"$at/cni/10-pods.conflist" <<T
 {"cniVersion": "1.0.0", "name": "pods", "plugins": [
   {"type": "bridge", "bridge": "cni0", "isGateway": true, "hairpinMode": true,
-   "ipam": {"type": "host-local", "ranges": [[{"subnet": "10.244.$number.0/24"}]], "routes": [{"dst": "0.0.0.0/0"}], "dataDir": "$at/ipam"}},
+   "ipam": {"type": "host-local", "ranges": [[{"subnet": "$pods.$number.0/24"}]], "routes": [{"dst": "0.0.0.0/0"}], "dataDir": "$at/ipam"}},
   {"type": "portmap", "capabilities": {"portMappings": true}}]}
 T
 cat >"$at/kubelet.yaml" <<T
@@ -57,11 +60,11 @@ kind: KubeletConfiguration
 authentication: {anonymous: {enabled: false}, webhook: {enabled: true}, x509: {clientCAFile: $dir/pki/ca.crt}}
 authorization: {mode: Webhook}
 cgroupDriver: cgroupfs
-cgroupRoot: /mk8s-$node
+cgroupRoot: /$group
 failCgroupV1: false
 failSwapOn: false
 oomScoreAdj: 0
-clusterDNS: [10.200.0.1]
+clusterDNS: [$lan.1]
 clusterDomain: cluster.local
 resolvConf: ""
 containerRuntimeEndpoint: unix://$at/containerd.sock
