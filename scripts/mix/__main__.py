@@ -25,7 +25,7 @@ UNUSED_SHOWN_MAX = 30
 # A seed with larger statements takes a third of the steps, or it would take most of a run.
 MANY_ROWS = 10_000
 # The same statements on a quick machine and on a slow one. These seeds have 600, 50,000 and 3,000 rows, and all kinds of fault.
-SHORT = {"seed": 9, "seeds": 3, "steps": 15, "fault_every": 5, "minutes": 30, "selective": 40}
+SHORT = {"seed": 9, "seeds": 3, "steps": 15, "fault_every": 5, "reshard_every": 0, "minutes": 30, "selective": 40}
 
 
 def parse_options() -> argparse.Namespace:
@@ -42,6 +42,7 @@ def parse_options() -> argparse.Namespace:
     )
     option("--rows", type=int, default=50_000, help="of the largest statements (%(default)s)")
     option("--fault-every", type=int, default=15, metavar="STEPS", help="how often a fault begins; 0: never (%(default)s)")
+    option("--reshard-every", type=int, default=3, metavar="STEPS", help="a reshard may begin or go on; 0: never (%(default)s)")
     option(
         "--selective", type=int, default=200, metavar="N", help="statements whose work is checked on each cluster (%(default)s)"
     )
@@ -102,7 +103,7 @@ class Run:
                     generator.fault()
                 if step == steps // 3:
                     generator.back_up()
-                if step == steps * 2 // 3 and generator.draw.rows_max <= MANY_ROWS:
+                if options.reshard_every and step % options.reshard_every == 0:
                     generator.reshard()
                 generator.step()
             generator.audit()

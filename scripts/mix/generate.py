@@ -29,6 +29,8 @@ SETTINGS = [
     *(f"meridian.{setting}" for setting in ("fragments = off", "exchanges = shuffle", "exchanges = broadcast")),
     *(f"meridian.{setting}" for setting in ("read_from = 'columns'", "read_from = 'columns'", "query_cores = 3")),
 ]
+# How often a turn of resharding begins one. An open one keeps other schema changes away.
+RESHARD_SHARE = 0.3
 
 # Each gives the statements of a transaction.
 transaction: Features[[Table], list[str]] = Features()
@@ -72,17 +74,6 @@ def single_query(draw: Draw, table: Table) -> list[str]:
 def single_change(draw: Draw, table: Table) -> list[str]:
     need(not draw.schema.reshard)
     return atomic(change.draw(draw, table))
-
-
-@transaction(1.5)
-def begin_reshard(draw: Draw, table: Table) -> list[str]:
-    need(not draw.schema.reshard)
-    return beginning.draw(draw, table)
-
-
-@transaction(8)
-def move_reshard_on(draw: Draw, table: Table) -> list[str]:
-    return move.draw(draw, draw.one(filter(None, [draw.schema.reshard])))
 
 
 @transaction(0.5)
@@ -228,15 +219,21 @@ class Generator:
         self.run(["\\backup"])
 
     def reshard(self) -> None:
-        """Of the first table that allows it. Few seeds would draw one by themselves."""
+        """Moves the open one on, or may begin one with a table that allows it."""
+        draw = self.draw
 
         def lines() -> Unit:
-            for table in self.draw.schema.tables:
+            session, tables = self.session(), draw.schema.tables
+            if draw.schema.reshard:
                 with suppress(Inapplicable):
-                    return [*self.session(), *begin_reshard(self.draw, table)]
-            return self.session()
+                    return [*session, *move.draw(draw, draw.schema.reshard)]
+                return session
+            for table in draw.random.sample(tables, len(tables)):
+                with suppress(Inapplicable):
+                    return [*session, *beginning.draw(draw, table)]
+            return session
 
-        if begin_reshard.__name__ not in self.draw.without:
+        if draw.schema.reshard or draw.chance(RESHARD_SHARE):
             self.unit(lines)
 
     def step(self) -> None:
