@@ -134,7 +134,9 @@ fn any_difference_stops_the_switch() {
         let new = stored.in_other_shape().unwrap();
         for index in new.all_indexes() {
             let entries = world.scan(IndexCodec::new(id, &new, index).unwrap().spans().next().unwrap()).await;
-            let surplus = Key::from([&entries[0].key[..], b"\x01".as_slice()].concat());
+            // It has the same length, since no key of an index may be a prefix of another.
+            let (last, head) = entries[0].key.split_last().unwrap();
+            let surplus = Key::from([head, &[last ^ 0x40]].concat());
             let mut damages =
                 vec![vec![(entries[0].key.clone(), None)], vec![(surplus, Some(entries[0].value.clone()))]];
             if index.unique {
