@@ -335,7 +335,7 @@ pub struct Routers {
     /// Logs each log-in. Refused ones are always logged.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub log_connections: Option<bool>,
-    /// Serves the console over TLS, on port 8443 of the Services `NAME-router-REGION`.
+    /// Serves the console over TLS, on port 8443 of the Services `NAME-console-REGION`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub console: Option<bool>,
 }

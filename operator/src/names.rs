@@ -6,6 +6,8 @@ use serde_json::{Value, json};
 /// On every object: the database that it belongs to.
 pub const LABEL_DATABASE: &str = "meridiandb.dev/database";
 pub const LABEL_REGION: &str = "meridiandb.dev/region";
+/// Routers that have it serve the console.
+pub const CONSOLE_VARIABLE: &str = "MERIDIAN_LISTEN_CONSOLE";
 pub const LABEL_ZONE: &str = "meridiandb.dev/zone";
 pub const LABEL_COMPONENT: &str = "app.kubernetes.io/component";
 /// The operator's own pods, by the chart.
@@ -45,6 +47,10 @@ impl Names {
     /// The Deployment of a region's routers, and the Service that reaches them alone.
     pub fn routers_of(&self, region: &str) -> String {
         self.with(&format!("router-{region}"))
+    }
+    /// The Service by which browsers reach a region's routers.
+    pub fn console_of(&self, region: &str) -> String {
+        self.with(&format!("console-{region}"))
     }
     /// The Secret of the operator's own role.
     pub fn operator_secret(&self) -> String {

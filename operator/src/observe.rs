@@ -52,6 +52,15 @@ pub struct Observed {
     pub routers: Vec<RouterPods>,
     /// The Secrets that pods, and the templates of future pods, have as volumes.
     pub mounted: BTreeSet<String>,
+    /// The regions whose routers are told to serve the console.
+    pub consoles: BTreeSet<String>,
+}
+
+fn region_of_console(routers: &Deployment) -> Option<String> {
+    let template = &routers.spec.as_ref()?.template;
+    let mut variables = template.spec.as_ref()?.containers.iter().flat_map(|own| own.env.iter().flatten());
+    let region = template.metadata.as_ref()?.labels.as_ref()?.get(crate::names::LABEL_REGION)?;
+    variables.any(|variable| variable.name == crate::names::CONSOLE_VARIABLE).then(|| region.clone())
 }
 
 impl Observed {
@@ -107,6 +116,7 @@ pub async fn observe(client: &Client, names: &Names) -> Result<Observed, Operato
     let all_volumes =
         of_pods.chain(of_sets).chain(of_deployments).flat_map(|pod| pod.volumes.iter().flatten());
     Ok(Observed {
+        consoles: routers.iter().filter_map(region_of_console).collect(),
         mounted: all_volumes.filter_map(|volume| volume.secret.as_ref()?.secret_name.clone()).collect(),
         volumes,
         cell_images: sets.iter().filter_map(image).collect(),

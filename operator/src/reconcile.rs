@@ -97,6 +97,23 @@ impl Context {
     }
 }
 
+/// Deletes the Services of consoles that are turned off, or whose region is gone.
+async fn delete_unwanted_consoles(
+    database: &Database,
+    client: &Client,
+    names: &Names,
+    observed: &Observed,
+) -> Result<(), OperatorError> {
+    let (spec, services) = (&database.spec, Api::<Service>::namespaced(client.clone(), &names.namespace));
+    for region in &observed.consoles {
+        if spec.routers.console != Some(true) || spec.regions.iter().all(|own| own.name != *region) {
+            let name = names.console_of(region);
+            gone_is_fine(services.delete(&name, &DeleteParams::default()).await.map(drop))?;
+        }
+    }
+    Ok(())
+}
+
 /// Brings a database one step nearer to its spec.
 ///
 /// # Errors
@@ -193,6 +210,8 @@ pub async fn reconcile(database: &Database, context: &Context) -> Result<Action,
         has_pod_monitors: context.has_pod_monitors().await,
         backup_sites: &backup_sites,
     };
+    // Before the Deployments change, since they tell which consoles there were.
+    delete_unwanted_consoles(&own, client, &names, &observed).await?;
     let mut wrote = false;
     for object in objects(&input) {
         if several.is_some_and(|several| several.withholds(&object)) {

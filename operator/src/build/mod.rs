@@ -63,6 +63,9 @@ pub fn objects(input: &Input<'_>) -> Vec<Value> {
     out.extend(zones(&own).iter().map(|zone| cells::stateful_set(input, &names, zone)));
     for (region, replicas) in routers(&own) {
         out.push(routers::region_service(input, &names, region));
+        if input.database.spec.routers.console == Some(true) {
+            out.push(routers::console_service(input, &names, region));
+        }
         out.push(routers::deployment(input, &names, region, replicas));
     }
     if input.has_pod_monitors {

@@ -2,10 +2,9 @@
 //! that SQL clients know, and those of a region behind one of its own.
 
 use super::{
-    Input, container_security, nodes_of, owned, pod_security, probe, with_clock_source, with_console,
-    with_traces,
+    Input, container_security, nodes_of, owned, pod_security, probe, with_clock_source, with_traces,
 };
-use crate::names::{LABEL_REGION, Names};
+use crate::names::{CONSOLE_VARIABLE, LABEL_REGION, Names};
 use crate::{ports, sites};
 use crds::{Region, Routers, ServiceType};
 use serde_json::{Value, json};
@@ -42,10 +41,16 @@ pub fn service(input: &Input<'_>, names: &Names) -> Value {
 /// Those of one region, also for clients in other zones of it.
 pub fn region_service(input: &Input<'_>, names: &Names, region: &Region) -> Value {
     let selector = selector(names, region);
+    service_of(input, names, &names.routers_of(&region.name), ServiceType::ClusterIP, &selector)
+}
+
+/// A log-in lives in one router, so a browser must stay there. SQL clients have another Service, because their pools should spread.
+pub fn console_service(input: &Input<'_>, names: &Names, region: &Region) -> Value {
+    let selector = selector(names, region);
     let mut service =
-        service_of(input, names, &names.routers_of(&region.name), ServiceType::ClusterIP, &selector);
-    let console = json!({ "name": "console", "port": ports::CONSOLE, "appProtocol": "https" });
-    service["spec"]["ports"] = with_console(service["spec"]["ports"].take(), input, console);
+        service_of(input, names, &names.console_of(&region.name), ServiceType::ClusterIP, &selector);
+    service["spec"]["ports"] = json!([{ "name": "https", "port": ports::CONSOLE, "appProtocol": "https" }]);
+    service["spec"]["sessionAffinity"] = "ClientIP".into();
     service
 }
 
@@ -74,10 +79,7 @@ fn environment(routers: &Routers) -> Vec<Value> {
         ("MERIDIAN_REQUIRE_TLS", switch(routers.require_tls)),
         ("MERIDIAN_REQUIRE_SUPERUSER_CERTIFICATE", switch(routers.require_superuser_certificate)),
         ("MERIDIAN_LOG_CONNECTIONS", switch(routers.log_connections)),
-        (
-            "MERIDIAN_LISTEN_CONSOLE",
-            (routers.console == Some(true)).then(|| format!("0.0.0.0:{}", ports::CONSOLE)),
-        ),
+        (CONSOLE_VARIABLE, (routers.console == Some(true)).then(|| format!("0.0.0.0:{}", ports::CONSOLE))),
     ];
     let plain =
         variables.into_iter().filter_map(|(name, value)| Some(json!({ "name": name, "value": value? })));

@@ -89,7 +89,7 @@ fn cells_and_routers_are_told_where_traces_go_and_who_knows_the_time() {
 }
 
 #[test]
-fn one_field_opens_the_console_in_the_routers_their_regional_service_and_their_policy() {
+fn one_field_opens_the_console_in_the_routers_a_service_with_affinity_and_their_policy() {
     let mut database: crds::Database = serde_saphyr::from_str(include_str!("../scripts/small.yaml")).unwrap();
     database.spec.routers.console = Some(true);
     let input = Input {
@@ -109,6 +109,10 @@ fn one_field_opens_the_console_in_the_routers_their_regional_service_and_their_p
     let with_port = objects.iter().filter(|object| object.to_string().contains("8443"));
     let kinds: Vec<_> = with_port.map(|object| object["kind"].as_str().unwrap()).collect();
     assert_eq!(kinds, ["NetworkPolicy", "Service", "Deployment"]);
+
+    let with_affinity = objects.iter().filter(|object| object["spec"]["sessionAffinity"] == "ClientIP");
+    let names: Vec<_> = with_affinity.map(|object| object["metadata"]["name"].as_str().unwrap()).collect();
+    assert_eq!(names, ["shop-console-local"]);
 }
 
 #[test]
