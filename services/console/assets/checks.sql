@@ -17,12 +17,16 @@ FROM meridian_catalog.cells HAVING bool_and(state <> 'silent')
 
 -- check: Ranges
 WITH counted AS MATERIALIZED (
-  SELECT r.domicile, count(*) AS ranges,
-         count(*) FILTER (WHERE r.state = 'unavailable') AS unavailable,
-         count(*) FILTER (WHERE r.state = 'under_replicated') AS short,
-         count(*) FILTER (WHERE NOT (array_remove(r.replica_regions, '') <@ d.permitted_regions)) AS abroad
-  FROM meridian_catalog.ranges r LEFT JOIN meridian_catalog.domiciles d ON d.domicile = r.domicile
-  GROUP BY r.domicile
+  SELECT domicile, count(*) AS ranges,
+         count(*) FILTER (WHERE state = 'unavailable') AS unavailable,
+         count(*) FILTER (WHERE state = 'under_replicated') AS short,
+         count(*) FILTER (WHERE NOT is_permitted) AS abroad
+  -- The domiciles of a dropped database stay for a while, and those of a new one may have the same names.
+  FROM (SELECT r.domicile, r.state,
+               bool_or(d.permitted_regions IS NULL OR array_remove(r.replica_regions, '') <@ d.permitted_regions) AS is_permitted
+        FROM meridian_catalog.ranges r LEFT JOIN meridian_catalog.domiciles d ON d.domicile = r.domicile
+        GROUP BY r.range_id, r.domicile, r.state) judged
+  GROUP BY domicile
 )
 SELECT 'error' AS level,
        format('%s no majority and cannot be written, in %s.',

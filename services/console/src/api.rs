@@ -27,6 +27,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 const BODY_TIMEOUT: Duration = Duration::from_secs(30);
+/// Of a request that anybody may send, such as a log-in.
+const ANONYMOUS_BYTES_MAX: usize = 16 << 10;
 
 type Body = UnsyncBoxBody<Bytes, Infallible>;
 pub type Response = hyper::Response<Body>;
@@ -112,17 +114,21 @@ impl Console {
         }
 
         site.check_origin(&head.headers).map_err(Refusal::forbidden)?;
-        let body = read(body).await?;
         let key = site.key(&head.headers);
         if path == "/api/log-in" {
+            let body = read(body, ANONYMOUS_BYTES_MAX, "check role, password and database").await?;
             key.iter().for_each(|earlier| self.log_ins.end(earlier));
             return self.log_in(&site, client, parse(&body)?).await;
         }
 
-        let ended =
-            || Refusal::new(StatusCode::UNAUTHORIZED, "the log-in has ended, or is one of another router");
-        let key = key.ok_or_else(ended)?;
-        let log_in = self.log_ins.find(&key).ok_or_else(ended)?;
+        let log_in = key.as_ref().and_then(|key| self.log_ins.find(key));
+        let Some((key, log_in)) = key.zip(log_in) else {
+            discard(body).await;
+            let ended = "the log-in has ended, or is one of another router";
+            return Err(Refusal::new(StatusCode::UNAUTHORIZED, ended));
+        };
+
+        let body = read(body, REQUEST_BYTES_MAX, "send long statements with psql").await?;
         if path == "/api/log-out" {
             self.log_ins.end(&key);
             let mut response = with_json(&json!({}));
@@ -190,7 +196,14 @@ fn with_chunks(mut chunks: tokio::sync::mpsc::Receiver<Bytes>) -> Response {
     with_body("application/octet-stream", UnsyncBoxBody::new(StreamBody::new(frames)))
 }
 
-async fn read(mut body: Incoming) -> Result<Vec<u8>, Refusal> {
+/// A connection that is closed with unread bytes is reset, and the browser may then miss the answer.
+async fn discard(mut body: Incoming) {
+    let all = async { while let Some(Ok(_)) = body.frame().await {} };
+    // The answer is the same if it takes too long.
+    let _ = tokio::time::timeout(BODY_TIMEOUT, all).await;
+}
+
+async fn read(mut body: Incoming, bytes_max: usize, remedy: &str) -> Result<Vec<u8>, Refusal> {
     let (mut bytes, deadline) = (Vec::new(), tokio::time::Instant::now() + BODY_TIMEOUT);
     loop {
         let frame = match tokio::time::timeout_at(deadline, body.frame()).await {
@@ -201,9 +214,8 @@ async fn read(mut body: Incoming) -> Result<Vec<u8>, Refusal> {
             }
         };
         bytes.extend_from_slice(&frame.into_data().unwrap_or_default());
-        if bytes.len() > REQUEST_BYTES_MAX {
-            let message =
-                format!("the request exceeds {REQUEST_BYTES_MAX} bytes; send long statements with psql");
+        if bytes.len() > bytes_max {
+            let message = format!("the request exceeds {bytes_max} bytes; {remedy}");
             return Err(Refusal::new(StatusCode::PAYLOAD_TOO_LARGE, message));
         }
     }

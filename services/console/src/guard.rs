@@ -84,8 +84,12 @@ impl Site {
 
     pub fn key(&self, headers: &HeaderMap) -> Option<Key> {
         let name = self.cookie_name();
-        let mut cookies =
-            header(headers, "cookie")?.split(';').filter_map(|pair| pair.trim().split_once('='));
+        // Other programs of this host may have set cookies that are no ASCII, and a proxy may send each in a line of its own.
+        let pairs = headers
+            .get_all("cookie")
+            .into_iter()
+            .flat_map(|line| line.as_bytes().split(|byte| *byte == b';'));
+        let mut cookies = pairs.filter_map(|pair| std::str::from_utf8(pair).ok()?.trim().split_once('='));
         let (_, cookie) = cookies.find(|(own, _)| *own == name)?;
         Some(Key { cookie: cookie.to_owned(), token: header(headers, TOKEN_HEADER)?.to_owned() })
     }
@@ -151,5 +155,9 @@ mod tests {
         let key = site.key(&headers(&[cookies, (TOKEN_HEADER, "t")])).unwrap();
         assert_eq!((key.cookie.as_str(), key.token.as_str()), ("b", "t"));
         assert!(site.key(&headers(&[cookies])).is_none());
+
+        let mut mixed = headers(&[("cookie", "first=1"), (TOKEN_HEADER, "t")]);
+        mixed.append("cookie", HeaderValue::from_bytes(b"other=\xe9; __Host-console-8443=b").unwrap());
+        assert_eq!(site.key(&mixed).unwrap().cookie, "b");
     }
 }

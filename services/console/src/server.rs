@@ -22,6 +22,8 @@ use tokio_util::sync::CancellationToken;
 const CONNECTIONS_MAX: usize = 512;
 /// For the handshake of TLS, for the head of a request, and for the pause before the next one.
 const SILENCE_MAX: Duration = Duration::from_secs(20);
+/// What one connection buffers, and so the longest head of a request.
+const BUFFER_BYTES_MAX: usize = 64 << 10;
 const ACCEPT_AGAIN: Duration = Duration::from_millis(50);
 const SWEEP_EVERY: Duration = Duration::from_secs(30);
 
@@ -88,7 +90,7 @@ where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
     let mut builder = http1::Builder::new();
-    builder.timer(TokioTimer::new()).header_read_timeout(SILENCE_MAX);
+    builder.timer(TokioTimer::new()).header_read_timeout(SILENCE_MAX).max_buf_size(BUFFER_BYTES_MAX);
     builder.serve_connection(TokioIo::new(stream), browser).await.map_err(io::Error::other)
 }
 
