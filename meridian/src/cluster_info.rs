@@ -56,8 +56,11 @@ impl ClusterTables {
             Told::Lease { holder, is_in_use, bytes } => {
                 return ((is_in_use || view.is_up(holder)).then_some(holder), bytes);
             }
-            Told::Unreachable => return (None, 0),
-            Told::Nothing => {}
+            // This router's address book may not know yet that a cell is back.
+            Told::Unreachable if !range.replicas.iter().any(|r| !r.is_witness && view.is_up(r.store())) => {
+                return (None, 0);
+            }
+            Told::Unreachable | Told::Nothing => {}
         }
 
         let info = match registry::peek_at_range(&self.db, range.span.start.clone()).await {

@@ -11,7 +11,7 @@ use tokio::io::DuplexStream;
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
-/// Where the demo's first console listens, unless it is told otherwise or the port is taken.
+/// Where the demo's first console listens by default: just after the default of its `--listen-http`.
 const DEMO_PORT: u16 = 26281;
 
 /// A console's socket, bound before its router exists so that a taken port is found early.
@@ -38,18 +38,22 @@ impl ConsolePort {
         }
     }
 
-    /// For the demo's region of this number, from 0.
+    /// For the demo's region of this number, from 0. A demo whose `http` has been moved leaves the usual ports to others.
     ///
     /// # Errors
     /// An address that was asked for is taken.
-    pub async fn of_demo(first: Option<SocketAddr>, number: u16) -> anyhow::Result<ConsolePort> {
+    pub async fn of_demo(
+        first: Option<SocketAddr>,
+        http: SocketAddr,
+        number: u16,
+    ) -> anyhow::Result<ConsolePort> {
         let Some(first) = first else {
-            let usual = ConsolePort::bind((Ipv4Addr::LOCALHOST, DEMO_PORT + number).into()).await;
-            return if usual.is_ok() {
-                usual
-            } else {
-                ConsolePort::bind((Ipv4Addr::LOCALHOST, 0).into()).await
-            };
+            if http.port() == DEMO_PORT - 1
+                && let Ok(usual) = ConsolePort::bind((Ipv4Addr::LOCALHOST, DEMO_PORT + number).into()).await
+            {
+                return Ok(usual);
+            }
+            return ConsolePort::bind((Ipv4Addr::LOCALHOST, 0).into()).await;
         };
         let port = match first.port() {
             0 => 0,

@@ -46,7 +46,7 @@ pub struct Options {
     #[arg(long, default_value = "127.0.0.1:26280")]
     listen_http: SocketAddr,
     /// Address of the first region's console; the others follow on the next ports. Beyond loopback it speaks TLS
-    /// [default: 127.0.0.1:26281, or free ports if those are taken]
+    /// [default: 127.0.0.1:26281, or free ports if those are taken or --listen-http has another port]
     #[arg(long)]
     listen_console: Option<SocketAddr>,
     /// Do not load the sample tables into a new database
@@ -111,7 +111,7 @@ pub async fn run(options: Options, stop: CancellationToken) -> anyhow::Result<()
             format!("cannot listen on {address} for region {region}; choose another --listen-sql")
         })?;
         listeners.push((region, listener));
-        consoles.push(ConsolePort::of_demo(options.listen_console, i).await?);
+        consoles.push(ConsolePort::of_demo(options.listen_console, options.listen_http, i).await?);
     }
     tokio::select! {
         biased;

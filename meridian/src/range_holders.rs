@@ -11,7 +11,7 @@ use virtual_catalog::cluster::CellAnswer;
 pub enum Told {
     /// `holder` has the lease now, or had it last.
     Lease { holder: StoreId, is_in_use: bool, bytes: u64 },
-    /// None of its cells answers, so the range itself would not either.
+    /// None of its cells has answered.
     Unreachable,
     /// It has had no lease yet, has just been merged, or lies in cells of a release before 0.9.
     Nothing,
