@@ -258,6 +258,9 @@ pub fn of_change(ddl: &Ddl) -> Vec<Requirement<'_>> {
         }],
         Ddl::CreateIndex(index) => vec![Own(Relation(&index.table)), CreateBeside(Relation(&index.table))],
         Ddl::DropIndex { names, .. } => names.iter().map(|name| Remove(Index(name))).collect(),
+        Ddl::AlterIndex { name, actions, .. } if actions.iter().any(|action| action.is_wish()) => {
+            vec![Own(Relation(name)), Superuser("choose the cells or the number of copies of an index")]
+        }
         Ddl::AlterIndex { name, .. } => vec![Own(Relation(name))],
         Ddl::RenameIndex { name, .. } | Ddl::RenameSequence { name, .. } => {
             vec![Own(Relation(name)), CreateBeside(Relation(name))]
@@ -408,6 +411,7 @@ fn of_action<'a>(table: Target<'a>, action: &'a AlterTable) -> Vec<Requirement<'
         AlterTable::AlterIdentity { options, .. } => of_sequence(options).into_iter().collect(),
         AlterTable::SetSchema { to } => vec![CreateIn(to)],
         AlterTable::CellClass(_) => vec![Superuser("choose the class of a table's cells")],
+        AlterTable::Copies(_) => vec![Superuser("choose the number of a table's copies")],
         AlterTable::Owner { to } => vec![GiveTo(table, to)],
         AlterTable::Distribute(Distribution::ByColumn { colocation: Colocation::With(other), .. }) => {
             vec![Own(Relation(other))]

@@ -12,6 +12,8 @@
 //! keepers.rs  which stores keep columnar copies
 //! relief.rs   which leases and replicas leave a busy cell, and which range is cut
 //! steering.rs the moves of replicas for that, and for merges
+//! granted.rs  how many voters a range gets that wishes for a number of its own
+//! forecast.rs all the steps until nothing is left to do, without taking one
 //! here        who comes first: lost replicas, then wrong places, then the balance; who should lead
 //! ```
 
@@ -25,7 +27,11 @@ mod sets;
 mod keepers;
 mod relief;
 mod steering;
+mod granted;
+mod forecast;
 
+pub use forecast::{Forecast, NewReplica, forecast};
+pub use granted::voters_granted;
 pub use keepers::Keepers;
 pub use leases::{HeldLease, LeaseMove, advise_leases};
 pub use loads::Loads;

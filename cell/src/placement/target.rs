@@ -68,12 +68,13 @@ pub(super) struct Target {
     pub readers: Vec<StoreId>,
 }
 
-/// All that decides whether the voters of a range stay: its domicile, its class, and for each replica the kind of its cell and whether
-/// it votes.
-type Layout = (DomicileId, String, Vec<(Option<usize>, bool)>);
+/// All that decides whether the voters of a range stay: its domicile, the number of voters that it is to have, its class, and for each
+/// replica the kind of its cell and whether it votes.
+type Layout = (DomicileId, u32, String, Vec<(Option<usize>, bool)>);
 
-/// All that decides the flaws of a set of voters: the domicile, the kind of each voter's cell, and the class.
-type Voting = (DomicileId, Vec<Option<usize>>, String);
+/// All that decides the flaws of a set of voters: the domicile, the number of voters that is wanted, the kind of each voter's cell, and the
+/// class.
+type Voting = (DomicileId, u32, Vec<Option<usize>>, String);
 
 /// The cells, and how many replicas each has.
 pub(super) struct Map<'a> {
@@ -212,7 +213,7 @@ impl<'a> Map<'a> {
     /// What speaks against a set of voters of a range that wishes for `class`.
     pub(super) fn flaws(&self, domicile: &DomicileDescriptor, class: &str, voters: &[StoreId]) -> Flaws {
         let kinds = voters.iter().map(|store| self.kinds.of(*store)).collect();
-        let voting: Voting = (domicile.id(), kinds, class.to_owned());
+        let voting: Voting = (domicile.id(), domicile.voters, kinds, class.to_owned());
         let mut judged = self.judged.borrow_mut();
         if let Some(known) = judged.get(&voting) {
             return *known;
@@ -257,7 +258,7 @@ impl<'a> Map<'a> {
         let mut kinds: Vec<_> =
             range.replicas.iter().map(|r| (self.kinds.of(r.store()), r.votes())).collect();
         kinds.sort_unstable();
-        let layout = (range.domicile(), range.class().to_owned(), kinds);
+        let layout = (range.domicile(), domicile.voters, range.class().to_owned(), kinds);
         if self.settled.borrow().contains(&layout) {
             return own;
         }

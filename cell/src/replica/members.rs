@@ -81,6 +81,8 @@ impl Replica {
             next.edit_wishes(|wishes| {
                 wishes.class.clone_from(&wish.class);
                 wishes.columnar.clone_from(&wish.columnar);
+                wishes.voters = wish.voters;
+                wishes.tenant.clone_from(&wish.tenant);
             });
         };
         self.describe(lease, &range, change).await

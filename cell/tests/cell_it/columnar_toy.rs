@@ -204,7 +204,7 @@ impl Toy {
     /// For the range of the first row.
     pub async fn wish(&self, columnar: Option<ColumnarWish>) {
         let generation = range_of(&self.client, key(0)).await.generation;
-        let wish = AdminWish { key: key(0), generation, class: String::new(), columnar };
+        let wish = AdminWish { key: key(0), generation, columnar, ..Default::default() };
         self.client.send(Request::AdminWish(wish)).await.unwrap();
     }
 

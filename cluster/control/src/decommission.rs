@@ -13,7 +13,7 @@ use crate::registry::{self, Order};
 use crate::seam::Catalog;
 use crate::view::{NEVER, View};
 use catalog::reserved::removed_domicile_key;
-use cell::placement::{Advice, Standing};
+use cell::placement::Advice;
 use kv::{DomicileDescriptor, DomicileId, RangeDescriptor, StoreId, request::WaitPolicy};
 use proto::wire::DecommissionReply;
 use std::collections::BTreeMap;
@@ -116,11 +116,7 @@ async fn is_claimed(db: &Db, id: DomicileId) -> ControlResult<bool> {
 
 /// Changes the view as if the store had its order, and checks that other cells can take its voters.
 fn must_have_places(view: &mut View, store: StoreId) -> ControlResult<()> {
-    for cell in view.cells.iter_mut().filter(|cell| cell.store == store) {
-        let is_silent = matches!(cell.standing, Standing::Waiting | Standing::Lost);
-        cell.standing = if is_silent { Standing::Lost } else { Standing::Leaving };
-    }
-
+    view.suppose_leaving(store);
     match concerning(view, store).into_iter().find(|(_, advice)| advice.stuck.contains(&store)) {
         Some((range, advice)) => Err(ControlError::NoPlace(format!(
             "{} could not leave: {}; start another cell first",

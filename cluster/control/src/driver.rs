@@ -142,7 +142,8 @@ impl Driver {
         }
         match self.last.take().filter(|last| view.has_same_premises(last)) {
             Some(last) if self.confirmed.is_some_and(|at| at.elapsed() < AT_REST_EVERY) => {
-                (view.ranges, view.matching) = (last.ranges, last.matching)
+                (view.ranges, view.matching) = (last.ranges, last.matching);
+                view.grant_voters();
             }
             last => {
                 system_goal::follow(db, &view).await?;
@@ -224,7 +225,7 @@ async fn order_change(db: &Db, view: &View, advice: &Advice, range: &RangeDescri
     let (orders, wanted) = (registry::orders(db).await?, registry::domicile(db, range.domicile()).await?);
     let is_ordered =
         |c: &ReplicaChange| range.replica_on(c.store()).is_none() && orders.contains_key(&c.store());
-    if wanted.is_none_or(|d| d != *view.domicile(range)) || advice.changes.iter().any(is_ordered) {
+    if wanted.is_none_or(|d| d != *view.domicile_row(range)) || advice.changes.iter().any(is_ordered) {
         return Ok(());
     }
 

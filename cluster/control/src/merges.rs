@@ -159,7 +159,7 @@ impl<'a> Neighbours<'a> {
             && left.domicile() != DomicileId::SYSTEM
             && !left.is_first()
             && !right.is_kept_at(self.now)
-            && left.class() == right.class()
+            && left.wishes_voters_as(right)
             && copies(left) == copies(right)
             && !self.hot.contains(&left.id())
             && !self.hot.contains(&right.id());
@@ -187,13 +187,7 @@ impl Pair<'_> {
 
         if !left.wishes_as(right) {
             // They differ only in the keepers of their columnar copies.
-            let (key, generation) = (right.span.start.clone(), right.generation);
-            let wish = AdminWish {
-                key,
-                generation,
-                class: left.class().to_owned(),
-                columnar: left.columnar().cloned(),
-            };
+            let wish = AdminWish { columnar: left.columnar().cloned(), ..AdminWish::of(right) };
             if let Err(error) = db.send(vec![Request::AdminWish(wish)], ORDER_MS).await {
                 tracing::info!(range = %right.id(), %error, "a range does not get its neighbour's keepers yet");
             }

@@ -4,7 +4,7 @@ use crate::error::ControlResult;
 use crate::registry::{self, DomicilesById, KnownDomiciles, Order};
 use cell::placement::{
     Advice, Budget, CHANGES_MAX, CellState, HeldLease, Loads, Relief, Standing, Steering, advise_relief,
-    advise_within, leaders_among,
+    advise_within, leaders_among, voters_granted,
 };
 use futures::StreamExt as _;
 use kv::{
@@ -12,6 +12,7 @@ use kv::{
     load::CellLoad,
 };
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::timeout;
 use txn::Db;
@@ -30,9 +31,10 @@ const READ_AT_ONCE: usize = 16;
 const LOOKUP_WAIT: Duration = Duration::from_secs(2);
 
 /// Cells of this process, whose word needs no heartbeat. One that has a fault on request shows when it was last heard.
-pub type LocalCells = std::sync::Arc<dyn Fn() -> Vec<CellDescriptor> + Send + Sync>;
+pub type LocalCells = Arc<dyn Fn() -> Vec<CellDescriptor> + Send + Sync>;
 
 /// What was read at one moment. Addressing rows may be a little old.
+#[derive(Clone)]
 pub struct View {
     /// Those that were decommissioned and have ended are left out.
     pub descriptors: Vec<CellDescriptor>,
@@ -53,6 +55,8 @@ pub struct View {
     positions: BTreeMap<StoreId, usize>,
     orders: BTreeMap<StoreId, Order>,
     domiciles: DomicilesById,
+    /// What is wanted of ranges that wish for a number of voters, by their domicile and that number.
+    granted: BTreeMap<(DomicileId, u32), DomicileDescriptor>,
     /// What is wanted of a range whose domicile has no row yet.
     unknown: DomicileDescriptor,
     now: Timestamp,
@@ -124,7 +128,36 @@ impl View {
         }
 
         self.ranges.sort_by_key(RangeDescriptor::domicile);
+        self.grant_voters();
         Ok(())
+    }
+
+    /// Decides how many voters the ranges get that wish for a number. Call it after a change of `ranges` or `cells`.
+    pub(crate) fn grant_voters(&mut self) {
+        let mut granted = BTreeMap::new();
+        for range in self.ranges.iter().filter(|range| range.voters_wished() > 0) {
+            let (row, wished) = (self.domicile_row(range), range.voters_wished());
+            granted.entry((range.domicile(), wished)).or_insert_with(|| DomicileDescriptor {
+                voters: voters_granted(&self.cells, row, wished),
+                ..row.clone()
+            });
+        }
+        self.granted = granted;
+    }
+
+    /// Changes the view as if domiciles had these rows.
+    pub(crate) fn suppose_domiciles(&mut self, rows: &[DomicileDescriptor]) {
+        Arc::make_mut(&mut self.domiciles).extend(rows.iter().map(|row| (row.id(), row.clone())));
+        self.grant_voters();
+    }
+
+    /// Changes the view as if a store had the order to leave.
+    pub(crate) fn suppose_leaving(&mut self, store: StoreId) {
+        for cell in self.cells.iter_mut().filter(|cell| cell.store == store) {
+            let is_silent = matches!(cell.standing, Standing::Waiting | Standing::Lost);
+            cell.standing = if is_silent { Standing::Lost } else { Standing::Leaving };
+        }
+        self.grant_voters();
     }
 
     /// Whether cells and domiciles are as in an earlier view. A split or a move shows in the cells' counts of replicas.
@@ -163,7 +196,7 @@ impl View {
         Ok(View::new(descriptors, orders, Vec::new(), domiciles, now, lost_after))
     }
 
-    fn new(
+    pub(crate) fn new(
         descriptors: Vec<CellDescriptor>,
         orders: BTreeMap<StoreId, Order>,
         ranges: Vec<RangeDescriptor>,
@@ -225,6 +258,7 @@ impl View {
             ranges,
             orders,
             domiciles,
+            granted: BTreeMap::new(),
             unknown,
             now,
         }
@@ -276,8 +310,13 @@ impl View {
         &self.domiciles
     }
 
-    /// What is wanted of a range.
+    /// What is wanted of a range: its domicile's row, with the number of voters that it was granted.
     pub fn domicile(&self, range: &RangeDescriptor) -> &DomicileDescriptor {
+        self.granted.get(&(range.domicile(), range.voters_wished())).unwrap_or_else(|| self.domicile_row(range))
+    }
+
+    /// The row as it is stored.
+    pub(crate) fn domicile_row(&self, range: &RangeDescriptor) -> &DomicileDescriptor {
         self.domiciles.get(&range.domicile()).unwrap_or(&self.unknown)
     }
 

@@ -8,6 +8,7 @@
 use crate::error::ControlResult;
 use crate::registry::{self, DomicilesById};
 use crate::view::{Health, View};
+use catalog::descriptor::VoterWish;
 use catalog::wishes::WishRow;
 use catalog::{Descriptor, DescriptorKind, reserved};
 use cell::placement::Keepers;
@@ -44,7 +45,7 @@ pub(crate) struct Wishes {
 
 #[derive(Default, PartialEq)]
 struct Wanted {
-    classes: Spans<String>,
+    voters: Spans<VoterWish>,
     /// Without keepers.
     copies: Spans<ColumnarWish>,
     /// The wishes on the two sides of each differ. A merge would undo any other cut, again and again.
@@ -124,18 +125,16 @@ impl Wanted {
                 keeper_ids: Vec::new(),
             };
             wanted.copies.extend(row.columnar_spans().map(|span| (span.start, (span.end, wish.clone()))));
-            wanted.classes.extend(
-                row.class_spans().map(|span| (span.start, (span.end, row.wishes.cell_class.clone()))),
-            );
+            wanted.voters.extend(row.voter_spans().into_iter().map(|(span, wish)| (span.start, (span.end, wish))));
         }
 
-        wanted.classes = joined(std::mem::take(&mut wanted.classes));
-        wanted.borders = ends_of(&wanted.classes).chain(ends_of(&wanted.copies)).collect();
+        wanted.voters = joined(std::mem::take(&mut wanted.voters));
+        wanted.borders = ends_of(&wanted.voters).chain(ends_of(&wanted.copies)).collect();
         wanted
     }
 
     fn orders(&self, view: &View, kept_until: Timestamp) -> Vec<(RangeId, Vec<Request>)> {
-        let has_wish = |range: &RangeDescriptor| range.columnar().is_some() || !range.class().is_empty();
+        let has_wish = |range: &RangeDescriptor| range.columnar().is_some() || range.table_wish() != ("", 0);
         if self.borders.is_empty() && !view.ranges.iter().any(has_wish) {
             return Vec::new();
         }
@@ -174,16 +173,15 @@ impl Wanted {
             return spread.map(|key| Request::cut(Key::clone(key), Some(kept_until))).collect();
         }
 
-        let class = covering(&self.classes, &span).cloned().unwrap_or_default();
+        let VoterWish { cell_class: class, copies: voters } = covering(&self.voters, &span).cloned().unwrap_or_default();
         let columnar = covering(&self.copies, &span).map(|wish| {
             let stores = keepers.choose(range, view.domicile(range), wish.copies);
             ColumnarWish { keeper_ids: stores.into_iter().map(|store| store.0).collect(), ..wish.clone() }
         });
-        if range.class() == class && range.columnar() == columnar.as_ref() {
+        if range.table_wish() == (class.as_str(), voters) && range.columnar() == columnar.as_ref() {
             return Vec::new();
         }
-        let key = range.span.start.clone();
-        vec![Request::AdminWish(AdminWish { key, generation: range.generation, class, columnar })]
+        vec![Request::AdminWish(AdminWish { class, voters, columnar, ..AdminWish::of(range) })]
     }
 }
 
@@ -221,10 +219,11 @@ mod tests {
         let row = |(table_id, class, columnar_replicas): (u32, &str, u32)| WishRow {
             table_id,
             database_id: 1,
-            wishes: TableWishes { columnar_replicas, cell_class: class.to_owned() },
+            wishes: TableWishes { columnar_replicas, cell_class: class.to_owned(), copies: 0 },
             primary_id: 1,
             primary_domicile_ids: vec![16],
             domicile_ids: vec![16],
+            indexes: Vec::new(),
         };
         let wanted =
             Wanted::of(&[(100, "gold", 0), (101, "gold", 0), (102, "iron", 0), (103, "iron", 1)].map(row));
@@ -236,6 +235,6 @@ mod tests {
         assert_eq!(wanted.borders, expected);
 
         let both = Span::new(border((100, 1)), border((102, 1)));
-        assert_eq!(covering(&wanted.classes, &both).map(String::as_str), Some("gold"));
+        assert_eq!(covering(&wanted.voters, &both).map(|wish| wish.cell_class.as_str()), Some("gold"));
     }
 }

@@ -6,7 +6,7 @@ pub mod wishes;
 use crate::{DomicileId, Key, RangeId, ReplicaId, Span, StoreId, Timestamp, key};
 use load::CellLoad;
 use std::fmt;
-use wishes::{ColumnarWish, Wishes};
+use wishes::{ColumnarWish, TenantWish, Wishes};
 
 /// What a replica counts for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, prost::Enumeration)]
@@ -291,7 +291,23 @@ impl RangeDescriptor {
 impl RangeDescriptor {
     /// Of the cells that should have its voters; empty: of those without a class.
     pub fn class(&self) -> &str {
-        self.wishes.as_ref().map_or("", |wishes| wishes.class.as_str())
+        let of_tenant = self.tenant().map(|tenant| tenant.class.as_str());
+        of_tenant.filter(|class| !class.is_empty()).unwrap_or(self.table_wish().0)
+    }
+
+    /// How many voters it asks for; 0: as many as its domicile says.
+    pub fn voters_wished(&self) -> u32 {
+        let of_tenant = self.tenant().map(|tenant| tenant.voters);
+        of_tenant.filter(|voters| *voters > 0).unwrap_or(self.table_wish().1)
+    }
+
+    /// The class and the number of voters that its table or index wishes for.
+    pub fn table_wish(&self) -> (&str, u32) {
+        self.wishes.as_ref().map_or(("", 0), |wishes| (wishes.class.as_str(), wishes.voters))
+    }
+
+    pub fn tenant(&self) -> Option<&TenantWish> {
+        self.wishes.as_ref()?.tenant.as_ref()
     }
 
     pub fn columnar(&self) -> Option<&ColumnarWish> {
@@ -315,7 +331,12 @@ impl RangeDescriptor {
 
     /// Whether the wishes of two neighbours allow them to be one range. The cut between them has its own say.
     pub fn wishes_as(&self, other: &RangeDescriptor) -> bool {
-        self.class() == other.class() && self.columnar() == other.columnar()
+        self.wishes_voters_as(other) && self.columnar() == other.columnar()
+    }
+
+    /// As `wishes_as`, whatever columnar copies they have.
+    pub fn wishes_voters_as(&self, other: &RangeDescriptor) -> bool {
+        self.table_wish() == other.table_wish() && self.tenant() == other.tenant()
     }
 
     /// Edits `wishes`, which stays absent while it says nothing.

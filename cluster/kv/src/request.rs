@@ -3,7 +3,7 @@
 use crate::{
     Bytes, ClockTimestamp, Key, Span, Timestamp, Txn,
     changes::Changes,
-    descriptor::ReplicaChange,
+    descriptor::{RangeDescriptor, ReplicaChange},
     draw::Draw,
     mvcc::LockStrength,
     program::Program,
@@ -11,7 +11,7 @@ use crate::{
     staged::{Conclude, Stage, Step},
     task::Task,
     transaction::{SequenceRange, TxnStatus},
-    wishes::ColumnarWish,
+    wishes::{ColumnarWish, TenantWish},
 };
 
 /// What a request does when it meets a lock of another transaction.
@@ -539,7 +539,7 @@ pub struct AdminChangeReplicas {
     #[prost(message, repeated, tag = "5")]
     pub changes: Vec<ReplicaChange>,
 }
-/// Replaces the class and the columnar copies that a range wishes for. Since release 0.9.
+/// Replaces all that a range wishes for, but for the keeping of its cut. Since release 0.9.
 #[derive(Clone, PartialEq, Eq, Hash, prost::Message)]
 pub struct AdminWish {
     /// A key of the range: routes the request.
@@ -552,7 +552,27 @@ pub struct AdminWish {
     pub class: String,
     #[prost(message, optional, tag = "4")]
     pub columnar: Option<ColumnarWish>,
+    #[prost(uint32, tag = "5")]
+    pub voters: u32,
+    #[prost(message, optional, tag = "6")]
+    pub tenant: Option<TenantWish>,
 }
+
+impl AdminWish {
+    /// The order that would leave a range as it is.
+    pub fn of(range: &RangeDescriptor) -> AdminWish {
+        let (class, voters) = range.table_wish();
+        AdminWish {
+            key: range.span.start.clone(),
+            generation: range.generation,
+            class: class.to_owned(),
+            columnar: range.columnar().cloned(),
+            voters,
+            tenant: range.tenant().cloned(),
+        }
+    }
+}
+
 /// Asks for descriptor, lease and counts.
 #[derive(Clone, PartialEq, Eq, Hash, prost::Message)]
 pub struct RangeInfo {

@@ -246,6 +246,9 @@ impl Parser<'_> {
         if self.eat_all(&["set", "cell", "class"]) {
             return Ok(AlterTable::CellClass(if self.eat("default") { None } else { Some(self.string()?) }));
         }
+        if self.eat_all(&["set", "copies"]) {
+            return Ok(AlterTable::Copies(if self.eat("default") { None } else { Some(self.integer()?) }));
+        }
         if let Some(action) = self.table_storage_action()? {
             return Ok(AlterTable::Storage(action));
         }

@@ -39,6 +39,16 @@ pub enum ColumnOption {
 pub enum IndexAction {
     Parameters(ParameterChange),
     Statistics { column: IndexColumnName, target: i64 },
+    /// SET CELL CLASS and SET COPIES; `None`: DEFAULT.
+    CellClass(Option<String>),
+    Copies(Option<i64>),
+}
+
+impl IndexAction {
+    /// Whether it says where the index lies.
+    pub fn is_wish(&self) -> bool {
+        matches!(self, IndexAction::CellClass(_) | IndexAction::Copies(_))
+    }
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -189,6 +199,12 @@ impl Parser<'_> {
     fn index_action(&mut self) -> Result<IndexAction> {
         if let Some(change) = self.parameter_change()? {
             return Ok(IndexAction::Parameters(change));
+        }
+        if self.eat_all(&["set", "cell", "class"]) {
+            return Ok(IndexAction::CellClass(if self.eat("default") { None } else { Some(self.string()?) }));
+        }
+        if self.eat_all(&["set", "copies"]) {
+            return Ok(IndexAction::Copies(if self.eat("default") { None } else { Some(self.integer()?) }));
         }
 
         self.expect("alter")?;

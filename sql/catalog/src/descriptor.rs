@@ -17,7 +17,7 @@ pub use crate::setting::StoredSetting;
 pub use element::{ColumnDescriptor, Direction, ElementState, IndexColumn, IndexDescriptor};
 pub use locality::{Locality, LocalityKind, Partition};
 pub use table::{ConstraintDescriptor, TableDescriptor};
-pub use wishes::TableWishes;
+pub use wishes::{TableWishes, VoterWish};
 
 use crate::policy::PolicyModuleDescriptor;
 use crate::routine::RoutineDescriptor;

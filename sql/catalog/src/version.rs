@@ -133,6 +133,8 @@ impl Feature {
     pub const ROUTINES: Feature = Feature::Of0_9("functions and procedures");
     pub const COLUMNAR_COPIES: Feature = Feature::Of0_9("columnar copies");
     pub const RESHARDING: Feature = Feature::Of0_9("resharding");
+    pub const TENANTS: Feature = Feature::Of0_9("isolated tenants");
+    pub const PLANS_OF_MOVES: Feature = Feature::Of0_9("plans of moves");
     pub const BACKUPS: Feature = Feature::Of0_9("backups");
 
     /// The version that introduced the feature, and its name in "cannot use ...".
@@ -310,6 +312,9 @@ fn table_features(table: &TableDescriptor) -> Vec<Feature> {
     used.extend((!table.triggers.is_empty()).then_some(Feature::Of0_9("triggers")));
     used.extend(table.has_columnar_copy().then_some(Feature::COLUMNAR_COPIES));
     used.extend(table.cell_class().map(|_| Feature::Of0_9("classes of cells")));
+    if table.voter_wish().copies > 0 || table.all_indexes().any(|index| index.wish.is_some()) {
+        used.push(Feature::Of0_9("SET COPIES, and the class of an index"));
+    }
     if !table.disabled_foreign_keys.is_empty() {
         used.push(Feature::Of0_9("DISABLE TRIGGER ALL"));
     }

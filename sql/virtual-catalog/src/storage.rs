@@ -2,6 +2,7 @@
 
 use super::definition::texts;
 use super::{print, relations, views};
+use catalog::descriptor::VoterWish;
 use catalog::storage::ReplicaIdentity;
 use catalog::{IndexDescriptor, TableDescriptor};
 use datum::Datum;
@@ -50,19 +51,26 @@ pub fn clause(index: &IndexDescriptor) -> String {
     if index.parameters.is_empty() { String::new() } else { format!(" WITH ({})", list(&index.parameters)) }
 }
 
+fn wish_actions(wish: &VoterWish) -> Vec<String> {
+    let class = (!wish.cell_class.is_empty()).then(|| format!("SET CELL CLASS '{}'", wish.cell_class));
+    class.into_iter().chain((wish.copies > 0).then(|| format!("SET COPIES {}", wish.copies))).collect()
+}
+
 /// The statements that give a table what no definition says. Both names are quoted.
 pub fn statements(table: &TableDescriptor, schema: &str, name: &str) -> Vec<String> {
     let mut actions = table_actions(table);
     actions.extend(
         table.has_columnar_copy().then(|| format!("SET COLUMNAR REPLICA {}", table.columnar_replicas())),
     );
-    actions.extend(table.cell_class().map(|class| format!("SET CELL CLASS '{class}'")));
+    actions.extend(wish_actions(&table.voter_wish()));
     let mut of_indexes = Vec::new();
     for index in relations::shown_indexes(table).filter(|index| index.is_public()) {
         let own = quote_ident(&index.name);
         actions.extend(is_clustered(table, index).then(|| format!("CLUSTER ON {own}")));
         actions.extend(is_identity(table, index).then(|| format!("REPLICA IDENTITY USING INDEX {own}")));
 
+        let wishes = index.wish.as_deref().into_iter().flat_map(wish_actions);
+        of_indexes.extend(wishes.map(|action| format!("ALTER INDEX {schema}.{own} {action}")));
         if index.constraint && !index.is_exclusion && !index.parameters.is_empty() {
             of_indexes.push(format!("ALTER INDEX {schema}.{own} SET ({})", list(&index.parameters)));
         }

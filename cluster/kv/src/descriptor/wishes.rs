@@ -11,6 +11,8 @@ pub const COLUMNAR_CLASS: &str = "columnar";
 pub const CLASS_BYTES_MAX: usize = 63;
 /// Columnar copies of one range.
 pub const COLUMNAR_COPIES_MAX: u32 = 8;
+/// The numbers of voters that a range may wish for, ascending.
+pub const VOTER_COUNTS: [u32; 4] = [3, 5, 6, 7];
 
 /// Whether cells may have this class. The rule is that of a DNS label, so that Kubernetes can name things after it.
 pub fn is_class_name(name: &str) -> bool {
@@ -31,6 +33,26 @@ pub struct Wishes {
     /// The cut at the start of the range is kept until then. Absent: for ever, like every cut of an earlier release.
     #[prost(message, optional, tag = "3")]
     pub kept_until: Option<Timestamp>,
+    /// As far as the domicile and the cells allow. 0: as many as the domicile says.
+    #[prost(uint32, tag = "4")]
+    pub voters: u32,
+    /// It holds only the rows of one tenant. The placement driver leaves this as it is.
+    #[prost(message, optional, tag = "5")]
+    pub tenant: Option<TenantWish>,
+}
+
+/// What an isolated tenant wishes for. It comes before the wishes of the range's table.
+#[derive(Clone, PartialEq, Eq, Hash, prost::Message)]
+pub struct TenantWish {
+    /// It stands for the tenant's key, and is unique within the domicile.
+    #[prost(uint64, tag = "1")]
+    pub number: u64,
+    /// Empty: as the table wishes.
+    #[prost(string, tag = "2")]
+    pub class: String,
+    /// 0: as the table wishes.
+    #[prost(uint32, tag = "3")]
+    pub voters: u32,
 }
 
 /// Columnar copies of the rows that a range has of one index.

@@ -249,6 +249,8 @@ pub enum AlterTable {
     Columnar(ColumnarReplicas),
     /// SET CELL CLASS; `None`: DEFAULT.
     CellClass(Option<String>),
+    /// SET COPIES; `None`: DEFAULT.
+    Copies(Option<i64>),
 }
 
 /// SET COLUMNAR REPLICA.

@@ -206,6 +206,9 @@ pub struct IndexDescriptor {
     /// SET STATISTICS, by the number of the key from 1.
     #[prost(btree_map = "uint32, int32", tag = "126")]
     pub statistics_targets: BTreeMap<u32, i32>,
+    /// It comes before the table's. Absent while it says nothing.
+    #[prost(message, optional, boxed, tag = "860")]
+    pub wish: Option<Box<super::wishes::VoterWish>>,
 }
 
 impl IndexDescriptor {

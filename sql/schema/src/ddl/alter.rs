@@ -117,6 +117,7 @@ async fn apply(edit: &mut Editor<'_>, id: u32, mut table: TableDescriptor, actio
         A::SetLocality(clause) => locality::set(edit, id, table, clause, locality::Move::of(edit)).await,
         A::Columnar(wish) => wishes::set_columnar(edit, id, table, *wish).await,
         A::CellClass(class) => wishes::set_class(edit, id, table, class.as_deref()).await,
+        A::Copies(count) => wishes::set_copies(edit, id, table, *count).await,
         A::Distribute(wanted) => distribution::set(edit, id, table, wanted).await,
         A::SetResidency { call, monitor } => policy_column::set_residency(edit, id, table, call, *monitor).await,
         A::DropResidency(call) => policy_column::drop_residency(edit, id, table, call.as_ref()).await,

@@ -141,6 +141,7 @@ pub async fn refer_to_new_primary(
             is_exclusion: old.is_exclusion,
             parameters: old.parameters,
             statistics_targets: old.statistics_targets,
+            wish: old.wish,
             ..index
         });
     }

@@ -250,6 +250,7 @@ impl Copied<'_> {
             buckets: old.buckets.filter(|_| has_own_buckets),
             together: None,
             statistics_targets: BTreeMap::new(),
+            wish: None,
             ..old.clone()
         };
         table.next_index_id += 1;

@@ -3,6 +3,7 @@
 use super::alter::position;
 use super::keys::index_named;
 use super::storage_parameters::{Holder, changed, checked};
+use super::wishes;
 use crate::editor::{Editor, undefined_table};
 use catalog::index::Method;
 use catalog::storage::{COMPRESSIONS, STRATEGIES, letter};
@@ -211,6 +212,14 @@ pub async fn alter_index(
                 index
                     .statistics_targets
                     .extend(statistics_target(edit, *target)?.map(|target| (number, target)));
+            }
+            IndexAction::CellClass(class) => {
+                let class = wishes::checked_class(class.as_deref())?;
+                wishes::edit_index(edit, &old, index, |wish| wish.cell_class = class)?;
+            }
+            IndexAction::Copies(count) => {
+                let copies = wishes::checked_copies(*count)?;
+                wishes::edit_index(edit, &old, index, |wish| wish.copies = copies)?;
             }
         }
     }

@@ -165,6 +165,7 @@ fn of_partition(
         ))
         | AlterTable::AlterColumnType { .. }
         | AlterTable::CellClass(_)
+        | AlterTable::Copies(_)
         | AlterTable::SetDefault { .. }
         | AlterTable::DropDefault { .. }
         | AlterTable::DropNotNull { .. } => {}
