@@ -39,6 +39,12 @@ pub enum Task {
         /// Takes it back: the cell gets replicas again
         #[arg(long)]
         cancel: bool,
+        /// Says what would move, and changes nothing
+        #[arg(long, conflicts_with = "cancel")]
+        dry_run: bool,
+        /// Prints that plan as JSON
+        #[arg(long, requires = "dry_run")]
+        json: bool,
     },
     /// Keeps the lease of a range in one cell, as long as that cell is a live voter in the range's home region
     Pin {
@@ -120,7 +126,14 @@ pub async fn run(task: Task) -> anyhow::Result<()> {
             println!("the cell at {address} gives its leases away and ends");
             Ok(())
         }
-        Task::Decommission { store, cluster, cancel } => decommission(store, &cluster, cancel).await,
+        Task::Decommission { store, cluster, dry_run: true, json, .. } => {
+            let request = wire::PlanDecommissionRequest { store_id: store };
+            let plan = cluster.connect().await?.plan_decommission(request).await?;
+            println!("{}", if json { plan.json } else { plan.lines.join("\n") });
+            anyhow::ensure!(!plan.is_refused, "the decommission of cell {store} would be refused");
+            Ok(())
+        }
+        Task::Decommission { store, cluster, cancel, .. } => decommission(store, &cluster, cancel).await,
         Task::Pin { store, range, cluster } => {
             let request = wire::PinLeaseRequest { range_id: range, store_id: Some(store) };
             cluster.connect().await?.pin_lease(request).await?;

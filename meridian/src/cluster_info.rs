@@ -8,6 +8,7 @@ use catalog::backup::Work;
 use catalog::copies::CopySurvey;
 use catalog::job::{Job, JobState};
 use catalog::{WatchedWrites, reserved};
+use control::layout::{ClusterLayout, Detail, Layout};
 use control::view::{LocalCells, NEVER, View};
 use control::{ControlError, registry};
 use futures::StreamExt as _;
@@ -15,6 +16,7 @@ use kv::{CellDescriptor, RangeDescriptor, ReplicaDescriptor, StoreId};
 use kv_client::time::{self, Wanted};
 use prost::Message;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use tables::query::QueryError;
 use txn::{Db, ScanOptions};
 use virtual_catalog::cluster::{CellAnswer, micros};
@@ -214,6 +216,11 @@ impl ClusterInfo for ClusterTables {
     }
     async fn domiciles(&self) -> Result<Vec<kv::DomicileDescriptor>, QueryError> {
         registry::domiciles(&self.db).await.map_err(query_error)
+    }
+    async fn layout(&self, detail: Detail) -> Result<Option<Arc<dyn Layout>>, QueryError> {
+        let mut view = self.view().await?;
+        self.groups.lock().await.match_ranges(&self.db, &mut view).await;
+        Ok(Some(Arc::new(ClusterLayout::read(&self.db, view, detail).await.map_err(query_error)?)))
     }
     async fn clocks(&self) -> Vec<CellAnswer> {
         time::survey(&**self.db.sender(), Wanted::Clock).await

@@ -345,6 +345,10 @@ impl Cell {
         self.inner.config.changes_max
     }
 
+    pub fn snapshot_bytes_per_second(&self) -> u64 {
+        self.inner.config.snapshot_bytes_per_second
+    }
+
     /// For how long the past can be read.
     pub fn collect_after(&self) -> Duration {
         self.inner.config.collect_after

@@ -65,7 +65,9 @@ pub fn forecast<'a>(
         choose_keepers(cells, &mut end.ranges, &domicile);
         let advice = advise_within(budget, steering, cells, &end.ranges, matching, &domicile);
         let changes_before = end.changes;
-        for (position, own) in advice.iter().enumerate().filter(|(_, own)| own.is_change() && own.has_majority) {
+        for (position, own) in
+            advice.iter().enumerate().filter(|(_, own)| own.is_change() && own.has_majority)
+        {
             let range = &end.ranges[position];
             let leaders = leaders(cells, range, domicile(range));
             steps[position] += usize::from(end.take_step(&map, position, own, &leaders));

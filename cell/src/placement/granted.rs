@@ -15,7 +15,8 @@ pub fn voters_granted(cells: &[CellState], domicile: &DomicileDescriptor, wished
     }
 
     let staying = cells.iter().filter(|cell| !matches!(cell.standing, Standing::Lost | Standing::Leaving));
-    let staying: Vec<CellState> = staying.map(|cell| CellState { standing: Standing::Live, ..cell.clone() }).collect();
+    let staying: Vec<CellState> =
+        staying.map(|cell| CellState { standing: Standing::Live, ..cell.clone() }).collect();
     let map = Map::new(&staying, BTreeMap::new());
     let survival_with = |voters: u32| {
         let wanted = DomicileDescriptor { voters, ..domicile.clone() };
@@ -24,7 +25,8 @@ pub fn voters_granted(cells: &[CellState], domicile: &DomicileDescriptor, wished
     let Some(usual) = survival_with(domicile.voters) else { return domicile.voters };
 
     let is_no_worse = |voters: &u32| {
-        survival_with(*voters).is_some_and(|more| (more.a_region || !usual.a_region) && (more.a_zone || !usual.a_zone))
+        survival_with(*voters)
+            .is_some_and(|more| (more.a_region || !usual.a_region) && (more.a_zone || !usual.a_zone))
     };
     let more = VOTER_COUNTS.into_iter().filter(|voters| (domicile.voters + 1..=wished).contains(voters));
     more.rev().find(is_no_worse).unwrap_or(domicile.voters)

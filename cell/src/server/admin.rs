@@ -29,6 +29,13 @@ pub trait AdminHandler: Send + Sync {
         Err(no_registry())
     }
     /// One without a registry cannot.
+    async fn plan_decommission(
+        &self,
+        _: wire::PlanDecommissionRequest,
+    ) -> Result<wire::PlanDecommissionReply, AdminError> {
+        Err(no_registry())
+    }
+    /// One without a registry cannot.
     async fn overview(&self) -> Result<wire::OverviewReply, AdminError> {
         Err(no_registry())
     }
@@ -130,6 +137,13 @@ impl Admin for AdminService {
     ) -> Result<Response<wire::DecommissionReply>, Status> {
         let request = from(r, Call::Decommission)?;
         self.0.decommission(request).await.map(Response::new).map_err(status)
+    }
+    async fn plan_decommission(
+        &self,
+        r: Request<wire::PlanDecommissionRequest>,
+    ) -> Result<Response<wire::PlanDecommissionReply>, Status> {
+        let request = from(r, Call::Decommission)?;
+        self.0.plan_decommission(request).await.map(Response::new).map_err(status)
     }
     async fn overview(
         &self,

@@ -26,7 +26,13 @@ fn kept_by(keeper_ids: &[u64]) -> ColumnarWish {
 async fn both_halves_of_a_split_have_the_wishes() {
     let (_cells, client) = cluster().await;
     let generation = range_of(&client, key(0)).await.generation;
-    let wish = AdminWish { key: key(0), generation, class: "gold".to_owned(), columnar: Some(kept_by(&[2])), ..Default::default() };
+    let wish = AdminWish {
+        key: key(0),
+        generation,
+        class: "gold".to_owned(),
+        columnar: Some(kept_by(&[2])),
+        ..Default::default()
+    };
     client.send(Request::AdminWish(wish.clone())).await.unwrap();
 
     let late = client.send(Request::AdminWish(AdminWish { columnar: None, ..wish })).await;

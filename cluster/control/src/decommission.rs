@@ -9,6 +9,8 @@
 //! and the call is refused. Otherwise the domicile is abandoned.
 
 use crate::error::{ControlError, ControlResult};
+use crate::groups::Groups;
+use crate::layout::{ClusterLayout, Detail};
 use crate::registry::{self, Order};
 use crate::seam::Catalog;
 use crate::view::{NEVER, View};
@@ -58,6 +60,17 @@ pub async fn cancel(db: &Db, store: StoreId) -> ControlResult<DecommissionReply>
 
     registry::set_order(db, store, None).await?;
     Ok(DecommissionReply { replicas_left: view.on(store) as u64, ..Default::default() })
+}
+
+/// What a dry run plans with.
+///
+/// # Errors
+/// The registry does not answer, or there is no such cell.
+pub async fn layout_with(db: &Db, store: StoreId) -> ControlResult<ClusterLayout> {
+    let mut view = View::read(db, None, NEVER).await?;
+    must_exist(&view, store)?;
+    Groups::default().match_ranges(db, &mut view).await;
+    ClusterLayout::read(db, view, Detail::Sizes).await
 }
 
 fn must_exist(view: &View, store: StoreId) -> ControlResult<()> {

@@ -60,7 +60,7 @@ impl RangeSeeder for RemoteSeeder {
 }
 
 /// The first range of a domicile on the given stores, the first of which leads first.
-fn first_range(range_id: u64, domicile: DomicileId, stores: &[StoreId]) -> RangeDescriptor {
+pub(crate) fn first_range(range_id: u64, domicile: DomicileId, stores: &[StoreId]) -> RangeDescriptor {
     let replicas = (1u64..)
         .zip(stores)
         .map(|(replica_id, store)| ReplicaDescriptor {

@@ -7,6 +7,7 @@ use crate::groups::Groups;
 use crate::leases::Held;
 use crate::merges::Merges;
 use crate::pins;
+use crate::rebalance::Rebalancer;
 use crate::registry::{self, KnownDomiciles, Order};
 use crate::relief::{Cuts, Reliever};
 use crate::system_goal;
@@ -26,7 +27,7 @@ use tokio::time::Instant;
 use txn::Db;
 
 /// Between two looks.
-const LOOK_EVERY: Duration = Duration::from_secs(3);
+pub(crate) const LOOK_EVERY: Duration = Duration::from_secs(3);
 /// Between two reads of all ranges while nothing moves.
 const AT_REST_EVERY: Duration = Duration::from_secs(15);
 /// Between two rounds in which leases move: cells tell their load every few seconds.
@@ -116,6 +117,7 @@ struct Driver {
     merge_limits: Option<MergeLimits>,
     merges: Merges,
     reliever: Reliever,
+    rebalancer: Rebalancer,
     /// The last advice was given under a steering, so it may change with the same cells and ranges.
     was_steered: bool,
 }
@@ -131,15 +133,19 @@ impl Driver {
             merge_limits: None,
             merges: Merges::default(),
             reliever: Reliever::default(),
+            rebalancer: Rebalancer::default(),
             was_steered: false,
         }
     }
 
     /// Adds the ranges to a view, and acts on it.
     async fn look(&mut self, db: &Db, mut view: View, observe: impl Fn(&View)) -> ControlResult<()> {
-        if self.wishes.refresh(db, &view).await {
+        let (wishes_differ, is_asked) =
+            (self.wishes.refresh(db, &view).await, self.rebalancer.refresh(db, &view).await);
+        if wishes_differ || is_asked {
             self.last = None;
         }
+        self.rebalancer.hurry(&mut view);
         match self.last.take().filter(|last| view.has_same_premises(last)) {
             Some(last) if self.confirmed.is_some_and(|at| at.elapsed() < AT_REST_EVERY) => {
                 (view.ranges, view.matching) = (last.ranges, last.matching);
@@ -168,10 +174,11 @@ impl Driver {
         }
 
         let granted = if self.confirmed.is_some() { 0 } else { self.wishes.grant(db, &view).await };
-        let is_at_rest = changes + granted == 0
-            && view.silent.is_empty()
-            && !view.ranges.iter().any(RangeDescriptor::is_changing);
-        self.last = is_at_rest.then_some(view);
+        let is_still = changes + granted == 0 && !view.ranges.iter().any(RangeDescriptor::is_changing);
+        if is_still || self.rebalancer.has_drained(&view) {
+            self.rebalancer.finish(db).await?;
+        }
+        self.last = (is_still && view.silent.is_empty()).then_some(view);
         Ok(())
     }
 

@@ -14,7 +14,9 @@
 //! system_goal   how many voters the catalog needs for the databases
 //! relief        moves and cuts for busy cells
 //! merges        chooses the neighbours that merge
+//! rebalance     hurries the driver on request
 //! driver        carries out the advice of `cell::placement`
+//! layout        what would move, and what would fail, without doing it
 //! lineage       refuses old copies of a store
 //! seam          what the binary supplies: the catalog, upgrades, the cells' policies
 //! decommission  empties a cell for good
@@ -39,7 +41,9 @@ mod wishes;
 mod system_goal;
 mod relief;
 mod merges;
+mod rebalance;
 pub mod driver;
+pub mod layout;
 mod lineage;
 pub mod seam;
 mod decommission;

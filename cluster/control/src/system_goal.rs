@@ -14,18 +14,7 @@ use txn::Db;
 /// # Errors
 /// The system domicile does not answer.
 pub(crate) async fn follow(db: &Db, view: &View) -> ControlResult<()> {
-    let (mut has, mut goals) = (None, Vec::new());
-    for domicile in view.domiciles() {
-        match domicile.id() {
-            DomicileId::SYSTEM => has = Some(domicile.survival()),
-            _ if goals.contains(&domicile.survival()) => {}
-            _ => goals.push(domicile.survival()),
-        }
-    }
-    let goal = wanted(&goals, &view.cells);
-    if has.is_none_or(|has| has == goal) {
-        return Ok(());
-    }
+    let Some(goal) = new_goal(view) else { return Ok(()) };
 
     let usual = registry::cluster(db).await?.map(|cluster| cluster.voters).filter(|voters| *voters > 0);
     let voters = goal.voters().or(usual).unwrap_or(VOTERS as u32);
@@ -35,6 +24,20 @@ pub(crate) async fn follow(db: &Db, view: &View) -> ControlResult<()> {
     registry::change_domicile(db, DomicileId::SYSTEM, change).await?;
     tracing::info!(?goal, voters, "the system domicile has a new survival goal");
     Ok(())
+}
+
+/// `None`: it has the right one.
+pub(crate) fn new_goal(view: &View) -> Option<SurvivalGoal> {
+    let (mut has, mut goals) = (None, Vec::new());
+    for domicile in view.domiciles() {
+        match domicile.id() {
+            DomicileId::SYSTEM => has = Some(domicile.survival()),
+            _ if goals.contains(&domicile.survival()) => {}
+            _ => goals.push(domicile.survival()),
+        }
+    }
+    let goal = wanted(&goals, &view.cells);
+    (has? != goal).then_some(goal)
 }
 
 /// Six voters survive a region only if none holds more than two. A database that must survive one never loses that for them.

@@ -312,7 +312,9 @@ impl View {
 
     /// What is wanted of a range: its domicile's row, with the number of voters that it was granted.
     pub fn domicile(&self, range: &RangeDescriptor) -> &DomicileDescriptor {
-        self.granted.get(&(range.domicile(), range.voters_wished())).unwrap_or_else(|| self.domicile_row(range))
+        self.granted
+            .get(&(range.domicile(), range.voters_wished()))
+            .unwrap_or_else(|| self.domicile_row(range))
     }
 
     /// The row as it is stored.
@@ -371,6 +373,10 @@ impl View {
             })
         };
         self.ranges.iter().filter_map(held).collect()
+    }
+
+    pub(crate) fn cell(&self, store: StoreId) -> Option<&CellState> {
+        self.positions.get(&store).map(|at| &self.cells[*at])
     }
 
     /// Ranges with a replica on a store.

@@ -125,7 +125,9 @@ impl Wanted {
                 keeper_ids: Vec::new(),
             };
             wanted.copies.extend(row.columnar_spans().map(|span| (span.start, (span.end, wish.clone()))));
-            wanted.voters.extend(row.voter_spans().into_iter().map(|(span, wish)| (span.start, (span.end, wish))));
+            wanted
+                .voters
+                .extend(row.voter_spans().into_iter().map(|(span, wish)| (span.start, (span.end, wish))));
         }
 
         wanted.voters = joined(std::mem::take(&mut wanted.voters));
@@ -173,7 +175,8 @@ impl Wanted {
             return spread.map(|key| Request::cut(Key::clone(key), Some(kept_until))).collect();
         }
 
-        let VoterWish { cell_class: class, copies: voters } = covering(&self.voters, &span).cloned().unwrap_or_default();
+        let VoterWish { cell_class: class, copies: voters } =
+            covering(&self.voters, &span).cloned().unwrap_or_default();
         let columnar = covering(&self.copies, &span).map(|wish| {
             let stores = keepers.choose(range, view.domicile(range), wish.copies);
             ColumnarWish { keeper_ids: stores.into_iter().map(|store| store.0).collect(), ..wish.clone() }

@@ -430,6 +430,11 @@ pub struct CellDescriptor {
     /// Absent while it has nothing to tell. Since release 0.9.
     #[prost(message, optional, boxed, tag = "840")]
     pub load: Option<Box<CellLoad>>,
+    /// How fast it sends snapshots, and how many changes it allows at once when it drives. 0 before release 0.9.
+    #[prost(uint64, tag = "860")]
+    pub snapshot_bytes_per_second: u64,
+    #[prost(uint32, tag = "861")]
+    pub changes_max: u32,
 }
 
 /// Where rows may live, and how many copies there are.

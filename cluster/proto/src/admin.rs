@@ -106,6 +106,12 @@ impl AdminClient {
     ) -> Result<wire::DecommissionReply, AdminError> {
         within(self.way.with(&request), self.client.decommission(request)).await
     }
+    pub async fn plan_decommission(
+        &mut self,
+        request: wire::PlanDecommissionRequest,
+    ) -> Result<wire::PlanDecommissionReply, AdminError> {
+        within(self.way.with(&request), self.client.plan_decommission(request)).await
+    }
     pub async fn overview(&mut self) -> Result<wire::OverviewReply, AdminError> {
         within(self.way.with(&wire::OverviewRequest {}), self.client.overview(wire::OverviewRequest {})).await
     }

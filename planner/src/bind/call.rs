@@ -296,6 +296,7 @@ pub(super) fn in_position(name: &str, call: &Call, at: usize) -> Result<Call> {
     for (slot, (parameter, default)) in given[..count].iter().zip(parameters) {
         let expr = match (slot, default) {
             (Some(e), _) => (*e).clone(),
+            (None, Some(text)) if *text == datum::functions::NULL_DEFAULT => Expr::new(at, ExprKind::Null),
             (None, Some(text)) => Expr::new(at, ExprKind::String((*text).into())),
             (None, None) => {
                 let what = format!("function {name} needs its argument \"{parameter}\"");

@@ -31,6 +31,8 @@ impl Parser<'_> {
             "SELECT range_id, database, table_name, index_name, leaseholder, cpu_ms_per_second, reads_per_second, \
              writes_per_second, pattern, remedy FROM meridian_catalog.hot_ranges ORDER BY cpu_ms_per_second DESC, range_id"
                 .to_owned()
+        } else if self.eat_all(&["show", "placement"]) {
+            self.show_placement()?
         } else if self.eat_all(&["show", "ranges"]) {
             self.show_ranges()?
         } else {
@@ -43,13 +45,14 @@ impl Parser<'_> {
     /// `[FROM DATABASE [d]]` as an expression: the current one unless named.
     fn shown_database(&mut self) -> Result<String> {
         if self.eat_all(&["from", "database"]) && self.is_name() {
-            let name = quoted(&self.name()?);
-            // Asking for a privilege on it fails if it does not exist.
-            return Ok(format!(
-                "(SELECT {name} WHERE has_database_privilege({name}, 'CONNECT') IS NOT NULL)"
-            ));
+            return self.named_database();
         }
         Ok("current_database()".to_owned())
+    }
+    fn named_database(&mut self) -> Result<String> {
+        let name = quoted(&self.name()?);
+        // Asking for a privilege on it fails if it does not exist.
+        Ok(format!("(SELECT {name} WHERE has_database_privilege({name}, 'CONNECT') IS NOT NULL)"))
     }
     fn show_regions(&mut self) -> Result<String> {
         const CLUSTER: &str = "SELECT region, array_agg(DISTINCT zone ORDER BY zone) AS zones FROM meridian_catalog.zones \
@@ -76,6 +79,21 @@ impl Parser<'_> {
              coalesce(array_agg(r.database ORDER BY r.database) FILTER (WHERE r.is_primary), '{{}}') AS primary_region_of \
              FROM ({CLUSTER}) c LEFT JOIN meridian_catalog.regions r ON r.region = c.region \
              GROUP BY c.region, c.zones ORDER BY c.region"
+        ))
+    }
+    fn show_placement(&mut self) -> Result<String> {
+        let condition = if self.eat_all(&["for", "table"]) {
+            let table = format!("{}::regclass", quoted(&self.object_name()?.quoted()));
+            format!("table_id = {table} OR table_id IN (SELECT relid::oid FROM pg_partition_tree({table}))")
+        } else if self.eat_all(&["for", "database"]) {
+            format!("database = {}", self.named_database()?)
+        } else {
+            "database = current_database()".to_owned()
+        };
+        Ok(format!(
+            "SELECT table_name, kind, index_name, tenant, region, cell_class, copies, ranges, ranges_met, state, detail \
+             FROM meridian_catalog.placement WHERE {condition} \
+             ORDER BY table_name, kind <> 'table', kind, index_name, tenant_number, region"
         ))
     }
     fn show_ranges(&mut self) -> Result<String> {

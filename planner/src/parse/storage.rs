@@ -38,7 +38,10 @@ pub enum ColumnOption {
 #[derive(Clone, Debug, PartialEq)]
 pub enum IndexAction {
     Parameters(ParameterChange),
-    Statistics { column: IndexColumnName, target: i64 },
+    Statistics {
+        column: IndexColumnName,
+        target: i64,
+    },
     /// SET CELL CLASS and SET COPIES; `None`: DEFAULT.
     CellClass(Option<String>),
     Copies(Option<i64>),

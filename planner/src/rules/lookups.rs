@@ -4,6 +4,7 @@ use super::catalog_keys::{is_early, unnumbered_searches};
 use super::node_scalars_mut;
 use crate::plan::{Column, Lookups, ProjectItem, Rel, RelKind, SetCall, SetFunction};
 use crate::scalar::Scalar;
+use datum::table_functions::layout;
 use datum::{Datum, SqlType, TypeId};
 
 /// Functions that take a relation as an OID or as text, or show the relations that a routine names.
@@ -77,16 +78,28 @@ pub(super) fn add(lookups: &mut Lookups, rel: &mut Rel) {
         lookups.searches.push((scan.name.clone(), searches.filter(is_early).collect()));
         lookups.views.insert((scan.schema.to_string(), scan.name.to_string()));
     }
-    let walks_partitions = |call: &SetCall| matches!(call.function, SetFunction::Table(f) if f.name.starts_with("pg_partition_"));
-    lookups.by_rows |= match &rel.kind {
-        RelKind::TableFunction { calls, .. } => calls.iter().any(walks_partitions),
+    match &rel.kind {
+        RelKind::TableFunction { calls, .. } => calls.iter().for_each(|call| add_set_call(lookups, call)),
         RelKind::ProjectSet { exprs, .. } => {
-            exprs.iter().any(|item| matches!(item, ProjectItem::Set(call) if walks_partitions(call)))
+            for item in exprs {
+                if let ProjectItem::Set(call) = item {
+                    add_set_call(lookups, call);
+                }
+            }
         }
-        _ => false,
-    };
+        _ => {}
+    }
     for scalar in node_scalars_mut(rel) {
         add_scalar(lookups, scalar);
+    }
+}
+
+/// A function over the replicas counts as a view of its name, because the router reads them beforehand.
+fn add_set_call(lookups: &mut Lookups, call: &SetCall) {
+    let SetFunction::Table(function) = call.function else { return };
+    lookups.by_rows |= function.name.starts_with("pg_partition_");
+    if layout::NAMES.contains(&function.name) {
+        lookups.views.insert(("meridian_catalog".to_owned(), function.name.to_owned()));
     }
 }
 

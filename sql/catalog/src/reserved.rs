@@ -3,6 +3,7 @@
 //! ```text
 //! /system/2/460/ bucket                  -> prepared transactions (`txn::PreparedTxn`)
 //! /system/11/2/ table id                 -> WishRow
+//! /system/11/3/                          -> Rebalance
 //! /system/13/1/ id                       -> Descriptor
 //! /system/15/1/ 1                        -> counter: last descriptor id given out
 //! /system/16/1/ name                     -> setting of the cluster
@@ -96,6 +97,11 @@ pub fn wish_key(table: u32) -> Key {
 
 pub fn wishes_span() -> Span {
     key::index_span(DomicileId::SYSTEM, key::TABLE_DOMICILE, 2)
+}
+
+/// The last rebalance that somebody has asked for. The driver watches it with the wishes.
+pub fn rebalance_key() -> Key {
+    key::index_prefix(DomicileId::SYSTEM, key::TABLE_DOMICILE, 3).into()
 }
 
 pub fn job_key(id: u64) -> Key {

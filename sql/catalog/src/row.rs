@@ -324,6 +324,17 @@ impl IndexCodec {
         self.declared.iter().map(|column| Some(values[place(column)?].clone())).collect()
     }
 
+    /// The value of the first column in a key or in a range's boundary; `None`: it has none.
+    pub fn first_value(&self, key: &[u8]) -> Option<Datum> {
+        let (column, (_, mut rest)) = self.key_columns.first().zip(self.split(key))?;
+        let mut value = column.decode(&mut rest).ok()?;
+        if let Some((_, ty)) = self.enums.iter().find(|used| used.0 == column.position) {
+            ty.name(&mut value).ok()?;
+        }
+        self.restore(column.position, &mut value).ok()?;
+        Some(value)
+    }
+
     /// Keys with the same columns in the other parts.
     pub fn elsewhere(&self, key: &[u8]) -> impl Iterator<Item = Key> {
         let own = self.split(key);

@@ -76,12 +76,15 @@ pub struct IndexWishRow {
 
 impl WishRow {
     pub fn of(table_id: u32, table: &TableDescriptor) -> Option<WishRow> {
-        let ids = |domiciles: Vec<DomicileId>| -> Vec<u32> { domiciles.into_iter().map(|domicile| domicile.0).collect() };
+        let ids = |domiciles: Vec<DomicileId>| -> Vec<u32> {
+            domiciles.into_iter().map(|domicile| domicile.0).collect()
+        };
         let of_index = |index: &IndexDescriptor| {
             let wish = index.wish.as_deref()?.clone();
             Some(IndexWishRow { id: index.id, domicile_ids: ids(index.domiciles()), wish })
         };
-        let mut indexes: Vec<IndexWishRow> = table.all_indexes().chain(table.other_indexes()).filter_map(of_index).collect();
+        let mut indexes: Vec<IndexWishRow> =
+            table.all_indexes().chain(table.other_indexes()).filter_map(of_index).collect();
         indexes.sort_by_key(|index| index.id);
         indexes.dedup_by_key(|index| index.id);
         if table.dropped || table.is_partitioned() || table.wishes.is_none() && indexes.is_empty() {
@@ -111,10 +114,12 @@ impl WishRow {
         let general = VoterWish { cell_class: self.wishes.cell_class.clone(), copies: self.wishes.copies };
         let mut spans = Vec::new();
         for domicile_id in &self.domicile_ids {
-            let start_of = |table, index| Key::from(key::index_prefix(DomicileId(*domicile_id), table, index));
+            let start_of =
+                |table, index| Key::from(key::index_prefix(DomicileId(*domicile_id), table, index));
             let mut rest = start_of(self.table_id, 1);
             for index in self.indexes.iter().filter(|index| index.domicile_ids.contains(domicile_id)) {
-                let [start, end] = [index.id, index.id.saturating_add(1)].map(|id| start_of(self.table_id, id));
+                let [start, end] =
+                    [index.id, index.id.saturating_add(1)].map(|id| start_of(self.table_id, id));
                 spans.push((Span::new(rest, start.clone()), general.clone()));
                 spans.push((Span::new(start, end.clone()), index.wish.or(&general)));
                 rest = end;
@@ -147,7 +152,8 @@ mod tests {
         assert_eq!(spans(&table), [(second.clone(), wish("gold", 0))]);
 
         table.edit_wishes(|wishes| wishes.copies = 5);
-        let (before, after) = (Span::new(start(100, 1), start(100, 2)), Span::new(start(100, 3), start(101, 1)));
+        let (before, after) =
+            (Span::new(start(100, 1), start(100, 2)), Span::new(start(100, 3), start(101, 1)));
         assert_eq!(spans(&table), [(before, wish("", 5)), (second, wish("gold", 5)), (after, wish("", 5))]);
     }
 }

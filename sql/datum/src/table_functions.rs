@@ -3,6 +3,7 @@
 //! Rows are made on demand, so that `generate_series` over a large range costs no memory.
 
 mod json;
+pub mod layout;
 mod search;
 mod system;
 
@@ -272,6 +273,7 @@ pub fn all() -> impl Iterator<Item = &'static TableFunction> {
         .chain(json::FUNCTIONS)
         .chain(search::FUNCTIONS)
         .chain(system::FUNCTIONS)
+        .chain(layout::FUNCTIONS)
         .chain(crate::extensions::pgcrypto::TABLE_FUNCTIONS)
 }
 

@@ -9,6 +9,7 @@ use crate::statistics::Analysis;
 use async_trait::async_trait;
 use catalog::RoleDescriptor;
 use catalog::descriptor::{LocalityKind, privilege};
+use catalog::layout::{Detail, Layout};
 use catalog::rights::{self, Denied, Need};
 use datum::{Datum, DatumError, EnumTypes, TypeId, types};
 use kv::DomicileId;
@@ -36,6 +37,13 @@ pub trait VirtualCatalog: Send + Sync {
         pinned: &Pinned,
         catalog: &Arc<SessionCatalog>,
     ) -> Result<Vec<Vec<Datum>>, QueryError>;
+    /// Where the replicas lie now; `None`: it knows of no cells.
+    ///
+    /// # Errors
+    /// The system domicile cannot be read.
+    async fn layout(&self, _: Detail) -> Result<Option<Arc<dyn Layout>>, QueryError> {
+        Ok(None)
+    }
     /// Resolves a reg* name (`datum::context::SessionInfo::reg_in`).
     ///
     /// # Errors

@@ -16,7 +16,6 @@ use tables::error::{SqlError, SqlResult};
 pub fn may_read(catalog: &SessionCatalog, role: u32, definition: &Definition) -> SqlResult<()> {
     let meets = |need: Need<'_>| catalog.snapshot.may(role, need).is_ok();
     let reads_all = || meets(Need::Inherit(predefined::READ_ALL_DATA));
-    let inspects = || catalog.snapshot.guarded(catalog.database_id).is_some_and(|d| meets(Need::Inspect(d)));
     let denied = || {
         let kind = if definition.kind == b'v' { "view" } else { "table" };
         SqlError::from(Denied::NoPrivilege { kind: kind.into(), name: definition.table.name.to_string() })
@@ -24,13 +23,20 @@ pub fn may_read(catalog: &SessionCatalog, role: u32, definition: &Definition) ->
 
     match definition.audience {
         Audience::All | Audience::Database | Audience::Owner => Ok(()),
-        Audience::Monitor if inspects() || reads_all() => Ok(()),
+        Audience::Monitor if is_monitor(catalog, role) => Ok(()),
         Audience::Monitor => {
             Err(denied().with_hint("The database's owner and members of pg_monitor may read it."))
         }
         Audience::Superuser if reads_all() => Ok(()),
         Audience::Superuser => Err(denied()),
     }
+}
+
+/// Whether a role is of [`Audience::Monitor`].
+pub fn is_monitor(catalog: &SessionCatalog, role: u32) -> bool {
+    let meets = |need: Need<'_>| catalog.snapshot.may(role, need).is_ok();
+    catalog.snapshot.guarded(catalog.database_id).is_some_and(|d| meets(Need::Inspect(d)))
+        || meets(Need::Inherit(predefined::READ_ALL_DATA))
 }
 
 /// The rows that the current role sees. It sees none whose database or owner is unknown.
@@ -56,7 +62,7 @@ pub fn visible(catalog: &SessionCatalog, definition: &Definition, made: Rows<'_>
     rows
 }
 
-fn sees_into(catalog: &SessionCatalog, database: u32) -> bool {
+pub fn sees_into(catalog: &SessionCatalog, database: u32) -> bool {
     database == catalog.database_id
         || catalog.snapshot.guarded(database).is_some_and(|d| catalog.may(Need::Inspect(d)).is_ok())
 }

@@ -6,10 +6,12 @@ use catalog::WatchedWrites;
 use catalog::backup::{Schedule, Site, Status, Work};
 use catalog::copies::CopySurvey;
 use catalog::job::Job;
+use catalog::layout::{Detail, Layout};
 use datum::Datum;
 use kv::key::Redacted;
 use kv::{Span, Timestamp};
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use tables::query::QueryError;
 
 /// Tells of cells, ranges and jobs. Implemented by `meridian`.
@@ -62,6 +64,13 @@ pub trait ClusterInfo: Send + Sync {
     /// The addressing records cannot be read.
     async fn copies(&self) -> Result<CopySurvey, QueryError> {
         Ok(CopySurvey::default())
+    }
+    /// `None`: this router knows of no cells.
+    ///
+    /// # Errors
+    /// The system domicile cannot be read.
+    async fn layout(&self, _: Detail) -> Result<Option<Arc<dyn Layout>>, QueryError> {
+        Ok(None)
     }
     /// # Errors
     /// The system domicile cannot be read.

@@ -16,6 +16,10 @@
 //! copies              meridian_catalog: how far columnar copies are
 //! figures             meridian_catalog: the last hour of load, and traffic by table
 //! range_index         the ranges that hold a span
+//! placement           meridian_catalog: how far wishes for cells and copies are met
+//! whatif              what would fail with some cells
+//! rebalancing         Citus's plan and status of a rebalance
+//! layouts             calls the functions of these two, and plans a decommission
 //! regions, policies   meridian_catalog: where databases and tables live, and what decides it
 //! routines, types     pg_proc, pg_type, pg_operator, ...: from datum's registries
 //! hash_classes        the operator classes of hash and BRIN
@@ -84,16 +88,19 @@ mod hot_ranges;
 mod information_schema;
 mod key_oids;
 mod keys;
+mod layouts;
 mod locality;
 mod names;
 mod own_routines;
 mod partitions;
+mod placement;
 pub mod plain_dump;
 mod print;
 mod policies;
 mod privileges;
 mod range_index;
 mod range_types;
+mod rebalancing;
 mod regions;
 mod relations;
 mod reshards;
@@ -120,6 +127,7 @@ mod usage;
 mod usage_grants;
 mod user_types;
 mod views;
+mod whatif;
 
 #[cfg(test)]
 mod tests;
@@ -127,10 +135,13 @@ mod tests;
 pub use cluster::{BackupRows, CellRow, ClusterInfo, HotRangeRow, JobRow, RangeRow, TrafficRow};
 pub use create_table::create_statements;
 pub use locality::locality_in;
+pub use layouts::{layout_function, layout_needed_by};
+pub use rebalancing::check_rebalance_strategy;
 pub use sizes::measured_tables;
 pub use sources::{Source, need_searched, source_of};
 
 use async_trait::async_trait;
+use catalog::layout::{Detail, Layout};
 use datum::{Datum, DatumError};
 use definition::Rows;
 use planner::plan::Pinned;
@@ -196,6 +207,16 @@ impl VirtualCatalog for Virtuals {
                     cluster::ranges(&mut rows, audience::ranges(catalog, self.cluster.ranges().await?))
                 }
                 "hot_ranges" => hot_ranges::hot_ranges(&mut rows, catalog, self.cluster.hot_ranges().await?),
+                "placement" => {
+                    if let Some(layout) = self.cluster.layout(Detail::Replicas).await? {
+                        placement::placement(&mut rows, catalog, layout.fulfilments());
+                    }
+                }
+                "whatif" => {
+                    if let Some(layout) = self.cluster.layout(Detail::Replicas).await? {
+                        whatif::view(&mut rows, catalog, &*layout);
+                    }
+                }
                 "clocks" => {
                     let cells = self.cluster.clocks().await;
                     time::clocks(&mut rows, &cells, &(catalog.survey)().routers)
@@ -249,6 +270,9 @@ impl VirtualCatalog for Virtuals {
             rows.iter_mut().for_each(|row| row.push(version.clone()));
         }
         Ok(rows)
+    }
+    async fn layout(&self, detail: Detail) -> Result<Option<Arc<dyn Layout>>, QueryError> {
+        self.cluster.layout(detail).await
     }
     fn reg_in(&self, catalog: &SessionCatalog, type_oid: u32, text: &str) -> Result<Option<u32>, DatumError> {
         names::reg_in(catalog, type_oid, text)

@@ -27,6 +27,7 @@ fn parameters(routine: &Routine) -> Vec<Parameter> {
     let inputs = routine.args.iter().enumerate().map(|(at, &ty)| {
         let (name, default) = named.get(at).copied().unwrap_or(("", None));
         let default = default.filter(|_| at >= first_optional).map(|text| match ty.category() {
+            _ if text == functions::NULL_DEFAULT => format!("NULL::{ty}"),
             'B' | 'N' => text.to_owned(),
             _ => format!("{}::{ty}", quote_literal(text)),
         });

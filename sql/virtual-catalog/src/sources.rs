@@ -2,6 +2,7 @@
 
 use super::{definition, search};
 use datum::Datum;
+use datum::table_functions::layout;
 use planner::VirtualTable;
 use planner::plan::Search;
 use planner::rules::catalog_keys::early_pins;
@@ -24,9 +25,12 @@ pub fn source_of(schema: &str, name: &str) -> Source {
             "tables" | "reshards" | "table_ranges" | "misplaced_views" | "policy_modules" | "policy_warnings"
             | "watched_policies" | "columnar_replicas",
         ) => Source::AllDatabases,
-        ("meridian_catalog", "hot_ranges") => Source::AllDatabases,
         ("meridian_catalog", "table_traffic") => Source::Database,
         ("meridian_catalog", "domiciles") => Source::Outline,
+        ("meridian_catalog", "hot_ranges" | "hot_tenants" | "placement" | "whatif" | layout::WHATIF) => {
+            Source::AllDatabases
+        }
+        ("meridian_catalog", layout::REBALANCE_PLAN) => Source::Database,
         ("meridian_catalog", "cluster" | "databases" | "regions" | "scripts") => Source::Outline,
         ("meridian_catalog" | VirtualTable::SEQUENCES, _) => Source::Nothing,
         ("information_schema", "schemata" | "enabled_roles" | "applicable_roles") => Source::Outline,

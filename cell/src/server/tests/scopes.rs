@@ -76,7 +76,7 @@ async fn each_role_makes_only_its_own_calls() {
         (Identity::Router, "status peers kv create attest"),
         (
             Identity::Admin,
-            "status peers overview init decommission configure pin permits password drain finish",
+            "status peers overview init decommission plan configure pin permits password drain finish",
         ),
     ];
 
@@ -99,6 +99,7 @@ async fn each_role_makes_only_its_own_calls() {
             ("overview", refusal(admin.overview().await)),
             ("init", refusal(admin.init(Default::default()).await)),
             ("decommission", refusal(admin.decommission(Default::default()).await)),
+            ("plan", refusal(admin.plan_decommission(Default::default()).await)),
             ("configure", refusal(admin.configure(Default::default()).await)),
             ("pin", refusal(admin.pin_lease(Default::default()).await)),
             ("permits", refusal(admin.permits(Default::default()).await)),

@@ -2,11 +2,13 @@
 
 use super::Node;
 use crate::error::{ControlError, ControlResult, decode};
+use crate::layout::Layout as _;
 use crate::network::traffic_counts;
 use crate::registry::{self, ClusterRow};
 use crate::view::{Health, NEVER, View};
 use crate::{decommission, domiciles, permits, pins};
 use async_trait::async_trait;
+use catalog::moves::Proposal;
 use cell::server::AdminHandler;
 use kv::{Bytes, CellDescriptor, DomicileDescriptor, DomicileId, RangeDescriptor, RangeId, StoreId};
 use proto::{admin::AdminError, wire};
@@ -80,6 +82,22 @@ impl AdminHandler for Node {
         Ok(match request.cancel {
             true => decommission::cancel(&self.db, store).await?,
             false => decommission::advance(&self.db, &*self.catalog, store).await?,
+        })
+    }
+
+    async fn plan_decommission(
+        &self,
+        request: wire::PlanDecommissionRequest,
+    ) -> Result<wire::PlanDecommissionReply, AdminError> {
+        let store = StoreId(request.store_id);
+        let layout = decommission::layout_with(&self.db, store).await?;
+        let proposal = Proposal { leaving: [store].into(), ..Default::default() };
+        let planned = tokio::task::spawn_blocking(move || layout.plan(&proposal)).await;
+        let plan = planned.map_err(|error| AdminError::Failed(error.to_string()))?;
+        Ok(wire::PlanDecommissionReply {
+            lines: plan.lines(),
+            json: plan.json(),
+            is_refused: !plan.refusals.is_empty(),
         })
     }
 

@@ -33,7 +33,8 @@ impl VoterWish {
     #[must_use]
     pub fn or(&self, general: &VoterWish) -> VoterWish {
         VoterWish {
-            cell_class: if self.cell_class.is_empty() { &general.cell_class } else { &self.cell_class }.clone(),
+            cell_class: if self.cell_class.is_empty() { &general.cell_class } else { &self.cell_class }
+                .clone(),
             copies: if self.copies == 0 { general.copies } else { self.copies },
         }
     }

@@ -200,6 +200,9 @@ pub fn by_oid(oid: u32) -> Option<&'static Function> {
 /// A parameter that a call may name, and the text of its default.
 pub type Parameter = (&'static str, Option<&'static str>);
 
+/// As the text of a default, it stands for NULL.
+pub const NULL_DEFAULT: &str = "NULL";
+
 /// The parameters of the functions whose arguments PostgreSQL lets a call name (`make_interval(days => 10)`).
 pub fn parameters(name: &str) -> &'static [Parameter] {
     const ZERO: Option<&str> = Some("0");
@@ -228,6 +231,18 @@ pub fn parameters(name: &str) -> &'static [Parameter] {
             ("timezone", None),
         ],
         "pg_stat_statements_reset" => &[("userid", ZERO), ("dbid", ZERO), ("queryid", ZERO)],
+        "meridian_whatif" => &[("lose", None)],
+        "meridian_decommission_plan" => &[("cells", None)],
+        "get_rebalance_table_shards_plan" => &[
+            ("relation", Some(NULL_DEFAULT)),
+            ("threshold", Some(NULL_DEFAULT)),
+            ("max_shard_moves", Some("1000000")),
+            ("excluded_shard_list", Some("{}")),
+            ("drain_only", Some("false")),
+            ("rebalance_strategy", Some(NULL_DEFAULT)),
+            ("improvement_threshold", Some(NULL_DEFAULT)),
+        ],
+        "citus_rebalance_status" => &[("raw", Some("false"))],
         "parse_ident" => &[("str", None), ("strict", Some("true"))],
         "jsonb_set" | "jsonb_set_lax" => &[
             ("jsonb_in", None),

@@ -83,7 +83,8 @@ const UNITS: [(&str, u32); 6] = [("bytes", 0), ("kB", 10), ("MB", 20), ("GB", 30
 const BYTES_SHOWN: i128 = 10 * 1024;
 const HALF_UNITS_SHOWN: i128 = 20 * 1024 - 1;
 
-fn size_pretty(bytes: i128) -> String {
+/// As `pg_size_pretty`.
+pub fn size_pretty(bytes: i128) -> String {
     if bytes.abs() < BYTES_SHOWN {
         return format!("{bytes} bytes");
     }

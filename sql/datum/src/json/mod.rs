@@ -57,6 +57,13 @@ pub fn parse(text: &str) -> Result<Datum, DatumError> {
     Ok(Datum::Json(text.into()))
 }
 
+/// A string as a JSON literal.
+pub fn quoted(string: &str) -> String {
+    let mut out = String::with_capacity(string.len() + 2);
+    text::quote(&mut out, string);
+    out
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -5,6 +5,7 @@ use super::shared::SessionShared;
 use crate::backends::{Backend, Signal, Survey, ask};
 use crate::faults;
 use crate::wire::Wire;
+use catalog::layout::{Detail, Layout};
 use catalog::rights::Need;
 use datum::context::SessionInfo;
 use datum::{Datum, DatumError};
@@ -26,6 +27,8 @@ const SILENT_NAMED_MAX: usize = 12;
 pub struct Others {
     /// Taken before the last statement that needed one.
     survey: Option<Arc<Survey>>,
+    /// Likewise.
+    pub(super) layouts: BTreeMap<Detail, Arc<dyn Layout>>,
     /// Signals on their way to other routers, by process id and signal: a statement sends each once.
     signals: BTreeMap<(i32, i32), JoinHandle<bool>>,
     /// The calls of `pg_stat_statements_reset` that other routers have not heard of.
@@ -43,6 +46,7 @@ impl Others {
     pub fn forget(&mut self) {
         self.survey = None;
         self.reports.clear();
+        self.layouts.clear();
     }
 }
 

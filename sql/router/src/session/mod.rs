@@ -23,6 +23,7 @@
 //! vacuum       ANALYZE and VACUUM
 //! statistics   what plans and views get of them, and what a commit does to them
 //! forecast     EXPLAIN of a schema change
+//! layouts      where the replicas lie, for plans of moves and for what-if
 //! as_of        AS OF SYSTEM TIME
 //! activity     what pg_stat_activity shows
 //! backends     what statements see of other sessions, and do to them
@@ -96,6 +97,7 @@ mod interrupt;
 mod isolation;
 mod keys_read;
 mod known_objects;
+mod layouts;
 mod listen;
 mod loading;
 mod lock_counts;

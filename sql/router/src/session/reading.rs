@@ -109,6 +109,7 @@ impl Session {
         if !plan.lookups.views.is_empty() || plan.lookups.sizes {
             Box::pin(self.read_shown_statistics(plan, catalog)).await?;
             Box::pin(self.read_shown_prepared(plan)).await?;
+            Box::pin(self.read_shown_layouts(plan)).await?;
         }
         Ok(())
     }

@@ -303,6 +303,9 @@ impl SessionInfo for SessionShared {
                 Ok(self.services.upgrade().map_or(Datum::Null, |s| Datum::Timestamptz(s.started_micros)))
             }
             _ => {
+                if let Some(detail) = virtual_catalog::layout_needed_by(name) {
+                    return self.call_with_layout(detail, name, args);
+                }
                 let catalog = self.catalog();
                 catalog.may_call(name, args)?;
                 catalog.virtuals.function(&catalog, name, args)

@@ -67,7 +67,12 @@ pub async fn set_class(
 
 /// # Errors
 /// For the client.
-pub async fn set_copies(edit: &mut Editor<'_>, id: u32, mut table: TableDescriptor, count: Option<i64>) -> SqlResult<()> {
+pub async fn set_copies(
+    edit: &mut Editor<'_>,
+    id: u32,
+    mut table: TableDescriptor,
+    count: Option<i64>,
+) -> SqlResult<()> {
     cuts::must_last(edit.snapshot(), &table, "SET COPIES")?;
     let copies = checked_copies(count)?;
     table.edit_wishes(|wishes| wishes.copies = copies);
@@ -87,7 +92,9 @@ pub fn edit_index(
     cuts::must_last(edit.snapshot(), table, "the placement of an index")?;
     if table.is_partitioned() {
         let text = format!("the placement of partitioned index \"{}\" is not supported", index.name);
-        return Err(SqlError::unsupported(text).with_hint("Alter the indexes of the partitions, or the whole table."));
+        return Err(
+            SqlError::unsupported(text).with_hint("Alter the indexes of the partitions, or the whole table.")
+        );
     }
 
     let mut wish = index.wish.take().unwrap_or_default();
