@@ -10,6 +10,10 @@ use super::ddl::{ObjectName, PolicyCall, Session};
 use super::parser::Parser;
 use crate::error::{PlanError, PlanErrorKind, Result};
 use catalog::reshard::Goal;
+use datum::TypeId;
+
+/// In the place of a parameter's type: the argument keeps its own.
+const ANY: &str = "any";
 
 /// ALTER TABLE or ALTER INDEX with SPLIT or UNSPLIT.
 #[derive(Clone, Debug)]
@@ -37,6 +41,23 @@ pub enum CitusFunction {
     CreateReferenceTable,
     UndistributeTable,
     AlterDistributedTable,
+    Tenant(TenantFunction),
+    Rebalance(RebalanceFunction),
+}
+
+/// These act on ranges, and at once. Citus has only the first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TenantFunction {
+    Isolate,
+    Place,
+    Release,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RebalanceFunction {
+    Start,
+    Wait,
+    Stop,
 }
 
 #[derive(Clone, Debug)]
@@ -139,15 +160,49 @@ impl CitusFunction {
             "create_reference_table" => CitusFunction::CreateReferenceTable,
             "undistribute_table" => CitusFunction::UndistributeTable,
             "alter_distributed_table" => CitusFunction::AlterDistributedTable,
+            "isolate_tenant_to_new_shard" => CitusFunction::Tenant(TenantFunction::Isolate),
+            "meridian_place_tenant" => CitusFunction::Tenant(TenantFunction::Place),
+            "meridian_release_tenant" => CitusFunction::Tenant(TenantFunction::Release),
+            "citus_rebalance_start" => CitusFunction::Rebalance(RebalanceFunction::Start),
+            "citus_rebalance_wait" => CitusFunction::Rebalance(RebalanceFunction::Wait),
+            "citus_rebalance_stop" => CitusFunction::Rebalance(RebalanceFunction::Stop),
             _ => return None,
         };
         schema.iter().all(|schema| schema == "pg_catalog").then_some((function, &**call))
     }
 
+    pub fn result_type(self) -> TypeId {
+        match self {
+            CitusFunction::Tenant(TenantFunction::Release) => TypeId::BOOL,
+            CitusFunction::Tenant(_) | CitusFunction::Rebalance(RebalanceFunction::Start) => TypeId::INT8,
+            _ => TypeId::VOID,
+        }
+    }
+
     /// Names and types of the parameters, and how many have no default.
     fn parameters(self) -> (&'static [(&'static str, &'static str)], usize) {
         const TABLE: (&str, &str) = ("table_name", "regclass");
+        const TENANT: (&str, &str) = ("tenant_id", ANY);
+        const MODE: (&str, &str) = ("shard_transfer_mode", "text");
         match self {
+            CitusFunction::Tenant(TenantFunction::Isolate) => {
+                (&[TABLE, TENANT, ("cascade_option", "text"), MODE], 2)
+            }
+            CitusFunction::Tenant(TenantFunction::Place) => {
+                (&[TABLE, TENANT, ("cell_class", "text"), ("copies", "int4")], 2)
+            }
+            CitusFunction::Tenant(TenantFunction::Release) => (&[TABLE, TENANT], 2),
+            CitusFunction::Rebalance(RebalanceFunction::Start) => (
+                &[
+                    ("rebalance_strategy", "text"),
+                    ("drain_only", "bool"),
+                    MODE,
+                    ("parallel_transfer_reference_tables", "bool"),
+                    ("parallel_transfer_colocated_shards", "bool"),
+                ],
+                0,
+            ),
+            CitusFunction::Rebalance(_) => (&[], 0),
             CitusFunction::CreateDistributedTable => (
                 &[
                     TABLE,
@@ -203,8 +258,16 @@ impl CitusFunction {
         }
 
         let values = given.into_iter().map(|value| value.unwrap_or_else(|| Expr::new(at, ExprKind::Null)));
-        let mut values: Vec<Expr> = values.zip(parameters).map(|(value, (_, ty))| cast(value, ty)).collect();
-        values[0] = cast(values[0].clone(), "text");
+        let typed = |(value, (_, ty)): (Expr, &(&str, &str))| match *ty {
+            ANY => value,
+            "regclass" => cast(cast(value, ty), "text"),
+            _ => cast(value, ty),
+        };
+        let mut values: Vec<Expr> = values.zip(parameters).map(typed).collect();
+        if values.is_empty() {
+            // A call without arguments is a row too.
+            values.push(cast(Expr::new(at, ExprKind::Null), "text"));
+        }
         Ok(values)
     }
 }

@@ -23,6 +23,8 @@
 //! /domicile/73/2/ table id, index id     -> PartValues, in the domicile of their rows
 //! /system/73/3/                          -> until when the turn to analyse automatically is taken
 //! /system/74/                            -> backups (see `backup`)
+//! /domicile/78/1/ number                 -> an isolated tenant, in the domicile of its rows
+//! /domicile/78/2/                        -> no row: the lock of whoever changes them
 //! /system/65/, /system/66/               -> names (see `names`), locks of schema changes
 //! ```
 
@@ -41,6 +43,7 @@ pub const TABLE_ERRANDS: u32 = 21;
 pub const TABLE_WATCHED: u32 = 22;
 pub const TABLE_UNUSED_DOMICILES: u32 = 72;
 pub const TABLE_STATISTICS: u32 = 73;
+pub const TABLE_TENANTS: u32 = 78;
 pub const TABLE_ROSTER: u32 = 63;
 pub const TABLE_ROUTER_MAIL: u32 = 64;
 
@@ -224,6 +227,20 @@ pub fn values_span(domicile: DomicileId, table: u32) -> Span {
     let mut out = key::index_prefix(domicile, TABLE_STATISTICS, 2);
     encoding::put_u32(&mut out, table);
     Span::prefix(&out)
+}
+
+pub fn tenant_key(domicile: DomicileId, number: u64) -> Key {
+    let mut out = key::index_prefix(domicile, TABLE_TENANTS, 1);
+    encoding::put_u64(&mut out, number);
+    out.into()
+}
+
+pub fn tenants_span(domicile: DomicileId) -> Span {
+    key::index_span(domicile, TABLE_TENANTS, 1)
+}
+
+pub fn tenants_lock_key(domicile: DomicileId) -> Key {
+    key::index_prefix(domicile, TABLE_TENANTS, 2).into()
 }
 
 pub fn analysis_turn_key() -> Key {

@@ -3,6 +3,7 @@
 use crate::inspect;
 use crate::jobs::{CellPasses, kinds::fill_index};
 use crate::statistics::{self, LongPasses};
+use crate::tenants;
 use futures::future::BoxFuture;
 use kv::Bytes;
 use tables::compiled::foreign_key::ForeignKeyTasks;
@@ -44,6 +45,9 @@ impl TaskRunner for CellTasks {
                 return answer;
             }
             if let Some(answer) = inspect::serve(&self.db, work.clone()).await {
+                return answer;
+            }
+            if let Some(answer) = tenants::serve(&self.db, work.clone()).await {
                 return answer;
             }
             self.foreign_keys.run(txn, work).await

@@ -4,6 +4,7 @@
 //! rows      descriptors, names and locks as they are stored
 //! cache     the catalog in a router's memory
 //! cuts      where ranges are split on request, and for tables that belong together
+//! tenants   gives one value of a group ranges of its own
 //! lease     which transactions use which objects
 //! publish   commits descriptors, and waits for the users of the old ones
 //! jobs      changes that need the stored rows
@@ -21,6 +22,7 @@ pub mod domiciles;
 mod rows;
 pub mod cache;
 pub mod cuts;
+pub mod tenants;
 mod lease;
 mod publish;
 mod estimate;
@@ -49,6 +51,7 @@ pub use attached::wait_for_holder;
 pub use cell_tasks::CellTasks;
 pub use change::DescriptorChange;
 pub use ddl::truncate::tables_of as truncated_tables;
+pub use ddl::wishes::{checked_class, checked_copies};
 pub use ddl::{check_by_row, column_position};
 pub use domiciles::used_domiciles;
 pub use earlier_literals::settle_earlier_literals;

@@ -71,6 +71,15 @@ impl KvCatalogStore {
         }
     }
 
+    /// Gives the tables that have joined a group its boundaries and its isolated tenants.
+    ///
+    /// # Errors
+    /// A warning for the client.
+    async fn follow_groups(&self, cuts: &NewCuts) -> SqlResult<()> {
+        cuts.align(&self.db, &self.cache).await?;
+        crate::tenants::follow_tables(&self.db, &self.cache, cuts.members()).await
+    }
+
     /// Keeps the lease, and works on jobs. Ends when the returned future is dropped.
     pub fn run(self: Arc<Self>) -> BoxFuture<'static, ()> {
         Box::pin(async move {
@@ -204,7 +213,7 @@ impl CatalogStore for KvCatalogStore {
             }
             finished?;
             Ok(match cut {
-                Ok(()) => cuts.align(&self.db, &self.cache).await.err(),
+                Ok(()) => self.follow_groups(&cuts).await.err(),
                 Err(warning) => Some(warning),
             })
         })
@@ -229,7 +238,7 @@ impl CatalogStore for KvCatalogStore {
             }
             self.publisher().wait_for_older(&[], waiter).await?;
             let cuts = NewCuts::of_grouped(details.database_id, &change.grouped_ids);
-            Ok(cuts.align(&self.db, &self.cache).await.err())
+            Ok(self.follow_groups(&cuts).await.err())
         })
     }
 

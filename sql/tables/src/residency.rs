@@ -45,28 +45,39 @@ pub fn has_policy(table: &TableDescriptor) -> bool {
     table.residency_change.is_some() || policy::uses(table).any(|(_, used)| used.purpose == Purpose::Region)
 }
 
+/// The name of a computed table, if it shows values of its reader's region for every table of the database.
+pub fn view_of_values(name: &str) -> Option<&'static str> {
+    ["pg_stats", "citus_stat_tenants", "hot_tenants", "placement"].into_iter().find(|own| *own == name)
+}
+
 /// Values that a copy would take out of their region.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Leak {
-    /// `None`: they are values of `pg_stats`.
+    /// `None`: they are values of `view`.
     pub table: Option<String>,
+    view: &'static str,
     pub region: String,
     pub rule: Rule,
 }
 
 impl Leak {
-    /// `pg_stats` shows the values of its reader's region, for every table of the database.
-    pub fn of_statistics(catalog: &CatalogSnapshot, database_id: u32, region: &str) -> Option<Leak> {
+    /// Of a view that `view_of_values` has named.
+    pub fn of_view(
+        catalog: &CatalogSnapshot,
+        view: &'static str,
+        database_id: u32,
+        region: &str,
+    ) -> Option<Leak> {
         let rule = if catalog.database_by_id(database_id)?.restricted {
             Rule::Placement
         } else {
             catalog.tables(database_id).any(|(_, table)| has_policy(table)).then_some(Rule::Policy)?
         };
-        Some(Leak { table: None, region: region.to_owned(), rule })
+        Some(Leak { table: None, view, region: region.to_owned(), rule })
     }
 
     pub fn of_table(table: &TableDescriptor, region: &str, rule: Rule) -> Leak {
-        Leak { table: Some(table.name.clone()), region: region.to_owned(), rule }
+        Leak { table: Some(table.name.clone()), view: "", region: region.to_owned(), rule }
     }
 }
 
@@ -75,7 +86,7 @@ impl fmt::Display for Leak {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.table {
             Some(table) => write!(f, "rows of table \"{table}\"")?,
-            None => f.write_str("values of pg_stats")?,
+            None => write!(f, "values of {}", self.view)?,
         }
         write!(f, " in region \"{}\", which {} forbids", self.region, self.rule)
     }
@@ -93,8 +104,9 @@ pub fn sources_of_view(
     let region = &database.primary_region;
     let read_by = |view: &TableDescriptor| {
         let sources = || view.view.iter().flat_map(|definition| &definition.sources);
-        if sources().any(|source| source.is_system && source.name == "pg_stats")
-            && let Some(leak) = Leak::of_statistics(catalog, view.database_id, region)
+        if let Some(name) =
+            sources().filter(|source| source.is_system).find_map(|source| view_of_values(&source.name))
+            && let Some(leak) = Leak::of_view(catalog, name, view.database_id, region)
         {
             return Err(leak);
         }

@@ -134,8 +134,8 @@ mod tests;
 
 pub use cluster::{BackupRows, CellRow, ClusterInfo, HotRangeRow, JobRow, RangeRow, TrafficRow};
 pub use create_table::create_statements;
-pub use locality::locality_in;
 pub use layouts::{layout_function, layout_needed_by};
+pub use locality::locality_in;
 pub use rebalancing::check_rebalance_strategy;
 pub use sizes::measured_tables;
 pub use sources::{Source, need_searched, source_of};

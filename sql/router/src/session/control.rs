@@ -56,7 +56,7 @@ pub(super) fn command_fields(command: &Command) -> Vec<Field> {
         Command::Split(split) => {
             distribute::split_columns(split).iter().map(|(name, ty)| field(name, *ty)).collect()
         }
-        Command::Citus(call) => vec![field(&call.label, TypeId::VOID)],
+        Command::Citus(call) => vec![field(&call.label, call.function.result_type())],
         Command::ShowCreateTable { .. } => {
             vec![field("table_name", TypeId::TEXT), field("create_statement", TypeId::TEXT)]
         }

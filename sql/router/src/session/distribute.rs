@@ -52,7 +52,7 @@ impl Session {
         let mut found: Vec<Cut> = Vec::new();
         if let Some(query) = &split.query {
             let (compiled, rows) = self.first_of(query, bound, types, CUTS_MAX).await?;
-            check_residency(catalog, &compiled.plan, &index)?;
+            check_residency(catalog, &compiled.plan, &index, "SPLIT AT")?;
             if rows.len() > CUTS_MAX {
                 return Err(cuts::too_many_cuts());
             }
@@ -166,11 +166,32 @@ impl Session {
         (bound, types): (&Bound, &[SqlType]),
         mode: Mode,
     ) -> SqlResult<Vec<Vec<Datum>>> {
-        let (_, rows) = self.first_of(&call.query, bound, types, CALLS_MAX).await?;
+        let (compiled, rows) = self.first_of(&call.query, bound, types, CALLS_MAX).await?;
         if rows.len() > CALLS_MAX {
-            let text = format!("one statement can distribute at most {CALLS_MAX} tables");
+            let text = match call.function {
+                CitusFunction::Tenant(_) | CitusFunction::Rebalance(_) => {
+                    format!("one statement can make at most {CALLS_MAX} such calls")
+                }
+                _ => format!("one statement can distribute at most {CALLS_MAX} tables"),
+            };
             return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, text));
         }
+        let results = match call.function {
+            CitusFunction::Tenant(function) => {
+                Some(Box::pin(self.change_tenants(function, &compiled, &rows)).await?)
+            }
+            CitusFunction::Rebalance(function) => {
+                Some(Box::pin(self.call_rebalancer(function, &rows)).await?)
+            }
+            _ => None,
+        };
+        if let Some(results) = results {
+            if mode.autocommit {
+                self.commit().await?;
+            }
+            return Ok(results.into_iter().map(|result| vec![result]).collect());
+        }
+
         let setting = self.shared.settings.lock().get(SHARD_COUNT_SETTING);
         let change = |row: &Vec<Datum>| change_of(call.function, row, setting.as_deref());
         let changes = rows.iter().map(change).collect::<SqlResult<Vec<Ddl>>>()?;
@@ -275,13 +296,21 @@ fn target(
 }
 
 /// A boundary lies on the disks of its range's region, so values of rows may become one only where these rows live.
-fn check_residency(catalog: &SessionCatalog, plan: &Plan, index: &IndexDescriptor) -> SqlResult<()> {
+pub(super) fn check_residency(
+    catalog: &SessionCatalog,
+    plan: &Plan,
+    index: &IndexDescriptor,
+    what: &str,
+) -> SqlResult<()> {
     if !catalog.snapshot.database_by_id(catalog.database_id).is_some_and(|database| database.restricted) {
         return Ok(());
     }
-    if plan.lookups.views.iter().any(|(_, name)| name == "pg_stats") {
-        let text =
-            "SPLIT AT could take values of pg_stats to another region, which PLACEMENT RESTRICTED forbids";
+    if let Some(view) =
+        plan.lookups.views.iter().find_map(|(_, name)| tables::residency::view_of_values(name))
+    {
+        let text = format!(
+            "{what} could take values of {view} to another region, which PLACEMENT RESTRICTED forbids"
+        );
         return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, text)
             .with_hint("Name the places by VALUES, or select them from the table itself."));
     }
@@ -292,7 +321,7 @@ fn check_residency(catalog: &SessionCatalog, plan: &Plan, index: &IndexDescripto
         let stays = index.partitions.is_empty() && source.primary.domiciles() == index.domiciles();
         if !stays && source.locality.kind != LocalityKind::Global as i32 {
             let text = format!(
-                "SPLIT AT could take values of table \"{}\" to another region, which PLACEMENT RESTRICTED forbids",
+                "{what} could take values of table \"{}\" to another region, which PLACEMENT RESTRICTED forbids",
                 source.name
             );
             return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, text)
@@ -334,6 +363,9 @@ fn change_of(function: CitusFunction, arguments: &[Datum], setting: Option<&str>
             }
         }
         CitusFunction::CreateReferenceTable => Distribution::Reference,
+        CitusFunction::Tenant(_) | CitusFunction::Rebalance(_) => {
+            return Err(SqlError::internal("this function changes no table"));
+        }
         CitusFunction::UndistributeTable if matches!(arguments.get(1), Some(Datum::Bool(true))) => {
             return Err(SqlError::unsupported("cascade_via_foreign_keys is not supported")
                 .with_hint("Foreign keys hold between any tables, so undistribute each table by itself."));
@@ -384,7 +416,7 @@ fn shard_count(setting: &str) -> SqlResult<i32> {
     })
 }
 
-fn relation_name(text: &str) -> SqlResult<ObjectName> {
+pub(super) fn relation_name(text: &str) -> SqlResult<ObjectName> {
     let mut parts = tables::names::split_name(text)?;
     let (name, schema, database) = (parts.pop().unwrap_or_default(), parts.pop(), parts.pop());
     if !parts.is_empty() {

@@ -24,6 +24,8 @@
 //! statistics   what plans and views get of them, and what a commit does to them
 //! forecast     EXPLAIN of a schema change
 //! layouts      where the replicas lie, for plans of moves and for what-if
+//! tenants      isolates and places them
+//! rebalance    Citus's functions that start, await and stop one
 //! as_of        AS OF SYSTEM TIME
 //! activity     what pg_stat_activity shows
 //! backends     what statements see of other sessions, and do to them
@@ -114,6 +116,7 @@ mod prepared;
 mod queueing;
 mod read_only;
 mod reading;
+mod rebalance;
 mod recent_catalogs;
 mod residency;
 mod rewrite;
@@ -133,6 +136,7 @@ mod statistics;
 mod steps;
 pub mod stored_settings;
 mod temporary;
+mod tenants;
 mod traceparent;
 mod traces;
 mod tracking;

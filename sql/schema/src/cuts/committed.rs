@@ -81,6 +81,11 @@ impl NewCuts {
         self.keys
     }
 
+    /// As `grouped_ids`, each with its database in front.
+    pub fn members(&self) -> &[(u32, u32)] {
+        &self.members
+    }
+
     /// The tables for which `align` has work.
     pub fn grouped_ids(&self) -> Vec<u32> {
         self.members.iter().map(|(_, id)| *id).collect()

@@ -25,7 +25,7 @@ mod add_column;
 mod alter_column;
 mod alter_constraint;
 mod triggers;
-mod wishes;
+pub mod wishes;
 mod alter;
 mod alter_statement;
 mod cluster;

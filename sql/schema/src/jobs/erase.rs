@@ -15,6 +15,7 @@ use crate::lease::Waiter;
 use crate::rows;
 use crate::rows::garbage::{self, Garbage};
 use crate::rows::statistics::erase_values;
+use crate::tenants;
 use catalog::DescriptorKind;
 use catalog::reserved::{self, JobIndex};
 use kv::{DomicileId, Span, Timestamp, block::BlockBuilder, request::Ingest};
@@ -227,7 +228,7 @@ async fn erase_in(cx: &Context, entry: &Garbage, domicile: DomicileId) -> SqlRes
         }
     }
 
-    release_cuts(cx, &spans).await?;
+    release_cuts(cx, domicile, &spans).await?;
     if erased > 0 {
         tracing::info!(descriptor = entry.id, indexes = ?entry.index_ids, erased, "the rows of what was dropped are erased");
     }
@@ -235,7 +236,7 @@ async fn erase_in(cx: &Context, entry: &Garbage, domicile: DomicileId) -> SqlRes
 }
 
 /// Nobody can UNSPLIT what was dropped, and its ranges are to merge once they are empty.
-async fn release_cuts(cx: &Context, spans: &[Span]) -> SqlResult<()> {
+async fn release_cuts(cx: &Context, domicile: DomicileId, spans: &[Span]) -> SqlResult<()> {
     let version = rows::stored_cluster_version(&cx.db.begin(Default::default())).await?;
     if cuts::until_cold(version).is_none() {
         return Ok(());
@@ -246,7 +247,7 @@ async fn release_cuts(cx: &Context, spans: &[Span]) -> SqlResult<()> {
             cuts::release_within(&cx.db, span, 0).await?;
         }
     }
-    Ok(())
+    tenants::follow_erased(&cx.db, domicile, spans).await
 }
 
 /// # Errors

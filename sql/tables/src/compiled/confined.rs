@@ -48,13 +48,13 @@ pub fn leak_of_copy(
         catalog.snapshot.database_by_id(catalog.database_id).is_some_and(|d| d.regions.len() > 1);
     let (PlanKind::Query(rel), true) = (&plan.kind, has_regions) else { return Ok(None) };
 
-    let reads_statistics = plan.lookups.views.iter().any(|(_, name)| name == "pg_stats");
-    let of_statistics = (reads_statistics && region != &*catalog.gateway_region)
-        .then(|| Leak::of_statistics(&catalog.snapshot, catalog.database_id, region))
-        .flatten();
+    let view = plan.lookups.views.iter().find_map(|(_, name)| residency::view_of_values(name));
+    let of_view = view
+        .filter(|_| region != &*catalog.gateway_region)
+        .and_then(|view| Leak::of_view(&catalog.snapshot, view, catalog.database_id, region));
 
     let target = Target { catalog, region, rules: &[Rule::Placement, Rule::Policy] };
-    Ok(target.leak_of_plan(plan, rel, Env { ctx: eval, params, slots: &[] })?.or(of_statistics))
+    Ok(target.leak_of_plan(plan, rel, Env { ctx: eval, params, slots: &[] })?.or(of_view))
 }
 
 /// Where rows are to be stored.
