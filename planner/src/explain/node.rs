@@ -38,6 +38,8 @@ pub enum Value {
     Text(String),
     /// Separated by commas in the text, an array in the JSON.
     List(Vec<String>),
+    /// A document, which is shown as it is.
+    Json(String),
     /// A number that is rounded to `decimals`. Only the text shows its unit.
     Number {
         value: f64,
@@ -62,6 +64,7 @@ impl Value {
     fn json(&self) -> String {
         match self {
             Value::Text(text) => quoted(text),
+            Value::Json(document) => document.clone(),
             Value::List(items) => {
                 format!("[{}]", items.iter().map(|i| quoted(i)).collect::<Vec<_>>().join(", "))
             }
@@ -86,7 +89,7 @@ impl From<&str> for Value {
 impl std::fmt::Display for Value {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
-            Value::Text(text) => f.write_str(text),
+            Value::Text(text) | Value::Json(text) => f.write_str(text),
             Value::List(items) => f.write_str(&items.join(", ")),
             Value::Number { value, decimals, unit } => write!(f, "{value:.decimals$}{unit}"),
         }
@@ -119,7 +122,7 @@ impl Node {
             match value {
                 Value::Text(text) => *text = f(text),
                 Value::List(items) => items.iter_mut().for_each(|item| *item = f(item)),
-                Value::Number { .. } => {}
+                Value::Json(_) | Value::Number { .. } => {}
             }
         }
         self.children.iter_mut().for_each(|child| child.rewrite(f));

@@ -7,7 +7,8 @@
 
 use futures::future::BoxFuture;
 use futures::{StreamExt, TryStreamExt, stream};
-use kv::{Span, request::WaitPolicy};
+use kv::{Span, reply::Row, request::WaitPolicy};
+use std::collections::BTreeSet;
 use tables::SqlResult;
 use txn::{Db, ScanOptions, Transaction, TxnOptions, Values};
 
@@ -17,6 +18,8 @@ pub const COUNTED_MAX: u64 = 10_000;
 const SAMPLE_KEYS_MAX: u64 = 2_000;
 const BRANCH_KEYS_MAX: u64 = 32;
 const PAGE_BYTES_MAX: u64 = 1 << 20;
+/// At which the rows of a sample are read.
+const PLACES: u64 = 100;
 const BRANCHES_AT_ONCE: usize = 16;
 /// Paths from the root that are followed, and the branchings on each.
 const PATHS_MAX: usize = 81;
@@ -27,12 +30,58 @@ const DEPTH_MAX: usize = 16;
 /// # Errors
 /// The span cannot be read.
 pub async fn rows_in(db: &Db, span: Span) -> SqlResult<u64> {
-    let start = Some(db.clock().now().to_timestamp());
-    let reader = db.begin(TxnOptions { name: "estimate".to_owned(), start, ..Default::default() });
+    let reader = reader(db);
     match count(&reader, span.clone(), COUNTED_MAX).await? {
         Some(rows) => Ok(rows),
         None => Ok(estimate(&reader, span, PATHS_MAX, 0).await?.max(COUNTED_MAX + 1)),
     }
+}
+
+fn reader(db: &Db) -> Transaction {
+    let start = Some(db.clock().now().to_timestamp());
+    db.begin(TxnOptions { name: "estimate".to_owned(), start, ..Default::default() })
+}
+
+/// All rows of a small span. Of a big one, those at places that divide the way from its first key to its last evenly.
+///
+/// # Errors
+/// The span cannot be read.
+pub async fn sample_of(db: &Db, span: Span) -> SqlResult<Vec<Row>> {
+    let reader = reader(db);
+    let with_values = |keys_max, bytes_max| ScanOptions {
+        keys_max,
+        bytes_max,
+        wait: WaitPolicy::Skip,
+        ..Default::default()
+    };
+    let head = reader.scan(span.clone(), with_values(SAMPLE_KEYS_MAX, PAGE_BYTES_MAX)).await?;
+    let Some(first) = head.rows.first().filter(|_| head.resume.is_some()).map(|row| row.key.clone()) else {
+        return Ok(head.rows);
+    };
+    let last = reader.scan(span.clone(), ScanOptions { reverse: true, ..keys_only(1) }).await?.rows.pop();
+    let starts = places_between(&first, &last.map_or_else(|| first.clone(), |row| row.key));
+
+    let options = || with_values(SAMPLE_KEYS_MAX / PLACES, PAGE_BYTES_MAX / PLACES);
+    let reads: Vec<_> =
+        starts.into_iter().map(|start| reader.scan(Span::new(start, span.end.clone()), options())).collect();
+    let pages: Vec<_> = stream::iter(reads).buffered(BRANCHES_AT_ONCE).try_collect().await?;
+    let mut rows: Vec<Row> = pages.into_iter().flat_map(|page| page.rows).collect();
+    rows.sort_by(|a, b| a.key.cmp(&b.key));
+    rows.dedup_by(|a, b| a.key == b.key);
+    Ok(rows)
+}
+
+/// It goes by the first two bytes in which the keys differ, so no place is longer than they are.
+fn places_between(first: &[u8], last: &[u8]) -> BTreeSet<Vec<u8>> {
+    let shared = first.iter().zip(last).take_while(|(a, b)| a == b).count();
+    let width = (first.len().min(last.len()) - shared).min(2);
+    let number = |key: &[u8]| {
+        key[shared..shared + width].iter().fold(0, |sum: u64, byte| (sum << 8) | u64::from(*byte))
+    };
+    let (low, distance) = (number(first), number(last).saturating_sub(number(first)));
+    let place =
+        |n: u64| [&first[..shared], &(low + distance * n / PLACES).to_be_bytes()[8 - width..]].concat();
+    (0..PLACES).map(place).collect()
 }
 
 fn keys_only(keys_max: u64) -> ScanOptions {

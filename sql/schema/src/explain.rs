@@ -1,11 +1,12 @@
 //! EXPLAIN of a schema change. It knows no rules of its own: it runs the statement dry, and reports the jobs, locks and changes of that.
 
 use crate::ddl::truncate;
-use crate::editor::Editor;
+use crate::editor::{Desk, Editor};
 use crate::estimate::COUNTED_MAX;
 use crate::inspect::Inspector;
 use crate::jobs::{self, RowWork};
 use crate::lease::Use;
+use crate::proposal::{self, Pretence};
 use crate::publish::{Publisher, Users};
 use crate::rows::locks::Lock;
 use crate::seam::{Forecast, Obstacle};
@@ -22,6 +23,9 @@ use txn::{TxnError, Values};
 /// How long routers have to name their users.
 const ANSWER_WAIT_MAX: Duration = Duration::from_secs(2);
 
+/// The work of a statement that touches no row itself.
+pub const ONLY_THE_CATALOG: &str = "Changes only the catalog";
+
 /// Whether a statement has a dry run. Others, such as CREATE DATABASE, have effects outside of their transaction.
 pub fn is_explainable(ddl: &Ddl) -> bool {
     matches!(
@@ -32,7 +36,7 @@ pub fn is_explainable(ddl: &Ddl) -> bool {
             | Ddl::DropIndex { .. }
             | Ddl::DropTable { .. }
             | Ddl::Truncate { .. }
-    )
+    ) || proposal::may_move(ddl)
 }
 
 /// # Errors
@@ -43,10 +47,22 @@ pub async fn forecast(
     publisher: &Publisher,
 ) -> SqlResult<Forecast> {
     let emptied = truncate::tables_of(statement.session, statement.ddl, &mut Vec::new())?;
+    let domiciles = Pretence::over(statement.desk.domiciles);
+    let statement = &Statement { desk: Desk { domiciles: &domiciles, ..statement.desk }, ..*statement };
     let (edit, ran) = statement.dry_run(schema).await?;
     let mut obstacles: BTreeSet<Obstacle> = edit.run.jobs_ahead.iter().copied().map(Obstacle::Job).collect();
     if ran.is_err() && !obstacles.is_empty() {
-        return Ok(Forecast { work: vec!["Depends on what a running job leaves".to_owned()], obstacles });
+        return Ok(Forecast {
+            work: vec!["Depends on what a running job leaves".to_owned()],
+            obstacles,
+            proposal: None,
+        });
+    }
+
+    let has_plan =
+        proposal::may_move(statement.ddl) && edit.snapshot().cluster_version.allows(Feature::PLANS_OF_MOVES);
+    if let Some(refused) = ran.as_ref().err().filter(|_| has_plan).and_then(proposal::refused) {
+        return Ok(Forecast { work: Vec::new(), obstacles, proposal: Some(refused) });
     }
     ran?;
 
@@ -66,9 +82,7 @@ pub async fn forecast(
         work.push(rows_line(statement, verb, id).await?);
     }
     if work.is_empty() {
-        work.push(
-            if edit.touched.is_empty() { "Changes nothing" } else { "Changes only the catalog" }.to_owned(),
-        );
+        work.push(if edit.touched.is_empty() { "Changes nothing" } else { ONLY_THE_CATALOG }.to_owned());
     }
 
     let held = edit.schema.attached.held.iter().filter(|id| !schema.attached.held.contains(*id));
@@ -77,7 +91,8 @@ pub async fn forecast(
     }
 
     obstacles.extend(transactions_ahead(&edit, uses, publisher).await?);
-    Ok(Forecast { work, obstacles })
+    let proposal = if has_plan { Some(Box::pin(proposal::of(&edit, schema)).await?) } else { None };
+    Ok(Forecast { work, obstacles, proposal })
 }
 
 /// The heaviest work on each table, and the uses that the steps of the statement's jobs wait for.
@@ -94,6 +109,7 @@ fn of_jobs(edit: &Editor<'_>, before: &SchemaTransaction) -> (BTreeMap<u32, RowW
         // The other objects of a job are the parents of foreign keys.
         let tables =
             kind.objects().into_iter().take(1).chain(edit.touched.iter().copied().filter(is_rewritten));
+        let tables = tables.filter(|id| edit.snapshot().database_by_id(*id).is_none());
         work.extend(tables.map(|id| (id, kind.row_work())));
 
         let awaited = if kind.awaited_users() == Users::All { Use::read } else { Use::write };

@@ -62,6 +62,8 @@ pub struct Forecast {
     /// One line for each table whose rows it touches, or that there is none.
     pub work: Vec<String>,
     pub obstacles: std::collections::BTreeSet<Obstacle>,
+    /// Of a statement that says where rows lie.
+    pub proposal: Option<catalog::moves::Proposal>,
 }
 
 /// What a statement would wait for, in the order in which it would.

@@ -5,6 +5,7 @@ use super::prepared::Prepared;
 use super::run::{Bound, Mode, read_only};
 use super::shared::POSTGRES_EPOCH_MICROS;
 use super::transaction::Block;
+use catalog::moves::MovePlan;
 use catalog::row::IndexCodec;
 use catalog::{IndexDescriptor, LocalityKind, TableDescriptor};
 use datum::{Datum, SqlType, TypeId};
@@ -211,6 +212,33 @@ impl Session {
             self.commit().await?;
         }
         Ok(vec![vec![Datum::Void]; changes.len()])
+    }
+
+    /// EXPLAIN of a call that changes a table; `None`: it is of another function.
+    ///
+    /// # Errors
+    /// For the client.
+    pub(super) async fn forecast_call(
+        &mut self,
+        call: &CitusCall,
+        bound: &Bound,
+        types: &[SqlType],
+    ) -> SqlResult<Option<(Vec<String>, Option<MovePlan>)>> {
+        if matches!(call.function, CitusFunction::Tenant(_) | CitusFunction::Rebalance(_)) {
+            return Ok(None);
+        }
+        let (_, rows) = self.first_of(&call.query, bound, types, 1).await?;
+        let [arguments] = &rows[..] else {
+            return Err(SqlError::unsupported(
+                "EXPLAIN of a change of no table or of several is not supported",
+            )
+            .with_hint("Explain the call for each table by itself."));
+        };
+
+        let setting = self.shared.settings.lock().get(SHARD_COUNT_SETTING);
+        let ddl = change_of(call.function, arguments, setting.as_deref())?;
+        let (catalog, ()) = self.look_up(None, |catalog| schema::look_ahead(&ddl, catalog)).await?;
+        self.forecast(&catalog, &bound.prepared.statement.text, &ddl).await.map(Some)
     }
 
     async fn change_tables(&mut self, changes: &[Ddl], text: &Arc<str>) -> SqlResult<()> {

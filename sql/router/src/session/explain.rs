@@ -9,6 +9,7 @@ use planner::distribute::{Exchanges, Gateway, is_wanted};
 use planner::explain::{Costs, Fragments, Profile, Timing, Value};
 use planner::parse::Statement;
 use planner::parse::ast::StatementKind;
+use planner::parse::ddl::Session as Command;
 use planner::plan::Explain;
 use planner::{Env, Plan, PlanKind, Rel, Road};
 use std::collections::BTreeSet;
@@ -75,15 +76,24 @@ impl Session {
         });
 
         // Lines that stand in place of the tree.
-        let lines = match &explain.statement.kind {
+        let text = &bound.prepared.statement.text;
+        let forecast = match &explain.statement.kind {
             PlanKind::Ddl(ddl) if schema::is_explainable(ddl) => {
-                Some(self.forecast(catalog, &bound.prepared.statement.text, ddl).await?)
+                Some(self.forecast(catalog, text, ddl).await?)
             }
+            PlanKind::Session(command) if !explain.analyze => match &**command {
+                Command::Citus(call) => {
+                    Box::pin(self.forecast_call(call, bound, &explain.statement.parameters)).await?
+                }
+                _ => None,
+            },
             _ => None,
         };
+        let (lines, moves) = forecast.unzip();
 
         if explain.json {
             lines.into_iter().for_each(|lines| root.add("Forecast", Value::List(lines)));
+            moves.flatten().into_iter().for_each(|plan| root.add("Moves", Value::Json(plan.json())));
             root.rewrite(&|text| catalog.name_types(text).to_string());
             return Ok(vec![vec![Datum::Json(root.json(&summary).into())]]);
         }

@@ -1,13 +1,16 @@
-//! EXPLAIN of a schema change: its work on rows, and the sessions and jobs that it would wait for.
+//! EXPLAIN of a schema change: its work on rows, what it would move, and the sessions and jobs that it would wait for.
 
 use super::Session;
 use crate::backends::{Survey, ask};
+use catalog::moves::MovePlan;
 use planner::parse::ddl::Ddl;
-use schema::Obstacle;
+use schema::{ONLY_THE_CATALOG, Obstacle};
 use std::sync::Arc;
 use tables::{SessionCatalog, SqlResult};
 
 impl Session {
+    /// The lines, and for a statement that says where rows lie also its plan.
+    ///
     /// # Errors
     /// Those of the statement that do not depend on rows.
     pub(super) async fn forecast(
@@ -15,7 +18,7 @@ impl Session {
         catalog: &Arc<SessionCatalog>,
         text: &Arc<str>,
         ddl: &Ddl,
-    ) -> SqlResult<Vec<String>> {
+    ) -> SqlResult<(Vec<String>, Option<MovePlan>)> {
         self.refuse_pending(catalog, ddl)?;
         let (txn, session) = (self.transaction(), self.ddl_session(catalog, text));
         let forecast = self.services.catalog.explain_ddl(&txn, &self.txn.schema, &session, ddl).await?;
@@ -24,7 +27,19 @@ impl Session {
             Some(Obstacle::Change(_)) => Some(ask::survey(&self.services).await),
             _ => None,
         };
+        let plan = match &forecast.proposal {
+            Some(proposal) => Box::pin(self.plan_of(proposal)).await?,
+            None => None,
+        };
+
         let mut lines = forecast.work;
+        if let Some(plan) = &plan {
+            if !plan.refusals.is_empty() {
+                return Ok((plan.lines(), Some(plan.clone())));
+            }
+            lines.retain(|line| !plan.moves_data() || line != ONLY_THE_CATALOG);
+            lines.extend(plan.lines());
+        }
         lines.extend(
             forecast
                 .obstacles
@@ -34,7 +49,7 @@ impl Session {
         if forecast.obstacles.is_empty() {
             lines.push("Waits for nobody".to_owned());
         }
-        Ok(lines)
+        Ok((lines, plan))
     }
 }
 

@@ -34,11 +34,17 @@ impl Session {
         Ok(())
     }
 
+    /// `None`: this router knows of no cells.
+    ///
     /// # Errors
     /// As `layout`, or the statement is interrupted.
-    pub(super) async fn plan_of(&self, proposal: &Proposal) -> SqlResult<MovePlan> {
-        let (layout, mut plan) = (self.layout(Detail::Sizes).await?, MovePlan::default());
-        self.shared.compute_unless_interrupted(&mut || plan = layout.plan(proposal))?;
+    pub(super) async fn plan_of(&self, proposal: &Proposal) -> SqlResult<Option<MovePlan>> {
+        if *proposal == Proposal::default() {
+            return Ok(Some(MovePlan::default()));
+        }
+        let Some(layout) = self.services.virtuals.layout(Detail::Sizes).await? else { return Ok(None) };
+        let mut plan = None;
+        self.shared.compute_unless_interrupted(&mut || plan = Some(layout.plan(proposal)))?;
         Ok(plan)
     }
 }

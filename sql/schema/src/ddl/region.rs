@@ -283,7 +283,9 @@ pub async fn alter(
     }
     check(&database)?;
     let made: Vec<_> = database.domiciles().into_iter().filter(|id| !old.domiciles().contains(id)).collect();
-    crate::domiciles::claim(edit.txn, &made).await?;
+    if !edit.is_dry_run() {
+        crate::domiciles::claim(edit.txn, &made).await?;
+    }
     must_stay_reachable(domiciles, &old, &database).await?;
     let public = edit.snapshot().schema(id, "public").map(|(schema_id, _)| schema_id);
     name_regions(edit, public, &mut database).await?;
@@ -409,7 +411,10 @@ async fn put(edit: &mut Editor<'_>, id: u32, database: &DatabaseDescriptor, vote
         }
     }
     edit.put(id, DescriptorKind::Database(database.clone())).await?;
-    Ok(write_domiciles(edit.txn, database, voters).await?)
+    if !edit.is_dry_run() {
+        write_domiciles(edit.txn, database, voters).await?;
+    }
+    Ok(())
 }
 
 /// As `repartition`, and says anew how far the uniqueness of each index reaches.

@@ -27,7 +27,7 @@ impl Subject {
     /// 42P01: the table does not exist at that time.
     pub async fn read(db: &Db, table_id: u32, at: Timestamp) -> SqlResult<Subject> {
         let reader = db.begin(TxnOptions { name: "check".to_owned(), start: Some(at), ..Default::default() });
-        let catalog = Arc::new(CatalogSnapshot::new(0, descriptors(&reader, table_id).await?));
+        let catalog = Arc::new(CatalogSnapshot::new(0, descriptors(&reader, table_id, &[]).await?));
 
         let gone = || {
             SqlError::new(SqlState::UNDEFINED_TABLE, format!("relation with OID {table_id} does not exist"))
@@ -85,8 +85,10 @@ impl Pages<'_> {
     }
 }
 
-async fn descriptors(reader: &Transaction, table_id: u32) -> SqlResult<Vec<Descriptor>> {
-    let (mut found, mut seen, mut wanted) = (Vec::new(), BTreeSet::from([table_id]), vec![table_id]);
+/// Those that a `Subject` has, and some `others`.
+pub async fn descriptors(reader: &Transaction, table_id: u32, others: &[u32]) -> SqlResult<Vec<Descriptor>> {
+    let mut wanted = [&[table_id], others].concat();
+    let (mut found, mut seen) = (Vec::new(), wanted.iter().copied().collect::<BTreeSet<u32>>());
     while !wanted.is_empty() {
         let ids = std::mem::take(&mut wanted);
         let keys: Vec<_> = ids.iter().map(|id| reserved::descriptor_key(*id)).collect();

@@ -1,6 +1,7 @@
 //! Inspects the rows of a domicile in the region where they live: in this router, or in a cell there as a remote task.
 
 use super::finding::Finding;
+use super::measure::{Measure, Measures, measure};
 use super::part;
 use super::subject::Subject;
 use crate::estimate;
@@ -19,7 +20,7 @@ struct Order {
     table_id: u32,
     #[prost(uint32, tag = "171")]
     domicile_id: u32,
-    #[prost(oneof = "Work", tags = "172, 173")]
+    #[prost(oneof = "Work", tags = "172, 173, 174")]
     work: Option<Work>,
 }
 
@@ -30,6 +31,9 @@ pub enum Work {
     /// Estimates the entries of the index with this id.
     #[prost(uint32, tag = "173")]
     Estimate(u32),
+    /// Since release 0.9.
+    #[prost(message, tag = "174")]
+    Measure(Measure),
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -49,6 +53,8 @@ pub struct Answer {
     /// The SQLSTATE of a failure. Its message could show a value.
     #[prost(string, optional, tag = "3")]
     failure: Option<String>,
+    #[prost(message, optional, tag = "4")]
+    measures: Option<Measures>,
 }
 
 /// Inspects tables of a session's database.
@@ -68,6 +74,12 @@ impl Inspector<'_> {
             .into_iter()
             .map(|domicile| self.run(table_id, domicile, Work::Estimate(index.id)));
         Ok(futures::future::try_join_all(parts).await?.iter().map(|answer| answer.rows).collect())
+    }
+
+    /// # Errors
+    /// The rows cannot be read, or a policy has no answer.
+    pub async fn measure(&self, table_id: u32, domicile: DomicileId, order: Measure) -> SqlResult<Measures> {
+        Ok(self.run(table_id, domicile, Work::Measure(order)).await?.measures.unwrap_or_default())
     }
 
     pub(super) async fn run(&self, table_id: u32, domicile: DomicileId, work: Work) -> SqlResult<Answer> {
@@ -105,6 +117,10 @@ async fn carry_out(db: &Db, order: Order) -> SqlResult<Answer> {
         Work::Estimate(index) => {
             let rows = estimate::rows_in(db, key::index_span(domicile, order.table_id, index)).await?;
             Ok(Answer { rows, ..Default::default() })
+        }
+        Work::Measure(wanted) => {
+            let measures = Box::pin(measure(db, order.table_id, domicile, &wanted)).await?;
+            Ok(Answer { measures: Some(measures), ..Default::default() })
         }
         Work::Check(check) => {
             let subject = Subject::read(db, order.table_id, check.at).await?;
