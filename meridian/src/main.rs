@@ -53,6 +53,7 @@ mod residency_role;
 mod drawing;
 mod explain_role;
 mod status_role;
+mod whatif_role;
 mod workload_role;
 mod help_role;
 #[cfg(test)]
@@ -99,6 +100,8 @@ enum Role {
     Residency(residency_role::Options),
     /// Draws the plan of a statement: who computes what, and what crosses which border
     Explain(explain_role::Options),
+    /// Says which databases would go on if a region, a zone or cells were lost now
+    Whatif(whatif_role::Options),
     /// Writes against a database, and checks that nothing acknowledged is lost
     Workload(workload_role::Options),
     /// Prints the script that completes this program's commands in a shell
@@ -122,6 +125,7 @@ impl Role {
             Role::Policy(_) => "policy",
             Role::Residency(_) => "residency",
             Role::Explain(_) => "explain",
+            Role::Whatif(_) => "whatif",
             Role::Workload(_) => "workload",
             Role::Completions(_) => "completions",
             Role::Manual(_) => "manual",
@@ -144,6 +148,7 @@ impl Role {
             Role::Policy(options) => policy_role::run(options).await,
             Role::Residency(options) => residency_role::run(options).await,
             Role::Explain(options) => explain_role::run(options).await,
+            Role::Whatif(options) => whatif_role::run(options).await,
             Role::Workload(options) => workload_role::run(options, stop).await,
             Role::Completions(options) => {
                 help_role::print_completions(&options, Cli::command());

@@ -31,6 +31,7 @@ pub mod rules;
 pub mod scalar;
 pub mod statistics;
 pub mod steps;
+pub mod tenant;
 pub mod triggers;
 pub mod values;
 pub mod variables;

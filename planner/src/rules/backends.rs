@@ -8,12 +8,14 @@ const VIEWS: [&str; 6] =
     ["pg_stat_activity", "pg_locks", "clocks", "round_trips", "load_history", "table_traffic"];
 /// These need the past statements of all routers too.
 pub const STATEMENT_VIEWS: [&str; 3] = ["pg_stat_statements", "pg_stat_statements_info", "statement_plans"];
+/// And these need their tenants.
+pub const TENANT_VIEWS: [&str; 2] = ["citus_stat_tenants", "hot_tenants"];
 const FUNCTIONS: [&str; 3] = ["pg_blocking_pids", "pg_cancel_backend", "pg_terminate_backend"];
 
 /// Looks at this operator only, not at its inputs.
 pub(super) fn are_needed_by(rel: &mut Rel) -> bool {
     let mut is_call =
         |s: &Scalar| matches!(s, Scalar::Call { function, .. } if FUNCTIONS.contains(&function.name));
-    matches!(&rel.kind, RelKind::VirtualScan(scan) if VIEWS.iter().chain(&STATEMENT_VIEWS).any(|view| **view == *scan.name))
+    matches!(&rel.kind, RelKind::VirtualScan(scan) if VIEWS.iter().chain(&STATEMENT_VIEWS).chain(&TENANT_VIEWS).any(|view| **view == *scan.name))
         || node_scalars_mut(rel).into_iter().any(|scalar| scalar.any(&mut is_call))
 }

@@ -13,6 +13,7 @@
 //! distances the round trips to other regions
 //! trips     how many of them a plan takes
 //! history   the statements that have run, by fingerprint
+//! tenant_loads  the same by tenant
 //! copy      COPY data in and out
 //! wire      bytes <-> messages                      (pgwire is named only here)
 //! ```
@@ -34,6 +35,7 @@ pub mod server;
 pub mod session;
 mod signals;
 pub mod statistics;
+mod tenant_loads;
 mod trips;
 pub mod wire;
 

@@ -25,6 +25,7 @@ use std::time::Duration;
 use tables::VirtualCatalog;
 use tables::activity::RouterReport;
 use tables::activity::statistics::Statistics;
+use tables::activity::tenants::TenantLoad;
 use tables::compiled::row_ids::RowIds;
 use tables::policy::Monitor;
 use tables::query::QueryRunner;
@@ -102,6 +103,7 @@ pub struct Services {
     /// Set by whoever samples the load of this router.
     pub figures: OnceLock<FigureSource>,
     pub(crate) history: History,
+    pub(crate) tenant_loads: crate::tenant_loads::TenantLoads,
     pub row_ids: Arc<RowIds>,
     pub(crate) analyses: Arc<crate::statistics::Cache>,
     pub(crate) changes: crate::statistics::Changes,
@@ -201,6 +203,20 @@ impl Services {
             round_trips_us: self.distances.measured().into_iter().map(micros).collect(),
             figures: wanted.zip(self.figures.get()).map(|(topics, source)| source(topics)),
         }
+    }
+
+    /// The busiest of the tenants that it has worked for.
+    pub(crate) fn tenants(&self) -> Vec<TenantLoad> {
+        let own = |load: TenantLoad| TenantLoad {
+            router_id: self.options.router_id,
+            router_region: self.options.region.clone(),
+            ..load
+        };
+        self.tenant_loads
+            .report(SessionShared::micros(self.db.clock().now().wall_ns))
+            .into_iter()
+            .map(own)
+            .collect()
     }
 
     /// Makes a session known. `minor`: of the protocol, which decides how long a cancel key may be.
@@ -355,6 +371,7 @@ impl Router {
                 distances: Distances::default(),
                 figures: OnceLock::new(),
                 history: History::new(started_micros),
+                tenant_loads: Default::default(),
                 row_ids,
                 analyses: Arc::default(),
                 changes: Default::default(),

@@ -45,6 +45,13 @@ pub fn has_policy(table: &TableDescriptor) -> bool {
     table.residency_change.is_some() || policy::uses(table).any(|(_, used)| used.purpose == Purpose::Region)
 }
 
+/// Whether values that the statements of a database name may have to stay in their region. In doubt they do.
+pub fn may_confine(catalog: &CatalogSnapshot, database_id: u32) -> bool {
+    catalog.database_by_id(database_id).is_none_or(|database| database.restricted)
+        || !catalog.covers(&crate::snapshot::Lack::Outline(database_id))
+        || catalog.loaded_modules().any(|(_, module)| module.descriptor.database_id == database_id)
+}
+
 /// The name of a computed table, if it shows values of its reader's region for every table of the database.
 pub fn view_of_values(name: &str) -> Option<&'static str> {
     ["pg_stats", "citus_stat_tenants", "hot_tenants", "placement"].into_iter().find(|own| *own == name)

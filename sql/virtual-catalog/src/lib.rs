@@ -41,6 +41,7 @@
 //! sizes               of tables, indexes and databases
 //! statements          what has run, how long it took, and by which plan
 //! storage             storage parameters and their kin
+//! tenants             which cause the load
 //! time                meridian_catalog: clocks, round trips, the lag of replicas
 //! time_zones          their names and abbreviations
 //! together            buckets and groups of tables
@@ -119,6 +120,7 @@ mod statistics;
 mod statistics_objects;
 mod statements;
 mod storage;
+mod tenants;
 mod time;
 mod time_zones;
 mod together;
@@ -207,6 +209,7 @@ impl VirtualCatalog for Virtuals {
                     cluster::ranges(&mut rows, audience::ranges(catalog, self.cluster.ranges().await?))
                 }
                 "hot_ranges" => hot_ranges::hot_ranges(&mut rows, catalog, self.cluster.hot_ranges().await?),
+                "hot_tenants" => tenants::hot_tenants(&mut rows, catalog),
                 "placement" => {
                     if let Some(layout) = self.cluster.layout(Detail::Replicas).await? {
                         placement::placement(&mut rows, catalog, layout.fulfilments());
@@ -339,6 +342,7 @@ fn pg_catalog(rows: &mut Rows<'_>, name: &str, catalog: &SessionCatalog) {
         "pg_available_extension_versions" => extensions::pg_available_extension_versions(rows, catalog),
         "pg_default_acl" => privileges::pg_default_acl(rows, catalog),
         "citus_tables" => together::citus_tables(rows, catalog),
+        "citus_stat_tenants" => tenants::citus_stat_tenants(rows, catalog),
         "pg_authid" => roles::pg_authid(rows, catalog),
         "pg_roles" => roles::pg_roles(rows, catalog),
         "pg_user" | "pg_shadow" => roles::pg_user(rows, catalog),

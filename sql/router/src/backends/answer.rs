@@ -10,6 +10,8 @@ use proto::CallError;
 use proto::wire::{Letter, RelayListen, RelayRequest, relay_request::Call};
 use std::sync::Arc;
 use std::time::Duration;
+use tables::activity::tenants::TenantLoad;
+use tables::residency::may_confine;
 
 /// The pause after no cell has answered.
 const TRY_AGAIN: Duration = Duration::from_millis(250);
@@ -63,7 +65,7 @@ async fn listen_at(services: &Services, relays: &dyn Relays, cell: &RelayCell) -
 }
 
 async fn answer(services: &Services, question: Question, via: &RelayCell) -> Answer {
-    let Question { expires_ns, pid, wish, wants_past, wants_figures } = question;
+    let Question { expires_ns, pid, wish, wants_past, wants_figures, wants_tenants } = question;
     let now_ns = services.db.clock().now().wall_ns;
     let is_in_time = now_ns <= expires_ns;
 
@@ -75,6 +77,9 @@ async fn answer(services: &Services, question: Question, via: &RelayCell) -> Ans
         Some(Wish::Backends(region)) => {
             answer.backends = backends_for(services, [&region, &via.region]);
             answer.router = Some(services.report(wants_figures));
+            if wants_tenants {
+                answer.tenants = tenants_for(services, [&region, &via.region]);
+            }
         }
         Some(Wish::Cancel(secret)) if is_in_time => answer.is_delivered = services.cancel_here(pid, &secret),
         Some(Wish::Signal(signal)) if is_in_time => {
@@ -106,6 +111,20 @@ async fn answer(services: &Services, question: Question, via: &RelayCell) -> Ans
         _ => {}
     }
     answer
+}
+
+/// The tenants of this router as the regions on the answer's way may see them.
+fn tenants_for(services: &Services, way: [&str; 2]) -> Vec<TenantLoad> {
+    let mut tenants = services.tenants();
+    if way.iter().any(|region| *region != services.options.region) {
+        let catalog = services.catalog.current();
+        for load in &mut tenants {
+            if catalog.as_ref().is_none_or(|catalog| may_confine(catalog, load.database_id)) {
+                load.tenant = None;
+            }
+        }
+    }
+    tenants
 }
 
 /// The sessions of this router as the regions on the answer's way may see them.

@@ -118,31 +118,32 @@ pub async fn traffic_counters(services: &Services) -> OtherRouters {
 
 /// The sessions of this router and of all that answer, with the lock waits of all cells that answer.
 pub async fn survey(services: &Services) -> Survey {
-    survey_by(services, Question::default()).await
+    survey_with(services, Extras::default()).await
 }
 
-/// As `survey`, with these figures of the routers.
-pub async fn survey_with_figures(services: &Services, wants_figures: Option<Topics>) -> Survey {
-    survey_by(services, Question { wants_figures, ..Default::default() }).await
+/// What a survey may also ask of the routers.
+#[derive(Clone, Copy, Default)]
+pub struct Extras {
+    /// The statements that they have run.
+    pub past: bool,
+    pub tenants: bool,
+    pub figures: Option<Topics>,
 }
 
-/// As `survey_with_figures`, with the statements that the routers have run.
-pub async fn survey_with_past(services: &Services, wants_figures: Option<Topics>) -> Survey {
-    survey_by(services, Question { wants_past: true, wants_figures, ..Default::default() }).await
-}
-
-async fn survey_by(services: &Services, question: Question) -> Survey {
+pub async fn survey_with(services: &Services, extras: Extras) -> Survey {
+    let question = Question { wants_past: extras.past, wants_tenants: extras.tenants, wants_figures: extras.figures, ..Default::default() };
     let taken_micros = SessionShared::micros(services.db.clock().now().wall_ns);
     let own_past = question.wants_past.then(|| services.history.report());
-    let wants_figures = question.wants_figures;
     let to = RelayAsk { wants_lock_waits: true, ..Default::default() };
     let question = Question { wish: Some(Wish::Backends(services.options.region.clone())), ..question };
     let Gathered { answers, waits, queued, silent } =
         gather(send_request(services, &request_of(services, to, question))).await;
 
     let (mut backends, mut pasts, mut routers) =
-        (services.backends(), Vec::new(), vec![services.report(wants_figures)]);
+        (services.backends(), Vec::new(), vec![services.report(extras.figures)]);
+    let mut tenants = if extras.tenants { services.tenants() } else { Vec::new() };
     for answer in answers.into_values() {
+        tenants.extend(answer.tenants);
         backends.extend(answer.backends);
         pasts.extend(answer.past);
         routers.extend(answer.router);
@@ -152,7 +153,7 @@ async fn survey_by(services: &Services, question: Question) -> Survey {
     }
 
     let mut survey = Survey::new(backends, waits, taken_micros);
-    (survey.silent, survey.routers) = (silent, routers);
+    (survey.silent, survey.routers, survey.tenants) = (silent, routers, tenants);
     if let Some(own) = own_past {
         survey.past = Report::sum(pasts.into_iter().chain([own]));
     }

@@ -4,6 +4,7 @@ use bytes::Bytes;
 use prost::{Enumeration, Message, Oneof};
 use std::collections::BTreeMap;
 use tables::activity::past::{Report, StatementKey};
+use tables::activity::tenants::TenantLoad;
 use tables::activity::{Backend, RouterReport};
 
 /// What one session may do to another.
@@ -29,6 +30,9 @@ pub(super) struct Question {
     /// They come with the sessions.
     #[prost(message, optional, tag = 600)]
     pub wants_figures: Option<kv::figures::Topics>,
+    /// So do the tenants that it has worked for.
+    #[prost(bool, tag = 860)]
+    pub wants_tenants: bool,
 }
 
 #[derive(Clone, PartialEq, Oneof)]
@@ -105,4 +109,6 @@ pub(super) struct Answer {
     /// Comes with the sessions. Routers before 0.9 send none.
     #[prost(message, optional, tag = 700)]
     pub router: Option<RouterReport>,
+    #[prost(message, repeated, tag = 860)]
+    pub tenants: Vec<TenantLoad>,
 }

@@ -11,7 +11,7 @@ use datum::context::SessionInfo;
 use datum::{Datum, DatumError};
 use kv::figures::Topics;
 use planner::Plan;
-use planner::rules::backends::STATEMENT_VIEWS;
+use planner::rules::backends::{STATEMENT_VIEWS, TENANT_VIEWS};
 use proto::wire::InjectFaultRequest;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -53,20 +53,16 @@ impl Others {
 impl Session {
     /// Asks all routers and cells, for a statement that looks at other sessions.
     pub(super) async fn take_survey(&mut self, plan: &Plan) {
-        let wants_past = plan.lookups.views.iter().any(|(_, view)| STATEMENT_VIEWS.contains(&view.as_str()));
-        let reads = |name: &str| plan.lookups.views.iter().any(|(_, view)| view == name);
-        let topics = Topics { load: reads("load_history"), borders: reads("table_traffic") };
-        let topics = (topics != Topics::default()).then_some(topics);
+        let reads = |views: &[&str]| plan.lookups.views.iter().any(|(_, view)| views.contains(&view.as_str()));
+        let topics = Topics { load: reads(&["load_history"]), borders: reads(&["table_traffic"]) };
+        let figures = (topics != Topics::default()).then_some(topics);
+        let extras = ask::Extras { past: reads(&STATEMENT_VIEWS), tenants: reads(&TENANT_VIEWS), figures };
 
-        let (survey, detail) = if wants_past {
-            (
-                ask::survey_with_past(&self.services, topics).await,
-                "Sessions, lock waits and past statements may be missing.",
-            )
-        } else {
-            let detail =
-                topics.map_or("Sessions and lock waits may be missing.", |_| "Their figures are missing.");
-            (ask::survey_with_figures(&self.services, topics).await, detail)
+        let survey = ask::survey_with(&self.services, extras).await;
+        let detail = match () {
+            () if extras.past => "Sessions, lock waits and past statements may be missing.",
+            () if extras.tenants || figures.is_some() => "Their figures are missing.",
+            () => "Sessions and lock waits may be missing.",
         };
         if !survey.silent.is_empty() {
             let text = format!("{} of the cells and routers did not answer", survey.silent.len());
@@ -125,9 +121,7 @@ impl SessionShared {
     pub fn backend(&self, user_id: u32) -> Backend {
         let (catalog, activity) = (self.catalog(), self.activity.lock().clone());
         let (snapshot, database_id) = (&catalog.snapshot, catalog.database_id);
-        let is_confined = snapshot.database_by_id(database_id).is_none_or(|database| database.restricted)
-            || !snapshot.covers(&tables::snapshot::Lack::Outline(database_id))
-            || snapshot.loaded_modules().any(|(_, module)| module.descriptor.database_id == database_id);
+        let is_confined = tables::residency::may_confine(snapshot, database_id);
 
         let mut backend = Backend {
             pid: self.pid,

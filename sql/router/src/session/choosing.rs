@@ -2,6 +2,8 @@
 
 use super::Session;
 use super::prepared::{Choice, Choosing, MadeFor, Prepared};
+use crate::tenant_loads::name_tenant;
+use datum::Datum;
 use planner::PlanKind;
 use planner::parse::ddl::Session as Command;
 
@@ -16,7 +18,7 @@ impl Session {
     }
 
     /// Comes before an attempt runs its plan.
-    pub(super) fn note_choice(&mut self, prepared: &Prepared, choice: &Choice) {
+    pub(super) fn note_choice(&mut self, prepared: &Prepared, choice: &Choice, params: &[Datum]) {
         let (metrics, planned) = (&self.services.metrics, &choice.planned);
         if choice.was_at_hand {
             metrics.plan_cache_hits.inc()
@@ -37,6 +39,9 @@ impl Session {
         });
         if is_own && !self.frames.is_nested() {
             self.ran = Some(planned.clone());
+            if let Some(tenant) = &planned.tenant {
+                name_tenant(&mut self.tenant, tenant.value(choice.constants.as_deref().unwrap_or(params)));
+            }
         }
         if let Some(watch) = self.watch.as_mut().filter(|_| planned.compiled.plan.kind.source().is_some()) {
             watch.ran = Some((planned.compiled.plan.clone(), self.shared.catalog()));

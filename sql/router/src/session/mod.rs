@@ -190,6 +190,8 @@ pub struct Session {
     plans: PlanCache,
     /// The plan under which the running statement is counted.
     ran: Option<Arc<Planned>>,
+    /// The tenant that it works for, if its plan has one; else anything.
+    tenant: String,
     /// Present while a statement runs whose plan `auto_explain` may want.
     watch: Option<Box<auto_explain::Watch>>,
     traces: traces::Traces,
@@ -322,6 +324,7 @@ impl Session {
             portals: BTreeMap::new(),
             plans: PlanCache::default(),
             ran: None,
+            tenant: String::new(),
             watch: None,
             traces,
             first_message: None,

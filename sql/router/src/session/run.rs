@@ -219,7 +219,7 @@ impl Session {
             self.ran = None;
             let attempted = match self.shortcut(&bound.prepared, Some(&bound.params)) {
                 Some((shortcut, choice)) => {
-                    self.note_choice(&bound.prepared, &choice);
+                    self.note_choice(&bound.prepared, &choice, &bound.params);
                     self.attempt_short(wire, &bound.for_choice(&choice), mode, &shortcut).await
                 }
                 None => self.attempt_in_full(wire, bound, mode).await,
@@ -443,7 +443,7 @@ impl Session {
         if time.is_none() && self.catch_up_for(&choice.planned.compiled.plan, &catalog, parameters).await {
             (catalog, choice) = self.planned(&bound.prepared, Some(&bound.params), time).await?;
         }
-        self.note_choice(&bound.prepared, &choice);
+        self.note_choice(&bound.prepared, &choice, &bound.params);
         let (bound, compiled) = (&*bound.for_choice(&choice), choice.planned.compiled.clone());
         let ctx = self.hosted(self.eval_context(), &compiled.plan);
         let metrics = &self.services.metrics;

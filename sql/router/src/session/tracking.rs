@@ -14,6 +14,7 @@ use planner::parse::ddl::Session as Command;
 use std::sync::Arc;
 use std::time::Duration;
 use tables::activity::past::{StatementKey, Tally};
+use tables::activity::tenants::Counts;
 use tables::error::{SqlError, SqlResult, SqlState};
 
 /// Where the executions of a plan are counted.
@@ -82,6 +83,7 @@ impl Session {
             && !matches!(command, Some(Command::Prepare { .. } | Command::Deallocate { .. }))
         {
             self.count(prepared, ran, took, rows, rest);
+            self.count_for_tenant(ran, took, rows);
         }
     }
 
@@ -136,6 +138,18 @@ impl Session {
                     Some(Unfinished { tracked, began_micros, took, rows, retries, has_failed: false });
             }
         }
+    }
+
+    /// Of a portal, only the first portion counts.
+    fn count_for_tenant(&self, ran: &Planned, took: Duration, rows: u64) {
+        let Some(tenant) = ran.tenant.as_ref().filter(|_| !self.tenant.is_empty()) else { return };
+        let counts = Counts {
+            statements: 1,
+            reads: ran.compiled.plan.read_only.into(),
+            rows,
+            busy_micros: took.as_micros() as u64,
+        };
+        self.services.tenant_loads.add(&tenant.table, &self.tenant, self.statement_micros, counts);
     }
 
     /// Passes the resets that a statement has made on to the other routers.

@@ -2,6 +2,7 @@
 
 mod backend;
 pub mod past;
+pub mod tenants;
 mod survey;
 pub mod locks;
 pub mod listing;

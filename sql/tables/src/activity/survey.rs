@@ -2,6 +2,7 @@
 
 use super::Backend;
 use super::past::Report;
+use super::tenants::TenantLoad;
 use bytes::Bytes;
 use proto::wire::LockWait;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -38,6 +39,8 @@ pub struct Survey {
     /// Empty unless the statement reads `pg_stat_statements` or its kin.
     pub past: Report,
     pub routers: Vec<RouterReport>,
+    /// Empty unless the statement reads a view of tenants.
+    pub tenants: Vec<TenantLoad>,
 }
 
 impl Survey {

@@ -25,6 +25,7 @@ pub struct Planned {
     pub size_bytes: usize,
     /// Where its executions are counted.
     pub tracked: Mutex<Option<Tracked>>,
+    pub tenant: Option<Box<planner::tenant::TenantOf>>,
     dependencies: Dependencies,
     checked: Mutex<Checked>,
 }
@@ -56,6 +57,7 @@ impl Planned {
             _ => fields(&plan.columns[..plan.columns.len() - plan.cursor_keys.width()]),
         };
         let planned = Planned {
+            tenant: planner::tenant::tenant_of(&plan).map(Box::new),
             compiled: Arc::new(Compiled::new(Arc::new(plan), fields)?),
             made_for,
             size_bytes: runtime::heap::of_thread().grown_since(before).try_into().unwrap_or(0),
