@@ -11,7 +11,7 @@ CARGO := scripts/cargo.sh
 
 .PHONY: help demo bin/meridian check test test-sql test-all sim sim-schema test-release test-dist test-root test-starvation test-queries \
 	test-copies test-cuts bench-copies test-mix test-backup test-reshard test-work test-upgrade test-apps test-drivers test-regress accept e2e e2e-clusters generate release dist bench bench-queries bench-schema bench-policies \
-	bench-foreign-keys bench-code bench-backup bench-commit-wait bench-scale bench-overload bench-placement test-chrony fmt lint clean
+	bench-foreign-keys bench-code bench-backup bench-commit-wait bench-scale bench-overload bench-tenants bench-placement test-chrony fmt lint clean
 .PHONY: test-console bench-console screenshots
 
 help: ## lists the targets
@@ -141,6 +141,10 @@ bench-scale: ## what 3, 6 and 9 limited cells carry, with a plot; needs root; re
 bench-overload: ## three limited cells under overload, and reads beside background work; needs root; release build or MERIDIAN=binary; ARGS=--help
 	@$(if $(MERIDIAN),,scripts/release.sh)
 	@MERIDIAN="$$(realpath $(or $(MERIDIAN),$(TARGET_DIR)/release/meridian))" scripts/bench-overload.sh $(ARGS)
+
+bench-tenants: ## the others' p99 before and after a noisy tenant gets limited cells of its own; needs root; release build or MERIDIAN=binary; ARGS=--help
+	@$(if $(MERIDIAN),,scripts/release.sh)
+	@MERIDIAN="$$(realpath $(or $(MERIDIAN),$(TARGET_DIR)/release/meridian))" scripts/bench-tenants.sh $(ARGS)
 
 bench-console: ## each page of the console with 10,000 ranges and 1,000 tables; release build or MERIDIAN=binary; ARGS=--short
 	@$(if $(MERIDIAN),,scripts/release.sh)

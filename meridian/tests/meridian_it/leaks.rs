@@ -254,6 +254,26 @@ async fn change_people(client: &Client) {
     run(client, "check table people, notes_eu, notes_us; explain create index on people (age)").await;
 }
 
+/// Isolates a tenant of each region there, and makes it one of that router's busiest.
+async fn isolate_tenants(place: &Place, homes: [(&Markers, &str); 2]) {
+    for (markers, table) in homes {
+        let (client, region, tenant) = (place.connect(markers.region).await, markers.region, &markers.all[0]);
+        let columns = "(tenant text, id int, primary key (tenant, id))";
+        run(
+            &client,
+            &format!(r#"create table {table}_by_tenant {columns} locality regional by table in "{region}""#),
+        )
+        .await;
+        run(
+            &client,
+            &format!("select create_distributed_table('{table}_by_tenant', 'tenant', shard_count => 1)"),
+        )
+        .await;
+        run(&client, &format!("select isolate_tenant_to_new_shard('{table}_by_tenant', '{tenant}')")).await;
+        run(&client, &format!("insert into {table}_by_tenant values ('{tenant}', 1)")).await;
+    }
+}
+
 /// Every router analyses all tables, plans with the statistics and shows them. Only those at home get values.
 async fn analyze_everywhere(place: &Place, homes: [(&Markers, &str); 2]) {
     for region in REGIONS {
@@ -323,6 +343,8 @@ async fn nothing_of_a_restricted_region_leaves_it_and_planted_leaks_are_found() 
         .await;
     analyze_everywhere(&place, homes).await;
     read_columnar_copies(&place, homes).await;
+    isolate_tenants(&place, homes).await;
+    run(&client, r#"explain alter table notes_eu set locality regional by table in "us-east""#).await;
     for table in [
         "ranges",
         "hot_ranges",
@@ -335,6 +357,9 @@ async fn nothing_of_a_restricted_region_leaves_it_and_planted_leaks_are_found() 
         "load_history",
         "table_traffic",
         "columnar_replicas",
+        "placement",
+        "hot_tenants",
+        "whatif",
     ] {
         run(&client, &format!("select * from meridian_catalog.{table}")).await;
     }

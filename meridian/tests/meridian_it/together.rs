@@ -22,7 +22,7 @@ async fn start(options: &[&str]) -> (Demo, Client) {
 }
 
 /// Waits until a query gives `expected`.
-async fn becomes(client: &Client, sql: &str, expected: &str) {
+pub async fn becomes(client: &Client, sql: &str, expected: &str) {
     let asked = async {
         while rows(client, sql).await != expected {
             tokio::time::sleep(Duration::from_millis(200)).await;

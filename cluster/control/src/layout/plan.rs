@@ -27,11 +27,11 @@ fn follow(view: &View) -> Forecast {
 }
 
 pub fn of(mut view: View, mut sizes: Sizes, proposal: &Proposal) -> MovePlan {
-    let mut plan =
-        MovePlan { risks: proposal.risks.clone(), refusals: proposal.refusals.clone(), ..Default::default() };
-    if !plan.refusals.is_empty() {
-        return plan;
+    let refused = |refusals: Vec<String>| MovePlan { refusals, ..Default::default() };
+    if !proposal.refusals.is_empty() {
+        return refused(proposal.refusals.clone());
     }
+    let mut plan = MovePlan { risks: proposal.risks.clone(), ..Default::default() };
 
     // What would move anyway is not the proposal's doing. Of a decommission that has begun, the rest is.
     if proposal.leaving.iter().all(|store| view.order(*store).is_none()) {
@@ -46,11 +46,11 @@ pub fn of(mut view: View, mut sizes: Sizes, proposal: &Proposal) -> MovePlan {
     }
 
     let known = view.domicile_rows().clone();
-    plan.refusals = suppose::in_force(&mut view, &mut sizes, proposal);
+    let mut refusals = suppose::in_force(&mut view, &mut sizes, proposal);
     let end = follow(&view);
-    plan.refusals.extend(stuck(&view, &end, proposal));
-    if !plan.refusals.is_empty() {
-        return MovePlan { refusals: plan.refusals, ..Default::default() };
+    refusals.extend(stuck(&view, &end, proposal));
+    if !refusals.is_empty() {
+        return refused(refusals);
     }
 
     let sums = Sums { view: &view, sizes: &sizes, end: &end };

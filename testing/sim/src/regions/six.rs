@@ -21,7 +21,7 @@ use crate::{
 };
 use async_trait::async_trait;
 use cell::server::AdminHandler;
-use control::repair::{Cells, Loss, RangeRepair, Repair};
+use control::repair::{Cells, Loss, Plan, RangeRepair, Repair};
 use kv::{
     DomicileDescriptor, DomicileId, RangeDescriptor, Request, StoreId, SurvivalGoal, Timestamp, key,
     request::AdminSplit,
@@ -156,16 +156,28 @@ impl Story {
         self.eventually("the past is not served", async || self.rows.check_past(&db, OPEN, past).await).await
     }
 
+    fn repair_tool(&self, cuts: Vec<Cut>) -> Tool {
+        let port = self.network.seen_from(FIRST_CLIENT, Life::default(), self.cluster.book.clone());
+        Tool { cluster: self.cluster.clone(), port, cuts: Mutex::new(cuts) }
+    }
+
+    /// What a repair would do without these stores.
+    pub(super) async fn plan_repair(&self, lost: &BTreeSet<StoreId>) -> Result<Plan, Failure> {
+        let (tool, join): (Tool, Vec<String>) =
+            (self.repair_tool(Vec::new()), self.cluster.hosts().iter().map(Host::to_string).collect());
+        let plan =
+            async || Repair::find(&tool, &join, lost.clone()).await.map_err(text)?.plan().await.map_err(text);
+        self.eventually("there is no plan", plan).await
+    }
+
     /// Runs the tool until it succeeds, as an administrator would.
     async fn repair(&self, lost: &[Host], loss: Loss, cuts: Vec<Cut>) -> Result<(), Failure> {
-        let port = self.network.seen_from(FIRST_CLIENT, Life::default(), self.cluster.book.clone());
-        let tool = Tool { cluster: self.cluster.clone(), port, cuts: Mutex::new(cuts) };
+        let tool = self.repair_tool(cuts);
         let join: Vec<String> = self.cluster.hosts().iter().map(Host::to_string).collect();
         let stores: BTreeSet<StoreId> = lost.iter().filter_map(|host| self.cluster.store(*host)).collect();
 
         let find = async || Repair::find(&tool, &join, stores.clone()).await.map_err(text);
-        let plan =
-            self.eventually("there is no plan", async || find().await?.plan().await.map_err(text)).await?;
+        let plan = self.plan_repair(&stores).await?;
         let mut of_six =
             plan.ranges.iter().filter(|range| [DomicileId::SYSTEM, OPEN].contains(&range.domicile));
         if plan.ranges.is_empty() || of_six.any(RangeRepair::may_lose_commits) != (loss == Loss::Accepted) {

@@ -2,7 +2,7 @@
 
 use sim::{
     planted::Planted,
-    regions::{Report, run, six, witness},
+    regions::{Report, run, six, whatif, witness},
     seeds,
     story::Failure,
 };
@@ -53,4 +53,10 @@ fn seeds_of_six_voters_lose_no_row_with_a_zone_and_a_cell() {
 #[test]
 fn seeds_of_a_witness_lose_no_row_with_a_region() {
     assert_seeds_pass(2, witness::run);
+}
+
+/// One seed loses a region and two pairs of cells. `SEEDS=16` loses every region, zone and pair.
+#[test]
+fn seeds_of_whatif_say_what_then_happens() {
+    assert_seeds_pass(1, whatif::run);
 }
