@@ -71,6 +71,7 @@ async fn an_interleaved_group_switches_together(client: &Client) {
         plan.contains("Rewrites 200 rows of \"orders\"") && plan.contains("400 rows of \"lines\""),
         "{plan}"
     );
+    assert!(plan.contains("Copies 400 rows of \"lines\" (") && plan.contains("\nSends "), "{plan}");
     refused(client, "alter table lines set shard by spread(n)", "42P16", "shares with table \"orders\"")
         .await;
 

@@ -31,7 +31,6 @@ pub fn is_explainable(ddl: &Ddl) -> bool {
     matches!(
         ddl,
         Ddl::AlterTable { .. }
-            | Ddl::Reshard(_)
             | Ddl::CreateIndex(_)
             | Ddl::DropIndex { .. }
             | Ddl::DropTable { .. }

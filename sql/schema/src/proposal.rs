@@ -36,7 +36,7 @@ pub fn may_move(ddl: &Ddl) -> bool {
         matches!(action, SetLocality(_) | SetResidency { .. } | Distribute(_) | CellClass(_) | Copies(_))
     };
     match ddl {
-        Ddl::AlterRegions { .. } => true,
+        Ddl::AlterRegions { .. } | Ddl::Reshard(_) => true,
         Ddl::AlterTable { actions, .. } => actions.iter().any(moves),
         Ddl::AlterIndex { actions, .. } => actions.iter().any(|action| action.is_wish()),
         _ => false,
@@ -167,9 +167,37 @@ impl TableChange<'_> {
             .find(|used| used.purpose == Purpose::Region && has_other_regions)
     }
 
+    /// Whether the new shape of a reshard keeps an index of the old one.
+    fn is_shared(&self, index: &IndexDescriptor) -> bool {
+        let is_new =
+            |shape: &&TableDescriptor| self.new_primary().is_some_and(|new| new.id == shape.primary.id);
+        self.after
+            .shapes()
+            .find(is_new)
+            .is_some_and(|shape| shape.indexes.iter().any(|own| own.id == index.id))
+    }
+
+    /// The primary one comes first.
+    fn measured_indexes(&self) -> impl Iterator<Item = &IndexDescriptor> {
+        std::iter::once(&self.before.primary).chain(&self.before.indexes)
+    }
+
+    /// Each of these with its bytes, if an entry takes `overhead` more.
+    fn sizes<'s>(
+        &'s self,
+        measures: &'s Measures,
+        overhead: u64,
+    ) -> impl Iterator<Item = (&'s IndexDescriptor, u64)> {
+        let bytes = measures
+            .bytes
+            .iter()
+            .zip(&measures.entries)
+            .map(move |(bytes, entries)| bytes + entries * overhead);
+        self.measured_indexes().zip(bytes)
+    }
+
     async fn measure(&self, domicile: DomicileId, order: Measure) -> SqlResult<Measures> {
-        let indexes = std::iter::once(&self.before.primary).chain(&self.before.indexes);
-        let order = Measure { index_ids: indexes.map(|index| index.id).collect(), ..order };
+        let order = Measure { index_ids: self.measured_indexes().map(|index| index.id).collect(), ..order };
         Inspector { db: self.edit.db, catalog: &self.catalog }.measure(self.id, domicile, order).await
     }
 
@@ -231,8 +259,8 @@ impl TableChange<'_> {
         for from in self.before.primary.domiciles() {
             let measures = self.measure(from, self.question(policy.as_ref())).await?;
             let rows = measures.entries.first().copied().unwrap_or(0);
-            let bytes =
-                measures.bytes.iter().sum::<u64>() + measures.entries.iter().sum::<u64>() * BLOCK_ENTRY_BYTES;
+            let copied = self.sizes(&measures, BLOCK_ENTRY_BYTES).filter(|(index, _)| !self.is_shared(index));
+            let bytes: u64 = copied.map(|(_, bytes)| bytes).sum();
 
             let home_of = |(region, count): (&String, &u64)| {
                 Some((DomicileId(self.database.region(region)?.domicile_id), *count))
@@ -302,16 +330,11 @@ impl TableChange<'_> {
             }
 
             let measures = self.measure(domicile, Measure::default()).await?;
-            let indexes = std::iter::once(&self.before.primary).chain(&self.before.indexes);
-            let sizes: Vec<(Vec<u8>, u64)> = indexes
-                .zip(measures.bytes.iter().zip(&measures.entries))
-                .map(|(index, (bytes, entries))| {
-                    (key::index_prefix(domicile, self.id, index.id), bytes + entries * VERSION_BYTES)
-                })
-                .collect();
             for (span, wish) in here {
-                let bytes =
-                    sizes.iter().filter(|(start, _)| span.contains(start)).map(|(_, bytes)| bytes).sum();
+                let sizes = self.sizes(&measures, VERSION_BYTES);
+                let within =
+                    sizes.filter(|(index, _)| span.contains(&key::index_prefix(domicile, self.id, index.id)));
+                let bytes = within.map(|(_, bytes)| bytes).sum();
                 proposal.wishes.push(SpanWish { span: span.clone(), wish: wish.clone(), bytes });
             }
         }

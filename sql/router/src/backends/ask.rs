@@ -131,7 +131,12 @@ pub struct Extras {
 }
 
 pub async fn survey_with(services: &Services, extras: Extras) -> Survey {
-    let question = Question { wants_past: extras.past, wants_tenants: extras.tenants, wants_figures: extras.figures, ..Default::default() };
+    let question = Question {
+        wants_past: extras.past,
+        wants_tenants: extras.tenants,
+        wants_figures: extras.figures,
+        ..Default::default()
+    };
     let taken_micros = SessionShared::micros(services.db.clock().now().wall_ns);
     let own_past = question.wants_past.then(|| services.history.report());
     let to = RelayAsk { wants_lock_waits: true, ..Default::default() };

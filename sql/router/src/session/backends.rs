@@ -53,7 +53,8 @@ impl Others {
 impl Session {
     /// Asks all routers and cells, for a statement that looks at other sessions.
     pub(super) async fn take_survey(&mut self, plan: &Plan) {
-        let reads = |views: &[&str]| plan.lookups.views.iter().any(|(_, view)| views.contains(&view.as_str()));
+        let reads =
+            |views: &[&str]| plan.lookups.views.iter().any(|(_, view)| views.contains(&view.as_str()));
         let topics = Topics { load: reads(&["load_history"]), borders: reads(&["table_traffic"]) };
         let figures = (topics != Topics::default()).then_some(topics);
         let extras = ask::Extras { past: reads(&STATEMENT_VIEWS), tenants: reads(&TENANT_VIEWS), figures };
