@@ -2,6 +2,7 @@
 
 use crate::clusters::KubernetesCluster;
 use crate::logical::LogicalDatabase;
+use crate::moves::Approval;
 use crate::status::DatabaseStatus;
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use kube::{CustomResource, KubeSchema};
@@ -125,6 +126,17 @@ pub struct DatabaseSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub schema: Option<Vec<Script>>,
+
+    /// Manual: a change that moves data waits in `status.plans` until its hash is in `approvedPlans`. Without it, changes run at once.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub approval: Option<Approval>,
+
+    /// Hashes from `status.plans`, in quotes. A plan that has changed has another hash. Take one out when its change is done, or it
+    /// also approves the same plan at a later time.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[x_kube(merge_strategy = ListMerge::Set)]
+    #[schemars(length(max = 64), inner(length(max = 16), regex(pattern = "^[0-9a-f]{16}$")))]
+    pub approved_plans: Option<Vec<String>>,
 
     /// The container image of cells and routers. Without it, the operator's own: then an upgrade of the operator upgrades the
     /// database too, one cell after the other.

@@ -4,6 +4,7 @@
 //! can know (a Secret that is missing, nodes without room) is a condition of the status, written by the operator.
 
 mod clusters;
+mod moves;
 mod status;
 mod backup_location;
 mod backup_schedule;
@@ -27,6 +28,7 @@ pub use module::{
     CONDITION_SETTINGS_KNOWN, ConfigMapKey, Mode, PolicyKind, PolicyModule, PolicyModuleSpec,
     PolicyModuleStatus,
 };
+pub use moves::{Approval, MoveKind, MovePlan, ReshardStage, ReshardStatus, ShardBy};
 pub use residency_report::{
     CONDITION_RESIDENCY_HOLDS, LastReport, ResidencyReport, ResidencyReportSpec, ResidencyReportStatus,
     ResidencyVerdict,

@@ -1,6 +1,7 @@
 //! A database within the cluster: its owner, and where its rows live.
 
 use crate::backup_jobs::BackupSource;
+use crate::moves::ShardBy;
 use kube::KubeSchema;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -71,12 +72,12 @@ pub enum Placement {
     Restricted,
 }
 
-/// Where the rows of a table live, and how many columnar copies it has.
+/// Where the rows of a table live, its shard key, and how many columnar copies it has.
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[x_kube(validation = Rule::new("!has(self.region) || (has(self.locality) && self.locality == 'RegionalByTable')").message("tables[].region is for locality: RegionalByTable"))]
 #[x_kube(validation = Rule::new("!has(self.__as__) || (has(self.locality) && self.locality == 'RegionalByRow')").message("tables[].as is for locality: RegionalByRow"))]
 #[x_kube(validation = Rule::new("!has(self.residency) || (has(self.locality) && self.locality == 'RegionalByRow' && !has(self.__as__))").message("tables[].residency is for locality: RegionalByRow without as, since the policy says the region of each row"))]
-#[x_kube(validation = Rule::new("has(self.locality) || has(self.columnarReplicas)").message("a table needs locality or columnarReplicas"))]
+#[x_kube(validation = Rule::new("has(self.locality) || has(self.columnarReplicas) || has(self.shardBy)").message("a table needs locality, columnarReplicas or shardBy"))]
 #[serde(rename_all = "camelCase")]
 pub struct Table {
     /// Its name as `pg_tables` shows it, with its schema in front unless that is public: `orders` or `sales.orders`.
@@ -104,6 +105,11 @@ pub struct Table {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 8))]
     pub columnar_replicas: Option<i32>,
+
+    /// Its shard key, or `{}` for none. A change reshards the table and its group while they are written. Without it, the key is SQL's
+    /// affair; but taking the field out before its reshard is complete reverses that.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub shard_by: Option<ShardBy>,
 }
 
 /// A policy module over columns of a table.

@@ -1,6 +1,7 @@
 //! What the operator says of a `Database`. Nothing here moves while nothing happens, but for the moments that backups cover.
 
 use crate::clusters::ClusterStatus;
+use crate::moves::{MovePlan, ReshardStatus};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::KubeSchema;
 use schemars::JsonSchema;
@@ -81,6 +82,12 @@ pub struct DatabaseStatus {
     /// What can be restored, for each database and location that this cluster has backed up.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub backups: Vec<Restorable>,
+    /// Tables on their way to the shard key of the spec.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub reshards: Vec<ReshardStatus>,
+    /// With `approval: Manual`: the changes that wait for `spec.approvedPlans`, and a removal of cells that has begun.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub plans: Vec<MovePlan>,
 }
 
 /// The moments that the backups of a database in one location cover.
@@ -138,7 +145,7 @@ pub struct RegionStatus {
 /// A change that takes several steps.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Default)]
 pub struct Operation {
-    /// Initialize, Start, AddCells, RemoveCells, RollCells, FinishUpgrade, SetReplicas or RemoveRouters.
+    /// Initialize, Start, AddCells, RemoveCells, RollCells, FinishUpgrade, SetReplicas, RemoveRouters, Reshard or AwaitApproval.
     pub kind: String,
     /// What it works at now, and how far it is.
     pub message: String,

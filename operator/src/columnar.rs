@@ -3,6 +3,7 @@
 //! Nothing waits for a copy to be built: queries read rows meanwhile, and `meridian_catalog.columnar_replicas` says how far it is.
 
 use crate::error::Problem;
+use crate::gate::{Measure, Move};
 use crate::places::{Places, Refusals, attempt};
 use crate::sql::{Server, SqlProblem, explain, passes, quoted};
 use crds::{DatabaseSpec, LogicalDatabase};
@@ -46,8 +47,13 @@ pub async fn copy_tables(
             }
         };
 
-        for sql in changes(database, &found) {
+        for Change { table, relation, sql, adds_copies } in changes(database, &found) {
             let client = server.connect_as_operator(&database.name).await.map_err(not_now)?;
+            let measure = if adds_copies { Measure::Copies(&relation) } else { Measure::Nothing };
+            let step = Move { database: &database.name, table: Some(&table), sql: &sql, measure };
+            if !places.gate.admits(&client, step).await? {
+                continue;
+            }
             if let Some(why) = attempt(&client, &database.name, &sql, refusals).await? {
                 let message = format!("{sql} in database {}: {why}", database.name);
                 places.problems.push(Problem { reason: REFUSED, message });
@@ -57,13 +63,27 @@ pub async fn copy_tables(
     Ok(())
 }
 
+struct Change {
+    /// The table's name in the manifest, and in SQL.
+    table: String,
+    relation: String,
+    sql: String,
+    adds_copies: bool,
+}
+
 /// The statements for the tables that exist and differ. `places` tells of those that are missing.
-fn changes(database: &LogicalDatabase, found: &Found) -> Vec<String> {
+fn changes(database: &LogicalDatabase, found: &Found) -> Vec<Change> {
     let changes = database.tables.iter().flatten().filter_map(|table| {
         let (schema, name) = table.name.split_once('.').unwrap_or(("public", &table.name));
         let (wanted, there) = (table.columnar_replicas?, *found.get(&(schema.to_owned(), name.to_owned()))?);
-        (wanted != there)
-            .then(|| format!("ALTER TABLE {}.{} SET COLUMNAR REPLICA {wanted}", quoted(schema), quoted(name)))
+        let relation = format!("{}.{}", quoted(schema), quoted(name));
+        let sql = format!("ALTER TABLE {relation} SET COLUMNAR REPLICA {wanted}");
+        (wanted != there).then(|| Change {
+            table: table.name.clone(),
+            relation,
+            sql,
+            adds_copies: wanted > there,
+        })
     });
     changes.collect()
 }
@@ -91,6 +111,8 @@ mod tests {
             r#"ALTER TABLE "sales"."more" SET COLUMNAR REPLICA 2"#,
             r#"ALTER TABLE "public"."none" SET COLUMNAR REPLICA 0"#,
         ];
-        assert_eq!(changes(&database, &Found::from(found)), expected);
+        let changes = changes(&database, &Found::from(found));
+        assert_eq!(changes.iter().map(|change| change.sql.as_str()).collect::<Vec<_>>(), expected);
+        assert!(changes[0].adds_copies && !changes[1].adds_copies);
     }
 }

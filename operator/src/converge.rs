@@ -1,19 +1,22 @@
 //! SQL in the background: when a database's roles, scripts and places of rows are due, and what became of them. A long script or a
 //! large table that moves holds up nothing else.
 
+use crate::approval::Approvals;
 use crate::backup_sql::{Presence, Session, not_now};
 use crate::cells::{self, Order};
 use crate::columnar;
 use crate::decide::Homes;
 use crate::error::{OperatorError, Problem};
 use crate::first_restore;
+use crate::gate::Gate;
 use crate::names::Names;
-use crate::places::{self, Refusals};
+use crate::places::{self, Places, Refusals};
 use crate::residency::{self, Policies};
 use crate::secrets::{self, Keys, Login};
+use crate::shard_keys::{Pass, ShardKeys};
 use crate::sql::{self, Server, SqlProblem, Text};
 use crate::steward::Charge;
-use crds::{Database, DatabaseSpec};
+use crds::{Database, DatabaseSpec, MovePlan, ReshardStatus};
 use kube::{Client, ResourceExt};
 use parking_lot::Mutex;
 use proto::{Dialer, TlsFiles, wire};
@@ -28,6 +31,8 @@ use tokio::task::JoinHandle;
 const ALL_AGAIN: Duration = Duration::from_secs(600);
 /// Where rows live, if the spec says it: what somebody changes in SQL is put back within this time.
 const PLACES_AGAIN: Duration = Duration::from_secs(30);
+/// The same while a reshard is under way, for its progress and its next step.
+const MOVING_AGAIN: Duration = Duration::from_secs(1);
 /// For the one question that a reconcile waits for.
 const HOMES: Duration = Duration::from_secs(10);
 
@@ -53,6 +58,18 @@ struct State {
     running: Option<JoinHandle<Result<Outcome, SqlProblem>>>,
     /// What `running` works for.
     running_for: u64,
+    /// `running` writes it as it goes, so a later statement that fails hides no reshard.
+    moves: Arc<Mutex<Moves>>,
+}
+
+/// What the looks have found of changes that move data. `None`: none has got that far.
+#[derive(Clone, Debug, Default)]
+pub struct Moves {
+    pub reshards: Option<Vec<ReshardStatus>>,
+    /// Of the statements that wait for an approval.
+    pub plans: Option<Vec<MovePlan>>,
+    /// Worth another look soon.
+    pub is_moving: bool,
 }
 
 /// SQL of a database, for its status.
@@ -86,6 +103,9 @@ struct Work {
     /// Not only the places of rows.
     all: bool,
     refusals: Refusals,
+    /// The reshards that the status has.
+    listed: Vec<ReshardStatus>,
+    moves: Arc<Mutex<Moves>>,
 }
 
 struct Outcome {
@@ -128,10 +148,16 @@ async fn follow(work: Work) -> Result<Outcome, SqlProblem> {
         }
     }
 
+    let shard_keys = ShardKeys { server: &server, admin: &admin, spec: &work.spec, listed: &work.listed };
+    let (mut places, mut refusals) = (Places::default(), Refusals::new());
+    let reshards = shard_keys.keep(Pass::Watch, &mut refusals, &mut places).await?;
+    *work.moves.lock() =
+        Moves { reshards: Some(reshards), plans: Some(Vec::new()), is_moving: places.is_moving };
+
     let done = admin.query(sql::SCRIPTS_DONE, &[]).await.map_err(not_now)?;
     Ok(Outcome {
         all: work.all,
-        problems: Vec::new(),
+        problems: places.problems,
         is_incomplete: false,
         restoring: None,
         waits: !work.texts.iter().all(|text| text.has_run(&done)),
@@ -161,11 +187,16 @@ async fn work(mut work: Work) -> Result<Outcome, SqlProblem> {
     }
     let restores = first_restore::begin(&session, &closed).await?;
 
-    let mut places = places::place_databases(&admin, &work.spec, &mut work.refusals).await?;
+    let mut places = Places { gate: Gate::new(Approvals::of(&work.spec)), ..Default::default() };
+    let shard_keys = ShardKeys { server: &server, admin: &admin, spec: &work.spec, listed: &work.listed };
+    let reshards = shard_keys.keep(Pass::Steer, &mut work.refusals, &mut places).await?;
+    work.moves.lock().reshards = Some(reshards);
+
+    places::place_databases(&admin, &work.spec, &mut work.refusals, &mut places).await?;
     let mut failed = None;
     if work.all {
         // Scripts may name regions, and make the tables that come next.
-        work.texts.retain(|t| !places.waiting.contains(&t.database));
+        work.texts.retain(|t| !places.waiting.contains(&t.database) && !places.gate.holds(&t.database));
         failed = sql::run_scripts(&server, &admin, &work.logins, &work.texts).await?;
     }
     places::place_tables(&server, &admin, &work.spec, &mut work.refusals, &mut places).await?;
@@ -180,6 +211,11 @@ async fn work(mut work: Work) -> Result<Outcome, SqlProblem> {
     )
     .await?;
     columnar::copy_tables(&server, &admin, &work.spec, &mut work.refusals, &mut places).await?;
+    let reshards = shard_keys.keep(Pass::Begin, &mut work.refusals, &mut places).await?;
+    *work.moves.lock() =
+        Moves { reshards: Some(reshards), plans: Some(places.gate.plans), is_moving: places.is_moving };
+    places.problems.append(&mut places.gate.problems);
+
     let is_incomplete = failed.is_some() || !closed.is_empty();
     Ok(Outcome {
         all: work.all,
@@ -205,6 +241,10 @@ pub async fn homes(names: &Names, keys: &Keys) -> Homes {
 impl Converging {
     pub fn forget(&self, uid: &Option<String>) {
         self.0.lock().remove(uid);
+    }
+
+    pub fn moves(&self, uid: &Option<String>) -> Moves {
+        self.0.lock().get(uid).map(|state| state.moves.lock().clone()).unwrap_or_default()
     }
 
     /// Sees what became of the last work, and begins what is due. `cells`: how to give them orders; `None`: nobody can be asked now.
@@ -278,6 +318,12 @@ impl Converging {
                         texts,
                         all,
                         refusals,
+                        listed: database
+                            .status
+                            .as_ref()
+                            .map(|status| status.reshards.clone())
+                            .unwrap_or_default(),
+                        moves: state.moves.clone(),
                     });
                     (state.running, state.running_for) = (Some(tokio::spawn(task)), wanted);
                     let serves = served("roles and databases are being made");
@@ -310,7 +356,11 @@ impl State {
     /// Whether to look at everything (true) or at the places of rows alone; `None`: nothing is due.
     fn due(&self, spec: &DatabaseSpec, wanted: u64) -> Option<bool> {
         let is_right = self.right.is_some_and(|(hash, at)| hash == wanted && at.elapsed() < ALL_AGAIN);
-        let is_placed = !places::are_said(spec) || self.placed.is_some_and(|at| at.elapsed() < PLACES_AGAIN);
+        let moves = self.moves.lock();
+        // A manifest that was taken back may say nothing of a reshard that is still open.
+        let is_kept = places::are_said(spec) || moves.reshards.as_ref().is_some_and(|all| !all.is_empty());
+        let again = if moves.is_moving { MOVING_AGAIN } else { PLACES_AGAIN };
+        let is_placed = !is_kept || self.placed.is_some_and(|at| at.elapsed() < again);
         match (is_right, is_placed) {
             (false, _) => Some(true),
             (true, false) => Some(false),
@@ -369,7 +419,7 @@ fn digest(
     policies: &Policies,
 ) -> u64 {
     let mut hasher = DefaultHasher::new();
-    charge.converges().hash(&mut hasher);
+    (charge.converges(), Approvals::of(spec)).hash(&mut hasher);
     for login in logins {
         (&login.role, &login.password).hash(&mut hasher);
     }

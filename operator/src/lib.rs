@@ -9,6 +9,7 @@
 //!   observe     what Kubernetes has                        (observe, sites)
 //!   secrets     CA, certificates, passwords                (secrets, certificates, ready_made)
 //!   ask         what the cells say                         (cells)
+//!   hold        changes of cells that are not approved     (cell_moves, approval)
 //!   decide      the one next step                          (decide, pure)
 //!   build       every object as it should be               (build, pure)
 //!   apply       what differs is written                    (apply)
@@ -18,8 +19,11 @@
 //!     databases that begin from a backup                   (first_restore)
 //!     where rows live                                      (places, residency)
 //!     their columnar copies                                (columnar)
+//!     their shard keys                                     (shard_keys)
+//!     statements that are not approved                     (gate, approval)
 //!   backups     what can be restored                       (backup_status)
 //!   status      conditions for people and programs         (status, pure)
+//!               reshards and plans                         (move_status, pure)
 //!               whether reports show that rows stay home (residency_holds)
 //!               and events, when they change               (events)
 //! several     what these steps add for several Kubernetes clusters (clusters, steward)
@@ -50,14 +54,19 @@ mod cells;
 mod decide;
 mod sql;
 mod steward;
+mod approval;
+mod cell_moves;
+mod gate;
 mod places;
 mod residency;
 mod columnar;
+mod shard_keys;
 mod backup_sql;
 mod first_restore;
 mod backup_status;
 mod converge;
 mod status;
+mod move_status;
 mod residency_holds;
 mod several;
 mod events;

@@ -4,6 +4,7 @@
 //! ```text
 //! wanted   the module as the spec says, with its code
 //! load     what SQL has, and how it is changed
+//! approval a new version that waits for a person
 //! report   the status                                (pure)
 //! ```
 //! SQL tests a module before it takes it: one that is refused changes nothing. None is ever dropped here, since tables may need it; so a
@@ -11,9 +12,11 @@
 
 mod wanted;
 mod load;
+mod approval;
 mod report;
 
 use crate::apply::params;
+use crate::approval::Approvals;
 use crate::error::{OperatorError, Problem};
 use crate::events::publish;
 use crate::names::{Names, module_name};
@@ -137,7 +140,7 @@ impl Modules {
         let names =
             Names { database: spec.database_ref.clone(), namespace: module.namespace().unwrap_or_default() };
         let databases = Api::<Database>::namespaced(self.client.clone(), &names.namespace);
-        let charge = match databases.get_opt(&names.database).await? {
+        let (charge, approvals) = match databases.get_opt(&names.database).await? {
             None => {
                 return Ok(missing(format!("Database {} does not exist", names.database)));
             }
@@ -145,7 +148,7 @@ impl Modules {
                 let message = format!("spec.paused of Database {}: nothing is changed", names.database);
                 return Ok(waits("Paused", message));
             }
-            Some(database) => self.stewards.charge(&database),
+            Some(database) => (self.stewards.charge(&database), Approvals::of(&database.spec)),
         };
         let silent = |why: String| {
             tracing::info!(module = module.name_any(), why, "the database is asked again soon");
@@ -164,7 +167,7 @@ impl Modules {
             Err(error) => return Ok(silent(explain(&error))),
         };
         let kept = match charge.converges() {
-            true => charge.run(self.keep(&mut sql, module, said)).await,
+            true => charge.run(self.keep(&mut sql, module, &approvals, said)).await,
             false => self.follow(&mut sql, module).await,
         };
         match kept {
@@ -216,6 +219,7 @@ impl Modules {
         &self,
         sql: &mut tokio_postgres::Client,
         module: &PolicyModule,
+        approvals: &Approvals,
         said: &mut PolicyModuleStatus,
     ) -> Result<Found, SqlProblem> {
         let (name, uid) = (module_name(module), module.uid());
@@ -223,6 +227,12 @@ impl Modules {
         let found = load::find(sql, &name).await?;
         if let Some(found) = found.clone().filter(|found| found.is(&wanted)) {
             return Ok(found);
+        }
+        let used = found.as_ref().filter(|found| approvals.are_needed() && !found.used_by.is_empty());
+        if let Some(used) = used
+            && matches!(approval::check(sql, &name, &wanted, used, approvals).await?, approval::Version::Same)
+        {
+            return Ok(used.clone());
         }
         let before = self.refused.lock().get(&uid).cloned();
         if let Some((same, at, Problem { reason, message })) = before

@@ -5,6 +5,7 @@
 
 use crate::decide::Homes;
 use crate::error::Problem;
+use crate::gate::{Gate, Measure, Move};
 use crate::sql::{Server, SqlProblem, explain, passes, quoted};
 use crate::zones::COLUMNAR;
 use crds::{DatabaseSpec, Locality, LogicalDatabase, Placement, Survive, Table};
@@ -23,6 +24,7 @@ const HIDDEN_COLUMNS: [&str; 2] = ["meridian_region", "crdb_region"];
 
 /// The locality of tables whose rows a policy can place.
 const BY_ROW: &str = "REGIONAL BY ROW";
+const DROP_POLICY: &str = "DROP RESIDENCY";
 
 /// What was refused, by database and statement, with the time and the reason.
 pub type Refusals = BTreeMap<(String, String), (Instant, String)>;
@@ -33,6 +35,9 @@ pub struct Places {
     pub problems: Vec<Problem>,
     /// Databases whose regions wait for cells, or change now.
     pub waiting: BTreeSet<String>,
+    pub gate: Gate,
+    /// A reshard is under way, and worth another look soon.
+    pub is_moving: bool,
 }
 
 /// Whether there is anything here to keep.
@@ -157,7 +162,7 @@ fn locality(table: &Table) -> Option<String> {
 /// none can, and the manifest's word counts: the policy goes first, and the next look finds the table without one.
 fn set_locality(wanted: &str, has_policy: bool) -> String {
     match has_policy && wanted != BY_ROW {
-        true => "DROP RESIDENCY".to_owned(),
+        true => DROP_POLICY.to_owned(),
         false => format!("SET LOCALITY {wanted}"),
     }
 }
@@ -204,10 +209,10 @@ pub async fn place_databases(
     admin: &Client,
     spec: &DatabaseSpec,
     refusals: &mut Refusals,
-) -> Result<Places, SqlProblem> {
-    let mut out = Places::default();
+    out: &mut Places,
+) -> Result<(), SqlProblem> {
     if spec.databases.iter().all(|d| d.primary_region.is_none()) {
-        return Ok(out);
+        return Ok(());
     }
     let not_now = |e: tokio_postgres::Error| SqlProblem::Busy(explain(&e));
     let live = live_cells(admin).await.map_err(not_now)?;
@@ -225,6 +230,10 @@ pub async fn place_databases(
         }
         for change in changes(&wanted, database, &found) {
             let sql = format!("ALTER DATABASE {} {change}", quoted(&database.name));
+            let step = Move { database: &database.name, table: None, sql: &sql, measure: Measure::Explain };
+            if !out.gate.admits(admin, step).await? {
+                break;
+            }
             if let Some(why) = attempt(admin, &database.name, &sql, refusals).await? {
                 out.problems.push(Problem { reason: "PlacementRefused", message: format!("{sql}: {why}") });
                 if change == RESTRICTED {
@@ -233,7 +242,7 @@ pub async fn place_databases(
             }
         }
     }
-    Ok(out)
+    Ok(())
 }
 
 /// Enough for the copies of its rows, or as many as it will ever have.
@@ -331,7 +340,12 @@ pub async fn place_tables(
             let has_policy = row.get::<_, Option<&str>>(4).is_some();
             let change = set_locality(&wanted, has_policy);
             let sql = format!("ALTER TABLE {}.{} {change}", quoted(schema), quoted(name));
-            let refused = attempt(&client, &database.name, &sql, refusals).await?;
+            let measure = if change == DROP_POLICY { Measure::Before(&wanted) } else { Measure::Explain };
+            let step = Move { database: &database.name, table: Some(&table.name), sql: &sql, measure };
+            let refused = match places.gate.admits(&client, step).await? {
+                true => attempt(&client, &database.name, &sql, refusals).await?,
+                false => None,
+            };
             owner = Some(client);
             if let Some(why) = refused {
                 let message = format!("{sql} in database {}: {why}", database.name);

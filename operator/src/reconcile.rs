@@ -3,6 +3,7 @@
 use crate::apply::{apply, params};
 use crate::backup_status;
 use crate::build::{Input, objects};
+use crate::cell_moves::{AWAIT_APPROVAL, Cells};
 use crate::cells::{self, Cluster, Order};
 use crate::clusters::{Clusters, part};
 use crate::controller::Options;
@@ -12,6 +13,7 @@ use crate::error::{OperatorError, Problem};
 use crate::events::{event, publish};
 use crate::finalize;
 use crate::metrics::Metrics;
+use crate::move_status;
 use crate::names::{Names, OPERATOR_NAME};
 use crate::observe::{Observed, observe};
 use crate::places;
@@ -182,10 +184,25 @@ pub async fn reconcile(database: &Database, context: &Context) -> Result<Action,
         false => converge::homes(&names, &keys).await,
     };
     problems.extend(places::strays(&database.spec, &homes));
-    let mut decision = match &mut several {
-        None => decide(&database.spec, &names, &observed, &cluster, &homes, keys.is_known),
-        Some(several) => several.decide(&homes, &mut problems).await?,
+    let changes = Cells {
+        spec: &own.spec,
+        names: &names,
+        observed: &observed,
+        cluster: &cluster,
+        homes: &homes,
+        is_known: keys.is_known,
+        listed: database.status.as_ref().map(|status| status.plans.as_slice()).unwrap_or_default(),
     };
+    let held = changes.hold(&keys, &mut problems).await;
+    let mut decision = match &mut several {
+        None => {
+            let (mut spec, mut observed) = (database.spec.clone(), observed.clone());
+            held.hide(&mut spec, &mut observed);
+            decide(&spec, &names, &observed, &cluster, &homes, keys.is_known)
+        }
+        Some(several) => several.decide(&homes, &held, &mut problems).await?,
+    };
+    held.explain(&mut decision);
     let several = several.as_ref();
 
     let cell_image = database.spec.image.as_deref().unwrap_or(&context.options.image);
@@ -214,6 +231,7 @@ pub async fn reconcile(database: &Database, context: &Context) -> Result<Action,
     delete_unwanted_consoles(&own, client, &names, &observed).await?;
     let mut wrote = false;
     for object in objects(&input) {
+        let Some(object) = held.limit(object) else { continue };
         if several.is_some_and(|several| several.withholds(&object)) {
             continue;
         }
@@ -279,10 +297,14 @@ pub async fn reconcile(database: &Database, context: &Context) -> Result<Action,
     if let Some(several) = several {
         several.add_to(&mut new, &homes, &now);
     }
+    let moves = context.converging.moves(&database.uid());
+    let is_moving = moves.is_moving;
+    move_status::add_to(&mut new, database, held.plans, moves, &now);
     span("report").run(report(database, context, &new)).await?;
     let is_busy = wrote
         || decision.step != Step::Nothing
-        || decision.operation.is_some()
+        || decision.operation.as_ref().is_some_and(|operation| operation.kind != AWAIT_APPROVAL)
+        || is_moving
         || seen.sql.is_busy()
         || several.is_some_and(|several| several.is_busy());
     Ok(Action::requeue(if is_busy { SOON } else { LATER }))

@@ -2,6 +2,7 @@
 //! `meridian_catalog` and changed only where it differs; what it leaves out is left alone.
 
 use crate::error::{OperatorError, Problem};
+use crate::gate::{Measure, Move};
 use crate::names::{Names, module_name};
 use crate::places::{Places, Refusals, attempt};
 use crate::sql::{Server, SqlProblem, explain, quoted};
@@ -34,7 +35,8 @@ pub async fn policies(
     names: &Names,
     spec: &DatabaseSpec,
 ) -> Result<Policies, OperatorError> {
-    if spec.databases.iter().all(|d| residencies(d).next().is_none()) {
+    let names_module = |table: &Table| table.residency.is_some() || table.shard_by.is_some();
+    if !spec.databases.iter().any(|d| d.tables.iter().flatten().any(names_module)) {
         return Ok(Policies::new());
     }
     let all = Api::<PolicyModule>::namespaced(kubernetes.clone(), &names.namespace);
@@ -77,7 +79,9 @@ pub async fn place_by_policy(
             continue;
         }
         let client = server.connect_as_operator(&database.name).await.map_err(not_now)?;
-        for sql in statements {
+        for (table, sql) in statements {
+            let measure = if sql.ends_with("MODE ENFORCE") { Measure::Explain } else { Measure::Nothing };
+            let step = Move { database: &database.name, table: Some(&table), sql: &sql, measure };
             // Why it was refused a short while ago is known better here than from the job.
             let is_known = refusals.contains_key(&(database.name.clone(), sql.clone()));
             let refused = match job(&client, &sql).await.map_err(not_now)? {
@@ -86,7 +90,10 @@ pub async fn place_by_policy(
                     None
                 }
                 Some(Job::Failed(why)) if !is_known => Some(why),
-                _ => attempt(&client, &database.name, &sql, refusals).await?,
+                _ => match places.gate.admits(&client, step).await? {
+                    true => attempt(&client, &database.name, &sql, refusals).await?,
+                    false => None,
+                },
             };
             if let Some(why) = refused {
                 places
@@ -114,13 +121,13 @@ impl Found {
     }
 }
 
-/// What is to be done in a database.
+/// What is to be done in a database: the names of tables, with their statements.
 fn statements(
     database: &LogicalDatabase,
     found: &Found,
     policies: &Policies,
     places: &mut Places,
-) -> Vec<String> {
+) -> Vec<(String, String)> {
     let mut out = Vec::new();
     for (table, residency) in residencies(database) {
         let (schema, name) = table.name.split_once('.').unwrap_or(("public", &table.name));
@@ -134,9 +141,9 @@ fn statements(
         } else {
             let mode = policies.get(&(database.name.clone(), residency.module.clone())).map(|p| p.mode);
             // With the database's name, so that the job's description says which one it is for.
-            let table = format!("{}.{}.{}", quoted(&database.name), quoted(schema), quoted(name));
+            let name = format!("{}.{}.{}", quoted(&database.name), quoted(schema), quoted(name));
             let change = change(residency, mode, row.get(3), row.get(4));
-            out.extend(change.map(|change| format!("ALTER TABLE {table} {change}")));
+            out.extend(change.map(|change| (table.name.clone(), format!("ALTER TABLE {name} {change}"))));
         }
     }
     out

@@ -77,6 +77,7 @@ pub fn status(seen: &Seen<'_>, now: Time) -> DatabaseStatus {
         pending_version: pending_version(seen).cloned(),
         cluster_id: overview.map(|o| o.cluster_id.iter().map(|b| format!("{b:02x}")).collect()),
         backups: seen.backups.restorable(seen.database),
+        ..Default::default()
     };
     let old = seen.database.status.as_ref().map(|s| s.conditions.as_slice()).unwrap_or_default();
     let new = [

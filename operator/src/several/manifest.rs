@@ -4,7 +4,7 @@
 //! is left out: routers, images and resources may differ.
 
 use crate::names::Names;
-use crds::{BackupLocation, BackupSchedule, DatabaseSpec, PolicyModule};
+use crds::{Approval, BackupLocation, BackupSchedule, DatabaseSpec, PolicyModule};
 use k8s_openapi::api::core::v1::{ConfigMap, Secret};
 use k8s_openapi::serde::de::DeserializeOwned;
 use kube::{Api, Client, Resource, ResourceExt, api::ListParams, core::NamespaceResourceScope};
@@ -56,7 +56,12 @@ pub async fn digest(client: &Client, names: &Names, spec: &DatabaseSpec) -> kube
 pub(super) fn shared(spec: &DatabaseSpec) -> Value {
     let regions: Vec<_> = spec.regions.iter().map(|it| (&it.name, &it.cluster, it.cells)).collect();
     let clusters: Vec<_> = spec.clusters.iter().flatten().map(|it| (&it.name, it.is_lost())).collect();
-    json!([regions, clusters, spec.replicas, spec.databases, spec.users, spec.schema, spec.hold_upgrade])
+    let shared =
+        json!([regions, clusters, spec.replicas, spec.databases, spec.users, spec.schema, spec.hold_upgrade]);
+    match spec.approval {
+        Some(Approval::Manual) => json!([shared, spec.approved_plans]),
+        Some(Approval::Automatic) | None => shared,
+    }
 }
 
 fn script_maps(spec: &DatabaseSpec) -> BTreeSet<String> {

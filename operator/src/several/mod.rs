@@ -27,6 +27,7 @@ mod tests;
 
 pub use maintenance::close_budget;
 
+use crate::cell_moves::Held;
 use crate::cells::{self, Cluster, Order};
 use crate::clusters::Clusters;
 use crate::decide::{Decision, Homes, Step};
@@ -170,6 +171,7 @@ impl<'a> Several<'a> {
             founding: self.parts.founding,
             permits: self.permits.as_ref(),
             is_steward: self.is_steward,
+            held: None,
         }
     }
 
@@ -180,9 +182,10 @@ impl<'a> Several<'a> {
     pub async fn decide(
         &mut self,
         homes: &Homes,
+        held: &Held,
         problems: &mut Vec<Problem>,
     ) -> Result<Decision, OperatorError> {
-        let mut plan = plan::plan(&self.situation(homes));
+        let mut plan = plan::plan(&Situation { held: Some(held), ..self.situation(homes) });
         problems.append(&mut plan.problems);
 
         if !self.is_alone && !self.claim_disruption(&plan).await {

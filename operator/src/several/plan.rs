@@ -153,6 +153,9 @@ fn own_decision(situation: &Situation<'_>, local: &OverviewReply) -> Decision {
     if spec.regions.is_empty() && !observed.sets.is_empty() {
         observed.routers.clear();
     }
+    if let Some(held) = situation.held {
+        held.hide(&mut spec, &mut observed);
+    }
     decide(
         &spec,
         situation.names,

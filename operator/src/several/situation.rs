@@ -2,6 +2,7 @@
 
 use super::maintenance::Maintenance;
 use super::survey::Survey;
+use crate::cell_moves::Held;
 use crate::cells::Cluster;
 use crate::clusters::Clusters;
 use crate::decide::Homes;
@@ -28,6 +29,8 @@ pub struct Situation<'a> {
     /// `None`: the cells have not answered the claim.
     pub permits: Option<&'a Permits>,
     pub is_steward: bool,
+    /// Changes of cells that wait for an approval.
+    pub held: Option<&'a Held>,
 }
 
 impl Situation<'_> {

@@ -143,6 +143,7 @@ impl Look {
             founding: self.founding,
             permits: self.permits.as_ref(),
             is_steward: self.is_steward,
+            held: None,
         }
     }
 

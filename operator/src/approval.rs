@@ -1,0 +1,159 @@
+//! Plans and their hashes, for `approval: Manual`. Pure.
+//!
+//! A hash covers a change and its totals, which are rounded up to powers of two. So it outlasts splits, the moves of leases and
+//! ordinary growth, and it is the same in every operator.
+
+use crds::{Approval, DatabaseSpec, MoveKind, MovePlan};
+use serde_json::{Value, json};
+use sha2::{Digest, Sha256};
+
+const HASH_BYTES: usize = 8;
+/// Lines of a plan in the status.
+const EFFECTS_MAX: usize = 40;
+/// Fewer rows than this count as this many.
+const ROWS_MIN: u64 = 1 << 17;
+
+/// The hashes that may run. `None`: every change may.
+#[derive(Clone, Debug, Default, Hash)]
+pub struct Approvals(Option<Vec<String>>);
+
+impl Approvals {
+    pub fn of(spec: &DatabaseSpec) -> Approvals {
+        let is_manual = spec.approval == Some(Approval::Manual);
+        Approvals(is_manual.then(|| spec.approved_plans.clone().unwrap_or_default()))
+    }
+
+    pub fn are_needed(&self) -> bool {
+        self.0.is_some()
+    }
+
+    pub fn cover(&self, plan: &MovePlan) -> bool {
+        self.0.as_ref().is_none_or(|hashes| hashes.contains(&plan.hash))
+    }
+}
+
+/// What a change would move.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Estimate {
+    /// For people.
+    pub effects: Vec<String>,
+    /// For the hash.
+    pub totals: String,
+}
+
+impl Estimate {
+    /// Of the node "Plan" of `EXPLAIN (FORMAT JSON)` of a schema change. `None`: it is known to move nothing.
+    pub fn of_explain(node: &Value) -> Option<Estimate> {
+        let mut effects = texts(&node["Forecast"]);
+        // Sessions come and go.
+        effects.retain(|line| !line.starts_with("Waits for"));
+
+        let moves = &node["Moves"];
+        let Some(digest) = moves["Digest"].as_str() else {
+            // As during an upgrade, SQL has no plan. So a person decides.
+            let rows =
+                effects.iter().filter_map(|line| line.split(' ').find_map(|word| word.parse::<u64>().ok()));
+            let rows: u64 = rows.sum();
+            return Some(Estimate::of_rows(effects, rows));
+        };
+
+        let is_blind = texts(&moves["Notes"]).iter().any(|note| note.contains("not known"));
+        let is_harmless = moves["Moves Data"] == false && texts(&moves["Refusals"]).is_empty() && !is_blind;
+        (!is_harmless).then(|| Estimate { effects, totals: digest.to_owned() })
+    }
+
+    pub fn of_rows(effects: Vec<String>, rows: u64) -> Estimate {
+        Estimate { effects, totals: format!("up to {} rows", rounded(rows, ROWS_MIN)) }
+    }
+
+    /// Of a change for which nothing is counted.
+    pub fn uncounted(effect: String) -> Estimate {
+        Estimate { effects: vec![effect], totals: String::new() }
+    }
+
+    /// Whether EXPLAIN could not tell, because a running job decides the outcome.
+    pub fn depends_on_a_job(&self) -> bool {
+        self.effects.iter().any(|line| line.starts_with("Depends on what a running job"))
+    }
+
+    pub fn into_plan(self, kind: MoveKind, change: String) -> MovePlan {
+        let Estimate { mut effects, totals } = self;
+        let digest = Sha256::digest(json!([change, totals]).to_string());
+
+        if effects.len() > EFFECTS_MAX {
+            let left_out = effects.len() - EFFECTS_MAX;
+            // Refusals come first, and risks last.
+            effects.drain(EFFECTS_MAX / 2..EFFECTS_MAX / 2 + left_out);
+            effects.insert(EFFECTS_MAX / 2, format!("({left_out} more lines)"));
+        }
+        MovePlan { hash: hex::encode(&digest[..HASH_BYTES]), kind, change, effects, emptying: Vec::new() }
+    }
+}
+
+/// The next power of two, and at least `least`.
+pub fn rounded(total: u64, least: u64) -> u64 {
+    total.max(least).checked_next_power_of_two().unwrap_or(u64::MAX)
+}
+
+fn texts(list: &Value) -> Vec<String> {
+    list.as_array().into_iter().flatten().filter_map(Value::as_str).map(str::to_owned).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn plan(change: &str, node: &Value) -> Option<MovePlan> {
+        Estimate::of_explain(node).map(|estimate| estimate.into_plan(MoveKind::Statement, change.to_owned()))
+    }
+
+    fn moving(line: &str, digest: &str) -> Value {
+        json!({ "Forecast": [line, "Waits for nobody"], "Moves": { "Moves Data": true, "Digest": digest } })
+    }
+
+    #[test]
+    fn a_hash_covers_the_change_and_its_rounded_totals() {
+        let first = plan("a", &moving("Sends 300 MB", "up to 512 MB")).unwrap();
+        assert_eq!((first.hash.len(), first.effects.join("|")), (16, "Sends 300 MB".to_owned()));
+
+        let hash = |change: &str, line: &str, digest: &str| plan(change, &moving(line, digest)).unwrap().hash;
+        assert_eq!(hash("a", "Sends 400 MB", "up to 512 MB"), first.hash);
+        assert_ne!(hash("a", "Sends 600 MB", "up to 1024 MB"), first.hash);
+        assert_ne!(hash("b", "Sends 300 MB", "up to 512 MB"), first.hash);
+    }
+
+    #[test]
+    fn only_what_is_known_to_move_nothing_needs_no_plan() {
+        let still = |refusals: Value, notes: Value| {
+            let moves = json!({ "Moves Data": false, "Digest": "moves nothing", "Refusals": refusals, "Notes": notes });
+            plan("a", &json!({ "Forecast": [], "Moves": moves }))
+        };
+        assert_eq!(still(json!([]), json!(["2 changes of replicas will come first"])), None);
+        assert!(still(json!(["no place"]), json!([])).is_some());
+        assert!(still(json!([]), json!(["app/eu does not answer, so its ranges are not known"])).is_some());
+
+        let unplanned = |rows: u64| {
+            plan("a", &json!({ "Forecast": [format!("Rewrites about {rows} rows of \"t\"")] })).unwrap().hash
+        };
+        assert_eq!(unplanned(0), unplanned(100_000));
+        assert_ne!(unplanned(100_000), unplanned(200_000));
+    }
+
+    #[test]
+    fn under_manual_approval_only_a_listed_hash_runs() {
+        let plan = Estimate::uncounted("x".to_owned()).into_plan(MoveKind::Statement, "a".to_owned());
+        let covers = |approval: Value, hash: &str| {
+            let spec = json!({ "regions": [], "approval": approval, "approvedPlans": [hash] });
+            Approvals::of(&serde_json::from_value(spec).unwrap()).cover(&plan)
+        };
+        assert!(covers(json!("Manual"), &plan.hash) && !covers(json!("Manual"), "0123456789abcdef"));
+        assert!(covers(json!("Automatic"), "") && covers(Value::Null, ""));
+    }
+
+    #[test]
+    fn a_long_plan_keeps_both_its_ends() {
+        let effects = (0..100).map(|line| line.to_string()).collect();
+        let effects = Estimate::of_rows(effects, 0).into_plan(MoveKind::Statement, String::new()).effects;
+        assert_eq!([0, 20, 40].map(|at| effects[at].as_str()), ["0", "(60 more lines)", "99"]);
+    }
+}
