@@ -13,6 +13,8 @@ commit() {
 }
 # write COLUMN WINDOW [HASH]: the Database; without a column, it does not name the table. The engine never reads half a file.
 write() {
+  local approved=
+  [ -z "${3:-}" ] || approved="approvedPlans: ['$3']"
   cat >"$repo/next" <<T
 apiVersion: meridiandb.dev/v1alpha1
 kind: Database
@@ -22,7 +24,7 @@ spec:
   routers: {replicas: 1}
   schema: [{configMapName: shop-schema}]
   approval: Manual
-  ${3:+approvedPlans: ['$3']}
+  $approved
   databases:
     - name: app
       owner: app
