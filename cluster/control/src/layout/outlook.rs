@@ -14,14 +14,18 @@ pub fn without(view: &View, lost: &BTreeSet<StoreId>) -> Vec<Outlook> {
 
     let mut all: BTreeMap<DomicileId, Outlook> = BTreeMap::new();
     for range in &view.ranges {
-        let service = match service(range, &is_up) {
+        // Until a restricted domicile has come home, its replicas abroad vote but serve nobody.
+        let row = view.domicile_row(range);
+        let may_serve =
+            |store: StoreId| view.cell(store).is_some_and(|cell| !row.is_hidden_from(&cell.region));
+        let service = match service(range, &is_up, &may_serve) {
             // Its cells may have failed so lately that their heartbeats are still good.
             _ if view.silent.contains(&range.domicile()) => Service::Stops,
             service => service,
         };
         let outlook = all.entry(range.domicile()).or_insert_with(|| Outlook {
             domicile: range.domicile(),
-            name: view.domicile_row(range).name.clone(),
+            name: row.name.clone(),
             service,
             loses_commits: false,
             ranges: 0,
@@ -36,9 +40,14 @@ pub fn without(view: &View, lost: &BTreeSet<StoreId>) -> Vec<Outlook> {
     all.into_values().collect()
 }
 
-fn service(range: &RangeDescriptor, is_up: &dyn Fn(StoreId) -> bool) -> Service {
+fn service(
+    range: &RangeDescriptor,
+    is_up: &dyn Fn(StoreId) -> bool,
+    may_serve: &dyn Fn(StoreId) -> bool,
+) -> Service {
     let up = || range.replicas.iter().filter(|replica| is_up(replica.store()));
-    let has_voter_with_rows = up().any(|replica| replica.votes() && !replica.is_witness);
+    let serving = || up().filter(|replica| may_serve(replica.store()));
+    let has_voter_with_rows = serving().any(|replica| replica.votes() && !replica.is_witness);
     // In the middle of a change, the old voters and the new ones may both have to agree.
     let decides = is_majority(range, ReplicaDescriptor::votes, is_up)
         && is_majority(range, ReplicaDescriptor::will_vote, is_up);
@@ -51,7 +60,7 @@ fn service(range: &RangeDescriptor, is_up: &dyn Fn(StoreId) -> bool) -> Service 
         let voters = range.replicas.iter().filter(|replica| replica.votes()).count();
         range.outlasts_its_majority() && up().filter(|replica| replica.votes()).count() * 2 == voters
     } else {
-        up().any(|replica| replica.is(ReplicaKind::NonVoter))
+        serving().any(|replica| replica.is(ReplicaKind::NonVoter))
             || range.outlasts_its_majority() && has_voter_with_rows
     };
     if serves_the_past { Service::ReadOnly } else { Service::Stops }

@@ -87,6 +87,17 @@ fn a_majority_goes_on_and_a_non_voter_serves_the_past() {
 }
 
 #[test]
+fn replicas_abroad_do_not_serve_a_restricted_domicile() {
+    let mut on_its_way = layout(cells(), range(&[1, 5, 9]));
+    assert_eq!(outcome(&on_its_way, &[1, 2, 3, 4]), (Service::GoesOn, false));
+
+    let restricted = DomicileDescriptor { regions: vec!["eu".to_owned()], hides_keys: true, ..shop("eu") };
+    on_its_way.view.suppose_domiciles(&[restricted]);
+    assert_eq!(outcome(&on_its_way, &[1, 2, 3, 4]), (Service::Stops, false));
+    assert_eq!(outcome(&on_its_way, &[5]), (Service::GoesOn, false));
+}
+
+#[test]
 fn half_of_six_voters_have_every_commit() {
     let six = layout(cells(), range(&[1, 2, 5, 6, 9, 10]));
     assert_eq!(outcome(&six, &[1, 2]), (Service::GoesOn, false));
