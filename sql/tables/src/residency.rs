@@ -62,7 +62,7 @@ pub fn view_of_values(name: &str) -> Option<&'static str> {
 pub struct Leak {
     /// `None`: they are values of `view`.
     pub table: Option<String>,
-    view: &'static str,
+    pub view: &'static str,
     pub region: String,
     pub rule: Rule,
 }

@@ -94,7 +94,7 @@ pub fn misplaced_views(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             };
             row!(rows, {
                 database: &database.name, schema_name: &schema, view_name: &view.name,
-                source: leak.table.as_deref().unwrap_or("pg_stats"), region: &leak.region, rule: rule,
+                source: leak.table.as_deref().unwrap_or(leak.view), region: &leak.region, rule: rule,
             });
         }
     }
