@@ -102,6 +102,11 @@ impl Session {
         virtual_catalog::check_rebalance_strategy(arguments.first().and_then(Datum::as_str))?;
         check_transfer_mode(arguments.get(2).and_then(Datum::as_str))?;
         let is_drain = arguments.get(1).and_then(Datum::as_bool) == Some(true);
+        if arguments.iter().skip(3).any(|parallel| !parallel.is_null()) {
+            self.notice(SqlError::notice(
+                "the parallel_* arguments have no effect: a rebalance always moves several ranges at once",
+            ));
+        }
 
         let (layout, mut moves) = (self.layout(Detail::Replicas).await?, 0);
         must_not_run(layout.rebalance())?;
