@@ -160,6 +160,10 @@ pub async fn follow_tables(db: &Db, cache: &CatalogCache, tables: &[(u32, u32)])
 /// # Errors
 /// A range does not answer.
 pub async fn follow_erased(db: &Db, domicile: DomicileId, spans: &[Span]) -> SqlResult<()> {
+    if !has_tenants(db, domicile).await? {
+        return Ok(());
+    }
+
     let ranges = published(db, domicile).await?;
     if ranges
         .iter()
