@@ -37,6 +37,7 @@ async fn a_tenant_gets_ranges_and_copies_of_its_own() {
         .await;
     let [home, abroad] = [0, 1].map(|region| demo.urls[region].replace("/app?", "/vault?"));
     a_restricted_tenant_is_named_only_at_home(&connect(&home).await, &connect(&abroad).await).await;
+    nor_in_another_database(&connect(&demo.urls[0]).await).await;
 }
 
 async fn wrong_calls_are_refused(client: &Client) {
@@ -159,4 +160,13 @@ async fn a_restricted_tenant_is_named_only_at_home(home: &Client, abroad: &Clien
 
     let hot = "select coalesce(tenant, 'kept') from meridian_catalog.hot_tenants where database = 'vault' and router_region = 'eu-west'";
     assert_eq!((answer(home, hot).await, answer(abroad, hot).await), ("acme".to_owned(), "kept".to_owned()));
+}
+
+async fn nor_in_another_database(at_home: &Client) {
+    for view in ["placement", "hot_tenants"] {
+        let named = format!(
+            "select count(*) > 0, count(tenant) from meridian_catalog.{view} where database = 'vault'"
+        );
+        assert_eq!(rows(at_home, &named).await, "t|0", "{view}");
+    }
 }

@@ -8,6 +8,7 @@ use datum::Datum;
 use std::collections::HashSet;
 use tables::SessionCatalog;
 use tables::error::{SqlError, SqlResult};
+use tables::residency::may_confine;
 
 /// Whether a role may read the table at all.
 ///
@@ -65,6 +66,12 @@ pub fn visible(catalog: &SessionCatalog, definition: &Definition, made: Rows<'_>
 pub fn sees_into(catalog: &SessionCatalog, database: u32) -> bool {
     database == catalog.database_id
         || catalog.snapshot.guarded(database).is_some_and(|d| catalog.may(Need::Inspect(d)).is_ok())
+}
+
+/// Whether the session may be shown the values of a database's tenants. The check on copies goes by the rules of the session's database
+/// alone, so it could not keep those of another in their region.
+pub fn sees_tenants_of(catalog: &SessionCatalog, database: u32) -> bool {
+    database == catalog.database_id || !may_confine(&catalog.snapshot, database)
 }
 
 /// The ranges of the system, and of the databases that the current role sees into.

@@ -2,6 +2,7 @@
 //!
 //! A tenant is known from its ranges alone. Its value is the start of the first, which a router outside of a restricted region never gets.
 
+use super::audience;
 use super::definition::{Rows, row};
 use catalog::descriptor::VoterWish;
 use catalog::layout::{Fulfilment, WishState};
@@ -118,6 +119,9 @@ fn add_row(
 
 /// It is a value of rows, so only the table's owner and monitors see it.
 fn tenant_at(catalog: &SessionCatalog, id: u32, table: &TableDescriptor, start: &[u8]) -> Option<String> {
+    if !audience::sees_tenants_of(catalog, table.database_id) {
+        return None;
+    }
     catalog.may(Need::Observe(table.owner)).ok()?;
     let codec = IndexCodec::new(id, table, &table.primary).ok()?;
     let eval = EvalContext { enums: catalog.snapshot.enums_of(table.database_id), ..Default::default() };

@@ -37,7 +37,7 @@ pub(super) fn citus_stat_tenants(rows: &mut Rows<'_>, catalog: &SessionCatalog) 
     }
 }
 
-/// A row for each tenant and each region whose routers work for it, the busiest first. One whose value is kept in its region cannot be
+/// A row for each tenant and each region whose routers work for it, the busiest first. One whose value is not shown cannot be
 /// told from others, so it has a row for each router.
 pub(super) fn hot_tenants(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     let (survey, snapshot) = ((catalog.survey)(), &catalog.snapshot);
@@ -55,8 +55,9 @@ pub(super) fn hot_tenants(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 
         let (all, seconds) =
             (load.this_period + load.last_period, load.counted_micros.max(COUNTED_MICROS_MIN) as f64 / 1e6);
-        let apart = if load.tenant.is_some() { 0 } else { position };
-        let rates = sums.entry((group, load.tenant.as_ref(), &load.router_region, apart)).or_default();
+        let tenant = load.tenant.as_ref().filter(|_| audience::sees_tenants_of(catalog, load.database_id));
+        let apart = if tenant.is_some() { 0 } else { position };
+        let rates = sums.entry((group, tenant, &load.router_region, apart)).or_default();
         for (rate, count) in rates.iter_mut().zip([all.statements, all.reads, all.rows, all.busy_micros]) {
             *rate += count as f64 / seconds;
         }

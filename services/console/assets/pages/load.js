@@ -113,7 +113,7 @@ function hotRangesPanel(signal) {
 function hotTenantsPanel(signal) {
   const grid = new Grid(
     [
-      { title: 'Tenant', key: 'tenant', kind: 'code', show: (row) => row.tenant || html('small', {}, 'Named only in its region') },
+      { title: 'Tenant', key: 'tenant', kind: 'code', show: (row) => row.tenant || html('small', {}, 'Named only in its database and region') },
       { title: 'Of', key: 'table_name', show: (row) => [html('b', {}, tableName(row)), html('small', {}, row.database)] },
       { title: 'At the routers of', key: 'router_region', show: (row) => regionTag(row.router_region) },
       {
