@@ -96,6 +96,12 @@ async fn explain_changes_nothing(client: &Client) {
         "{spread}"
     );
     assert_eq!(rows(client, "select count(*) from citus_tables").await, "0");
+
+    run(client, "create sequence shards").await;
+    let drawing = "explain select create_distributed_table('t', 'id', shard_count => nextval('shards')::int)";
+    refused(client, drawing, "0A000", "volatile").await;
+    assert_eq!(rows(client, "select nextval('shards')").await, "1");
+    run(client, "drop sequence shards").await;
 }
 
 async fn refusals_are_part_of_the_plan(client: &Client) {

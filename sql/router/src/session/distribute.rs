@@ -227,6 +227,17 @@ impl Session {
         if matches!(call.function, CitusFunction::Tenant(_) | CitusFunction::Rebalance(_)) {
             return Ok(None);
         }
+
+        // The arguments must be computed, and EXPLAIN must change nothing.
+        let prepared = Prepared::new(Arc::new(call.query.clone()), types.iter().copied().map(Some).collect());
+        let (_, choice) = self.planned(&prepared, None, None).await?;
+        if !choice.planned.compiled.plan.read_only {
+            return Err(SqlError::unsupported(
+                "EXPLAIN of a call whose arguments are volatile, or write or lock rows, is not supported",
+            )
+            .with_hint("Compute the arguments first, and give their values."));
+        }
+
         let (_, rows) = self.first_of(&call.query, bound, types, 1).await?;
         let [arguments] = &rows[..] else {
             return Err(SqlError::unsupported(
