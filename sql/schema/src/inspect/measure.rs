@@ -104,12 +104,14 @@ async fn regions_of(
             Some(at) => row[at].clone(),
             None => Datum::Null,
         };
-        rows.push(order.column_ids.iter().map(value_of).collect());
+        // A policy is asked about the values behind its module's id.
+        let module_id = Datum::Int8(order.module_id.into());
+        rows.push(std::iter::once(module_id).chain(order.column_ids.iter().map(value_of)).collect());
     }
 
     let label = |region: &Datum| region.label().map(str::to_owned);
     let Some(module) = catalog.policy_module(order.module_id).cloned() else {
-        return Ok(rows.iter().map(|row| row.first().and_then(label)).collect());
+        return Ok(rows.iter().map(|row| row.get(1).and_then(label)).collect());
     };
     PolicyModules::default().provide(&catalog, Reader::Transaction(&reader)).await?;
     let rows: Vec<&[Datum]> = rows.iter().map(Vec::as_slice).collect();
