@@ -186,6 +186,13 @@ async fn whatif_goes_by_the_replicas(client: &Client, url: &str) {
 
     run(client, "create role guest; set role guest").await;
     refused(client, "select * from meridian_whatif('')", "42501", "permission denied").await;
+    refused(
+        client,
+        "select * from meridian_decommission_plan('{1}')",
+        "42501",
+        "it is for members of pg_monitor",
+    )
+    .await;
     refused(client, "select citus_rebalance_start()", "42501", "must be superuser").await;
     run(client, "reset role").await;
 }

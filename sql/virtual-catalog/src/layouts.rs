@@ -28,7 +28,8 @@ pub fn layout_function(
     name: &str,
     args: &[Datum],
 ) -> Result<Datum, DatumError> {
-    if !audience::is_monitor(catalog, catalog.user_id) {
+    // The plan of a decommission asks for more, and says so itself.
+    if name != DECOMMISSION_PLAN && !audience::is_monitor(catalog, catalog.user_id) {
         let text = format!(
             "permission denied for function {name}: it is for the database's owner and members of pg_monitor"
         );
