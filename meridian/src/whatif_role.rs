@@ -29,7 +29,10 @@ pub async fn run(options: Options) -> anyhow::Result<()> {
     let lose = options.lose.join(",");
     let ask = async {
         let client = workload::postgres::connect(url).await.context("cannot connect to the database")?;
-        anyhow::Ok(client.query(QUESTION, &[&lose]).await?)
+        client.query(QUESTION, &[&lose]).await.map_err(|error| match error.as_db_error() {
+            Some(said) => anyhow::Error::msg(said.message().to_owned()),
+            None => anyhow::Error::from(error),
+        })
     };
     let rows = progress::during("waiting for the database", ask).await?;
 
