@@ -3,17 +3,25 @@
 -- Each check is one query, which runs alone. It gives `level` (error, warning, note or ok) and `finding`.
 
 -- check: Cells
-SELECT CASE state WHEN 'silent' THEN 'error' WHEN 'full' THEN 'error' ELSE 'note' END AS level,
+WITH asked AS MATERIALIZED (
+  -- The registry takes ten seconds to miss a cell.
+  SELECT store_id, region,
+         CASE WHEN state = 'live' AND store_id IN (SELECT id FROM meridian_catalog.clocks WHERE kind = 'cell' AND error_ms IS NULL)
+              THEN 'unheard' ELSE state END AS state
+  FROM meridian_catalog.cells
+)
+SELECT CASE state WHEN 'silent' THEN 'error' WHEN 'full' THEN 'error' WHEN 'unheard' THEN 'warning' ELSE 'note' END AS level,
        format('%s %s in %s %s.', CASE count(*) WHEN 1 THEN 'Cell' ELSE 'Cells' END,
               string_agg('s' || store_id::text, ', ' ORDER BY store_id), region,
               CASE state WHEN 'silent' THEN 'sent no heartbeat for ten seconds or more'
+                         WHEN 'unheard' THEN 'did not answer just now'
                          WHEN 'full' THEN 'ran out of disk, so writes are refused'
                          WHEN 'leaving' THEN 'will be decommissioned'
                          ELSE 'can be shut down for good' END) AS finding
-FROM meridian_catalog.cells WHERE state <> 'live' GROUP BY region, state
+FROM asked WHERE state <> 'live' GROUP BY region, state
 UNION ALL
 SELECT 'ok', CASE count(*) WHEN 1 THEN 'The only cell answers.' ELSE format('All %s cells answer.', count(*)) END
-FROM meridian_catalog.cells HAVING bool_and(state <> 'silent')
+FROM asked HAVING bool_and(state NOT IN ('silent', 'unheard'))
 
 -- check: Ranges
 WITH counted AS MATERIALIZED (

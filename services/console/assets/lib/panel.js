@@ -28,7 +28,9 @@ import { message } from './widgets.js';
 const EVERY_MS = 5000;
 /** A query that takes long is asked less often, so that an open page costs the cluster little. */
 const PAUSE_FACTOR = 8;
-const PAUSE_MS_MAX = 30_000;
+/** Queries are slow also while they wait for silent cells, and that is when people watch. */
+const PAUSE_MS_MAX = 10_000;
+const AFTER_DENIAL_MS = 30_000;
 
 /** @param {Report | null | undefined} error */
 export function isDenial(error) {
@@ -59,7 +61,7 @@ export function follow(signal, { sql, parameters, everyMs = EVERY_MS }, hear) {
     if (signal.aborted) return;
 
     const pause = Math.max(everyMs, Math.min((performance.now() - started) * PAUSE_FACTOR, PAUSE_MS_MAX));
-    timer = window.setTimeout(askIfVisible, isWantedAgain ? 0 : isDenial(answer.error) ? PAUSE_MS_MAX : pause);
+    timer = window.setTimeout(askIfVisible, isWantedAgain ? 0 : isDenial(answer.error) ? AFTER_DENIAL_MS : pause);
     hear(answer);
   }
 

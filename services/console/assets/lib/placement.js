@@ -1,6 +1,7 @@
 // From the rows of the catalog to what the map shows: regions with their zones, and for each domicile its copies in each zone.
 
 import { elements, groupBy, sum } from './format.js';
+import { homeOf } from './homes.js';
 import { byRegion } from './widgets.js';
 
 /** @import { Row } from './api.js' */
@@ -13,7 +14,7 @@ import { byRegion } from './widgets.js';
  * @property {string} label
  * @property {string} home Empty for GLOBAL tables, and in a database without regions.
  * @property {string[] | null} permitted Null: every region.
- * @property {number} ranges
+ * @property {number} ranges None if the domicile does not tell them.
  * @property {number} unavailable
  * @property {number} bytes
  * @property {Map<string, Copies>} byCell
@@ -53,38 +54,57 @@ export function regionsOf({ zones, cells, copies, silent }) {
 }
 
 /**
+ * Only a domicile itself knows all its ranges, so those of a silent region may be missing in `copies`.
+ * @param {Record<'localities' | 'rules' | 'copies' | 'silent', Row[]>} rows
+ * @returns {string[]} The domiciles in which the tables have rows, and of which no range is known.
+ */
+export function unheardDomiciles({ localities, rules, copies, silent }) {
+  const wanted = new Set(
+    localities.flatMap(({ database, locality, primary_region: primary, regions }) => {
+      if (locality === 'GLOBAL') return [`${database}/global`];
+      if (locality.endsWith('IN PRIMARY REGION')) return [`${database}/primary`];
+      return homeOf(locality, primary, elements(regions)).regions.map((region) => `${database}/${region}`);
+    }),
+  );
+  const [known, troubled] = [new Set(copies.map((row) => row.domicile)), new Set(silent.map((row) => row.region))];
+  const isUnheard = (/** @type {Row} */ { domicile, home_region: home }) =>
+    wanted.has(domicile) && !known.has(domicile) && troubled.has(home);
+  return rules.filter(isUnheard).map((rule) => rule.domicile);
+}
+
+/**
  * @param {Row[]} copies One for each set of replicas in a domicile.
  * @param {Row[]} rules Of `meridian_catalog.domiciles`.
+ * @param {string[]} unheard
  * @returns {Domicile[]}
  */
-export function domicilesOf(copies, rules) {
+export function domicilesOf(copies, rules, unheard) {
   const byName = new Map(rules.map((rule) => [rule.domicile, rule]));
-  const domiciles = Array.from(
-    groupBy(copies, (row) => row.domicile),
-    ([name, rows]) => {
-      const rule = byName.get(name);
-      const home = rule?.is_global === 'f' ? rule.home_region : '';
-      return {
-        label:
-          rule?.is_global === 't'
-            ? 'Global tables'
-            : !home
-              ? 'All rows'
-              : name.endsWith('/primary')
-                ? 'Tables of the primary region'
-                : `Rows of ${home}`,
-        home,
-        permitted: rule?.permitted_regions ? elements(rule.permitted_regions) : null,
-        ranges: sum(rows, 'ranges'),
-        unavailable: sum(
-          rows.filter((row) => row.state === 'unavailable'),
-          'ranges',
-        ),
-        bytes: sum(rows, 'bytes'),
-        byCell: copiesByCell(rows),
-      };
-    },
-  );
+  const groups = groupBy(copies, (row) => row.domicile);
+  for (const name of unheard) groups.set(name, []);
+  const domiciles = Array.from(groups, ([name, rows]) => {
+    const rule = byName.get(name);
+    const home = rule?.is_global === 'f' ? rule.home_region : '';
+    return {
+      label:
+        rule?.is_global === 't'
+          ? 'Global tables'
+          : !home
+            ? 'All rows'
+            : name.endsWith('/primary')
+              ? 'Tables of the primary region'
+              : `Rows of ${home}`,
+      home,
+      permitted: rule?.permitted_regions ? elements(rule.permitted_regions) : null,
+      ranges: sum(rows, 'ranges'),
+      unavailable: sum(
+        rows.filter((row) => row.state === 'unavailable'),
+        'ranges',
+      ),
+      bytes: sum(rows, 'bytes'),
+      byCell: copiesByCell(rows),
+    };
+  });
 
   const rank = (/** @type {Domicile} */ { label, home }) => (!home ? 2 : label.startsWith('Rows') ? 0 : 1);
   return domiciles.sort((one, other) => rank(one) - rank(other) || byRegion(one.home, other.home));

@@ -103,6 +103,11 @@ function lane(domicile, { name, zones }) {
     return html('div', { class: 'lane barred' }, html('p', {}, icon('barred'), `Closed to ${label[0].toLowerCase()}${label.slice(1)}`));
   }
 
+  if (domicile.ranges === 0) {
+    const title = html('p', {}, html('strong', {}, label), badge('unavailable', 'error'));
+    return html('div', { class: 'lane', style: colourOf(home) }, title, html('p', {}, 'No cell that knows their ranges answers.'));
+  }
+
   const isHome = home === name || (!home && all.leases > 0);
   const isMisplaced = !isPermitted && hasRows;
   const aside = isMisplaced

@@ -5,7 +5,7 @@ import { Slot, changes, html, replace } from '../lib/dom.js';
 import { bytes, groupBy, sum, tableName } from '../lib/format.js';
 import { Grid } from '../lib/grid.js';
 import { follow, panel } from '../lib/panel.js';
-import { domicilesOf, regionsOf } from '../lib/placement.js';
+import { domicilesOf, regionsOf, unheardDomiciles } from '../lib/placement.js';
 import { drawMap } from '../lib/territories.js';
 import { regionTag } from '../lib/widgets.js';
 import { findingsPanel } from './findings.js';
@@ -32,6 +32,11 @@ FROM (SELECT DISTINCT range_id, domicile, replicas::text, replica_regions::text,
       FROM meridian_catalog.table_ranges WHERE ${condition}) r
 GROUP BY domicile, replicas, replica_regions, non_voters, witnesses, leaseholder, state
 ORDER BY domicile, replicas, leaseholder`;
+
+const localitiesWhere = (/** @type {string} */ condition) => `
+SELECT DISTINCT database, locality, primary_region, d.regions::text AS regions
+FROM meridian_catalog.tables t JOIN meridian_catalog.databases d ON d.name = t.database
+WHERE ${condition} AND locality IS NOT NULL ORDER BY locality`;
 
 const TRAFFIC = `
 SELECT from_region, to_region, class, bytes FROM meridian_catalog.traffic
@@ -97,6 +102,7 @@ function withPartitions(id, tables) {
  */
 function placementPanel(signal, gateway, chooser, ids) {
   const parameters = ids && [`{${ids.join(',')}}`];
+  const condition = ids ? 'table_id = ANY ($1::oid[])' : 'database = current_database()';
   const classes = ids ? ['statements', 'fragments', 'replication'] : ['statements', 'replication', 'snapshots', 'leases', 'registry'];
   const grid = trafficGrid(classes);
   const about = ids
@@ -115,7 +121,8 @@ function placementPanel(signal, gateway, chooser, ids) {
     title: 'Where the rows are',
     tools: chooser,
     queries: {
-      copies: { sql: copiesWhere(ids ? 'table_id = ANY ($1::oid[])' : 'database = current_database()'), parameters },
+      copies: { sql: copiesWhere(condition), parameters },
+      localities: { sql: localitiesWhere(condition), parameters, isOptional: true, everyMs: 30_000 },
       rules: { sql: DOMICILES },
       zones: { sql: ZONES, isOptional: true, everyMs: 30_000 },
       cells: CELLS,
@@ -124,7 +131,8 @@ function placementPanel(signal, gateway, chooser, ids) {
     },
     draw(rows, answers) {
       const traffic = answers.traffic?.rows;
-      replace(drawing, drawMap(regionsOf(rows), domicilesOf(rows.copies, rows.rules), traffic, gateway));
+      const domiciles = domicilesOf(rows.copies, rows.rules, unheardDomiciles(rows));
+      replace(drawing, drawMap(regionsOf(rows), domiciles, traffic, gateway));
       grid.show(byWay(rows.traffic, classes));
       replace(body, drawing, rows.traffic.length > 0 && details);
       return body;
