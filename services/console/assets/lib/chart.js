@@ -7,7 +7,7 @@ import { colourOf } from './widgets.js';
 /** @typedef {{ region: string, values: Map<number, number> }} Line By seconds since 1970. */
 
 const STEP_S = 10;
-const SPAN_S_MIN = 300;
+const SPAN_S_MIN = 60;
 /** Of the drawing's own coordinates, which are stretched to its place. */
 const SIZE = 1000;
 

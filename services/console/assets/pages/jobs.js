@@ -153,7 +153,7 @@ function backup(status) {
 /** @param {AbortSignal} signal */
 function clocksPanel(signal) {
   const error = (/** @type {Row} */ row) =>
-    row.error_ms ? [`± ${milliseconds(row.error_ms)}`, bar(Number(row.share))] : badge('no answer', 'error');
+    row.error_ms ? [`± ${milliseconds(row.error_ms)}`, Number(row.error_ms) > 0 && bar(Number(row.share))] : badge('no answer', 'error');
   const grid = new Grid(
     [
       { title: 'Process', key: 'id', show: (row) => (row.kind === 'cell' ? `cell s${row.id}` : `router ${row.id}`) },

@@ -27,6 +27,8 @@ const HOT_TENANTS = `
 SELECT database, schema_name, table_name, tenant, router_region, statements_per_second, rows_per_second, busy_ms_per_second
 FROM meridian_catalog.hot_tenants ORDER BY busy_ms_per_second DESC LIMIT 20`;
 
+const HOT_SHOWN = 5;
+
 /** @param {Visit} visit */
 export function loadPage({ signal }) {
   return [historyPanel(signal), hotRangesPanel(signal), hotTenantsPanel(signal)];
@@ -100,6 +102,7 @@ function hotRangesPanel(signal) {
       { title: 'Pattern', key: 'pattern', kind: 'text', show: (row) => [row.pattern, html('small', {}, row.remedy)] },
     ],
     'No range is busy.',
+    HOT_SHOWN,
   );
   return panel(signal, {
     title: 'Hot ranges',
@@ -113,7 +116,12 @@ function hotRangesPanel(signal) {
 function hotTenantsPanel(signal) {
   const grid = new Grid(
     [
-      { title: 'Tenant', key: 'tenant', kind: 'code', show: (row) => row.tenant || html('small', {}, 'Named only in its database and region') },
+      {
+        title: 'Tenant',
+        key: 'tenant',
+        kind: 'code',
+        show: (row) => row.tenant || html('small', {}, 'Named only in its database and region'),
+      },
       { title: 'Of', key: 'table_name', show: (row) => [html('b', {}, tableName(row)), html('small', {}, row.database)] },
       { title: 'At the routers of', key: 'router_region', show: (row) => regionTag(row.router_region) },
       {
@@ -126,6 +134,7 @@ function hotTenantsPanel(signal) {
       { title: 'Rows/s', key: 'rows_per_second', kind: 'number' },
     ],
     'No statement has lately named one tenant of a distributed table.',
+    HOT_SHOWN,
   );
   return panel(signal, {
     title: 'Hot tenants',

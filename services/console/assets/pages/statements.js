@@ -20,6 +20,8 @@ WHERE s.dbid = (SELECT oid FROM pg_catalog.pg_database WHERE datname = current_d
   AND ($1::boolean OR strpos(coalesce(s.query, ''), 'pg_catalog.') + strpos(coalesce(s.query, ''), 'meridian_catalog.') = 0)
 ORDER BY s.total_exec_time DESC LIMIT 200`;
 
+const STATEMENTS_SHOWN = 12;
+
 /** @param {Visit} visit */
 export function statementsPage({ signal, session }) {
   const slot = new Slot(signal);
@@ -69,6 +71,7 @@ function statementsPanel(signal, session, option, withCatalogs) {
       { title: 'Retries', key: 'retries', kind: 'number' },
     ],
     '',
+    STATEMENTS_SHOWN,
   );
 
   const [about, picture] = [html('div'), html('div')];
