@@ -1,6 +1,7 @@
 // Times each page of the console in a demo with many ranges and tables: from the click until every panel has its answers.
 //   node tools/measure.js [--ranges 10000] [--tables 1000] [--rounds 5]
-//   node tools/measure.js --short      200 ranges and 100 tables, once
+//   node tools/measure.js --fill-seconds 60     measures with as many as were made in that time
+//   node tools/measure.js --short               200 ranges and 100 tables, once
 
 import { parseArgs } from 'node:util';
 import { Visitor, launch } from '../tests/browser.js';
@@ -8,11 +9,14 @@ import { Demo } from '../tests/demo.js';
 
 const AIM_MS = 1000;
 const TABLES_AT_ONCE = 50;
-const SPLITS_AT_ONCE = 100;
+/** A statement takes at most 1,024, and sends more of them at once the more it has. */
+const SPLITS_AT_ONCE = 500;
 const REGIONS = ['eu-west', 'us-east', 'ap-south'];
 
 const text = /** @type {const} */ ({ type: 'string' });
-const { values: options } = parseArgs({ options: { ranges: text, tables: text, rounds: text, short: { type: 'boolean' } } });
+const { values: options } = parseArgs({
+  options: { ranges: text, tables: text, rounds: text, 'fill-seconds': text, short: { type: 'boolean' } },
+});
 const [ranges, tables, rounds] = [
   Number(options.ranges ?? (options.short ? 200 : 10_000)),
   Number(options.tables ?? (options.short ? 100 : 1000)),
@@ -20,21 +24,37 @@ const [ranges, tables, rounds] = [
 ];
 const demo = new Demo();
 
-/** The first three tables lie in one region each, and get all the splits. */
+/** The first three tables lie in one region each, and get all the splits. The others are made meanwhile. */
 async function fill() {
-  for (let first = 0; first < tables; first += TABLES_AT_ONCE) {
-    const numbers = Array.from({ length: Math.min(TABLES_AT_ONCE, tables - first) }, (_, at) => first + at);
-    const create = (/** @type {number} */ n) =>
-      `CREATE TABLE t${n} (id int PRIMARY KEY, v text) LOCALITY REGIONAL BY TABLE IN "${REGIONS[n % 3]}";`;
-    await demo.sql(`BEGIN; ${numbers.map(create).join(' ')} COMMIT;`);
+  const started = performance.now();
+  const seconds = () => (performance.now() - started) / 1000;
+  const hasTime = () => seconds() < Number(options['fill-seconds'] ?? Infinity);
+  const create = (/** @type {number} */ n) =>
+    `CREATE TABLE t${n} (id int PRIMARY KEY, v text) LOCALITY REGIONAL BY TABLE IN "${REGIONS[n % REGIONS.length]}";`;
+
+  async function createOthers() {
+    for (let first = REGIONS.length; first < tables && hasTime(); first += TABLES_AT_ONCE) {
+      const numbers = Array.from({ length: Math.min(TABLES_AT_ONCE, tables - first) }, (_, at) => first + at);
+      await demo.sql(`BEGIN; ${numbers.map(create).join(' ')} COMMIT;`);
+      console.error(`${seconds().toFixed(0)} s: ${first + numbers.length} tables`);
+    }
   }
 
-  const each = Math.ceil(ranges / REGIONS.length);
-  for (let first = 1; first <= each; first += SPLITS_AT_ONCE) {
-    const last = Math.min(first + SPLITS_AT_ONCE - 1, each);
-    await Promise.all(REGIONS.map((region, n) => demo.sql(`ALTER TABLE t${n} SPLIT AT SELECT generate_series(${first}, ${last})`, region)));
-    console.error(`${last * REGIONS.length} ranges`);
+  /**
+   * @param {string} region
+   * @param {number} n
+   */
+  async function split(region, n) {
+    const each = Math.ceil(ranges / REGIONS.length);
+    for (let first = 1; first <= each && hasTime(); first += SPLITS_AT_ONCE) {
+      const last = Math.min(first + SPLITS_AT_ONCE - 1, each);
+      await demo.sql(`ALTER TABLE t${n} SPLIT AT SELECT generate_series(${first}, ${last})`, region);
+      console.error(`${seconds().toFixed(0)} s: ${last} ranges in ${region}`);
+    }
   }
+
+  await demo.sql(REGIONS.map((_, n) => create(n)).join(' '));
+  await Promise.all([createOthers(), ...REGIONS.map(split)]);
 }
 
 /**
@@ -62,6 +82,7 @@ try {
   await visitor.logIn('root', demo.password);
   const pages = ['load', 'map', `map?table=${largest}`, 'tables', `tables?table=${largest}`, 'statements', 'sessions', 'jobs', 'editor'];
   const times = pages.map(() => /** @type {number[]} */ ([]));
+  const failed = new Set();
   for (let round = 0; round < rounds; round += 1) {
     for (const [at, page] of pages.entries()) {
       times[at].push(await visitor.page.evaluate(timeVisit, `#/${page}`));
@@ -69,7 +90,8 @@ try {
         .getByText(/could not be checked/)
         .or(visitor.page.getByRole('alert'))
         .allTextContents();
-      if (troubles.length > 0) throw new Error(`${page} has not loaded: ${troubles.join(' ')}`);
+      console.error(`${page}: ${Math.round(times[at][round])} ms ${troubles.join(' ')}`);
+      if (troubles.length > 0) failed.add(page);
     }
   }
 
@@ -78,8 +100,10 @@ try {
   for (const [at, page] of pages.entries()) {
     const sorted = times[at].toSorted((one, other) => one - other);
     const figures = [times[at][0], sorted[Math.floor(rounds / 2)], sorted[rounds - 1]].map((ms) => `${Math.round(ms)} ms`);
-    console.log(`| ${page.replace(/\?.*/, ' (the largest table)')} | ${figures.join(' | ')} |`);
+    const name = `${page.replace(/\?.*/, ' (the largest table)')}${failed.has(page) ? ', NOT LOADED' : ''}`;
+    console.log(`| ${name} | ${figures.join(' | ')} |`);
   }
+  if (failed.size > 0) process.exitCode = 1;
 } finally {
   await browser.close();
   await demo.stop();
