@@ -45,7 +45,7 @@ case $task in
     node "$folder/tools/measure.js" "$@"
     ;;
   screenshots)
-    needs_browser /usr/share/doc/fonts-inter=fonts-inter
+    needs_browser /usr/share/doc/fonts-inter=fonts-inter pngquant=pngquant
     node "$folder/tools/screenshots.js" "$@"
     ;;
   *)

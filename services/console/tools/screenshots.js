@@ -3,6 +3,7 @@
 //   node tools/screenshots.js --all FOLDER     every page, wide and narrow, light and dark
 //   --seconds N                                how much of the load the charts are to show (300)
 
+import { execFileSync } from 'node:child_process';
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
@@ -11,9 +12,9 @@ import { Demo, until } from '../tests/demo.js';
 
 const SIZES = { wide: { width: 1360, height: 720 }, narrow: { width: 390, height: 800 } };
 const PUBLISHED = ['map-light', 'map-dark', 'load-light', 'plan-light', 'outage-light'];
-const QUERY = `SELECT c.country, count(DISTINCT c.id) AS customers, sum(o.quantity) AS books
-FROM customers c JOIN orders o USING (country)
-GROUP BY c.country`;
+const QUERY = `SELECT country, customers, books
+FROM (SELECT country, count(*) AS customers FROM customers GROUP BY country) c
+JOIN (SELECT country, sum(quantity) AS books FROM orders GROUP BY country) o USING (country)`;
 
 const { values: options } = parseArgs({ options: { all: { type: 'string' }, seconds: { type: 'string', default: '300' } } });
 const folder = options.all ?? join(import.meta.dirname, '../../../docs/pictures');
@@ -35,7 +36,7 @@ const SCENES = {
     await SCENES.map(visitor);
     await demo.sql(`SELECT meridian_inject_fault('cut_off', 'ap-south', '10 min')`);
     await visitor.panel('ap-south').getByText('unavailable').waitFor();
-    await visitor.panel('Health').getByText('no majority').waitFor();
+    await visitor.panel('Health').getByText('cannot be written').waitFor();
   },
 };
 
@@ -54,6 +55,7 @@ async function photograph({ page }, scene) {
       await page.emulateMedia({ colorScheme });
       const path = join(folder, `console-${name}.png`);
       await page.screenshot({ path, fullPage: true });
+      if (!options.all) execFileSync('pngquant', ['--force', '--strip', '--nofs', '--ext=.png', path]);
       console.log(path);
     }
   }
@@ -71,6 +73,7 @@ try {
   const visitor = await Visitor.of(browser, demo.origin(), { viewport: SIZES.wide, deviceScaleFactor: options.all ? 1 : 1.5 });
   await visitor.logIn('root', demo.password);
   for (const [scene, show] of Object.entries(SCENES)) {
+    if (!options.all && !PUBLISHED.some((name) => name.startsWith(`${scene}-`))) continue;
     await show(visitor);
     await photograph(visitor, scene);
   }
