@@ -425,7 +425,10 @@ async fn a_report_finds_what_is_planted_and_shows_none_of_it(place: &mut Place, 
     let report = report_that(&client, |report| report.silences.is_empty()).await;
     assert_eq!(report.summary.verdict, Verdict::Violated);
     assert_eq!(strays(&report, attestation::Place::Store), [("ap-south-b", "vault/us-east")]);
-    assert_eq!(strays(&report, attestation::Place::LeftOverFiles), [("ap-south-c", "vault/us-east")]);
+    // The planted logs may hold the database's GLOBAL tables too.
+    let mut left_over = strays(&report, attestation::Place::LeftOverFiles);
+    left_over.retain(|stray| *stray != ("ap-south-c", "vault/global"));
+    assert_eq!(left_over, [("ap-south-c", "vault/us-east")]);
     for shown in [report.to_json(), evidence::page(&report, None)] {
         assert_eq!(us.find(shown.as_bytes()), None);
     }
