@@ -48,6 +48,26 @@ spec:
 
               Names of pods and Services begin with its name, so that is short.
             properties:
+              approval:
+                description: Who decides that data moves.
+                enum:
+                - Automatic
+                - Manual
+                nullable: true
+                type: string
+              approvedPlans:
+                description: >-
+                  Hashes from `status.plans`, in quotes. A plan that has changed has another
+                  hash. Take one out when its change is done, or it also approves the same plan at a
+                  later time.
+                items:
+                  maxLength: 16
+                  pattern: ^[0-9a-f]{16}$
+                  type: string
+                maxItems: 64
+                nullable: true
+                type: array
+                x-kubernetes-list-type: set
               clockSource:
                 description: >-
                   Who tells cells and routers the error of their clocks, for external
@@ -58,6 +78,63 @@ spec:
                 - null
                 nullable: true
                 type: string
+              clusters:
+                description: "The Kubernetes clusters that the database spans. Apply the same manifest in each, in a namespace of the same name: each operator builds only its own regions. Adding or removing one restarts the cells, one after the other."
+                items:
+                  description: A Kubernetes cluster with an operator of its own.
+                  properties:
+                    cidrs:
+                      description: >-
+                        The address ranges from which its pods reach the other clusters, such as
+                        10.1.0.0/16. The NetworkPolicy of their cells admits these.
+                      items:
+                        maxLength: 50
+                        pattern: ^[0-9a-f:.]+/[0-9]+$
+                        type: string
+                      maxItems: 32
+                      minItems: 1
+                      type: array
+                    domain:
+                      description: "The DNS domain under which all clusters, this one too, resolve its Services: `SERVICE.NAMESPACE.svc.DOMAIN`."
+                      maxLength: 100
+                      minLength: 1
+                      pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                      type: string
+                    founder:
+                      description: >-
+                        Its operator makes the database, once the cells of all clusters answer and are
+                        empty. Without a founder none is made.
+                      nullable: true
+                      type: boolean
+                    lost:
+                      description: "It is gone for good: the others shut it out, and rebuild the replicas of its cells. Its volumes can never be used again."
+                      nullable: true
+                      type: boolean
+                    name:
+                      description: The value `clusterName` of its operator's chart.
+                      maxLength: 30
+                      minLength: 1
+                      pattern: ^[a-z]([-a-z0-9]*[a-z0-9])?$
+                      type: string
+                  required:
+                  - cidrs
+                  - domain
+                  - name
+                  type: object
+                maxItems: 16
+                minItems: 1
+                nullable: true
+                type: array
+                x-kubernetes-list-map-keys:
+                - name
+                x-kubernetes-list-type: map
+                x-kubernetes-validations:
+                - message: each cluster needs a domain of its own
+                  rule: self.all(a, self.all(b, a.name == b.name || a.domain != b.domain))
+                - message: only one cluster can be the founder
+                  rule: >-
+                    self.all(a, self.all(b, a.name == b.name || !(has(a.founder) && a.founder &&
+                    has(b.founder) && b.founder)))
               databases:
                 default:
                 - name: app
@@ -178,7 +255,9 @@ spec:
                         Where the rows of tables live. Tables that are not named here are SQL's; one
                         that does not exist yet is waited for.
                       items:
-                        description: Where the rows of a table live, and how many columnar copies it has.
+                        description: >-
+                          Where the rows of a table live, its shard key, and how many columnar copies it
+                          has.
                         properties:
                           as:
                             description: "For RegionalByRow: the column that says a row's region. Without it, the hidden column `meridian_region`, which by default holds the region where the row was inserted."
@@ -242,6 +321,45 @@ spec:
                             - columns
                             - module
                             type: object
+                          shardBy:
+                            description: >-
+                              Its shard key, or `{}` for none. A change reshards the table and its group
+                              while they are written. Without it, the key is SQL's affair; but taking the field out
+                              before its reshard is complete reverses that.
+                            nullable: true
+                            properties:
+                              columns:
+                                description: What it is asked about, in the module's order, without quotes.
+                                items:
+                                  maxLength: 63
+                                  minLength: 1
+                                  pattern: ^[^",(]+$
+                                  type: string
+                                maxItems: 16
+                                minItems: 1
+                                nullable: true
+                                type: array
+                              module:
+                                description: "The policy module's name in SQL: that of a PolicyModule, with underscores for hyphens. One that does not exist yet is waited for."
+                                maxLength: 63
+                                minLength: 1
+                                nullable: true
+                                pattern: ^[^",(]+$
+                                type: string
+                              reversibleFor:
+                                default: 1h
+                                description: >-
+                                  For so long after the switch, taking the change back restores the old key
+                                  without copying a row. Meanwhile each write is made twice, and the table takes no new
+                                  columns or indexes. A number and one of s, m, h, d and w.
+                                pattern: ^(0|[1-9][0-9]{0,5})[smhdw]$
+                                type: string
+                            type: object
+                            x-kubernetes-validations:
+                            - message: >-
+                                shardBy needs both module and columns, or neither for a table without a shard
+                                key
+                              rule: has(self.module) == has(self.columns)
                         required:
                         - name
                         type: object
@@ -252,8 +370,8 @@ spec:
                           rule: "!has(self.__as__) || (has(self.locality) && self.locality == 'RegionalByRow')"
                         - message: "tables[].residency is for locality: RegionalByRow without as, since the policy says the region of each row"
                           rule: "!has(self.residency) || (has(self.locality) && self.locality == 'RegionalByRow' && !has(self.__as__))"
-                        - message: a table needs locality or columnarReplicas
-                          rule: has(self.locality) || has(self.columnarReplicas)
+                        - message: a table needs locality, columnarReplicas or shardBy
+                          rule: has(self.locality) || has(self.columnarReplicas) || has(self.shardBy)
                       maxItems: 100
                       nullable: true
                       type: array
@@ -304,6 +422,14 @@ spec:
                 maxItems: 8
                 nullable: true
                 type: array
+              operatorSecretName:
+                description: >-
+                  A Secret of yours whose key `password` is the password of the operator's own
+                  role. Without it, one is generated.
+                maxLength: 253
+                minLength: 1
+                nullable: true
+                type: string
               paused:
                 default: false
                 description: The operator changes nothing while this is true. The database goes on.
@@ -326,6 +452,12 @@ spec:
                       maximum: 100.0
                       minimum: 1.0
                       type: integer
+                    cluster:
+                      description: The one of `clusters` that runs it.
+                      maxLength: 30
+                      minLength: 1
+                      nullable: true
+                      type: string
                     columnar:
                       description: >-
                         Further cells, which keep the columnar copies of the region's tables, so that
@@ -498,6 +630,8 @@ spec:
                     rule: "!has(self.columnar) || !has(self.witness) || !self.witness"
                   - message: "a region with columnar cells has a name of at most 21 characters: the names of their pods contain it"
                     rule: "!has(self.columnar) || self.name.size() <= 21"
+                  - message: "a region cannot move to another cluster: add another region there, then remove this one"
+                    rule: "!has(oldSelf.cluster) || (has(self.cluster) && self.cluster == oldSelf.cluster)"
                 maxItems: 16
                 minItems: 1
                 type: array
@@ -512,6 +646,12 @@ spec:
                 x-kubernetes-validations:
                 - message: "replicas must be 3, 5 or 6: four survive no more than three"
                   rule: self == 3 || self == 5 || self == 6
+              revision:
+                description: "With `clusters`: raise it with each change of the manifest, or of a Secret, ConfigMap or resource that goes with it. A cluster with a lower one leaves SQL to the others."
+                format: int64
+                minimum: 1.0
+                nullable: true
+                type: integer
               routers:
                 default:
                   replicas: 2
@@ -522,6 +662,17 @@ spec:
                   serviceType: ClusterIP
                 description: "SQL processes. They have no state: change their number as you like."
                 properties:
+                  console:
+                    description: Serves the console over TLS, on port 8443 of the Services `NAME-console-REGION`.
+                    nullable: true
+                    type: boolean
+                  lingerSeconds:
+                    description: "A router that is to go gets no new clients, and waits up to so many seconds for its present ones to disconnect. Choose more than the lifetime of a connection in your pools: then none is ever cut. Without it, sessions end after their transaction."
+                    format: int32
+                    maximum: 86400.0
+                    minimum: 0.0
+                    nullable: true
+                    type: integer
                   logConnections:
                     description: Logs each log-in. Refused ones are always logged.
                     nullable: true
@@ -537,7 +688,7 @@ spec:
                     type: integer
                   replicas:
                     default: 2
-                    description: "How many, over all regions: each gets its share, the first ones one more. Give every region two, so that its applications find one nearby; where there is none, those of other regions answer."
+                    description: "How many, over all regions of this Kubernetes cluster: each gets its share, the first ones one more. Give every region two, so that its applications find one nearby; where there is none, those of other regions answer. Leave it out under an autoscaler."
                     format: int32
                     maximum: 1000.0
                     minimum: 1.0
@@ -614,11 +765,26 @@ spec:
                 description: Certificates between the processes, and for SQL clients.
                 nullable: true
                 properties:
+                  readyMade:
+                    description: >-
+                      The certificates come ready-made, as from cert-manager, so the cluster holds no
+                      key that signs. They are in the Secrets `NAME-cert.operator`,
+                      `NAME-cert.cell.REGION` and `NAME-cert.router.REGION`, each with `tls.crt`, `tls.key` and `ca.crt`.
+                    nullable: true
+                    type: boolean
                   secretName:
                     description: >-
                       A Secret with the certificate and key of a CA (`tls.crt`, `tls.key`, as
                       cert-manager makes them), which signs those of the processes. Without it, the operator
                       makes a CA and keeps it in the Secret `NAME-ca`.
+                    nullable: true
+                    type: string
+                  trustSecretName:
+                    description: >-
+                      A Secret whose key `ca.crt` has further CAs to trust. Several clusters change
+                      their CA with it, each at its own pace.
+                    maxLength: 253
+                    minLength: 1
                     nullable: true
                     type: string
                 type: object
@@ -716,9 +882,21 @@ spec:
               rule: "!has(self.users) || self.users.all(u, !self.databases.exists(d, d.owner == u.name))"
             - message: "tls.secretName cannot change: running cells would not trust new ones; put the new CA into the same Secret"
               rule: >-
-                (has(self.tls) && has(self.tls.secretName)) == (has(oldSelf.tls) &&
-                has(oldSelf.tls.secretName)) && (!has(self.tls) || !has(self.tls.secretName) ||
-                self.tls.secretName == oldSelf.tls.secretName)
+                has(self.clusters) || ((has(self.tls) && has(self.tls.secretName)) ==
+                (has(oldSelf.tls) && has(oldSelf.tls.secretName)) && (!has(self.tls) ||
+                !has(self.tls.secretName) || self.tls.secretName == oldSelf.tls.secretName))
+            - message: "tls.secretName and tls.readyMade exclude each other: give either a CA or the certificates"
+              rule: "!has(self.tls) || !has(self.tls.secretName) || !has(self.tls.readyMade) || !self.tls.readyMade"
+            - message: "with clusters, and only then, each region names one of them as its cluster: take the regions of a lost cluster out"
+              rule: "self.regions.all(r, has(self.clusters) ? has(r.cluster) && self.clusters.exists(c, c.name == r.cluster && !(has(c.lost) && c.lost)) : !has(r.cluster))"
+            - message: "clusters and revision go together: begin with revision 1, and raise it with each change"
+              rule: has(self.clusters) == has(self.revision)
+            - message: "revision cannot fall, and clusters cannot go: to undo a change, give the earlier manifest a higher revision"
+              rule: "!has(oldSelf.revision) || (has(self.revision) && self.revision >= oldSelf.revision)"
+            - message: "all clusters must trust one CA: set tls.secretName or tls.readyMade"
+              rule: "!has(self.clusters) || (has(self.tls) && (has(self.tls.secretName) || (has(self.tls.readyMade) && self.tls.readyMade)))"
+            - message: "all clusters must know the same passwords: set operatorSecretName, and secretName in each of databases and users"
+              rule: "!has(self.clusters) || (has(self.operatorSecretName) && self.databases.all(d, has(d.secretName)) && (!has(self.users) || self.users.all(u, has(u.secretName))))"
           status:
             description: What the operator last saw.
             nullable: true
@@ -750,18 +928,43 @@ spec:
                   type: object
                 type: array
               cells:
-                description: Ready cells of those wanted, such as 9/9.
+                description: Ready cells of those wanted in this Kubernetes cluster, such as 9/9.
                 nullable: true
                 type: string
               clusterId:
                 description: The cluster's own id, as its cells know it.
                 nullable: true
                 type: string
+              clusters:
+                description: The cells of each of `spec.clusters`.
+                items:
+                  description: A cluster, as the cells' registry shows it.
+                  properties:
+                    cells:
+                      description: Cells that the manifest gives it.
+                      format: int32
+                      type: integer
+                    live:
+                      description: Its cells that send heartbeats.
+                      format: int32
+                      type: integer
+                    name:
+                      type: string
+                  required:
+                  - cells
+                  - live
+                  - name
+                  type: object
+                type: array
+                x-kubernetes-list-map-keys:
+                - name
+                x-kubernetes-list-type: map
               conditions:
                 description: >-
                   Ready, Progressing and Degraded, with a reason for programs and a message for
                   people. With a BackupLocation or a BackupSchedule also BackupCurrent and
-                  RestoreProven.
+                  RestoreProven. With `spec.clusters` also PeersReachable and ManifestCurrent. With a
+                  restricted database or a ResidencyReport also ResidencyHolds.
                 items:
                   description: >-
                     Condition contains details for one aspect of the current state of this API
@@ -843,8 +1046,8 @@ spec:
                 properties:
                   kind:
                     description: >-
-                      Initialize, Start, AddCells, RemoveCells, RollCells, FinishUpgrade, SetReplicas
-                      or RemoveRouters.
+                      Initialize, Start, AddCells, RemoveCells, RollCells, FinishUpgrade,
+                      SetReplicas, RemoveRouters, Reshard or AwaitApproval.
                     type: string
                   message:
                     description: What it works at now, and how far it is.
@@ -857,6 +1060,46 @@ spec:
                 description: The version of an upgrade that is not finished yet.
                 nullable: true
                 type: string
+              plans:
+                description: "With `approval: Manual`: the changes that wait for `spec.approvedPlans`, and a removal of cells that has begun."
+                items:
+                  description: What a change would move.
+                  properties:
+                    change:
+                      description: The statement, or what becomes of the cells.
+                      type: string
+                    effects:
+                      description: >-
+                        What moves where, how long that takes, what is at risk meanwhile, and what is
+                        refused.
+                      items:
+                        type: string
+                      type: array
+                    emptying:
+                      description: The cells that go, once their removal is approved and has begun.
+                      items:
+                        type: string
+                      type: array
+                    hash:
+                      description: >-
+                        Of the change and its rounded totals. In `spec.approvedPlans`, it lets the
+                        change run.
+                      type: string
+                    kind:
+                      description: What sort of change it is.
+                      enum:
+                      - Statement
+                      - AddCells
+                      - RemoveCells
+                      - SetReplicas
+                      type: string
+                  required:
+                  - change
+                  - effects
+                  - hash
+                  - kind
+                  type: object
+                type: array
               regions:
                 description: The same for each region, and how to reach its routers.
                 items:
@@ -884,15 +1127,78 @@ spec:
                 x-kubernetes-list-map-keys:
                 - name
                 x-kubernetes-list-type: map
+              reshards:
+                description: Tables on their way to the shard key of the spec.
+                items:
+                  description: A table on its way to the shard key of the spec.
+                  properties:
+                    database:
+                      description: The table's database.
+                      type: string
+                    from:
+                      description: "The old key. Absent: it had none."
+                      nullable: true
+                      type: string
+                    id:
+                      description: >-
+                        The table's newest `reshard_id` in `meridian_catalog.reshards`. While it is
+                        Pending, that is an earlier reshard's.
+                      nullable: true
+                      type: string
+                    message:
+                      description: What its job waits for, or why it has failed.
+                      nullable: true
+                      type: string
+                    percent:
+                      description: How much of Fill or Verify is done, by estimate.
+                      format: int32
+                      nullable: true
+                      type: integer
+                    reversibleUntil:
+                      description: Until then, taking the change back reverses it.
+                      format: date-time
+                      nullable: true
+                      type: string
+                    stage:
+                      description: Where it stands.
+                      enum:
+                      - Pending
+                      - Fill
+                      - Verify
+                      - Switch
+                      - Reversible
+                      - Complete
+                      - Reversing
+                      - Failed
+                      type: string
+                    table:
+                      description: As `tables[].name` has it.
+                      type: string
+                    to:
+                      description: "The new key. Absent: it gets none."
+                      nullable: true
+                      type: string
+                  required:
+                  - database
+                  - stage
+                  - table
+                  type: object
+                type: array
               routerSelector:
                 description: Selects the routers' pods, for autoscalers.
                 nullable: true
                 type: string
               routers:
                 default: 0
-                description: Ready routers.
+                description: Ready routers of this Kubernetes cluster.
                 format: int32
                 type: integer
+              steward:
+                description: >-
+                  The one of `spec.clusters` whose operator brings SQL to the manifest. What SQL
+                  refuses shows in the status there.
+                nullable: true
+                type: string
               unavailableRanges:
                 description: "Ranges without a live majority of their copies: their rows cannot be read or written now."
                 format: int64
@@ -1985,6 +2291,229 @@ spec:
         - spec
         title: Restore
         type: object
+    served: true
+    storage: true
+    subresources:
+      status: {}
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  annotations:
+    helm.sh/resource-policy: keep
+  name: residencyreports.meridiandb.dev
+spec:
+  group: meridiandb.dev
+  names:
+    categories:
+    - meridian
+    kind: ResidencyReport
+    plural: residencyreports
+    singular: residencyreport
+  scope: Namespaced
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: .spec.databaseRef
+      name: Database
+      type: string
+    - jsonPath: .status.last.verdict
+      name: Verdict
+      type: string
+    - jsonPath: .status.last.at
+      name: Made
+      type: date
+    - jsonPath: .status.conditions[?(@.type=="Ready")].status
+      name: Ready
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].reason
+      name: Reason
+      type: string
+    - jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
+    name: v1alpha1
+    schema:
+      openAPIV3Schema:
+        description: >-
+          At intervals, every cell searches its disk for rows that its region may not
+          hold, and signs what it has found. The operator checks the signatures, keeps each
+          report in a ConfigMap, and sets the Database's condition ResidencyHolds. Any change
+          of the spec makes a report at once. Deleting the resource deletes no report.
+        properties:
+          spec:
+            description: Which database is reported on, and how often.
+            properties:
+              database:
+                description: The database in it. Without it, the first of its `databases`.
+                maxLength: 63
+                minLength: 1
+                nullable: true
+                type: string
+              databaseRef:
+                description: The Database, in the same namespace.
+                maxLength: 20
+                minLength: 1
+                type: string
+              every:
+                default: 24h
+                description: "The time between two reports: a number and one of m, h, d and w. A report that is not clean is repeated after five minutes, then after ten, and so on."
+                pattern: ^[1-9][0-9]{0,5}[mhdw]$
+                type: string
+              keep:
+                default: 30
+                description: >-
+                  So many reports stay, each in a ConfigMap of up to 1 MiB. One whose label
+                  meridiandb.dev/residency-report is taken off stays for good.
+                format: int32
+                maximum: 400.0
+                minimum: 1.0
+                type: integer
+              paused:
+                default: false
+                description: No report is made while this is true.
+                type: boolean
+            required:
+            - databaseRef
+            type: object
+          status:
+            description: "What the operator last saw. It is not signed: the evidence is the report itself."
+            nullable: true
+            properties:
+              conditions:
+                description: "Ready: the last report that was due is made and stored, whatever its verdict."
+                items:
+                  description: >-
+                    Condition contains details for one aspect of the current state of this API
+                    Resource.
+                  properties:
+                    lastTransitionTime:
+                      description: >-
+                        lastTransitionTime is the last time the condition transitioned from one status
+                        to another. This should be when the underlying condition changed.  If that is not
+                        known, then using the time when the API field changed is acceptable.
+                      format: date-time
+                      type: string
+                    message:
+                      description: >-
+                        message is a human readable message indicating details about the transition.
+                        This may be an empty string.
+                      type: string
+                    observedGeneration:
+                      description: >-
+                        observedGeneration represents the .metadata.generation that the condition was
+                        set based upon. For instance, if .metadata.generation is currently 12, but the
+                        .status.conditions[x].observedGeneration is 9, the condition is out of date with
+                        respect to the current state of the instance.
+                      format: int64
+                      type: integer
+                    reason:
+                      description: >-
+                        reason contains a programmatic identifier indicating the reason for the
+                        condition's last transition. Producers of specific condition types may define expected
+                        values and meanings for this field, and whether the values are considered a
+                        guaranteed API. The value should be a CamelCase string. This field may not be empty.
+                      type: string
+                    status:
+                      description: status of the condition, one of True, False, Unknown.
+                      type: string
+                    type:
+                      description: type of condition in CamelCase or in foo.example.com/CamelCase.
+                      type: string
+                  required:
+                  - lastTransitionTime
+                  - message
+                  - reason
+                  - status
+                  - type
+                  type: object
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+              failedAt:
+                description: When the last attempt failed. The next one follows five minutes later.
+                format: date-time
+                nullable: true
+                type: string
+              last:
+                description: The newest report.
+                nullable: true
+                properties:
+                  at:
+                    description: Its moment.
+                    format: date-time
+                    type: string
+                  configMap:
+                    description: >-
+                      The ConfigMap that has it as `report.json` and, if there is room, as
+                      `report.html`.
+                    nullable: true
+                    type: string
+                  database:
+                    description: The database that it is about.
+                    type: string
+                  databaseUid:
+                    description: >-
+                      The Database that it is about. A later one of the same name needs a report of
+                      its own.
+                    type: string
+                  digest:
+                    description: The digest that names it, on its page too.
+                    type: string
+                  findings:
+                    description: Its five gravest findings.
+                    items:
+                      type: string
+                    type: array
+                  generation:
+                    description: The generation of the spec that it was made for.
+                    format: int64
+                    type: integer
+                  repeats:
+                    description: How many reports in a row before it were not clean.
+                    format: int32
+                    type: integer
+                  restricted:
+                    description: That database had the placement Restricted.
+                    type: boolean
+                  verdict:
+                    description: What it says.
+                    enum:
+                    - Clean
+                    - Leaving
+                    - Incomplete
+                    - Violated
+                    type: string
+                  violatedAt:
+                    description: >-
+                      When a report last found a violation, unless a complete one has found none
+                      since.
+                    format: date-time
+                    nullable: true
+                    type: string
+                required:
+                - at
+                - database
+                - databaseUid
+                - digest
+                - generation
+                - repeats
+                - restricted
+                - verdict
+                type: object
+              observedGeneration:
+                description: The generation of the spec that the conditions are about.
+                format: int64
+                nullable: true
+                type: integer
+            type: object
+        required:
+        - spec
+        title: ResidencyReport
+        type: object
+        x-kubernetes-validations:
+        - message: "metadata.name becomes a label of the reports: it must have at most 63 characters"
+          rule: self.metadata.name.size() <= 63
     served: true
     storage: true
     subresources:
