@@ -19,7 +19,7 @@ else
   step "formatting"
   scripts/cargo.sh fmt --all --check
   step "unit, golden, integration and simulation tests"
-  scripts/cargo.sh test --workspace --quiet
+  scripts/cargo.sh test --workspace --quiet --no-fail-fast
   make bin/meridian
 fi
 
