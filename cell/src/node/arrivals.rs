@@ -205,6 +205,10 @@ impl Inner {
         }
         let _one = self.births.lock().await;
         self.check_place(&head.descriptor, request.to_replica)?;
+        // `create` may have started the replica during the wait, and its log may hold acknowledged entries.
+        if self.slot(range).is_some() {
+            return Err(refused(format_args!("range {range} was born here while its snapshot came in")));
+        }
         if self.config.log.get(range, VOTE).map_err(refused)?.is_some() {
             // Of a replica that was removed; a vote of another replica is no promise of this one.
             write_synced(&self.config.log, range, vec![LogChange::Remove]).await.map_err(refused)?;

@@ -7,6 +7,7 @@ mod hooked_store;
 
 mod assertions;
 mod back_sooner;
+mod births;
 mod collect;
 mod columnar;
 mod columnar_toy;
