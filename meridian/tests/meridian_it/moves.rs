@@ -66,10 +66,10 @@ async fn a_plan_says_what_then_moves() {
     refusals_are_part_of_the_plan(&client).await;
     whatif_goes_by_the_replicas(&client, &url).await;
 
-    // The job's own messages are not predicted, nor what a busy machine sends again.
+    // The job's own messages are not predicted.
     let relocate = r#"alter table t set locality regional by table in "us-east""#;
     let share = moved_by_plan(&client, relocate, "snapshots,replication,statements").await;
-    assert!(share >= 0.5, "{share}");
+    assert!((0.5..2.0).contains(&share), "{share}");
 
     a_rebalance_runs_until_nothing_is_left(&client).await;
     whatif_answers_without_a_region(&client).await;
