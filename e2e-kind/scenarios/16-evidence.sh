@@ -15,7 +15,11 @@ settled shop 180
 holds() { status shop ".conditions[?(@.type==\"ResidencyHolds\")].$1"; }
 says() { holds message && [ "$(holds status) $(holds reason)" = "$1" ]; }
 last() { kubectl get residencyreport daily -o "jsonpath={.status.last.$1}"; }
-is_made() { [ "$(last generation)" = "$(kubectl get residencyreport daily -o 'jsonpath={.metadata.generation}')" ]; }
+# It prints the condition Ready, which says why there is no report.
+is_made() {
+  kubectl get residencyreport daily -o 'jsonpath={.status.conditions[*].message}' &&
+    [ "$(last generation)" = "$(kubectl get residencyreport daily -o 'jsonpath={.metadata.generation}')" ]
+}
 stored() { kubectl get configmap "$(last configMap)" -o "jsonpath={.data.report\\.$1}"; }
 kept() { kubectl get configmaps -l meridiandb.dev/residency-report=daily -o name | wc -l; }
 # report: has one made now, by a change of the spec.
@@ -32,10 +36,11 @@ report
 until_true "residency holds" 60 says "True Clean"
 ok "residency holds: $(holds message)"
 [[ $(stored html) == *"does not prove"* ]] || fail "the page says what it does not prove"
-[[ $(stored json) != *Lovelace* ]] || fail "the report has no value of a row"
+json=$(stored json)
+[[ $json == *'"public.people"'* && $json != *Lovelace* ]] || fail "the report has the table, and no value of a row"
 
 if own_cluster; then
-  stored json >"$E2E_LOGS/report.json"
+  echo "$json" >"$E2E_LOGS/report.json"
   secret shop-app 'ca\.crt' >"$E2E_LOGS/ca.crt"
   verify() { bin/meridian residency verify "$E2E_LOGS/$1" --ca "$E2E_LOGS/ca.crt" 2>&1; }
   said=$(verify report.json) || fail "the report holds offline: $said"
@@ -44,15 +49,21 @@ if own_cluster; then
   [[ $(verify forged.json) == *"not genuine"* ]] || fail "a forged report is refused"
   ok "the report holds offline, and a forged one does not"
 
-  store_of() { # REGION: the directory of its first cell
+  stores_of() { # REGION: the directories of its cells
     local pod volume
-    pod=$(kubectl get pods -l "app.kubernetes.io/component=cell,meridiandb.dev/region=$1" -o 'jsonpath={.items[0].metadata.name}')
-    volume=$(kubectl get pvc "data-$pod" -o 'jsonpath={.spec.volumeName}')
-    echo "$(kubectl get pv "$volume" -o 'jsonpath={.spec.hostPath.path}{.spec.local.path}')/store"
+    for pod in $(kubectl get pods -l "app.kubernetes.io/component=cell,meridiandb.dev/region=$1" -o name); do
+      volume=$(kubectl get pvc "data-${pod#pod/}" -o 'jsonpath={.spec.volumeName}')
+      echo "$(kubectl get pv "$volume" -o 'jsonpath={.spec.hostPath.path}{.spec.local.path}')/store"
+    done
   }
-  stray=$(store_of us-east)/old
-  install -d -m 755 "$stray"
-  install -m 644 "$(store_of eu-west)"/log/data/*.raftlog "$stray"
+  mapfile -t home < <(stores_of eu-west)
+  mapfile -t abroad < <(stores_of us-east)
+  stray=${abroad[0]}/old
+  # The logs of all three, since a replica that was filled by a snapshot has no rows in its log.
+  for cell in 0 1 2; do
+    install -d -m 755 "$stray" "$stray/$cell"
+    install -m 644 "${home[cell]}"/log/data/*.raftlog "$stray/$cell"
+  done
   report
   until_true "stray files are found" 60 says "False Violated"
   [[ $(holds message) == *"in us-east"*"left-over file"* ]] || fail "the condition says where: $(holds message)"
