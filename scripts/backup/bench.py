@@ -219,6 +219,7 @@ class Bench:
 
         def rate(seconds: int) -> float:
             said = program("pgbench", "-n", "-M", "prepared", "-c", "8", "-j", "2", "--max-tries=0", "-T", str(seconds), url)
+            self.say(f"  the range of the branches: {self.cluster.ask('show ranges from table pgbench_branches', 'tpcb')}")
             return float(re.findall(r"tps = ([\d.]+)", said)[0])
 
         self.settle()

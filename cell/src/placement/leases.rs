@@ -7,7 +7,7 @@
 //! pin      a lease goes where an administrator wants it
 //! shed     a busy cell that does not say what its leases cost gives a share of them to a calmer one; for others see `relief`
 //! gather   a domicile's leases go to the cell that has most of them, if it could do the work of both cells
-//! even     a whole domicile goes to a cell with far fewer leases, under the same condition
+//! even     a whole domicile goes to a cell with far fewer leases, under the same condition, unless it is its cell's main work
 //! ```
 
 use kv::{DomicileId, RangeId, StoreId};
@@ -20,6 +20,8 @@ pub(super) const BUSY_PERCENT: u32 = 75;
 const GAP_PERCENT: u32 = 30;
 /// Two cells' work fits into one up to this sum. The distance to `BUSY_PERCENT` keeps leases from going back and forth.
 const FITS_PERCENT: u32 = 60;
+/// A cell that uses less has no main work.
+const IDLE_PERCENT: u32 = 10;
 /// Moves of one round.
 pub(super) const MOVES_MAX: usize = 32;
 
@@ -34,6 +36,8 @@ pub struct HeldLease {
     pub pinned_to: Option<StoreId>,
     /// Its cell tells the costs of its leases, as none of release 0.8 does.
     pub is_measured: bool,
+    /// 0 unless its cell names the range as hot.
+    pub cost_us: u64,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,7 +52,10 @@ pub struct LeaseMove {
 /// The moves of one round. The next round must wait until the cells have reported their new load.
 pub fn advise_leases(leases: &[HeldLease], cpu_percent: BTreeMap<StoreId, u32>) -> Vec<LeaseMove> {
     let mut round = Round { cpu_percent, ..Default::default() };
-    leases.iter().for_each(|lease| *round.counts.entry(lease.holder).or_default() += 1);
+    for lease in leases {
+        *round.counts.entry(lease.holder).or_default() += 1;
+        *round.costs_us.entry(lease.holder).or_default() += lease.cost_us;
+    }
 
     let mut by_cell: BTreeMap<StoreId, Vec<&HeldLease>> = BTreeMap::new();
     let mut by_domicile: BTreeMap<DomicileId, Vec<&HeldLease>> = BTreeMap::new();
@@ -79,6 +86,8 @@ struct Round {
     cpu_percent: BTreeMap<StoreId, u32>,
     /// Leases of each cell after the moves so far.
     counts: BTreeMap<StoreId, usize>,
+    /// Of the leases that each cell had when the round began.
+    costs_us: BTreeMap<StoreId, u64>,
     /// For each cell, those that have given it a lease.
     givers: BTreeMap<StoreId, BTreeSet<StoreId>>,
     moves: Vec<LeaseMove>,
@@ -121,6 +130,10 @@ impl Round {
     }
 
     fn even(&mut self, group: &[&HeldLease]) {
+        if self.is_main_work(group) {
+            return;
+        }
+
         let from = group[0].holder;
         let takes_all =
             |to: &StoreId| self.fits(from, *to) && group.iter().all(|lease| lease.candidates.contains(to));
@@ -132,6 +145,12 @@ impl Round {
         {
             group.iter().for_each(|lease| self.give(lease, to, "its cell has more leases"));
         }
+    }
+
+    /// Whether these leases of one cell cost more than its others. Moving them would spread nothing, and may part them from their sessions.
+    fn is_main_work(&self, group: &[&HeldLease]) -> bool {
+        let (cell, cost_us) = (group[0].holder, group.iter().map(|lease| lease.cost_us).sum::<u64>());
+        self.cpu(cell) >= IDLE_PERCENT && 2 * cost_us > self.costs_us[&cell]
     }
 
     /// Whether `to` stays calm even if all work of `from`, and of its other givers, comes with their leases.
@@ -174,6 +193,7 @@ mod tests {
             candidates: (1..=3).map(StoreId).collect(),
             pinned_to: None,
             is_measured: false,
+            cost_us: 0,
         };
         (0..).zip(all).map(lease).collect()
     }
@@ -202,6 +222,18 @@ mod tests {
     #[test]
     fn whole_domiciles_are_spread_over_the_cells() {
         assert_eq!(settle(leases(&[&[1, 1], &[1, 1], &[1, 1]]), 1), [2, 2, 3, 3, 1, 1]);
+    }
+
+    #[test]
+    fn the_main_work_of_a_cell_does_not_move_for_the_count_of_leases() {
+        let with_costs = |costs_us: [u64; 3]| {
+            let mut held = leases(&[&[1], &[1], &[1]]);
+            held.iter_mut().zip(costs_us).for_each(|(lease, cost_us)| lease.cost_us = cost_us);
+            held
+        };
+        assert_eq!(settle(with_costs([90_000, 1_000, 0]), 10), [1, 2, 3]);
+        assert_eq!(settle(with_costs([30_000; 3]), 10), [2, 3, 1]);
+        assert_eq!(settle(with_costs([900, 0, 0]), 1), [2, 3, 1], "the cell is idle");
     }
 
     #[test]

@@ -116,12 +116,14 @@ fn meeting_place(held: &[&HeldLease]) -> Option<StoreId> {
 /// One lease that stands for several in `cell`. While one of them is pinned or has yet to come, it counts as pinned there, so it
 /// draws no other lease of its domicile.
 fn as_one(met: &[HeldLease], cell: StoreId) -> HeldLease {
+    let one =
+        HeldLease { holder: cell, cost_us: met.iter().map(|lease| lease.cost_us).sum(), ..met[0].clone() };
     if met.iter().any(|lease| lease.holder != cell || pin(lease).is_some()) {
-        return HeldLease { holder: cell, candidates: vec![cell], pinned_to: Some(cell), ..met[0].clone() };
+        return HeldLease { candidates: vec![cell], pinned_to: Some(cell), ..one };
     }
     let takes_all = |to: &StoreId| met.iter().all(|lease| lease.candidates.contains(to));
     let candidates = met[0].candidates.iter().copied().filter(takes_all).collect();
-    HeldLease { holder: cell, candidates, pinned_to: None, ..met[0].clone() }
+    HeldLease { candidates, pinned_to: None, ..one }
 }
 
 #[cfg(test)]
@@ -136,6 +138,7 @@ mod tests {
             candidates: (1..=3).map(StoreId).collect(),
             pinned_to: None,
             is_measured: false,
+            cost_us: 0,
         };
         (0..count).map(lease).collect()
     }

@@ -64,6 +64,7 @@ impl Leases {
                 candidates: (1..=3).map(StoreId).collect(),
                 pinned_to: None,
                 is_measured: false,
+                cost_us: 0,
             });
         }
         self.group.push(whole);

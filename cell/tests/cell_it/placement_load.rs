@@ -149,6 +149,7 @@ impl World {
             candidates: range.replicas.iter().map(|replica| replica.store()).collect(),
             pinned_to: None,
             is_measured: true,
+            cost_us: work.cost_us,
         };
         self.ranges.iter().zip(&self.work).map(lease).collect()
     }

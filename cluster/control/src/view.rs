@@ -363,6 +363,8 @@ impl View {
             if range.span.start == root || !is_settled || !candidates.contains(&holder) {
                 candidates.clear();
             }
+
+            let hot = cell.load.iter().flat_map(|load| &load.hot).find(|load| load.range_id == id.0);
             Some(HeldLease {
                 range: id,
                 domicile: range.domicile(),
@@ -370,6 +372,7 @@ impl View {
                 candidates,
                 pinned_to: pin_of(id),
                 is_measured: cell.load.is_some(),
+                cost_us: hot.map_or(0, |load| load.cost_us),
             })
         };
         self.ranges.iter().filter_map(held).collect()
