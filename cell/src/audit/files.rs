@@ -2,7 +2,8 @@
 //!
 //! A file that the cell would not have written and cannot read may hold anything, so it is pointed out.
 //!
-//! The engines go on meanwhile. A deleted row is missed if a flush or a compaction moves it to another file just then.
+//! The engines go on meanwhile, and a flush or a compaction may move a row to a file that was not listed. It then removes the old file.
+//! So if one has gone before it was read, another pass reads the files that are new.
 
 use super::contents::{self, Contents, Reading};
 use super::found::{Audit, OddFile, Place};
@@ -24,6 +25,8 @@ const UNFINISHED_FOR: Duration = Duration::from_secs(3_600);
 const RESTED_AFTER: Duration = Duration::from_secs(2);
 /// A deeper folder counts as one file that cannot be read.
 const DEPTH_MAX: usize = 32;
+/// A search fails if files of the engines have gone unread in so many passes.
+const PASSES_MAX: usize = 16;
 
 /// Device and inode.
 type FileId = (u64, u64);
@@ -47,6 +50,12 @@ struct Walk<'a, 'p> {
     audit: &'a mut Audit,
     pace: &'a mut Pace<'p>,
     met: BTreeSet<FileId>,
+    /// What a further pass skips.
+    looked_at: BTreeSet<PathBuf>,
+    /// Files that the engines were still writing in this pass.
+    unfinished: Vec<PathBuf>,
+    /// A file of the engines has gone unread in this pass.
+    has_missed: bool,
 }
 
 impl Auditor {
@@ -58,7 +67,7 @@ impl Auditor {
     /// Adds to what the search of the stores has found. `segments` are the files that the cell's columnar copies had before.
     ///
     /// # Errors
-    /// The directory cannot be listed, or the search was given up. What it has read until then is remembered.
+    /// The directory cannot be listed, `PASSES_MAX` were not enough, or the search was given up. What it has read is remembered.
     pub(crate) fn search_files(
         &mut self,
         forbidden: &BTreeSet<DomicileId>,
@@ -67,8 +76,18 @@ impl Auditor {
         pace: &mut Pace<'_>,
     ) -> io::Result<()> {
         let directory = self.directory.clone();
-        let mut walk = Walk { auditor: self, forbidden, segments, audit, pace, met: BTreeSet::new() };
-        walk.entries(list(&directory)?, &[])?;
+        let mut walk = Walk {
+            auditor: self,
+            forbidden,
+            segments,
+            audit,
+            pace,
+            met: BTreeSet::new(),
+            looked_at: BTreeSet::new(),
+            unfinished: Vec::new(),
+            has_missed: false,
+        };
+        walk.passes(&directory)?;
 
         let met = walk.met;
         self.known.retain(|file, _| met.contains(file));
@@ -86,9 +105,30 @@ fn rested_for(found: &Metadata) -> Duration {
 }
 
 impl Walk<'_, '_> {
+    fn passes(&mut self, directory: &Path) -> io::Result<()> {
+        for _ in 0..PASSES_MAX {
+            self.entries(list(directory)?, &[])?;
+            if !std::mem::take(&mut self.has_missed) {
+                return Ok(());
+            }
+
+            for path in self.unfinished.drain(..) {
+                self.looked_at.remove(&path);
+                self.audit.files -= 1;
+            }
+        }
+        Err(io::Error::other(format!(
+            "the engines have replaced unread files in each of {PASSES_MAX} passes"
+        )))
+    }
+
     /// `above` are the components of their folder.
     fn entries(&mut self, paths: Vec<PathBuf>, above: &[&str]) -> io::Result<()> {
         for path in paths {
+            if !self.looked_at.insert(path.clone()) {
+                continue;
+            }
+
             self.pace.advance(SEEK_BYTES)?;
             let name = path.file_name().unwrap_or_default().to_string_lossy();
             let components = [above, &[&*name]].concat();
@@ -103,7 +143,9 @@ impl Walk<'_, '_> {
                 Ok(found) if found.is_symlink() => self.point_out(&found, Vec::new()),
                 // Sockets and pipes store nothing.
                 Ok(_) => {}
-                Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+                Err(error) if error.kind() == io::ErrorKind::NotFound => {
+                    self.has_missed |= role == FileRole::Engine;
+                }
                 Err(_) => self.audit.unexplained_files += 1,
             }
         }
@@ -118,7 +160,10 @@ impl Walk<'_, '_> {
         components: &[&str],
     ) -> io::Result<()> {
         match list(path) {
-            Ok(paths) if components.len() <= DEPTH_MAX => return self.entries(paths, components),
+            Ok(paths) if components.len() <= DEPTH_MAX => {
+                self.looked_at.remove(path);
+                return self.entries(paths, components);
+            }
             Err(error) if error.kind() == io::ErrorKind::NotFound || role == FileRole::Bookkeeping => {}
             _ => self.point_out(found, Vec::new()),
         }
@@ -133,7 +178,7 @@ impl Walk<'_, '_> {
         self.audit.files += 1;
         self.audit.spill_files += u64::from(is_in_use);
 
-        let mut left_over = Vec::new();
+        let (holds_nothing, mut left_over) = (held.is_empty(), Vec::new());
         for domicile in held {
             let place = match role {
                 FileRole::Engine => Place::EngineFiles,
@@ -152,8 +197,14 @@ impl Walk<'_, '_> {
             _ => is_in_use || found.len() == 0,
         };
         // A file that was removed meanwhile does not read either.
-        if !left_over.is_empty() || !is_explained && path.exists() {
+        let is_gone = reading != Reading::Whole && !path.exists();
+        if !left_over.is_empty() || !is_explained && !is_gone {
             self.point_out(found, left_over);
+        }
+
+        if role == FileRole::Engine && reading != Reading::Whole {
+            self.has_missed |= is_gone;
+            self.unfinished.extend((is_explained && holds_nothing).then(|| path.to_owned()));
         }
         Ok(())
     }

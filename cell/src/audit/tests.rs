@@ -307,6 +307,33 @@ fn a_finished_table_that_does_not_decode_is_pointed_out_however_young() {
 }
 
 #[test]
+fn rows_that_a_compaction_moves_during_the_search_are_found_in_their_new_file() {
+    let dir = tempfile::tempdir().unwrap();
+    let tables = dir.path().join("state/data/keyspaces/1/tables");
+    fs::create_dir_all(&tables).unwrap();
+    for name in ["1", "2"] {
+        fs::write(tables.join(name), segment_with(row(BEHIND))).unwrap();
+    }
+
+    // The search asks this after each file that it has read, so one of the two goes unread.
+    let compacts = || {
+        if tables.join("1").exists() {
+            fs::write(tables.join("3"), segment_with(row(ABROAD))).unwrap();
+            for name in ["1", "2"] {
+                fs::remove_file(tables.join(name)).unwrap();
+            }
+        }
+        false
+    };
+    let (forbidden, mut audit) = (BTreeSet::from([ABROAD]), Audit::default());
+    let mut auditor = Auditor::new(dir.path().to_owned(), layout);
+    auditor.search_files(&forbidden, &BTreeSet::new(), &mut audit, &mut Pace::new(&compacts)).unwrap();
+
+    assert_eq!((audit.files, audit.unexplained_files), (2, 0));
+    assert_eq!(Vec::from_iter(audit.finds), [((ABROAD, Place::EngineFiles), 1)]);
+}
+
+#[test]
 fn a_search_that_is_given_up_has_no_result() {
     let (mut disk, is_abandoned) = (Disk::new(), || true);
     let (forbidden, mut audit) = (BTreeSet::from([ABROAD]), Audit::default());
