@@ -6,15 +6,15 @@
 //! text is not made shorter, and of two equal ones the first is there in full. A few characters may go, so pieces are searched for.
 
 use super::cluster::{Cluster, REGIONS};
-use super::reports::{is_clean, plant_log_files, report_that, residency, strays};
+use super::reports::{is_clean, plant_log_files, report_that, residency};
 use super::sql::{refused, rows, run};
 use bytes::Bytes;
 use cell::seam::StateStore as _;
 use cell::store::{FjallStore, StoreOptions};
-use evidence::{Verdict, attestation};
+use evidence::{Finding, Verdict, attestation};
 use futures::SinkExt as _;
 use rand::RngExt as _;
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::io::{ErrorKind, Read, Write};
 use std::net::TcpStream;
 use std::path::Path;
@@ -424,11 +424,22 @@ async fn a_report_finds_what_is_planted_and_shows_none_of_it(place: &mut Place, 
 
     let report = report_that(&client, |report| report.silences.is_empty()).await;
     assert_eq!(report.summary.verdict, Verdict::Violated);
-    assert_eq!(strays(&report, attestation::Place::Store), [("ap-south-b", "vault/us-east")]);
-    // The planted logs may hold the database's GLOBAL tables too.
-    let mut left_over = strays(&report, attestation::Place::LeftOverFiles);
-    left_over.retain(|stray| *stray != ("ap-south-c", "vault/global"));
-    assert_eq!(left_over, [("ap-south-c", "vault/us-east")]);
+    let (premises, mut found) = (&report.subject.premises, BTreeSet::new());
+    for finding in &report.summary.findings {
+        let (Finding::Stray { cell, find } | Finding::Leaving { cell, find }) = finding else {
+            panic!("{}", evidence::describe(&report, finding));
+        };
+        let (cell, of) = (premises.cell(*cell).unwrap(), premises.domicile(find.domicile).unwrap());
+        found.insert((finding.verdict(), cell.zone.as_str(), find.place, of.name.as_str()));
+    }
+    let wanted = [
+        (Verdict::Violated, "ap-south-b", attestation::Place::Store, "vault/us-east"),
+        (Verdict::Leaving, "ap-south-b", attestation::Place::EngineFiles, "vault/us-east"),
+        (Verdict::Violated, "ap-south-c", attestation::Place::LeftOverFiles, "vault/us-east"),
+        // The logs of us-east have the row of the GLOBAL table `everywhere`, and ap-south is no region of the database.
+        (Verdict::Violated, "ap-south-c", attestation::Place::LeftOverFiles, "vault/global"),
+    ];
+    assert_eq!(found, BTreeSet::from(wanted));
     for shown in [report.to_json(), evidence::page(&report, None)] {
         assert_eq!(us.find(shown.as_bytes()), None);
     }
