@@ -3,7 +3,7 @@
 use anstream::{eprintln, println};
 use anyhow::Context;
 use clap::{Args, Subcommand};
-use evidence::{Report, Verdict, Verified, printable};
+use evidence::{Forgery, Report, Verdict, Verified, printable};
 use proto::signature::Authorities;
 use std::path::{Path, PathBuf};
 
@@ -32,6 +32,9 @@ enum What {
         /// Also checks it as `verify` does, with this certificate of the cluster's CA
         #[arg(long, value_name = "FILE")]
         ca: Option<PathBuf>,
+        /// With --ca: the regions that must have signed, separated by commas
+        #[arg(long, value_name = "NAME", value_delimiter = ',', requires = "ca")]
+        region: Vec<String>,
         /// Such as postgresql://user:password@host:5432/database?sslmode=require
         #[arg(long, env = "DATABASE_URL", hide_env_values = true)]
         url: Option<String>,
@@ -43,6 +46,9 @@ enum What {
         /// The certificate of the cluster's CA, or of several
         #[arg(long, value_name = "FILE")]
         ca: PathBuf,
+        /// The regions that must have signed, separated by commas; without it, one region's key can leave out all others
+        #[arg(long, value_name = "NAME", value_delimiter = ',')]
+        region: Vec<String>,
         /// Writes a genuine report as a page for people
         #[arg(long, value_name = "FILE")]
         html: Option<PathBuf>,
@@ -55,7 +61,7 @@ enum What {
 /// A file or the database cannot be reached, the report is not genuine, or its verdict is not clean: the text says which.
 pub async fn run(options: Options) -> anyhow::Result<()> {
     match options.what {
-        What::Report { database, out, html, ca, url } => {
+        What::Report { database, out, html, ca, region, url } => {
             let url = url.context("no database is named: give --url, or set DATABASE_URL")?;
             let authorities = ca.as_deref().map(authorities).transpose()?;
             let report = fetch(&url, database).await?;
@@ -65,14 +71,15 @@ pub async fn run(options: Options) -> anyhow::Result<()> {
                 Some(path) => write(path, &(json + "\n"))?,
                 None => println!("{json}"),
             }
-            let verified = authorities.map(|authorities| verify(&report, &authorities)).transpose()?;
+            let verified =
+                authorities.map(|authorities| verify(&report, &authorities, &region)).transpose()?;
             summary(&report, verified.as_ref()).iter().for_each(|line| eprintln!("{line}"));
             conclude(&report, verified.as_ref(), html.as_deref())
         }
-        What::Verify { file, ca, html } => {
+        What::Verify { file, ca, region, html } => {
             let report = Report::from_json(&read(&file)?).map_err(anyhow::Error::msg);
             let report = report.with_context(|| file.display().to_string())?;
-            let verified = verify(&report, &authorities(&ca)?)?;
+            let verified = verify(&report, &authorities(&ca)?, &region)?;
 
             summary(&report, Some(&verified)).iter().for_each(|line| println!("{line}"));
             conclude(&report, Some(&verified), html.as_deref())
@@ -101,11 +108,14 @@ async fn fetch(url: &str, database: Option<String>) -> anyhow::Result<Report> {
     Report::from_json(row.try_get::<_, &str>(0)?).map_err(anyhow::Error::msg)
 }
 
-fn verify(report: &Report, authorities: &Authorities) -> anyhow::Result<Verified> {
-    let refused = |forgery: evidence::Forgery| {
-        anyhow::anyhow!("the report is not genuine: {}", printable(&forgery.to_string()))
+fn verify(report: &Report, authorities: &Authorities, regions: &[String]) -> anyhow::Result<Verified> {
+    let refused = |forgery: Forgery| {
+        // The cause may also be a misspelt region, or certificates that name none.
+        let is_unsigned = matches!(forgery, Forgery::UnsignedRegion { .. });
+        let fault = if is_unsigned { "does not satisfy --region" } else { "is not genuine" };
+        anyhow::anyhow!("the report {fault}: {}", printable(&forgery.to_string()))
     };
-    evidence::verify(report, authorities).map_err(refused)
+    evidence::verify(report, authorities, regions).map_err(refused)
 }
 
 fn summary(report: &Report, verified: Option<&Verified>) -> Vec<String> {
@@ -120,8 +130,15 @@ fn summary(report: &Report, verified: Option<&Verified>) -> Vec<String> {
     let mut lines = vec![
         format!("database {}{of_cluster}, {placement}, at {}", premises.database, premises.at),
         format!("{} of {} cells have signed; {signatures}", report.attestations.len(), premises.cells.len()),
-        format!("verdict: {verdict}. {}", evidence::meaning(verdict)),
     ];
+    lines.extend(verified.map(|verified| format!("regions that have signed: {}", verified.signers())));
+    if !premises.retired_cells.is_empty() {
+        let retired: Vec<String> =
+            premises.retired_cells.iter().map(|cell| format!("s{} in {}", cell.id, cell.region)).collect();
+        lines.push(format!("retired cells, whose disks nobody has searched: {}", retired.join(", ")));
+    }
+
+    lines.push(format!("verdict: {verdict}. {}", evidence::meaning(verdict)));
     for finding in findings.iter().take(PRINTED_MAX) {
         lines.push(format!("  {}: {}", finding.verdict(), evidence::describe(report, finding)));
     }

@@ -32,7 +32,7 @@ pub fn is_clean(report: &Report) -> bool {
 }
 
 /// The zones of the cells with stray keys in this place, and the names of their domiciles.
-pub fn strays(report: &Report, place: Place) -> Vec<(&str, &str)> {
+fn strays(report: &Report, place: Place) -> Vec<(&str, &str)> {
     let (premises, mut found) = (&report.subject.premises, Vec::new());
     for finding in &report.summary.findings {
         if let Finding::Stray { cell, find } = finding
@@ -189,6 +189,15 @@ fn it_is_checked_offline_and_forgeries_are_refused(dir: &Path, url: &str) {
     assert!(is_done && said.contains("is genuine") && said.contains("in one process"), "{said}");
     let page = std::fs::read_to_string(dir.join("report.html")).unwrap();
     assert!(page.contains("does not prove") && page.contains("&lt;notes&gt;") && !page.contains("Lovelace"));
+
+    assert!(
+        said.contains("signed: ap-south, eu-west, us-east") && said.contains("No region was required"),
+        "{said}"
+    );
+    let (is_done, said) = residency(dir, &[&VERIFY[..], &["--region", "eu-west,us-east"]].concat());
+    assert!(is_done && !said.contains("No region was required"), "{said}");
+    let (is_done, said) = residency(dir, &[&VERIFY[..], &["--region", "eu-west,sa-east"]].concat());
+    assert!(!is_done && said.contains("certificate of region sa-east"), "{said}");
 
     assert!(crate::cluster::succeeds(&["certs", "ca", "--dir", dir.join("other").to_str().unwrap()]));
     let (is_done, said) = residency(dir, &["verify", "report.json", "--ca", "other/ca.crt"]);

@@ -53,7 +53,8 @@ pub async fn report(
         Ok(json) => json,
         Err(message) => return Ok(Outcome::Failed(Problem { reason: "SqlRefused", message })),
     };
-    let (report, verified) = match check(&json, &tls, name, asked_at) {
+    let regions: Vec<String> = database.spec.regions.iter().map(|region| region.name.clone()).collect();
+    let (report, verified) = match check(&json, &tls, name, &regions, asked_at) {
         Ok(checked) => checked,
         Err(why) => {
             let message = evidence::printable(&format!("the report is not believed: {why}"));
@@ -88,15 +89,17 @@ fn moment(report: &Report) -> Timestamp {
     second.and_then(|second| Timestamp::from_second(second).ok()).unwrap_or(Timestamp::MAX)
 }
 
-/// A router could also hand over a genuine report of another time, database or cluster.
+/// A router could also hand over a genuine report of another time, database or cluster, or one that leaves out some of the `regions`.
 fn check(
     json: &str,
     tls: &TlsFiles,
     database: &str,
+    regions: &[String],
     asked_at: Timestamp,
 ) -> Result<(Report, Verified), String> {
     let report = Report::from_json(json)?;
-    let verified = evidence::verify(&report, &Authorities::of(tls)).map_err(|forgery| forgery.to_string())?;
+    let verified =
+        evidence::verify(&report, &Authorities::of(tls), regions).map_err(|forgery| forgery.to_string())?;
 
     let (at, own_cluster) = (moment(&report), tls.claims().scope.map(|scope| scope.cluster));
     if (at.as_second() - asked_at.as_second()).abs() > CLOCK_SLACK_S {
@@ -137,13 +140,16 @@ fn describe(report: &Report, resource: &ResidencyReport, database: &Database) ->
 #[cfg(test)]
 mod tests {
     use super::*;
+    use evidence::attestation::{Attestation, Scan};
+    use evidence::subject::Subject;
     use proto::certs::{self, Pair};
     use proto::identity::{Claims, Identity, Scope};
     use serde_json::{from_value, json};
     use std::sync::Arc;
 
     fn key(ca: &Pair, role: Identity, cluster: &str) -> Arc<TlsFiles> {
-        let scope = Some(Scope { cluster: cluster.to_owned(), region: None, transitional: false });
+        let scope =
+            Some(Scope { cluster: cluster.to_owned(), region: Some("eu".to_owned()), transitional: false });
         let own = certs::node(ca, &Claims { role: Some(role), scope }, &[], None).unwrap();
         TlsFiles::from_pem(&ca.cert, &own).unwrap()
     }
@@ -161,20 +167,34 @@ mod tests {
             "nonce": "1", "release": "0.9.0", "premises": premises, "tables": [], "ranges": [], "unlisted_domiciles": [],
             "backups": [], "earlier": null, "routers": [], "silent_routers": 0,
         });
-        let text =
-            Report::new(from_value(about).unwrap(), Vec::new(), Vec::new(), &router).unwrap().to_json();
-        assert_eq!(check(&text, &operator, "app", now).unwrap().0.summary.verdict, Verdict::Incomplete);
+        let about: Subject = from_value(about).unwrap();
+        let text = Report::new(about.clone(), Vec::new(), Vec::new(), &router).unwrap().to_json();
+        let eu = ["eu".to_owned()];
+        assert_eq!(check(&text, &operator, "app", &eu, now).unwrap().0.summary.verdict, Verdict::Incomplete);
 
         let later = Timestamp::from_second(now.as_second() + 3_600).unwrap();
         let stranger = key(&certs::ca(None).unwrap(), Identity::Admin, "shop");
         for (checked, why) in [
-            (check(&text.replace("\"incomplete\"", "\"clean\""), &operator, "app", now), "its seal"),
-            (check(&text, &stranger, "app", now), "its seal"),
-            (check(&text, &operator, "app", later), "was asked for at"),
-            (check(&text, &operator, "bank", now), "another database"),
-            (check(&text, &key(&ca, Identity::Admin, "bank"), "app", now), "or cluster"),
+            (check(&text.replace("\"incomplete\"", "\"clean\""), &operator, "app", &eu, now), "its seal"),
+            (check(&text, &stranger, "app", &eu, now), "its seal"),
+            (check(&text, &operator, "app", &eu, later), "was asked for at"),
+            (check(&text, &operator, "bank", &eu, now), "another database"),
+            (check(&text, &key(&ca, Identity::Admin, "bank"), "app", &eu, now), "or cluster"),
         ] {
             assert!(checked.unwrap_err().contains(why), "{why}");
         }
+
+        let scan = json!({
+            "cell": 1, "region": "eu", "subject_sha256": about.digest(), "premises_sha256": about.premises.digest(),
+            "at": about.premises.at, "files": 0, "spill_files": 0, "finds": [], "unexplained_files": 0, "odd_files": [],
+            "counters": { "process": "1", "crossings": [] },
+        });
+        let scan: Scan = from_value(scan).unwrap();
+        let signed = Attestation::sign(scan, &key(&ca, Identity::Cell, "shop")).unwrap();
+        let text = Report::new(about, vec![signed], Vec::new(), &router).unwrap().to_json();
+        assert_eq!(check(&text, &operator, "app", &eu, now).unwrap().0.summary.verdict, Verdict::Clean);
+
+        let both = ["eu".to_owned(), "us".to_owned()];
+        assert!(check(&text, &operator, "app", &both, now).unwrap_err().contains("certificate of region us"));
     }
 }

@@ -19,8 +19,8 @@ pub mod subject;
 pub mod attestation;
 pub mod judge;
 mod report;
-mod verify;
 mod words;
+mod verify;
 mod page;
 
 pub use judge::{Finding, Verdict};

@@ -4,7 +4,7 @@ use crate::judge::Verdict;
 use crate::report::Report;
 use crate::subject::{Cell, CopyKind, RangeCopy, Table};
 use crate::verify::Verified;
-use crate::words::{LIMITS, counted, describe, domicile_name, meaning, printable};
+use crate::words::{LIMITS, NOTHING, counted, describe, domicile_name, joined, meaning, printable};
 use std::collections::BTreeMap;
 
 const HEAD: &str = concat!(
@@ -14,7 +14,6 @@ const HEAD: &str = concat!(
     include_str!("page.css"),
     "</style>\n",
 );
-const NOTHING: &str = "none";
 
 /// `verified`: `None` if nobody has checked the signatures, which the page then says.
 pub fn page(report: &Report, verified: Option<&Verified>) -> String {
@@ -35,9 +34,13 @@ pub fn page(report: &Report, verified: Option<&Verified>) -> String {
     html.element(
         "p",
         "This page is only a view, and anybody can edit it. The evidence is the report's JSON file. Get that file, and from a source that \
-         you trust the certificate of the cluster's CA. This command needs no connection. It checks every signature and makes the page anew:",
+         you trust the certificate of the cluster's CA and the names of its regions. This command needs no connection. It checks every \
+         signature, and that each of these regions has signed, and makes the page anew:",
     );
-    html.element("pre", "meridian residency verify report.json --ca ca.crt --html report.html");
+    html.element(
+        "pre",
+        "meridian residency verify report.json --ca ca.crt --region REGION,REGION --html report.html",
+    );
     html.0 + "</html>\n"
 }
 
@@ -68,11 +71,6 @@ impl Html {
     }
 }
 
-fn joined(items: impl IntoIterator<Item = String>) -> String {
-    let items: Vec<String> = items.into_iter().collect();
-    if items.is_empty() { NOTHING.to_owned() } else { items.join(", ") }
-}
-
 fn verdict(html: &mut Html, report: &Report, verified: Option<&Verified>) {
     let (verdict, premises) = (report.summary.verdict, &report.subject.premises);
     let tag = match verdict {
@@ -94,12 +92,17 @@ fn verdict(html: &mut Html, report: &Report, verified: Option<&Verified>) {
     cautions.iter().for_each(|caution| html.element("p class=\"caution\"", caution));
 
     let cluster = verified.and_then(|verified| verified.cluster.clone());
+    let signed = verified.map_or_else(|| "unknown".to_owned(), Verified::signers);
+    let required =
+        joined(verified.into_iter().flat_map(|verified| verified.required_regions.iter().cloned()));
     let earlier =
         report.subject.earlier.as_ref().map(|earlier| format!("{} of {}", earlier.report, earlier.at));
     let facts = [
         ("Moment (UTC)", premises.at.to_string()),
         ("Cluster, by its certificates", cluster.unwrap_or_else(|| "unknown".to_owned())),
         ("Cells that have signed", format!("{} of {}", report.attestations.len(), premises.cells.len())),
+        ("Regions that have signed, by their certificates", signed),
+        ("Regions that were required to sign", required),
         ("Signatures", if verified.is_some() { "checked, and all hold" } else { "not checked" }.to_owned()),
         ("This report", report.subject.digest()),
         ("The report before it", earlier.unwrap_or_else(|| NOTHING.to_owned())),

@@ -8,6 +8,7 @@ use proto::TlsFiles;
 use proto::certs::{self, Pair};
 use proto::identity::{Claims, Identity, Refusal, Scope};
 use proto::signature::{Authorities, SignatureError};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -51,7 +52,13 @@ impl World {
     }
 
     fn verify(&self, report: &Report) -> Result<Verified, Forgery> {
-        verify(&Report::from_json(&report.to_json()).unwrap(), &Authorities::from_pem(&self.0.cert).unwrap())
+        self.verify_with(report, &["eu", "us"])
+    }
+
+    fn verify_with(&self, report: &Report, regions: &[&str]) -> Result<Verified, Forgery> {
+        let required: Vec<String> = regions.iter().map(|region| (*region).to_owned()).collect();
+        let authorities = Authorities::from_pem(&self.0.cert).unwrap();
+        verify(&Report::from_json(&report.to_json()).unwrap(), &authorities, &required)
     }
 }
 
@@ -263,6 +270,49 @@ fn a_router_that_leaves_all_cells_out_has_no_clean_report() {
 }
 
 #[test]
+fn the_key_of_one_region_makes_no_report_that_passes_for_the_others() {
+    let world = World::new();
+    let unsigned = Forgery::UnsignedRegion { wanted: "us".into(), signed: "eu".into() };
+    let mut alone = subject();
+    alone.premises.cells.truncate(1);
+    alone.premises.regions.truncate(1);
+    let mut retired = alone.clone();
+    retired.premises.retired_cells = subject().premises.cells.split_off(1);
+    let mut moved = alone.clone();
+    moved.premises.cells.push(Cell { id: 2, region: "eu".into(), zone: "a".into() });
+    let mut leaving = alone.clone();
+    leaving.tables[0].policy.as_mut().unwrap().is_placed = false;
+
+    for (shown, verdict) in [
+        (alone, Verdict::Clean),
+        (retired, Verdict::Clean),
+        (moved, Verdict::Clean),
+        (leaving, Verdict::Leaving),
+    ] {
+        let report = world.report(shown, &[]);
+        assert_eq!((report.summary.verdict, world.verify(&report)), (verdict, Err(unsigned.clone())));
+
+        let unasked = world.verify_with(&report, &[]).unwrap();
+        let shown = page(&report, Some(&unasked));
+        assert!(shown.contains("No region was required") && shown.contains("by their certificates: eu<"));
+    }
+}
+
+#[test]
+fn a_region_that_is_down_leaves_the_report_genuine_and_is_named() {
+    let world = World::new();
+    let mut report = world.report(subject(), &[]);
+    report.attestations.truncate(1);
+    let report = world.judged_anew(report);
+
+    assert_eq!(report.summary.verdict, Verdict::Incomplete);
+    assert_eq!(
+        world.verify(&report).unwrap().cautions(),
+        ["No cell has signed with a certificate of the required region us."]
+    );
+}
+
+#[test]
 fn only_a_cell_of_the_cluster_and_the_region_signs_for_a_cell() {
     let (world, subject) = (World::new(), subject());
     let clean = scan(&subject, &subject.premises.cells[1], &[]);
@@ -301,9 +351,20 @@ fn certificates_without_a_scope_and_cells_of_one_process_are_pointed_out() {
     };
     let attestations = subject.premises.cells.iter().map(attest).collect();
 
-    let verified = world.verify(&Report::new(subject, attestations, Vec::new(), &key).unwrap()).unwrap();
-    assert_eq!(verified, Verified { cluster: None, regionless_cells: vec![1, 2], shares_process: true });
-    assert_eq!(verified.cautions().len(), 3);
+    let report = Report::new(subject, attestations, Vec::new(), &key).unwrap();
+    let verified = world.verify_with(&report, &[]).unwrap();
+    let wanted = Verified {
+        cluster: None,
+        signed_regions: BTreeSet::new(),
+        required_regions: BTreeSet::new(),
+        regionless_cells: vec![1, 2],
+        shares_process: true,
+    };
+    assert_eq!((verified.cautions().len(), verified), (4, wanted));
+
+    // Such a certificate speaks for no region, whichever its cell names.
+    let unsigned = Forgery::UnsignedRegion { wanted: "eu".into(), signed: "none".into() };
+    assert_eq!(world.verify(&report), Err(unsigned));
 }
 
 #[test]

@@ -1,9 +1,14 @@
 //! Checks that a report is what its router and its cells have signed. It needs the CA's certificate, and no connection.
+//!
+//! A report cannot show by itself that it lists all cells: the key of one region can sign one that knows no other region. So the caller
+//! names regions that must have signed. Each cell signs the list of cells and the rules as it has read them, so one honest cell of a
+//! named region vouches for both.
 
 use crate::attestation::Attestation;
-use crate::judge;
+use crate::judge::{self, Verdict};
 use crate::report::Report;
 use crate::signing::Purpose;
+use crate::words::joined;
 use proto::identity::{Claims, Identity, Refusal};
 use proto::signature::{Authorities, SignatureError};
 use std::collections::BTreeSet;
@@ -36,6 +41,10 @@ pub enum Forgery {
     Dated(u64),
     #[error("its summary does not follow from what the cells have signed")]
     Summary,
+    #[error(
+        "no cell has signed it with a certificate of region {wanted}; regions that have signed: {signed}"
+    )]
+    UnsignedRegion { wanted: String, signed: String },
 }
 
 /// What the certificates of a genuine report say, and what they leave open.
@@ -43,6 +52,10 @@ pub enum Forgery {
 pub struct Verified {
     /// The name of the cluster; `None`: the router's certificate has none.
     pub cluster: Option<String>,
+    /// The regions that the certificates of the attestations name.
+    pub signed_regions: BTreeSet<String>,
+    /// Those that the caller has named. Unless the verdict is incomplete or violated, all have signed.
+    pub required_regions: BTreeSet<String>,
     /// The cells whose certificates name no region.
     pub regionless_cells: Vec<u64>,
     /// Cells of several regions have run in one process, as those of the demo do.
@@ -50,9 +63,28 @@ pub struct Verified {
 }
 
 impl Verified {
+    /// The regions that have signed, for people.
+    pub fn signers(&self) -> String {
+        joined(self.signed_regions.iter().cloned())
+    }
+
+    fn unsigned_regions(&self) -> impl Iterator<Item = &String> {
+        self.required_regions.difference(&self.signed_regions)
+    }
+
     /// What makes this report weaker evidence than others, as sentences.
     pub fn cautions(&self) -> Vec<String> {
         let mut cautions = Vec::new();
+        if self.required_regions.is_empty() {
+            cautions.push(
+                "No region was required to sign: whoever holds the keys of the signers can have left out all other regions. \
+                 Name the cluster's regions with --region."
+                    .to_owned(),
+            );
+        }
+        for region in self.unsigned_regions() {
+            cautions.push(format!("No cell has signed with a certificate of the required region {region}."));
+        }
         if self.cluster.is_none() {
             cautions.push(
                 "The certificates name no cluster: any cluster of this CA may have made the report."
@@ -74,11 +106,11 @@ impl Verified {
     }
 }
 
-/// Says nothing of the verdict: a genuine report may show a violation.
+/// A genuine report may show a violation. One that claims an answer of every cell needs a signature of each of the `required` regions.
 ///
 /// # Errors
 /// The first thing that does not hold.
-pub fn verify(report: &Report, authorities: &Authorities) -> Result<Verified, Forgery> {
+pub fn verify(report: &Report, authorities: &Authorities, required: &[String]) -> Result<Verified, Forgery> {
     let premises = &report.subject.premises;
     let sealer = report.seal.check(authorities, Purpose::Seal, &report.under_seal(), premises.at);
     let sealer = sealer.map_err(Forgery::Seal)?;
@@ -87,10 +119,12 @@ pub fn verify(report: &Report, authorities: &Authorities) -> Result<Verified, Fo
     }
 
     let (subject_sha256, premises_sha256) = (report.subject.digest(), premises.digest());
-    let (mut seen, mut regionless_cells) = (BTreeSet::new(), Vec::new());
+    let (mut seen, mut signed_regions, mut regionless_cells) = (BTreeSet::new(), BTreeSet::new(), Vec::new());
     for attestation in &report.attestations {
         let (scan, id) = (&attestation.scan, attestation.scan.cell);
-        if signer(attestation, &sealer, authorities)?.region().is_none() {
+        if let Some(region) = signer(attestation, &sealer, authorities)?.region() {
+            signed_regions.insert(region.to_owned());
+        } else {
             regionless_cells.push(id);
         }
 
@@ -111,8 +145,23 @@ pub fn verify(report: &Report, authorities: &Authorities) -> Result<Verified, Fo
     if judge::summarize(&report.subject, &report.attestations) != report.summary {
         return Err(Forgery::Summary);
     }
-    let cluster = sealer.scope.map(|scope| scope.cluster);
-    Ok(Verified { cluster, regionless_cells, shares_process: shares_process(&report.attestations) })
+
+    let verified = Verified {
+        cluster: sealer.scope.map(|scope| scope.cluster),
+        signed_regions,
+        required_regions: required.iter().cloned().collect(),
+        regionless_cells,
+        shares_process: shares_process(&report.attestations),
+    };
+    // A region that is down cannot sign, and the report that says so is genuine.
+    let claims_all_answers = matches!(report.summary.verdict, Verdict::Clean | Verdict::Leaving);
+    let unsigned = verified.unsigned_regions().next().cloned();
+    match unsigned {
+        Some(wanted) if claims_all_answers => {
+            Err(Forgery::UnsignedRegion { wanted, signed: verified.signers() })
+        }
+        _ => Ok(verified),
+    }
 }
 
 /// The signer must be a cell of the scan's region, with which the sealer could have had a connection.

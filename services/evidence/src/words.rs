@@ -5,12 +5,19 @@ use crate::judge::{Finding, Verdict};
 use crate::report::Report;
 use crate::subject::Premises;
 
+pub(crate) const NOTHING: &str = "none";
+
 /// What no report proves.
-pub const LIMITS: [&str; 9] = [
+pub const LIMITS: [&str; 11] = [
     "That a region's name is true. A cell stands in the region that it was started with, and on Kubernetes in the one that its node's \
      label names. Nothing here shows where a machine or a bucket is.",
     "That the cells are honest. Whoever holds the key of a cell can sign anything for the cells of its region, and whoever holds the key \
      of the CA can sign for all. Revoked certificates are not recognized.",
+    "That it lists every region and cell, unless an honest cell has signed it. The key of one region can sign a report that knows no \
+     other. So learn the cluster's regions from another source, and require their signatures.",
+    "That the rules are the intended ones. The cells read the rules and the list of cells from the database, where an administrator or \
+     the key of any cell or router can change them: read them below. Tables, policies, ranges and backups are listed by one router, and \
+     the cells sign that listing unseen.",
     "Anything about other moments. A copy may have come and gone between two reports, and an old report stays genuine: look at its date.",
     "Anything outside the cells' own directories: other disks and their snapshots, memory and swap, the disks of routers and of retired \
      cells.",
@@ -99,6 +106,11 @@ fn held(premises: &Premises, find: &Find) -> String {
 
 pub(crate) fn counted(count: u64, noun: &str) -> String {
     format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
+}
+
+pub(crate) fn joined(items: impl IntoIterator<Item = String>) -> String {
+    let items: Vec<String> = items.into_iter().collect();
+    if items.is_empty() { NOTHING.to_owned() } else { items.join(", ") }
 }
 
 pub(crate) fn domicile_name(premises: &Premises, id: u32) -> String {
