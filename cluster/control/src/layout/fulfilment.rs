@@ -6,6 +6,12 @@ use cell::placement::{Advice, Budget, CellState, Standing};
 use kv::{RangeDescriptor, SurvivalGoal};
 
 pub fn of_all(mut view: View) -> Vec<Fulfilment> {
+    // Advice is the costly part, and only explains a lack.
+    if view.ranges.iter().all(|range| lack(&view, range).is_none()) {
+        let met = |range| Fulfilment { range, state: WishState::Met, why: String::new() };
+        return view.ranges.into_iter().map(met).collect();
+    }
+
     // A change that waits for its turn is advised all the same.
     view.budget = Budget::of(usize::MAX);
     let advice = view.advise();
