@@ -9,10 +9,11 @@ use catalog::copies::CopySurvey;
 use catalog::job::{Job, JobState};
 use catalog::{WatchedWrites, reserved};
 use control::layout::{ClusterLayout, Detail, Layout};
-use control::view::{LocalCells, NEVER, View};
+use control::registry::KnownDomiciles;
+use control::view::{Health, LocalCells, NEVER, View};
 use control::{ControlError, registry};
 use futures::StreamExt as _;
-use kv::{CellDescriptor, RangeDescriptor, ReplicaDescriptor, StoreId};
+use kv::{CellDescriptor, DomicileDescriptor, RangeDescriptor, ReplicaDescriptor, Span, StoreId};
 use kv_client::time::{self, Wanted};
 use prost::Message;
 use std::collections::BTreeMap;
@@ -20,7 +21,9 @@ use std::sync::Arc;
 use tables::query::QueryError;
 use txn::{Db, ScanOptions};
 use virtual_catalog::cluster::{CellAnswer, micros};
-use virtual_catalog::{BackupRows, CellRow, ClusterInfo, HotRangeRow, JobRow, RangeRow, TrafficRow};
+use virtual_catalog::{
+    BackupRows, CellRow, ClusterInfo, HotRangeRow, JobRow, RangeDetail, RangeRow, TrafficRow,
+};
 
 /// How long one range may take to answer.
 const RANGE_ANSWER_MS: u64 = 2_000;
@@ -41,10 +44,51 @@ fn query_error(error: ControlError) -> QueryError {
     }
 }
 
+/// Empty: the cell is not known.
+fn region_of(view: &View, store: StoreId) -> String {
+    view.cell(store).map(|cell| cell.region.clone()).unwrap_or_default()
+}
+
+/// Without any [`RangeDetail`].
+fn range_row(view: &View, range: &RangeDescriptor) -> RangeRow {
+    let stores = |which: fn(&ReplicaDescriptor) -> bool| -> Vec<String> {
+        range.replicas.iter().filter(|r| which(r)).map(|r| r.store().to_string()).collect()
+    };
+    RangeRow {
+        range_id: range.range_id,
+        domicile: view.domicile(range).name.clone(),
+        span: range.known_span(),
+        replica_regions: range.replicas.iter().map(|r| region_of(view, r.store())).collect(),
+        generation: range.generation,
+        replicas: stores(|_| true),
+        non_voters: stores(|r| !r.votes()),
+        witnesses: stores(|r| r.is_witness),
+        state: view.health(range).name().to_owned(),
+        ..Default::default()
+    }
+}
+
+/// No router can find the ranges of these keys, so none can use them.
+fn unknown_row((domicile, span): (&DomicileDescriptor, Span)) -> RangeRow {
+    RangeRow {
+        domicile: domicile.name.clone(),
+        span,
+        state: Health::Unavailable.name().to_owned(),
+        placement: "no cell that knows these ranges answers".to_owned(),
+        ..Default::default()
+    }
+}
+
 impl ClusterTables {
-    async fn view(&self) -> Result<View, QueryError> {
+    async fn view_without_ranges(&self) -> Result<View, QueryError> {
         let local = self.local.as_ref().map(|cells| cells());
-        View::read(&self.db, local, NEVER).await.map_err(query_error)
+        View::read_cells(&self.db, &mut KnownDomiciles::default(), local, NEVER).await.map_err(query_error)
+    }
+
+    async fn view(&self) -> Result<View, QueryError> {
+        let mut view = self.view_without_ranges().await?;
+        view.read_ranges(&self.db).await.map_err(query_error)?;
+        Ok(view)
     }
 
     /// Leaseholder and bytes of a range, which only it knows. An idle range shows its last leaseholder while that cell is up.
@@ -83,7 +127,7 @@ impl ClusterTables {
 #[async_trait]
 impl ClusterInfo for ClusterTables {
     async fn cells(&self) -> Result<Vec<CellRow>, QueryError> {
-        let view = self.view().await?;
+        let view = self.view_without_ranges().await?;
         let row = |c: &CellDescriptor| CellRow {
             store_id: c.store_id,
             address: c.address.clone(),
@@ -99,41 +143,37 @@ impl ClusterInfo for ClusterTables {
         };
         Ok(view.descriptors.iter().filter(|c| c.store_id != 0).map(row).collect())
     }
-    async fn ranges(&self) -> Result<Vec<RangeRow>, QueryError> {
-        // At once, because both may have to wait for the same silent cells.
-        let positions = time::survey_living(&**self.db.sender(), Wanted::ClockAndPositions);
-        let (view, positions) = tokio::join!(self.view(), positions);
-        let (mut view, holders) = (view?, RangeHolders::new(positions));
-        self.groups.lock().await.match_ranges(&self.db, &mut view).await;
-        let asked: Vec<_> = view.ranges.iter().map(|range| self.ask(&view, &holders, range)).collect();
-        let answers: Vec<_> = futures::stream::iter(asked).buffered(ASKED_AT_ONCE).collect().await;
-
-        let region = |store: u64| {
-            let cell = view.descriptors.iter().find(|c| c.store_id == store);
-            cell.map(|c| c.region.clone()).unwrap_or_default()
+    async fn ranges(&self, detail: RangeDetail) -> Result<Vec<RangeRow>, QueryError> {
+        let survey = async {
+            if !detail.holders {
+                return None;
+            }
+            Some(RangeHolders::new(time::survey_living(&**self.db.sender(), Wanted::ClockAndPositions).await))
         };
-        let mut out = Vec::new();
-        for ((range, advice), (leaseholder, bytes)) in view.ranges.iter().zip(view.advise()).zip(answers) {
-            let stores = |which: fn(&ReplicaDescriptor) -> bool| -> Vec<String> {
-                range.replicas.iter().filter(|r| which(r)).map(|r| r.store().to_string()).collect()
-            };
-            out.push(RangeRow {
-                range_id: range.range_id,
-                domicile: view.domicile(range).name.clone(),
-                span: range.known_span(),
-                replica_regions: range.replicas.iter().map(|r| region(r.store().0)).collect(),
-                leaseholder_region: leaseholder.map(|l| region(l.0)),
-                generation: range.generation,
-                replicas: stores(|_| true),
-                non_voters: stores(|r| !r.votes()),
-                witnesses: stores(|r| r.is_witness),
-                leaseholder: leaseholder.map(|l| l.to_string()),
-                bytes,
-                state: view.health(range).name().to_owned(),
-                placement: advice.why,
-            });
+        // At once, because both may have to wait for the same silent cells.
+        let (view, holders) = tokio::join!(self.view(), survey);
+        let mut view = view?;
+        let mut rows: Vec<RangeRow> = view.ranges.iter().map(|range| range_row(&view, range)).collect();
+
+        if detail.placement {
+            self.groups.lock().await.match_ranges(&self.db, &mut view).await;
+            for (row, advice) in rows.iter_mut().zip(view.advise()) {
+                row.placement = advice.why;
+            }
         }
-        Ok(out)
+
+        if let Some(holders) = &holders {
+            let asked: Vec<_> = view.ranges.iter().map(|range| self.ask(&view, holders, range)).collect();
+            let answers: Vec<_> = futures::stream::iter(asked).buffered(ASKED_AT_ONCE).collect().await;
+            for (row, (holder, bytes)) in rows.iter_mut().zip(answers) {
+                row.leaseholder = holder.map(|store| store.to_string());
+                row.leaseholder_region = holder.map(|store| region_of(&view, store));
+                row.bytes = bytes;
+            }
+        }
+
+        rows.extend(view.unknown_spans().map(unknown_row));
+        Ok(rows)
     }
     async fn hot_ranges(&self) -> Result<Vec<HotRangeRow>, QueryError> {
         let view = self.view().await?;

@@ -8,7 +8,7 @@ use cell::placement::{
 };
 use futures::StreamExt as _;
 use kv::{
-    CellDescriptor, DomicileDescriptor, DomicileId, RangeDescriptor, RangeId, StoreId, Timestamp, key,
+    CellDescriptor, DomicileDescriptor, DomicileId, RangeDescriptor, RangeId, Span, StoreId, Timestamp, key,
     load::CellLoad,
 };
 use std::collections::BTreeMap;
@@ -378,7 +378,7 @@ impl View {
         self.ranges.iter().filter_map(held).collect()
     }
 
-    pub(crate) fn cell(&self, store: StoreId) -> Option<&CellState> {
+    pub fn cell(&self, store: StoreId) -> Option<&CellState> {
         self.positions.get(&store).map(|at| &self.cells[*at])
     }
 
@@ -399,6 +399,17 @@ impl View {
                 |s: StoreId| self.cells.iter().any(|c| c.store == s && domicile.is_hidden_from(&c.region));
             let known = self.ranges.iter().filter(|range| range.domicile() == domicile.id());
             !is_abroad(store) || known.flat_map(|range| &range.replicas).any(|r| is_abroad(r.store()))
+        })
+    }
+
+    /// For each silent domicile, the keys behind its first range, which has only the addressing rows. No row's value is in their ends.
+    /// A domicile of which not even the root knows is being made or removed, and has no rows.
+    pub fn unknown_spans(&self) -> impl Iterator<Item = (&DomicileDescriptor, Span)> {
+        let has_first =
+            |id: &&DomicileId| self.ranges.binary_search_by_key(*id, RangeDescriptor::domicile).is_ok();
+        self.silent.iter().filter(has_first).filter_map(|id| {
+            let start = key::index_span(*id, key::TABLE_META, 1).end;
+            Some((self.domiciles.get(id)?, Span::new(start, key::domicile_span(*id).end)))
         })
     }
 
@@ -511,7 +522,7 @@ fn voting(range: &RangeDescriptor) -> impl Iterator<Item = StoreId> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use kv::{ReplicaDescriptor, Span};
+    use kv::ReplicaDescriptor;
 
     const NOW: Timestamp = Timestamp { wall_ns: 1_000_000_000_000, logical: 0 };
 
@@ -580,6 +591,22 @@ mod tests {
         ];
         assert!(rows[0].span.overlaps(&rows[1].span));
         assert_eq!(without_merged(rows.clone()), rows);
+    }
+
+    #[test]
+    fn the_tables_of_a_silent_domicile_lie_in_its_unknown_span() {
+        let (split, unborn) = (DomicileId(1), DomicileId(2));
+        let row = |id: DomicileId| (id, DomicileDescriptor { domicile_id: id.0, ..Default::default() });
+        let mut view = view(vec![cell(1)]);
+        view.domiciles = Arc::new(BTreeMap::from([row(split), row(unborn)]));
+        assert_eq!(view.unknown_spans().count(), 0);
+
+        view.silent = vec![split, unborn];
+        let spans: Vec<Span> = view.unknown_spans().map(|(_, span)| span).collect();
+        assert_eq!(spans.len(), 1);
+        assert!(spans[0].contains_span(&key::index_span(split, key::TABLE_FIRST_USER, 1)));
+        assert!(!spans[0].overlaps(&key::index_span(split, key::TABLE_META, 1)));
+        assert!(!spans[0].overlaps(&key::domicile_span(unborn)));
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! What the tables of meridian_catalog show of the cluster: asked for when they are read, never kept.
 
-use super::definition::{Rows, row, texts};
+use super::definition::{Definition, Rows, row, texts};
 use async_trait::async_trait;
 use catalog::WatchedWrites;
 use catalog::backup::{Schedule, Site, Status, Work};
@@ -22,7 +22,7 @@ pub trait ClusterInfo: Send + Sync {
     async fn cells(&self) -> Result<Vec<CellRow>, QueryError>;
     /// # Errors
     /// The addressing records cannot be read.
-    async fn ranges(&self) -> Result<Vec<RangeRow>, QueryError>;
+    async fn ranges(&self, detail: RangeDetail) -> Result<Vec<RangeRow>, QueryError>;
     /// # Errors
     /// The system domicile cannot be read.
     async fn jobs(&self) -> Result<Vec<JobRow>, QueryError>;
@@ -125,7 +125,29 @@ pub struct CellRow {
     pub class: Option<String>,
 }
 
+/// What is costly to learn of ranges. Their rows may lack what is not asked for.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct RangeDetail {
+    /// `leaseholder`, `leaseholder_region` and `bytes`, for which every cell is asked.
+    pub holders: bool,
+    pub placement: bool,
+}
+
+impl RangeDetail {
+    /// For a scan of `ranges` or `table_ranges` that fetches these columns.
+    pub(super) fn of(definition: &Definition, fetched: &[usize]) -> RangeDetail {
+        let columns = || fetched.iter().filter_map(|at| definition.table.columns.get(*at));
+        let reads = |name: &str| columns().any(|(own, _)| **own == *name);
+        RangeDetail {
+            holders: reads("leaseholder") || reads("leaseholder_region") || reads("bytes"),
+            placement: reads("placement"),
+        }
+    }
+}
+
 /// A range. Its keys are shown without row values.
+///
+/// The id 0 stands for all the ranges of a domicile that only silent cells know. That row is unavailable, and has no replicas.
 #[derive(Clone, Debug, Default)]
 pub struct RangeRow {
     pub range_id: u64,

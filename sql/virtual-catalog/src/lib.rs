@@ -134,7 +134,7 @@ mod whatif;
 #[cfg(test)]
 mod tests;
 
-pub use cluster::{BackupRows, CellRow, ClusterInfo, HotRangeRow, JobRow, RangeRow, TrafficRow};
+pub use cluster::{BackupRows, CellRow, ClusterInfo, HotRangeRow, JobRow, RangeDetail, RangeRow, TrafficRow};
 pub use create_table::create_statements;
 pub use layouts::{layout_function, layout_needed_by};
 pub use locality::locality_in;
@@ -206,7 +206,8 @@ impl VirtualCatalog for Virtuals {
                 "cells" => cluster::cells(&mut rows, self.cluster.cells().await?),
                 "cluster" => cluster::versions(&mut rows, catalog.snapshot.cluster_version),
                 "ranges" => {
-                    cluster::ranges(&mut rows, audience::ranges(catalog, self.cluster.ranges().await?))
+                    let ranges = self.cluster.ranges(RangeDetail::of(definition, &pinned.columns)).await?;
+                    cluster::ranges(&mut rows, audience::ranges(catalog, ranges))
                 }
                 "hot_ranges" => hot_ranges::hot_ranges(&mut rows, catalog, self.cluster.hot_ranges().await?),
                 "hot_tenants" => tenants::hot_tenants(&mut rows, catalog),
@@ -229,14 +230,16 @@ impl VirtualCatalog for Virtuals {
                     figures::load_history(&mut rows, &cells, &(catalog.survey)().routers)
                 }
                 "table_traffic" => {
-                    let ranges = self.cluster.ranges().await?;
+                    let ranges = self.cluster.ranges(RangeDetail::default()).await?;
                     let cells = self.cluster.figures(figures::BORDERS).await;
                     figures::table_traffic(&mut rows, catalog, &ranges, &cells, &(catalog.survey)().routers)
                 }
                 "domiciles" => regions::domiciles(&mut rows, catalog, self.cluster.domiciles().await?),
                 "round_trips" => time::round_trips(&mut rows, &(catalog.survey)().routers),
                 "replica_lag" => {
-                    let ranges = audience::ranges(catalog, self.cluster.ranges().await?);
+                    // A range that has had no lease yet gets one when its holder is asked for.
+                    let detail = RangeDetail { holders: true, placement: false };
+                    let ranges = audience::ranges(catalog, self.cluster.ranges(detail).await?);
                     let cells = self.cluster.positions().await;
                     time::replica_lag(&mut rows, &ranges, &cells)
                 }
@@ -247,7 +250,10 @@ impl VirtualCatalog for Virtuals {
                 "regions" => regions::regions(&mut rows, catalog),
                 "tables" => regions::tables(&mut rows, catalog),
                 "misplaced_views" => regions::misplaced_views(&mut rows, catalog),
-                "table_ranges" => regions::table_ranges(&mut rows, catalog, &self.cluster.ranges().await?),
+                "table_ranges" => {
+                    let ranges = self.cluster.ranges(RangeDetail::of(definition, &pinned.columns)).await?;
+                    regions::table_ranges(&mut rows, catalog, &ranges)
+                }
                 "policy_modules" => policies::policy_modules(&mut rows, catalog),
                 "policy_warnings" => policies::policy_warnings(&mut rows, catalog).await?,
                 "watched_policies" => {

@@ -20,7 +20,7 @@ impl ClusterInfo for NoCluster {
             ..CellRow::default()
         }])
     }
-    async fn ranges(&self) -> Result<Vec<RangeRow>, QueryError> {
+    async fn ranges(&self, _: RangeDetail) -> Result<Vec<RangeRow>, QueryError> {
         Ok(vec![RangeRow { range_id: 9, replicas: vec!["7".into()], ..RangeRow::default() }])
     }
     async fn jobs(&self) -> Result<Vec<JobRow>, QueryError> {

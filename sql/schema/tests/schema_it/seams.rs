@@ -18,7 +18,7 @@ use tables::policy::TravelPolicies;
 use tables::query::{QueryContext, QueryError, QueryRunner, RowStream};
 use tables::{SqlError, SqlResult, SqlState};
 use txn::{Db, DbOptions, TaskHost, Transaction};
-use virtual_catalog::{CellRow, ClusterInfo, JobRow, RangeRow, TrafficRow};
+use virtual_catalog::{CellRow, ClusterInfo, JobRow, RangeDetail, RangeRow, TrafficRow};
 
 pub struct SqlInCells;
 
@@ -152,7 +152,7 @@ impl ClusterInfo for Absent {
         only_compiled()
     }
 
-    async fn ranges(&self) -> Result<Vec<RangeRow>, QueryError> {
+    async fn ranges(&self, _: RangeDetail) -> Result<Vec<RangeRow>, QueryError> {
         only_compiled()
     }
 
