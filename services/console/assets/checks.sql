@@ -25,12 +25,14 @@ FROM asked HAVING bool_and(state NOT IN ('silent', 'unheard'))
 
 -- check: Ranges
 WITH counted AS MATERIALIZED (
+  -- Range 0 stands for the ranges that only silent cells know.
   SELECT domicile, count(*) AS ranges,
-         count(*) FILTER (WHERE state = 'unavailable') AS unavailable,
+         count(*) FILTER (WHERE range_id = 0) AS unheard,
+         count(*) FILTER (WHERE state = 'unavailable' AND range_id <> 0) AS unavailable,
          count(*) FILTER (WHERE state = 'under_replicated') AS short,
          count(*) FILTER (WHERE NOT is_permitted) AS abroad
   -- The domiciles of a dropped database stay for a while, and those of a new one may have the same names.
-  FROM (SELECT r.domicile, r.state,
+  FROM (SELECT r.range_id, r.domicile, r.state,
                bool_or(d.permitted_regions IS NULL OR array_remove(r.replica_regions, '') <@ d.permitted_regions) AS is_permitted
         FROM meridian_catalog.ranges r LEFT JOIN meridian_catalog.domiciles d ON d.domicile = r.domicile
         GROUP BY r.range_id, r.domicile, r.state) judged
@@ -42,6 +44,11 @@ SELECT 'error' AS level,
               string_agg(domicile, ', ' ORDER BY domicile)) AS finding
 FROM counted WHERE unavailable > 0 HAVING count(*) > 0
 UNION ALL
+SELECT 'error',
+       format('The rows of %s are unavailable. Their ranges are not counted, because no cell that knows them answers.',
+              string_agg(domicile, ', ' ORDER BY domicile))
+FROM counted WHERE unheard > 0 HAVING count(*) > 0
+UNION ALL
 SELECT 'warning',
        format('%s fewer live copies than wanted, in %s.',
               CASE sum(short) WHEN 1 THEN 'One range has' ELSE format('%s ranges have', sum(short)) END,
@@ -49,12 +56,12 @@ SELECT 'warning',
 FROM counted WHERE short > 0 HAVING count(*) > 0
 UNION ALL
 SELECT 'ok', format('All %s ranges have their copies.', sum(ranges))
-FROM counted HAVING sum(unavailable + short) = 0
+FROM counted HAVING sum(unavailable + short + unheard) = 0
 UNION ALL
 SELECT 'warning', format('Copies of %s still lie in a region that is not permitted.', string_agg(domicile, ', ' ORDER BY domicile))
 FROM counted WHERE abroad > 0 HAVING count(*) > 0
 UNION ALL
-SELECT 'ok', 'Every copy lies in a region that is permitted.'
+SELECT 'ok', format('Every %s lies in a region that is permitted.', CASE sum(unheard) WHEN 0 THEN 'copy' ELSE 'known copy' END)
 FROM counted HAVING sum(abroad) = 0
 
 -- check: Clocks

@@ -1,7 +1,7 @@
 // Logs in, draws the frame around the pages, and follows the address.
 
 import { logIn, logInEvents, logOut, query, reportOf, rowsOf, session } from './lib/api.js';
-import { CELLS, SILENT } from './lib/cells.js';
+import { CELLS, SILENT, ZONES, inSilentRegions } from './lib/cells.js';
 import { Slot, changes, html, replace } from './lib/dom.js';
 import { and, groupBy } from './lib/format.js';
 import { follow, isDenial } from './lib/panel.js';
@@ -135,16 +135,21 @@ function switchTheme() {
  */
 function banner(signal) {
   const element = html('div', { class: 'banner' });
-  /** @type {{ silent?: Answer, cells?: Answer }} */
+  /** @type {{ silent?: Answer, cells?: Answer, zones?: Answer }} */
   const answers = {};
+
+  /** Without those that were decommissioned, as far as the registry tells. */
+  function silentCells() {
+    const { silent, cells, zones } = answers;
+    const [rows, known] = [silent?.rows ?? [], cells?.rows];
+    if (known) return rows.filter((row) => known.some(({ cell }) => cell === row.cell));
+    if (isDenial(cells?.error) && !zones?.error) return inSilentRegions(rows, zones?.rows ?? []);
+    return cells?.error ? rows : [];
+  }
 
   const areNew = changes();
   function update() {
-    const { silent, cells } = answers;
-    // Routers also remember cells that were decommissioned. Only the registry tells them apart.
-    const counts = (/** @type {string} */ name) =>
-      cells?.rows ? cells.rows.some(({ cell }) => cell === name) : cells?.error && !isDenial(cells.error);
-    const byRegion = groupBy(silent?.rows?.filter(({ cell }) => counts(cell)) ?? [], (row) => row.region);
+    const byRegion = groupBy(silentCells(), (row) => row.region);
     const names = Array.from(byRegion, ([region, rows]) => `${and(rows.map(({ cell }) => cell))} in ${region}`).join('; ');
 
     if (!areNew(names)) return;
@@ -152,7 +157,7 @@ function banner(signal) {
       severity: 'WARNING',
       code: '01000',
       message: `No answer from ${names}`,
-      detail: 'What only they know is missing here.',
+      detail: 'Ranges that only they know are shown as unavailable, without their number or size.',
     };
     replace(element, names && message(report, 'error'));
   }
@@ -160,6 +165,7 @@ function banner(signal) {
   for (const [name, source] of /** @type {const} */ ([
     ['silent', SILENT],
     ['cells', { ...CELLS, everyMs: 30_000 }],
+    ['zones', ZONES],
   ])) {
     follow(signal, source, (answer) => {
       answers[name] = answer;

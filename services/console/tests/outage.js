@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { shows } from './fixture.js';
+import { MARKUP, shows } from './fixture.js';
 
 /** @param {import('./fixture.js').Fixture} fixture */
 export function outageCases(fixture) {
@@ -23,10 +23,31 @@ export function outageCases(fixture) {
       await shows(visitor.panel('ap-south'), /does not answer.*Rows of ap-south.*unavailable/s);
       assert.equal(await visitor.panel('us-east').locator('.lane .copy.voter:not(.silent)').count(), 3);
 
+      // One row stands for the ranges that nobody here knows. Its ends are those of no row.
+      await shows(visitor.panel('Health'), 'The rows of app/ap-south are unavailable');
+      const columns = 'range_id, state, replicas, start_key, end_key FROM meridian_catalog';
+      const unknown = await demo.sql(`SELECT ${columns}.table_ranges WHERE table_name = 'parts'`);
+      assert.match(unknown, /^0\|unavailable\|\{\}\|\/d\d+\/\d+\/\d+\/\(0 bytes\)\|\/d\d+$/);
+      assert.equal(await demo.sql(`SELECT ${columns}.ranges WHERE range_id = 0 AND domicile = 'app/ap-south'`), unknown);
+
+      await visitor.open('Tables');
+      await shows(visitor.page.getByRole('row'), /^customers.*more than \d+unavailable$/);
+      await shows(visitor.page.getByRole('row'), /^parts.*unknownunavailable$/);
+      await visitor.inspect('parts');
+      await shows(visitor.panel('Ranges').getByRole('row'), /^unknown.*unavailable.*no cell that knows these ranges answers/);
+
+      // A role that may not read the cells is told too.
+      await fixture.as(MARKUP, async (plain) => {
+        await shows(plain.page.getByRole('alert'), 'No answer from s7, s8 and s9 in ap-south');
+        await shows(plain.panel('ap-south'), /does not answer.*Rows of ap-south.*unavailable/s);
+      });
+
       const { stdout, code } = await demo.status('--json');
       assert.deepEqual([code, JSON.parse(stdout).level], [1, 'error']);
+      assert.match(stdout, /Every known copy lies/);
 
       await demo.sql(`SELECT meridian_inject_fault('cut_off', 'ap-south', '0')`);
       await visitor.page.getByText('No answer from').waitFor({ state: 'detached' });
+      await fixture.until('SELECT count(*) FROM meridian_catalog.table_ranges WHERE range_id = 0', '0');
     }));
 }

@@ -1,7 +1,7 @@
 // From the rows of the catalog to what the map shows: regions with their zones, and for each domicile its copies in each zone.
 
+import { inSilentRegions } from './cells.js';
 import { elements, groupBy, sum } from './format.js';
-import { homeOf } from './homes.js';
 import { byRegion } from './widgets.js';
 
 /** @import { Row } from './api.js' */
@@ -39,6 +39,9 @@ export function regionsOf({ zones, cells, copies, silent }) {
       if (!known.has(cell)) known.set(cell, { cell, region: regions[at], zone: '', state: regions[at] ? 'live' : 'silent' });
     }
   }
+  for (const { cell, region } of cells.length === 0 ? inSilentRegions(silent, zones) : []) {
+    if (!known.has(cell)) known.set(cell, { cell, region, zone: '', state: 'silent' });
+  }
 
   const unheard = new Set(silent.map((row) => row.cell));
   const cellOf = (/** @type {Row} */ { cell, state }) => ({ name: cell, state, isSilent: state === 'silent' || unheard.has(cell) });
@@ -54,34 +57,13 @@ export function regionsOf({ zones, cells, copies, silent }) {
 }
 
 /**
- * Only a domicile itself knows all its ranges, so those of a silent region may be missing in `copies`.
- * @param {Record<'localities' | 'rules' | 'copies' | 'silent', Row[]>} rows
- * @returns {string[]} The domiciles in which the tables have rows, and of which no range is known.
- */
-export function unheardDomiciles({ localities, rules, copies, silent }) {
-  const wanted = new Set(
-    localities.flatMap(({ database, locality, primary_region: primary, regions }) => {
-      if (locality === 'GLOBAL') return [`${database}/global`];
-      if (locality.endsWith('IN PRIMARY REGION')) return [`${database}/primary`];
-      return homeOf(locality, primary, elements(regions)).regions.map((region) => `${database}/${region}`);
-    }),
-  );
-  const [known, troubled] = [new Set(copies.map((row) => row.domicile)), new Set(silent.map((row) => row.region))];
-  const isUnheard = (/** @type {Row} */ { domicile, home_region: home }) =>
-    wanted.has(domicile) && !known.has(domicile) && troubled.has(home);
-  return rules.filter(isUnheard).map((rule) => rule.domicile);
-}
-
-/**
  * @param {Row[]} copies One for each set of replicas in a domicile.
  * @param {Row[]} rules Of `meridian_catalog.domiciles`.
- * @param {string[]} unheard
  * @returns {Domicile[]}
  */
-export function domicilesOf(copies, rules, unheard) {
+export function domicilesOf(copies, rules) {
   const byName = new Map(rules.map((rule) => [rule.domicile, rule]));
   const groups = groupBy(copies, (row) => row.domicile);
-  for (const name of unheard) groups.set(name, []);
   const domiciles = Array.from(groups, ([name, rows]) => {
     const rule = byName.get(name);
     const home = rule?.is_global === 'f' ? rule.home_region : '';

@@ -1,11 +1,11 @@
 // The map: where rows may be, where they are, and what has crossed each border.
 
-import { CELLS, SILENT } from '../lib/cells.js';
+import { CELLS, SILENT, ZONES } from '../lib/cells.js';
 import { Slot, changes, html, replace } from '../lib/dom.js';
 import { bytes, groupBy, sum, tableName } from '../lib/format.js';
 import { Grid } from '../lib/grid.js';
 import { follow, panel } from '../lib/panel.js';
-import { domicilesOf, regionsOf, unheardDomiciles } from '../lib/placement.js';
+import { domicilesOf, regionsOf } from '../lib/placement.js';
 import { drawMap } from '../lib/territories.js';
 import { regionTag } from '../lib/widgets.js';
 import { findingsPanel } from './findings.js';
@@ -19,24 +19,18 @@ FROM meridian_catalog.tables t LEFT JOIN pg_catalog.pg_inherits i ON i.inhrelid 
 WHERE t.database = current_database()
 ORDER BY t.schema_name <> 'public', t.schema_name, t.table_name`;
 
-const ZONES = `
-SELECT region, zone FROM meridian_catalog.zones`;
-
 const DOMICILES = `
 SELECT domicile, permitted_regions, home_region, is_global FROM meridian_catalog.domiciles`;
 
+/** Range 0 stands for the ranges that only silent cells know. */
 const copiesWhere = (/** @type {string} */ condition) => `
-SELECT domicile, replicas, replica_regions, non_voters, witnesses, leaseholder, state, count(*) AS ranges, sum(bytes) AS bytes
+SELECT domicile, replicas, replica_regions, non_voters, witnesses, leaseholder, state,
+       count(*) FILTER (WHERE range_id <> 0) AS ranges, sum(bytes) AS bytes
 FROM (SELECT DISTINCT range_id, domicile, replicas::text, replica_regions::text, non_voters::text, witnesses::text,
              leaseholder, state, bytes
       FROM meridian_catalog.table_ranges WHERE ${condition}) r
 GROUP BY domicile, replicas, replica_regions, non_voters, witnesses, leaseholder, state
 ORDER BY domicile, replicas, leaseholder`;
-
-const localitiesWhere = (/** @type {string} */ condition) => `
-SELECT DISTINCT database, locality, primary_region, d.regions::text AS regions
-FROM meridian_catalog.tables t JOIN meridian_catalog.databases d ON d.name = t.database
-WHERE ${condition} AND locality IS NOT NULL ORDER BY locality`;
 
 const TRAFFIC = `
 SELECT from_region, to_region, class, bytes FROM meridian_catalog.traffic
@@ -122,16 +116,15 @@ function placementPanel(signal, gateway, chooser, ids) {
     tools: chooser,
     queries: {
       copies: { sql: copiesWhere(condition), parameters },
-      localities: { sql: localitiesWhere(condition), parameters, isOptional: true, everyMs: 30_000 },
       rules: { sql: DOMICILES },
-      zones: { sql: ZONES, isOptional: true, everyMs: 30_000 },
+      zones: ZONES,
       cells: CELLS,
       silent: SILENT,
       traffic: { sql: ids ? TABLE_TRAFFIC : TRAFFIC, parameters, isOptional: true },
     },
     draw(rows, answers) {
       const traffic = answers.traffic?.rows;
-      const domiciles = domicilesOf(rows.copies, rows.rules, unheardDomiciles(rows));
+      const domiciles = domicilesOf(rows.copies, rows.rules);
       replace(drawing, drawMap(regionsOf(rows), domiciles, traffic, gateway));
       grid.show(byWay(rows.traffic, classes));
       replace(body, drawing, rows.traffic.length > 0 && details);

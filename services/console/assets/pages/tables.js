@@ -20,8 +20,11 @@ const SIZES = `
 SELECT c.oid AS table_id, c.reltuples::bigint AS row_count, pg_total_relation_size(c.oid) AS bytes
 FROM pg_catalog.pg_class c WHERE c.relkind IN ('r', 'm') AND c.reltuples >= 0 ORDER BY c.oid`;
 
+/** Stands for the ranges of a domicile that only silent cells know. */
+const UNKNOWN_RANGE = '0';
+
 const PLACES = `
-SELECT table_id, replica_regions, state, count(*) AS ranges
+SELECT table_id, replica_regions, state, count(*) FILTER (WHERE range_id <> ${UNKNOWN_RANGE}) AS ranges
 FROM (SELECT DISTINCT table_id, range_id, replica_regions::text, state
       FROM meridian_catalog.table_ranges WHERE database = current_database()) r
 GROUP BY table_id, replica_regions, state ORDER BY table_id, replica_regions, state`;
@@ -81,6 +84,12 @@ function policyOf({ residency, watched_residency: watched }) {
   return [unquoted(residency), watched && `watches ${unquoted(watched)}`].filter(Boolean).join(', ');
 }
 
+/** @param {Row} table */
+function rangeCount({ ranges, has_unknown: hasUnknown }) {
+  if (hasUnknown !== 't') return number(ranges);
+  return ranges === '0' ? 'unknown' : `more than ${number(ranges)}`;
+}
+
 /** @param {AbortSignal} signal */
 function listPanel(signal) {
   const link = (/** @type {Row} */ row) => html('a', { href: `#/tables?table=${row.table_id}`, 'data-key': row.table_id }, row.name);
@@ -93,7 +102,7 @@ function listPanel(signal) {
       { title: 'Columnar copy', key: 'columnar' },
       { title: 'Rows', key: 'row_count', kind: 'number' },
       { title: 'Size', key: 'bytes', kind: 'number', show: (row) => bytes(row.bytes) },
-      { title: 'Ranges', key: 'ranges', kind: 'number' },
+      { title: 'Ranges', key: 'ranges', kind: 'number', show: rangeCount },
       { title: 'State', key: 'health', show: (row) => stateBadge(row.health) },
     ],
     'This database has no tables yet.',
@@ -130,6 +139,7 @@ function joined({ tables, places, sizes, columnar }) {
       row_count: size?.row_count ?? '',
       bytes: size?.bytes ?? '',
       ranges: own.length > 0 ? String(sum(own, 'ranges')) : '',
+      has_unknown: own.some((row) => row.ranges === '0') ? 't' : 'f',
       health: ['unavailable', 'under_replicated', 'ok'].find((state) => own.some((row) => row.state === state)) ?? '',
     };
   });
@@ -227,11 +237,11 @@ function replicaChips(range) {
 function rangesPanel(signal, id) {
   const grid = new Grid(
     [
-      { title: 'Range', key: 'range_id', show: (row) => `r${row.range_id}` },
+      { title: 'Range', key: 'range_id', show: (row) => (row.range_id === UNKNOWN_RANGE ? 'unknown' : `r${row.range_id}`) },
       { title: 'Index', key: 'index_name' },
       { title: 'Rows of', key: 'region', show: (row) => row.region && regionTag(row.region) },
       { title: 'Copies', key: 'replicas', show: replicaChips },
-      { title: 'Size', key: 'bytes', kind: 'number', show: (row) => bytes(row.bytes) },
+      { title: 'Size', key: 'bytes', kind: 'number', show: (row) => row.range_id !== UNKNOWN_RANGE && bytes(row.bytes) },
       { title: 'State', key: 'state', show: (row) => stateBadge(row.state) },
       { title: 'Why it lies there', key: 'placement', kind: 'text' },
     ],
