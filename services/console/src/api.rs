@@ -25,6 +25,7 @@ use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::time::{Instant, timeout_at};
 
 const BODY_TIMEOUT: Duration = Duration::from_secs(30);
 /// Of a request that anybody may send, such as a log-in.
@@ -88,6 +89,8 @@ impl Console {
         let mut response = match self.route(scheme, client, request).await {
             Ok(response) => response,
             Err(Refusal(status, report)) => {
+                // Without the message, which may quote the request.
+                tracing::debug!(%client, %status, code = %report.code, "the console has refused a request");
                 let mut response = with_json(&json!({ "error": report }));
                 *response.status_mut() = status;
                 response
@@ -198,27 +201,40 @@ fn with_chunks(mut chunks: tokio::sync::mpsc::Receiver<Bytes>) -> Response {
 
 /// A connection that is closed with unread bytes is reset, and the browser may then miss the answer.
 async fn discard(mut body: Incoming) {
-    let all = async { while let Some(Ok(_)) = body.frame().await {} };
-    // The answer is the same if it takes too long.
-    let _ = tokio::time::timeout(BODY_TIMEOUT, all).await;
+    let deadline = Instant::now() + BODY_TIMEOUT;
+    // The answer is the same if the request does not come to its end.
+    while let Ok(Some(_)) = next_chunk(&mut body, deadline).await {}
+}
+
+/// `None` at the end of the body.
+async fn next_chunk(body: &mut Incoming, deadline: Instant) -> Result<Option<Bytes>, Refusal> {
+    let (status, why) = match timeout_at(deadline, body.frame()).await {
+        Ok(None) => return Ok(None),
+        // A frame without data has trailers, which mean nothing here.
+        Ok(Some(Ok(frame))) => return Ok(Some(frame.into_data().unwrap_or_default())),
+        Ok(Some(Err(error))) => (StatusCode::BAD_REQUEST, format!("the request broke off: {error}")),
+        Err(_) => {
+            let seconds = BODY_TIMEOUT.as_secs();
+            (
+                StatusCode::REQUEST_TIMEOUT,
+                format!("the request did not arrive within {seconds} s; send it again"),
+            )
+        }
+    };
+    tracing::debug!(%why, "the console could not read a request");
+    Err(Refusal::new(status, why))
 }
 
 async fn read(mut body: Incoming, bytes_max: usize, remedy: &str) -> Result<Vec<u8>, Refusal> {
-    let (mut bytes, deadline) = (Vec::new(), tokio::time::Instant::now() + BODY_TIMEOUT);
-    loop {
-        let frame = match tokio::time::timeout_at(deadline, body.frame()).await {
-            Ok(None) => return Ok(bytes),
-            Ok(Some(Ok(frame))) => frame,
-            Ok(Some(Err(_))) | Err(_) => {
-                return Err(Refusal::new(StatusCode::BAD_REQUEST, "the request broke off"));
-            }
-        };
-        bytes.extend_from_slice(&frame.into_data().unwrap_or_default());
+    let (mut bytes, deadline) = (Vec::new(), Instant::now() + BODY_TIMEOUT);
+    while let Some(chunk) = next_chunk(&mut body, deadline).await? {
+        bytes.extend_from_slice(&chunk);
         if bytes.len() > bytes_max {
             let message = format!("the request exceeds {bytes_max} bytes; {remedy}");
             return Err(Refusal::new(StatusCode::PAYLOAD_TOO_LARGE, message));
         }
     }
+    Ok(bytes)
 }
 
 fn parse<T: DeserializeOwned>(body: &[u8]) -> Result<T, Refusal> {

@@ -48,10 +48,15 @@ pub async fn run_for_panel(log_in: Arc<LogIn>, statement: Statement) -> Outcome 
     tokio::spawn(serve_panel(log_in, statement, answer));
     match timeout(PANEL_DEADLINE, answered).await {
         Ok(Ok(outcome)) => outcome,
-        Ok(Err(_)) | Err(_) => Outcome::failed(Report::error(
-            "57014",
-            format!("no answer within {} s", PANEL_DEADLINE.as_secs()),
-        )),
+        Ok(Err(_)) => {
+            tracing::error!("the statement of a console's panel has ended without an answer");
+            Outcome::failed(Report::error("XX000", "the console has lost a session; log in again"))
+        }
+        Err(_) => {
+            let seconds = PANEL_DEADLINE.as_secs();
+            tracing::info!(seconds, "the statement of a console's panel is cancelled at its deadline");
+            Outcome::failed(Report::error("57014", format!("no answer within {seconds} s")))
+        }
     }
 }
 
@@ -61,6 +66,7 @@ async fn serve_panel(log_in: Arc<LogIn>, statement: Statement, mut answer: onesh
         () = answer.closed() => return,
         permit = log_in.free_panels.clone().acquire_owned() => permit.expect("it is never closed"),
     };
+    // Only a panic loses a session. The caller reports that it got no answer.
     let Some(mut connection) = log_in.panels.lock().pop() else { return };
 
     let handle = connection.handle.clone();
@@ -71,12 +77,16 @@ async fn serve_panel(log_in: Arc<LogIn>, statement: Statement, mut answer: onesh
             () = answer.closed() => tokio::join!(running, handle.cancel()).0,
         }
     };
-    // Nobody may wait for it any more.
-    drop(answer.send(outcome));
+    // Only codes are logged, because a message may quote values of rows.
+    if let Err(Outcome { error: Some(error), .. }) = answer.send(outcome) {
+        tracing::debug!(pid = handle.pid, code = %error.code, "a statement that no panel waits for has failed");
+    }
 
     if connection.transaction != Transaction::Idle {
         let rollback = Statement { sql: "ROLLBACK".to_owned(), parameters: Vec::new(), stops_early: false };
-        run(&mut connection, &rollback, 0).await;
+        if let Some(error) = run(&mut connection, &rollback, 0).await.error {
+            tracing::warn!(pid = handle.pid, code = %error.code, "the session of a console's panel did not roll back");
+        }
     }
     log_in.panels.lock().push(connection);
 }
@@ -95,5 +105,8 @@ pub async fn run_in_editor(mut editor: OwnedMutexGuard<Editor>, statement: State
         editor.last_used = Instant::now();
         outcome
     });
-    running.await.unwrap_or_else(|error| Outcome::failed(Report::error("XX000", error.to_string())))
+    running.await.unwrap_or_else(|error| {
+        tracing::error!("the statement of a console's editor has ended without an answer");
+        Outcome::failed(Report::error("XX000", error.to_string()))
+    })
 }
