@@ -37,10 +37,16 @@ export class Demo {
   /** @type {import('node:child_process').ChildProcess[]} */
   #children = [];
   #directory = '';
+  #parent;
+
+  /** @param {string} parent The folder in which its data gets a folder. */
+  constructor(parent = tmpdir()) {
+    this.#parent = parent;
+  }
 
   /** @param {string[]} options */
   async start(...options) {
-    this.#directory = await mkdtemp(join(tmpdir(), 'meridian-console-'));
+    this.#directory = await mkdtemp(join(this.#parent, 'meridian-console-'));
     const ports = ['sql', 'http', 'console'].map((name) => `--listen-${name}=127.0.0.1:0`);
     const child = spawn(BINARY, ['demo', `--data-dir=${this.#directory}`, ...ports, ...options]);
     this.#children.push(child);
