@@ -6,6 +6,12 @@
 //! A follower learns a new commit index once in `pace::LAG`, so it applies in batches and no commit costs a message of its own. A spare
 //! follower gets entries as seldom, unless a commit waits for them. The first of each goes at once, unless the cell has several
 //! active groups: then it waits for theirs. Among many groups a commit index goes only with entries or with a heartbeat.
+//!
+//! A follower that is not known to be in step may have no replica yet, or may have the entries from a snapshot. So a large append is
+//! *withheld*: an empty one goes in its place, with its last entry as the previous one. A follower accepts that only if it has this entry
+//! on disk, and then by log matching all before it, so its success stands for the whole append. After a conflict the entries go.
+//!
+//! Source: Ongaro and Ousterhout, In Search of an Understandable Consensus Algorithm (2014), section 5.3.
 
 use super::{
     Appended, LogId, Types,
@@ -29,7 +35,10 @@ use parking_lot::Mutex;
 use std::{
     collections::VecDeque,
     pin::Pin,
-    sync::Arc,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering::Relaxed},
+    },
     task::{Context, Poll},
     time::Duration,
 };
@@ -42,6 +51,8 @@ const ANSWER_WAIT: Duration = Duration::from_millis(2_000);
 /// An append with so many entries or bytes is worth a sync of its own.
 const HELD_ENTRIES_MAX: usize = 48;
 const HELD_BYTES_MAX: usize = 128 << 10;
+/// A smaller append is not worth the round trip that withholding it may cost.
+const WITHHELD_BYTES_MIN: usize = 16 << 10;
 /// For so long a spare follower is served at once after a commit has waited for it.
 const STANDS_IN: Duration = Duration::from_millis(100);
 
@@ -83,6 +94,10 @@ struct InFlight {
     prev: Option<LogId>,
     last: Option<LogId>,
     sent: Instant,
+    /// The request, if only an empty append at `last` has gone.
+    withheld: Option<Request>,
+    /// A follower that accepts it has all that was committed.
+    reaches_commit: bool,
 }
 
 pub(super) struct Appends<S, F> {
@@ -92,6 +107,8 @@ pub(super) struct Appends<S, F> {
     to: StoreId,
     pace: Arc<Pace>,
     round_trip: Arc<Mutex<RoundTrip>>,
+    /// The follower has reached the commit index or lacks what comes next, and nothing has failed since. It outlasts the stream.
+    is_in_step: Arc<AtomicBool>,
     held: Option<Held>,
     in_flight: VecDeque<InFlight>,
     /// The last entry that the follower has accepted on this stream.
@@ -107,7 +124,13 @@ pub(super) struct Appends<S, F> {
 }
 
 impl<S: Stream<Item = Request> + Unpin, F: FnMut(&Request) -> Reply> Appends<S, F> {
-    pub(super) fn new(requests: S, to: StoreId, pace: Arc<Pace>, call: F) -> Self {
+    pub(super) fn new(
+        requests: S,
+        to: StoreId,
+        pace: Arc<Pace>,
+        is_in_step: Arc<AtomicBool>,
+        call: F,
+    ) -> Self {
         let now = Instant::now();
         Appends {
             requests: requests.fuse(),
@@ -115,6 +138,7 @@ impl<S: Stream<Item = Request> + Unpin, F: FnMut(&Request) -> Reply> Appends<S, 
             to,
             round_trip: pace.round_trip(to),
             pace,
+            is_in_step,
             held: None,
             in_flight: VecDeque::new(),
             accepted: None,
@@ -187,7 +211,7 @@ impl<S: Stream<Item = Request> + Unpin, F: FnMut(&Request) -> Reply> Appends<S, 
         if held.delays_commit(now) {
             self.stands_in_until = now + STANDS_IN;
         }
-        self.send(held.request, now);
+        self.send(held, now);
         self.held.as_ref().map(|_| self.commit_due + lone_commit_wait)
     }
 
@@ -209,8 +233,10 @@ impl<S: Stream<Item = Request> + Unpin, F: FnMut(&Request) -> Reply> Appends<S, 
         }
     }
 
-    fn send(&mut self, mut request: Request, now: Instant) {
+    fn send(&mut self, held: Held, now: Instant) {
+        let (is_withheld, mut request) = (self.withholds(&held), held.request);
         let (prev, last) = (request.prev_log_id, last_of(&request));
+        let reaches_commit = last >= request.leader_commit;
         if prev != last && now >= self.entries_due {
             self.entries_due = self.pace.end_of_lag(self.to, now);
         }
@@ -227,8 +253,35 @@ impl<S: Stream<Item = Request> + Unpin, F: FnMut(&Request) -> Reply> Appends<S, 
             }
         }
 
-        let reply = MaybeDone::Future((self.call)(&request));
-        self.in_flight.push_back(InFlight { reply, prev, last, sent: now });
+        let reply = MaybeDone::Future(if is_withheld {
+            let (vote, leader_commit) = (request.vote, request.leader_commit);
+            (self.call)(&Request { vote, prev_log_id: last, entries: Vec::new(), leader_commit })
+        } else {
+            (self.call)(&request)
+        });
+        let withheld = is_withheld.then_some(request);
+        self.in_flight.push_back(InFlight { reply, prev, last, sent: now, withheld, reaches_commit });
+    }
+
+    /// What follows a withheld append is withheld too, or it would arrive before the entries that it builds on.
+    fn withholds(&self, held: &Held) -> bool {
+        let is_in_doubt = held.bytes >= WITHHELD_BYTES_MIN && !self.is_in_step.load(Relaxed);
+        let follows_withheld = self.in_flight.back().is_some_and(|newest| newest.withheld.is_some());
+
+        // A deposed leader can read its successor's entries. The follower must see these in order to refuse them.
+        let sender = &held.request.vote.leader_id;
+        (is_in_doubt || follows_withheld)
+            && !last_of(&held.request).is_some_and(|last| last.committed_leader_id() > sender)
+    }
+
+    /// Sends the withheld appends in their order. The answers to the empty ones are dropped.
+    fn send_withheld(&mut self, now: Instant) {
+        self.is_in_step.store(true, Relaxed);
+        for append in &mut self.in_flight {
+            if let Some(request) = append.withheld.take() {
+                (append.reply, append.sent) = (MaybeDone::Future((self.call)(&request)), now);
+            }
+        }
     }
 
     /// The answer to the oldest append, if it has come or is overdue.
@@ -244,13 +297,26 @@ impl<S: Stream<Item = Request> + Unpin, F: FnMut(&Request) -> Reply> Appends<S, 
             None if now < oldest.sent + ANSWER_WAIT => return None,
             None => Err(unreachable(format_args!("no answer within {} ms", ANSWER_WAIT.as_millis()))),
         };
-        let InFlight { prev, last, sent, .. } = self.in_flight.pop_front()?;
+        let InFlight { last, sent, reaches_commit, .. } = *oldest;
+        let is_withheld = oldest.withheld.is_some();
+        let prev = if is_withheld { last } else { oldest.prev };
         if prev != last {
             self.round_trip.lock().note(if reply.is_ok() { now - sent } else { ROUND_TRIP_MAX });
         }
 
         let answer =
             reply.and_then(|reply| codec::decode_append_reply(reply, prev, last).map_err(unreachable));
+        if is_withheld && matches!(answer, Ok(Err(AppendError::Conflict { .. }))) {
+            // openraft has not asked about that entry, so it must not hear of this conflict.
+            self.send_withheld(now);
+            return self.take_answer(cx, now);
+        }
+
+        self.in_flight.pop_front();
+        let is_accepted = matches!(answer, Ok(Ok(_)));
+        if reaches_commit || !is_accepted {
+            self.is_in_step.store(is_accepted, Relaxed);
+        }
         Some(answer.and_then(|answer| self.check_order(answer)))
     }
 

@@ -30,7 +30,7 @@ use proto::TrafficClass;
 use std::{
     sync::{
         Arc, OnceLock, Weak,
-        atomic::{AtomicU64, Ordering},
+        atomic::{AtomicBool, AtomicU64, Ordering},
     },
     time::Duration,
 };
@@ -71,12 +71,15 @@ pub struct Peer {
     network: Network,
     to_store: StoreId,
     to_replica: ReplicaId,
+    /// Kept from one stream of appends to the next.
+    is_in_step: Arc<AtomicBool>,
 }
 
 impl RaftNetworkFactory<Types> for Network {
     type Network = Peer;
     async fn new_client(&mut self, target: u64, node: &Member) -> Peer {
-        Peer { network: self.clone(), to_store: StoreId(node.store_id), to_replica: ReplicaId(target) }
+        let (to_store, to_replica) = (StoreId(node.store_id), ReplicaId(target));
+        Peer { network: self.clone(), to_store, to_replica, is_in_step: Arc::default() }
     }
 }
 
@@ -162,7 +165,8 @@ impl RaftNetworkV2<Types> for Peer {
         // `Err` from here would be retried in a hot loop (DEPENDENCIES 1.5).
         let me = &*self;
         let call = move |request: &AppendEntriesRequest<Types>| me.append(request);
-        let answers = Appends::new(input, me.to_store, me.network.pace.clone(), call).boxed();
+        let answers =
+            Appends::new(input, me.to_store, me.network.pace.clone(), me.is_in_step.clone(), call).boxed();
         async move { Ok(answers) }.boxed()
     }
     async fn vote(

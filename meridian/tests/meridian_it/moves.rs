@@ -9,6 +9,7 @@ use tokio_postgres::Client;
 
 /// Of the bytes that were predicted.
 const ERROR_MAX: f64 = 0.15;
+const CLASSES: [&str; 3] = ["snapshots", "replication", "statements"];
 const PENDING: &str = "select count(*) from get_rebalance_table_shards_plan()";
 
 async fn plan_of(client: &Client, sql: &str) -> Value {
@@ -21,25 +22,32 @@ async fn explained(client: &Client, sql: &str) -> String {
     rows(client, &format!("explain {sql}")).await
 }
 
-async fn bytes_across_borders(client: &Client, classes: &str) -> f64 {
-    let sum = format!(
-        "select coalesce(sum(bytes), 0) from meridian_catalog.traffic \
-        where from_region <> to_region and class = any ('{{{classes}}}')"
-    );
-    rows(client, &sum).await.parse().expect("a number")
+/// For each of `CLASSES`.
+async fn bytes_across_borders(client: &Client) -> Vec<f64> {
+    let mut bytes = Vec::new();
+    for class in CLASSES {
+        let sum = format!(
+            "select coalesce(sum(bytes), 0) from meridian_catalog.traffic \
+            where from_region <> to_region and class = '{class}'"
+        );
+        bytes.push(rows(client, &sum).await.parse::<f64>().expect("a number"));
+    }
+    bytes
 }
 
-/// Runs a statement until nothing is left to move. Returns the bytes of these classes that have crossed a border, as a share of those in its plan.
-async fn moved_by_plan(client: &Client, sql: &str, classes: &str) -> f64 {
+/// Runs a statement until nothing is left to move. Returns the bytes that have crossed a border, as a share of those in its plan.
+async fn moved_by_plan(client: &Client, sql: &str) -> f64 {
     becomes(client, PENDING, "0").await;
     let predicted = plan_of(client, sql).await["Totals"]["Bytes Across Borders"].as_f64().expect("a number");
-    let before = bytes_across_borders(client, classes).await;
+    let before = bytes_across_borders(client).await;
     run(client, sql).await;
     becomes(client, PENDING, "0").await;
 
-    let moved = bytes_across_borders(client, classes).await - before;
+    let after = bytes_across_borders(client).await;
+    let by_class: Vec<f64> = after.iter().zip(before).map(|(after, before)| after - before).collect();
+    let moved: f64 = by_class.iter().sum();
     println!(
-        "{sql}: predicted {predicted} bytes across borders, moved {moved} ({:+.1} %)",
+        "{sql}: predicted {predicted} bytes across borders, moved {moved} ({:+.1} %): {by_class:?} of {CLASSES:?}",
         (moved / predicted - 1.0) * 100.0
     );
     moved / predicted
@@ -59,8 +67,8 @@ async fn a_plan_says_what_then_moves() {
     explain_changes_nothing(&client).await;
     for sql in [r#"alter database shop add region "us-east""#, r#"alter database shop add region "ap-south""#]
     {
-        // A new copy also gets the end of the log, which here is as large as the table, and which no plan counts.
-        let share = moved_by_plan(&client, sql, "snapshots").await;
+        // The end of the log is as large as the table here, and a new copy must not get it too.
+        let share = moved_by_plan(&client, sql).await;
         assert!((share - 1.0).abs() <= ERROR_MAX, "{sql}: {share}");
     }
     refusals_are_part_of_the_plan(&client).await;
@@ -68,7 +76,7 @@ async fn a_plan_says_what_then_moves() {
 
     // The job's own messages are not predicted.
     let relocate = r#"alter table t set locality regional by table in "us-east""#;
-    let share = moved_by_plan(&client, relocate, "snapshots,replication,statements").await;
+    let share = moved_by_plan(&client, relocate).await;
     assert!((0.5..2.0).contains(&share), "{share}");
 
     a_rebalance_runs_until_nothing_is_left(&client).await;

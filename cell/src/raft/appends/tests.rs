@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::raft::{
-    Entry, EntryPayload, Member, Membership, Vote, log_id,
+    Data, Entry, EntryPayload, Member, Membership, Vote, log_id,
     pace::{CellPace, LAG, LAGS_MAX, LONE_COMMIT_WAIT, SLOT},
 };
 use rand::{RngExt, SeedableRng, rngs::SmallRng};
@@ -45,7 +45,7 @@ impl Leader {
         let (requests, mut queue) = mpsc::unbounded_channel();
         let input = futures::stream::poll_fn(move |cx| queue.poll_recv(cx));
         let call = move |request: &Request| follow(at_follower.clone(), request, answers_after);
-        let mut answers = Appends::new(input, follower, pace.clone(), call);
+        let mut answers = Appends::new(input, follower, pace.clone(), Arc::default(), call);
 
         tokio::spawn(async move {
             while let Some(Ok(matched)) = answers.next().await {
@@ -288,7 +288,124 @@ async fn a_conflict_with_an_accepted_entry_is_no_loss_of_the_log() {
     };
 
     let requests = futures::stream::iter([full(10), full(60)]);
-    let mut answers = Appends::new(requests, NEEDED, Arc::new(Pace::new(Arc::default())), call);
+    let mut answers =
+        Appends::new(requests, NEEDED, Arc::new(Pace::new(Arc::default())), Arc::default(), call);
     assert_eq!(answers.next().await.unwrap().unwrap(), Ok(Some(log_id(1, 1, 60))));
     assert!(matches!(answers.next().await, Some(Err(RPCError::Unreachable(_)))));
+}
+
+/// A follower that answers at once, and its leader's memory of it.
+#[derive(Default)]
+struct Newcomer {
+    /// The end of its log. `None`: its store has no replica.
+    last: Option<u64>,
+    /// Of each message: the index of the previous entry, and the number of entries.
+    messages: Vec<(u64, usize)>,
+    is_in_step: Arc<AtomicBool>,
+}
+
+impl Newcomer {
+    /// Runs one stream to its end or its first failure. Returns the indexes that the leader hears as matched.
+    async fn stream(&mut self, requests: Vec<Request>) -> Vec<Result<u64, String>> {
+        self.messages.clear();
+        let (pace, is_in_step) = (Arc::new(Pace::new(Arc::default())), self.is_in_step.clone());
+        let call = |request: &Request| -> Reply { Box::pin(std::future::ready(self.answer(request))) };
+        let mut answers = Appends::new(futures::stream::iter(requests), NEEDED, pace, is_in_step, call);
+
+        let mut heard = Vec::new();
+        while heard.last().is_none_or(Result::is_ok)
+            && let Some(answer) = answers.next().await
+        {
+            heard.push(match answer {
+                Ok(Ok(matched)) => Ok(matched.unwrap().index),
+                Ok(Err(AppendError::Conflict { log_id, .. })) => Err(format!("conflict at {}", log_id.index)),
+                _ => Err("failed".to_owned()),
+            });
+        }
+        heard
+    }
+
+    fn answer(&mut self, request: &Request) -> Result<Bytes, TransportError> {
+        let (prev, last) = (request.prev_log_id.unwrap(), last_of(request));
+        self.messages.push((prev.index, request.entries.len()));
+        let own = self.last.as_mut().ok_or_else(|| TransportError::Refused("no replica".to_owned()))?;
+        if prev.index > *own {
+            let conflict = Err(AppendError::Conflict { log_id: prev, hint: None });
+            return Ok(codec::encode_append_reply(&conflict, last));
+        }
+
+        *own = last.unwrap().index.max(*own);
+        Ok(codec::encode_append_reply(&Ok(last), last))
+    }
+}
+
+/// One entry of so many bytes, from a leader that has committed up to 13.
+fn entry_at(index: u64, bytes: usize) -> Request {
+    let payload = EntryPayload::Normal(Data(vec![0; bytes].into()));
+    Request {
+        vote: Vote::new_committed(1, 1),
+        prev_log_id: Some(log_id(1, 1, index - 1)),
+        entries: vec![Entry { log_id: log_id(1, 1, index), payload }],
+        leader_commit: Some(log_id(1, 1, 13)),
+    }
+}
+
+fn large(index: u64) -> Request {
+    entry_at(index, HELD_BYTES_MAX)
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_new_replica_is_sent_no_large_entry_before_its_snapshot_nor_one_that_this_has() {
+    let mut follower = Newcomer::default();
+    for _ in 0..3 {
+        assert_eq!(follower.stream(vec![large(11)]).await, [Err("failed".to_owned())]);
+        assert_eq!(follower.messages, [(11, 0)]);
+    }
+
+    follower.last = Some(12);
+    assert_eq!(follower.stream(vec![entry_at(11, 1)]).await, [Ok(11)]);
+    assert_eq!(follower.stream(vec![large(12), large(13)]).await, [Ok(12), Ok(13)]);
+    assert_eq!(follower.messages, [(12, 0), (13, 0), (12, 1)]);
+    assert_eq!(follower.last, Some(13));
+}
+
+#[tokio::test(start_paused = true)]
+async fn what_follows_a_withheld_append_waits_for_its_entries() {
+    let mut follower = Newcomer { last: Some(10), ..Default::default() };
+    let requests = vec![large(11), large(12), large(13), entry_at(14, 1)];
+    assert_eq!(follower.stream(requests).await, [Ok(11), Ok(12), Ok(13), Ok(14)]);
+
+    follower.messages.retain(|(_, entries)| *entries > 0);
+    assert_eq!(follower.messages, [(10, 1), (11, 1), (12, 1), (13, 1)]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_leader_hears_only_of_a_conflict_with_the_entry_that_it_has_named() {
+    let mut follower = Newcomer { last: Some(10), ..Default::default() };
+    assert_eq!(follower.stream(vec![large(13)]).await, [Err("conflict at 12".to_owned())]);
+    assert!(!follower.is_in_step.load(Relaxed));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_follower_in_step_gets_large_entries_at_once_until_an_append_fails() {
+    let mut follower = Newcomer { last: Some(13), ..Default::default() };
+    assert_eq!(follower.stream(vec![entry_at(14, 1)]).await, [Ok(14)]);
+    assert_eq!(follower.messages, [(13, 1)]);
+
+    // It takes this entry too, but the answer is lost.
+    follower.last = None;
+    assert_eq!(follower.stream(vec![large(15)]).await, [Err("failed".to_owned())]);
+    assert_eq!(follower.messages, [(14, 1)]);
+
+    follower.last = Some(15);
+    assert_eq!(follower.stream(vec![large(15)]).await, [Ok(15)]);
+    assert_eq!(follower.messages, [(15, 0)]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_entry_of_a_later_leader_is_not_withheld() {
+    let (mut follower, mut request) = (Newcomer::default(), large(14));
+    request.entries[0].log_id = log_id(2, 3, 14);
+    follower.stream(vec![request]).await;
+    assert_eq!(follower.messages, [(13, 1)]);
 }
