@@ -22,11 +22,11 @@ use catalog::job::BuildIndex;
 use catalog::row::IndexCodec;
 use catalog::{IndexDescriptor, TableDescriptor};
 use datum::{Datum, EvalContext};
-use futures::future::BoxFuture;
+use futures::future::{BoxFuture, join_all};
 use kv::block::Block;
 use kv::reply::{Contested, Row};
-use kv::request::Ingest;
-use kv::{Bytes, DomicileId, Key, Span, Timestamp};
+use kv::request::{Ingest, RangeInfo};
+use kv::{Bytes, DomicileId, Key, Request, Span, Timestamp};
 use planner::TableRef;
 use prost::Message;
 use std::collections::BTreeMap;
@@ -44,12 +44,16 @@ use txn::{Db, Transaction, TxnError, TxnOptions};
 const SETTLED_TOGETHER: usize = 500;
 /// Rows in one page of `fill_closed`.
 const CLOSED_PAGE_ROWS: u64 = 5_000;
+/// How long a fill looks for the leaseholders in other domiciles before it begins without them.
+const LEASE_SEARCH_MS: u64 = 2_000;
 
 /// Writes an entry for each stored row of one domicile: of the index, and of those that are to refer to it as the new primary one.
 ///
 /// # Errors
 /// 23505 and 23502 for the rows that forbid the index; others for the store.
 pub async fn fill_in(cx: &Context, part: &Part, fill: Fill) -> SqlResult<()> {
+    find_leases_abroad(&cx.db, &fill, part.domicile).await;
+
     let source = fill.source.clone();
     let fill = Arc::new(Fill { client: part.client.clone(), domicile: Some(part.domicile), ..fill });
     pass::run_in(cx, part, &source, Runs::new(fill.clone())).await?;
@@ -58,6 +62,25 @@ pub async fn fill_in(cx: &Context, part: &Part, fill: Fill) -> SqlResult<()> {
         fill.refuse_conflicts(cx, Some(part.domicile)).await?;
     }
     Ok(())
+}
+
+/// If rows leave `home`, finds the leaseholders at which their new indexes begin. Otherwise the first blocks would look for them,
+/// and cross a border again after each refusal. The fill does not depend on the answers.
+async fn find_leases_abroad(db: &Db, fill: &Fill, home: DomicileId) {
+    let TableDescriptor { primary, new_primary, .. } = &*fill.table.descriptor;
+    if new_primary.as_ref().is_none_or(|new| new.domiciles() == primary.domiciles()) {
+        return;
+    }
+
+    let mut asked = Vec::new();
+    for target in &fill.targets {
+        for span in target.index.codec.spans() {
+            if kv::key::domicile_of(&span.start).is_ok_and(|domicile| domicile != home) {
+                asked.push(db.send(vec![Request::RangeInfo(RangeInfo { key: span.start })], LEASE_SEARCH_MS));
+            }
+        }
+    }
+    join_all(asked).await;
 }
 
 /// Fills indexes of a table that nobody writes, from the rows that it has in one domicile now. It may be repeated. Nothing here looks
