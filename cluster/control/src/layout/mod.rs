@@ -37,6 +37,8 @@ pub struct ClusterLayout {
     view: View,
     sizes: Sizes,
     rebalance: Option<Rebalance>,
+    /// Of the process that asks, which would also run a job. It is known only with the sizes.
+    region: String,
 }
 
 impl ClusterLayout {
@@ -50,8 +52,13 @@ impl ClusterLayout {
         {
             view.budget = Budget::among(view.cells.len(), most as usize);
         }
-        let sizes = if detail == Detail::Sizes { sizes::read(db, &view).await } else { Sizes::new() };
-        Ok(ClusterLayout { view, sizes, rebalance: rebalance::read(db).await? })
+
+        let (mut sizes, mut region) = (Sizes::new(), String::new());
+        if detail == Detail::Sizes {
+            sizes = sizes::read(db, &view).await;
+            region.push_str(db.begin(Default::default()).gateway_region());
+        }
+        Ok(ClusterLayout { view, sizes, rebalance: rebalance::read(db).await?, region })
     }
 }
 
@@ -65,7 +72,7 @@ impl Layout for ClusterLayout {
     }
 
     fn plan(&self, proposal: &Proposal) -> MovePlan {
-        plan::of(self.view.clone(), self.sizes.clone(), proposal)
+        plan::of(self.view.clone(), self.sizes.clone(), proposal, &self.region)
     }
 
     fn pending(&self, scope: Scope) -> Vec<ReplicaMove> {

@@ -26,7 +26,8 @@ fn follow(view: &View) -> Forecast {
     })
 }
 
-pub fn of(mut view: View, mut sizes: Sizes, proposal: &Proposal) -> MovePlan {
+/// A router in `router_region` would run the jobs.
+pub fn of(mut view: View, mut sizes: Sizes, proposal: &Proposal, router_region: &str) -> MovePlan {
     let refused = |refusals: Vec<String>| MovePlan { refusals, ..Default::default() };
     if !proposal.refusals.is_empty() {
         return refused(proposal.refusals.clone());
@@ -67,6 +68,7 @@ pub fn of(mut view: View, mut sizes: Sizes, proposal: &Proposal) -> MovePlan {
     for copying in &proposal.copyings {
         sums.add_rows(&mut plan, copying);
     }
+    plan.notes.extend(sums.detour(&proposal.copyings, router_region));
     plan.seconds += plan.rows.iter().map(|own| own.rows).sum::<u64>().div_ceil(ROWS_PER_SECOND);
     plan.flows.retain(|_, bytes| *bytes > 0);
     plan.risks.extend(risks::of(&view, &end, proposal));
@@ -189,6 +191,27 @@ impl Sums<'_> {
         for replica in target.replicas.iter().filter(|replica| replica.store() != leader) {
             self.send(plan, leader, replica.store(), bytes);
         }
+    }
+
+    /// Warns of rows that would pass through a router in a region where they neither lie nor go. They are no flow, because the digest of
+    /// a plan must not depend on the router that is asked.
+    fn detour(&self, copyings: &[Copying], region: &str) -> Option<String> {
+        let row = |domicile: DomicileId| self.view.domicile_rows().get(&domicile);
+        let is_elsewhere = |domicile: DomicileId| {
+            row(domicile).is_some_and(|row| !row.home_region.is_empty() && row.home_region != region)
+        };
+        // Rows that are hidden from the router are copied by one in their own region.
+        let passes = |copying: &&Copying| {
+            is_elsewhere(copying.from)
+                && is_elsewhere(copying.to)
+                && row(copying.from).is_some_and(|row| !row.is_hidden_from(region))
+        };
+
+        let rows: u64 = copyings.iter().filter(passes).map(|copying| copying.rows).sum();
+        let rows = (rows > 0 && !region.is_empty()).then(|| counted(rows, "row"))?;
+        Some(format!(
+            "this router would take {rows} to {region} and out again, which is not counted; a router in the region of the rows avoids that"
+        ))
     }
 
     /// One that stands for all ranges of a table in a domicile, as they will lie.

@@ -52,7 +52,7 @@ fn layout(cells: Vec<CellDescriptor>, range: RangeDescriptor) -> ClusterLayout {
     let domiciles = Arc::new(BTreeMap::from([(SHOP, shop("eu"))]));
     let mut view = View::new(cells, BTreeMap::new(), vec![range], domiciles, NOW, NEVER);
     view.grant_voters();
-    ClusterLayout { view, sizes, rebalance: None }
+    ClusterLayout { view, sizes, rebalance: None, region: "eu".to_owned() }
 }
 
 fn at_rest() -> ClusterLayout {
@@ -173,6 +173,27 @@ fn copied_rows_cross_the_border_once_for_a_new_domicile() {
         "Sends 1000 bytes within us",
     ];
     assert_eq!(plan.lines()[..3], lines);
+}
+
+#[test]
+fn a_router_in_a_third_region_warns_of_the_detour_and_gives_the_same_digest() {
+    let new = DomicileDescriptor { domicile_id: 99, name: "shop/us".to_owned(), ..shop("us") };
+    let copying = Copying {
+        table_id: 100,
+        table: "t".to_owned(),
+        from: SHOP,
+        to: new.id(),
+        rows: 10,
+        bytes: RANGE_BYTES,
+    };
+    let proposal = Proposal { domiciles: vec![new], copyings: vec![copying], ..Default::default() };
+    let plans = ["eu", "us", "ap"]
+        .map(|region| ClusterLayout { region: region.to_owned(), ..at_rest() }.plan(&proposal));
+
+    let warns =
+        |plan: &MovePlan| plan.notes.iter().any(|note| note.starts_with("this router would take 10 rows"));
+    assert_eq!(plans.each_ref().map(warns), [false, false, true]);
+    assert_eq!(plans[0].digest(), plans[2].digest());
 }
 
 #[test]
