@@ -32,6 +32,7 @@ async fn a_tenant_gets_ranges_and_copies_of_its_own() {
     it_is_placed_and_released(&client).await;
     tables_and_indexes_wish_for_copies(&client).await;
     statements_count_for_their_tenant(&client).await;
+    it_outlasts_a_new_number_of_shards(&client).await;
 
     run(&root, r#"create database vault primary region "eu-west" regions "us-east" placement restricted"#)
         .await;
@@ -148,6 +149,20 @@ async fn statements_count_for_their_tenant(client: &Client) {
     let hot =
         "select table_name, statements_per_second > 0 from meridian_catalog.hot_tenants where tenant = '41'";
     assert_eq!(rows(client, hot).await, "orders|t");
+}
+
+async fn it_outlasts_a_new_number_of_shards(client: &Client) {
+    run(client, "select isolate_tenant_to_new_shard('orders', 8, 'CASCADE')").await;
+    run(client, "select alter_distributed_table('orders', shard_count => 2)").await;
+    becomes(client, TENANTS, "items 8 met, orders 8 met").await;
+    refused(
+        client,
+        "select isolate_tenant_to_new_shard('orders', 8, 'CASCADE')",
+        "55000",
+        "already been isolated",
+    )
+    .await;
+    assert_eq!(rows(client, "select count(*) from orders where tenant = 8").await, "6");
 }
 
 async fn a_restricted_tenant_is_named_only_at_home(home: &Client, abroad: &Client) {
