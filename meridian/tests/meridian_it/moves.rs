@@ -77,7 +77,7 @@ async fn a_plan_says_what_then_moves() {
     // The job's own messages are not predicted.
     let relocate = r#"alter table t set locality regional by table in "us-east""#;
     let share = moved_by_plan(&client, relocate).await;
-    assert!((0.5..2.0).contains(&share), "{share}");
+    assert!((share - 1.0).abs() <= ERROR_MAX, "{relocate}: {share}");
 
     a_rebalance_runs_until_nothing_is_left(&client).await;
     whatif_answers_without_a_region(&client).await;
