@@ -9,7 +9,8 @@
 //!
 //! A follower that is not known to be in step may have no replica yet, or may have the entries from a snapshot. So a large append is
 //! *withheld*: an empty one goes in its place, with its last entry as the previous one. A follower accepts that only if it has this entry
-//! on disk, and then by log matching all before it, so its success stands for the whole append. After a conflict the entries go.
+//! on disk, and then by log matching all before it, so its success stands for the whole append. After a conflict the entries go,
+//! without those that the follower says it has.
 //!
 //! Source: Ongaro and Ousterhout, In Search of an Understandable Consensus Algorithm (2014), section 5.3.
 
@@ -96,6 +97,8 @@ struct InFlight {
     sent: Instant,
     /// The request, if only an empty append at `last` has gone.
     withheld: Option<Request>,
+    /// It has gone without its first entries, so with a later previous entry than `prev`.
+    is_shortened: bool,
     /// A follower that accepts it has all that was committed.
     reaches_commit: bool,
 }
@@ -260,7 +263,15 @@ impl<S: Stream<Item = Request> + Unpin, F: FnMut(&Request) -> Reply> Appends<S, 
             (self.call)(&request)
         });
         let withheld = is_withheld.then_some(request);
-        self.in_flight.push_back(InFlight { reply, prev, last, sent: now, withheld, reaches_commit });
+        self.in_flight.push_back(InFlight {
+            reply,
+            prev,
+            last,
+            sent: now,
+            withheld,
+            is_shortened: false,
+            reaches_commit,
+        });
     }
 
     /// What follows a withheld append is withheld too, or it would arrive before the entries that it builds on.
@@ -271,16 +282,20 @@ impl<S: Stream<Item = Request> + Unpin, F: FnMut(&Request) -> Reply> Appends<S, 
         // A deposed leader can read its successor's entries. The follower must see these in order to refuse them.
         let sender = &held.request.vote.leader_id;
         (is_in_doubt || follows_withheld)
-            && !last_of(&held.request).is_some_and(|last| last.committed_leader_id() > sender)
+            && last_of(&held.request).is_none_or(|last| last.committed_leader_id() <= sender)
     }
 
-    /// Sends the withheld appends in their order. The answers to the empty ones are dropped.
-    fn send_withheld(&mut self, now: Instant) {
+    /// Sends the withheld appends in their order, without the entries up to `tail`, at which the follower's log ends. The answers to the
+    /// empty ones are dropped.
+    fn send_withheld(&mut self, tail: Option<LogId>, now: Instant) {
         self.is_in_step.store(true, Relaxed);
         for append in &mut self.in_flight {
-            if let Some(request) = append.withheld.take() {
-                (append.reply, append.sent) = (MaybeDone::Future((self.call)(&request)), now);
+            let Some(mut request) = append.withheld.take() else { continue };
+            if let Some(at) = request.entries.iter().position(|entry| Some(entry.log_id) == tail) {
+                request.entries.drain(..=at);
+                (request.prev_log_id, append.is_shortened) = (tail, true);
             }
+            (append.reply, append.sent) = (MaybeDone::Future((self.call)(&request)), now);
         }
     }
 
@@ -297,19 +312,25 @@ impl<S: Stream<Item = Request> + Unpin, F: FnMut(&Request) -> Reply> Appends<S, 
             None if now < oldest.sent + ANSWER_WAIT => return None,
             None => Err(unreachable(format_args!("no answer within {} ms", ANSWER_WAIT.as_millis()))),
         };
-        let InFlight { last, sent, reaches_commit, .. } = *oldest;
+        let InFlight { last, sent, is_shortened, reaches_commit, .. } = *oldest;
         let is_withheld = oldest.withheld.is_some();
         let prev = if is_withheld { last } else { oldest.prev };
         if prev != last {
             self.round_trip.lock().note(if reply.is_ok() { now - sent } else { ROUND_TRIP_MAX });
         }
 
-        let answer =
+        let mut answer =
             reply.and_then(|reply| codec::decode_append_reply(reply, prev, last).map_err(unreachable));
-        if is_withheld && matches!(answer, Ok(Err(AppendError::Conflict { .. }))) {
-            // openraft has not asked about that entry, so it must not hear of this conflict.
-            self.send_withheld(now);
-            return self.take_answer(cx, now);
+
+        // openraft must not hear of a conflict at an entry that it has not asked about.
+        if let Ok(Err(AppendError::Conflict { hint, .. })) = &answer {
+            if is_withheld {
+                self.send_withheld(hint.as_ref().and_then(|hint| hint.log_ids.last().copied()), now);
+                return self.take_answer(cx, now);
+            }
+            if is_shortened {
+                answer = Err(unreachable("the follower's log no longer ends where it has said"));
+            }
         }
 
         self.in_flight.pop_front();

@@ -5,6 +5,7 @@ use crate::raft::{
     Data, Entry, EntryPayload, Member, Membership, Vote, log_id,
     pace::{CellPace, LAG, LAGS_MAX, LONE_COMMIT_WAIT, SLOT},
 };
+use openraft::raft::ConflictHint;
 use rand::{RngExt, SeedableRng, rngs::SmallRng};
 use std::collections::BTreeMap;
 use tokio::{sync::mpsc, time::sleep};
@@ -294,7 +295,7 @@ async fn a_conflict_with_an_accepted_entry_is_no_loss_of_the_log() {
     assert!(matches!(answers.next().await, Some(Err(RPCError::Unreachable(_)))));
 }
 
-/// A follower that answers at once, and its leader's memory of it.
+/// A follower that answers after a millisecond, and its leader's memory of it.
 #[derive(Default)]
 struct Newcomer {
     /// The end of its log. `None`: its store has no replica.
@@ -309,7 +310,10 @@ impl Newcomer {
     async fn stream(&mut self, requests: Vec<Request>) -> Vec<Result<u64, String>> {
         self.messages.clear();
         let (pace, is_in_step) = (Arc::new(Pace::new(Arc::default())), self.is_in_step.clone());
-        let call = |request: &Request| -> Reply { Box::pin(std::future::ready(self.answer(request))) };
+        let call = |request: &Request| -> Reply {
+            let answer = self.answer(request);
+            Box::pin(sleep(MS).map(move |()| answer))
+        };
         let mut answers = Appends::new(futures::stream::iter(requests), NEEDED, pace, is_in_step, call);
 
         let mut heard = Vec::new();
@@ -330,7 +334,8 @@ impl Newcomer {
         self.messages.push((prev.index, request.entries.len()));
         let own = self.last.as_mut().ok_or_else(|| TransportError::Refused("no replica".to_owned()))?;
         if prev.index > *own {
-            let conflict = Err(AppendError::Conflict { log_id: prev, hint: None });
+            let hint = Some(ConflictHint::new(vec![log_id(1, 1, *own)]));
+            let conflict = Err(AppendError::Conflict { log_id: prev, hint });
             return Ok(codec::encode_append_reply(&conflict, last));
         }
 
@@ -374,9 +379,15 @@ async fn what_follows_a_withheld_append_waits_for_its_entries() {
     let mut follower = Newcomer { last: Some(10), ..Default::default() };
     let requests = vec![large(11), large(12), large(13), entry_at(14, 1)];
     assert_eq!(follower.stream(requests).await, [Ok(11), Ok(12), Ok(13), Ok(14)]);
+    assert_eq!(follower.messages, [(11, 0), (12, 0), (13, 0), (14, 0), (10, 1), (11, 1), (12, 1), (13, 1)]);
+}
 
-    follower.messages.retain(|(_, entries)| *entries > 0);
-    assert_eq!(follower.messages, [(10, 1), (11, 1), (12, 1), (13, 1)]);
+#[tokio::test(start_paused = true)]
+async fn of_an_append_that_a_snapshot_covers_in_part_only_the_rest_goes() {
+    let (mut follower, mut request) = (Newcomer { last: Some(12), ..Default::default() }, large(11));
+    request.entries.extend([large(12), entry_at(13, 1)].into_iter().flat_map(|next| next.entries));
+    assert_eq!(follower.stream(vec![request]).await, [Ok(13)]);
+    assert_eq!(follower.messages, [(13, 0), (12, 1)]);
 }
 
 #[tokio::test(start_paused = true)]
