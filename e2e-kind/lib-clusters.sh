@@ -152,9 +152,11 @@ revise() { kubectl patch database shop --type=merge -p "{\"spec\": {\"revision\"
 
 # start_ledger NAME: it writes until stop_ledger NAME, which checks that every acknowledged row is there.
 start_ledger() {
+  local before
+  before=$(query app "select count(*) from ledger" 2>/dev/null) || before=0
   ledger "$1" 3600 shop-app
   kubectl logs --follow "$1" >"$E2E_LOGS/$1" 2>&1 &
-  eventually "the ledger writes" 90 gives t query app "select count(*) > 0 from ledger"
+  eventually "the ledger writes" 90 gives t query app "select count(*) > $before from ledger"
 }
 stop_ledger() {
   kubectl delete pod "$1" --timeout=150s >/dev/null

@@ -28,7 +28,8 @@ commit;
 T
 }
 
-load out 20 &
+# An autoscaler looks every 15 s, and the first time only after that.
+load out 45 &
 loading=$!
 autoscale 4
 wait $loading || true
@@ -37,7 +38,7 @@ is "the other cluster keeps its own number, and its manifest is current" "1 True
   "$(on 1 status shop .routers) $(on 1 condition ManifestCurrent status)"
 
 sessions="select count(*) from pg_stat_activity where application_name = 'pgbench'"
-load in 60 &
+load in 75 &
 loading=$!
 eventually "the clients have connected" 30 gives 12 in_pod "$url" "$sessions"
 autoscale 1

@@ -24,6 +24,8 @@ use std::time::Duration;
 
 /// A holder begins nothing new after so long, if another cluster waits.
 const TURN: Duration = Duration::from_secs(30);
+/// Until a holder has had the permit for so long, it also keeps it for a starting pod whose cell the others know to be down.
+const AWAITS_POD: Duration = Duration::from_secs(300);
 
 #[derive(Clone, Debug)]
 pub struct Plan {
@@ -237,15 +239,22 @@ fn needs_permit(situation: &Situation<'_>, local: &OverviewReply, step: &Step) -
 }
 
 /// Whether a cell of this cluster is stopping, or is down while the registry takes it for live. Other clusters cannot see either.
+/// Nor can they see a pod: its cell is live again some seconds before it is ready.
 fn is_disturbed(situation: &Situation<'_>, local: &OverviewReply) -> bool {
     let (names, observed) = (situation.names, situation.observed);
+    let held = situation.permits.and_then(|permits| permits.held_for(&situation.clusters.own.name));
+    let awaits_pod = held.is_some_and(|held| held < AWAITS_POD);
+
     local.cells.iter().any(|cell| {
         let Some((name, None)) = names.pod_and_domain(&cell.address) else { return false };
         match observed.cells.iter().find(|pod| pod.name == name) {
-            Some(pod) => pod.terminating || (!pod.ready && !is_silent(cell)),
+            Some(pod) => {
+                let is_awaited = awaits_pod && pod.trouble.is_none();
+                pod.terminating || (!pod.ready && (is_awaited || !is_silent(cell)))
+            }
             None => {
                 let is_own = name.rsplit_once('-').is_some_and(|(set, _)| observed.sets.contains_key(set));
-                is_own && !is_silent(cell) && cell.state != "decommissioned"
+                is_own && (awaits_pod || !is_silent(cell)) && cell.state != "decommissioned"
             }
         }
     })

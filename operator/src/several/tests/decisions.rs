@@ -169,6 +169,23 @@ fn the_permit_is_kept_until_the_registry_shows_what_became_of_the_cell() {
 }
 
 #[test]
+fn a_holder_waits_a_while_for_its_pod_to_be_ready() {
+    let mut look = Look::at_rest(US);
+    look.observed.cells[0].ready = false;
+    look.overview().cells[US * CELLS].state = "silent".to_owned();
+    assert!(!look.plan().wants_permit, "it does not claim the permit for that");
+
+    (look.permits().row.disruption, look.permits().now_ms) = (Some(permit("us")), 60_000);
+    look.permits().row.queue.push(permit("eu"));
+    assert!(look.plan().wants_permit);
+
+    look.observed.cells[0].trouble = Some("CrashLoopBackOff".to_owned());
+    assert!(!look.plan().wants_permit, "this pod does not come");
+    (look.observed.cells[0].trouble, look.permits().now_ms) = (None, 300_000);
+    assert!(!look.plan().wants_permit, "it has waited long enough");
+}
+
+#[test]
 fn a_permit_covers_a_look_that_began_under_it_and_not_long_ago() {
     let mut permits = Permits { now_ms: 40_000, ..Default::default() };
     permits.row.disruption = Some(Permit { since_ms: 35_000, ..permit("eu") });
