@@ -231,10 +231,11 @@ pub async fn reconcile(database: &Database, context: &Context) -> Result<Action,
     delete_unwanted_consoles(&own, client, &names, &observed).await?;
     let mut wrote = false;
     for object in objects(&input) {
-        let Some(object) = held.limit(object) else { continue };
-        if several.is_some_and(|several| several.withholds(&object)) {
-            continue;
-        }
+        let object = match several {
+            Some(several) => several.limit(object),
+            None => Some(object),
+        };
+        let Some(object) = object.and_then(|object| held.limit(object)) else { continue };
         let kind = || object["kind"].as_str().unwrap_or_default().to_owned();
         match span("apply").with_text("meridian.resource.kind", kind).run(apply(client, &object)).await {
             Ok(changed) => wrote |= changed,

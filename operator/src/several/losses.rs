@@ -43,6 +43,17 @@ pub fn unlisted(situation: &Situation<'_>, overview: &OverviewReply) -> Option<P
     Some(Problem { reason: "ClusterNotListed", message })
 }
 
+/// Whether the cells may refuse the addresses that the manifest does not give a living cluster. Otherwise a wrong `lost` would silence
+/// a cluster, which would then be given up. And while a range has no majority, the lost cluster may be its only way back.
+pub fn may_shut_out(situation: &Situation<'_>, overview: &OverviewReply) -> bool {
+    let mut answering = Vec::new();
+    given_up(situation, overview, &mut answering);
+    situation.is_current()
+        && overview.unavailable == 0
+        && answering.is_empty()
+        && unlisted(situation, overview).is_none()
+}
+
 /// Names the repair where ranges have no majority. No operator runs it: on both sides of a partition it would make two databases.
 pub fn repair(cluster: &Cluster) -> Option<Problem> {
     let (what, stores) = match cluster {

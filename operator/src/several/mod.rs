@@ -5,6 +5,7 @@
 //! survey       who answers, in all clusters
 //! manifest     the digest by which operators compare what they have
 //! maintenance  cordoned nodes, and the budget
+//! admission    the addresses that the cells admit
 //! situation    all of it together
 //! founding     who makes the database, and when cells start    (pure)
 //! losses       clusters that are gone                          (pure)
@@ -16,6 +17,7 @@
 mod survey;
 mod manifest;
 mod maintenance;
+mod admission;
 mod situation;
 mod founding;
 mod losses;
@@ -74,6 +76,8 @@ pub struct Several<'a> {
     /// Of cells that take orders, in any cluster.
     pub addresses: Vec<String>,
     maintenance: Maintenance,
+    /// Address ranges, by the cells' NetworkPolicy as it is.
+    admitted: Vec<String>,
     permits: Option<Permits>,
     is_alone: bool,
     is_steward: bool,
@@ -91,6 +95,7 @@ impl<'a> Several<'a> {
         problems: &mut Vec<Problem>,
     ) -> Result<Several<'a>, OperatorError> {
         let maintenance = maintenance::read(parts.client, parts.names, parts.observed, problems).await?;
+        let admitted = admission::read(parts.client, parts.names).await?;
         let survey = survey::survey(parts.clusters, parts.names, parts.dialer, own).await;
         let to_ask = survey.to_ask();
         let addresses = to_ask.iter().map(|(address, _)| address.clone()).collect();
@@ -103,6 +108,7 @@ impl<'a> Several<'a> {
             cluster,
             addresses,
             maintenance,
+            admitted,
             permits: None,
             is_alone,
             is_steward: false,
@@ -219,15 +225,14 @@ impl<'a> Several<'a> {
         permits.covers(own, self.parts.began.elapsed())
     }
 
-    /// Whether an object of the manifest must not be applied now.
-    pub fn withholds(&self, object: &Value) -> bool {
-        self.plan.as_ref().is_some_and(|plan| match object["kind"].as_str() {
-            Some("StatefulSet") => !plan.starts_cells,
-            Some("NetworkPolicy") => {
-                plan.keeps_policy && object["metadata"]["name"] == self.parts.names.cells()
-            }
-            _ => false,
-        })
+    /// An object of the manifest as it may be applied now. `None`: not at all.
+    pub fn limit(&self, mut object: Value) -> Option<Value> {
+        let Some(plan) = &self.plan else { return Some(object) };
+        let is_of_cells = object["metadata"]["name"] == self.parts.names.cells();
+        if plan.keeps_policy && is_of_cells && object["kind"] == "NetworkPolicy" {
+            admission::keep(&mut object, &self.admitted);
+        }
+        (plan.starts_cells || object["kind"] != "StatefulSet").then_some(object)
     }
 
     /// Whether the permit still covers the step, if that needs it.

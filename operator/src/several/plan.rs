@@ -36,7 +36,7 @@ pub struct Plan {
     pub wants_permit: bool,
     /// StatefulSets may be made.
     pub starts_cells: bool,
-    /// The NetworkPolicy stays as it is, because the manifest's would shut members out.
+    /// The NetworkPolicy goes on admitting all that it does, because the manifest's might shut members out.
     pub keeps_policy: bool,
     /// Stores of lost clusters, to be decommissioned beside the step.
     pub give_up: Vec<u64>,
@@ -64,7 +64,7 @@ impl Plan {
             step_needs_permit: false,
             wants_permit: false,
             starts_cells: true,
-            keeps_policy: false,
+            keeps_policy: true,
             give_up: Vec::new(),
             problems: Vec::new(),
         }
@@ -262,10 +262,8 @@ fn is_disturbed(situation: &Situation<'_>, local: &OverviewReply) -> bool {
 
 /// Gives lost clusters up, and tells of what goes on elsewhere.
 fn mind_the_others(situation: &Situation<'_>, overview: &OverviewReply, plan: &mut Plan) {
-    if let Some(problem) = losses::unlisted(situation, overview) {
-        plan.keeps_policy = true;
-        plan.problems.extend(situation.is_current().then_some(problem));
-    }
+    plan.keeps_policy = !losses::may_shut_out(situation, overview);
+    plan.problems.extend(losses::unlisted(situation, overview).filter(|_| situation.is_current()));
 
     let lost = losses::given_up(situation, overview, &mut plan.problems);
     if situation.is_steward {

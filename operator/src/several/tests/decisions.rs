@@ -295,6 +295,26 @@ fn a_cluster_that_is_taken_out_with_its_cells_is_not_shut_out() {
 }
 
 #[test]
+fn a_cluster_is_shut_out_only_when_the_registry_shows_that_nothing_needs_it() {
+    let is_shut_out_after = |change: fn(&mut Look)| {
+        let mut look = Look::at_rest(US);
+        look.spec.regions.remove(EU);
+        look.listed()[EU].lost = Some(true);
+        for cell in cells_of(EU) {
+            look.overview().cells[cell].state = "silent".to_owned();
+        }
+        change(&mut look);
+        !look.plan().keeps_policy
+    };
+    assert!(is_shut_out_after(|_| {}));
+    assert!(!is_shut_out_after(|look| look.overview().cells[0].state = "live".to_owned()));
+    assert!(!is_shut_out_after(|look| look.overview().unavailable = 1));
+    assert!(!is_shut_out_after(|look| look.permits().is_newest = false));
+    assert!(!is_shut_out_after(|look| look.cluster = Cluster::Stuck("no answer".to_owned())));
+    assert!(!is_shut_out_after(|look| look.cluster = Cluster::Silent));
+}
+
+#[test]
 fn peers_reachable_says_what_is_missing() {
     fn fail(look: &mut Look, error: &str) {
         for answer in look.survey.peers[0].answers.iter_mut().flatten() {
