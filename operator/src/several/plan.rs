@@ -186,6 +186,14 @@ fn awaited(situation: &Situation<'_>, local: &OverviewReply, step: &Step) -> Opt
         {
             Some("the newest manifest".to_owned())
         }
+        // A manifest that mixes up the domains makes this cluster's cells look like another's, and its pods like no members.
+        Step::RemoveLast { pod, .. } => {
+            let is_its = |cell: &&CellOverview| {
+                situation.names.pod_and_domain(&cell.address).is_some_and(|(name, _)| name == pod.as_str())
+            };
+            let holder = local.cells.iter().filter(is_its).find(|cell| cell.replicas > 0)?;
+            Some(format!("{} to become empty", holder.address))
+        }
         Step::Decommission { store, cancel: false } if !is_leaving(local, *store) => {
             let is_other = |cell: &&CellOverview| situation.clusters.is_elsewhere(situation.names, cell);
             let other = local.cells.iter().filter(is_other).find(|cell| cell.state == "leaving")?;

@@ -244,6 +244,20 @@ fn an_older_manifest_takes_no_order_back_and_deletes_no_volume() {
 }
 
 #[test]
+fn a_manifest_that_mixes_up_the_domains_deletes_no_volume_with_replicas() {
+    let mut look = Look::at_rest(US);
+    look.spec.regions[US].cells = 1;
+    look.listed()[EU].domain = "us.test".to_owned();
+    look.listed()[US].domain = "eu.test".to_owned();
+    assert_eq!(look.step(), Step::Nothing);
+    assert!(
+        look.told().starts_with(&format!("waiting for {} to become empty", address(3))),
+        "{}",
+        look.told()
+    );
+}
+
+#[test]
 fn a_cluster_without_regions_is_drained_in_its_turn_and_its_routers_go_last() {
     let mut look = Look::at_rest(AP);
     look.spec.regions.pop();
