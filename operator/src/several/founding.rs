@@ -128,7 +128,7 @@ fn why_not_join(situation: &Situation<'_>, overview: &OverviewReply) -> Option<S
         return Some("the others grant permits, which needs release 0.9".to_owned());
     }
     if !situation.is_current() {
-        return Some("this cluster has the newest manifest".to_owned());
+        return Some("this cluster has the same manifest as the others".to_owned());
     }
     let unheard =
         overview.cells.iter().find(|cell| !is_silent(cell) && !situation.survey.has_heard(&cell.address));

@@ -4,10 +4,12 @@
 //! is left out: routers, images and resources may differ.
 
 use crate::names::Names;
+use crate::observe::Observed;
 use crds::{Approval, BackupLocation, BackupSchedule, DatabaseSpec, PolicyModule};
 use k8s_openapi::api::core::v1::{ConfigMap, Secret};
 use k8s_openapi::serde::de::DeserializeOwned;
 use kube::{Api, Client, Resource, ResourceExt, api::ListParams, core::NamespaceResourceScope};
+use proto::wire::StewardClaim;
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 use std::collections::{BTreeMap, BTreeSet};
@@ -61,6 +63,15 @@ pub(super) fn shared(spec: &DatabaseSpec) -> Value {
     match spec.approval {
         Some(Approval::Manual) => json!([shared, spec.approved_plans]),
         Some(Approval::Automatic) | None => shared,
+    }
+}
+
+/// A cluster without cells only learns which manifest is the newest. One that was built again has the name of the manifest's author,
+/// and would replace it by whatever part of it has arrived so far.
+pub(super) fn as_sent(claim: &StewardClaim, observed: &Observed) -> StewardClaim {
+    match observed.sets.is_empty() && observed.volumes.is_empty() {
+        true => StewardClaim { revision: 0, is_wanted: false, ..claim.clone() },
+        false => claim.clone(),
     }
 }
 

@@ -136,12 +136,14 @@ impl<'a> Several<'a> {
             is_wanted: observed.routers_ready() > 0,
             is_working: stewards.is_working(database),
         };
+        let sent = manifest::as_sent(&claim, observed);
+        let is_wanted = sent.is_wanted;
         // Without an answer the present term runs out by itself.
-        let Some((row, now_ms)) = self.claim(Claim::Steward(claim.clone())).await else { return Ok(()) };
+        let Some((row, now_ms)) = self.claim(Claim::Steward(sent)).await else { return Ok(()) };
 
         let is_newest = is_newest(&row, &claim);
         let is_ours = row.steward.as_ref().is_some_and(|steward| steward.holder == clusters.own.name);
-        self.is_steward = is_ours && is_newest && claim.is_wanted;
+        self.is_steward = is_ours && is_newest && is_wanted;
         let tenure = match (is_ours, self.is_steward) {
             (true, true) => Tenure::Open(until),
             (true, false) => Tenure::Closing(until),

@@ -147,6 +147,9 @@ pub(super) fn manifest(situation: &Situation<'_>) -> Verdict {
             "Behind",
             format!("this is revision {own}, and cluster {author} has had {newest}: apply that here"),
         ),
+        () if own > newest => {
+            ("False", "Ahead", format!("no cluster that has cells has revision {own} yet: apply it there"))
+        }
         () => {
             let text = format!(
                 "revision {own} of cluster {author} has another spec, or other Secrets, ConfigMaps or resources: apply the same \

@@ -10,7 +10,10 @@ use crate::several::situation::{Permits, is_alone};
 use crate::several::{manifest, report};
 use crds::KubernetesCluster;
 use proto::admin::AdminError;
-use proto::wire::{OverviewReply, Permit, StatusReply, UpgradeStatus};
+use proto::wire::permits_request::Claim;
+use proto::wire::{
+    OverviewReply, Permit, PermitsRequest, PermitsRow, StatusReply, StewardClaim, UpgradeStatus,
+};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -383,6 +386,26 @@ fn manifest_current_tells_an_older_revision_from_a_different_one() {
     assert_eq!(reason(&look), "Differs");
     look.permits().row.revision = 2;
     assert_eq!(reason(&look), "Behind");
+    look.spec.revision = Some(3);
+    assert_eq!(reason(&look), "Ahead");
+}
+
+#[test]
+fn a_cluster_that_is_built_again_does_not_replace_the_manifest_by_a_part_of_it() {
+    let after = |row: PermitsRow, revision: u64, digest: &str, observed: &Observed| {
+        let claim = StewardClaim { revision, digest: digest.to_owned(), is_wanted: true, is_working: false };
+        let claim = Some(Claim::Steward(manifest::as_sent(&claim, observed)));
+        proto::permits::apply(row, &PermitsRequest { holder: "eu".to_owned(), claim }, 0)
+    };
+    let (with_cells, without) = (Look::at_rest(EU).observed, Observed::default());
+    let whole = after(PermitsRow::default(), 4, "whole", &with_cells);
+    assert!(whole.steward.is_some());
+
+    for revision in [4, 5] {
+        let row = after(whole.clone(), revision, "part", &without);
+        assert_eq!((row.revision, row.digest.as_str(), row.steward.is_some()), (4, "whole", false));
+    }
+    assert_eq!(after(whole, 4, "next", &with_cells).digest, "next");
 }
 
 #[test]
