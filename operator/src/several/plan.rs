@@ -186,14 +186,7 @@ fn awaited(situation: &Situation<'_>, local: &OverviewReply, step: &Step) -> Opt
         {
             Some("the newest manifest".to_owned())
         }
-        // A manifest that mixes up the domains makes this cluster's cells look like another's, and its pods like no members.
-        Step::RemoveLast { pod, .. } => {
-            let is_its = |cell: &&CellOverview| {
-                situation.names.pod_and_domain(&cell.address).is_some_and(|(name, _)| name == pod.as_str())
-            };
-            let holder = local.cells.iter().filter(is_its).find(|cell| cell.replicas > 0)?;
-            Some(format!("{} to become empty", holder.address))
-        }
+        Step::RemoveLast { pod, .. } => awaited_by_volume(situation, local, pod),
         Step::Decommission { store, cancel: false } if !is_leaving(local, *store) => {
             let is_other = |cell: &&CellOverview| situation.clusters.is_elsewhere(situation.names, cell);
             let other = local.cells.iter().filter(is_other).find(|cell| cell.state == "leaving")?;
@@ -201,6 +194,29 @@ fn awaited(situation: &Situation<'_>, local: &OverviewReply, step: &Step) -> Opt
         }
         _ => None,
     }
+}
+
+/// `decide` takes a pod that it does not find in the registry for empty. Among several clusters that has two other causes.
+fn awaited_by_volume(situation: &Situation<'_>, local: &OverviewReply, pod: &str) -> Option<String> {
+    let names = situation.names;
+
+    // A manifest that mixes up the domains makes this cluster's cells look like another's.
+    let is_its =
+        |cell: &&CellOverview| names.pod_and_domain(&cell.address).is_some_and(|(name, _)| name == pod);
+    if let Some(holder) = local.cells.iter().filter(is_its).find(|cell| cell.replicas > 0) {
+        return Some(format!("{} to become empty", holder.address));
+    }
+
+    // Until a cell of this cluster answers, the registry may be that of another database with the same name.
+    let address = names.cell_address(pod);
+    let is_vouched_for = situation.survey.own.iter().any(|answer| {
+        answer
+            .status
+            .as_ref()
+            .is_ok_and(|status| answer.address == address || !status.cluster_version.is_empty())
+    });
+    let cannot_start = situation.observed.cells.iter().any(|it| it.name == pod && it.trouble.is_some());
+    (!is_vouched_for && !cannot_start).then(|| "a cell of this cluster to answer".to_owned())
 }
 
 fn is_leaving(overview: &OverviewReply, store: u64) -> bool {

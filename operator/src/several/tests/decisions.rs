@@ -261,6 +261,20 @@ fn a_manifest_that_mixes_up_the_domains_deletes_no_volume_with_replicas() {
 }
 
 #[test]
+fn a_registry_that_only_other_clusters_vouch_for_deletes_no_volume() {
+    let mut look = Look::at_rest(AP);
+    look.spec.regions[AP].cells = 1;
+    look.overview().cells.truncate(AP * CELLS);
+    let removal = Step::RemoveLast { set: "shop-ap".to_owned(), pod: pod_name(5), left: 1 };
+    assert_eq!(look.step(), removal);
+
+    look.survey.own.clear();
+    assert_eq!(look.step(), Step::Nothing);
+    look.observed.cells[1].trouble = Some("no node takes it".to_owned());
+    assert_eq!(look.step(), removal, "a cell that can never start must be able to go");
+}
+
+#[test]
 fn a_cluster_without_regions_is_drained_in_its_turn_and_its_routers_go_last() {
     let mut look = Look::at_rest(AP);
     look.spec.regions.pop();
