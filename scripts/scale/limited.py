@@ -65,10 +65,13 @@ class Cluster:
             set_quota(group, PERIOD_US * percent // 100)
             (group / "cgroup.procs").write_text(str(pid))
 
-    def cpu_s(self) -> float:
-        """Processor time of all cells so far."""
+    def cpu_s_of_each(self) -> list[float]:
+        """Processor time so far."""
         stats = [Path(f"/proc/{pid}/stat").read_text().rpartition(") ")[2].split() for pid in self.pids()]
-        return sum(int(fields[11]) + int(fields[12]) for fields in stats) / os.sysconf("SC_CLK_TCK")
+        return [(int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK") for fields in stats]
+
+    def cpu_s(self) -> float:
+        return sum(self.cpu_s_of_each())
 
     def ask(self, sql: str) -> list[list[str]]:
         said = output_of(["psql", "-XqAt", "-v", "ON_ERROR_STOP=1", "-c", sql, self.urls[0]])

@@ -62,6 +62,15 @@ def rate_of(cluster: Cluster, statement: str, options: argparse.Namespace) -> tu
         return clients.rate(options.seconds), clients.failures()
 
 
+def show_use(cluster: Cluster, seconds: float, percent: int) -> None:
+    """Waits, and prints what each cell has used of its limit meanwhile. A cell without leases can be full as a follower."""
+    before, began = cluster.cpu_s_of_each(), time.monotonic()
+    time.sleep(max(1, seconds))
+    limit_s = (time.monotonic() - began) * percent / 100
+    used = [(now - then) / limit_s for then, now in zip(before, cluster.cpu_s_of_each(), strict=True)]
+    print("  the cells use", *(f"{100 * part:.0f}" for part in used), "% of their limits")
+
+
 def have_share(cluster: Cluster, old: int, passed_s: float) -> bool:
     """Whether the leases of each new cell cost half of an even share."""
     try:
@@ -82,7 +91,7 @@ def add_cells(cluster: Cluster, script: str, cells: int, options: argparse.Names
         cluster.limit(options.percent)
         with loads.clients(cluster, script, cluster.urls[old:]) as new_clients:
             while (left_s := began + (options.grow if shared_s else options.grow_max) - time.monotonic()) > 0:
-                time.sleep(min(LOOK_S, left_s))
+                show_use(cluster, min(LOOK_S, left_s), options.percent)
                 passed_s = time.monotonic() - began
                 if have_share(cluster, old, passed_s):
                     shared_s = shared_s or passed_s

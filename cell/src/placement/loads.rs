@@ -134,7 +134,8 @@ impl Loads {
             && self.cost_us(to) + cost_us + self.margin_us(from) < self.cost_us(from)
     }
 
-    /// Whether the balance of counts may move a replica from `old` to `new` without undoing a move by load.
+    /// Whether the balance of counts may move a replica from `old` to `new` without undoing a move by load, or delaying one.
+    /// A busy leaseholder takes long to send a snapshot, and can neither cut the range nor give it away meanwhile.
     pub(super) fn lets_even(&self, range: &RangeDescriptor, old: StoreId, new: StoreId) -> bool {
         let Some(unit) = self.units.get(&range.id()) else { return true };
         let mut cells = range.replicas.iter().map(|replica| replica.store()).chain([new]);
@@ -143,7 +144,8 @@ impl Loads {
         }
 
         let awaits_lease = self.relieves(unit.holder, old, unit.lease_cost_us());
-        old != unit.holder && !awaits_lease && !self.is_busy(new) && self.is_no_worse(unit, old, new)
+        let is_busy = self.is_busy(unit.holder) || self.is_busy(new);
+        old != unit.holder && !awaits_lease && !is_busy && self.is_no_worse(unit, old, new)
     }
 
     /// Whether `new`, following the unit in the place of `old`, carries no more than that one does now.
