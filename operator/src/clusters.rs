@@ -6,6 +6,7 @@ use crate::zones::zones;
 use crds::{DatabaseSpec, KubernetesCluster, Region};
 use proto::wire::CellOverview;
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 
 /// A manifest with `spec.clusters`, as one of them sees it.
 #[derive(Clone, Copy)]
@@ -24,6 +25,37 @@ pub fn part(spec: &DatabaseSpec, cluster: Option<&KubernetesCluster>) -> Databas
 
 fn runs(cluster: &KubernetesCluster, region: &Region) -> bool {
     region.cluster.as_ref() == Some(&cluster.name)
+}
+
+/// Why a NetworkPolicy cannot have this address range.
+fn cidr_fault(cidr: &str) -> Option<String> {
+    let (address, prefix) = cidr.split_once('/').unwrap_or((cidr, ""));
+    let (bits, width) = match address.parse::<IpAddr>() {
+        Ok(IpAddr::V4(v4)) => (u128::from(v4.to_bits()), 32),
+        Ok(IpAddr::V6(v6)) if v6.to_ipv4_mapped().is_none() => (v6.to_bits(), 128),
+        _ => return Some(format!("{address} is not a plain IPv4 or IPv6 address")),
+    };
+
+    let Some(length) = (0..=width).find(|length: &u32| length.to_string() == prefix) else {
+        return Some(format!("the prefix length must be from 0 to {width}, without leading zeros"));
+    };
+    (bits.trailing_zeros() < width - length)
+        .then(|| format!("the address has bits set after the first {length}"))
+}
+
+/// Kubernetes would refuse the cells' NetworkPolicy, and they would start without one.
+fn check_cidrs(all: &[KubernetesCluster]) -> Result<(), Problem> {
+    for cluster in all.iter().filter(|cluster| !cluster.is_lost()) {
+        if let Some((cidr, why)) = cluster.cidrs.iter().find_map(|cidr| Some((cidr, cidr_fault(cidr)?))) {
+            let message = format!(
+                "spec.clusters: cidr {cidr} of cluster {} is invalid, since {why}: write a range such as 10.1.0.0/16; until then \
+                 nothing is started or changed",
+                cluster.name
+            );
+            return Err(Problem { reason: "CidrInvalid", message });
+        }
+    }
+    Ok(())
 }
 
 impl<'a> Clusters<'a> {
@@ -57,6 +89,8 @@ impl<'a> Clusters<'a> {
                 format!("this cluster, {name}, is marked as lost: delete the Database and its volumes here");
             return Err(Problem { reason: "ClusterLost", message });
         }
+
+        check_cidrs(all)?;
 
         // Both clusters would have pods of the same names, and this one would empty its own.
         let mut foreign = zones(spec).into_iter().filter(|zone| !runs(own, zone.region));

@@ -53,6 +53,33 @@ fn permit(holder: &str) -> Permit {
 }
 
 #[test]
+fn an_invalid_address_range_is_refused_before_anything_is_built() {
+    let problem = |cidr: &str| {
+        let mut spec = spec();
+        spec.clusters.as_mut().unwrap()[US].cidrs = vec!["10.2.0.0/16".to_owned(), cidr.to_owned()];
+        Clusters::of(&spec, Some("eu"), &names(), &BTreeMap::new()).err()
+    };
+    for cidr in ["10.1.0.0/16", "10.1.2.3/32", "0.0.0.0/0", "fd00:1::/64", "fd00::1/128", "::/0"] {
+        assert_eq!(problem(cidr), None, "{cidr}");
+    }
+
+    let v4 = [
+        "10.1.128.0/16",
+        "10.0.0.0/0",
+        "300.1.1.1/8",
+        "010.0.0.0/8",
+        "10.0.0.0/33",
+        "10.0.0.0/08",
+        "10.1/16",
+    ];
+    for cidr in v4.into_iter().chain(["fd00::1/64", "fd00::/129", "::ffff:10.0.0.0/104"]) {
+        let problem = problem(cidr).expect(cidr);
+        assert_eq!(problem.reason, "CidrInvalid");
+        assert!(problem.message.contains(&format!("{cidr} of cluster us")), "{problem:?}");
+    }
+}
+
+#[test]
 fn an_operator_leaves_a_database_alone_in_which_it_has_no_place() {
     let reason = |spec: &crds::DatabaseSpec, name, set: &str| {
         let sets = BTreeMap::from([(set.to_owned(), 2)]);
