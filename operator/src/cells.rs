@@ -1,5 +1,8 @@
 //! What the cells say: they alone know whether there is a cluster, and whether one of them may stop.
 
+use crate::error::OperatorError;
+use crate::identity;
+use crate::names::Names;
 use crate::zones::COLUMNAR;
 use futures::future::join_all;
 use proto::{AdminClient, Dialer, admin::AdminError, wire};
@@ -45,12 +48,21 @@ pub struct Answer {
     pub status: Result<wire::StatusReply, AdminError>,
 }
 
-/// Asks all cells who they are, and one of them how the cluster is.
-pub async fn ask(dialer: &Dialer, addresses: Vec<String>) -> Cluster {
+/// Asks all cells who they are, and one of them how the cluster is. `known`: its id, if that has been learnt.
+///
+/// # Errors
+/// `Missing`: a cell belongs to another.
+pub async fn ask(
+    dialer: &Dialer,
+    addresses: Vec<String>,
+    known: Option<&str>,
+    names: &Names,
+) -> Result<Cluster, OperatorError> {
     let _span = runtime::trace::span("ask cells");
     let answers = statuses(dialer, addresses).await;
+    identity::check(known, &answers, names)?;
     let answers = answers.into_iter().filter_map(|it| Some((it.address, it.status.ok()?))).collect();
-    judge(dialer, answers).await
+    Ok(judge(dialer, answers).await)
 }
 
 /// Asks them all at once.

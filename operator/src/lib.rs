@@ -51,6 +51,7 @@ mod certificates;
 mod ready_made;
 mod secrets;
 mod cells;
+mod identity;
 mod decide;
 mod sql;
 mod steward;

@@ -12,6 +12,7 @@ use crate::decide::{Step, decide, leaving_regions};
 use crate::error::{OperatorError, Problem};
 use crate::events::{event, publish};
 use crate::finalize;
+use crate::identity::OTHER_DATABASE;
 use crate::metrics::Metrics;
 use crate::move_status;
 use crate::names::{Names, OPERATOR_NAME};
@@ -157,8 +158,11 @@ pub async fn reconcile(database: &Database, context: &Context) -> Result<Action,
 
     let dialer = Dialer::new(Arc::new(TcpDial), Some(keys.admin.clone()));
     let addresses: Vec<String> = observed.cells.iter().map(|c| names.cell_address(&c.name)).collect();
-    let (cluster, addresses, mut several) = match clusters {
-        None => (cells::ask(&dialer, addresses.clone()).await, addresses, None),
+    let known_id = keys.cluster_id.as_deref();
+    let asked = match clusters {
+        None => cells::ask(&dialer, addresses.clone(), known_id, &names)
+            .await
+            .map(|cluster| (cluster, addresses, None)),
         Some(clusters) => {
             let parts = several::Parts {
                 client,
@@ -167,16 +171,28 @@ pub async fn reconcile(database: &Database, context: &Context) -> Result<Action,
                 names: &names,
                 observed: &observed,
                 founding: keys.founding(),
+                known_id,
                 dialer: &dialer,
                 stewards: &context.stewards,
                 began,
             };
-            let several = span("ask clusters").run(Several::ask(parts, addresses, &mut problems)).await?;
-            (several.cluster.clone(), several.addresses.clone(), Some(several))
+            let several = span("ask clusters").run(Several::ask(parts, addresses, &mut problems)).await;
+            several.map(|several| (several.cluster.clone(), several.addresses.clone(), Some(several)))
         }
+    };
+    let (cluster, addresses, mut several) = match asked {
+        Err(OperatorError::Missing { reason, message }) => {
+            return wait_for_person(database, context, Problem { reason, message }).await;
+        }
+        other => other?,
     };
     if matches!(cluster, Cluster::Running(_)) && !keys.is_known {
         secrets::note_known(client, &names).await?;
+    }
+    if let (Cluster::Running(overview), None) = (&cluster, known_id)
+        && several.as_ref().is_none_or(|several| several.has_member_of(&overview.cluster_id))
+    {
+        secrets::note_id(client, &names, &overview.cluster_id).await?;
     }
     // Asked only when it matters.
     let homes = match leaving_regions(&database.spec, &cluster).is_empty() {
@@ -348,7 +364,8 @@ async fn wait_for_person(
         problem.reason,
         problem.message.clone(),
     );
-    if new.conditions.iter().all(|c| c.type_ != crds::CONDITION_READY) {
+    // Routers may serve the other database.
+    if problem.reason == OTHER_DATABASE || new.conditions.iter().all(|c| c.type_ != crds::CONDITION_READY) {
         set_condition(&mut new, database, crds::CONDITION_READY, "False", problem.reason, problem.message);
     }
     report(database, context, &new).await?;

@@ -29,6 +29,8 @@ const PASSWORD_CHARS: usize = 24;
 const KNOWN: &str = "initialized";
 /// There too: this operator has begun to make one.
 const BEGUN: &str = "founding";
+/// There too: the id of the cluster, as in the status.
+pub const CLUSTER_ID: &str = "clusterId";
 /// The operator's own role.
 pub const ROLE: &str = "meridian";
 
@@ -41,6 +43,8 @@ pub struct Keys {
     pub password: String,
     /// A cluster of this name was made before, and may have data.
     pub is_known: bool,
+    /// Its id, once a cell of this Kubernetes cluster has told it.
+    pub cluster_id: Option<String>,
     has_begun: bool,
     /// Ready-made certificates that were not taken.
     pub problems: Vec<Problem>,
@@ -158,6 +162,7 @@ pub async fn keys(
         certificates,
         password,
         is_known: text(&own, KNOWN).is_some(),
+        cluster_id: text(&own, CLUSTER_ID),
         has_begun: text(&own, BEGUN).is_some(),
         problems,
     })
@@ -309,6 +314,14 @@ fn last_change(secret: &Secret) -> Option<SystemTime> {
 /// Kubernetes does not answer.
 pub async fn note_known(client: &Client, names: &Names) -> Result<(), OperatorError> {
     note(client, names, KNOWN, "true").await
+}
+
+/// Writes down the cluster's id: no other is taken for it while the Secret is there.
+///
+/// # Errors
+/// Kubernetes does not answer.
+pub async fn note_id(client: &Client, names: &Names, id: &[u8]) -> Result<(), OperatorError> {
+    note(client, names, CLUSTER_ID, &hex::encode(id)).await
 }
 
 /// Writes down that this operator begins to make the database, so that it may complete it.

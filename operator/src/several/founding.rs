@@ -105,6 +105,15 @@ pub fn why_no_cells(situation: &Situation<'_>) -> Option<String> {
         return None;
     }
 
+    // New cells would join whichever database answers first.
+    let survey = situation.survey;
+    if let Some(peer) = survey.peers.iter().find(|peer| peer.statuses().any(|cell| survey.is_foreign(cell))) {
+        return Some(format!(
+            "the cells start when cluster {} has no cells of another database",
+            peer.cluster
+        ));
+    }
+
     let why = match situation.cluster {
         Cluster::New { .. } => return None,
         Cluster::Silent if clusters.own.is_founder() => return None,

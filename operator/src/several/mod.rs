@@ -34,6 +34,7 @@ use crate::cells::{self, Cluster, Order};
 use crate::clusters::Clusters;
 use crate::decide::{Decision, Homes, Step};
 use crate::error::{OperatorError, Problem};
+use crate::identity;
 use crate::names::Names;
 use crate::observe::Observed;
 use crate::secrets::{self, Founding};
@@ -62,6 +63,8 @@ pub struct Parts<'a> {
     pub names: &'a Names,
     pub observed: &'a Observed,
     pub founding: Founding,
+    /// The database's id, if it has been learnt.
+    pub known_id: Option<&'a str>,
     pub dialer: &'a Dialer,
     pub stewards: &'a Stewards,
     /// Before anything was observed.
@@ -88,7 +91,7 @@ impl<'a> Several<'a> {
     /// Asks the cells of all clusters, and claims the steward's permit. `own`: the addresses of this cluster's pods.
     ///
     /// # Errors
-    /// Kubernetes does not answer.
+    /// Kubernetes does not answer. `Missing`: a cell of this cluster belongs to another database.
     pub async fn ask(
         parts: Parts<'a>,
         own: Vec<String>,
@@ -96,7 +99,8 @@ impl<'a> Several<'a> {
     ) -> Result<Several<'a>, OperatorError> {
         let maintenance = maintenance::read(parts.client, parts.names, parts.observed, problems).await?;
         let admitted = admission::read(parts.client, parts.names).await?;
-        let survey = survey::survey(parts.clusters, parts.names, parts.dialer, own).await;
+        let survey = survey::survey(parts.clusters, parts.names, parts.dialer, own, parts.known_id).await;
+        identity::check(parts.known_id, &survey.own, parts.names)?;
         let to_ask = survey.to_ask();
         let addresses = to_ask.iter().map(|(address, _)| address.clone()).collect();
         let cluster = cells::judge(parts.dialer, to_ask).await;
@@ -118,6 +122,11 @@ impl<'a> Several<'a> {
             several.claim_steward().await?;
         }
         Ok(several)
+    }
+
+    /// Whether a cell of this cluster has answered as a member of the database with this id.
+    pub fn has_member_of(&self, id: &[u8]) -> bool {
+        self.survey.own.iter().any(|answer| answer.status.as_ref().is_ok_and(|it| it.cluster_id[..] == *id))
     }
 
     async fn claim_steward(&mut self) -> Result<(), OperatorError> {

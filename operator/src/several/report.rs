@@ -103,11 +103,18 @@ fn peer_fault(situation: &Situation<'_>, cluster: &KubernetesCluster, peer: &Pee
     }
 
     let ours = situation.survey.first_member().map(|member| &member.cluster_id);
-    if peer.statuses().any(|status| status.initialized && ours.is_some_and(|id| *id != status.cluster_id)) {
-        return Some((
-            "OtherDatabase",
-            "its cells belong to another database, and two cannot be joined".to_owned(),
-        ));
+    let other = peer.statuses().find(|status| {
+        situation.survey.is_foreign(status)
+            || (status.initialized && ours.is_some_and(|id| *id != status.cluster_id))
+    });
+    if let Some(other) = other {
+        let text = format!(
+            "its cells belong to another database, {}, and two cannot be joined: correct its domain, or delete the Database, its volumes \
+             and Secret {} in the cluster whose database is not wanted",
+            hex::encode(&other.cluster_id),
+            situation.names.operator_secret()
+        );
+        return Some((crate::identity::OTHER_DATABASE, text));
     }
 
     // The registry takes a cell for live for some seconds after its operator has stopped it.

@@ -2,6 +2,7 @@
 
 use crate::cells::{self, Answer};
 use crate::clusters::Clusters;
+use crate::identity::is_foreign;
 use crate::names::Names;
 use futures::future::join_all;
 use proto::{Dialer, wire::StatusReply};
@@ -22,6 +23,8 @@ pub struct Survey {
     /// Why the name by which the others find this cluster does not resolve here.
     pub own_name_fault: Option<String>,
     pub peers: Vec<Peer>,
+    /// The database's id, if it has been learnt. Cells of another count as silent.
+    pub known_id: Option<String>,
 }
 
 /// Another cluster.
@@ -45,7 +48,13 @@ impl Survey {
     }
 
     pub fn statuses(&self) -> impl Iterator<Item = &StatusReply> {
-        self.answers().filter_map(|answer| answer.status.as_ref().ok())
+        self.answers()
+            .filter_map(|answer| answer.status.as_ref().ok())
+            .filter(|status| !self.is_foreign(status))
+    }
+
+    pub fn is_foreign(&self, status: &StatusReply) -> bool {
+        is_foreign(self.known_id.as_deref(), status)
     }
 
     /// Whether the cell that is registered with this address has answered.
@@ -60,7 +69,10 @@ impl Survey {
 
     /// A few members from several clusters, so that a look ends soon without a majority. If there is no member, all who answer.
     pub fn to_ask(&self) -> Vec<(String, StatusReply)> {
-        let answered = |answer: &Answer| Some((answer.address.clone(), answer.status.clone().ok()?));
+        let answered = |answer: &Answer| {
+            let status = answer.status.clone().ok().filter(|status| !self.is_foreign(status))?;
+            Some((answer.address.clone(), status))
+        };
         let Some(first) = self.first_member() else { return self.answers().filter_map(answered).collect() };
 
         let is_member = |answer: &&Answer| {
@@ -76,7 +88,13 @@ impl Survey {
 }
 
 /// `own`: the addresses of this cluster's pods.
-pub async fn survey(clusters: Clusters<'_>, names: &Names, dialer: &Dialer, own: Vec<String>) -> Survey {
+pub async fn survey(
+    clusters: Clusters<'_>,
+    names: &Names,
+    dialer: &Dialer,
+    own: Vec<String>,
+    known_id: Option<&str>,
+) -> Survey {
     let mut peers = Vec::new();
     for peer in clusters.peers() {
         peers.push(ask_peer(dialer, peer.name.clone(), names.join_in(&peer.domain)));
@@ -84,7 +102,7 @@ pub async fn survey(clusters: Clusters<'_>, names: &Names, dialer: &Dialer, own:
 
     let own_name = resolve(names.join_in(&clusters.own.domain));
     let (own, own_name, peers) = futures::join!(cells::statuses(dialer, own), own_name, join_all(peers));
-    Survey { own, own_name_fault: own_name.err(), peers }
+    Survey { own, own_name_fault: own_name.err(), peers, known_id: known_id.map(str::to_owned) }
 }
 
 async fn ask_peer(dialer: &Dialer, cluster: String, service: String) -> Peer {

@@ -415,6 +415,33 @@ fn peers_reachable_says_what_is_missing() {
         assert_eq!(look.survey.to_ask().len(), CELLS, "only its own database is asked");
     };
     assert_eq!(reason_after(two_databases), "OtherDatabase");
+    assert_eq!(reason_after(|look| look.survey = only_the_others("02")), "OtherDatabase");
+}
+
+/// No cell of the first cluster answers, and the others have the database 01.
+fn only_the_others(known_id: &str) -> super::Survey {
+    let member = |cell: usize| StatusReply {
+        initialized: true,
+        cluster_id: vec![1u8].into(),
+        cluster_version: "0.9".to_owned(),
+        ..empty(cell)
+    };
+    let mut heard = survey(EU, |cell| (cell >= CELLS).then(|| member(cell)));
+    heard.known_id = Some(known_id.to_owned());
+    heard
+}
+
+#[test]
+fn another_database_is_neither_asked_nor_joined() {
+    assert_eq!(only_the_others("01").to_ask().len(), 2, "its own is asked in each other cluster");
+
+    let mut look = Look::at_rest(EU);
+    (look.survey, look.cluster, look.permits) = (only_the_others("02"), Cluster::Silent, None);
+    assert!(look.survey.to_ask().is_empty(), "so no permit is claimed, and no order given");
+    assert_eq!(look.plan().decision.step, Step::Nothing);
+
+    look.observed = Observed::default();
+    assert!(!look.plan().starts_cells);
 }
 
 #[test]

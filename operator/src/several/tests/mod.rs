@@ -88,7 +88,7 @@ fn survey(own: usize, status: impl Fn(usize) -> Option<StatusReply>) -> Survey {
         Peer { cluster: CLUSTERS[cluster].to_owned(), answers }
     };
     let peers = (0..CLUSTERS.len()).filter(|cluster| *cluster != own).map(peer).collect();
-    Survey { own: answers(own), own_name_fault: None, peers }
+    Survey { own: answers(own), own_name_fault: None, peers, known_id: None }
 }
 
 /// All that a look of one cluster has found.
