@@ -10,6 +10,7 @@ use crate::error::{OperatorError, Problem};
 use crate::first_restore;
 use crate::gate::Gate;
 use crate::names::Names;
+use crate::placed;
 use crate::places::{self, Places, Refusals};
 use crate::residency::{self, Policies};
 use crate::secrets::{self, Keys, Login};
@@ -44,8 +45,8 @@ pub struct Converging(Mutex<HashMap<Option<String>, State>>);
 struct State {
     /// Roles and databases were there once.
     done: bool,
-    /// Why a database that begins from a backup is not there yet.
-    restoring: Option<String>,
+    /// Why applications must not begin yet: a database is to come from a backup, or a new one lacks its placement.
+    awaited: Option<String>,
     /// What was last tried to its end, right or refused.
     tried: Option<u64>,
     /// What was found right as a whole, and when.
@@ -102,6 +103,8 @@ struct Work {
     texts: Vec<Text>,
     /// Not only the places of rows.
     all: bool,
+    /// The Database has been ready before.
+    was_ready: bool,
     refusals: Refusals,
     /// The reshards that the status has.
     listed: Vec<ReshardStatus>,
@@ -113,10 +116,20 @@ struct Outcome {
     problems: Vec<Problem>,
     /// A script has failed, or a database that began from a backup is gone: it is looked at again soon.
     is_incomplete: bool,
-    restoring: Option<String>,
+    awaited: Option<String>,
     /// Databases wait for cells or for a change that goes on.
     waits: bool,
     refusals: Refusals,
+}
+
+impl Work {
+    /// Why the Database is not ready for the first time yet. One that has been does not wait for a placement again.
+    async fn unplaced(&self, admin: &tokio_postgres::Client) -> Result<Option<String>, SqlProblem> {
+        match self.was_ready {
+            true => Ok(None),
+            false => placed::first_ready_held(admin, &self.spec, &self.texts).await.map_err(not_now),
+        }
+    }
 }
 
 async fn work_or_follow(due: Work) -> Result<Outcome, SqlProblem> {
@@ -154,13 +167,14 @@ async fn follow(work: Work) -> Result<Outcome, SqlProblem> {
     *work.moves.lock() =
         Moves { reshards: Some(reshards), plans: Some(Vec::new()), is_moving: places.is_moving };
 
+    let awaited = work.unplaced(&admin).await?;
     let done = admin.query(sql::SCRIPTS_DONE, &[]).await.map_err(not_now)?;
     Ok(Outcome {
         all: work.all,
         problems: places.problems,
         is_incomplete: false,
-        restoring: None,
-        waits: !work.texts.iter().all(|text| text.has_run(&done)),
+        waits: awaited.is_some() || !work.texts.iter().all(|text| text.has_run(&done)),
+        awaited,
         refusals: Refusals::new(),
     })
 }
@@ -193,11 +207,22 @@ async fn work(mut work: Work) -> Result<Outcome, SqlProblem> {
     work.moves.lock().reshards = Some(reshards);
 
     places::place_databases(&admin, &work.spec, &mut work.refusals, &mut places).await?;
-    let mut failed = None;
+    let (mut failed, mut scripts_wait) = (None, false);
     if work.all {
         // Scripts may name regions, and make the tables that come next.
-        work.texts.retain(|t| !places.waiting.contains(&t.database) && !places.gate.holds(&t.database));
-        failed = sql::run_scripts(&server, &admin, &work.logins, &work.texts).await?;
+        let mut texts = work.texts.clone();
+        texts.retain(|t| !places.waiting.contains(&t.database) && !places.gate.holds(&t.database));
+        let held = placed::scripts_held(&admin, &work.spec, &texts, work.was_ready).await.map_err(not_now)?;
+        texts.retain(|t| !held.contains_key(&t.database));
+        scripts_wait = !held.is_empty();
+        // Before that, `Ready` says why.
+        if work.was_ready {
+            places.problems.extend(held.iter().map(|(database, why)| Problem {
+                reason: "ScriptsWait",
+                message: format!("the scripts of database {database} wait for its placement: {why}"),
+            }));
+        }
+        failed = sql::run_scripts(&server, &admin, &work.logins, &texts).await?;
     }
     places::place_tables(&server, &admin, &work.spec, &mut work.refusals, &mut places).await?;
     residency::place_by_policy(
@@ -216,13 +241,17 @@ async fn work(mut work: Work) -> Result<Outcome, SqlProblem> {
         Moves { reshards: Some(reshards), plans: Some(places.gate.plans), is_moving: places.is_moving };
     places.problems.append(&mut places.gate.problems);
 
+    let unplaced = work.unplaced(&admin).await?;
+    // The placement may have come to hold since the scripts were left out.
+    let skipped = (scripts_wait && !work.was_ready).then(|| "scripts wait for the placement".to_owned());
+    let awaited = restores.awaited.or(unplaced).or(skipped);
     let is_incomplete = failed.is_some() || !closed.is_empty();
     Ok(Outcome {
         all: work.all,
         problems: restores.problems.into_iter().chain(failed).chain(places.problems).collect(),
         is_incomplete,
-        waits: !places.waiting.is_empty() || restores.awaited.is_some(),
-        restoring: restores.awaited,
+        waits: !places.waiting.is_empty() || scripts_wait || awaited.is_some(),
+        awaited,
         refusals: work.refusals,
     })
 }
@@ -317,6 +346,7 @@ impl Converging {
                         logins,
                         texts,
                         all,
+                        was_ready: keys.was_ready,
                         refusals,
                         listed: database
                             .status
@@ -350,7 +380,7 @@ impl Converging {
 impl State {
     /// Whether SQL is served, by the last look that came to its end; `None`: none has.
     fn serves(&self) -> Option<Result<(), String>> {
-        self.done.then(|| self.restoring.clone().map_or(Ok(()), Err))
+        self.done.then(|| self.awaited.clone().map_or(Ok(()), Err))
     }
 
     /// Whether to look at everything (true) or at the places of rows alone; `None`: nothing is due.
@@ -394,7 +424,7 @@ impl State {
             Err(SqlProblem::Operator(error)) => return Err(error),
         };
         self.done = true;
-        self.restoring = outcome.restoring;
+        self.awaited = outcome.awaited;
         self.refusals = (hash, outcome.refusals);
         self.problems = outcome.problems;
         self.placed = Some(Instant::now());

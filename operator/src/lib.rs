@@ -17,7 +17,7 @@
 //!   converge    SQL, in the background                     (converge)
 //!     roles, databases, scripts                            (sql)
 //!     databases that begin from a backup                   (first_restore)
-//!     where rows live                                      (places, residency)
+//!     where rows live                                      (places, residency, placed)
 //!     their columnar copies                                (columnar)
 //!     their shard keys                                     (shard_keys)
 //!     statements that are not approved                     (gate, approval)
@@ -60,6 +60,7 @@ mod cell_moves;
 mod gate;
 mod places;
 mod residency;
+mod placed;
 mod columnar;
 mod shard_keys;
 mod backup_sql;

@@ -234,7 +234,16 @@ pub async fn place_databases(
             if !out.gate.admits(admin, step).await? {
                 break;
             }
-            if let Some(why) = attempt(admin, &database.name, &sql, refusals).await? {
+            let refused = match attempt(admin, &database.name, &sql, refusals).await {
+                // It waits for as long as a region is down, and other databases need not.
+                Err(SqlProblem::Busy(why)) if change == RESTRICTED => {
+                    tracing::info!(sql, why, "the placement is looked at again soon");
+                    out.waiting.insert(database.name.clone());
+                    break;
+                }
+                other => other?,
+            };
+            if let Some(why) = refused {
                 out.problems.push(Problem { reason: "PlacementRefused", message: format!("{sql}: {why}") });
                 if change == RESTRICTED {
                     break; // no region comes that must not have copies
@@ -295,6 +304,18 @@ async fn found(admin: &Client) -> Result<BTreeMap<String, Found>, tokio_postgres
         found.changing |= row.get::<_, &str>(5) == "changing";
     }
     Ok(out)
+}
+
+/// Whether the catalog has a database as restricted, with the manifest's primary region.
+///
+/// # Errors
+/// As of the query.
+pub async fn is_restricted(
+    admin: &Client,
+    database: &LogicalDatabase,
+) -> Result<bool, tokio_postgres::Error> {
+    let found = found(admin).await?;
+    Ok(found.get(&database.name).is_some_and(|it| it.restricted && it.primary == database.primary_region))
 }
 
 /// Gives tables their localities.

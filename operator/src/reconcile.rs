@@ -148,13 +148,17 @@ pub async fn reconcile(database: &Database, context: &Context) -> Result<Action,
     // The Database with the regions that this operator runs.
     let own = Database { spec: part(&database.spec, own_cluster), ..database.clone() };
 
-    let keys = match secrets::keys(client, &names, &own.spec, &observed.mounted).await {
+    let mut keys = match secrets::keys(client, &names, &own.spec, &observed.mounted).await {
         Err(OperatorError::Missing { reason, message }) => {
             return wait_for_person(database, context, Problem { reason, message }).await;
         }
         other => other?,
     };
     problems.extend(keys.problems.clone());
+    if !keys.was_ready && is_ready(database) && !observed.volumes.is_empty() {
+        secrets::note_ready(client, &names).await?;
+        keys.was_ready = true;
+    }
 
     let dialer = Dialer::new(Arc::new(TcpDial), Some(keys.admin.clone()));
     let addresses: Vec<String> = observed.cells.iter().map(|c| names.cell_address(&c.name)).collect();
@@ -325,6 +329,12 @@ pub async fn reconcile(database: &Database, context: &Context) -> Result<Action,
         || seen.sql.is_busy()
         || several.is_some_and(|several| several.is_busy());
     Ok(Action::requeue(if is_busy { SOON } else { LATER }))
+}
+
+/// By its status of before this look.
+fn is_ready(database: &Database) -> bool {
+    let mut conditions = database.status.iter().flat_map(|status| &status.conditions);
+    conditions.any(|condition| condition.type_ == crds::CONDITION_READY && condition.status == "True")
 }
 
 /// The permits of an operator that does nothing run out, so nothing may rely on them.

@@ -105,6 +105,54 @@ pub async fn place_by_policy(
     Ok(())
 }
 
+/// Whether a table of a database is on its way to the policy of the manifest, or to the locality for it.
+///
+/// # Errors
+/// As of the queries.
+pub async fn is_moving(admin: &Client, database: &LogicalDatabase) -> Result<bool, tokio_postgres::Error> {
+    if residencies(database).next().is_none() {
+        return Ok(false);
+    }
+    let found = Found::read(admin, &database.name).await?;
+    let mut tables = residencies(database).filter_map(|(table, _)| found.table(table));
+    if tables.any(|row| row.get::<_, &str>(2) == "changing") {
+        return Ok(true);
+    }
+
+    let jobs =
+        admin.query("select description from meridian_catalog.jobs where finished is null", &[]).await?;
+    Ok(jobs.iter().any(|row| sets_policy(row.get(0), &database.name)))
+}
+
+/// Whether a job's description is one of [`statements`].
+fn sets_policy(description: &str, database: &str) -> bool {
+    description.starts_with(&format!("ALTER TABLE {}.", quoted(database)))
+        && description.contains(" SET RESIDENCY ")
+}
+
+/// Names a table that has yet to get its policy. None waits for a module that is not there, nor for a table that no script will make.
+///
+/// # Errors
+/// As of the queries.
+pub async fn why_unset(
+    admin: &Client,
+    database: &LogicalDatabase,
+    has_scripts_due: bool,
+) -> Result<Option<String>, tokio_postgres::Error> {
+    if residencies(database).next().is_none() {
+        return Ok(None);
+    }
+    let found = Found::read(admin, &database.name).await?;
+    let unset = residencies(database).find(|(table, residency)| match found.table(table) {
+        None => has_scripts_due,
+        Some(row) => {
+            let (in_force, watched): (Option<&str>, Option<&str>) = (row.get(3), row.get(4));
+            found.modules.contains(&residency.module) && in_force.is_none() && watched.is_none()
+        }
+    });
+    Ok(unset.map(|(table, _)| format!("table {} does not have its residency policy yet", table.name)))
+}
+
 /// A database's modules and tables as they are.
 struct Found {
     modules: Vec<String>,
@@ -119,6 +167,11 @@ impl Found {
             from meridian_catalog.tables where database = $1";
         Ok(Found { modules, tables: admin.query(sql, &[&database]).await? })
     }
+
+    fn table(&self, table: &Table) -> Option<&tokio_postgres::Row> {
+        let (schema, name) = table.name.split_once('.').unwrap_or(("public", &table.name));
+        self.tables.iter().find(|row| row.get::<_, &str>(0) == schema && row.get::<_, &str>(1) == name)
+    }
 }
 
 /// What is to be done in a database: the names of tables, with their statements.
@@ -131,9 +184,8 @@ fn statements(
     let mut out = Vec::new();
     for (table, residency) in residencies(database) {
         let (schema, name) = table.name.split_once('.').unwrap_or(("public", &table.name));
-        let is_it = |r: &&tokio_postgres::Row| r.get::<_, &str>(0) == schema && r.get::<_, &str>(1) == name;
         // Who gives tables their localities has told of one that is missing.
-        let Some(row) = found.tables.iter().find(is_it) else { continue };
+        let Some(row) = found.table(table) else { continue };
         if row.get::<_, &str>(2) == "changing" {
             places.waiting.insert(database.name.clone());
         } else if !found.modules.contains(&residency.module) {
@@ -201,6 +253,14 @@ async fn job(client: &Client, sql: &str) -> Result<Option<Job>, tokio_postgres::
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_the_job_of_a_policy_holds_up_scripts_and_only_those_of_its_database() {
+        let job = r#"ALTER TABLE "app"."public"."people" SET RESIDENCY "m"("a") MODE ENFORCE"#;
+        assert!(sets_policy(job, "app"));
+        assert!(!sets_policy(job, "ap"));
+        assert!(!sets_policy(r#"ALTER TABLE "app"."public"."people" ADD COLUMN n int"#, "app"));
+    }
 
     #[test]
     fn a_table_follows_the_policy_of_the_manifest() {

@@ -31,6 +31,8 @@ const KNOWN: &str = "initialized";
 const BEGUN: &str = "founding";
 /// There too: the id of the cluster, as in the status.
 pub const CLUSTER_ID: &str = "clusterId";
+/// There too: the Database has been ready.
+const WAS_READY: &str = "wasReady";
 /// The operator's own role.
 pub const ROLE: &str = "meridian";
 
@@ -45,6 +47,8 @@ pub struct Keys {
     pub is_known: bool,
     /// Its id, once a cell of this Kubernetes cluster has told it.
     pub cluster_id: Option<String>,
+    /// Applications may have been told to begin.
+    pub was_ready: bool,
     has_begun: bool,
     /// Ready-made certificates that were not taken.
     pub problems: Vec<Problem>,
@@ -163,6 +167,7 @@ pub async fn keys(
         password,
         is_known: text(&own, KNOWN).is_some(),
         cluster_id: text(&own, CLUSTER_ID),
+        was_ready: text(&own, WAS_READY).is_some(),
         has_begun: text(&own, BEGUN).is_some(),
         problems,
     })
@@ -322,6 +327,14 @@ pub async fn note_known(client: &Client, names: &Names) -> Result<(), OperatorEr
 /// Kubernetes does not answer.
 pub async fn note_id(client: &Client, names: &Names, id: &[u8]) -> Result<(), OperatorError> {
     note(client, names, CLUSTER_ID, &hex::encode(id)).await
+}
+
+/// Writes down that the Database has been ready: from now on `Ready` does not wait for a placement.
+///
+/// # Errors
+/// Kubernetes does not answer.
+pub async fn note_ready(client: &Client, names: &Names) -> Result<(), OperatorError> {
+    note(client, names, WAS_READY, "true").await
 }
 
 /// Writes down that this operator begins to make the database, so that it may complete it.
