@@ -17,7 +17,7 @@ use crate::secrets::{self, Keys, Login};
 use crate::shard_keys::{Pass, ShardKeys};
 use crate::sql::{self, Server, SqlProblem, Text};
 use crate::steward::Charge;
-use crds::{Database, DatabaseSpec, MovePlan, ReshardStatus};
+use crds::{Database, DatabaseSpec, MovePlan, Placement, ReshardStatus};
 use kube::{Client, ResourceExt};
 use parking_lot::Mutex;
 use proto::{Dialer, TlsFiles, wire};
@@ -243,7 +243,13 @@ async fn work(mut work: Work) -> Result<Outcome, SqlProblem> {
 
     let unplaced = work.unplaced(&admin).await?;
     // The placement may have come to hold since the scripts were left out.
-    let skipped = (scripts_wait && !work.was_ready).then(|| "scripts wait for the placement".to_owned());
+    let is_behind = scripts_wait
+        || work
+            .spec
+            .databases
+            .iter()
+            .any(|d| d.placement == Some(Placement::Restricted) && places.waiting.contains(&d.name));
+    let skipped = (is_behind && !work.was_ready).then(|| "a database waits for its placement".to_owned());
     let awaited = restores.awaited.or(unplaced).or(skipped);
     let is_incomplete = failed.is_some() || !closed.is_empty();
     Ok(Outcome {

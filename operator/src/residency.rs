@@ -114,8 +114,9 @@ pub async fn is_moving(admin: &Client, database: &LogicalDatabase) -> Result<boo
         return Ok(false);
     }
     let found = Found::read(admin, &database.name).await?;
-    let mut tables = residencies(database).filter_map(|(table, _)| found.table(table));
-    if tables.any(|row| row.get::<_, &str>(2) == "changing") {
+    let is_changing =
+        |table: &Table| found.table(table).is_some_and(|row| row.get::<_, &str>(2) == "changing");
+    if residencies(database).any(|(table, _)| is_changing(table)) {
         return Ok(true);
     }
 
