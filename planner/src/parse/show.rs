@@ -2,13 +2,9 @@
 
 use super::ast::StatementKind;
 use super::ddl::ObjectName;
+use super::literals::quoted;
 use super::parser::Parser;
 use crate::error::Result;
-
-/// A string literal.
-fn quoted(text: &str) -> String {
-    format!("'{}'", text.replace('\'', "''"))
-}
 
 impl Parser<'_> {
     /// The query of a SHOW statement, if it is one of these.
