@@ -22,6 +22,9 @@ use tokio_util::sync::CancellationToken;
 const CONNECTIONS_MAX: usize = 512;
 /// For the handshake of TLS, for the head of a request, and for the pause before the next one.
 const SILENCE_MAX: Duration = Duration::from_secs(20);
+/// A browser that takes no byte of an answer for so long loses its connection.
+#[cfg(target_os = "linux")]
+const STALL_MAX: Duration = Duration::from_secs(90);
 /// What one connection buffers, and so the longest head of a request.
 const BUFFER_BYTES_MAX: usize = 64 << 10;
 const ACCEPT_AGAIN: Duration = Duration::from_millis(50);
@@ -59,8 +62,11 @@ pub fn serve(
 }
 
 async fn connection(console: Arc<Console>, stream: TcpStream, client: SocketAddr, tls: Option<TlsSource>) {
-    // Without it, answers only come later.
-    let _ = stream.set_nodelay(true);
+    if let Err(error) = set_options(&stream) {
+        tracing::debug!(%client, %error, "a connection to the console has ended at once");
+        return;
+    }
+
     let served = match tls {
         Some(source) => match handshake(stream, &source).await {
             Ok(stream) => speak(stream, Browser { console, client, scheme: Scheme::Https }).await,
@@ -74,6 +80,14 @@ async fn connection(console: Arc<Console>, stream: TcpStream, client: SocketAddr
     if let Err(error) = served {
         tracing::debug!(%client, %error, "a connection to the console has ended");
     }
+}
+
+fn set_options(stream: &TcpStream) -> io::Result<()> {
+    let socket = socket2::SockRef::from(stream);
+    // Other systems lack this option.
+    #[cfg(target_os = "linux")]
+    socket.set_tcp_user_timeout(Some(STALL_MAX))?;
+    socket.set_tcp_nodelay(true)
 }
 
 async fn handshake(
