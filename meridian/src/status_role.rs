@@ -38,6 +38,8 @@ pub struct Options {
 enum Level {
     Error,
     Warning,
+    /// The role may not run the check.
+    Unknown,
     Ok,
     Note,
 }
@@ -71,7 +73,7 @@ struct Status {
 }
 
 /// # Errors
-/// Without `--watch`: the router does not let the role in, or a finding is an error.
+/// Without `--watch`: the router does not let the role in, a finding is an error, or the role may not run a check.
 pub async fn run(options: Options, stop: CancellationToken) -> anyhow::Result<()> {
     let mut client = None;
     loop {
@@ -98,6 +100,10 @@ pub async fn run(options: Options, stop: CancellationToken) -> anyhow::Result<()
 
         if !options.watch {
             anyhow::ensure!(status.level != Level::Error, "the cluster has a fault");
+            anyhow::ensure!(
+                status.findings.iter().all(|finding| finding.level != Level::Unknown),
+                "the role may not run all checks; log in as the database's owner or as a member of pg_monitor"
+            );
             return Ok(());
         }
         if stop.run_until_cancelled(tokio::time::sleep(WATCH_EVERY)).await.is_none() {
@@ -161,7 +167,7 @@ async fn rows<const N: usize>(
         Err(error) => {
             let Some(said) = error.as_db_error() else { return Err(error).context("the session has ended") };
             let level =
-                if *said.code() == SqlState::INSUFFICIENT_PRIVILEGE { Level::Note } else { Level::Error };
+                if *said.code() == SqlState::INSUFFICIENT_PRIVILEGE { Level::Unknown } else { Level::Error };
             return Ok(Err((level, said.message().to_owned())));
         }
     };

@@ -70,7 +70,7 @@ FROM meridian_catalog.clocks WHERE error_ms IS NOT NULL AND trouble IS NOT NULL
 
 -- check: Backups
 SELECT CASE WHEN coalesce(error, verify_error) IS NULL THEN 'ok' ELSE 'warning' END AS level,
-       format('%s in %s %s.', coalesce('The backup of ' || database, 'The backup of the cluster'), location,
+       format('%s in location %s %s.', coalesce('The backup of ' || database, 'The backup of the cluster'), location,
               CASE WHEN error IS NOT NULL THEN 'fails: ' || error
                    WHEN verify_error IS NOT NULL THEN 'was not verified: ' || verify_error
                    ELSE 'reaches to ' || to_char(last_restorable AT TIME ZONE 'UTC', 'YYYY-MM-DD HH24:MI:SS') || ' UTC' END) AS finding

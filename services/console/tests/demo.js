@@ -99,7 +99,7 @@ export class Demo {
 
   /** @param {string[]} options Gives what `meridian status` prints, and its exit code. */
   async status(...options) {
-    const ended = execute(BINARY, ['status', `--url=${this.url()}`, ...options]);
+    const ended = execute(BINARY, ['status', ...options], { env: { ...process.env, DATABASE_URL: this.url() } });
     return ended.then(
       ({ stdout }) => ({ stdout, code: 0 }),
       ({ stdout, code }) => ({ stdout: String(stdout), code }),

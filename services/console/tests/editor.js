@@ -74,6 +74,19 @@ const STEPS = {
     await shows(page.getByRole('textbox', { name: 'SQL' }), 'SELECT pg_sleep(600)');
   },
 
+  async 'a completed name keeps the quotes within it'(visitor) {
+    const { page } = visitor;
+    const loaded = page.waitForResponse((response) => response.request().postData()?.includes('array_agg(a.attname') ?? false);
+    await visitor.run('CREATE TABLE "five ""inch" (id int PRIMARY KEY)');
+    await (await loaded).finished();
+
+    await visitor.write('SELECT * FROM ');
+    await page.keyboard.type('"five');
+    await page.getByRole('option', { name: 'inch' }).click();
+    await shows(page.getByRole('textbox', { name: 'SQL' }), 'SELECT * FROM "five ""inch"');
+    await visitor.run('DROP TABLE "five ""inch"');
+  },
+
   async 'a plan shows where rows cross a border'(visitor) {
     await shows(await visitor.run('SELECT name FROM customers', 'Explain analyze'), /crosses from .*(us-east|ap-south).* to eu-west/);
     assert.equal(await (await visitor.run('SELECT title FROM books', 'Explain')).locator('.crossing').count(), 0);

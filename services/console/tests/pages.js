@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { PAGES } from './browser.js';
 import { until } from './demo.js';
-import { MARKUP, shows } from './fixture.js';
+import { MARKUP, PASSWORD, shows } from './fixture.js';
 
 /** @import { Visitor } from './browser.js' */
 /** @import { Fixture } from './fixture.js' */
@@ -47,7 +47,7 @@ const CHECKS = {
     await shows(visitor.page.getByRole('row').filter({ hasText: 'bystander' }), seesOthers ? 'FROM customers' : '<insufficient privilege>');
   },
   async Jobs(visitor, { seesOthers }) {
-    await shows(visitor.panel('Backups'), seesOthers ? 'The cluster in local' : 'There is no backup, or your role');
+    await shows(visitor.panel('Backups'), seesOthers ? 'The cluster, in location local' : 'There is no backup, or your role');
     assert.equal(await visitor.panel('Clocks').getByRole('row').filter({ hasText: '±' }).count(), 12);
   },
   async Editor(visitor, { seesCluster }) {
@@ -134,5 +134,12 @@ export function pageCases(fixture) {
     assert.match(text.stdout, /^ok +Cells +All 9 cells answer\.$.*^ap-south +ap-south-c +s9 +live/ms);
     assert.doesNotMatch(text.stdout, /Not checked/);
     assert.equal(JSON.parse(json.stdout).cells.length, 9);
+  });
+
+  test('meridian status is not content with checks that the role may not run', async () => {
+    const url = Object.assign(new URL(demo.url()), { username: 'pair', password: PASSWORD });
+    const { code, stdout } = await demo.status('--json', `--url=${url}`);
+    assert.equal(code, 1, stdout);
+    assert.equal(JSON.parse(stdout).level, 'unknown', stdout);
   });
 }

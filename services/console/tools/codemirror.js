@@ -1,8 +1,8 @@
 // What the editor takes from CodeMirror. `bundle.js` makes assets/vendor/codemirror.js of it.
 
-export { acceptCompletion, autocompletion } from '@codemirror/autocomplete';
+export { acceptCompletion, autocompletion, closeCompletion } from '@codemirror/autocomplete';
 export { defaultKeymap, history, historyKeymap } from '@codemirror/commands';
-export { PostgreSQL, sql } from '@codemirror/lang-sql';
+export { PostgreSQL, schemaCompletionSource, sql } from '@codemirror/lang-sql';
 export { HighlightStyle, syntaxHighlighting } from '@codemirror/language';
 export { Compartment } from '@codemirror/state';
 export { EditorView, keymap, lineNumbers, placeholder } from '@codemirror/view';

@@ -45,7 +45,15 @@ function language(relations) {
     ([name, rows]) => [key(name), { self: named(name, 'namespace'), children: Object.fromEntries(rows.map(table)) }],
   );
 
-  const support = cm.sql({ dialect: cm.PostgreSQL, schema: Object.fromEntries(schemas), defaultSchema: 'public' });
+  const support = cm.sql({ dialect: cm.PostgreSQL });
+  const fromSchema = cm.schemaCompletionSource({ dialect: cm.PostgreSQL, schema: Object.fromEntries(schemas), defaultSchema: 'public' });
+  /** @param {import('@codemirror/autocomplete').CompletionContext} context */
+  const names = async (context) => {
+    const found = await fromSchema(context);
+    if (!found || context.state.sliceDoc(found.from, found.from + 1) !== '"') return found;
+    // After a quote, CodeMirror puts each name in quotes without doubling those within it.
+    return { ...found, options: found.options.map((option) => ({ ...option, apply: identifier(option.label.slice(1, -1)) })) };
+  };
   /** @param {import('@codemirror/autocomplete').CompletionContext} context */
   const columnsOfNamedTables = (context) => {
     const word = context.matchBefore(/[\w.]*/);
@@ -58,7 +66,7 @@ function language(relations) {
       validFor: /^\w*$/,
     };
   };
-  return [support, support.language.data.of({ autocomplete: columnsOfNamedTables })];
+  return [support, [names, columnsOfNamedTables].map((autocomplete) => support.language.data.of({ autocomplete }))];
 }
 
 export class CodeField {
@@ -71,7 +79,10 @@ export class CodeField {
    * @param {{ run: () => void, explain: () => void, changed: (text: string) => void }} listeners
    */
   constructor(text, { run, explain, changed }) {
-    const command = (/** @type {string} */ key, /** @type {() => void} */ act) => ({ key, run: () => (act(), true) });
+    const command = (/** @type {string} */ key, /** @type {() => void} */ act) => ({
+      key,
+      run: (/** @type {import('@codemirror/view').EditorView} */ view) => (cm.closeCompletion(view), act(), true),
+    });
     const keys = [command('Mod-Enter', run), command('Shift-Mod-Enter', explain), { key: 'Tab', run: cm.acceptCompletion }];
     // In a shadow root CodeMirror needs no <style> element, which the content security policy forbids.
     const root = this.element.attachShadow({ mode: 'open' });

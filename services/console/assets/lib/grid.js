@@ -15,6 +15,8 @@ import { empty } from './widgets.js';
  */
 
 const PAGE_ROWS = 50;
+/** With more, a narrow screen shows each row as a block. */
+const NARROW_COLUMNS_MAX = 4;
 const COLLATOR = new Intl.Collator('en', { numeric: true });
 
 export class Grid {
@@ -80,7 +82,10 @@ export class Grid {
         this.#columns.map((column) => cell(column, row)),
       ),
     );
-    replace(this.#frame, html('table', {}, html('thead', {}, head), html('tbody', {}, lines)));
+    replace(
+      this.#frame,
+      html('table', { class: this.#columns.length > NARROW_COLUMNS_MAX && 'wide' }, html('thead', {}, head), html('tbody', {}, lines)),
+    );
 
     const more = () => {
       this.#rowsMax *= 4;
@@ -116,6 +121,6 @@ export class Grid {
  * @param {Column} column
  * @param {Row} row
  */
-function cell({ key = '', show, kind }, row) {
-  return html('td', { class: kind }, show ? show(row) : kind === 'number' ? number(row[key]) : row[key]);
+function cell({ title, key = '', show, kind }, row) {
+  return html('td', { class: kind, 'data-title': title }, show ? show(row) : kind === 'number' ? number(row[key]) : row[key]);
 }

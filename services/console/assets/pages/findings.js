@@ -77,7 +77,7 @@ function draw(checks, answers) {
         : isWaiting
           ? 'Checking'
           : denied.length > 0
-            ? 'Nothing is wrong that your role can see'
+            ? 'Your role cannot check everything'
             : 'All is well';
 
   const unchecked = `Not checked: ${and(denied.map((check) => check.toLowerCase()))}. The database's owner and members of pg_monitor see these.`;

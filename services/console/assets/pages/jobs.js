@@ -137,7 +137,7 @@ function backup(status) {
   return html(
     'article',
     { class: 'backup' },
-    html('h3', {}, `${database || 'The cluster'} in ${location}`, paused === 't' && badge('paused', 'warning')),
+    html('h3', {}, `${database || 'The cluster'}, in location ${location}`, paused === 't' && badge('paused', 'warning')),
     errors.map((error) => message({ severity: 'ERROR', code: '', message: error }, 'warning')),
     last ? restorable : empty('No moment can be restored yet.'),
     facts([
