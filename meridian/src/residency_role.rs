@@ -5,6 +5,7 @@ use anyhow::Context;
 use clap::{Args, Subcommand};
 use evidence::{Forgery, Report, Verdict, Verified, printable};
 use proto::signature::Authorities;
+use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 
 /// Findings that are printed. The report and its page have all.
@@ -63,6 +64,7 @@ pub async fn run(options: Options) -> anyhow::Result<()> {
     match options.what {
         What::Report { database, out, html, ca, region, url } => {
             let url = url.context("no database is named: give --url, or set DATABASE_URL")?;
+            are_apart(&[("--ca", ca.as_deref()), ("--out", out.as_deref()), ("--html", html.as_deref())])?;
             let authorities = ca.as_deref().map(authorities).transpose()?;
             let report = fetch(&url, database).await?;
 
@@ -71,19 +73,42 @@ pub async fn run(options: Options) -> anyhow::Result<()> {
                 Some(path) => write(path, &(json + "\n"))?,
                 None => println!("{json}"),
             }
-            let verified =
-                authorities.map(|authorities| verify(&report, &authorities, &region)).transpose()?;
+            let verified = authorities.map(|authorities| verify(&report, &authorities, &region)).transpose();
+            let verified = verified.inspect_err(|_| warn_of_old_page(html.as_deref()))?;
             summary(&report, verified.as_ref()).iter().for_each(|line| eprintln!("{line}"));
             conclude(&report, verified.as_ref(), html.as_deref())
         }
         What::Verify { file, ca, region, html } => {
-            let report = Report::from_json(&read(&file)?).map_err(anyhow::Error::msg);
-            let report = report.with_context(|| file.display().to_string())?;
-            let verified = verify(&report, &authorities(&ca)?, &region)?;
+            are_apart(&[("the report", Some(&file)), ("--ca", Some(&ca)), ("--html", html.as_deref())])?;
+            let (report, verified) =
+                verify_file(&file, &ca, &region).inspect_err(|_| warn_of_old_page(html.as_deref()))?;
 
             summary(&report, Some(&verified)).iter().for_each(|line| println!("{line}"));
             conclude(&report, Some(&verified), html.as_deref())
         }
+    }
+}
+
+/// Fails if two arguments name one file, so that no output replaces the evidence.
+fn are_apart(arguments: &[(&str, Option<&Path>)]) -> anyhow::Result<()> {
+    let mut seen = HashMap::new();
+    for (argument, path) in arguments {
+        let Some(path) = path else { continue };
+        // An output may not exist yet.
+        let file = std::fs::canonicalize(path).or_else(|_| std::path::absolute(path))?;
+        if let Some(earlier) = seen.insert(file, argument) {
+            anyhow::bail!(
+                "{earlier} and {argument} are both {}; give each a file of its own",
+                path.display()
+            );
+        }
+    }
+    Ok(())
+}
+
+fn warn_of_old_page(html: Option<&Path>) {
+    if let Some(path) = html.filter(|path| path.is_file()) {
+        eprintln!("caution: {} is left as it was, and does not show this report", path.display());
     }
 }
 
@@ -106,6 +131,13 @@ async fn fetch(url: &str, database: Option<String>) -> anyhow::Result<Report> {
         "SELECT pg_catalog.meridian_residency_report(coalesce($1::text, current_database()::text))::text";
     let row = client.query_one(sql, &[&database]).await.context("the database has made no report")?;
     Report::from_json(row.try_get::<_, &str>(0)?).map_err(anyhow::Error::msg)
+}
+
+fn verify_file(file: &Path, ca: &Path, regions: &[String]) -> anyhow::Result<(Report, Verified)> {
+    let report = Report::from_json(&read(file)?).map_err(anyhow::Error::msg);
+    let report = report.with_context(|| file.display().to_string())?;
+    let verified = verify(&report, &authorities(ca)?, regions)?;
+    Ok((report, verified))
 }
 
 fn verify(report: &Report, authorities: &Authorities, regions: &[String]) -> anyhow::Result<Verified> {

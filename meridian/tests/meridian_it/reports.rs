@@ -202,6 +202,13 @@ fn it_is_checked_offline_and_forgeries_are_refused(dir: &Path, url: &str) {
     assert!(crate::cluster::succeeds(&["certs", "ca", "--dir", dir.join("other").to_str().unwrap()]));
     let (is_done, said) = residency(dir, &["verify", "report.json", "--ca", "other/ca.crt"]);
     assert!(!is_done && said.contains("not genuine"), "{said}");
+
+    let (is_done, said) =
+        residency(dir, &["verify", "report.json", "--ca", "other/ca.crt", "--html", "report.html"]);
+    assert!(!is_done && said.contains("report.html is left as it was"), "{said}");
+    let (is_done, said) = residency(dir, &[&VERIFY[..], &["--html", "./report.json"]].concat());
+    assert!(!is_done && said.contains("a file of its own"), "{said}");
+    assert!(residency(dir, &VERIFY).0, "the report is whole");
 }
 
 async fn stray_files_are_found(client: &Client, dir: &Path, url: &str) {

@@ -61,13 +61,13 @@ impl Html {
     }
 
     fn table<const N: usize>(&mut self, heading: [&str; N], rows: impl IntoIterator<Item = [String; N]>) {
-        self.0 += "<table>\n<tr>";
+        self.0 += "<div class=\"scroll\"><table>\n<tr>";
         heading.into_iter().for_each(|name| self.element("th", name));
         for row in rows {
             self.0 += "</tr>\n<tr>";
             row.iter().for_each(|value| self.element("td", value));
         }
-        self.0 += "</tr>\n</table>\n";
+        self.0 += "</tr>\n</table></div>\n";
     }
 }
 
@@ -99,6 +99,7 @@ fn verdict(html: &mut Html, report: &Report, verified: Option<&Verified>) {
         report.subject.earlier.as_ref().map(|earlier| format!("{} of {}", earlier.report, earlier.at));
     let facts = [
         ("Moment (UTC)", premises.at.to_string()),
+        ("PLACEMENT RESTRICTED", if premises.is_restricted { "yes" } else { "no" }.to_owned()),
         ("Cluster, by its certificates", cluster.unwrap_or_else(|| "unknown".to_owned())),
         ("Cells that have signed", format!("{} of {}", report.attestations.len(), premises.cells.len())),
         ("Regions that have signed, by their certificates", signed),
@@ -132,7 +133,7 @@ fn rules(html: &mut Html, report: &Report) {
     });
     html.table(["domicile", "may lie in"], domiciles);
 
-    html.element("p", "The locality of a table, or its policy, chooses the domicile of each row.");
+    html.element("p", "The locality of a table, or its policy, chooses the domicile of each row. Policies may share their code, and differ in their settings.");
     let row = |table: &Table| {
         let policy = table.policy.as_ref().map(|policy| {
             let call = format!("{}({})", policy.module, policy.columns.join(", "));
