@@ -116,7 +116,7 @@ pub struct Options {
     /// for index builds, an eighth for columnar copies (a third in a columnar cell); 0: the limit of its container, if it has one
     #[arg(long, value_name = "BYTES", default_value_t = 0)]
     memory: u64,
-    /// How long replaced rows can still be read (AS OF, long transactions) before their space is given back, in seconds
+    /// How long replaced rows can still be read (AS OF, long transactions) before their space is given back, in seconds; at least 600
     #[arg(long, value_name = "SECONDS", default_value_t = 14_400,
         value_parser = clap::value_parser!(u64).range(cell::node::collect::AFTER_MIN.as_secs()..))]
     collect_after: u64,
