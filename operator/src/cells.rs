@@ -48,6 +48,14 @@ pub struct Answer {
     pub status: Result<wire::StatusReply, AdminError>,
 }
 
+/// The address and the status of each that has answered.
+pub fn answered(answers: &[Answer]) -> Vec<(&str, &wire::StatusReply)> {
+    answers
+        .iter()
+        .filter_map(|answer| Some((answer.address.as_str(), answer.status.as_ref().ok()?)))
+        .collect()
+}
+
 /// Asks all cells who they are, and one of them how the cluster is. `known`: its id, if that has been learnt.
 ///
 /// # Errors
@@ -60,7 +68,7 @@ pub async fn ask(
 ) -> Result<Cluster, OperatorError> {
     let _span = runtime::trace::span("ask cells");
     let answers = statuses(dialer, addresses).await;
-    identity::check(known, &answers, names)?;
+    identity::check(known, &answered(&answers), names)?;
     let answers = answers.into_iter().filter_map(|it| Some((it.address, it.status.ok()?))).collect();
     Ok(judge(dialer, answers).await)
 }

@@ -100,7 +100,7 @@ impl<'a> Several<'a> {
         let maintenance = maintenance::read(parts.client, parts.names, parts.observed, problems).await?;
         let admitted = admission::read(parts.client, parts.names).await?;
         let survey = survey::survey(parts.clusters, parts.names, parts.dialer, own, parts.known_id).await;
-        identity::check(parts.known_id, &survey.own, parts.names)?;
+        identity::check(parts.known_id, &cells::answered(&survey.own), parts.names)?;
         let to_ask = survey.to_ask();
         let addresses = to_ask.iter().map(|(address, _)| address.clone()).collect();
         let cluster = cells::judge(parts.dialer, to_ask).await;
