@@ -126,7 +126,8 @@ async fn one_long_call_ends_at_the_timeout_or_on_request() {
         format!("select {} from one", like("n")),
         format!("select {} from generate_series(3000000, 3000001) n order by 1", like("n")),
         format!("select count(*) from one where {}", like("n")),
-        "select repeat('a', 3000000) ~ '(a*)*(a*)*\\1\\2b'".to_owned(),
+        // Only the back references refute this, for each way to divide the odd number of letters.
+        "select repeat('a', 3000001) ~ '^(a*)(a*)\\1\\2$'".to_owned(),
         "select count(crypt(g::text, gen_salt('bf', 15))) from generate_series(1, 1000) g".to_owned(),
         "select count(factorial(32000 + g % 100)) from generate_series(1, 100000) g".to_owned(),
         "select array_fill(1, array[1000000]) && array_fill(2, array[1000000])".to_owned(),
