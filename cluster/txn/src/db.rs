@@ -85,6 +85,11 @@ impl Db {
         self.services.block_limits.get_or_init(|| limits);
     }
 
+    /// The region of this process; empty: not known.
+    pub fn gateway_region(&self) -> &str {
+        &self.services.gateway_region
+    }
+
     pub fn clock(&self) -> &Arc<Clock> {
         &self.services.clock
     }

@@ -37,7 +37,7 @@ pub struct ClusterLayout {
     view: View,
     sizes: Sizes,
     rebalance: Option<Rebalance>,
-    /// Of the process that asks, which would also run a job. It is known only with the sizes.
+    /// Of the process that asks, which would also run a job.
     region: String,
 }
 
@@ -53,11 +53,8 @@ impl ClusterLayout {
             view.budget = Budget::among(view.cells.len(), most as usize);
         }
 
-        let (mut sizes, mut region) = (Sizes::new(), String::new());
-        if detail == Detail::Sizes {
-            sizes = sizes::read(db, &view).await;
-            region.push_str(db.begin(Default::default()).gateway_region());
-        }
+        let sizes = if detail == Detail::Sizes { sizes::read(db, &view).await } else { Sizes::new() };
+        let region = db.gateway_region().to_owned();
         Ok(ClusterLayout { view, sizes, rebalance: rebalance::read(db).await?, region })
     }
 }
