@@ -14,7 +14,7 @@ SELECT CASE state WHEN 'silent' THEN 'error' WHEN 'full' THEN 'error' WHEN 'unhe
        format('%s %s in %s %s.', CASE count(*) WHEN 1 THEN 'Cell' ELSE 'Cells' END,
               string_agg('s' || store_id::text, ', ' ORDER BY store_id), region,
               CASE state WHEN 'silent' THEN 'sent no heartbeat for ten seconds or more'
-                         WHEN 'unheard' THEN 'did not answer just now'
+                         WHEN 'unheard' THEN 'did not answer just now; the other findings take ten seconds to count that'
                          WHEN 'full' THEN 'ran out of disk, so writes are refused'
                          WHEN 'leaving' THEN 'will be decommissioned'
                          ELSE 'can be shut down for good' END) AS finding
