@@ -10,7 +10,7 @@ use catalog::job::{Job, JobState};
 use catalog::{WatchedWrites, reserved};
 use control::layout::{ClusterLayout, Detail, Layout};
 use control::registry::KnownDomiciles;
-use control::view::{Health, LocalCells, NEVER, View};
+use control::view::{Health, LocalCells, NEVER, UNKNOWN_RANGES, View};
 use control::{ControlError, registry};
 use futures::StreamExt as _;
 use kv::{CellDescriptor, DomicileDescriptor, RangeDescriptor, ReplicaDescriptor, Span, StoreId};
@@ -74,7 +74,7 @@ fn unknown_row((domicile, span): (&DomicileDescriptor, Span)) -> RangeRow {
         domicile: domicile.name.clone(),
         span,
         state: Health::Unavailable.name().to_owned(),
-        placement: "no cell that knows these ranges answers".to_owned(),
+        placement: UNKNOWN_RANGES.to_owned(),
         ..Default::default()
     }
 }

@@ -30,6 +30,9 @@ const READ_AT_ONCE: usize = 16;
 /// How long any of its replicas may take for the same.
 const LOOKUP_WAIT: Duration = Duration::from_secs(2);
 
+/// What people are told of [`View::unknown_spans`].
+pub const UNKNOWN_RANGES: &str = "no cell that knows these ranges answers";
+
 /// Cells of this process, whose word needs no heartbeat. One that has a fault on request shows when it was last heard.
 pub type LocalCells = Arc<dyn Fn() -> Vec<CellDescriptor> + Send + Sync>;
 

@@ -15,6 +15,9 @@ export function outageCases(fixture) {
         `CREATE TABLE parts (id int PRIMARY KEY) LOCALITY REGIONAL BY TABLE IN "ap-south"; ALTER TABLE parts SPLIT AT VALUES (1)`,
         'ap-south',
       );
+      const wish = `SELECT state FROM meridian_catalog.placement WHERE table_name = 'parts'`;
+      await demo.sql('ALTER TABLE parts SET COPIES 3', 'ap-south');
+      await fixture.until(wish, 'met');
       await visitor.choose('customers');
       await demo.sql(`SELECT meridian_inject_fault('cut_off', 'ap-south', '10 min')`);
 
@@ -29,6 +32,7 @@ export function outageCases(fixture) {
       const unknown = await demo.sql(`SELECT ${columns}.table_ranges WHERE table_name = 'parts'`);
       assert.match(unknown, /^0\|unavailable\|\{\}\|\/d\d+\/\d+\/\d+\/\(0 bytes\)\|\/d\d+$/);
       assert.equal(await demo.sql(`SELECT ${columns}.ranges WHERE range_id = 0 AND domicile = 'app/ap-south'`), unknown);
+      assert.equal(await demo.sql(wish), 'unknown');
 
       await visitor.open('Tables');
       await shows(visitor.page.getByRole('row'), /^customers.*more than \d+unavailable$/);
@@ -49,5 +53,6 @@ export function outageCases(fixture) {
       await demo.sql(`SELECT meridian_inject_fault('cut_off', 'ap-south', '0')`);
       await visitor.page.getByText('No answer from').waitFor({ state: 'detached' });
       await fixture.until('SELECT count(*) FROM meridian_catalog.table_ranges WHERE range_id = 0', '0');
+      await fixture.until(wish, 'met');
     }));
 }

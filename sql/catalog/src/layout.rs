@@ -39,6 +39,8 @@ pub enum Scope {
 /// How far a range has the class and the number of voters that it wishes for, the worst first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum WishState {
+    /// Of a descriptor with the id 0, which stands for all the ranges that only silent cells know.
+    Unknown,
     Unmet,
     Moving,
     Met,
@@ -47,6 +49,7 @@ pub enum WishState {
 impl WishState {
     pub fn name(self) -> &'static str {
         match self {
+            WishState::Unknown => "unknown",
             WishState::Unmet => "unmet",
             WishState::Moving => "moving",
             WishState::Met => "met",

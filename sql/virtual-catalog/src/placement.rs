@@ -78,11 +78,12 @@ fn tallies<'a>(
                 let is_overruled =
                     range.tenant().is_some_and(|tenant| !tenant.class.is_empty() || tenant.voters > 0);
                 if !wish.is_none() && !is_overruled {
-                    let has_wish = range.table_wish() == (wish.cell_class.as_str(), wish.copies);
+                    let lacks_wish = own.state != WishState::Unknown
+                        && range.table_wish() != (wish.cell_class.as_str(), wish.copies);
                     let tally = all.entry((subject, domicile)).or_default();
                     tally.wish.clone_from(&wish);
                     let on_its_way = (WishState::Moving, "the wish has not reached the range yet");
-                    tally.ranges.insert(range.id(), if has_wish { as_it_is } else { on_its_way });
+                    tally.ranges.insert(range.id(), if lacks_wish { on_its_way } else { as_it_is });
                 }
             }
         }
@@ -105,6 +106,11 @@ fn add_row(
         Subject::Index(index_id) => ("index", table.index(index_id), None),
         Subject::Tenant(number) => ("tenant", None, Some(number.cast_signed())),
     };
+
+    let (ranges, detail) = match state {
+        WishState::Unknown => (0, Some((*why).to_owned())),
+        _ => (tally.ranges.len(), (!why.is_empty()).then(|| format!("range {range}: {why}"))),
+    };
     let met = tally.ranges.values().filter(|(state, _)| *state == WishState::Met).count();
     let (class, copies) = (&tally.wish.cell_class, tally.wish.copies.cast_signed());
     row!(rows, {
@@ -112,8 +118,7 @@ fn add_row(
         table_name: &table.name, table_id: id, kind: kind, index_name: index.map(|index| &index.name), tenant_number: number,
         tenant: tally.start.and_then(|start| tenant_at(catalog, id, table, start)), region: database.region_of(domicile),
         cell_class: Some(class).filter(|class| !class.is_empty()), copies: (copies > 0).then_some(copies),
-        ranges: tally.ranges.len() as i64, ranges_met: met as i64, state: state.name(),
-        detail: (!why.is_empty()).then(|| format!("range {range}: {why}")),
+        ranges: ranges as i64, ranges_met: met as i64, state: state.name(), detail: detail,
     });
 }
 

@@ -1,11 +1,24 @@
 //! Says how far each range has the class of cells and the number of voters that it wishes for.
 
-use crate::view::View;
+use crate::view::{UNKNOWN_RANGES, View};
 use catalog::layout::{Fulfilment, WishState};
 use cell::placement::{Advice, Budget, CellState, Standing};
-use kv::{RangeDescriptor, SurvivalGoal};
+use kv::{DomicileDescriptor, RangeDescriptor, Span, SurvivalGoal};
 
-pub fn of_all(mut view: View) -> Vec<Fulfilment> {
+pub fn of_all(view: View) -> Vec<Fulfilment> {
+    let unknown: Vec<Fulfilment> = view.unknown_spans().map(of_unknown).collect();
+    of_known(view).into_iter().chain(unknown).collect()
+}
+
+fn of_unknown((domicile, span): (&DomicileDescriptor, Span)) -> Fulfilment {
+    Fulfilment {
+        range: RangeDescriptor { domicile_id: domicile.domicile_id, span, ..Default::default() },
+        state: WishState::Unknown,
+        why: UNKNOWN_RANGES.to_owned(),
+    }
+}
+
+fn of_known(mut view: View) -> Vec<Fulfilment> {
     // Advice is the costly part, and only explains a lack.
     if view.ranges.iter().all(|range| lack(&view, range).is_none()) {
         let met = |range| Fulfilment { range, state: WishState::Met, why: String::new() };

@@ -174,7 +174,11 @@ function tablePanel(signal, id) {
       { title: 'Wish of', key: 'kind', show: (row) => [row.kind, html('small', {}, row.index_name || row.tenant)] },
       { title: 'Cell class', key: 'cell_class' },
       { title: 'Copies', key: 'copies', kind: 'number' },
-      { title: 'Met by', kind: 'number', show: (row) => `${number(row.ranges_met)} of ${number(row.ranges)} ranges` },
+      {
+        title: 'Met by',
+        kind: 'number',
+        show: (row) => row.state !== 'unknown' && `${number(row.ranges_met)} of ${number(row.ranges)} ranges`,
+      },
       { title: 'State', key: 'state', kind: 'text', show: (row) => [row.state, html('small', {}, row.detail)] },
     ],
     '',
