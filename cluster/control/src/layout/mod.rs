@@ -29,13 +29,16 @@ use catalog::layout::{Fulfilment, Rebalance, Scope};
 use catalog::moves::{MovePlan, Proposal, ReplicaMove};
 use cell::placement::Budget;
 use kv::{CellDescriptor, StoreId};
+use outlook::Outlooks;
 use sizes::Sizes;
 use std::collections::BTreeSet;
+use std::sync::OnceLock;
 use txn::Db;
 
 pub struct ClusterLayout {
     view: View,
     sizes: Sizes,
+    outlooks: OnceLock<Outlooks>,
     rebalance: Option<Rebalance>,
     /// Of the process that asks, which would also run a job.
     region: String,
@@ -55,7 +58,8 @@ impl ClusterLayout {
 
         let sizes = if detail == Detail::Sizes { sizes::read(db, &view).await } else { Sizes::new() };
         let region = db.gateway_region().to_owned();
-        Ok(ClusterLayout { view, sizes, rebalance: rebalance::read(db).await?, region })
+        let rebalance = rebalance::read(db).await?;
+        Ok(ClusterLayout { view, sizes, outlooks: OnceLock::new(), rebalance, region })
     }
 }
 
@@ -65,7 +69,7 @@ impl Layout for ClusterLayout {
     }
 
     fn outlook(&self, lost: &BTreeSet<StoreId>) -> Vec<Outlook> {
-        outlook::without(&self.view, lost)
+        self.outlooks.get_or_init(|| Outlooks::new(&self.view)).without(&self.view, lost)
     }
 
     fn plan(&self, proposal: &Proposal) -> MovePlan {

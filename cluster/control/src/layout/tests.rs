@@ -52,7 +52,7 @@ fn layout(cells: Vec<CellDescriptor>, range: RangeDescriptor) -> ClusterLayout {
     let domiciles = Arc::new(BTreeMap::from([(SHOP, shop("eu"))]));
     let mut view = View::new(cells, BTreeMap::new(), vec![range], domiciles, NOW, NEVER);
     view.grant_voters();
-    ClusterLayout { view, sizes, rebalance: None, region: "eu".to_owned() }
+    ClusterLayout { view, sizes, outlooks: OnceLock::new(), rebalance: None, region: "eu".to_owned() }
 }
 
 fn at_rest() -> ClusterLayout {
@@ -88,9 +88,10 @@ fn a_majority_goes_on_and_a_non_voter_serves_the_past() {
 
 #[test]
 fn replicas_abroad_do_not_serve_a_restricted_domicile() {
-    let mut on_its_way = layout(cells(), range(&[1, 5, 9]));
-    assert_eq!(outcome(&on_its_way, &[1, 2, 3, 4]), (Service::GoesOn, false));
+    let spread = || layout(cells(), range(&[1, 5, 9]));
+    assert_eq!(outcome(&spread(), &[1, 2, 3, 4]), (Service::GoesOn, false));
 
+    let mut on_its_way = spread();
     let restricted = DomicileDescriptor { regions: vec!["eu".to_owned()], hides_keys: true, ..shop("eu") };
     on_its_way.view.suppose_domiciles(&[restricted]);
     assert_eq!(outcome(&on_its_way, &[1, 2, 3, 4]), (Service::Stops, false));
@@ -112,6 +113,29 @@ fn a_silent_cell_does_not_vote_but_keeps_its_commits() {
     let limping = layout(all, range(&[1, 2, 3]));
     assert_eq!(outcome(&limping, &[]), (Service::GoesOn, false));
     assert_eq!(outcome(&limping, &[1]), (Service::Stops, false));
+}
+
+#[test]
+fn each_stopped_range_counts_once_and_in_its_own_domicile() {
+    let mut all = cells();
+    for silent in &mut all[10..] {
+        silent.heartbeat = Timestamp { wall_ns: NOW.wall_ns - 20_000_000_000, logical: 0 };
+    }
+    let mut reads_on_two = range(&[1, 2, 3]);
+    reads_on_two.replicas[1].kind = ReplicaKind::NonVoter as i32;
+
+    let mut many = layout(all, RangeDescriptor { domicile_id: SHOP.0 + 1, ..range(&[1, 2, 3]) });
+    many.view.ranges.extend([[1, 2, 3], [2, 3, 4], [1, 2, 3], [1, 11, 12]].map(|stores| range(&stores)));
+    many.view.ranges.push(reads_on_two);
+
+    let stopped = |lost: &[u64]| -> Vec<_> {
+        many.outlook(&stores(lost)).iter().map(|own| (own.ranges_stopped, own.ranges)).collect()
+    };
+    assert_eq!(stopped(&[1, 2, 3]), [(5, 5), (1, 1)]);
+    assert_eq!(stopped(&[1, 2]), [(4, 5), (1, 1)]);
+    assert_eq!(stopped(&[2, 4]), [(2, 5), (0, 1)]);
+    assert_eq!(stopped(&[1]), [(2, 5), (0, 1)], "one has stopped already, and one has two voters");
+    assert_eq!(stopped(&[7]), [(1, 5), (0, 1)]);
 }
 
 #[test]
