@@ -49,9 +49,12 @@ fn region_of(view: &View, store: StoreId) -> String {
     view.cell(store).map(|cell| cell.region.clone()).unwrap_or_default()
 }
 
-/// Without any [`RangeDetail`].
-fn range_row(view: &View, range: &RangeDescriptor) -> RangeRow {
+/// Without its holder and its placement.
+fn range_row(view: &View, range: &RangeDescriptor, detail: RangeDetail) -> RangeRow {
     let stores = |which: fn(&ReplicaDescriptor) -> bool| -> Vec<String> {
+        if !detail.stores {
+            return Vec::new();
+        }
         range.replicas.iter().filter(|r| which(r)).map(|r| r.store().to_string()).collect()
     };
     RangeRow {
@@ -153,7 +156,8 @@ impl ClusterInfo for ClusterTables {
         // At once, because both may have to wait for the same silent cells.
         let (view, holders) = tokio::join!(self.view(), survey);
         let mut view = view?;
-        let mut rows: Vec<RangeRow> = view.ranges.iter().map(|range| range_row(&view, range)).collect();
+        let mut rows: Vec<RangeRow> =
+            view.ranges.iter().map(|range| range_row(&view, range, detail)).collect();
 
         if detail.placement {
             self.groups.lock().await.match_ranges(&self.db, &mut view).await;

@@ -131,6 +131,10 @@ pub struct RangeDetail {
     /// `leaseholder`, `leaseholder_region` and `bytes`, for which every cell is asked.
     pub holders: bool,
     pub placement: bool,
+    /// `replicas`, `non_voters` and `witnesses`.
+    pub stores: bool,
+    /// The texts `start_key` and `end_key`.
+    pub keys: bool,
 }
 
 impl RangeDetail {
@@ -141,7 +145,14 @@ impl RangeDetail {
         RangeDetail {
             holders: reads("leaseholder") || reads("leaseholder_region") || reads("bytes"),
             placement: reads("placement"),
+            stores: reads("replicas") || reads("non_voters") || reads("witnesses"),
+            keys: reads("start_key") || reads("end_key"),
         }
+    }
+
+    /// The text of a key, or an empty one if nobody reads it.
+    pub(super) fn key(self, key: &[u8]) -> String {
+        if self.keys { Redacted(key).to_string() } else { String::new() }
     }
 }
 
@@ -245,11 +256,11 @@ pub(super) fn cells(rows: &mut Rows<'_>, cells: Vec<CellRow>) {
         });
     }
 }
-pub(super) fn ranges(rows: &mut Rows<'_>, ranges: Vec<RangeRow>) {
+pub(super) fn ranges(rows: &mut Rows<'_>, ranges: Vec<RangeRow>, detail: RangeDetail) {
     for r in ranges {
         row!(rows, {
-            range_id: bigint(r.range_id), domicile: r.domicile, start_key: Redacted(&r.span.start).to_string(),
-            end_key: Redacted(&r.span.end).to_string(), leaseholder_region: r.leaseholder_region,
+            range_id: bigint(r.range_id), domicile: r.domicile, start_key: detail.key(&r.span.start),
+            end_key: detail.key(&r.span.end), leaseholder_region: r.leaseholder_region,
             replica_regions: texts(r.replica_regions), non_voters: texts(r.non_voters),
             generation: bigint(r.generation), replicas: texts(r.replicas), leaseholder: r.leaseholder,
             bytes: bigint(r.bytes), state: r.state, placement: r.placement, witnesses: texts(r.witnesses),

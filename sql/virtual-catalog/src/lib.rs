@@ -206,8 +206,9 @@ impl VirtualCatalog for Virtuals {
                 "cells" => cluster::cells(&mut rows, self.cluster.cells().await?),
                 "cluster" => cluster::versions(&mut rows, catalog.snapshot.cluster_version),
                 "ranges" => {
-                    let ranges = self.cluster.ranges(RangeDetail::of(definition, &pinned.columns)).await?;
-                    cluster::ranges(&mut rows, audience::ranges(catalog, ranges))
+                    let detail = RangeDetail::of(definition, &pinned.columns);
+                    let ranges = self.cluster.ranges(detail).await?;
+                    cluster::ranges(&mut rows, audience::ranges(catalog, ranges), detail)
                 }
                 "hot_ranges" => hot_ranges::hot_ranges(&mut rows, catalog, self.cluster.hot_ranges().await?),
                 "hot_tenants" => tenants::hot_tenants(&mut rows, catalog),
@@ -238,7 +239,7 @@ impl VirtualCatalog for Virtuals {
                 "round_trips" => time::round_trips(&mut rows, &(catalog.survey)().routers),
                 "replica_lag" => {
                     // A range that has had no lease yet gets one when its holder is asked for.
-                    let detail = RangeDetail { holders: true, placement: false };
+                    let detail = RangeDetail { holders: true, stores: true, ..Default::default() };
                     let ranges = audience::ranges(catalog, self.cluster.ranges(detail).await?);
                     let cells = self.cluster.positions().await;
                     time::replica_lag(&mut rows, &ranges, &cells)
@@ -251,8 +252,9 @@ impl VirtualCatalog for Virtuals {
                 "tables" => regions::tables(&mut rows, catalog),
                 "misplaced_views" => regions::misplaced_views(&mut rows, catalog),
                 "table_ranges" => {
-                    let ranges = self.cluster.ranges(RangeDetail::of(definition, &pinned.columns)).await?;
-                    regions::table_ranges(&mut rows, catalog, &ranges)
+                    let detail = RangeDetail::of(definition, &pinned.columns);
+                    let ranges = self.cluster.ranges(detail).await?;
+                    regions::table_ranges(&mut rows, catalog, &ranges, detail)
                 }
                 "policy_modules" => policies::policy_modules(&mut rows, catalog),
                 "policy_warnings" => policies::policy_warnings(&mut rows, catalog).await?,

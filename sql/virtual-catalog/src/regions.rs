@@ -1,13 +1,13 @@
 //! Where databases and tables live: regions, goals, and the ranges that hold each part of each index.
 
-use super::cluster::RangeRow;
+use super::cluster::{RangeDetail, RangeRow};
 use super::definition::{Rows, row, texts};
 use super::locality::locality;
 use super::range_index::RangeIndex;
 use super::together::GroupIds;
 use super::{audience, policies};
 use catalog::{DatabaseDescriptor, IndexDescriptor};
-use kv::key::{Redacted, index_span};
+use kv::key::index_span;
 use kv::{DomicileDescriptor, DomicileId, SurvivalGoal};
 use tables::SessionCatalog;
 use tables::residency::{self, Rule};
@@ -109,7 +109,7 @@ fn parts(index: &IndexDescriptor) -> Vec<(Option<&str>, DomicileId)> {
 }
 
 /// A row for each range that holds a piece of a part of an index; small tables of a domicile share one.
-pub fn table_ranges(rows: &mut Rows<'_>, catalog: &SessionCatalog, ranges: &[RangeRow]) {
+pub fn table_ranges(rows: &mut Rows<'_>, catalog: &SessionCatalog, ranges: &[RangeRow], detail: RangeDetail) {
     let (snapshot, ranges) = (&catalog.snapshot, RangeIndex::new(ranges));
     for (database_id, database) in snapshot.databases() {
         for (id, table) in snapshot.tables(database_id) {
@@ -124,7 +124,7 @@ pub fn table_ranges(rows: &mut Rows<'_>, catalog: &SessionCatalog, ranges: &[Ran
                             range_id: i64::try_from(r.range_id).unwrap_or(i64::MAX), domicile: &r.domicile,
                             leaseholder: r.leaseholder.as_ref(), leaseholder_region: r.leaseholder_region.as_ref(),
                             replicas: texts(r.replicas.clone()), replica_regions: texts(r.replica_regions.clone()),
-                            start_key: Redacted(&r.span.start).to_string(), end_key: Redacted(&r.span.end).to_string(),
+                            start_key: detail.key(&r.span.start), end_key: detail.key(&r.span.end),
                             bytes: i64::try_from(r.bytes).unwrap_or(i64::MAX), state: &r.state, placement: &r.placement,
                             witnesses: texts(r.witnesses.clone()), non_voters: texts(r.non_voters.clone()),
                         });
