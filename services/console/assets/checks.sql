@@ -24,18 +24,21 @@ SELECT 'ok', CASE count(*) WHEN 1 THEN 'The only cell answers.' ELSE format('All
 FROM asked HAVING bool_and(state NOT IN ('silent', 'unheard'))
 
 -- check: Ranges
-WITH counted AS MATERIALIZED (
+WITH alike AS (
   -- Range 0 stands for the ranges that only silent cells know.
-  SELECT domicile, count(*) AS ranges,
-         count(*) FILTER (WHERE range_id = 0) AS unheard,
-         count(*) FILTER (WHERE state = 'unavailable' AND range_id <> 0) AS unavailable,
-         count(*) FILTER (WHERE state = 'under_replicated') AS short,
+  SELECT domicile, CASE range_id WHEN 0 THEN 'unheard' ELSE state END AS state, replica_regions, count(*) AS ranges
+  FROM meridian_catalog.ranges GROUP BY 1, 2, 3
+), counted AS MATERIALIZED (
+  SELECT domicile, sum(ranges) AS ranges,
+         count(*) FILTER (WHERE state = 'unheard') AS unheard,
+         sum(CASE state WHEN 'unavailable' THEN ranges ELSE 0 END) AS unavailable,
+         sum(CASE state WHEN 'under_replicated' THEN ranges ELSE 0 END) AS short,
          count(*) FILTER (WHERE NOT is_permitted) AS abroad
   -- The domiciles of a dropped database stay for a while, and those of a new one may have the same names.
-  FROM (SELECT r.range_id, r.domicile, r.state,
+  FROM (SELECT r.domicile, r.state, r.ranges,
                bool_or(d.permitted_regions IS NULL OR array_remove(r.replica_regions, '') <@ d.permitted_regions) AS is_permitted
-        FROM meridian_catalog.ranges r LEFT JOIN meridian_catalog.domiciles d ON d.domicile = r.domicile
-        GROUP BY r.range_id, r.domicile, r.state) judged
+        FROM alike r LEFT JOIN meridian_catalog.domiciles d ON d.domicile = r.domicile
+        GROUP BY r.domicile, r.state, r.replica_regions, r.ranges) judged
   GROUP BY domicile
 )
 SELECT 'error' AS level,
