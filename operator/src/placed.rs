@@ -76,7 +76,7 @@ async fn why_unplaced(
         return Ok(Some("it is not PLACEMENT RESTRICTED with its primary region yet".to_owned()));
     }
 
-    let sql = "select domicile, home_region from meridian_catalog.domiciles where is_restricted";
+    let sql = include_str!("restricted_homes.sql");
     let homes: Homes = admin.query(sql, &[]).await?.iter().map(|row| (row.get(0), row.get(1))).collect();
     let sql = "select domicile, replica_regions from meridian_catalog.ranges";
     let ranges: Vec<Range> =
