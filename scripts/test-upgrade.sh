@@ -88,6 +88,7 @@ large_statements() { # CHANGER NAME
   local table=large_$round name
   on "$1" "create table $table (id int primary key, v int)" &&
     on "$1" "insert into $table select n, -n from generate_series(1, 3000) n" &&
+    { [ "$from" = 0.1 ] || on "$1" "alter table $table split at values (1000), (2000)" >/dev/null; } &&
     on "$1" "create unique index on $table (v)" &&
     on "$1" "begin; delete from $table where id > 1500; update $table set v = -v; commit" || fail "$2: large statements"
   for name in "${processes[@]}"; do
@@ -105,6 +106,12 @@ gated=(
   "create table letters (body xml)"
   "create trigger unchanged before update on parents for each row execute function suppress_redundant_updates_trigger()"
   "create view distances as select point(id, id) <-> point(0, 0) as far from parents"
+  "alter table parents set copies 3"
+  "select meridian_residency_report(current_database()) is null"
+)
+[ "$from" = 0.1 ] || gated+=(
+  "select alter_distributed_table('tenants', shard_count => 4)"
+  "select isolate_tenant_to_new_shard('tenants', 7)"
 )
 [ "$from" != 0.1 ] || gated+=(
   "grant pg_monitor to keeper"
@@ -173,11 +180,22 @@ on router "insert into parents values (1, 'one', 1); insert into accounts select
 # Release 0.8 lets the second statement put a duplicate into the key.
 [ "$from" = 0.1 ] || on router "create table queue (id int primary key deferrable, n int); insert into queue values (1, 0)"
 [ "$from" = 0.1 ] || on router "insert into queue select n, n from generate_series(1, 400) n"
+[ "$from" = 0.1 ] || on router "select create_distributed_table('tenants', 'id', shard_count => 2)" >/dev/null
 "$new" workload ledger --url "$(url cell2)" --clients 2 --seconds 3600 >"$work/ledger.log" 2>&1 &
 ledger=$!
 transfer "$(url router)" &
 transfer "$(url cell1)" &
 all_serve router "a cluster of $("$old" --version)"
+
+# A new operator works with both releases.
+finds_homes() { # RELEASE
+  is "the operator finds the restricted domiciles of $1" "confined/local|local confined/primary|local" \
+    "$(on router "$(cat operator/src/restricted_homes.sql)" | sort | paste -sd ' ')"
+}
+if [ "$from" != 0.1 ]; then
+  on router 'create database confined primary region "local" placement restricted'
+  finds_homes "$from"
+fi
 
 # --- forward and back
 refused "a cluster of old cells cannot finish" "cell 1 at .* runs $from" admin upgrade finish
@@ -228,6 +246,7 @@ refused "an old cell does not open its store" "store of version 9" timeout 60 "$
   --region local --zone zone-3 --join "$join" --certs "$dir/certs/cell3" --listen 127.0.0.1:0
 start "$new"
 all_serve router "the upgrade is finished"
+[ "$from" = 0.1 ] || finds_homes "$to"
 
 for table in sound twins; do on router "resume job $(job id $table)"; done
 until_true "a job of $from is finished" 60 job_is sound succeeded
