@@ -4,7 +4,7 @@ use super::demo::Demo;
 use super::sql::{refused, rows, run, table};
 use std::time::Duration;
 use tokio_postgres::Client;
-use workload::postgres::connect;
+use workload::postgres::{connect, connect_and_hear};
 
 /// Until ranges have split by size.
 const WAIT: Duration = Duration::from_secs(90);
@@ -76,6 +76,29 @@ async fn ranges_begin_where_split_at_says() {
     ] {
         refused(&client, sql, code, text).await;
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_split_of_a_partitioned_table_warns_that_it_misses_the_partitions() {
+    let demo = Demo::start();
+    let (hear, heard) = std::sync::mpsc::channel();
+    let hear = move |notice: tokio_postgres::error::DbError| drop(hear.send(notice.message().to_owned()));
+    let client = connect_and_hear(&demo.url, hear).await.expect("a connection");
+    run(
+        &client,
+        "create table p (a int primary key) partition by range (a); create table rest partition of p default",
+    )
+    .await;
+
+    for sql in ["table rest split at values (1)", "table p split at values (2)", "index p_pkey unsplit all"] {
+        run(&client, &format!("alter {sql}")).await;
+    }
+    has_ranges(&client, "rest_pkey", 2).await;
+    let warnings =
+        ["SPLIT AT", "UNSPLIT"].map(|verb| format!("{verb} has no effect on the partitions of \"p\""));
+    assert_eq!(heard.try_iter().collect::<Vec<_>>(), warnings);
+
+    refused(&client, "begin read only; alter table rest unsplit all", "25006", "UNSPLIT").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

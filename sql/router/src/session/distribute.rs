@@ -44,16 +44,17 @@ impl Session {
         bound: &Bound,
         types: &[SqlType],
     ) -> SqlResult<Vec<Vec<Datum>>> {
+        let verb = if split.verb == SplitVerb::Unsplit { "UNSPLIT" } else { "SPLIT AT" };
         if self.txn.read_only || self.txn.as_of.is_some() {
-            return Err(read_only("SPLIT AT"));
+            return Err(read_only(verb));
         }
         let (id, table, index) = target(catalog, split)?;
-        cuts::must_last(&catalog.snapshot, &table, "SPLIT AT")?;
+        cuts::must_last(&catalog.snapshot, &table, verb)?;
 
         let mut found: Vec<Cut> = Vec::new();
         if let Some(query) = &split.query {
             let (compiled, rows) = self.first_of(query, bound, types, CUTS_MAX).await?;
-            check_residency(catalog, &compiled.plan, &index, "SPLIT AT")?;
+            check_residency(catalog, &compiled.plan, &index, verb)?;
             if rows.len() > CUTS_MAX {
                 return Err(cuts::too_many_cuts());
             }
@@ -64,6 +65,13 @@ impl Session {
                     row.into_iter().zip(compiled.fields.iter().map(|field| field.ty.id)).collect();
                 found.extend(cuts::cuts_at(&codec, &values, &ctx)?);
             }
+        }
+
+        // It is no error, because release 0.8 accepts it.
+        if table.is_partitioned() {
+            let text = format!("{verb} has no effect on the partitions of \"{}\"", table.name);
+            let hint = "A partitioned table holds no rows itself. Name a partition, or an index of one.";
+            self.notice(SqlError::warning(SqlState::WARNING, text).with_hint(hint));
         }
 
         let shown = |cut: &Cut| vec![Datum::bytea(&cut.key), Datum::text(&cut.pretty)];
