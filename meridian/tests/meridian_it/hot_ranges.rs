@@ -14,15 +14,20 @@ async fn heat(client: &Client, statement: &str, name: &str, expected: &str) {
         "select index_name, pattern, remedy is not null from meridian_catalog.hot_ranges where table_name = '{name}'
          order by cpu_ms_per_second desc limit 1"
     );
+    repeat_until(client, statement, &shown, expected).await;
+}
+
+/// Repeats a statement until the query `shown` gives `expected`.
+async fn repeat_until(client: &Client, statement: &str, shown: &str, expected: &str) {
     let heating = async {
-        while rows(client, &shown).await != expected {
+        while rows(client, shown).await != expected {
             for _ in 0..200 {
                 run(client, statement).await;
             }
         }
     };
     if tokio::time::timeout(WAIT_MAX, heating).await.is_err() {
-        assert_eq!(rows(client, &shown).await, expected, "{statement}");
+        assert_eq!(rows(client, shown).await, expected, "{statement}");
     }
 }
 
@@ -48,6 +53,10 @@ async fn a_hot_key_and_a_hot_end_are_shown_with_their_remedies() {
     let shown = format!("{:?}", table(&client, "show hot ranges").await);
     assert!(shown.contains("counters") && !shown.contains("secret"), "{shown}");
     heat(&client, "insert into events values (clock_timestamp())", "events", "events_pkey|one end|t").await;
+
+    run(&client, "create sequence tickets").await;
+    let of_sequence = "select pattern from meridian_catalog.hot_ranges where remedy like '%ALTER SEQUENCE%'";
+    repeat_until(&client, "select nextval('tickets')", of_sequence, "one key").await;
 
     run(&client, "create role guest; set role guest").await;
     refused(&client, "show hot ranges", "42501", "hot_ranges").await;

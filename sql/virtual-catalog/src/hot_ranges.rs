@@ -4,7 +4,7 @@ use super::audience;
 use super::cluster::HotRangeRow;
 use super::definition::{Rows, row};
 use datum::Datum;
-use kv::key::TABLE_FIRST_USER;
+use kv::key::{TABLE_FIRST_USER, TABLE_SEQUENCE};
 use kv::load::Pattern;
 use tables::SessionCatalog;
 
@@ -18,7 +18,7 @@ pub(super) fn hot_ranges(rows: &mut Rows<'_>, catalog: &SessionCatalog, ranges: 
         let table = table.as_ref().map(|table| &table.descriptor);
         let database = table.and_then(|table| snapshot.database_by_id(table.database_id));
         let index = table.and_then(|table| table.index(load.index_id));
-        let (pattern, remedy) = explain(load.pattern());
+        let (pattern, remedy) = explain(load.pattern(), load.table_id);
         row!(rows, {
             range_id: bigint(load.range_id), domicile: range.domicile, database: database.map(|d| d.name.clone()),
             table_name: table.map(|t| t.name.clone()), index_name: index.map(|i| i.name.clone()),
@@ -32,10 +32,17 @@ pub(super) fn hot_ranges(rows: &mut Rows<'_>, catalog: &SessionCatalog, ranges: 
 }
 
 /// The name of a pattern, and its remedy.
-fn explain(pattern: Pattern) -> (Option<&'static str>, Option<&'static str>) {
+fn explain(pattern: Pattern, table_id: u32) -> (Option<&'static str>, Option<&'static str>) {
     match pattern {
         Pattern::Unknown => (None, None),
         Pattern::Spread => (Some("spread"), None),
+        Pattern::OneKey if table_id == TABLE_SEQUENCE => (
+            Some("one key"),
+            Some(
+                "This is the counter of a sequence, or of a serial or identity column. Let it give out several numbers at \
+                 once: ALTER SEQUENCE ... CACHE 32.",
+            ),
+        ),
         Pattern::OneKey => (
             Some("one key"),
             Some(
