@@ -37,7 +37,9 @@ pub struct Ticket {
 /// Why work was not queued. None of it has been done.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
-    #[error("it would wait about {wait_ms} ms for its turn, and has {left_ms} ms left")]
+    #[error(
+        "it would wait about {wait_ms} ms for its turn, and then lack the time to run: it has {left_ms} ms left"
+    )]
     Late { wait_ms: u128, left_ms: u128 },
     #[error("{waiting} others of its class and database wait already, which is the limit")]
     Full { waiting: usize },
