@@ -48,7 +48,7 @@ SELECT 'error' AS level,
 FROM counted WHERE unavailable > 0 HAVING count(*) > 0
 UNION ALL
 SELECT 'error',
-       format('The rows of %s are unavailable. Their ranges are not counted, because no cell that knows them answers.',
+       format('The rows of %s are unavailable. Each of these domiciles counts as one range, because no cell that knows its ranges answers.',
               string_agg(domicile, ', ' ORDER BY domicile))
 FROM counted WHERE unheard > 0 HAVING count(*) > 0
 UNION ALL
@@ -87,11 +87,15 @@ SELECT 'warning' AS level, format('Job %s %s.', id, CASE state WHEN 'paused' THE
 FROM meridian_catalog.jobs WHERE state = 'paused' OR (state = 'failed' AND finished > now() - interval '1 hour')
 
 -- check: Failures
-SELECT CASE WHEN bool_and(is_harmless) THEN 'ok' WHEN kind = 'region' THEN 'note' ELSE 'warning' END AS level,
-       CASE WHEN bool_and(is_harmless) THEN format('Any one %s may fail, and %s goes on.', kind, current_database())
-            WHEN NOT bool_or(is_harmless) THEN format('No %s may fail: part of %s would stop taking writes.', kind, current_database())
-            ELSE format('Part of %s would stop taking writes without %s %s. Any other %s may fail.', current_database(), kind,
+SELECT CASE WHEN bool_and(is_harmless) AND is_whole THEN 'ok'
+            WHEN bool_and(is_harmless) OR kind = 'region' THEN 'note' ELSE 'warning' END AS level,
+       CASE WHEN bool_and(is_harmless)
+            THEN format('Any one %s may fail, and %s%s goes on.', kind, CASE WHEN NOT is_whole THEN 'the rest of ' END, current_database())
+            WHEN NOT bool_or(is_harmless) THEN format('No %s may fail: %s of %s would stop taking writes.', kind, part, current_database())
+            ELSE format('%s of %s would stop taking writes without %s %s. Any other %s may fail.', initcap(part), current_database(), kind,
                         string_agg(name, ' or ' ORDER BY name) FILTER (WHERE NOT is_harmless), kind) END AS finding
-FROM (SELECT kind, substr(lose, strpos(lose, '=') + 1) AS name, outcome = 'goes on' AS is_harmless
+-- During an outage, only a loss that stops further ranges does harm.
+FROM (SELECT kind, substr(lose, strpos(lose, '=') + 1) AS name, ranges_stopped = ranges_stopped_now AS is_harmless,
+             ranges_stopped_now = 0 AS is_whole, CASE ranges_stopped_now WHEN 0 THEN 'part' ELSE 'more' END AS part
       FROM meridian_catalog.whatif WHERE database = current_database()) losses
-GROUP BY kind ORDER BY CASE kind WHEN 'cell' THEN 1 WHEN 'zone' THEN 2 ELSE 3 END
+GROUP BY kind, is_whole, part ORDER BY CASE kind WHEN 'cell' THEN 1 WHEN 'zone' THEN 2 ELSE 3 END

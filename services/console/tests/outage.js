@@ -49,6 +49,7 @@ export function outageCases(fixture) {
       const { stdout, code } = await demo.status('--json');
       assert.deepEqual([code, JSON.parse(stdout).level], [1, 'error']);
       assert.match(stdout, /Every known copy lies/);
+      assert.match(stdout, /More of app would stop taking writes without region eu-west or us-east\./);
 
       await demo.sql(`SELECT meridian_inject_fault('cut_off', 'ap-south', '0')`);
       await visitor.page.getByText('No answer from').waitFor({ state: 'detached' });

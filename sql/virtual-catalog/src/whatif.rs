@@ -64,14 +64,17 @@ fn describe(outlook: &Outlook) -> Option<String> {
 
 /// For each region, each zone and each cell by itself.
 pub(super) fn view(rows: &mut Rows<'_>, catalog: &SessionCatalog, layout: &dyn Layout) {
-    let needs = needs(catalog);
+    let (needs, now) = (needs(catalog), layout.outlook(&BTreeSet::new()));
+    let stopped_now: Vec<i64> = needs.values().map(|needed| fate(needed, &now).ranges_stopped).collect();
+
     for loss in single_losses(layout.cells()) {
         let outlooks = layout.outlook(&loss.stores);
-        for (database, needed) in &needs {
+        for ((database, needed), stopped_now) in needs.iter().zip(&stopped_now) {
             let fate = fate(needed, &outlooks);
             row!(rows, {
                 kind: loss.kind, lose: &loss.name, database: *database, outcome: fate.service.name(),
                 loses_commits: fate.loses_commits, ranges: fate.ranges, ranges_stopped: fate.ranges_stopped, detail: fate.detail,
+                ranges_stopped_now: *stopped_now,
             });
         }
     }
