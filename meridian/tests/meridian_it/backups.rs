@@ -7,6 +7,9 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use tokio_postgres::Client;
 
+/// Options of a schedule. By default, a second full backup would begin in a test that runs at midnight.
+const QUICK_LOG: &str = "log_every = '1 s', full = '@every 24 h'";
+
 /// The row of a job.
 struct Done {
     id: String,
@@ -246,7 +249,7 @@ async fn the_log_passes_large_new_indexes_without_a_copy_and_a_restore_builds_th
     let body = "(select string_agg(md5(i || '/' || j), '') from generate_series(1, 20) j)";
     run(&shop, &format!("insert into wide select i, {body} from generate_series(1, 2000) i")).await;
 
-    run(&admin, "create backup schedule s for database shop into location vault with log_every = '1 s'")
+    run(&admin, &format!("create backup schedule s for database shop into location vault with {QUICK_LOG}"))
         .await;
     let status = |test: &str| format!("select {test} from meridian_catalog.backup_status");
     until(&admin, &status("last_full is not null"), "t").await;
@@ -295,7 +298,7 @@ async fn rewritten_and_restored_rows_are_in_the_bucket_before_clients_see_them()
     let body = "(select string_agg(md5(i || '/' || j), '') from generate_series(1, 5) j)";
     run(&shop, &format!("insert into wide select i, {body} from generate_series(1, 1500) i")).await;
 
-    run(&admin, "create backup schedule s for cluster into location vault with log_every = '1 s'").await;
+    run(&admin, &format!("create backup schedule s for cluster into location vault with {QUICK_LOG}")).await;
     until(&admin, "select last_full is not null from meridian_catalog.backup_status", "t").await;
     let table_bytes = data_bytes(folder.path());
 
@@ -353,7 +356,8 @@ async fn each_region_logs_into_its_own_folder_and_another_cluster_restores_any_m
     refused(&admin, "backup database shop into location vault", "55000", "no site for region \"us-east\"")
         .await;
     add_site(&admin, "us-east", us.path()).await;
-    run(&admin, "create backup schedule always for cluster into location vault with log_every = '1 s'").await;
+    run(&admin, &format!("create backup schedule always for cluster into location vault with {QUICK_LOG}"))
+        .await;
     let status =
         |test: &str| format!("select {test} from meridian_catalog.backup_status where schedule = 'always'");
     until(&admin, &status("last_full is not null"), "t").await;
