@@ -89,12 +89,13 @@ FROM meridian_catalog.jobs WHERE state = 'paused' OR (state = 'failed' AND finis
 -- check: Failures
 SELECT CASE WHEN bool_and(is_harmless) AND is_whole THEN 'ok'
             WHEN bool_and(is_harmless) OR kind = 'region' THEN 'note' ELSE 'warning' END AS level,
-       CASE WHEN bool_and(is_harmless)
-            THEN format('Any one %s may fail, and %s%s goes on.', kind, CASE WHEN NOT is_whole THEN 'the rest of ' END, current_database())
+       CASE WHEN bool_and(is_harmless) AND is_whole THEN format('Any one %s may fail, and %s goes on.', kind, current_database())
+            WHEN bool_and(is_harmless) THEN format('The loss of one more %s would stop no further writes of %s.', kind, current_database())
             WHEN NOT bool_or(is_harmless) THEN format('No %s may fail: %s of %s would stop taking writes.', kind, part, current_database())
-            ELSE format('%s of %s would stop taking writes without %s %s. Any other %s may fail.', initcap(part), current_database(), kind,
-                        string_agg(name, ' or ' ORDER BY name) FILTER (WHERE NOT is_harmless), kind) END AS finding
--- During an outage, only a loss that stops further ranges does harm.
+            ELSE format('%s of %s would stop taking writes without %s %s.%s', initcap(part), current_database(), kind,
+                        string_agg(name, ' or ' ORDER BY name) FILTER (WHERE NOT is_harmless),
+                        CASE WHEN is_whole THEN format(' Any other %s may fail.', kind) END) END AS finding
+-- During an outage, this names the losses that stop further ranges. It calls no other safe: that may take a stopped range's last copy.
 FROM (SELECT kind, substr(lose, strpos(lose, '=') + 1) AS name, ranges_stopped = ranges_stopped_now AS is_harmless,
              ranges_stopped_now = 0 AS is_whole, CASE ranges_stopped_now WHEN 0 THEN 'part' ELSE 'more' END AS part
       FROM meridian_catalog.whatif WHERE database = current_database()) losses

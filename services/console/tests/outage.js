@@ -50,6 +50,7 @@ export function outageCases(fixture) {
       assert.deepEqual([code, JSON.parse(stdout).level], [1, 'error']);
       assert.match(stdout, /Every known copy lies/);
       assert.match(stdout, /More of app would stop taking writes without region eu-west or us-east\./);
+      assert.doesNotMatch(stdout, /Any (one|other) \w+ may fail/);
 
       await demo.sql(`SELECT meridian_inject_fault('cut_off', 'ap-south', '0')`);
       await visitor.page.getByText('No answer from').waitFor({ state: 'detached' });
