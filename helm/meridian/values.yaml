@@ -28,7 +28,7 @@ crds:
 podMonitor:
   enabled: false
 
-# A PrometheusRule with the alerts of docs/monitoring.md, for the Prometheus operator. It covers the databases of all namespaces that
+# A PrometheusRule with the alerts of docs/operations/monitoring.md, for the Prometheus operator. It covers the databases of all namespaces that
 # Prometheus lets it see.
 alerts:
   enabled: false

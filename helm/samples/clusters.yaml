@@ -1,5 +1,5 @@
 # One database over three Kubernetes clusters, as for production. Apply it in each of them, in a namespace of the same name, after
-# the Secrets that it names: docs/several-clusters.md has the steps.
+# the Secrets that it names: docs/operations/multi-cluster.md has the steps.
 apiVersion: v1
 kind: ConfigMap
 metadata:

@@ -1,5 +1,5 @@
 # A table with a shard key, in a Database where data moves only after an approval. Once the table has rows, change `columns`, read
-# status.plans, and put the hash into approvedPlans. docs/moves-on-kubernetes.md explains the rest.
+# status.plans, and put the hash into approvedPlans. docs/operations/kubernetes.md explains the rest.
 apiVersion: meridiandb.dev/v1alpha1
 kind: PolicyModule
 metadata:

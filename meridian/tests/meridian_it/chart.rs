@@ -1,6 +1,6 @@
 //! The chart's dashboard and alert rules name only metrics and labels that exist.
 //!
-//! They are compared with docs/monitoring.md, which `monitoring` compares with what a process exports.
+//! They are compared with docs/reference/metrics.md, which `monitoring` compares with what a process exports.
 
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -64,7 +64,7 @@ fn unknown_in<'e>(expression: &'e str, known: &Known) -> Vec<&'e str> {
 
 #[test]
 fn a_wrong_name_is_found() {
-    let known = known_series(&read("docs/monitoring.md"));
+    let known = known_series(&read("docs/reference/metrics.md"));
     for (expression, wrong) in [
         (r#"sum by (pod) (meridian_ranges{state="ok"} + meridian_rangers)"#, "meridian_rangers"),
         (r#"meridian_ranges{job="$job", kind!="ok"}"#, "kind"),
@@ -77,7 +77,7 @@ fn a_wrong_name_is_found() {
 
 #[test]
 fn the_dashboard_names_only_what_exists() {
-    let known = known_series(&read("docs/monitoring.md"));
+    let known = known_series(&read("docs/reference/metrics.md"));
     let dashboard: Value = serde_json::from_str(&read("helm/meridian/files/dashboard.json")).unwrap();
     for variable in dashboard["templating"]["list"].as_array().unwrap() {
         assert!(unknown_in(variable["query"].as_str().unwrap(), &known).is_empty(), "{variable}");
@@ -96,8 +96,9 @@ fn the_dashboard_names_only_what_exists() {
 
 #[test]
 fn the_alerts_name_only_what_exists_and_cover_those_of_the_manual() {
-    let (manual, rules) = (read("docs/monitoring.md"), read("helm/meridian/templates/alerts.yaml"));
-    let known = known_series(&manual);
+    let manual = read("docs/operations/monitoring.md");
+    let rules = read("helm/meridian/templates/alerts.yaml");
+    let known = known_series(&read("docs/reference/metrics.md"));
 
     let mut watched = BTreeSet::new();
     for line in rules.lines().filter_map(|line| line.trim_start().strip_prefix("expr: ")) {

@@ -1,4 +1,4 @@
-//! docs/monitoring.md lists exactly the metrics that are exported.
+//! docs/reference/metrics.md lists exactly the metrics that are exported.
 
 use crate::demo::Demo;
 use crate::sql::run;
@@ -56,7 +56,7 @@ async fn the_manual_lists_every_metric_and_no_other() {
     run(&client, "create table t (id int primary key, v int); insert into t values (1, 0)").await;
     race_until_a_latch_is_awaited(&demo).await;
     let scraped = get(&demo, "/metrics");
-    let manual = std::fs::read_to_string("../docs/monitoring.md").unwrap();
+    let manual = std::fs::read_to_string("../docs/reference/metrics.md").unwrap();
 
     let sources = DECLARED_IN.map(|path| std::fs::read_to_string(path).unwrap());
     let mut exported: BTreeSet<&str> = sources.iter().flat_map(|s| s.split('"')).filter(is_name).collect();
@@ -68,7 +68,8 @@ async fn the_manual_lists_every_metric_and_no_other() {
     let first_columns = manual.lines().filter_map(|line| line.strip_prefix("| `")?.split('`').next());
     assert_eq!(first_columns.filter(is_name).collect::<BTreeSet<_>>(), exported);
 
-    let alerts = manual.split("\n## ").find(|section| section.starts_with("Alerts")).unwrap();
+    let guide = std::fs::read_to_string("../docs/operations/monitoring.md").unwrap();
+    let alerts = guide.split("\n## ").find(|section| section.starts_with("Alerts")).unwrap();
     for name in alerts.split(|c: char| !c.is_alphanumeric() && c != '_').filter(is_name) {
         assert!(exported.contains(name.trim_end_matches("_bucket")), "an alert names {name}");
     }
