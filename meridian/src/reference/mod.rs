@@ -6,6 +6,7 @@ mod markdown;
 mod commands;
 mod resources;
 mod settings;
+mod views;
 
 use clap::CommandFactory;
 
@@ -31,4 +32,9 @@ fn the_page_of_resources_is_current() {
 #[test]
 fn the_page_of_settings_is_current() {
     assert_current("settings", &settings::page(router::session::parameter::PARAMETERS));
+}
+
+#[test]
+fn the_page_of_views_is_current() {
+    assert_current("meridian-catalog", &views::page(views::DEFINITIONS, views::DESCRIPTIONS));
 }

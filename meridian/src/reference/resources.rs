@@ -5,7 +5,7 @@ use serde_json::Value;
 
 pub fn page(definitions: &[Value]) -> String {
     let mut page = "# Resources\n\nThe fields of Meridian's resources on Kubernetes. `kubectl explain database.spec` prints them too, and\n\
-        [Kubernetes](../kubernetes.md) shows how to use them.\n"
+        [Kubernetes](../operations/kubernetes.md) shows how to use them.\n"
         .to_owned();
 
     for definition in definitions {
