@@ -1,5 +1,8 @@
 #!/usr/bin/env python3
-"""Follows docs/tutorial.md as a reader does, and fails if psql prints anything but what the page shows.
+"""Follows a page of the manual as a reader does, and fails if psql prints anything but what the page shows.
+
+    MERIDIAN=bin/meridian scripts/programs/tutorial.py docs/start/tutorial.md
+    MERIDIAN=bin/meridian scripts/programs/tutorial.py docs/start/coming-from.md
 
 The page is the only source. Its fenced blocks are taken in order:
 
@@ -9,14 +12,15 @@ The page is the only source. Its fenced blocks are taken in order:
             With `-- in REGION, until the output settles` the block is repeated until it prints what the page shows.
     text    What the block before it prints, errors and notices included. A block without one must print nothing.
 
-Times and byte counts are not compared. Any other block is an error, so no example escapes the test. A new kind of step, such
-as a fault, is another case in `Reader.run`.
+Times and byte counts are not compared. Any other block is an error, so no example escapes the test.
 """
 
 import argparse
 import difflib
+import os
 import re
 import shlex
+import signal
 import subprocess
 import sys
 import tempfile
@@ -26,7 +30,7 @@ from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
-PAGE = Path(__file__).resolve().parents[2] / "docs" / "tutorial.md"
+DEFAULT_BINARY = Path(__file__).resolve().parents[2] / "bin" / "meridian"
 FENCED = re.compile(r"^```(?P<language>\w*)\n(?P<body>.*?)^```\n", re.MULTILINE | re.DOTALL)
 START_DEMO = re.compile(r'make demo ARGS="(?P<options>[^"]*)"\n')
 IN_REGION = re.compile(r"-- in (?P<region>[\w-]+)(?P<settles>, until the output settles)?\n")
@@ -82,9 +86,8 @@ def killed_at_exit(process: subprocess.Popen[str]) -> Iterator[subprocess.Popen[
 class Reader:
     """One demo, and a psql for each of its regions. `cleanup` ends them."""
 
-    def __init__(self, binary: Path, port: int, cleanup: ExitStack) -> None:
+    def __init__(self, binary: Path, cleanup: ExitStack) -> None:
         self.binary = binary
-        self.port = port
         self.cleanup = cleanup
         self.directory = Path(cleanup.enter_context(tempfile.TemporaryDirectory(prefix="meridian-tutorial-")))
         self.data_dir_shown = ""
@@ -116,9 +119,7 @@ class Reader:
             raise StepError("the demo needs a --data-dir")
         at = options.index("--data-dir") + 1
         self.data_dir_shown, options[at] = options[at], str(self.directory / "data")
-        # The three routers take `port` and the two after it.
-        http_port = self.port + 3 if self.port else 0
-        addresses = ["--listen-sql", f"127.0.0.1:{self.port}", "--listen-http", f"127.0.0.1:{http_port}"]
+        addresses = ["--listen-sql", "127.0.0.1:0", "--listen-http", "127.0.0.1:0"]
 
         log = self.directory / "demo.log"
         with log.open("w") as output:
@@ -154,16 +155,22 @@ class Reader:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("binary", type=Path, help="the meridian to run")
-    parser.add_argument("--page", type=Path, default=PAGE, help="another page in this format")
-    parser.add_argument("--port", type=int, default=0, help="the first of four ports, in place of free ones")
+    parser.add_argument("page", type=Path, help="the Markdown file to follow")
     arguments = parser.parse_args()
+    binary = Path(os.environ.get("MERIDIAN") or DEFAULT_BINARY).resolve()
+    if not binary.is_file():
+        parser.error(f"{binary} is not a file: set MERIDIAN to the binary to run")
+    if not arguments.page.is_file():
+        parser.error(f"{arguments.page} is not a file")
+
+    # By default SIGTERM skips the clean-up, so a test runner's timeout would leave the demo running.
+    signal.signal(signal.SIGTERM, lambda number, _frame: sys.exit(128 + number))
 
     steps = steps_of(arguments.page.read_text())
     if not any(step.shown for step in steps):
         sys.exit(f"{arguments.page} shows no output to compare")
     with ExitStack() as cleanup:
-        reader = Reader(arguments.binary.resolve(), arguments.port, cleanup)
+        reader = Reader(binary, cleanup)
         for step in steps:
             try:
                 reader.follow(step)
