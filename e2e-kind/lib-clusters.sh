@@ -3,7 +3,7 @@
 # shellcheck shell=bash
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
-. scripts/checks.sh
+. scripts/lib.sh
 . e2e-kind/helpers.sh
 
 [ -d "${E2E_CLUSTERS:-}" ] || fail "this scenario needs clusters of its own: run make e2e-clusters, without KUBECONFIG"

@@ -2,7 +2,7 @@
 # shellcheck shell=bash
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
-. scripts/checks.sh
+. scripts/lib.sh
 . e2e-kind/helpers.sh
 
 ns=$(basename "$0" .sh)

@@ -4,16 +4,11 @@
 set -euo pipefail
 dir=$(realpath -e "${1:?usage: backup-fixture.sh DIR}")
 cd "$(dirname "$0")/.."
-. scripts/checks.sh
+. scripts/lib.sh
 [ ! -e "$dir/backups.tar.zst" ] || fail "$dir has its backups, and those of a release are never written again"
 
-work=$(mktemp -d)
-"${MERIDIAN:-bin/meridian}" demo --no-sample --data-dir "$work/data" --listen-sql 127.0.0.1:0 --listen-http 127.0.0.1:0 >"$work/demo.log" 2>&1 &
-demo=$!
-trap 'kill -9 $demo; wait $demo 2>/dev/null || true; rm -rf "$work"' EXIT
-on_fail "$work/demo.log"
-until_true "the demo starts" 120 grep -q "Ctrl-C stops" "$work/demo.log"
-url=$(grep -o -m 1 "postgresql://[^']*" "$work/demo.log")
+make_work backup-fixture
+start_demo "$work/data" --no-sample
 
 run() { psql "$url" -X -q -v ON_ERROR_STOP=1 -f "$dir/$1" || fail "$1"; }
 holds() { [ "$(sql "$url" "$1")" = t ]; }

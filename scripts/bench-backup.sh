@@ -4,8 +4,9 @@
 # TMPDIR needs room for three cells, each with the database and two restored copies of it.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-# shellcheck source=/dev/null
-. scripts/bench/peers.sh
+. scripts/lib.sh
+make_work bench-backup
+start_both alone
+describe_machine
 
-# shellcheck disable=SC2154 # peers.sh sets them
-PYTHONPATH=scripts /usr/bin/python3 -B -u -m backup.bench --binary "$MERIDIAN" --work "$work" --postgres "${postgres[0]}" "$@"
+run_python -m backup.bench --work "$work" --postgres "$postgres_url" "$@"

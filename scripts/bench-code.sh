@@ -3,8 +3,9 @@
 #   bench-code.sh [--cases loop,function,trigger,notification,search] [--rows N] [--rounds N] [--seconds N]
 set -euo pipefail
 cd "$(dirname "$0")/.."
-# shellcheck source=/dev/null
-. scripts/bench/peers.sh
+. scripts/lib.sh
+make_work bench-code
+start_both alone
+describe_machine
 
-# shellcheck disable=SC2154 # peers.sh sets them
-/usr/bin/python3 -B -u scripts/bench/routines.py --postgres "${postgres[0]}" --meridian "${cells[@]}" "$@"
+run_python scripts/bench/routines.py --postgres "$postgres_url" --meridian "${urls[@]}" "$@"

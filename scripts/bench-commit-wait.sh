@@ -5,16 +5,18 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 seconds=${1:-5} plot=${2:-docs/pictures/commit-wait.svg}
 export MERIDIAN_CLOCK_SOURCE=none
-. scripts/bench-common.sh
+. scripts/lib.sh
+make_work bench-commit-wait
+start_cells
 
 psql "$url" -X -q -v ON_ERROR_STOP=1 -c 'create table events (id bigint primary key)'
 median_us() { PGOPTIONS="-c meridian.consistency=$1" medians "$seconds" 'insert into TABLE values (:id);' events; }
 
-echo "$("$MERIDIAN" --version), $(nproc) cores, load $(cut -d' ' -f1 /proc/loadavg) at the start; medians of single INSERTs by one client"
+echo "$(describe_machine); medians of single INSERTs by one client"
 printf '%8s %12s %12s\n' error_ms standard_ms external_ms
 for error_ms in 1 2 5 10 20 30 40; do
-  scripts/three-cells.sh stop "$work/three"
-  MERIDIAN_CLOCK_SOURCE=fixed=$error_ms scripts/three-cells.sh start "$work/three" >/dev/null
+  stop_cells
+  MERIDIAN_CLOCK_SOURCE=fixed=$error_ms start_cells
   standard_us=$(median_us standard)
   external_us=$(median_us external)
   echo "$error_ms $standard_us $external_us" | awk '{ printf "%8d %12.2f %12.2f\n", $1, $2 / 1000, $3 / 1000 }' | tee -a "$work/medians"

@@ -3,10 +3,7 @@
 # to the first query of a cell that crashed with log that it had not applied. Arguments: megabytes of that log (10 100 1000).
 set -euo pipefail
 cd "$(dirname "$0")/.."
-# shellcheck source=scripts/checks.sh
-. scripts/checks.sh
-# shellcheck source=scripts/postgres-beside.sh
-. scripts/postgres-beside.sh
+. scripts/lib.sh
 [ $# -gt 0 ] || set -- 10 100 1000
 ROWS=200000
 UPDATES=20000
@@ -14,13 +11,13 @@ UPDATES=20000
 ROW_BYTES=100
 regions=(a b c)
 export CELL_REGIONS="${regions[*]}" CELL_ARGS=--allow-faults
-# shellcheck disable=SC2119
-start_both
+make_work bench-copies
+start_both test
 
 # What all cells have sent to the others, halved for the two followers.
 replicated() {
   for n in 1 2 3; do
-    curl -s "http://127.0.0.1:$((BASE_PORT + 10 + n))/metrics" | grep '^meridian_traffic_bytes_total.*class="replication"' |
+    http_get "$n" /metrics | grep '^meridian_traffic_bytes_total.*class="replication"' |
       grep "from_region=\"${regions[n - 1]}\"" || true
   done | awk '{ sum += $2 } END { printf "%.0f", sum / 2 }'
 }
@@ -48,21 +45,19 @@ store=$(sql "$meridian_url" "select store_id from meridian_catalog.cells where r
 sql "$meridian_url" "create table piles (id uuid default gen_random_uuid(), v text, primary key (id hash)) split into 8 tablets"
 # Ten megabytes that compress no better than the rows above.
 sql "$meridian_url" "create table pile as select (select string_agg(md5(random()::text || i || j), '') from generate_series(1, 31) j) v from generate_series(1, 10000) i"
-is_ready() { curl -s "http://127.0.0.1:$((BASE_PORT + 13))/readyz" | grep -q "^ready"; }
 for megabytes in "$@"; do
   sql "$meridian_url" "select meridian_inject_fault('paused_apply', $store, '1 hour')" >/dev/null
   for _ in $(seq $((megabytes / 10))); do
     sql "$meridian_url" "insert into piles (v) select v from pile"
   done
 
-  pid=$(cat "$work/three/cell3.pid")
-  kill -9 "$pid"
-  until_true "the cell has ended" 30 test ! -s "/proc/$pid/exe"
+  kill -9 "$(pid cell3)"
+  await_end cell3 30
   began=$(now)
-  ROUTER=none scripts/three-cells.sh start "$work/three" >/dev/null 2>&1 &
-  until_true "the cell answers" 600 sql "${meridian_url/:$((BASE_PORT + 21))/:$((BASE_PORT + 23))}" "select 1 from piles limit 1"
+  ROUTER=none scripts/three-cells.sh start "$work" >/dev/null 2>&1 &
+  until_true "the cell answers" 600 sql "$(url_of cell3)" "select 1 from piles limit 1"
   answered=$(now)
-  until_true "the cell catches up" 1800 is_ready
+  until_true "the cell catches up" 1800 readiness_is 3 '^ready'
   awk -v mb="$megabytes" -v a="$began" -v b="$answered" -v c="$(now)" 'BEGIN { printf "%d MB: first query after %.1f s, all applied after %.1f s\n", mb, b - a, c - a }'
   wait || true
 done

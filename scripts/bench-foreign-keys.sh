@@ -5,33 +5,35 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 seconds=${1:-15} children=${2:-100000}
-. scripts/bench-common.sh
-sql() { PGOPTIONS='-c client_min_messages=warning' psql "$url" -X -q -v ON_ERROR_STOP=1 -c "$1"; }
+. scripts/lib.sh
+make_work bench-foreign-keys
+start_cells
+export PGOPTIONS='-c client_min_messages=warning'
 
 for parent in a b c; do
-  sql "create table $parent (id int primary key, name text); insert into $parent select n, 'name' from generate_series(0, 999) n"
+  sql "$url" "create table $parent (id int primary key, name text); insert into $parent select n, 'name' from generate_series(0, 999) n"
 done
-sql "create table plain (id bigint primary key, a int, b int, c int)"
-sql "create table child (id bigint primary key, a int references a, b int references b, c int references c)"
+sql "$url" "create table plain (id bigint primary key, a int, b int, c int)"
+sql "$url" "create table child (id bigint primary key, a int references a, b int references b, c int references c)"
 
 # compare NAME SCRIPT
 compare() {
   medians "$seconds" "$2" plain child | awk -v name="$1" '{ printf "%-24s %9.3f %11.3f %6.2f\n", name, $1 / 1000, $2 / 1000, $2 / $1 }'
 }
-echo "$("$MERIDIAN" --version), $(nproc) cores, load $(cut -d' ' -f1 /proc/loadavg) at the start; medians of one client"
+echo "$(describe_machine); medians of one client"
 printf '%-24s %9s %11s %6s\n' insert plain_ms parents_ms ratio
 insert='insert into TABLE values (:id, :id::bigint % 997, :id::bigint % 991, :id::bigint % 983);'
 compare "one row" "$insert"
 compare "one row in a block" $'begin;\n'"$insert"$'\ncommit;'
 
-sql "create table root (id int primary key); insert into root values (1)"
-sql "create table leaf (id int primary key, root int references root on delete cascade, pad text); create index on leaf (root)"
-router=/proc/$(cat "$work/three/router.pid")
+sql "$url" "create table root (id int primary key); insert into root values (1)"
+sql "$url" "create table leaf (id int primary key, root int references root on delete cascade, pad text); create index on leaf (root)"
+router=/proc/$(pid router)
 for statement in "delete from leaf" "delete from root"; do
-  sql "insert into leaf select n, 1, repeat('x', 200) from generate_series(1, $children) n"
+  sql "$url" "insert into leaf select n, 1, repeat('x', 200) from generate_series(1, $children) n"
   # Resets the peak of resident memory.
   echo 5 >"$router/clear_refs"
   started=$(date +%s%3N)
-  sql "$statement"
+  sql "$url" "$statement"
   echo "$statement, $children children: $(($(date +%s%3N) - started)) ms, router at most $(awk '/VmHWM/ { print int($2 / 1024) }' "$router/status") MiB"
 done

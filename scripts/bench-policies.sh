@@ -5,7 +5,9 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 seconds=${1:-30}
-. scripts/bench-common.sh
+. scripts/lib.sh
+make_work bench-policies
+start_cells
 
 psql "$url" -X -q -v ON_ERROR_STOP=1 <<'SQL'
 create policy module spread from builtin 'hash-buckets';
@@ -21,7 +23,7 @@ measure() {
   }'
 }
 
-echo "$("$MERIDIAN" --version), $(nproc) cores, load $(cut -d' ' -f1 /proc/loadavg) at the start; medians of single INSERTs by one client"
+echo "$(describe_machine); medians of single INSERTs by one client"
 printf '%5s %10s %10s %10s %8s %17s %18s\n' rows plain_ms spread_ms sharded_ms to_plain us_a_row_to_plain us_a_row_to_spread
 measure 1 "insert into TABLE (id, what) values (:id, 'something that has happened');"
 measure 1000 "insert into TABLE (id, what) select :id::bigint * 1000 + n, 'something that has happened' from generate_series(0, 999) n;"

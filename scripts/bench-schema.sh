@@ -3,7 +3,11 @@
 #   bench-schema.sh [--cases quick,index,crowded,far] [--rounds N] [--tables N] [--databases N] [--rows N]
 set -euo pipefail
 cd "$(dirname "$0")/.."
-. scripts/bench/peers.sh
+. scripts/lib.sh
+make_work bench-schema
+start_both alone
+alone_url=$postgres_url
+start_postgres quorum
+describe_machine
 
-/usr/bin/python3 -B -u scripts/bench/schema.py --binary "$MERIDIAN" --work "$work" \
-  --postgres "${postgres[@]}" --meridian "${cells[@]}" "$@"
+run_python scripts/bench/schema.py --work "$work" --postgres "$alone_url" "$postgres_url" --meridian "${urls[@]}" "$@"

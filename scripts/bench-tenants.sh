@@ -3,7 +3,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 [ "$(id -u)" = 0 ] || { echo "this needs root, for the cgroups: sudo make bench-tenants" >&2; exit 1; }
-scripts/packages.sh pgbench=postgresql-contrib psql=postgresql-client-15 curl=curl
+scripts/packages.sh pgbench=postgresql-contrib psql=postgresql-client-15
+. scripts/lib.sh
 
-export MERIDIAN=${MERIDIAN:-bin/meridian} BASE_PORT=${BASE_PORT:-26400}
-exec python3 -B -u scripts/scale/tenants.py "$@"
+exec_python scripts/scale/tenants.py "$@"

@@ -5,6 +5,6 @@ set -euo pipefail
 [ $# = 2 ] || { echo "usage: check-dump.sh URL DATABASE" >&2; exit 2; }
 source "$(dirname "$0")/dump/lib.sh" "$1"
 
-start_postgres
+start_postgres_with_roles
 round_trip "$2"
 echo "$2: restores into Meridian and PostgreSQL ($(grep -c '^CREATE TABLE' "$work/dump.sql") tables)"

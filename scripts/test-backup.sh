@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
-# A bank is backed up and restored under load, while processes are killed and its bucket fails (docs/internals/backup-tests.md).
-# --help lists the options. MERIDIAN: the binary. BASE_PORT: ports from there to +59. CELL_ARGS: more options for each cell.
+# A bank is backed up and restored under load, while processes are killed and its bucket fails (docs/internals/testing.md).
+# --help lists the options. lib.sh lists the settings.
 # MINIO: the S3 server's binary; without it, micromamba installs one from conda-forge. --short and --folders need none.
 set -euo pipefail
-scripts=$(dirname "$0")
-"$scripts/packages.sh" curl=curl zstd=zstd /usr/lib/python3/dist-packages/psycopg=python3-psycopg \
-  /usr/lib/python3/dist-packages/cryptography=python3-cryptography
+# shellcheck source=scripts/lib.sh
+. "$(dirname "$0")/lib.sh"
+"$scripts/packages.sh" zstd=zstd /usr/lib/python3/dist-packages/cryptography=python3-cryptography
 
 minio() {
   local version=2025.01.20.14.49.07 home
@@ -26,5 +26,4 @@ case " $* " in
   ;;
 esac
 
-export BASE_PORT=${BASE_PORT:-$((18000 + RANDOM % 30 * 60))} PYTHONPATH=$scripts
-exec /usr/bin/python3 -B -u -m backup --binary "${MERIDIAN:-$scripts/../bin/meridian}" "${server[@]}" "$@"
+exec_python -m backup "${server[@]}" "$@"

@@ -3,19 +3,11 @@
 # Both chronyds stay on loopback, and -x keeps them from touching the clock. CHRONYD: the program, else Debian's is unpacked.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-. scripts/checks.sh
-scripts/packages.sh psql=postgresql-client-15 curl=curl
+. scripts/lib.sh
 
-work=$(mktemp -d)
-export BASE_PORT=${BASE_PORT:-$((27000 + RANDOM % 100 * 30))}
+make_work chrony
+reserve_ports
 ntp_port=$((BASE_PORT + 28)) report_port=$((BASE_PORT + 29))
-cleanup() {
-  for pid in $(jobs -p) $(cat "$work"/three/*.pid 2>/dev/null); do kill -9 "$pid" 2>/dev/null || true; done
-  wait 2>/dev/null
-  rm -rf "$work"
-}
-trap cleanup EXIT
-on_fail "$work"/{server,follower}.log "$work"/three/{cell1,router}.log
 
 # The package is not installed, because that would start a daemon which sets the clock.
 if [ -z "${CHRONYD:-}" ]; then
@@ -35,20 +27,19 @@ follow() {
 chronyd server "port $ntp_port" 'cmdport 0' 'local stratum 1' 'allow 127.0.0.1'
 follow
 
-MERIDIAN_CLOCK_SOURCE=chrony=127.0.0.1:$report_port scripts/three-cells.sh start "$work/three" >"$work/urls" || fail "three cells and a router start"
-first=$(sed -n 's/^router postgresql/postgresql/p' "$work/urls")
-second=$(sed -n 's/^cell1 postgresql/postgresql/p' "$work/urls")
+MERIDIAN_CLOCK_SOURCE=chrony=127.0.0.1:$report_port start_cells
+first=$(url_of router) second=$(url_of cell1)
 sql "$first" 'create table events (id int primary key); alter role root set meridian.consistency = external'
 
 all_clocks() { [ "$(sql "$first" "select count(*) >= 4 and bool_and(coalesce($1, false)) from meridian_catalog.clocks")" = t ]; }
 # in_order FROM TO: inserts through two routers in turn. Each timestamp must lie above the one before.
 in_order() {
-  local id urls=("$first" "$second")
+  local id
   for id in $(seq "$1" "$2"); do
-    psql "${urls[id % 2]}" -X -A -t -q -v ON_ERROR_STOP=1 -c "insert into events values ($id)" -c 'select meridian_commit_timestamp()'
+    run_psql "${urls[id % 2]}" -c "insert into events values ($id)" -c 'select meridian_commit_timestamp()'
   done | LC_ALL=C sort -c -u
 }
-waited() { curl -s "http://127.0.0.1:$((BASE_PORT + 10))/metrics" | awk '$1 == "meridian_commit_wait_seconds_total" { print $2 }'; }
+waited() { http_get 0 /metrics | awk '$1 == "meridian_commit_wait_seconds_total" { print $2 }'; }
 
 until_true "all processes go by chrony" 60 all_clocks "source = 'chrony' and error_ms < 5 and earliest <= latest"
 ok "all processes go by chrony"

@@ -3,39 +3,24 @@
 # Every acknowledged row is counted. Ends only what it started.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-# shellcheck source=scripts/checks.sh
-. scripts/checks.sh
-bin=${MERIDIAN:-bin/meridian}
-work=$(mktemp -d)
-dir=$work/six
-export BASE_PORT=${BASE_PORT:-$((27000 + RANDOM % 100 * 30))}
+. scripts/lib.sh
+make_work copies
 export CELL_REGIONS="local local local local local local" CELL_ZONES="a b c a b c" CELL_ARGS="--scrub-every 5"
+start_cells
+# These cells survive.
 join=127.0.0.1:$((BASE_PORT + 3)),127.0.0.1:$((BASE_PORT + 5)),127.0.0.1:$((BASE_PORT + 6))
-cleanup() {
-  for file in "$dir"/*.pid; do kill -9 "$(cat "$file")" 2>/dev/null || true; done
-  jobs -p | xargs -r kill -9 2>/dev/null || true
-  wait 2>/dev/null || true
-  rm -rf "$work"
-}
-trap cleanup EXIT
-on_fail "$dir"/{cell1,cell2,cell3,cell4,cell5,cell6,router}.log "$work/said"
 
-scripts/three-cells.sh start "$dir" >"$work/urls" || fail "six cells and a router start"
-url=$(sed -n 's/^router postgresql/postgresql/p' "$work/urls")
 store_of() { sql "$url" "select store_id from meridian_catalog.cells where address = '127.0.0.1:$((BASE_PORT + $1))'"; }
 all_have_six() { [ "$(sql "$url" "select count(*) from meridian_catalog.ranges where cardinality(replicas) <> 6 or state <> 'ok'")" = 0 ]; }
-has_counted() { curl -s "http://127.0.0.1:$((BASE_PORT + 10 + $1))/metrics" | awk -v name="meridian_cell_$2_total" 'index($1, name) == 1 && $2 > 0 { found = 1 } END { exit !found }'; }
-lose() {
-  kill -9 "$(cat "$dir/cell$1.pid")"
-  rm "$dir/cell$1.pid"
-}
+has_counted() { http_get "$1" /metrics | awk -v name="meridian_cell_$2_total" 'index($1, name) == 1 && $2 > 0 { found = 1 } END { exit !found }'; }
+lose() { kill -9 "$(pid "cell$1")"; }
 
 sql "$url" "alter database app survive zone and node failure"
 sql "$url" "create table entries (id int primary key); create table wide (id int primary key, v text)"
 until_true "every range gets six voters" 180 all_have_six
 sql "$url" "insert into wide select i, repeat(md5(i::text), 20) from generate_series(1, 30000) i"
 
-largest_file() { find "$dir/cell3" -path '*/tables/*' -type f -size +100k -printf '%s %p\n' | sort -n | tail -n 1 | cut -d ' ' -f 2- | grep .; }
+largest_file() { find "$work/cell3" -path '*/tables/*' -type f -size +100k -printf '%s %p\n' | sort -n | tail -n 1 | cut -d ' ' -f 2- | grep .; }
 until_true "rows reach a file" 90 largest_file
 printf 'damage' | dd of="$(largest_file)" bs=1 seek=50000 conv=notrunc status=none
 until_true "the scrub finds the damage" 90 has_counted 3 files_damaged
@@ -71,17 +56,17 @@ stands_still() { { sql "$url" "insert into entries values (0)" 2>&1 || true; } |
 until_true "a write is refused by name" 120 stands_still
 is "a new client reads the past" t "$(sql "$url" "select count(*) >= 20 from entries as of system time '$past'")"
 
-repair() { "$bin" cell repair --lost "$lost" --join "$join" --certs "$dir/certs/admin" "$@" >"$work/said" 2>&1; }
+repair() { "$MERIDIAN" cell repair --lost "$lost" --join "$join" --certs "$work/certs/admin" "$@" >"$work/said.log" 2>&1; }
 repair || fail "a repair is planned"
-is "the plan loses no commit" 1 "$(grep -c "no acknowledged commit is lost" "$work/said")"
+is "the plan loses no commit" 1 "$(grep -c "no acknowledged commit is lost" "$work/said.log")"
 repair --yes || fail "the cluster is repaired"
 until_true "writes go on after the repair" 120 has_written $(($(acknowledged) + 20))
 touch "$work/enough"
 wait $writer
 is "every acknowledged row is there" "" "$(comm -23 <(sort "$work/acknowledged") <(sql "$url" "select id from entries" | sort))"
 
-timeout 60 "$bin" cell --store "$dir/cell1" --region local --zone a --join "$join" --certs "$dir/certs/cell1" \
-  --listen "127.0.0.1:$((BASE_PORT + 1))" >"$work/said" 2>&1 || true
-grep -q "was given up" "$work/said" || fail "a lost cell is refused"
+timeout 60 "$MERIDIAN" cell --store "$work/cell1" --region local --zone a --join "$join" --certs "$work/certs/cell1" \
+  --listen "127.0.0.1:$((BASE_PORT + 1))" >"$work/said.log" 2>&1 || true
+grep -q "was given up" "$work/said.log" || fail "a lost cell is refused"
 ok "a lost cell is refused"
 echo "copies: $passed passed, 0 failed"

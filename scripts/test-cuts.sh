@@ -7,20 +7,11 @@ if [ "${1:-}" != --inside ]; then
   scripts/packages.sh ip=iproute2 nsenter=util-linux
   exec unshare --user --map-root-user --net "scripts/$(basename "$0")" --inside
 fi
-# shellcheck source=scripts/checks.sh
-. scripts/checks.sh
-bin=${MERIDIAN:-bin/meridian}
+. scripts/lib.sh
 seconds=${CUT_SECONDS:-60}
 # Far above what is aimed at, and far below a cut.
 WAIT_MAX=10
-work=$(mktemp -d)
-cleanup() {
-  jobs -p | xargs -r kill -9 2>/dev/null || true
-  wait 2>/dev/null || true
-  rm -rf "$work"
-}
-trap cleanup EXIT
-on_fail "$work"/{cell1,cell2,cell3,client1,client2,client3}.log
+make_work cuts
 
 join=192.0.2.1:26300,192.0.2.2:26300,192.0.2.3:26300
 url="postgresql://root:cuts-password@127.0.0.1:5432/app?sslmode=require"
@@ -31,8 +22,8 @@ query() { at "$1" psql "$url" -X -A -t -q -v ON_ERROR_STOP=1 -c "$2"; }
 
 ip link add switch type bridge
 ip link set switch up
-"$bin" certs ca --dir "$work/ca"
-"$bin" certs node --ca "$work/ca" --dir "$work/admin" --role admin
+"$MERIDIAN" certs ca --dir "$work/ca"
+"$MERIDIAN" certs node --ca "$work/ca" --dir "$work/admin" --role admin
 for n in 1 2 3; do
   unshare --net sleep infinity &
   holders[n]=$!
@@ -42,12 +33,12 @@ for n in 1 2 3; do
   at $n ip link set lo up
   at $n ip link set eth0 up
   at $n ip address add "192.0.2.$n/24" dev eth0
-  "$bin" certs node --ca "$work/ca" --dir "$work/certs$n" --role cell
-  nsenter --net --target "${holders[n]}" "$bin" cell --store "$work/cell$n" --region local --zone "zone-$n" --join $join --certs "$work/certs$n" \
+  "$MERIDIAN" certs node --ca "$work/ca" --dir "$work/certs$n" --role cell
+  nsenter --net --target "${holders[n]}" "$MERIDIAN" cell --store "$work/cell$n" --region local --zone "zone-$n" --join $join --certs "$work/certs$n" \
     --listen "192.0.2.$n:26300" --listen-sql 127.0.0.1:5432 >"$work/cell$n.log" 2>&1 &
 done
 echo cuts-password >"$work/password"
-until_true "the cluster is founded" 90 at 1 "$bin" init --join $join --certs "$work/admin" --password-file "$work/password"
+until_true "the cluster is founded" 90 at 1 "$MERIDIAN" init --join $join --certs "$work/admin" --password-file "$work/password"
 for n in 1 2 3; do until_true "router $n serves" 60 query $n "select 1"; done
 query 1 "create table entries (id uuid primary key default gen_random_uuid())"
 echo "insert into entries default values" >"$work/insert.sql"

@@ -3,29 +3,15 @@
 # Ends only what it started.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-. scripts/checks.sh
-work=$(mktemp -d)
-dir=$work/three
-export BASE_PORT=${BASE_PORT:-$((27000 + RANDOM % 100 * 30))}
-join="127.0.0.1:$((BASE_PORT + 1)),127.0.0.1:$((BASE_PORT + 2)),127.0.0.1:$((BASE_PORT + 3))"
-pid() { cat "$dir/$1.pid"; }
-cleanup() {
-  for file in "$dir"/*.pid; do kill -9 "$(cat "$file")" 2>/dev/null || true; done
-  jobs -p | xargs -r kill -9 2>/dev/null || true
-  wait 2>/dev/null || true
-  rm -rf "$work"
-}
-trap cleanup EXIT
-on_fail "$dir"/{cell1,cell2,cell3,cell4,cell5,router}.log "$work/pgbench.log"
+. scripts/lib.sh
+make_work members
 
-CELL_ARGS="--lost-after 12" scripts/three-cells.sh start "$dir" >"$work/urls" || fail "three cells and a router start"
-url=$(sed -n 's/^router postgresql/postgresql/p' "$work/urls")
+CELL_ARGS="--lost-after 12" start_cells
 # add N: a cell of its own zone, with an empty directory.
 add() {
-  bin/meridian certs node --ca "$dir/certs/ca" --dir "$dir/certs/cell$1" --role cell
-  bin/meridian cell --store "$dir/cell$1" --region local --zone "zone-$1" --join "$join" --certs "$dir/certs/cell$1" \
-    --listen 127.0.0.1:0 --lost-after 12 >"$dir/cell$1.log" 2>&1 &
-  echo $! >"$dir/cell$1.pid"
+  "$MERIDIAN" certs node --ca "$work/certs/ca" --dir "$work/certs/cell$1" --role cell
+  launch "cell$1" "$MERIDIAN" cell --store "$work/cell$1" --region local --zone "zone-$1" --join "$join" --certs "$work/certs/cell$1" \
+    --listen 127.0.0.1:0 --lost-after 12
 }
 store_of() { sql "$url" "select store_id from meridian_catalog.cells where zone = 'zone-$1'"; }
 replicas() { sql "$url" "select count(*) from meridian_catalog.ranges where 's$1' = any(replicas)"; }
@@ -42,7 +28,7 @@ load >"$work/pgbench.log" 2>&1 &
 bench=$!
 
 read -r range holder < <(sql "$url" "select range_id || ' ' || leaseholder from meridian_catalog.table_ranges where table_name = 'pgbench_branches'")
-lease() { bin/meridian cell "$@" --range "$range" --join "$join" --certs "$dir/certs/admin" 2>&1; }
+lease() { "$MERIDIAN" cell "$@" --range "$range" --join "$join" --certs "$work/certs/admin" 2>&1; }
 leads() { [ "$(sql "$url" "select leaseholder from meridian_catalog.ranges where range_id = $range")" = "s$1" ]; }
 other=$((${holder#s} % 3 + 1))
 is "a lease is not pinned to a cell without a replica" 1 "$(lease pin 9 | grep -c "cell 9 cannot lead range $range; .*: 1, 2, 3")"
@@ -63,30 +49,28 @@ four=$(store_of 4) five=$(store_of 5)
 at=$(now)
 until_true "the new cells get replicas" 60 holds "$four" 1
 until_true "both new cells get replicas" 60 holds "$five" 1
-ok "three cells become five; of $(ranges) ranges the new ones hold $(replicas "$four") and $(replicas "$five") after $(awk -v a="$at" -v b="$(now)" 'BEGIN { printf "%.0f", b - a }') s"
+ok "three cells become five; of $(ranges) ranges the new ones hold $(replicas "$four") and $(replicas "$five") after $(seconds_since "$at") s"
 
-decommission() { bin/meridian cell decommission "$1" --join "$join" --certs "$dir/certs/admin" "${@:2}"; }
-timeout 90 bin/meridian cell decommission "$five" --join "$join" --certs "$dir/certs/admin" >"$work/gone" 2>&1 || { cat "$work/gone"; fail "a cell is decommissioned"; }
+decommission() { "$MERIDIAN" cell decommission "$1" --join "$join" --certs "$work/certs/admin" "${@:2}"; }
+timeout 90 "$MERIDIAN" cell decommission "$five" --join "$join" --certs "$work/certs/admin" >"$work/gone" 2>&1 || { cat "$work/gone"; fail "a cell is decommissioned"; }
 is "a decommissioned cell holds nothing" 0 "$(replicas "$five")"
-kill -TERM "$(pid cell5)"
-wait "$(pid cell5)" || true
+stop_with TERM cell5
 
 # The disk of a cell of the first three is lost. Its successor is a new store.
 lost=$(store_of 3)
 kill -9 "$(pid cell3)"
-rm -rf "$dir/cell3"
+rm -rf "$work/cell3"
 until_true "the replicas of the lost disk are made anew" 90 whole "$lost"
 ok "a lost cell's replicas are made anew on the others"
 
-decommission "$four" >"$work/refused" 2>&1 && fail "the last place of a replica is refused"
-grep -q "no other live cell" "$work/refused" && ok "a cell that is needed is not emptied, and the reason is said" || { cat "$work/refused"; fail "refused in other words"; }
+refuses "a cell that is needed is not emptied, and the reason is said" "no other live cell" decommission "$four"
 
 touch "$work/enough"
 wait $bench
 ! grep aborted "$work/pgbench.log" || fail "a client of pgbench was aborted"
 is "no transaction failed meanwhile" 0 "$(awk '/^number of failed transactions/ { n += $5 } END { print n + 0 }' "$work/pgbench.log")"
 is "balances equal the history" "t" "$(sql "$url" "$sums")"
-until_true "the rows of a dropped table are erased" 150 sh -c "cat $dir/*.log | grep -q 'what was dropped are erased'"
+until_true "the rows of a dropped table are erased" 150 sh -c "cat $work/*.log | grep -q 'what was dropped are erased'"
 ok "the rows of a dropped table are erased"
 is "every row is there" "20000" "$(sql "$url" "select count(*) from wide where length(v) = 1000")"
 echo "members: $passed passed, 0 failed"

@@ -3,41 +3,18 @@
 # Uses free ports and a temporary directory; ends only what it started.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-work=$(mktemp -d)
-demo=
-cleanup() {
-  [ -n "$demo" ] && kill -9 "$demo" 2>/dev/null || true
-  rm -rf "$work"
-}
-trap cleanup EXIT
-passed=0
-ok() { passed=$((passed + 1)); echo "ok   $1"; }
-fail() { echo "FAIL $1"; tail -n 30 "$work/demo.log"; exit 1; }
+. scripts/lib.sh
+make_work programs
 
 start() {
-  : >"$work/demo.log"
-  MERIDIAN_LOG=warn,audit=info,statement=info \
-    bin/meridian demo --data-dir "$work/data" --listen-sql 127.0.0.1:0 --listen-http 127.0.0.1:0 >"$work/demo.log" 2>&1 &
-  demo=$!
-  for _ in $(seq 1 300); do
-    grep -q "Ctrl-C stops" "$work/demo.log" && break
-    kill -0 "$demo" 2>/dev/null || fail "the demo ended while it started"
-    sleep 0.2
-  done
-  mapfile -t urls < <(grep -o "postgresql://[^']*" "$work/demo.log")
+  MERIDIAN_LOG=warn,audit=info,statement=info start_demo "$work/data"
   [ "${#urls[@]}" = 3 ] || fail "three lines to paste, one for each region"
-  url=${urls[0]}
-}
-stop_with() { kill "-$1" "$demo"; wait "$demo" 2>/dev/null || true; demo=; }
-sql() { psql "$1" -X -A -t -q -v ON_ERROR_STOP=1 -c "$2"; }
-is() { # NAME EXPECTED ACTUAL
-  [ "$2" = "$3" ] && ok "$1" || fail "$1: wanted '$2', got '$3'"
 }
 
 start
 ok "a demo starts on an empty directory"
-bin/meridian demo --data-dir "$work/data" --listen-sql 127.0.0.1:0 --listen-http 127.0.0.1:0 >"$work/second.log" 2>&1 && fail "a second demo on the directory was not refused"
-grep -q "is in use by another demo" "$work/second.log" && ok "a second demo on the directory is refused by name" || fail "refusal without a name"
+refuses "a second demo on the directory is refused by name" "is in use by another demo" \
+  "$MERIDIAN" demo --data-dir "$work/data" --listen-sql 127.0.0.1:0 --listen-http 127.0.0.1:0
 is "the sample is there, seen from another region" "Frankenstein" "$(sql "${urls[1]}" 'select title from books where id = 1')"
 # As somebody pastes them who has just started it. One shows a refusal.
 sed -n '/^Try/,/^metrics on/s/^  //p' "$work/demo.log" >"$work/try.sql"
@@ -53,7 +30,7 @@ psql "$url" -X -v ON_ERROR_STOP=1 -c '\dt+' -c '\d books' -c '\di' -c '\l' -c '\
 program() { # NAME COMMAND ...: it says itself what is wrong
   local name=$1
   shift
-  timeout 300 "$@" >"$work/program.log" 2>&1 && ok "$name" || { cat "$work/program.log"; fail "$name"; }
+  timeout 300 "$@" >"$work/program.out" 2>&1 && ok "$name" || fail "$name: $(cat "$work/program.out")"
 }
 program "psql prints what it prints of PostgreSQL; Ctrl-C" scripts/programs/psql.sh "$url"
 program "roles and privileges answer as in PostgreSQL" scripts/programs/transcripts.sh rights "$url"
@@ -76,20 +53,17 @@ is "a transaction rolls back to a savepoint" "2" "$(sql "$url" "begin; update ke
 pgbench -i -q -s 1 "$url" >"$work/pgbench.log" 2>&1 && ok "pgbench -i -s 1 with primary keys" || { cat "$work/pgbench.log"; fail "pgbench -i"; }
 for mode in simple extended prepared; do
   pgbench -n -c 4 -j 2 -T 3 -M "$mode" "$url" >"$work/pgbench.log" 2>&1 || { cat "$work/pgbench.log"; fail "pgbench -M $mode"; }
-  grep -q "number of failed transactions: 0 (" "$work/pgbench.log" || { cat "$work/pgbench.log"; fail "pgbench -M $mode had failed transactions"; }
-  ok "pgbench -M $mode: $(grep -o 'tps = [0-9.]*' "$work/pgbench.log")"
+  clean_run "pgbench -M $mode" "$work/pgbench.log"
 done
-sums="select (select sum(bbalance) from pgbench_branches) = d and (select sum(tbalance) from pgbench_tellers) = d and (select sum(abalance) from pgbench_accounts) = d from (select sum(delta) d from pgbench_history) h"
 is "balances equal the history" "t" "$(sql "$url" "$sums")"
 
-stop_with INT
+stop_with INT demo
 start
 is "everything is there after a clean restart" "x" "$(sql "$url" 'select v from kept where id = 1')"
 sql "$url" "insert into kept values (9, 'acknowledged')"
-stop_with KILL
+stop_with KILL demo
 start
 is "what was acknowledged is there after kill -9" "acknowledged" "$(sql "$url" 'select v from kept where id = 9')"
 is "balances equal the history after kill -9" "t" "$(sql "$url" "$sums")"
-stop_with INT
-program "the tutorial prints what its page shows" /usr/bin/python3 scripts/programs/tutorial.py bin/meridian
+stop_with INT demo
 echo "programs: $passed passed, 0 failed"

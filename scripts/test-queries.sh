@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
 # Random queries through the routers of five cells, while ranges split and cells are killed. The answers must be PostgreSQL 15's,
 # whether they come from the rows or from columnar copies.
-# --help lists the options. MERIDIAN: the binary. BASE_PORT: ports from there to +31. CELL_ARGS: more options for each cell.
+# --help lists the options. lib.sh lists the settings.
 set -euo pipefail
-scripts=$(dirname "$0")
-"$scripts/packages.sh" /usr/lib/postgresql/15/bin/postgres=postgresql-15 curl=curl /usr/lib/python3/dist-packages/psycopg=python3-psycopg
+# shellcheck source=scripts/lib.sh
+. "$(dirname "$0")/lib.sh"
+"$scripts/packages.sh" /usr/lib/postgresql/15/bin/postgres=postgresql-15
 
-export BASE_PORT=${BASE_PORT:-$((23000 + RANDOM % 50 * 40))} PYTHONPATH=$scripts/bench
-exec /usr/bin/python3 -B -u "$scripts/random_queries/main.py" --binary "${MERIDIAN:-$scripts/../bin/meridian}" "$@"
+PYTHONPATH=$scripts/bench exec_python "$scripts/random_queries/main.py" "$@"

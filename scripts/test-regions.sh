@@ -1,49 +1,42 @@
 #!/usr/bin/env bash
 # Three regions of three cells, each a process of its own, and what the survival goals promise: a whole region is killed under
 # load, then one cell of a home region. No acknowledged write is lost, and the longest that any client waited is said. Last, a region
-# dies for good and is given up as docs/lost-region.md says.
+# dies for good and is given up as docs/operations/disaster-recovery.md says.
 #   GAP_MAX (30)   seconds that a client may wait at most: this finds what hangs, the figure that is printed says more
 # Ends only what it started.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-. scripts/checks.sh
+. scripts/lib.sh
 gap_max=${GAP_MAX:-30}
-work=$(mktemp -d)
-base=${BASE_PORT:-$((27000 + RANDOM % 100 * 30))}
+make_work regions
+reserve_ports
+base=$BASE_PORT
 regions=(eu-west us-east ap-south)
 cells=(1 2 3 4 5 6 7 8 9)
 join=$(for n in "${cells[@]}"; do echo -n "127.0.0.1:$((base + n)),"; done)
 join=${join%,}
-pid() { cat "$work/$1.pid"; }
-cleanup() {
-  jobs -p | xargs -r kill -9 2>/dev/null || true
-  wait 2>/dev/null || true
-  rm -rf "$work"
-}
-trap cleanup EXIT
-on_fail "$work"/{cell1,cell4,router}.log "$work/pgbench.log"
 
-bin/meridian certs ca --dir "$work/ca" >/dev/null
-certify() { bin/meridian certs node --ca "$work/ca" --cluster regions --dir "$work/$1" "${@:2}"; }
+# Unlike those of start_cells, these cells carry no router, and their certificates name a region.
+"$MERIDIAN" certs ca --dir "$work/ca" >/dev/null
+certify() { "$MERIDIAN" certs node --ca "$work/ca" --cluster regions --dir "$work/$1" "${@:2}"; }
 certify admin --role admin
 certify router --role router --region us-east
 for region in "${regions[@]}"; do certify "$region" --role cell --region "$region"; done
 region_of() { echo "${regions[$((($1 - 1) / 3))]}"; }
 start_cell() {
-  bin/meridian cell --store "$work/store$1" --region "$(region_of "$1")" --zone "$(region_of "$1")-$((($1 - 1) % 3))" --join "$join" \
+  launch "cell$1" "$MERIDIAN" cell --store "$work/store$1" --region "$(region_of "$1")" --zone "$(region_of "$1")-$((($1 - 1) % 3))" --join "$join" \
     --certs "$work/$(region_of "$1")" --listen "127.0.0.1:$((base + $1))" --listen-http "127.0.0.1:$((base + 10 + $1))" \
-    --memory $((256 << 20)) >>"$work/cell$1.log" 2>&1 &
-  echo $! >"$work/cell$1.pid"
+    --memory $((256 << 20))
 }
-is_ready() { curl -s "http://127.0.0.1:$((base + 10 + $1))/readyz" | grep -q "$2"; }
+kill_cells() { for n; do kill -9 "$(pid "cell$n")"; done; }
 for n in "${cells[@]}"; do start_cell "$n"; done
-for n in "${cells[@]}"; do until_true "cell $n listens" 60 is_ready "$n" ready; done
+for n in "${cells[@]}"; do until_true "cell $n listens" 60 readiness_is "$n" ready; done
 head -c 18 /dev/urandom | base64 | tr '+/' 'xy' >"$work/password"
-bin/meridian init --join "$join" --certs "$work/admin" --password-file "$work/password" >/dev/null || fail "init"
+"$MERIDIAN" init --join "$join" --certs "$work/admin" --password-file "$work/password" >/dev/null || fail "init"
 # It stands in a region that stays.
-bin/meridian router --join "$join" --certs "$work/router" --listen-sql "127.0.0.1:$base" --listen-http "127.0.0.1:$((base + 10))" \
-  --region us-east >"$work/router.log" 2>&1 &
-until_true "the router is ready" 60 is_ready 0 "^ready"
+launch router "$MERIDIAN" router --join "$join" --certs "$work/router" --listen-sql "127.0.0.1:$base" --listen-http "127.0.0.1:$((base + 10))" \
+  --region us-east
+until_true "the router is ready" 60 readiness_is 0 "^ready"
 app="postgresql://root:$(cat "$work/password")@127.0.0.1:$base/app?sslmode=require"
 live() { [ "$(sql "$app" "select count(*) from meridian_catalog.cells where state = 'live'")" = "$1" ]; }
 until_true "nine cells are live" 60 live 9
@@ -61,20 +54,11 @@ rests() { [ "$(sql "$app" "select count(*) from meridian_catalog.ranges where do
 
 # lose NAME DATABASE CELL...: kills cells 5 s into a run of pgbench on the database, and judges what clients saw.
 lose() {
-  local name=$1 database=$2 url=${app/\/app\?//$2?} began at bench n
+  local name=$1 database=$2 url=${app/\/app\?//$2?}
   shift 2
   pgbench -i -q -s 1 "$url" >"$work/pgbench.log" 2>&1 || fail "pgbench -i"
   until_true "the replicas of $database lie where they should" 90 rests "$database"
-  rm -f "$work"/each.*
-  pgbench -n -c 8 -j 2 -T 30 --verbose-errors -l --log-prefix="$work/each" "$url" >"$work/pgbench.log" 2>&1 &
-  bench=$! began=$(now)
-  sleep 5
-  at=$(now)
-  for n in "$@"; do kill -9 "$(pid "cell$n")"; done
-  wait $bench || fail "$name: pgbench"
-  clean_run "$name under pgbench, no failed transaction" "$work/pgbench.log"
-  echo "     the longest that a client waited before: $(longest "$work/each" "$began" "$at") s"
-  at_most "the longest that a client waited then" "$gap_max" "$(longest "$work/each" "$at" "$(now)")" s
+  under_load "$name" "$gap_max" 5 30 kill_cells "$@"
   is "balances equal the history" "t" "$(sql "$url" "$sums")"
   local told
   told=$(sed -n 's/^number of transactions actually processed: \([0-9]*\).*/\1/p' "$work/pgbench.log")
@@ -96,18 +80,12 @@ for n in 1 2 3; do start_cell "$n"; done
 until_true "the region is back" 60 live 9
 at=$(now)
 until_true "the leases go home" 60 leads d eu-west
-ok "the leases are home $(awk -v a="$at" -v b="$(now)" 'BEGIN { printf "%.0f", b - a }') s after the region is back"
+ok "the leases are home $(seconds_since "$at") s after the region is back"
 holder=$(leader z)
 lose "kill -9 of a leaseholder in the home region" z "$holder"
 start_cell "$holder"
 
-# refuses NAME TEXT COMMAND...: the command fails, and says the text.
-refuses() {
-  local said
-  if said=$("${@:3}" 2>&1) || [[ $said != *"$2"* ]]; then fail "$1: $said"; fi
-  ok "$1"
-}
-tool() { timeout 180 bin/meridian cell "$@" --join "$join" --certs "$work/admin"; }
+tool() { timeout 180 "$MERIDIAN" cell "$@" --join "$join" --certs "$work/admin"; }
 placement() {
   local said
   said=$(sql "$app" "select placement from meridian_catalog.ranges where domicile = '$1'")
@@ -120,7 +98,7 @@ missing='no cell of region "ap-south" answers'
 until_true "all cells are back" 60 live 9
 for database in d z; do until_true "the replicas of $database rest" 90 rests $database; done
 mapfile -t dead < <(sql "$app" "select store_id from meridian_catalog.cells where region = 'ap-south'")
-for n in 7 8 9; do kill -9 "$(pid "cell$n")"; done
+kill_cells 7 8 9
 # The registry takes the cells for live still.
 sql "$d" "alter database d survive zone failure"
 

@@ -1,11 +1,12 @@
 #!/usr/bin/env bash
 # test-regress.sh [SCRIPT...]: runs PostgreSQL 15's regression scripts against three cells and against PostgreSQL, and prints how many
 # statements of each are answered alike. The default is all in regress-scripts.txt; meridian/tests/sql/measure.py has the rules.
-# PG_SOURCE: a folder with PostgreSQL 15's source, in place of the one that apt gets. MERIDIAN: the binary. BASE_PORT: ports from there to +31.
+# PG_SOURCE: a folder with PostgreSQL 15's source, in place of the one that apt gets. lib.sh lists the settings.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 case " $* " in *" --help "*) sed -n '2,4s/^# //p' scripts/test-regress.sh && exit ;; esac
-. scripts/postgres-beside.sh
+. scripts/lib.sh
+scripts/packages.sh python3=python3 /usr/lib/postgresql/15/bin/postgres=postgresql-15
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/meridian-regress
 source=${PG_SOURCE:-$cache/source}
 
@@ -42,6 +43,8 @@ for name; do
 done
 
 # As in Meridian, text is ordered by bytes, and all letters of Unicode have cases.
-start_both --lc-ctype=C.UTF-8
+make_work regress
+start_both test --lc-ctype=C.UTF-8
 python3 -B meridian/tests/sql/compare.py --count --cache "$cache/answers" --out "$cache/differences" "$postgres_url" "$meridian_url" "${files[@]}"
 echo "What differs and what was left out is in $cache/differences."
+stop_cells

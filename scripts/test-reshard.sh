@@ -1,9 +1,8 @@
 #!/usr/bin/env bash
-# A bank under load is resharded, switched, taken back and switched again, while processes are killed (docs/resharding.md).
-# --help lists the options. MERIDIAN: the binary. BASE_PORT: ports from there to +29. CELL_ARGS: more options for each cell.
+# A bank under load is resharded, switched, taken back and switched again, while processes are killed (docs/internals/testing.md).
+# --help lists the options. lib.sh lists the settings.
 set -euo pipefail
-scripts=$(dirname "$0")
-"$scripts/packages.sh" curl=curl /usr/lib/python3/dist-packages/psycopg=python3-psycopg
+# shellcheck source=scripts/lib.sh
+. "$(dirname "$0")/lib.sh"
 
-export BASE_PORT=${BASE_PORT:-$((16000 + RANDOM % 30 * 30))} PYTHONPATH=$scripts
-exec /usr/bin/python3 -B -u -m reshard --binary "${MERIDIAN:-$scripts/../bin/meridian}" "$@"
+exec_python -m reshard "$@"

@@ -10,42 +10,25 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 [ "$(id -u)" = 0 ] || { echo "this needs root: sudo make test-root" >&2; exit 1; }
 scripts/packages.sh psql=postgresql-client-15 xfs_io=xfsprogs mkfs.ext4=e2fsprogs losetup=mount curl=curl
-make bin/meridian
-. scripts/checks.sh
+. scripts/lib.sh
 
-work=$(mktemp -d)
-dir=$work/three
-export BASE_PORT=${BASE_PORT:-$((27000 + RANDOM % 100 * 30))}
-pid() { cat "$dir/$1.pid"; }
-kill_all() { for name in router cell1 cell2 cell3; do kill -9 "$(pid $name)" 2>/dev/null || true; done; }
-gone() { for name in router cell1 cell2 cell3; do ! kill -0 "$(pid $name)" 2>/dev/null || return 1; done; }
+make_work root
 # Every thread has stopped: no system call is under way any more.
 still() { ! grep -L '^State:.*(stopped)' /proc/"$(pid cell1)"/task/*/status /proc/"$(pid cell2)"/task/*/status /proc/"$(pid cell3)"/task/*/status | grep -q .; }
-mounts=("$dir"/cell{1,2,3} "$work/disks")
+mounts=("$work"/cell{1,2,3} "$work/disks")
 unmount() { for mount in "${mounts[@]}"; do ! mountpoint -q "$mount" || umount "$mount" || return 1; done; }
-cleanup() {
-  kill_all 2>/dev/null
-  jobs -p | xargs -r kill -9 2>/dev/null || true
-  wait 2>/dev/null
-  for mount in "${mounts[@]}"; do mountpoint -q "$mount" && { umount "$mount" || umount -l "$mount"; }; done
-  rm -rf "$work"
-}
-trap cleanup EXIT
-on_fail "$dir"/{cell1,cell2,cell3,router}.log
+detach() { for mount in "${mounts[@]}"; do ! mountpoint -q "$mount" || umount --lazy "$mount"; done; }
+at_exit detach
 
 # The loop device goes with its mount. Journal commits are rare, so that nothing is saved by one that came by chance.
 mount_image() { mount -o loop,commit=300 "$1" "$2"; }
-mount_cells() { for n in 1 2 3; do mount_image "$work/disks/$n" "$dir/cell$n"; done; }
+mount_cells() { for n in 1 2 3; do mount_image "$work/disks/$n" "$work/cell$n"; done; }
 make_image() { truncate -s "$2" "$1" && mkfs.ext4 -q -F "$1"; }
 mkdir -p "${mounts[@]}"
 make_image "$work/disks.img" 10G
 mount_image "$work/disks.img" "$work/disks"
 for n in 1 2 3; do make_image "$work/disks/$n" 3G; done
 mount_cells
-start() {
-  scripts/three-cells.sh start "$dir" >"$work/urls" || fail "three cells and a router start"
-  url=$(sed -n 's/^router postgresql/postgresql/p' "$work/urls")
-}
 
 writers=4
 enough() { [ "$(sql "$url" "select count(*) from acked")" -ge "$1" ]; }
@@ -64,10 +47,10 @@ lose_power() {
   for name in cell1 cell2 cell3; do kill -STOP "$(pid $name)"; done
   until_true "the cells stand still" 20 still
   # The disks go first, because a file system that shuts down flushes its disk once more.
-  for mount in "$work/disks" "$dir"/cell{1,2,3}; do xfs_io -x -c shutdown "$mount" || fail "$mount shuts down"; done
+  for mount in "$work/disks" "$work"/cell{1,2,3}; do xfs_io -x -c shutdown "$mount" || fail "$mount shuts down"; done
   kill_all
   wait 2>/dev/null || true
-  until_true "all processes are gone" 20 gone
+  until_true "all processes are gone" 20 all_have_ended
   until_true "the file systems are unmounted" 20 unmount
   mount_image "$work/disks.img" "$work/disks"
   mount_cells
@@ -76,22 +59,22 @@ lose_power() {
   acknowledged=$(wc -l <"$work/acked")
 }
 
-start
+start_cells
 for round in $(seq 1 "${ROUNDS:-6}"); do
   lose_power 500
   [ "$acknowledged" -ge 490 ] || fail "only $acknowledged rows were acknowledged"
-  start
+  start_cells
   sql "$url" "select id from acked" | sort >"$work/there"
   missing=$(sort "$work/acked" | comm -23 - "$work/there" | wc -l)
   is "power loss $round on three cells: rows missing of $acknowledged that were acknowledged" 0 "$missing"
 done
 # --- the disk of one cell fills up
-disk=$dir/cell2
+disk=$work/cell2
 leave_mib() { # MIB: so much room is left
   rm -f "$disk/ballast"
   fallocate -l $(($(df --output=avail -B1 "$disk" | tail -1) - ($1 << 20))) "$disk/ballast"
 }
-level() { curl -s "http://127.0.0.1:$((BASE_PORT + 12))/metrics" | grep -q "^meridian_cell_disk_level{.*} $1"; }
+level() { http_get 2 /metrics | grep -q "^meridian_cell_disk_level{.*} $1"; }
 sqlstate() { [ "$(psql "$url" -X -q -v VERBOSITY=sqlstate -c "insert into filled values (1)" 2>&1 | grep -o '[0-9A-Z]\{5\}$')" = "$1" ]; }
 sql "$url" "create table filled (v int); insert into filled values (0)"
 leave_mib 800
@@ -109,14 +92,14 @@ ok "writes come back when there is room"
 # --- the test of the test
 # The state's own syncs flush the whole disk. One that comes just before the loss saves the log too, so a round may lose nothing.
 for round in $(seq 20); do
-  scripts/three-cells.sh stop "$dir"
+  stop_cells
   export MERIDIAN_UNSAFE_SKIP_SYNC=1
-  start
-  grep -q "NOTHING IS SYNCED" "$dir/cell1.log" || fail "cells that do not sync say so"
+  start_cells
+  grep -q "NOTHING IS SYNCED" "$work/cell1.log" || fail "cells that do not sync say so"
   lose_power 500
   [ "$acknowledged" -ge 490 ] || fail "only $acknowledged rows were acknowledged"
   # The logs may have lost more than the states, so that no replica can bring the others up to date: then nothing is back.
-  if timeout 45 scripts/three-cells.sh start "$dir" >/dev/null 2>&1 && there=$(PGCONNECT_TIMEOUT=10 timeout 20 psql "$url" -X -A -t -q -c "select id from acked" 2>/dev/null); then
+  if timeout 45 scripts/three-cells.sh start "$work" >/dev/null 2>&1 && there=$(PGCONNECT_TIMEOUT=10 timeout 20 psql "$url" -X -A -t -q -c "select id from acked" 2>/dev/null); then
     missing=$(sort "$work/acked" | comm -23 - <(sort <<<"$there") | wc -l)
   else
     missing=$acknowledged
@@ -125,5 +108,4 @@ for round in $(seq 20); do
 done
 [ "$missing" -gt 0 ] || fail "without syncs no row was lost: the test shows nothing"
 ok "without syncs $missing of $acknowledged acknowledged rows are lost in round $round: the test bites"
-kill_all
 echo "root tests: $passed passed, 0 failed"

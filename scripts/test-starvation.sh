@@ -6,31 +6,26 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 [ "$(id -u)" = 0 ] || { echo "this needs root: sudo make test-starvation" >&2; exit 1; }
-scripts/packages.sh mkfs.ext4=e2fsprogs losetup=mount fsfreeze=util-linux curl=curl /usr/lib/python3/dist-packages/psycopg=python3-psycopg
-. scripts/checks.sh
+scripts/packages.sh mkfs.ext4=e2fsprogs losetup=mount fsfreeze=util-linux
+. scripts/lib.sh
 
-work=$(mktemp -d)
-dir=$work/three
-export BASE_PORT=${BASE_PORT:-$((27000 + RANDOM % 100 * 30))}
-cleanup() {
-  cat "$dir"/*.pid 2>/dev/null | xargs -r kill -9 2>/dev/null || true
+make_work starvation
+detach() {
   for n in 1 2 3; do
-    mountpoint -q "$dir/cell$n" || continue
-    fsfreeze --unfreeze "$dir/cell$n" 2>/dev/null || true
-    umount --lazy "$dir/cell$n"
+    mountpoint -q "$work/cell$n" || continue
+    fsfreeze --unfreeze "$work/cell$n" 2>/dev/null || true
+    umount --lazy "$work/cell$n"
   done
-  [ -z "${KEEP_LOGS:-}" ] || cp "$dir"/*.log "$KEEP_LOGS"
-  rm -rf "$work"
+  [ -z "${KEEP_LOGS:-}" ] || cp "$work"/*.log "$KEEP_LOGS"
 }
-trap cleanup EXIT
-on_fail "$dir"/{cell1,cell2,cell3,router}.log
+at_exit detach
 
 for n in 1 2 3; do
-  mkdir -p "$dir/cell$n"
+  mkdir -p "$work/cell$n"
   truncate -s 3G "$work/disk$n"
   mkfs.ext4 -q -F "$work/disk$n"
-  mount -o loop "$work/disk$n" "$dir/cell$n"
+  mount -o loop "$work/disk$n" "$work/cell$n"
 done
-scripts/three-cells.sh start "$dir" >/dev/null || fail "three cells and a router start"
+start_cells
 
-/usr/bin/python3 -B scripts/starvation/main.py --dir "$dir" --base-port "$BASE_PORT" "$@" || fail "the cluster comes back by itself"
+run_python scripts/starvation/main.py --dir "$work" "$@" || fail "the cluster comes back by itself"

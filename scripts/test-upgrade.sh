@@ -6,40 +6,28 @@
 # Ends only what it started.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-. scripts/checks.sh
-scripts/packages.sh psql=postgresql-client-15 curl=curl
+. scripts/lib.sh
 old=${MERIDIAN_PREVIOUS:-$(scripts/previous-release.sh "$1")}
-new=${MERIDIAN:-bin/meridian}
+new=$MERIDIAN
 version_of() { "$1" --version | grep -o '[0-9]*\.[0-9]*' | head -1; }
 from=$(version_of "$old") to=$(version_of "$new")
+# Until a release gets its own step of the version gate, there is no upgrade to finish, and the old binary is not shut out.
+raises_version() { [ "$from" != "$to" ]; }
 
-work=$(mktemp -d)
-dir=$work/three
-export BASE_PORT=${BASE_PORT:-$((27000 + RANDOM % 100 * 30))}
-join="127.0.0.1:$((BASE_PORT + 1)),127.0.0.1:$((BASE_PORT + 2)),127.0.0.1:$((BASE_PORT + 3))"
+make_work upgrade
 processes=(cell1 cell2 cell3 router)
 
-cleanup() {
-  kill -9 $(cat "$dir"/*.pid 2>/dev/null) $(jobs -p) 2>/dev/null || true
-  wait 2>/dev/null
-  rm -rf "$work"
-}
-trap cleanup EXIT
-on_fail "$dir"/{cell1,cell2,cell3,router}.log "$work"/{ledger,refused}.log
-
 # --- processes
-pid() { cat "$dir/$1.pid"; }
-url() { sed -n "s/^$1 postgresql/postgresql/p" "$work/urls"; }
-on() { sql "$(url "$1")" "$2"; }
-admin() { "$new" "$@" --join "$join" --certs "$dir/certs/admin"; }
+on() { sql "$(url_of "$1")" "$2"; }
+admin() { "$new" "$@" --join "$join" --certs "$work/certs/admin"; }
 any_may_stop() { local list; list=$(admin cell list) && [[ $list != *"may not stop"* ]]; }
-start() { MERIDIAN=$1 scripts/three-cells.sh start "$dir" >"$work/urls" || fail "the processes start with $1"; }
+start() { MERIDIAN=$1 start_cells; }
 
 stop() { # NAME
   until_true "every range can do without one cell" 120 any_may_stop
   kill -TERM "$(pid "$1")"
-  until_true "$1 stops" 60 sh -c "! kill -0 $(pid "$1")"
-  rm "$dir/$1.pid"
+  await_end "$1" 60
+  rm "$work/$1.pid"
 }
 
 roll() { # BINARY NAME...
@@ -49,11 +37,6 @@ roll() { # BINARY NAME...
     start "$1"
     all_serve "$name" "$name runs $("$1" --version)"
   done
-}
-
-refused() { # NAME TEXT COMMAND...
-  "${@:3}" >"$work/refused.log" 2>&1 && fail "$1: it was not refused"
-  grep -qE "$2" "$work/refused.log" && ok "$1" || fail "$1: refused in other words"
 }
 
 # --- load
@@ -96,8 +79,9 @@ large_statements() { # CHANGER NAME
   done
 }
 
-# What the previous release would misread. Whatever this release adds to the catalog belongs into the first list.
-gated=(
+# Statements whose results an earlier release would misread. Whatever this release adds to the catalog belongs into the first list.
+after_0_9=()
+after_0_8=(
   "create function one() returns int return 1"
   "create table portals (name refcursor)"
   "revoke usage on language plpgsql from public"
@@ -109,11 +93,11 @@ gated=(
   "alter table parents set copies 3"
   "select meridian_residency_report(current_database()) is null"
 )
-[ "$from" = 0.1 ] || gated+=(
+[ "$from" = 0.1 ] || after_0_8+=(
   "select alter_distributed_table('tenants', shard_count => 4)"
   "select isolate_tenant_to_new_shard('tenants', 7)"
 )
-[ "$from" != 0.1 ] || gated+=(
+after_0_1=(
   "grant pg_monitor to keeper"
   "create table children (id int primary key, parent int references parents)"
   "alter table parents alter column size type bigint"
@@ -171,6 +155,12 @@ gated=(
   "create extension if not exists pgcrypto; create table sealed (secret bytea check (pgp_key_id(secret) <> ''))"
   "begin; create table decided (id int); prepare transaction 'upgraded'"
 )
+case $from in
+0.1) gated=("${after_0_9[@]}" "${after_0_8[@]}" "${after_0_1[@]}") released=() ;;
+0.8) gated=("${after_0_9[@]}" "${after_0_8[@]}") released=() ;;
+0.9) gated=("${after_0_9[@]}") released=("${after_0_8[@]}") ;;
+*) fail "this test knows the releases 0.1, 0.8 and 0.9, and not $from" ;;
+esac
 
 start "$old"
 on router "create role reader; create role keeper; create table parents (id int primary key, name text, size int);
@@ -178,13 +168,13 @@ on router "create role reader; create role keeper; create table parents (id int 
   create table tenants (id int primary key)"
 on router "insert into parents values (1, 'one', 1); insert into accounts select generate_series(0, 19), 100"
 # Release 0.8 lets the second statement put a duplicate into the key.
-[ "$from" = 0.1 ] || on router "create table queue (id int primary key deferrable, n int); insert into queue values (1, 0)"
-[ "$from" = 0.1 ] || on router "insert into queue select n, n from generate_series(1, 400) n"
+[ "$from" != 0.8 ] || on router "create table queue (id int primary key deferrable, n int); insert into queue values (1, 0)"
+[ "$from" != 0.8 ] || on router "insert into queue select n, n from generate_series(1, 400) n"
 [ "$from" = 0.1 ] || on router "select create_distributed_table('tenants', 'id', shard_count => 2)" >/dev/null
-"$new" workload ledger --url "$(url cell2)" --clients 2 --seconds 3600 >"$work/ledger.log" 2>&1 &
+"$new" workload ledger --url "$(url_of cell2)" --clients 2 --seconds 3600 >"$work/ledger.log" 2>&1 &
 ledger=$!
-transfer "$(url router)" &
-transfer "$(url cell1)" &
+transfer "$(url_of router)" &
+transfer "$(url_of cell1)" &
 all_serve router "a cluster of $("$old" --version)"
 
 # A new operator works with both releases.
@@ -198,13 +188,16 @@ if [ "$from" != 0.1 ]; then
 fi
 
 # --- forward and back
-refused "a cluster of old cells cannot finish" "cell 1 at .* runs $from" admin upgrade finish
+if raises_version; then refuses "a cluster of old cells cannot finish" "cell 1 at .* runs $from" admin upgrade finish; fi
 roll "$new" cell1
-refused "an old cell holds the upgrade up" "cell 3 at .* runs $from" admin upgrade finish
+if raises_version; then refuses "an old cell holds the upgrade up" "cell 3 at .* runs $from" admin upgrade finish; fi
 roll "$new" cell2 cell3 router
 is "the version is not raised by itself" "$from|$to" "$(on router "select * from meridian_catalog.cluster")"
 for statement in "${gated[@]}"; do
-  refused "refused before the finish: $statement" "until the upgrade to version .* is finished" on router "$statement"
+  refuses "refused before the finish: $statement" "until the upgrade to version .* is finished" on router "$statement"
+done
+for statement in "${released[@]}"; do
+  on router "$statement" && ok "allowed before the finish: $statement" || fail "$statement"
 done
 roll "$old" router cell3 cell2 cell1
 
@@ -226,25 +219,30 @@ done
 
 # --- forward for good
 roll "$new" cell1 cell2 cell3
-refused "an old router holds the upgrade up" "a router that runs $from" admin upgrade finish
-stop cell3
-refused "a cell that is down holds the upgrade up" "cell 3 at .* does not answer" admin upgrade finish
-start "$new"
+if raises_version; then
+  refuses "an old router holds the upgrade up" "a router that runs $from" admin upgrade finish
+  stop cell3
+  refuses "a cell that is down holds the upgrade up" "cell 3 at .* does not answer" admin upgrade finish
+  start "$new"
 
-# No check can see a frozen router: it must find itself shut out when it wakes.
-kill -STOP "$(pid router)"
-until_true "the upgrade is finished" 120 admin upgrade finish
-kill -CONT "$(pid router)"
+  # No check can see a frozen router: it must find itself shut out when it wakes.
+  kill -STOP "$(pid router)"
+  until_true "the upgrade is finished" 120 admin upgrade finish
+  kill -CONT "$(pid router)"
+  shut_out="$from.0 does not fit a cluster of version $to"
+  refuses "an old router that slept through the finish serves nobody" "$shut_out" on router "select * from parents"
+  stop router
+  refuses "an old router does not start" "$shut_out" \
+    "$old" router --join "$join" --certs "$work/certs/router" --listen-sql 127.0.0.1:0
+  stop cell3
+  refuses "an old cell does not open its store" "store of version ${to#0.}," "$old" cell --store "$work/cell3" \
+    --region local --zone zone-3 --join "$join" --certs "$work/certs/cell3" --listen 127.0.0.1:0
+  start "$new"
+else
+  skip "the version gate: both binaries have version $to"
+  roll "$new" router
+fi
 is "finishing again changes nothing" "the cluster is at version $to" "$(admin upgrade finish)"
-shut_out="$from.0 does not fit a cluster of version $to"
-refused "an old router that slept through the finish serves nobody" "$shut_out" on router "select * from parents"
-stop router
-refused "an old router does not start" "$shut_out" \
-  timeout 60 "$old" router --join "$join" --certs "$dir/certs/router" --listen-sql 127.0.0.1:0
-stop cell3
-refused "an old cell does not open its store" "store of version 9" timeout 60 "$old" cell --store "$dir/cell3" \
-  --region local --zone zone-3 --join "$join" --certs "$dir/certs/cell3" --listen 127.0.0.1:0
-start "$new"
 all_serve router "the upgrade is finished"
 [ "$from" = 0.1 ] || finds_homes "$to"
 
@@ -253,11 +251,11 @@ until_true "a job of $from is finished" 60 job_is sound succeeded
 until_true "a job of $from is taken back" 60 job_is twins failed
 is "its indexes agree with their tables" "sound_v_idx|0" "$(on router "check table sound, twins" | cut -d'|' -f2,5 | grep _idx)"
 
-if [ "$from" != 0.1 ]; then
+if [ "$from" = 0.8 ]; then
   is_rebuilt() { on router "select description from meridian_catalog.jobs where state = 'succeeded'" | grep '"queue_pkey" has duplicates' >/dev/null; }
   until_true "a deferrable key of $from is rebuilt, and its duplicates are named" 60 is_rebuilt
   is "its index finds both rows" "2" "$(on router "select count(*) from queue where id = 1")"
-  refused "it takes no third one" "duplicate key" on router "insert into queue values (1, 2)"
+  refuses "it takes no third one" "duplicate key" on router "insert into queue values (1, 2)"
 fi
 
 for statement in "${gated[@]}"; do
@@ -266,22 +264,22 @@ done
 [ "$from" != 0.1 ] || on cell1 "commit prepared 'upgraded'" || fail "a prepared schema change commits"
 on cell1 "create table if not exists children (id int primary key, parent int references parents)"
 for name in "${processes[@]}"; do
-  refused "$name enforces the foreign key" "violates foreign key constraint" on "$name" "insert into children values (1, 2)"
+  refuses "$name enforces the foreign key" "violates foreign key constraint" on "$name" "insert into children values (1, 2)"
 done
 
-# --- certificates get the cluster's name, as docs/security.md says
+# --- certificates get the cluster's name, as docs/operations/security.md says
 reissue() { # OPTION...
   local name
   for name in "${processes[@]}" admin; do
-    rm "$dir/certs/$name"/node.{crt,key}
-    "$new" certs node --ca "$dir/certs/ca" --dir "$dir/certs/$name" --role "${name%[0-9]}" --cluster three "$@"
+    rm "$work/certs/$name"/node.{crt,key}
+    "$new" certs node --ca "$work/certs/ca" --dir "$work/certs/$name" --role "${name%[0-9]}" --cluster three "$@"
     admin cell list >/dev/null || fail "the cells answer after $name has got a new certificate"
   done
 }
-cp -r "$dir/certs/admin" "$work/old-admin"
+cp -r "$work/certs/admin" "$work/old-admin"
 reissue --transitional
 reissue
-refused "a certificate without the cluster's name opens nothing" "names no cluster" "$new" cell list --join "$join" --certs "$work/old-admin"
+refuses "a certificate without the cluster's name opens nothing" "names no cluster" "$new" cell list --join "$join" --certs "$work/old-admin"
 roll "$new" cell3 router
 
 # --- nothing is lost

@@ -1,15 +1,14 @@
 #!/usr/bin/env bash
-# Selective statements must read about as many rows as in PostgreSQL 15 (docs/internals/work.md). --help lists the options.
-# Without --meridian URL --postgres URL it starts three cells and PostgreSQL. MERIDIAN: the binary. BASE_PORT: ports from there to +31.
+# Selective statements must read about as many rows as in PostgreSQL 15 (docs/internals/testing.md). --help lists the options.
+# Without --meridian URL --postgres URL it starts three cells and PostgreSQL. lib.sh lists the settings.
 set -euo pipefail
-[ -z "${MERIDIAN:-}" ] || MERIDIAN=$(realpath "$MERIDIAN")
-cd "$(dirname "$0")/.."
-scripts/packages.sh /usr/lib/python3/dist-packages/psycopg=python3-psycopg
+# shellcheck source=scripts/lib.sh
+. "$(dirname "$0")/lib.sh"
+cd "$scripts/.."
 
 if [[ " $* " != *" --meridian"* && " $* " != *" --help "* ]]; then
-  # shellcheck source=scripts/postgres-beside.sh
-  . scripts/postgres-beside.sh
-  start_both --no-instructions
+  make_work work
+  start_both test
   set -- --meridian "$meridian_url" --postgres "$postgres_url" "$@"
 fi
-PYTHONPATH=scripts /usr/bin/python3 -B -u -m work "$@"
+run_python -m work "$@"

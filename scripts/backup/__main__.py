@@ -1,20 +1,17 @@
 """Backs up and restores a bank under load, while processes are killed and the bucket fails."""
 
 import argparse
-import os
-import shutil
-import signal
 import sys
-import tempfile
 import time
 from contextlib import ExitStack
 from pathlib import Path
 from random import Random, randrange
 
+from cluster import Cluster, Failure, work_folder
+
 from .bank import REGIONS, Bank
-from .bucket import Failure, minio
+from .bucket import minio
 from .cases import ALL, NEED_PROXY, SHORT, Case, Trial, merges
-from .cluster import running
 from .location import create_location, folder_site, s3_site
 from .proxy import proxy
 
@@ -22,7 +19,6 @@ from .proxy import proxy
 CELL_ARGUMENTS = "--split-bytes 100000"
 MERGE_SOON = " --merge-after 2"
 SHORT_DEFAULTS = {"seed": 1, "kills": 1, "restores": 2}
-LOG_LINES_SHOWN = 15
 
 
 def parse_options() -> argparse.Namespace:
@@ -31,7 +27,6 @@ def parse_options() -> argparse.Namespace:
         prog="test-backup.sh", description=__doc__, epilog=f"cases:\n{cases}", formatter_class=argparse.RawTextHelpFormatter
     )
     option = parser.add_argument
-    option("--binary", type=Path, required=True, help=argparse.SUPPRESS)
     option("--minio", type=Path, help=argparse.SUPPRESS)
     option("--folders", action="store_true", help="backs up into folders, and leaves out the cases that need a failing bucket")
     option("--short", action="store_true", help="--folders, with one kill and three cases, as `make test` runs it")
@@ -45,7 +40,6 @@ def parse_options() -> argparse.Namespace:
     if parser.parse_args().short:
         parser.set_defaults(**SHORT_DEFAULTS)
     options = parser.parse_args()
-    options.binary = options.binary.resolve()
     if not options.minio and {case.__name__ for case in NEED_PROXY} & set(options.cases or []):
         parser.error("these cases need the S3 server: " + ", ".join(case.__name__ for case in NEED_PROXY))
     return options
@@ -66,9 +60,8 @@ def run(options: argparse.Namespace, work: Path, cleanup: ExitStack) -> None:
     else:
         sites = [folder_site(work / "sites", region) for region in REGIONS]
 
-    base_port = int(os.environ["BASE_PORT"])
     arguments = CELL_ARGUMENTS + (MERGE_SOON if merges in chosen(options) else "")
-    cluster = cleanup.enter_context(running(options.binary, work / "cells", base_port, REGIONS * 3, arguments))
+    cluster = cleanup.enter_context(Cluster(work / "cells", REGIONS * 3, arguments))
     create_location(cluster, sites)
     trial = Trial(options, cluster, Bank(cluster, options.seed), sites, between, Random(options.seed))
 
@@ -85,21 +78,15 @@ def run(options: argparse.Namespace, work: Path, cleanup: ExitStack) -> None:
 
 def main() -> None:
     options = parse_options()
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
-    work = options.keep.resolve() if options.keep else Path(tempfile.mkdtemp())
-    work.mkdir(parents=True, exist_ok=not options.keep)
+    if options.keep:
+        options.keep.mkdir(parents=True)
     print(f"seed {options.seed}")
 
     try:
-        with ExitStack() as cleanup:
+        with work_folder(options.keep) as work, ExitStack() as cleanup:
             run(options, work, cleanup)
     except Failure as failure:
-        for log in sorted(work.glob("*/cell*.log")):
-            print(f"--- the end of {log.relative_to(work)}", *log.read_text().splitlines()[-LOG_LINES_SHOWN:], sep="\n")
         sys.exit(f"FAIL with seed {options.seed}: {failure}")
-    finally:
-        if not options.keep:
-            shutil.rmtree(work)
 
 
 main()

@@ -15,8 +15,7 @@ from random import Random
 
 import psycopg
 
-from .bucket import Failure, until
-from .cluster import Client, Cluster, passes
+from cluster import Client, Cluster, Failure, is_transient, until
 
 REGIONS = ["eu-west", "us-east"]
 DATABASE = "bank"
@@ -116,7 +115,7 @@ class Bank:
                     while not stop.wait(pause_s):
                         action(client)
             except psycopg.Error as error:
-                if not passes(error) and error.sqlstate != OBJECT_IN_USE:
+                if not is_transient(error) and error.sqlstate != OBJECT_IN_USE:
                     raise
 
     @contextmanager

@@ -17,9 +17,9 @@ from urllib.parse import urlsplit
 
 import psycopg
 
+from cluster import Cluster, Failure, until
+
 from . import sample
-from .bucket import Failure, until
-from .cluster import Cluster
 from .location import LOCATION, create_location, folder_site, status
 
 CASES = ["full", "log"]
@@ -29,7 +29,6 @@ SETTLE_S_MAX = 10
 QUIET_CORES = 0.25
 # No peer is started with less time left.
 PEER_S_MIN = 5
-LOG_LINES_SHOWN = 15
 
 
 def in_database(url: str, database: str) -> str:
@@ -63,7 +62,7 @@ class Bench:
     def __init__(self, options: argparse.Namespace) -> None:
         self.options, self.began = options, time.monotonic()
         self.failed: list[str] = []
-        self.cluster = Cluster(options.binary, options.work / "three", int(os.environ["BASE_PORT"]), ["local"] * 3, "")
+        self.cluster = Cluster(options.work)
         self.meridian = self.cluster.url(1, "app")
         self.folder: Path = options.work / "sites/local"
         create_location(self.cluster, [folder_site(self.folder.parent, "local")])
@@ -80,17 +79,12 @@ class Bench:
             self.say(f"FAILED {name}: {error}")
             self.failed.append(name)
 
-    def processor_seconds(self) -> float:
-        stats = (Path(f"/proc/{self.cluster.process_id(cell)}/stat").read_text() for cell in self.cluster.cells)
-        ticks = sum(int(field) for stat in stats for field in stat.rpartition(")")[2].split()[11:13])
-        return ticks / os.sysconf("SC_CLK_TCK")
-
     def settle(self) -> None:
         """Waits until the cells have digested what went before, and says so if they have not."""
         for _ in range(2 * SETTLE_S_MAX):
-            before = self.processor_seconds()
+            before = sum(self.cluster.cpu_s())
             time.sleep(0.5)
-            if (cores := 2 * (self.processor_seconds() - before)) < QUIET_CORES:
+            if (cores := 2 * (sum(self.cluster.cpu_s()) - before)) < QUIET_CORES:
                 return
         self.say(f"  the cells still use {cores:.1f} cores for earlier work")
 
@@ -247,7 +241,6 @@ class Bench:
 def main() -> None:
     parser = argparse.ArgumentParser(prog="bench-backup.sh", description=__doc__)
     option = parser.add_argument
-    option("--binary", type=Path, required=True, help=argparse.SUPPRESS)
     option("--work", type=Path, required=True, help=argparse.SUPPRESS)
     option("--postgres", required=True, help=argparse.SUPPRESS)
     option("--cases", nargs="+", choices=CASES, default=CASES)
@@ -272,8 +265,7 @@ def main() -> None:
         bench.cluster.check_health()
     if bench.failed:
         # They go with the temporary folder.
-        for log in bench.cluster.logs():
-            print(f"--- the end of {log.name}", *log.read_text().splitlines()[-LOG_LINES_SHOWN:], sep="\n")
+        bench.cluster.show_logs()
         sys.exit("FAILED: " + "; ".join(bench.failed))
 
 

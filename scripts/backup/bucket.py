@@ -4,10 +4,9 @@ import hashlib
 import hmac
 import os
 import secrets
-import socket
 import subprocess
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from http.client import HTTPConnection
@@ -16,24 +15,12 @@ from typing import Protocol
 from urllib.parse import quote
 from xml.etree import ElementTree
 
-LOOPBACK = "127.0.0.1"
+from cluster import BASE_PORT, LOOPBACK, Failure, until
+
+# Beyond the ports of both clusters.
+S3_PORT = BASE_PORT + 90
 S3_REGION = "us-east-1"
-# Most questions need a new session, and its log-in takes a router's time.
-POLL_S = 0.5
 REQUEST_TIMEOUT_S = 60
-
-
-class Failure(Exception):
-    """A check has failed."""
-
-
-def until(what: str, condition: Callable[[], object], seconds: float = 120) -> None:
-    """Waits for a condition, with a bound."""
-    end = time.monotonic() + seconds
-    while not condition():
-        if time.monotonic() > end:
-            raise Failure(f"{what}: not within {seconds:.0f} s")
-        time.sleep(POLL_S)
 
 
 class Store(Protocol):
@@ -145,15 +132,10 @@ class Bucket:
         self.server.demand("DELETE", f"/{self.name}/{name}")
 
 
-def free_port() -> int:
-    with socket.create_server((LOOPBACK, 0)) as listener:
-        return int(listener.getsockname()[1])
-
-
 @contextmanager
 def minio(binary: Path, home: Path) -> Iterator[S3]:
     """A server with a new key, which listens on loopback alone and asks nobody for updates."""
-    server = S3(free_port(), secrets.token_hex(10), secrets.token_hex(20))
+    server = S3(S3_PORT, secrets.token_hex(10), secrets.token_hex(20))
     (home / "data").mkdir(parents=True)
     environment = {
         "HOME": str(home),

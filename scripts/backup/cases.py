@@ -11,10 +11,10 @@ from datetime import UTC
 from functools import partial
 from random import Random
 
+from cluster import SECOND_BASE_PORT, Cluster, Failure, until
+
 from . import ledger, markers
 from .bank import DATABASE, REGIONS, Bank, timestamp
-from .bucket import Failure, until
-from .cluster import Cluster, running
 from .location import JOB_TIMEOUT_S, LOCATION, Job, Site, await_restorable, create_location, status
 from .proxy import FLAKY, Fault, Proxy
 from .unpack import unpack
@@ -30,7 +30,6 @@ LAG_S = 40
 GROWTH_BYTES_MAX = 200 << 20
 HOLD_S = 60
 RETENTION_S = 60
-NEW_CLUSTER_PORTS = 30
 PARCELS = 160
 PARCEL_RANGES = 16
 # Two rounds of the placement driver leave so many, or a few more if a merge is given up.
@@ -328,7 +327,7 @@ def killed_at(step: int, proxy: Proxy, cluster: Cluster) -> Iterator[None]:
 
         def before_answer() -> None:
             if next(requests) == step:
-                cluster.kill(*cluster.cells)
+                cluster.kill_all()
                 restarts.append(pool.submit(cluster.start))
 
         proxy.before_answer = before_answer
@@ -370,7 +369,7 @@ def empty_cluster(trial: Trial) -> None:
         second = trial.catch_up()
 
     old = trial.cluster
-    with running(trial.options.binary, old.home.with_name("new"), old.base_port + NEW_CLUSTER_PORTS, REGIONS * 3) as new:
+    with Cluster(old.home.with_name("new"), REGIONS * 3, base_port=SECOND_BASE_PORT) as new:
         create_location(new, trial.sites)
         trial.restore(second, new)
         new.check_health()

@@ -6,8 +6,9 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from functools import partial
 
+from cluster import Client
+
 from .bank import DATABASE, REGIONS, TRANSFER_PAUSE_S, Bank
-from .cluster import Client
 
 ROWS_PER_REGION = 10_000
 BODY = "(select string_agg(md5(g || '/' || part), '') from generate_series(1, 8) part)"

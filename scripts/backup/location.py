@@ -9,8 +9,9 @@ from pathlib import Path
 
 import psycopg
 
-from .bucket import LOOPBACK, S3, S3_REGION, Failure, Folder, Store, until
-from .cluster import Cluster
+from cluster import LOOPBACK, Cluster, Failure, until
+
+from .bucket import S3, S3_REGION, Folder, Store
 
 LOCATION = "main"
 # A job that has lost its process is taken over after about 15 s, and may lose the next one too.

@@ -1,6 +1,7 @@
 """Searches all that lies in the buckets for the markers of rows."""
 
-from .bucket import Failure
+from cluster import Failure
+
 from .location import Site
 from .unpack import unpack
 

@@ -13,7 +13,9 @@ from http.client import HTTPConnection, HTTPException
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from random import Random
 
-from .bucket import LOOPBACK, REQUEST_TIMEOUT_S
+from cluster import LOOPBACK
+
+from .bucket import REQUEST_TIMEOUT_S
 
 DELAY_S_MAX = 1.5
 # They describe one connection, and the proxy has two.

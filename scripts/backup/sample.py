@@ -6,7 +6,7 @@ from functools import partial
 
 import psycopg
 
-from .cluster import Client, passes
+from cluster import Client, is_transient
 
 TABLES = [f"t{number}" for number in range(4)]
 ROW_BYTES = 500
@@ -39,7 +39,7 @@ def copy(client: Client, table: str, data: bytes) -> None:
                 sink.write(data)
             return
         except psycopg.Error as error:
-            if not passes(error) or attempt == ATTEMPTS:
+            if not is_transient(error) or attempt == ATTEMPTS:
                 raise
 
 

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
-from .bucket import Failure
+from cluster import Failure
 
 # Magic, format, content, cipher, a zero, domicile, key id, salt.
 HEADER = struct.Struct(">4sBBBxI8s16s")

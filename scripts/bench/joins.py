@@ -5,7 +5,6 @@ from dataclasses import dataclass
 from statistics import median
 
 import answers
-import launch
 
 DATABASE = "joins"
 ROWS_OF_INSERT = 50_000
@@ -44,7 +43,7 @@ class Joins:
         self.postgres, self.meridian = (server.in_database(DATABASE) for server in (peers.postgres, peers.meridian))
 
     def moved_bytes(self):
-        return launch.counter(self.peers.http_ports, "meridian_traffic_bytes_total", lambda labels: labels["class"] == "statements")
+        return self.peers.cluster.counter("meridian_traffic_bytes_total", where=lambda labels: labels["class"] == "statements")
 
     def measure(self, column, settings):
         query = QUERY.format(column)

@@ -17,10 +17,8 @@ IDLE_FOR_S = 60
 
 def parse_options():
     parser = argparse.ArgumentParser(description=__doc__)
-    for name, kind in ("--binary", str), ("--join", str), ("--work", Path):
-        parser.add_argument(name, type=kind, required=True)
-    for name, count in ("--postgres", 2), ("--meridian", 3):
-        parser.add_argument(name, nargs=count, required=True)
+    parser.add_argument("--work", type=Path, required=True)
+    parser.add_argument("--postgres", nargs=2, required=True)
     parser.add_argument("--cases", type=lambda text: text.split(","), default=CASES)
     parser.add_argument("--clients", type=lambda text: list(map(int, text.split(","))), default=[1, 8, 32])
     for name, default in ("--seconds", 9), ("--scale", 10), ("--settle", 30), ("--rounds", 3), ("--warehouses", 2), ("--shrink", 1):

@@ -10,6 +10,8 @@ from random import randrange
 from typing import Protocol
 from urllib.parse import urlsplit
 
+from cluster import BINARY
+
 TURNS = 3
 # Those that add or remove rows come last.
 SYSBENCH_TESTS = [
@@ -125,7 +127,7 @@ def sysbench(options: Namespace, servers: Sequence[Server]) -> None:
 
 def run_tpcc(options: Namespace, server: Server, arguments: str) -> str:
     database = [*(f"--url={url}" for url in server.urls), f"--warehouses={options.warehouses}", f"--shrink={options.shrink}"]
-    return outputs(server, [[options.binary, "workload", "tpcc", *database, *arguments.split()]])
+    return outputs(server, [[BINARY, "workload", "tpcc", *database, *arguments.split()]])
 
 
 def tpcc_turn(options: Namespace, how: str, server: Server) -> Turn:

@@ -4,7 +4,6 @@ import argparse
 import os
 import re
 import shutil
-import signal
 import subprocess
 import threading
 import time
@@ -19,9 +18,10 @@ import analytics
 import answers
 import bulk
 import joins
-import launch
 import short
 import tpch
+from cluster import BINARY, ROUTER, SECOND_BASE_PORT, work_folder
+from servers import Peers
 
 CASES = {
     "tpch": "the 22 queries",
@@ -69,7 +69,6 @@ def parse_options():
 
     parser = argparse.ArgumentParser(prog="bench-queries.sh", description=__doc__)
     option = parser.add_argument
-    option("--binary", required=True, help=argparse.SUPPRESS)
     option("--scales", type=words, default="0.1,1", help="(%(default)s)")
     option("--cases", type=words, default="tpch,scan,columns", help="; ".join(map(": ".join, CASES.items())) + "; or all (%(default)s)")
     option("--queries", type=lambda text: list(map(int, words(text))), default=range(1, 23), help="their numbers, such as 1,6 (all)")
@@ -247,7 +246,7 @@ class Bench:
         aim("the ratio", our_s / their_s, SCAN_RATIO_MAX)
 
     def declined_reads(self):
-        return launch.counter(self.peers.http_ports, "meridian_cell_columnar_reads_declined_total")
+        return self.peers.cluster.counter("meridian_cell_columnar_reads_declined_total")
 
     def in_turns(self, name, query, duckdb):
         """Prints a line. Every answer of Meridian is compared with PostgreSQL's."""
@@ -337,7 +336,7 @@ class Bench:
 
     def mixed(self):
         def leases():
-            return [launch.counter(self.peers.http_ports, f"meridian_cell_leases_{how}_total") for how in ("acquired", "transferred")]
+            return [self.peers.cluster.counter(f"meridian_cell_leases_{how}_total") for how in ("acquired", "transferred")]
 
         def holders():
             return dict(self.meridian.ask("select range_id, leaseholder from meridian_catalog.ranges"))
@@ -373,8 +372,8 @@ class Bench:
         def crosses(labels):
             return labels["class"] == "statements" and labels["from_region"] != labels["to_region"]
 
-        with self.peers.far_router(self.options.wan_ms) as (server, http_port):
-            yield server.in_database("tpch"), lambda: launch.counter([http_port], "meridian_traffic_bytes_total", crosses)
+        with self.peers.far_router(self.options.wan_ms) as server:
+            yield server.in_database("tpch"), lambda: self.peers.cluster.counter("meridian_traffic_bytes_total", where=crosses, cells=[ROUTER])
 
     def far(self):
         with self.far_router() as (server, crossed):
@@ -444,12 +443,12 @@ class Bench:
 
 def at_scale(options, scale, work, figures):
     """Gives the number of answers that were wrong or missing. `figures` gets those of this scale."""
-    peers = launch.Peers(options.binary, work / f"scale-{scale}")
+    peers = Peers(work / f"scale-{scale}")
     try:
         if options.stop:
             return 0
         started = time.monotonic()
-        peers.start()
+        peers.start("alone")
         print(f"\nscale {scale}: the servers are up after {time.monotonic() - started:.1f} s")
 
         bench = Bench(options, scale, peers)
@@ -478,7 +477,7 @@ def show_growth(figures):
 
 def beside_tpcb(options, work):
     """It has cells of its own, and no scale. Gives the number of statements that failed or were wrong."""
-    peers = launch.Peers(options.binary, work, regions=["local"] * 4, classes=["-", "-", "-", "columnar"], port_offset=40)
+    peers = Peers(work, regions=["local"] * 4, classes=["-", "-", "-", "columnar"], base_port=SECOND_BASE_PORT)
 
     def transact():
         tally = short.Tally()
@@ -487,14 +486,14 @@ def beside_tpcb(options, work):
         return tally
 
     def columnar_rows():
-        return launch.counter(peers.http_ports[3:], "meridian_cell_columnar_rows_read_total")
+        return peers.cluster.counter("meridian_cell_columnar_rows_read_total", cells=[4])
 
     def kill():
-        os.kill(peers.running()["cell4"], signal.SIGKILL)
+        peers.cluster.kill(4)
 
     print(f"\n{CASES['tpcb']}")
     try:
-        peers.start_cells()
+        peers.cluster.start()
         bulk.load_pgbench(peers.meridian, PGBENCH_SCALE)
         return analytics.Beside(peers.meridian.connect, transact, options.seconds, columnar_rows, kill).run()
     finally:
@@ -505,10 +504,10 @@ def beside_tpcb(options, work):
 def main():
     options = parse_options()
     tpch.install()
-    version = subprocess.check_output([options.binary, "--version"], text=True).strip()
+    version = subprocess.check_output([BINARY, "--version"], text=True).strip()
     print(f"{version}, {os.cpu_count()} cores, load {os.getloadavg()[0]:.2f} at the start")
 
-    with launch.directory(options.keep) as work:
+    with work_folder(options.keep) as work:
         scales = options.scales if options.cases != ["tpcb"] or options.stop else []
         figures = {}
         faults = sum(at_scale(options, scale, work, figures) for scale in scales)

@@ -1,15 +1,19 @@
 """The measurements of bench-schema.sh. The two servers take turns, and times are medians."""
 
 import argparse
+import re
+import subprocess
+import sys
 import itertools
 import time
 from collections import defaultdict
+from contextlib import contextmanager
 from pathlib import Path
 from statistics import median
 
 import big_index
 import psycopg
-from launch import demo
+from cluster import BINARY
 from servers import Servers
 
 WAN_MS = 50
@@ -86,9 +90,23 @@ def crowd(options):
     print(f"\nmade {options.tables} tables in {tables_ms / 1000:.1f} s and {options.databases} databases in {databases_ms / 1000:.1f} s")
 
 
+@contextmanager
+def demo(data):
+    """Gives a URL for each region."""
+    arguments = f"--no-sample --wan-ms {WAN_MS} --listen-sql 127.0.0.1:0 --listen-http 127.0.0.1:0".split()
+    with subprocess.Popen([BINARY, "demo", "--data-dir", data, *arguments], stdout=subprocess.PIPE, text=True) as process:
+        try:
+            greeting = ""
+            while "Ctrl-C stops" not in greeting:
+                greeting += process.stdout.readline() or sys.exit(f"the demo in {data} does not come up")
+            yield re.findall(r"postgresql://[^']*", greeting)
+        finally:
+            process.kill()
+
+
 def far(options):
-    with demo(options.binary, options.work / "demo", WAN_MS) as server:
-        regions = [(connect(url), defaultdict(list)) for url in server.urls]
+    with demo(options.work / "demo") as urls:
+        regions = [(connect(url), defaultdict(list)) for url in urls]
         for client, times in regions:
             for _ in range(5):
                 one_round(client, times)
@@ -101,7 +119,6 @@ def far(options):
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--binary", required=True)
     parser.add_argument("--work", type=Path, required=True)
     parser.add_argument("--postgres", nargs=2, required=True)
     parser.add_argument("--meridian", nargs="+", required=True)

@@ -1,15 +1,18 @@
 """The servers that are compared: how to reach them, what they cost, and where Meridian's leases are."""
 
+import fcntl
 import os
 import re
+import signal
 import subprocess
 import time
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 from urllib.parse import urlsplit
 
 import psycopg
+from cluster import BASE_PORT, BINARY, LOOPBACK, ROUTER, Cluster, start_postgres, stop_postgres, until
 
 TPCB_RANGES = """select range_id, leaseholder, string_agg(distinct substr(table_name, 9), '+') from meridian_catalog.table_ranges
     where table_name like 'pgbench%' group by 1, 2 order by 1"""
@@ -68,16 +71,78 @@ class Server:
         return replace(self, urls=[urlsplit(url)._replace(path=f"/{name}").geturl() for url in self.urls])
 
 
-class Servers:
-    def __init__(self, options):
-        def pids(*files):
-            return [(options.work / file).read_text().split()[0] for file in files]
+def meridian_server(cluster):
+    return Server("meridian", cluster.urls, list(map(str, cluster.running().values())))
 
-        self.options = options
+
+def postgres_server(name, url, work, *folders):
+    return Server(name, [url] * 3, [(work / "postgres" / folder / "postmaster.pid").read_text().split()[0] for folder in folders])
+
+
+class Peers:
+    """A cluster and one PostgreSQL in a directory, which may be that of an earlier run. `layout` has arguments of `Cluster`."""
+
+    def __init__(self, work, base_port=BASE_PORT, **layout):
+        self.work = work
+        work.mkdir(exist_ok=True)
+        self.lock = open(work / "lock", "w")
+        try:
+            fcntl.flock(self.lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except BlockingIOError:
+            raise SystemExit(f"another run uses {work}") from None
+
+        # The cells remember each other's addresses, so a directory keeps its first ports.
+        if not (work / "port").exists():
+            (work / "port").write_text(str(base_port))
+        self.cluster = Cluster(work / "three", base_port=int((work / "port").read_text()), sslmode="require", **layout)
+
+    @property
+    def meridian(self):
+        return meridian_server(self.cluster)
+
+    def start(self, postgres_kind):
+        """Cells that were left running go on, unless they run another binary."""
+        if not all(os.path.samefile(BINARY, f"/proc/{pid}/exe") for pid in self.cluster.running().values()):
+            self.cluster.kill(*self.cluster.cells, how=signal.SIGTERM)
+        self.cluster.start()
+        url = start_postgres(postgres_kind, self.work / "postgres", base_port=self.cluster.base_port)
+        self.postgres = postgres_server("postgres", url, self.work, postgres_kind)
+
+    @contextmanager
+    def far_router(self, wan_ms):
+        """The cells behind a router of another region."""
+        cluster, home = self.cluster, self.cluster.home
+        command = [BINARY, "router", "--region", "far", "--wan-ms", str(wan_ms), "--join", cluster.join]
+        command += ["--listen-sql", f"{LOOPBACK}:{cluster.sql_port(ROUTER)}", "--listen-http", f"{LOOPBACK}:{cluster.http_port(ROUTER)}"]
+        command += ["--certs", home / "certs/router", "--spill-dir", home / "router-spill", "--policy-cache", home / "router-policies"]
+
+        def is_ready():
+            if process.poll() is not None:
+                raise SystemExit(f"the far router does not come up: see {log.name}")
+            with suppress(OSError):
+                return cluster.http_get(ROUTER, "/readyz") == "ready"
+
+        with open(home / "router.log", "a") as log, subprocess.Popen(command, stdout=log, stderr=log) as process:
+            try:
+                until("the far router is ready", is_ready)
+                yield Server("far", [cluster.url(ROUTER)] * 3, [*self.meridian.pids, str(process.pid)])
+            finally:
+                process.kill()
+
+    def stop(self):
+        self.cluster.kill_all()
+        stop_postgres(self.work / "postgres")
+
+
+class Servers:
+    """Those that bench.sh or bench-schema.sh has started."""
+
+    def __init__(self, options):
+        self.options, self.cluster = options, Cluster(options.work, sslmode="require")
         alone, quorum = options.postgres
-        self.postgres = Server("postgres", [alone] * 3, pids("postgres/alone/postmaster.pid"))
-        self.quorum = Server("quorum", [quorum] * 3, pids(*(f"postgres/{name}/postmaster.pid" for name in ("quorum", "a", "b"))))
-        self.meridian = Server("meridian", options.meridian, pids(*(f"three/cell{number}.pid" for number in (1, 2, 3))))
+        self.postgres = postgres_server("postgres", alone, options.work, "alone")
+        self.quorum = postgres_server("quorum", quorum, options.work, "quorum", "a", "b")
+        self.meridian = meridian_server(self.cluster)
 
     def ask(self, query):
         return self.meridian.ask(query)
@@ -117,7 +182,7 @@ class Servers:
         home = int(ranges[0][1].removeprefix("s"))
         wanted = {number: home % 3 + 1 if "branches" in tables else home for number, _, tables in ranges}
         for number, store in wanted.items():
-            self.administer("pin", str(store), "--range", str(number))
+            self.cluster.administer("pin", str(store), "--range", str(number))
 
         end = time.monotonic() + PIN_WAIT_S
         while any(number in wanted and holder != f"s{wanted[number]}" for number, holder, _ in self.ask(TPCB_RANGES)):
@@ -127,8 +192,4 @@ class Servers:
 
     def unpin(self):
         for number, _, _ in self.ask(TPCB_RANGES):
-            self.administer("unpin", "--range", str(number))
-
-    def administer(self, *task):
-        cluster = ["--join", self.options.join, "--certs", self.options.work / "three/certs/admin"]
-        subprocess.run([self.options.binary, "cell", *task, *cluster], check=True, stdout=subprocess.DEVNULL)
+            self.cluster.administer("unpin", "--range", str(number))

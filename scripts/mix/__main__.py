@@ -1,9 +1,6 @@
 """Draws schemas and statements from all of Meridian's features, and runs them beside PostgreSQL 15, under faults."""
 
 import argparse
-import os
-import shutil
-import signal
 import sys
 import tempfile
 import time
@@ -12,12 +9,14 @@ from itertools import takewhile
 from pathlib import Path
 from random import randrange
 
+from cluster import Failure, work_folder
+
 from . import script, selective
 from .draw import FEATURES
 from .generate import Generator
 from .runner import COLUMNAR_ROWS, COLUMNAR_TABLES, Runner
 from .script import Unit
-from .servers import Failure, Servers
+from .servers import Servers
 
 # Dropped rows keep their ranges for hours, so a long run takes a new cluster now and then.
 SEEDS_PER_CLUSTER = 12
@@ -32,7 +31,6 @@ def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="test-mix.sh", description=__doc__)
     option = parser.add_argument
     short = " ".join(f"--{name.replace('_', '-')} {value}" for name, value in SHORT.items())
-    option("--binary", type=Path, required=True, help=argparse.SUPPRESS)
     option("--seed", type=int, default=randrange(10**6), help="the first seed (a new one)")
     option("--seeds", type=int, default=10**6, help="the run ends after so many seeds")
     option("--minutes", type=float, default=5, help="or after so long (%(default)s)")
@@ -50,7 +48,7 @@ def parse_options() -> argparse.Namespace:
     option("--short", action="store_true", help=f"other defaults: {short}")
     option("--replay", type=Path, metavar="SCRIPT", help="runs the script of a failure instead of seeds")
     option("--reduce", action="store_true", help="with --replay: takes out what the failure does not need, for --minutes at most")
-    option("--scripts", type=Path, metavar="DIR", default=Path(tempfile.gettempdir()), help="where failures go (%(default)s)")
+    option("--scripts", type=Path, metavar="DIR", help="where failures go (a new temporary folder)")
     option("--keep", type=Path, metavar="DIR", help="keeps the last cluster's data and logs there")
     option("--verbose", action="store_true", help="prints each unit, and how long it took")
 
@@ -108,6 +106,7 @@ class Run:
                 generator.step()
             generator.audit()
         except Failure as failure:
+            options.scripts = options.scripts or Path(tempfile.mkdtemp(prefix="meridian-mix-failures-"))
             self.report(f"seed {seed} FAILS", failure, options.scripts / f"mix-{seed}.sql")
             return False
         finally:
@@ -122,9 +121,7 @@ class Run:
         assert self.runner
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_text(script.render(self.runner.script))
-        logs = (
-            f"{log.stem} {line}" for log in sorted(self.servers.cells.glob("*.log")) for line in log.read_text().splitlines(True)
-        )
+        logs = (f"{log.stem} {line}" for log in self.servers.cluster.logs() for line in log.read_text().splitlines(True))
         path.with_suffix(".log").write_text("".join(logs))
         print(f"{title}: " + str(failure).replace("\n", "\n    "))
         print(f'    again: make test-mix ARGS="--replay {path}"')
@@ -197,21 +194,14 @@ class Run:
 
 def main() -> None:
     options = parse_options()
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
-    work = options.keep.resolve() if options.keep else Path(tempfile.mkdtemp())
-    work.mkdir(parents=True, exist_ok=True)
-    # PostgreSQL runs as another user.
-    work.chmod(0o755)
-
-    servers = Servers(options.binary, work, int(os.environ["BASE_PORT"]))
-    run = Run(options, servers)
-    try:
-        has_passed = run.replay(options.replay) if options.replay else run.seeds()
-    finally:
-        run.close()
-        servers.stop()
-        if not options.keep:
-            shutil.rmtree(work)
+    with work_folder(options.keep) as work:
+        servers = Servers(work)
+        run = Run(options, servers)
+        try:
+            has_passed = run.replay(options.replay) if options.replay else run.seeds()
+        finally:
+            run.close()
+            servers.stop()
     sys.exit(not has_passed)
 
 

@@ -6,8 +6,9 @@ from dataclasses import dataclass, field
 
 import psycopg
 
+from cluster import Client
+
 from .script import SEVERAL_ROWS
-from .servers import Client
 
 CONNECTION_LOST = "08006"
 # What a single row can cause: a wrong value, a violated constraint, check option or policy, or a conflict with a hidden row.

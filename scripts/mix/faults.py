@@ -16,7 +16,9 @@ from random import Random
 
 import psycopg
 
-from .servers import REGIONS, Failure, Servers
+from cluster import Failure
+
+from .servers import REGIONS, Servers
 
 LEASES_MOVED_MAX = 3
 # For so long after a cell is back, leases and locks of its former life may still be in the way.
@@ -52,8 +54,7 @@ class Faults:
         if task := self.task:
             self.task = None
             task.result()
-        if ended := [f"cell{cell}" for cell in REGIONS if not self.servers.process_id(cell)]:
-            raise Failure(f"a cell has ended by itself\n{', '.join(ended)}")
+        self.servers.cluster.check_running()
 
     def start(self, database: str, command: str, table: str, *seconds: str) -> None:
         self.wait()
@@ -76,7 +77,7 @@ class Faults:
         leases = []
         with suppress(psycopg.OperationalError), self.servers.meridian(1, database) as client:
             for store, address in client.execute("select 's' || store_id, address from meridian_catalog.cells"):
-                self.stores[int(address.rpartition(":")[2]) - self.servers.base_port] = store
+                self.stores[self.servers.cluster.cell_at(address)] = store
             cells = {store: cell for cell, store in self.stores.items()}
 
             for range_id, holder, replicas in client.execute(RANGES, {"table": table}):
@@ -98,16 +99,16 @@ class Faults:
 
     def pin(self, cells: dict[int, int]) -> None:
         for range_id, cell in cells.items():
-            if self.servers.administer("pin", self.stores[cell].removeprefix("s"), "--range", str(range_id)):
+            with suppress(Failure):
+                self.servers.cluster.administer("pin", self.stores[cell].removeprefix("s"), "--range", str(range_id))
                 self.pins[range_id] = cell
 
     def restart(self, cell: int, how: signal.Signals, dead_s: float) -> None:
         self.down = cell
-        self.servers.end(cell, how)
+        self.servers.cluster.kill(cell, how=how)
         time.sleep(dead_s)
-        if ended := [f"cell{other}" for other in REGIONS if other != cell and not self.servers.process_id(other)]:
-            raise Failure(f"a cell has ended by itself\n{', '.join(ended)}")
-        self.servers.start_cells()
+        self.servers.cluster.check_running(but=cell)
+        self.servers.cluster.start()
         self.down, self.calm_at = None, time.monotonic() + AFTERMATH_S
 
     def kill(self, cell: int, after_s: float, dead_s: float) -> None:

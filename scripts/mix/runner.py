@@ -14,10 +14,12 @@ from itertools import count
 
 import psycopg
 
+from cluster import Client, Failure
+
 from .answers import CONNECTION_LOST, Answer, ask, difference, failed
 from .faults import Faults
 from .script import HOMES, ONCE, OWN_PREFIX, Server, Unit, listed, refusals, text_for
-from .servers import LOCATION, REGIONS, Client, Failure, Servers
+from .servers import LOCATION, REGIONS, Servers
 
 CONFLICTS = ("40001", "40P01")
 # Only a fault excuses these.
@@ -292,12 +294,12 @@ class Runner:
         self.faults.wait()
         names = (self.retried(HOMES[0], self.built_columnar_copies) or "").split()
         metric = "meridian_cell_columnar_rows_read_total"
-        before = self.servers.counter(metric)
+        before = self.servers.cluster.counter(metric)
         for table, columns in self.tables().items():
             if table in names:
                 self.transaction(HOMES[0], ["/*meridian: set meridian.read_from = 'columns'*/", listed(columns, table)])
                 self.counts[COLUMNAR_TABLES] += len(ask(self.postgres, f"select 1 from {table} limit 1").rows)
-        self.counts[COLUMNAR_ROWS] += self.servers.counter(metric) - before
+        self.counts[COLUMNAR_ROWS] += self.servers.cluster.counter(metric) - before
 
     def run_job(self, statement: str, purpose: str) -> None:
         """By its label, a statement that is repeated finds its job again."""
@@ -362,4 +364,4 @@ class Runner:
             self.faults.wait()
         except Failure:
             return False
-        return not any(PANIC in log.read_bytes() for log in self.servers.cells.glob("*.log"))
+        return not any(PANIC in log.read_bytes() for log in self.servers.cluster.logs())

@@ -4,10 +4,8 @@
 set -euo pipefail
 url=$1
 here=$(cd "$(dirname "$0")" && pwd)
-work=$(mktemp -d)
-trap 'rm -rf "$work"' EXIT
-fail() { echo "psql: $1" >&2; exit 1; }
-ask() { psql "$url" -X -A -t -q -v ON_ERROR_STOP=1 -c "$1"; }
+. "$here/../lib.sh"
+make_work psql
 
 # Where in its source a server raised an error is its own business.
 (cd "$here" && PAGER= psql "$url" -X -q -a -f psql.sql 2>&1) | grep -v '^LOCATION: ' >"$work/psql.out"
@@ -29,7 +27,7 @@ terminal=$!
 exec 3>"$work/keys"
 echo "select 'interrupted' from pg_sleep(60);" >&3
 running="select count(*) from pg_stat_activity where query like 'select ''interrupted''%' and state = 'active' and pid <> pg_backend_pid()"
-for _ in $(seq 100); do [ "$(ask "$running")" = 1 ] && break; sleep 0.1; done
+for _ in $(seq 100); do [ "$(sql "$url" "$running")" = 1 ] && break; sleep 0.1; done
 printf '\003' >&3
 echo "select 'goes' || ' on';" >&3
 echo '\q' >&3

@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
 # secrets.sh URL LOG: what the log, an MD5 hash and a dropped table must not give away. LOG has the targets audit and statement.
 set -euo pipefail
+. "$(dirname "$0")/../lib.sh"
 url=$1 log=$2
-sql() { psql "$url" -X -q -A -t -v VERBOSITY=sqlstate "$@" 2>&1 || true; }
-fail() { echo "$1"; exit 1; }
+answer() { psql "$url" -X -q -A -t -v VERBOSITY=sqlstate "$@" 2>&1 || true; }
 logged() { grep -q "$1" "$log" || fail "the log lacks: $1"; }
 
-sql >/dev/null <<'SQL'
+answer >/dev/null <<'SQL'
 create role audited password 'hush1' /* hush2 */;
 create table ledger (v text);
 insert into ledger values ('hush3');
@@ -28,11 +28,11 @@ logged 'statement.*alter role audited PASSWORD ?'
 ! grep 'hush[0-9]' "$log" || fail "the log shows a password or a value"
 
 hash=md5e8a48653851e28c69d0506508fb27fc5
-[ "$(sql -c "alter role audited password '$hash'")" = "ERROR:  0A000" ] || fail "an MD5 hash became a password"
+[ "$(answer -c "alter role audited password '$hash'")" = "ERROR:  0A000" ] || fail "an MD5 hash became a password"
 
-past="select v from ledger as of system time '$(sql -c 'select now()')'"
-[ "$(sql -c 'set role audited' -c "$past")" = hush3 ] || fail "a reader cannot read the past"
-sql -c 'revoke select on ledger from audited' -c 'drop table ledger'
-[ "$(sql -c 'set role audited' -c "$past")" = "ERROR:  42501" ] || fail "a dropped table gave a revoked privilege back"
-[ "$(sql -c "$past")" = hush3 ] || fail "the owner cannot read the past of a dropped table"
-sql -c 'drop role audited'
+past="select v from ledger as of system time '$(answer -c 'select now()')'"
+[ "$(answer -c 'set role audited' -c "$past")" = hush3 ] || fail "a reader cannot read the past"
+answer -c 'revoke select on ledger from audited' -c 'drop table ledger'
+[ "$(answer -c 'set role audited' -c "$past")" = "ERROR:  42501" ] || fail "a dropped table gave a revoked privilege back"
+[ "$(answer -c "$past")" = hush3 ] || fail "the owner cannot read the past of a dropped table"
+answer -c 'drop role audited'

@@ -1,8 +1,6 @@
 """What happens to the cluster while the queries run."""
 
-import os
 import random
-import signal
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -20,8 +18,8 @@ DEAD_S = 6
 
 
 class Faults:
-    def __init__(self, peers, server, tables):
-        self.peers, self.server, self.tables = peers, server, tables
+    def __init__(self, cluster, server, tables):
+        self.cluster, self.server, self.tables = cluster, server, tables
         self.pool, self.is_over = ThreadPoolExecutor(), threading.Event()
         self.tasks = []
         # Whoever holds it meets no other writer.
@@ -67,17 +65,18 @@ class Faults:
             """select address from meridian_catalog.cells, meridian_catalog.ranges where leaseholder = 's' || store_id
             group by address order by count(*) desc limit 1"""
         )
-        self.tasks.append(self.pool.submit(self.kill, int(address.rpartition(":")[2]) - self.peers.base_port))
+        self.tasks.append(self.pool.submit(self.kill, self.cluster.cell_at(address)))
 
     def kill(self, number):
         url = self.server.urls[number - 1]
         time.sleep(random.uniform(0, 0.3))
         self.dead.add(url)
         self.kills[url] += 1
-        os.kill(self.peers.running()[f"cell{number}"], signal.SIGKILL)
+        self.cluster.check_running()
+        self.cluster.kill(number)
 
         if not self.is_over.wait(DEAD_S):
-            self.peers.start_cells()
+            self.cluster.start()
             self.dead.clear()
 
     def end(self):

@@ -1,7 +1,6 @@
 """Random queries on five cells in three regions and on PostgreSQL 15. A case depends on the seed and its number alone, and leaves the rows as they were."""
 
 import argparse
-import os
 import re
 import subprocess
 import time
@@ -12,9 +11,10 @@ from pathlib import Path
 from random import Random, randrange
 
 import answers
-import launch
 import psycopg
+from cluster import SCRIPTS, work_folder
 from faults import Faults
+from servers import Peers
 from statements import Statements
 from tables import REGIONS, tables
 
@@ -40,7 +40,6 @@ SHORT = {"seed": 1, "cases": 300, "seconds": 25, "kills": 1, "rows": 1500, "sele
 def parse_options():
     parser = argparse.ArgumentParser(prog="test-queries.sh", description=__doc__)
     option = parser.add_argument
-    option("--binary", required=True, help=argparse.SUPPRESS)
     option("--seed", type=int, default=randrange(10**6), help="of the rows and the cases (a new one)")
     option("--cases", type=int, default=3000, help="the run ends after so many (%(default)s)")
     option("--seconds", type=int, default=300, help="or after so long (%(default)s)")
@@ -114,7 +113,7 @@ class Run:
     def __init__(self, options, peers):
         self.options, self.peers, self.tables = options, peers, tables(options.rows)
         self.postgres, self.meridian = (server.in_database("random") for server in (peers.postgres, peers.meridian))
-        self.faults = Faults(peers, self.meridian, self.tables)
+        self.faults = Faults(peers.cluster, self.meridian, self.tables)
         self.clients, self.counts, self.is_analyzed = {}, Counter(), False
 
     def load(self):
@@ -237,7 +236,7 @@ class Run:
     def count_columnar_rows(self):
         """A read falls back to the rows without a word, so the cells say how much came from the copies. One that is killed forgets it."""
         if self.faults.is_calm() and not self.faults.dead:
-            read = launch.counter(self.peers.http_ports, "meridian_cell_columnar_rows_read_total")
+            read = self.peers.cluster.counter("meridian_cell_columnar_rows_read_total")
             self.counts[COLUMNAR_ROWS] = max(self.counts[COLUMNAR_ROWS], read)
 
     def show(self, number, case, url, found, at):
@@ -285,7 +284,7 @@ class Run:
 
         self.faults.end()
         print(f"\nin {time.monotonic() - started:.0f} s, {ranges} ranges have become {self.ranges()}; cells killed: {kills}; columns added or dropped: {self.faults.reshaped}")
-        if ended := len(self.peers.cells) - len(self.faults.dead) - len(self.peers.running()):
+        if ended := len(self.peers.cluster.cells) - len(self.faults.dead) - len(self.peers.cluster.running()):
             raise SystemExit(f"{ended} cells have ended by themselves: see their logs with --keep")
 
         self.count_columnar_rows()
@@ -297,19 +296,19 @@ def reads_few_rows(options):
     """It has servers of its own: these would cut its tables into hundreds of ranges."""
     if options.only or not options.selective:
         return True
-    command = [launch.SCRIPTS / "test-work.sh", "--everyday", "--drawn", str(options.selective), "--seed", str(options.seed)]
-    return subprocess.run(command, env=os.environ | {"MERIDIAN": options.binary}).returncode == 0
+    command = [SCRIPTS / "test-work.sh", "--everyday", "--drawn", str(options.selective), "--seed", str(options.seed)]
+    return subprocess.run(command).returncode == 0
 
 
 def main():
     options = parse_options()
     print(f"seed {options.seed}")
     has_read_few_rows = reads_few_rows(options)
-    with launch.directory(options.keep) as work:
-        peers = launch.Peers(options.binary, work, f"--split-bytes {SPLIT_BYTES}", CELL_REGIONS)
+    with work_folder(options.keep) as work:
+        peers = Peers(work, regions=CELL_REGIONS, cell_arguments=f"--split-bytes {SPLIT_BYTES}")
         run = None
         try:
-            peers.start()
+            peers.start("test")
             run = Run(options, peers)
             run.load()
             run.chosen_cases() if options.only else run.all_cases()
@@ -317,7 +316,7 @@ def main():
             if run:
                 run.faults.end()
             if options.leave and run:
-                peers.start_cells()
+                peers.cluster.start()
                 print(run.postgres.urls[0], *run.meridian.urls, sep="\n")
             else:
                 peers.stop()

@@ -1,16 +1,17 @@
 #!/usr/bin/env bash
 # Gives three cells and a router of $MERIDIAN two minutes of ordinary work, and stops them gently, so that they write their counters.
-# Code that runs here becomes quicker in the release. BASE_PORT (26400): ports from there to +23.
+# Code that runs here becomes quicker in the release. lib.sh lists the settings.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
-. scripts/bench-common.sh
+. scripts/lib.sh
+make_work train
+start_cells
 export PGOPTIONS='-c client_min_messages=warning'
-mapfile -t routers < <(sed -n 's/^[a-z0-9]* postgresql/postgresql/p' "$work/urls")
 
 # everywhere ARGS: pgbench through all routers at once.
 everywhere() {
   local router runs=()
-  for router in "${routers[@]}"; do
+  for router in "${urls[@]}"; do
     pgbench -n --max-tries=100 "$@" "$router" >/dev/null &
     runs+=($!)
   done
@@ -30,12 +31,12 @@ move_one_lease() {
   local range holder
   IFS='|' read -r range holder < <(psql -X -At "$url" -c "select range_id, substr(leaseholder, 2) from meridian_catalog.table_ranges
     where table_name = 'pgbench_accounts' and leaseholder is not null order by range_id desc limit 1")
-  "$MERIDIAN" cell pin $((holder % 3 + 1)) --range "$range" --join "127.0.0.1:$((BASE_PORT + 1))" --certs "$work/three/certs/admin" >/dev/null
+  "$MERIDIAN" cell pin $((holder % 3 + 1)) --range "$range" --join "127.0.0.1:$((BASE_PORT + 1))" --certs "$work/certs/admin" >/dev/null
 }
 
 echo "training: loads, indexes and queries"
 pgbench -i -q -s 3 -I dtgp "$url" 2>"$work/load" || { cat "$work/load" >&2 && exit 1; }
-psql -X -q -v ON_ERROR_STOP=1 -o /dev/null -f scripts/release/large.sql "${routers[1]}"
+psql -X -q -v ON_ERROR_STOP=1 -o /dev/null -f scripts/release/large.sql "${urls[1]}"
 
 echo "training: short transactions, in one range and in several"
 short_transactions
@@ -47,8 +48,8 @@ move_one_lease
 everywhere -M prepared -c 2 -T 20 -b tpcb-like
 
 echo "training: schema changes"
-for router in "${routers[@]}"; do
+for router in "${urls[@]}"; do
   pgbench -n -T 6 -f scripts/release/schema.sql "$router" >/dev/null
 done
 
-scripts/three-cells.sh stop "$work/three"
+stop_cells

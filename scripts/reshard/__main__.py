@@ -8,11 +8,7 @@ After each stage every acknowledged transfer must be there, and both shapes must
 """
 
 import argparse
-import os
-import shutil
-import signal
 import sys
-import tempfile
 import time
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
@@ -21,15 +17,14 @@ from random import Random, randrange
 from typing import Any
 
 import psycopg
-from backup.bucket import Failure
-from backup.cluster import Cluster, running
+
+from cluster import Cluster, Failure, work_folder
 
 from .bank import DATABASE, TABLES, Bank
 
 CELLS = ["local"] * 3
 TRANSFERS_BETWEEN_STAGES = 20
 PAUSE_AIM_S = 0.5
-LOG_LINES_SHOWN = 20
 
 
 @dataclass(frozen=True)
@@ -137,7 +132,6 @@ def kills(trial: Trial) -> None:
 
 def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="test-reshard.sh", description=__doc__, formatter_class=argparse.RawTextHelpFormatter)
-    parser.add_argument("--binary", type=Path, required=True, help=argparse.SUPPRESS)
     parser.add_argument("--short", action="store_true", help="300 accounts, 2 clients, and one round with 2 kills")
     parser.add_argument("--seed", type=int, default=randrange(1_000_000))
     parser.add_argument("--accounts", type=int, default=50_000)
@@ -151,7 +145,7 @@ def parse_options() -> argparse.Namespace:
 
 
 def run(options: argparse.Namespace, work: Path) -> None:
-    with running(options.binary.resolve(), work / "cells", int(os.environ["BASE_PORT"]), CELLS, "--allow-faults") as cluster:
+    with Cluster(work / "cells", CELLS, "--allow-faults") as cluster:
         trial = Trial(options, cluster, Bank(cluster, options.accounts), Random(options.seed))
         with trial.bank.open(options.clients, options.seed):
             for case in calm, wrong_row, kills:
@@ -166,20 +160,15 @@ def run(options: argparse.Namespace, work: Path) -> None:
 
 def main() -> None:
     options = parse_options()
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
-    work = options.keep.resolve() if options.keep else Path(tempfile.mkdtemp())
-    work.mkdir(parents=True, exist_ok=not options.keep)
+    if options.keep:
+        options.keep.mkdir(parents=True)
     print(f"seed {options.seed}")
 
     try:
-        run(options, work)
+        with work_folder(options.keep) as work:
+            run(options, work)
     except (Failure, psycopg.Error) as failure:
-        for log in sorted(work.glob("*/cell*.log")):
-            print(f"--- the end of {log.relative_to(work)}", *log.read_text().splitlines()[-LOG_LINES_SHOWN:], sep="\n")
         sys.exit(f"FAIL with seed {options.seed}: {failure}")
-    finally:
-        if not options.keep:
-            shutil.rmtree(work)
 
 
 main()

@@ -9,8 +9,8 @@ from contextlib import contextmanager
 from random import Random
 
 import psycopg
-from backup.bucket import Failure, until
-from backup.cluster import Client, Cluster, passes
+
+from cluster import Client, Cluster, Failure, is_transient, until
 
 DATABASE = "bank"
 TABLES = ["accounts", "transfers"]
@@ -68,7 +68,7 @@ class Bank:
                 self.transfer(client, random)
                 self.times.append((begun, begun := time.monotonic()))
             except psycopg.Error as error:
-                if not passes(error):
+                if not is_transient(error):
                     raise Failure(f"a transfer fails with {error.sqlstate}: {error}") from error
                 if client is None or client.closed:
                     time.sleep(RECONNECT_PAUSE_S)

@@ -6,21 +6,12 @@ import sys
 import time
 from collections.abc import Callable
 
+import psycopg
 
-class Failure(Exception):
-    """A case cannot go on."""
-
+from cluster import Failure
 
 # Also what a cluster that misbehaves makes of the code that reads its answers.
-FAILURES = (Failure, OSError, subprocess.SubprocessError, ValueError, LookupError, ArithmeticError)
-
-
-def until(what: str, condition: Callable[[], object], seconds: float) -> None:
-    end = time.monotonic() + seconds
-    while not condition():
-        if time.monotonic() > end:
-            raise Failure(f"{what}: not within {seconds:.0f} s")
-        time.sleep(0.5)
+FAILURES = (Failure, psycopg.Error, OSError, subprocess.SubprocessError, ValueError, LookupError, ArithmeticError)
 
 
 def run(cases: dict[str, Callable[[], bool]]) -> None:

@@ -4,7 +4,7 @@ import argparse
 import time
 
 import loads
-from limited import Cluster, running
+from limited import LimitedCluster, running
 
 RANGES = (1, 32, 256)
 TABLES = ("accounts", "orders", "entries")
@@ -15,13 +15,13 @@ SHARDS = 16
 WARM_S = 4
 
 
-def measure(cluster: Cluster, script: str, seconds: int) -> tuple[float, str]:
+def measure(cluster: LimitedCluster, script: str, seconds: int) -> tuple[float, str]:
     """The milliseconds of the cells' processors for a transaction, and a line for people."""
     with loads.clients(cluster, script) as clients:
         time.sleep(WARM_S)
-        before_s, began = cluster.cpu_s(), time.monotonic()
+        before_s, began = sum(cluster.cpu_s()), time.monotonic()
         rate = clients.rate(seconds)
-        cost_ms = (cluster.cpu_s() - before_s) / (time.monotonic() - began) / rate * 1_000
+        cost_ms = (sum(cluster.cpu_s()) - before_s) / (time.monotonic() - began) / rate * 1_000
         return cost_ms, f"{cost_ms:.2f} ms of the cells' processors, {rate:.0f} a second, {clients.failures()} failed"
 
 
@@ -37,15 +37,15 @@ def ranges(options: argparse.Namespace) -> bool:
     return True
 
 
-def make_tenants(cluster: Cluster, schema: str, is_distributed: bool) -> str:
+def make_tenants(cluster: LimitedCluster, schema: str, is_distributed: bool) -> str:
     """Returns a script whose transaction updates a row of one tenant in each table."""
-    cluster.ask(f"create schema {schema}")
+    cluster.psql(f"create schema {schema}")
     for table in (f"{schema}.{name}" for name in TABLES):
-        cluster.ask(f"create table {table} (tenant bigint, id bigint, v bigint not null, primary key (tenant, id))")
+        cluster.psql(f"create table {table} (tenant bigint, id bigint, v bigint not null, primary key (tenant, id))")
         if is_distributed:
-            cluster.ask(f"select create_distributed_table('{table}', 'tenant', shard_count => {SHARDS})")
+            cluster.psql(f"select create_distributed_table('{table}', 'tenant', shard_count => {SHARDS})")
         rows = f"select i % {TENANTS}, i / {TENANTS}, 0 from generate_series(0, {TENANTS * ROWS_FOR_TENANT - 1}) i"
-        cluster.ask(f"insert into {table} {rows}")
+        cluster.psql(f"insert into {table} {rows}")
 
     draws = [f"\\set tenant random(0, {TENANTS - 1})", f"\\set id random(0, {ROWS_FOR_TENANT - 1})"]
     updates = [f"update {schema}.{name} set v = v + 1 where tenant = :tenant and id = :id;" for name in TABLES]
@@ -61,6 +61,6 @@ def tenant(options: argparse.Namespace) -> bool:
             print(f"a transaction of one tenant over {len(TABLES)} {schema} tables: {text}; {cost_ms / plain_ms:.2f} times")
 
             layout = f"select range_id, leaseholder from meridian_catalog.table_ranges where schema_name = '{schema}'"
-            holders = {row[0]: row[1] for row in cluster.ask(layout)}
+            holders = {row[0]: row[1] for row in cluster.psql(layout)}
             print(f"  ranges: {len(holders)}; cells that lead them: {len(set(holders.values()) - {''})}")
     return True

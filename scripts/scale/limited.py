@@ -1,30 +1,26 @@
 """A cluster on loopback whose cells can be limited to a share of a core."""
 
-import os
-import select
-import shutil
-import signal
 import subprocess
-import tempfile
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
+from dataclasses import dataclass, field
 from pathlib import Path
 
-from cases import FAILURES, Failure
+from cluster import Cluster, Failure, work_folder
 
-ZONES = 3
+# Up to nine cells take turns in three zones.
+ZONES = ["zone-0", "zone-1", "zone-2"] * 3
 # A short period keeps a throttled cell responsive.
 PERIOD_US = 10_000
 CGROUPS = Path("/sys/fs/cgroup")
 COMMAND_S_MAX = 180
 EXIT_S_MAX = 20
-LOG_LINES_SHOWN = 5
 
 
-def output_of(command: list[str], seconds: float = COMMAND_S_MAX, env: dict[str, str] | None = None) -> str:
+def output_of(command: list[str], seconds: float = COMMAND_S_MAX) -> str:
     try:
-        done = subprocess.run(command, env=env, check=False, capture_output=True, text=True, timeout=seconds)
+        done = subprocess.run(command, check=False, capture_output=True, text=True, timeout=seconds)
     except subprocess.TimeoutExpired:
         raise Failure(f"{command[0]} has not ended within {seconds:.0f} s") from None
     if done.returncode != 0:
@@ -40,63 +36,36 @@ def set_quota(group: Path, quota_us: int | None) -> None:
         (group / "cpu.cfs_quota_us").write_text(str(quota_us or -1))
 
 
-class Cluster:
-    def __init__(self, directory: Path) -> None:
-        self.directory = directory
-        self.urls: list[str] = []
-        self.groups: list[Path] = []
+@dataclass
+class LimitedCluster(Cluster):
+    groups: list[Path] = field(default_factory=list)
 
     def grow_to(self, cells: int) -> None:
-        zones = " ".join(f"zone-{number % ZONES}" for number in range(cells))
-        settings = {"CELL_REGIONS": " ".join(["local"] * cells), "CELL_ZONES": zones, "ROUTER": "none"}
-        said = output_of(["scripts/three-cells.sh", "start", str(self.directory)], env=os.environ | settings)
-        self.urls = [word for word in said.split() if word.startswith("postgresql://")]
-
-    def pids(self) -> list[int]:
-        return [int(file.read_text()) for file in sorted(self.directory.glob("cell*.pid"))]
+        self.regions = ["local"] * cells
+        self.start()
 
     def limit(self, percent: int) -> None:
         """Puts each cell that has no limit yet into a cgroup of its own."""
         is_v2 = (CGROUPS / "cgroup.controllers").exists()
-        for pid in self.pids()[len(self.groups) :]:
+        for pid in list(map(self.process_id, self.cells))[len(self.groups) :]:
             group = (CGROUPS if is_v2 else CGROUPS / "cpu") / f"meridian-scale-{pid}"
             group.mkdir()
             self.groups.append(group)
             set_quota(group, PERIOD_US * percent // 100)
             (group / "cgroup.procs").write_text(str(pid))
 
-    def cpu_s_of_each(self) -> list[float]:
-        """Processor time so far."""
-        stats = [Path(f"/proc/{pid}/stat").read_text().rpartition(") ")[2].split() for pid in self.pids()]
-        return [(int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK") for fields in stats]
-
-    def cpu_s(self) -> float:
-        return sum(self.cpu_s_of_each())
-
-    def ask(self, sql: str) -> list[list[str]]:
+    def psql(self, sql: str) -> list[list[str]]:
+        """Runs a statement at the first cell. Unlike `ask`, it never repeats it, and gives up on a cell that hangs."""
         said = output_of(["psql", "-XqAt", "-v", "ON_ERROR_STOP=1", "-c", sql, self.urls[0]])
         return [line.split("|") for line in said.splitlines()]
 
-    def pin(self, range_id: str, store: str) -> None:
-        cluster = ["--join", f"127.0.0.1:{int(os.environ['BASE_PORT']) + 1}", "--certs", str(self.directory / "certs/admin")]
-        output_of([os.environ["MERIDIAN"], "cell", "pin", store.removeprefix("s"), "--range", range_id, *cluster])
-
-    def show_logs(self) -> None:
-        for log in sorted(self.directory.glob("cell*.log")):
-            print(f"--- the end of {log.name}", *log.read_text(errors="replace").splitlines()[-LOG_LINES_SHOWN:], sep="\n")
-
-    def end(self) -> None:
+    def kill_all(self) -> None:
         # It takes processor time to end, too.
         for group in self.groups:
             with suppress(OSError):
                 set_quota(group, None)
 
-        # A killed process keeps its cgroup and its ports until its last thread has ended.
-        for pid in self.pids():
-            with suppress(OSError), open(os.pidfd_open(pid)) as process:
-                if str(self.directory) in Path(f"/proc/{pid}/cmdline").read_text():
-                    os.kill(pid, signal.SIGKILL)
-                    select.select([process], [], [], EXIT_S_MAX)
+        super().kill_all()
 
         for group in self.groups:
             end = time.monotonic() + EXIT_S_MAX
@@ -108,15 +77,9 @@ class Cluster:
 
 
 @contextmanager
-def running(cells: int) -> Iterator[Cluster]:
-    directory = Path(tempfile.mkdtemp())
-    cluster = Cluster(directory)
-    try:
-        cluster.grow_to(cells)
+def running(cells: int, classes: Sequence[str] = ()) -> Iterator[LimitedCluster]:
+    with (
+        work_folder() as work,
+        LimitedCluster(work, ["local"] * cells, zones=ZONES, classes=classes, sslmode="require") as cluster,
+    ):
         yield cluster
-    except FAILURES:
-        cluster.show_logs()
-        raise
-    finally:
-        cluster.end()
-        shutil.rmtree(directory, ignore_errors=True)

@@ -1,7 +1,6 @@
 """The workloads. Their tables have plain keys, and every cell has the same number of clients."""
 
 import itertools
-import os
 import re
 import subprocess
 import tempfile
@@ -11,8 +10,9 @@ from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
-from cases import Failure, until
-from limited import COMMAND_S_MAX, Cluster, output_of
+from limited import COMMAND_S_MAX, LimitedCluster, output_of
+
+from cluster import BINARY, Failure, until
 
 ROWS = 200_000
 ROWS_AT_ONCE = 20_000
@@ -25,16 +25,16 @@ LOGIN_S_MAX = 90
 REPORT = re.compile(r"^progress: ([\d.]+) s, ([\d.]+) tps,.* (\d+) failed", re.MULTILINE)
 
 
-def fill(cluster: Cluster, rows: int) -> None:
-    cluster.ask("create table items (id bigint primary key, v bigint not null, filler text)")
+def fill(cluster: LimitedCluster, rows: int) -> None:
+    cluster.psql("create table items (id bigint primary key, v bigint not null, filler text)")
     for first in range(1, rows + 1, ROWS_AT_ONCE):
         last = min(first + ROWS_AT_ONCE - 1, rows)
-        cluster.ask(f"insert into items select i, 0, repeat('x', 84) from generate_series({first}, {last}) i")
+        cluster.psql(f"insert into items select i, 0, repeat('x', 84) from generate_series({first}, {last}) i")
 
 
-def cut_evenly(cluster: Cluster, rows: int, ranges: int) -> None:
+def cut_evenly(cluster: LimitedCluster, rows: int, ranges: int) -> None:
     if ranges > 1:
-        cluster.ask("alter table items split at values " + ", ".join(f"({rows * at // ranges})" for at in range(1, ranges)))
+        cluster.psql("alter table items split at values " + ", ".join(f"({rows * at // ranges})" for at in range(1, ranges)))
 
 
 def on_random_row(statements: str, rows: int) -> str:
@@ -90,10 +90,10 @@ class Clients:
 
 @contextmanager
 def clients(
-    cluster: Cluster, script: str, urls: Sequence[str] = (), each: int = CLIENTS_FOR_CELL, options: Sequence[str] = ()
+    cluster: LimitedCluster, script: str, urls: Sequence[str] = (), each: int = CLIENTS_FOR_CELL, options: Sequence[str] = ()
 ) -> Iterator[Clients]:
     """So many at each of the `urls`, or else at each cell. They have all logged in."""
-    folder = Path(tempfile.mkdtemp(dir=cluster.directory))
+    folder = Path(tempfile.mkdtemp(dir=cluster.home))
     (folder / "script.sql").write_text(script)
     command = ["pgbench", "-n", "-M", "prepared", "-f", str(folder / "script.sql"), "-c", str(each), "-T", str(CLIENT_S_MAX)]
     command += ["-P", "1", "--progress-timestamp", *options]
@@ -111,9 +111,9 @@ def clients(
         yield Clients(runs)
 
 
-def tpcc(cluster: Cluster, shrink: int, seconds: int) -> float:
+def tpcc(cluster: LimitedCluster, shrink: int, seconds: int) -> float:
     """Loads the tables unless they exist, and returns the transactions a second. With no `seconds` it only loads."""
-    command = [os.environ["MERIDIAN"], "workload", "tpcc", *(f"--url={url}" for url in cluster.urls), "--no-check"]
+    command = [BINARY, "workload", "tpcc", *(f"--url={url}" for url in cluster.urls), "--no-check"]
     command += ["--warehouses=18", f"--shrink={shrink}", f"--clients={len(cluster.urls) * CLIENTS_FOR_CELL // 2}"]
     said = output_of([*command, f"--seconds={seconds}"], seconds + COMMAND_S_MAX)
     return float(re.findall(r"([\d.]+) transactions a second", said)[0]) if seconds else 0.0

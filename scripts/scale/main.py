@@ -18,7 +18,9 @@ import cases
 import costs
 import loads
 import plot
-from limited import Cluster, running
+from limited import LimitedCluster, running
+
+from cluster import Failure, until
 
 STATEMENTS = {"read": loads.READ, "update": loads.UPDATE}
 SHORT_DEFAULTS = {"settle": 35, "grow": 65, "grow_max": 110, "seconds": 7, "rows": 50_000, "shrink": 50}
@@ -36,11 +38,11 @@ COSTS = """select coalesce(sum(cpu_ms_per_second), 0) from meridian_catalog.cell
 Rates = dict[str, dict[int, float]]
 
 
-def holders(cluster: Cluster) -> dict[str, str]:
-    return {row[0]: row[2] for row in cluster.ask(LAYOUT)}
+def holders(cluster: LimitedCluster) -> dict[str, str]:
+    return {row[0]: row[2] for row in cluster.psql(LAYOUT)}
 
 
-def show_leases(cluster: Cluster) -> None:
+def show_leases(cluster: LimitedCluster) -> None:
     counts = Counter(holder for holder in holders(cluster).values() if holder)
     print("  leases in each cell that has any:", *sorted(counts.values(), reverse=True))
 
@@ -56,33 +58,33 @@ def note(rates: Rates, name: str, cells: int, rate: float, options: argparse.Nam
         print(f"  the plot is in {options.plot}")
 
 
-def rate_of(cluster: Cluster, statement: str, options: argparse.Namespace) -> tuple[float, int]:
+def rate_of(cluster: LimitedCluster, statement: str, options: argparse.Namespace) -> tuple[float, int]:
     """The rate, and the statements that have failed."""
     with loads.clients(cluster, loads.on_random_row(statement, options.rows)) as clients:
         return clients.rate(options.seconds), clients.failures()
 
 
-def show_use(cluster: Cluster, seconds: float, percent: int) -> None:
+def show_use(cluster: LimitedCluster, seconds: float, percent: int) -> None:
     """Waits, and prints what each cell has used of its limit meanwhile. A cell without leases can be full as a follower."""
-    before, began = cluster.cpu_s_of_each(), time.monotonic()
+    before, began = cluster.cpu_s(), time.monotonic()
     time.sleep(max(1, seconds))
     limit_s = (time.monotonic() - began) * percent / 100
-    used = [(now - then) / limit_s for then, now in zip(before, cluster.cpu_s_of_each(), strict=True)]
+    used = [(now - then) / limit_s for then, now in zip(before, cluster.cpu_s(), strict=True)]
     print("  the cells use", *(f"{100 * part:.0f}" for part in used), "% of their limits")
 
 
-def have_share(cluster: Cluster, old: int, passed_s: float) -> bool:
+def have_share(cluster: LimitedCluster, old: int, passed_s: float) -> bool:
     """Whether the leases of each new cell cost half of an even share."""
     try:
-        costs_ms = [float(row[0]) for row in cluster.ask(COSTS)]
-    except cases.Failure as failure:
+        costs_ms = [float(row[0]) for row in cluster.psql(COSTS)]
+    except Failure as failure:
         print(f"  after {passed_s:3.0f} s: {failure}")
         return False
     print(f"  after {passed_s:3.0f} s the leases cost", *(f"{cost:.0f}" for cost in costs_ms), "ms a second")
     return min(costs_ms[old:], default=0) > sum(costs_ms) / len(cluster.urls) / 2
 
 
-def add_cells(cluster: Cluster, script: str, cells: int, options: argparse.Namespace) -> bool:
+def add_cells(cluster: LimitedCluster, script: str, cells: int, options: argparse.Namespace) -> bool:
     """Adds cells and their clients under load. Says whether they have taken their share, and no statement has failed."""
     old, shared_s = len(cluster.urls), None
     with loads.clients(cluster, script) as old_clients:
@@ -121,11 +123,11 @@ def grow(rates: Rates, options: argparse.Namespace) -> bool:
     return holds
 
 
-def await_replicas(cluster: Cluster) -> dict[str, list[str]]:
+def await_replicas(cluster: LimitedCluster) -> dict[str, list[str]]:
     """The stores of each range, once they rest and all cells have some."""
     end, before = time.monotonic() + PLACED_S_MAX, None
     while True:
-        stores = {row[0]: row[1].split() for row in cluster.ask(LAYOUT)}
+        stores = {row[0]: row[1].split() for row in cluster.psql(LAYOUT)}
         is_spread = len({store for of_range in stores.values() for store in of_range}) == len(cluster.urls)
         if (stores == before and is_spread) or time.monotonic() > end:
             return stores
@@ -161,16 +163,16 @@ def hand(rates: Rates, options: argparse.Namespace) -> bool:
         pins = even_pins(await_replicas(cluster))
         for range_id, store in pins.items():
             try:
-                cluster.pin(range_id, store)
-            except cases.Failure as failure:
+                cluster.administer("pin", store.removeprefix("s"), "--range", range_id)
+            except Failure as failure:
                 print(f"  range {range_id} is not pinned: {failure}")
 
         # Only the lease of a range in use follows its pin.
         cluster.limit(options.percent)
         with loads.clients(cluster, loads.on_random_row(loads.READ, options.rows), each=1):
             try:
-                cases.until("the leases follow their pins", lambda: pins.items() <= holders(cluster).items(), PLACED_S_MAX / 2)
-            except cases.Failure as failure:
+                until("the leases follow their pins", lambda: pins.items() <= holders(cluster).items(), PLACED_S_MAX / 2)
+            except Failure as failure:
                 print(f"  {failure}")
 
         for name, statement in STATEMENTS.items():

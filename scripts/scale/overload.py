@@ -6,21 +6,20 @@ beside     the p99 of point reads beside an index build, a backup and a COPY, an
 """
 
 import argparse
-import os
 import random
 import subprocess
 import time
 from collections import Counter
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, closing
+from contextlib import ExitStack
 from functools import partial
-from http.client import HTTPConnection
 
 import cases
 import loads
-from cases import Failure
-from limited import Cluster, running
+from limited import LimitedCluster, running
+
+from cluster import Failure
 
 CELLS = 3
 LEVEL_MIN = 0.8
@@ -38,34 +37,23 @@ OUTCOMES = {
 WAITING = "select count(*) from pg_stat_activity where wait_event_type = 'Admission'"
 
 
-def metric(name: str) -> float:
-    """The sum over all cells and labels."""
-    total = 0.0
-    for number in range(1, CELLS + 1):
-        with closing(HTTPConnection("127.0.0.1", int(os.environ["BASE_PORT"]) + 10 + number, timeout=60)) as connection:
-            connection.request("GET", "/metrics")
-            lines = connection.getresponse().read().decode().splitlines()
-        total += sum(float(line.split()[-1]) for line in lines if line.startswith((f"{name} ", f"{name}{{")))
-    return total
-
-
-def leases_lost() -> float:
+def leases_lost(cluster: LimitedCluster) -> float:
     """Those that a cell has taken without being given them."""
-    return metric("meridian_cell_leases_taken_over_total")
+    return cluster.counter("meridian_cell_leases_taken_over_total")
 
 
-def level(cluster: Cluster, options: argparse.Namespace) -> bool:
+def level(cluster: LimitedCluster, options: argparse.Namespace) -> bool:
     print(f"{'load':8} {'clients':>7} {'a second':>9} {'of best':>8} {'waits':>9} {'leases lost':>12} {'failed':>7}")
     holds = True
     for name, text in [("read", loads.READ), ("update", loads.UPDATE)]:
         best = 0.0
         for each in options.clients:
-            lost_before, waits_before = leases_lost(), metric("meridian_admission_waits_total")
+            lost_before, waits_before = leases_lost(cluster), cluster.counter("meridian_admission_waits_total")
             with loads.clients(cluster, loads.on_random_row(text, options.rows), each=each) as clients:
                 rate, failed = clients.rate(options.seconds), clients.failures()
 
             best = max(best, rate)
-            lost, waits = leases_lost() - lost_before, metric("meridian_admission_waits_total") - waits_before
+            lost, waits = leases_lost(cluster) - lost_before, cluster.counter("meridian_admission_waits_total") - waits_before
             print(f"{name:8} {each * CELLS:7} {rate:9.0f} {rate / best:8.2f} {waits:9.0f} {lost:12.0f} {failed:7}")
             holds = holds and rate >= LEVEL_MIN * best and lost <= 0 and not failed
     return holds
@@ -106,18 +94,18 @@ class Hasty:
         return outcomes
 
 
-def timeouts(cluster: Cluster, options: argparse.Namespace) -> bool:
+def timeouts(cluster: LimitedCluster, options: argparse.Namespace) -> bool:
     with ThreadPoolExecutor(CROWD) as threads:
-        before = int(cluster.ask("select sum(v) from items")[0][0])
+        before = int(cluster.psql("select sum(v) from items")[0][0])
         with ThreadPoolExecutor(LOGINS_AT_ONCE) as logins:
             crowd = list(logins.map(lambda _: Hasty(cluster.urls[0], options.timeout_ms), range(CROWD)))
 
         end = time.time() + options.seconds
         runs = [threads.submit(client.update_until, end, options.rows) for client in crowd]
         time.sleep(options.seconds / 2)
-        waiting = int(cluster.ask(WAITING)[0][0])
+        waiting = int(cluster.psql(WAITING)[0][0])
         outcomes = sum((run.result() for run in runs), Counter())
-        written = int(cluster.ask("select sum(v) from items")[0][0]) - before
+        written = int(cluster.psql("select sum(v) from items")[0][0]) - before
 
     rates = ", ".join(f"{outcomes[name] / options.seconds:.0f} {name}" for name in OUTCOMES)
     print(f"{CROWD} clients at one cell with {options.timeout_ms} ms, a second: {rates}")
@@ -125,12 +113,12 @@ def timeouts(cluster: Cluster, options: argparse.Namespace) -> bool:
     return outcomes["served"] <= written <= outcomes["served"] + outcomes["of unknown outcome"]
 
 
-def reads_beside(cluster: Cluster, script: str, rate: float, sql: str) -> str:
+def reads_beside(cluster: LimitedCluster, script: str, rate: float, sql: str) -> str:
     """The seconds that `sql` takes, and the p99 of point reads meanwhile in milliseconds."""
-    logged = ["-R", f"{rate:.0f}", "-l", f"--log-prefix={cluster.directory / 'reads'}"]
+    logged = ["-R", f"{rate:.0f}", "-l", f"--log-prefix={cluster.home / 'reads'}"]
     with loads.clients(cluster, script, cluster.urls[1:2], options=logged) as clients:
         began = time.time()
-        cluster.ask(sql)
+        cluster.psql(sql)
         ended = time.time()
 
         # pgbench writes its log in blocks.
@@ -139,21 +127,21 @@ def reads_beside(cluster: Cluster, script: str, rate: float, sql: str) -> str:
             raise Failure("a read has failed")
 
     # Of each line: client, number, microseconds, script, and the time of its end. A read counts if it was due meanwhile.
-    lines = (line.split() for line in (cluster.directory / f"reads.{clients.runs[0].process.pid}").read_text().splitlines()[:-1])
+    lines = (line.split() for line in (cluster.home / f"reads.{clients.runs[0].process.pid}").read_text().splitlines()[:-1])
     reads = ((int(line[4]) + int(line[5]) / 1e6, int(line[2]) / 1e6) for line in lines)
     times = sorted(took for end, took in reads if began <= end - took <= ended)
     return f"{ended - began:8.1f} {times[len(times) * 99 // 100] * 1_000:8.1f} {len(times):7}"
 
 
-def beside(cluster: Cluster, options: argparse.Namespace) -> bool:
+def beside(cluster: LimitedCluster, options: argparse.Namespace) -> bool:
     # Half of what the clients of one cell get while all cells are full.
     script = loads.on_random_row(loads.READ, options.rows)
     with loads.clients(cluster, script) as clients:
         rate = clients.rate(options.seconds) / CELLS / 2
 
-    (cluster.directory / "backups").mkdir()
-    cluster.ask("create table copied (id bigint primary key)")
-    cluster.ask(f"create backup location bench at 'file://{cluster.directory}/backups'")
+    (cluster.home / "backups").mkdir()
+    cluster.psql("create table copied (id bigint primary key)")
+    cluster.psql(f"create backup location bench at 'file://{cluster.home}/backups'")
     works = {
         "nothing": f"select pg_sleep({options.seconds})",
         "index build": "create index on items (filler, v)",
@@ -177,9 +165,9 @@ class Bench:
 
     def __init__(self, stack: ExitStack, options: argparse.Namespace) -> None:
         self.stack, self.options = stack, options
-        self.cluster: Cluster | None = None
+        self.cluster: LimitedCluster | None = None
 
-    def start(self) -> Cluster:
+    def start(self) -> LimitedCluster:
         cluster = self.stack.enter_context(running(CELLS))
         loads.fill(cluster, self.options.rows)
         cluster.limit(self.options.percent)
@@ -187,7 +175,7 @@ class Bench:
             time.sleep(self.options.settle)
         return cluster
 
-    def run(self, case: Callable[[Cluster, argparse.Namespace], bool]) -> bool:
+    def run(self, case: Callable[[LimitedCluster, argparse.Namespace], bool]) -> bool:
         try:
             self.cluster = self.cluster or self.start()
             return case(self.cluster, self.options)

@@ -5,14 +5,14 @@ The noisy tenant scans and updates its rows as fast as it can. Its clients use t
 """
 
 import argparse
-import os
 import time
 from functools import partial
 
 import cases
 import loads
-from cases import Failure, until
-from limited import Cluster, running
+from limited import LimitedCluster, running
+
+from cluster import Failure, until
 
 SHARED_CELLS = 3
 CLASS = "noisy"
@@ -29,14 +29,14 @@ PLACEMENT = "select state from meridian_catalog.placement where kind = 'tenant'"
 Window = tuple[float, float]
 
 
-def fill(cluster: Cluster, options: argparse.Namespace) -> None:
-    cluster.ask("create table items (tenant bigint, id bigint, v bigint not null, filler text, primary key (tenant, id))")
-    cluster.ask("select create_distributed_table('items', 'tenant')")
+def fill(cluster: LimitedCluster, options: argparse.Namespace) -> None:
+    cluster.psql("create table items (tenant bigint, id bigint, v bigint not null, filler text, primary key (tenant, id))")
+    cluster.psql("select create_distributed_table('items', 'tenant')")
     row = "id, 0, repeat('x', 84)"
     others = f"generate_series(1, {options.tenants}) tenant, generate_series(1, {ROWS_OF_OTHERS}) id"
-    cluster.ask(f"insert into items select tenant, {row} from {others}")
-    cluster.ask(f"insert into items select {NOISY_TENANT}, {row} from generate_series(1, {options.rows}) id")
-    cluster.ask("analyze items")
+    cluster.psql(f"insert into items select tenant, {row} from {others}")
+    cluster.psql(f"insert into items select {NOISY_TENANT}, {row} from generate_series(1, {options.rows}) id")
+    cluster.psql("analyze items")
 
 
 def script_of_others(tenants: int) -> str:
@@ -57,23 +57,23 @@ def window(seconds: float) -> Window:
     return began, time.time()
 
 
-def isolate(cluster: Cluster) -> None:
-    [[tenant, busy_ms]] = cluster.ask(HOTTEST)
+def isolate(cluster: LimitedCluster) -> None:
+    [[tenant, busy_ms]] = cluster.psql(HOTTEST)
     print(f"hot_tenants names tenant {tenant}, whose statements take {busy_ms} ms of each second")
     if tenant != str(NOISY_TENANT):
         raise Failure(f"the noisy tenant is {NOISY_TENANT}")
 
     began = time.monotonic()
-    cluster.ask(f"select isolate_tenant_to_new_shard('items', {tenant})")
-    cluster.ask(f"select meridian_place_tenant('items', {tenant}, cell_class => '{CLASS}')")
-    until("the tenant lies on its cells", lambda: cluster.ask(PLACEMENT) == [["met"]], MOVE_S_MAX)
+    cluster.psql(f"select isolate_tenant_to_new_shard('items', {tenant})")
+    cluster.psql(f"select meridian_place_tenant('items', {tenant}, cell_class => '{CLASS}')")
+    until("the tenant lies on its cells", lambda: cluster.psql(PLACEMENT) == [["met"]], MOVE_S_MAX)
     print(f"it lies on the cells of the class {CLASS} after {time.monotonic() - began:.0f} s")
 
 
-def latencies(cluster: Cluster) -> list[tuple[float, float]]:
+def latencies(cluster: LimitedCluster) -> list[tuple[float, float]]:
     """Of each transaction of the others: when it was due, and its seconds from then."""
     found = []
-    for log in cluster.directory.glob("others.*"):
+    for log in cluster.home.glob("others.*"):
         # Of each line: client, number, microseconds, script, and the time of its end. The last may be cut off.
         for line in (text.split() for text in log.read_text().splitlines()[:-1]):
             took = int(line[2]) / 1e6
@@ -82,13 +82,12 @@ def latencies(cluster: Cluster) -> list[tuple[float, float]]:
 
 
 def measure(options: argparse.Namespace) -> bool:
-    os.environ["CELL_CLASSES"] = " ".join(["-"] * SHARED_CELLS + [CLASS] * SHARED_CELLS)
-    with running(2 * SHARED_CELLS) as cluster:
+    with running(2 * SHARED_CELLS, classes=["-"] * SHARED_CELLS + [CLASS] * SHARED_CELLS) as cluster:
         fill(cluster, options)
         cluster.limit(options.percent)
         shared, own = cluster.urls[:SHARED_CELLS], cluster.urls[SHARED_CELLS:]
 
-        logged = ["-R", str(options.rate), "-l", f"--log-prefix={cluster.directory / 'others'}"]
+        logged = ["-R", str(options.rate), "-l", f"--log-prefix={cluster.home / 'others'}"]
         with loads.clients(cluster, script_of_others(options.tenants), shared, each=2, options=logged) as others:
             windows = {"without it": window(options.seconds)}
             with loads.clients(cluster, script_of_noisy(options.rows), own, each=options.clients) as noisy:

@@ -7,8 +7,9 @@ import time
 
 import overloads
 import psycopg
-from cluster import NAMES, Process, until
+from cluster import ROUTER, Cluster
 from ledger import ACCOUNTS, Ledger
+from process import Process, until
 
 RECOVERY_S_MAX = 10
 # Longer than a lease, so that all leases end.
@@ -56,7 +57,6 @@ def run(name, seconds, processes, ledger):
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--dir", type=pathlib.Path, required=True)
-    parser.add_argument("--base-port", type=int, required=True)
     parser.add_argument("--short", action="store_true", help="four overloads of a few seconds")
     parser.add_argument("--seconds", type=int, default=40, help="of each overload")
     parser.add_argument("overload", nargs="*", help=", ".join(overloads.ALL))
@@ -64,7 +64,8 @@ def main():
     if unknown := set(options.overload) - set(overloads.ALL):
         parser.error(f"no overload {unknown.pop()}; there are {', '.join(overloads.ALL)}")
 
-    processes = [Process(options.dir, options.base_port, name) for name in NAMES]
+    cluster = Cluster(options.dir, sslmode="require")
+    processes = [Process(cluster, number) for number in (ROUTER, *cluster.cells)]
     ledger = Ledger(processes[0])
     plan = SHORT.items() if options.short else [(name, options.seconds) for name in options.overload or overloads.ALL]
     in_time = [run(name, seconds, processes, ledger) for name, seconds in plan]

@@ -10,7 +10,7 @@ import struct
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from cluster import until
+from process import until
 
 CONNECTIONS = 10_000
 CANCELLED_PER_ROUTER = 8

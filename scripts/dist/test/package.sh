@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Follows docs/install.md with a Debian package, on one machine: certificates, settings, three cells, init, a router and psql.
+# Follows docs/start/install.md with a Debian package, on one machine: certificates, settings, three cells, init, a router and psql.
 #   package.sh unpack DEB    unpacks it into a folder, and runs the units' command lines there
 #   package.sh install DEB   installs, upgrades, removes and purges it with dpkg, and runs the units as their user. It needs root,
 #                            and ends with 77 if the kernel gives it no private copy of the system's folders
@@ -28,9 +28,12 @@ cover_system() {
 }
 
 if [ "$mode" = inside ]; then cover_system; fi
-# shellcheck source=scripts/dist/test/lib.sh
-. "$(dirname "$0")/lib.sh"
-run_unit=(python3 "$tests/run_unit.py")
+# shellcheck source=scripts/lib.sh
+. "$(dirname "$0")/../../lib.sh"
+make_work "package test"
+reserve_ports
+base=$BASE_PORT
+run_unit=(python3 "$scripts/dist/test/run_unit.py")
 cells=("127.0.0.1:$((base + 10))" "127.0.0.1:$((base + 11))" "127.0.0.1:$((base + 12))")
 probes=("127.0.0.1:$((base + 15))" "127.0.0.1:$((base + 16))" "127.0.0.1:$((base + 17))")
 join=${cells[0]},${cells[1]},${cells[2]}
@@ -82,7 +85,7 @@ make_certificates() {
   certify 0 router
 }
 
-start_cells() {
+start_cell_units() {
   local i
   refuses "no cell starts without its settings" "ADVERTISE is empty" "${run_unit[@]}" "$root" meridian-cell
   for i in 0 1 2; do
@@ -94,7 +97,7 @@ start_cells() {
   "$meridian" init --join "$join" --certs admin >init.log 2>&1 || fail "meridian init"
 }
 
-start_router() {
+start_router_unit() {
   refuses "no router starts without its settings" "JOIN is empty" "${run_unit[@]}" "$root" meridian-router
   configure 0 router "JOIN=$join" REGION=eu-west "LISTEN_SQL=$router" "LISTEN_HTTP=$router_probe"
   launch router "${run_unit[@]}" "$root" meridian-router
@@ -142,9 +145,9 @@ has "the package holds copyright, manual and completions" "$root/usr/share" doc/
 
 make_machines
 make_certificates
-start_cells
-start_router
+start_cell_units
+start_router_unit
 query
-stop router
-stop cell0
+stops_cleanly router
+stops_cleanly cell0
 if [ "$mode" = inside ]; then upgrade_and_remove; fi

@@ -3,6 +3,6 @@
 set -euo pipefail
 source "$(dirname "$0")/../../dump/lib.sh" "$1"
 
-start_postgres
+start_postgres_with_roles
 new_database "schema_fuzz_$$"
 /usr/bin/python3 -B "$(dirname "$0")/run.py" "$(postgres postgres)" "$(meridian "schema_fuzz_$$")" "${@:2}"
