@@ -15,8 +15,8 @@ URLs name one to connect to first) in which the set-up has run. A statement is
 Rows of a query without ORDER BY may come in any order. EXPLAIN is not compared. DIR gets a file for each script with all
 differences; what is printed is the score of each script, then the most frequent errors of the subject.
 
---count prints the measure of docs/sql.md instead, whose rules are in measure.py. Neither server may have a database `regression`.
---cache keeps the oracle's answers. `make test-regress` starts both servers and calls this.
+--count prints the measure of docs/internals/testing.md instead, whose rules are in measure.py. Neither server may have a database `regression`.
+--cache keeps the oracle's answers. `make test-all ONLY=regress` starts both servers and calls this.
 """
 import argparse, collections, os, pathlib, re, time
 import measure, psql_scripts
