@@ -8,9 +8,9 @@ metadata:
   labels:
     app.kubernetes.io/name: meridian-operator
     app.kubernetes.io/instance: meridian
-    app.kubernetes.io/version: "0.9.0"
+    app.kubernetes.io/version: "0.10.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: meridian-0.9.0
+    helm.sh/chart: meridian-0.10.0
 ---
 # Source: meridian/templates/crds.yaml
 apiVersion: apiextensions.k8s.io/v1
@@ -2547,9 +2547,9 @@ metadata:
   labels:
     app.kubernetes.io/name: meridian-operator
     app.kubernetes.io/instance: meridian
-    app.kubernetes.io/version: "0.9.0"
+    app.kubernetes.io/version: "0.10.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: meridian-0.9.0
+    helm.sh/chart: meridian-0.10.0
 rules:
   - apiGroups: [meridiandb.dev]
     resources: [databases]
@@ -2618,9 +2618,9 @@ metadata:
   labels:
     app.kubernetes.io/name: meridian-operator
     app.kubernetes.io/instance: meridian
-    app.kubernetes.io/version: "0.9.0"
+    app.kubernetes.io/version: "0.10.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: meridian-0.9.0
+    helm.sh/chart: meridian-0.10.0
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
@@ -2636,9 +2636,9 @@ metadata:
   labels:
     app.kubernetes.io/name: meridian-operator
     app.kubernetes.io/instance: meridian
-    app.kubernetes.io/version: "0.9.0"
+    app.kubernetes.io/version: "0.10.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: meridian-0.9.0
+    helm.sh/chart: meridian-0.10.0
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
   - apiGroups: [meridiandb.dev]
@@ -2653,9 +2653,9 @@ metadata:
   labels:
     app.kubernetes.io/name: meridian-operator
     app.kubernetes.io/instance: meridian
-    app.kubernetes.io/version: "0.9.0"
+    app.kubernetes.io/version: "0.10.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: meridian-0.9.0
+    helm.sh/chart: meridian-0.10.0
 roleRef: { apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: meridian-operator }
 subjects:
   - { kind: ServiceAccount, name: meridian-operator, namespace: meridian-system }
@@ -2670,9 +2670,9 @@ metadata:
   labels:
     app.kubernetes.io/name: meridian-operator
     app.kubernetes.io/instance: meridian
-    app.kubernetes.io/version: "0.9.0"
+    app.kubernetes.io/version: "0.10.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: meridian-0.9.0
+    helm.sh/chart: meridian-0.10.0
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -2687,9 +2687,9 @@ metadata:
   labels:
     app.kubernetes.io/name: meridian-operator
     app.kubernetes.io/instance: meridian
-    app.kubernetes.io/version: "0.9.0"
+    app.kubernetes.io/version: "0.10.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: meridian-0.9.0
+    helm.sh/chart: meridian-0.10.0
 roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: meridian-operator }
 subjects:
   - { kind: ServiceAccount, name: meridian-operator, namespace: meridian-system }
@@ -2703,9 +2703,9 @@ metadata:
   labels:
     app.kubernetes.io/name: meridian-operator
     app.kubernetes.io/instance: meridian
-    app.kubernetes.io/version: "0.9.0"
+    app.kubernetes.io/version: "0.10.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: meridian-0.9.0
+    helm.sh/chart: meridian-0.10.0
 spec:
   replicas: 1
   selector:
@@ -2726,11 +2726,11 @@ spec:
         seccompProfile: { type: RuntimeDefault }
       containers:
         - name: operator
-          image: meridiandb/meridian:0.9.0
+          image: meridiandb/meridian:0.10.0
           imagePullPolicy: IfNotPresent
           args: [operator]
           env:
-            - { name: MERIDIAN_IMAGE, value: "meridiandb/meridian:0.9.0" }
+            - { name: MERIDIAN_IMAGE, value: "meridiandb/meridian:0.10.0" }
             - { name: POD_NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
             - { name: POD_NAMESPACE, valueFrom: { fieldRef: { fieldPath: metadata.namespace } } }
           ports: [{ name: http, containerPort: 8080 }]

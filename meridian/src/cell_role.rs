@@ -300,8 +300,7 @@ fn open_store(options: &Options, disk_bytes: u64) -> anyhow::Result<Stores> {
     let sizes_for = move |bound: u64| store_sizes(bound).on_disk_of(disk_bytes);
     let log_for = move |bound: u64| LogOptions::on_disk_of(disk_bytes).within(bound / 16);
 
-    // Its threads cannot grow in number, and compactions wait for their turns anyway.
-    let sizes = sizes_for(options.memory).on_cores(runtime::cores::count_max());
+    let sizes = sizes_for(options.memory).on_cores(runtime::cores::count());
     let (stores, caches) = store::open_resizable(&options.store, &sizes, log_for(options.memory))?;
     crate::memory::on_change(options.memory, move |bound| {
         caches.resize(sizes.row_cache_bytes_for(&sizes_for(bound)), log_for(bound).cache_bytes);
@@ -391,7 +390,7 @@ async fn live(
     let mut tasks = JoinSet::new();
     let (member, own, readiness) = (node.clone(), cell.clone(), readiness.clone());
     tasks.spawn(runtime::watch::watched("heartbeat", async move {
-        Err(member.keep_registered(&own, crate::cpu::percent, || readiness.proved()).await)
+        Err(member.keep_registered(&own, crate::cpu::percent, &|| readiness.proved()).await)
     }));
     let (member, own) = (node.clone(), cell.clone());
     tasks.spawn(runtime::watch::watched("idle ranges", async move {
@@ -410,7 +409,7 @@ async fn live(
             Some(view) => gauges.set(view),
             None => gauges.clear(),
         };
-        driver::run(&own, &db, lost_after, observe).await;
+        driver::run(&own, &db, lost_after, &observe).await;
         Ok(())
     }));
 

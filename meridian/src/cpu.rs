@@ -64,7 +64,7 @@ impl Reading {
 /// Follows the limit and the load of the process.
 pub struct CpuMeter {
     last: Reading,
-    /// The most threads that can ever serve requests.
+    /// The number of threads that serve requests, which is fixed at the start.
     workers: usize,
 }
 
@@ -72,7 +72,7 @@ impl CpuMeter {
     /// Call it before anything is sized by `runtime::cores`.
     pub fn start() -> CpuMeter {
         let last = Reading::take(&Groups::of_process());
-        CpuMeter { last, workers: cores::count_max() }
+        CpuMeter { last, workers: crate::workers_for(cores::count()) }
     }
 
     /// For about every second.

@@ -6,7 +6,6 @@ mod memory;
 mod traces;
 mod telemetry;
 mod cpu;
-mod workers;
 mod watchdog;
 mod admission_metrics;
 mod clock;
@@ -47,6 +46,7 @@ mod init_role;
 mod upgrade_role;
 mod router_role;
 mod certs_role;
+#[cfg(feature = "kubernetes")]
 mod operator_role;
 mod policy_role;
 mod residency_role;
@@ -56,10 +56,10 @@ mod status_role;
 mod whatif_role;
 mod workload_role;
 mod help_role;
-#[cfg(test)]
+#[cfg(all(test, feature = "kubernetes"))]
 mod reference;
 
-use anstream::{eprintln, print};
+use anstream::eprintln;
 use clap::{CommandFactory, Parser, Subcommand};
 use std::process::ExitCode;
 use tokio_util::sync::CancellationToken;
@@ -91,8 +91,10 @@ enum Role {
     /// Makes a CA, and certificates for the processes
     Certs(certs_role::Options),
     /// Reconciles Database resources in a Kubernetes cluster
+    #[cfg(feature = "kubernetes")]
     Operator(operator_role::Options),
     /// Prints the custom resource definitions for Kubernetes
+    #[cfg(feature = "kubernetes")]
     Crds,
     /// Sends policy modules in WebAssembly to a database
     Policy(policy_role::Options),
@@ -120,7 +122,9 @@ impl Role {
             Role::Status(_) => "status",
             Role::Upgrade(_) => "upgrade",
             Role::Certs(_) => "certs",
+            #[cfg(feature = "kubernetes")]
             Role::Operator(_) => "operator",
+            #[cfg(feature = "kubernetes")]
             Role::Crds => "crds",
             Role::Policy(_) => "policy",
             Role::Residency(_) => "residency",
@@ -140,9 +144,11 @@ impl Role {
             Role::Status(options) => status_role::run(options, stop).await,
             Role::Upgrade(options) => upgrade_role::run(options).await,
             Role::Certs(options) => certs_role::run(&options),
+            #[cfg(feature = "kubernetes")]
             Role::Operator(options) => operator_role::run(options, stop).await,
+            #[cfg(feature = "kubernetes")]
             Role::Crds => {
-                print!("{}", crds::definitions());
+                anstream::print!("{}", crds::definitions());
                 Ok(())
             }
             Role::Policy(options) => policy_role::run(options).await,
@@ -168,6 +174,13 @@ fn workers_for(cores: usize) -> usize {
     stated.filter(|workers| *workers > 0).unwrap_or(cores)
 }
 
+/// tokio cannot add workers to a runtime, so a higher CPU limit gets more of them only after a restart.
+fn runtime_builder(workers: usize) -> tokio::runtime::Builder {
+    let mut builder = tokio::runtime::Builder::new_multi_thread();
+    builder.worker_threads(workers).thread_stack_size(STACK_BYTES).enable_all();
+    builder
+}
+
 fn main() -> ExitCode {
     allocator::purge_seldom();
     runtime::beat::start(runtime::PhysicalClock::wall_ns(&runtime::SystemClock));
@@ -175,15 +188,14 @@ fn main() -> ExitCode {
     languages::install();
     let cli = Cli::parse();
     let cpu = cpu::CpuMeter::start();
-    let workers = match workers::Workers::start(&mut tokio::runtime::Builder::new_multi_thread(), workers_for)
-    {
-        Ok(workers) => workers,
+    let threads = match runtime_builder(workers_for(runtime::cores::count())).build() {
+        Ok(threads) => threads,
         Err(error) => {
             eprintln!("meridian: no threads could be started: {error}");
             return ExitCode::FAILURE;
         }
     };
-    let done = workers.runtime().block_on(async {
+    let done = threads.block_on(async {
         let _telemetry = telemetry::init(&cli.telemetry, cli.role.name())?;
         // A storm of connections must not take the descriptors that the store needs; the usual soft limit is 1,024.
         if let Err(error) = rlimit::increase_nofile_limit(u64::MAX) {

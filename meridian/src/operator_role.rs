@@ -57,5 +57,5 @@ pub async fn run(options: Options, stop: CancellationToken) -> anyhow::Result<()
         image: options.image,
         cluster: options.cluster_name,
     };
-    operator::run(work, &registry, || readiness.lasts(), stop).await
+    operator::run(work, &registry, &|| readiness.lasts(), stop).await
 }

@@ -2,7 +2,6 @@
 //!
 //! They run on threads of their own: an operator may compute for long before it gives way, and everything else must go on.
 
-use crate::workers::Workers;
 use async_trait::async_trait;
 use datum::{Datum, Function};
 use exec::{
@@ -25,7 +24,7 @@ use tables::compiled::confined;
 use tables::compiled::eval::Env;
 use tables::compiled::pipeline::lookup::Lookup;
 use tables::query::{QueryContext, QueryError, QueryRunner, RowStream};
-use tokio::runtime::{Builder, Runtime};
+use tokio::runtime::Runtime;
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
@@ -42,10 +41,10 @@ const CORES_SETTING: &str = "meridian.query_cores";
 const BATCHES_AHEAD: usize = 2;
 
 pub fn threads() -> Result<&'static Runtime, QueryError> {
-    static THREADS_OF_QUERIES: OnceLock<std::io::Result<Workers>> = OnceLock::new();
+    static THREADS_OF_QUERIES: OnceLock<std::io::Result<Runtime>> = OnceLock::new();
     let wanted = |cores: usize| (THREADS_PER_CORE_MAX * cores).min(2 * cores + SPARE_THREADS);
-    let start = || Workers::start(Builder::new_multi_thread().thread_name("query"), wanted);
-    let threads = THREADS_OF_QUERIES.get_or_init(start).as_ref().map(Workers::runtime);
+    let start = || crate::runtime_builder(wanted(runtime::cores::count())).thread_name("query").build();
+    let threads = THREADS_OF_QUERIES.get_or_init(start).as_ref();
     threads.map_err(|e| QueryError::Internal(format!("no threads for queries: {e}")))
 }
 

@@ -1,6 +1,6 @@
 //! The leaseholder and the size of every range, from one question to each cell in place of one to each range.
 
-use control::registry;
+use catalog::ClusterVersion;
 use kv::report::ReplicaPosition;
 use kv::{RangeDescriptor, StoreId};
 use std::collections::{HashMap, HashSet};
@@ -29,7 +29,7 @@ impl RangeHolders {
         for (cell, report) in cells {
             if let Some(report) = report {
                 positions.extend(report.positions.into_iter().map(|at| ((at.range_id, cell.store_id), at)));
-            } else if cell.version == registry::binary_version() {
+            } else if ClusterVersion::parse(&cell.version) >= Some(ClusterVersion::V0_9) {
                 silent_stores.insert(cell.store_id);
             }
         }
@@ -63,7 +63,7 @@ mod tests {
     }
 
     #[test]
-    fn the_furthest_replica_counts_and_only_silent_cells_of_this_release_spare_the_question() {
+    fn the_furthest_replica_counts_and_only_silent_cells_of_0_9_or_later_spare_the_question() {
         let replica = |store_id| ReplicaDescriptor { store_id, ..Default::default() };
         let range =
             RangeDescriptor { range_id: 7, replicas: vec![replica(1), replica(2)], ..Default::default() };
@@ -77,12 +77,13 @@ mod tests {
             })
         };
         let told = |cells: [CellAnswer; 2]| RangeHolders::new(cells.into()).of(&range);
-        let own = registry::binary_version();
+        let own = control::registry::binary_version();
 
         let asleep = Told::Lease { holder: StoreId(2), is_in_use: false, bytes: 9 };
         assert_eq!(told([cell(1, own, at(5, 1)), cell(2, own, at(9, 2))]), asleep);
         assert_eq!(told([cell(1, own, at(1, 0)), cell(2, own, None)]), Told::Nothing);
         assert_eq!(told([cell(1, own, None), cell(2, "0.8.0", None)]), Told::Nothing);
         assert_eq!(told([cell(1, own, None), cell(2, own, None)]), Told::Unreachable);
+        assert_eq!(told([cell(1, own, None), cell(2, "0.9.0", None)]), Told::Unreachable);
     }
 }

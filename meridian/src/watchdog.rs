@@ -38,7 +38,6 @@ fn run(runtime: &Handle, mut meter: CpuMeter) {
 
         let groups = Groups::of_process();
         meter.look(&groups);
-        crate::workers::follow();
         crate::memory::follow(&groups);
         if let Some(admission) = runtime::admission::Admission::installed() {
             admission.note_share(runtime::cores::share(), cpu::usage().throttled);

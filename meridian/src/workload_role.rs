@@ -102,9 +102,12 @@ pub async fn run(options: Options, stop: CancellationToken) -> anyhow::Result<()
 async fn run_ledger(url: &str, clients: u64, seconds: u64, stop: CancellationToken) -> anyhow::Result<()> {
     let end = Instant::now() + Duration::from_secs(seconds);
     let is_over = move || Instant::now() >= end || stop.is_cancelled();
-    let report =
-        progress::for_seconds("writing the ledger", seconds, workload::ledger::run(url, clients, is_over))
-            .await;
+    let report = progress::for_seconds(
+        "writing the ledger",
+        seconds,
+        workload::ledger::run(url, clients, std::sync::Arc::new(is_over)),
+    )
+    .await;
     let report = report.map_err(anyhow::Error::msg)?;
     println!("acknowledged {}", report.acknowledged);
     println!("retried {}", report.retried);
@@ -135,7 +138,8 @@ async fn run_tpcc(options: Tpcc, stop: CancellationToken) -> anyhow::Result<()> 
     }
 
     if seconds > 0 {
-        let running = tpcc::run(&database, run, Duration::from_secs(seconds), || stop.is_cancelled());
+        let is_stopped = || stop.is_cancelled();
+        let running = tpcc::run(&database, run, Duration::from_secs(seconds), &is_stopped);
         print_report(&progress::for_seconds("running the transactions", seconds, running).await?);
     }
     if no_check {

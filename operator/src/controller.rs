@@ -11,6 +11,7 @@ use crate::reconcile::{Context, reconcile};
 use crate::reports;
 use crds::{BackupLocation, BackupSchedule, Database, PolicyModule};
 use futures::StreamExt;
+use futures::future::LocalBoxFuture;
 use k8s_openapi::api::{
     apps::v1::{Deployment, StatefulSet},
     core::v1::{ConfigMap, PersistentVolumeClaim, Pod, Service, ServiceAccount},
@@ -61,52 +62,55 @@ pub struct Options {
 ///
 /// # Errors
 /// Kubernetes cannot be reached, or another operator has taken over: start again.
-pub async fn run(
+pub fn run<'a>(
     options: Options,
-    registry: &prometheus::Registry,
-    ready: impl Fn(),
+    registry: &'a prometheus::Registry,
+    ready: &'a dyn Fn(),
     stop: CancellationToken,
-) -> anyhow::Result<()> {
-    // The library would repeat a refused eviction for minutes, long after it was judged safe. The next reconcile is the retry.
-    let mut config = kube::Config::infer().await?;
-    config.default_retry = false;
-    let client = Client::try_from(config)?;
-    let version = client.apiserver_version().await?;
-    tracing::info!(kubernetes = version.git_version, image = options.image, "the operator starts");
-    let metrics = Metrics::register(registry)?;
-    ready();
-    let me = format!("{}_{:08x}", options.pod, rand::random::<u32>());
-    let leader = Leader::new(client.clone(), &options.namespace, me);
-    tokio::select! {
-        biased;
-        () = stop.cancelled() => return Ok(()),
-        () = leader.wait() => {}
-    }
-    tracing::info!("this operator works now");
-    metrics.leads.set(1);
-    let reporter = Reporter { controller: OPERATOR_NAME.to_owned(), instance: Some(options.pod.clone()) };
-    let reaches = Reach::each(&client, &options.watched);
-    let context = Arc::new(Context::new(client.clone(), options, reporter.clone(), metrics));
+) -> LocalBoxFuture<'a, anyhow::Result<()>> {
+    Box::pin(async move {
+        // The library would repeat a refused eviction for minutes, long after it was judged safe. The next reconcile is the retry.
+        let mut config = kube::Config::infer().await?;
+        config.default_retry = false;
+        let client = Client::try_from(config)?;
+        let version = client.apiserver_version().await?;
+        tracing::info!(kubernetes = version.git_version, image = options.image, "the operator starts");
+        let metrics = Metrics::register(registry)?;
+        ready();
+        let me = format!("{}_{:08x}", options.pod, rand::random::<u32>());
+        let leader = Leader::new(client.clone(), &options.namespace, me);
+        tokio::select! {
+            biased;
+            () = stop.cancelled() => return Ok(()),
+            () = leader.wait() => {}
+        }
+        tracing::info!("this operator works now");
+        metrics.leads.set(1);
+        let reporter = Reporter { controller: OPERATOR_NAME.to_owned(), instance: Some(options.pod.clone()) };
+        let reaches = Reach::each(&client, &options.watched);
+        let context = Arc::new(Context::new(client.clone(), options, reporter.clone(), metrics));
 
-    let work = |reach: Reach| {
-        // A reconcile that has begun comes to its end; none can be cut off half way by a wish to stop.
-        let databases = controller(&reach)
-            .graceful_shutdown_on(stop.clone().cancelled_owned())
-            .run(watched, retry, context.clone())
-            .for_each(|_| std::future::ready(()));
-        let modules = modules::run(reach.clone(), reporter.clone(), context.stewards.clone(), stop.clone());
-        let reports = reports::run(reach.clone(), reporter.clone(), stop.clone());
-        let backups = backups::run(reach, reporter.clone(), context.stewards.clone(), stop.clone());
-        futures::future::join4(databases, modules, backups, reports)
-    };
-    let outcome = tokio::select! {
-        _ = futures::future::join_all(reaches.into_iter().map(work)) => Ok(()),
-        lost = leader.keep() => Err(lost.into()),
-    };
-    if outcome.is_ok() {
-        leader.release().await;
-    }
-    outcome
+        let work = |reach: Reach| {
+            // A reconcile that has begun comes to its end; none can be cut off half way by a wish to stop.
+            let databases = controller(&reach)
+                .graceful_shutdown_on(stop.clone().cancelled_owned())
+                .run(watched, retry, context.clone())
+                .for_each(|_| std::future::ready(()));
+            let modules =
+                modules::run(reach.clone(), reporter.clone(), context.stewards.clone(), stop.clone());
+            let reports = reports::run(reach.clone(), reporter.clone(), stop.clone());
+            let backups = backups::run(reach, reporter.clone(), context.stewards.clone(), stop.clone());
+            futures::future::join4(databases, modules, backups, reports)
+        };
+        let outcome = tokio::select! {
+            _ = futures::future::join_all(reaches.into_iter().map(work)) => Ok(()),
+            lost = leader.keep() => Err(lost.into()),
+        };
+        if outcome.is_ok() {
+            leader.release().await;
+        }
+        outcome
+    })
 }
 
 /// The Database that an object belongs to, by its label.

@@ -5,6 +5,7 @@
 use crate::error::OperatorError;
 use crate::names::OPERATOR_NAME;
 use crate::reach::Reach;
+use futures::future::BoxFuture;
 use k8s_openapi::api::coordination::v1::{Lease, LeaseSpec};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::MicroTime;
 use k8s_openapi::jiff::Timestamp;
@@ -132,28 +133,30 @@ impl Leader {
 ///
 /// # Errors
 /// What is missing.
-pub async fn check(namespace: &str, watched: &BTreeSet<String>) -> anyhow::Result<()> {
-    let client = Client::try_default().await?;
-    for reach in Reach::each(&client, watched) {
-        reach.api::<crds::Database>().list(&kube::api::ListParams::default().limit(1)).await?;
-    }
-
-    let leases = Api::<Lease>::namespaced(client, namespace);
-    let read = async || {
-        leases.get_opt(OPERATOR_NAME).await.map(|lease| lease.and_then(|l| l.spec).unwrap_or_default())
-    };
-    let (first, deadline) = (read().await?, Instant::now() + LASTS * 2);
-    while Instant::now() < deadline {
-        tokio::time::sleep(RENEW_EVERY / 2).await;
-        let spec = read().await?;
-        if spec != first
-            && let Some(holder) = spec.holder_identity.filter(|holder| !holder.is_empty())
-        {
-            println!("operator {holder} works");
-            return Ok(());
+pub fn check<'a>(namespace: &'a str, watched: &'a BTreeSet<String>) -> BoxFuture<'a, anyhow::Result<()>> {
+    Box::pin(async move {
+        let client = Client::try_default().await?;
+        for reach in Reach::each(&client, watched) {
+            reach.api::<crds::Database>().list(&kube::api::ListParams::default().limit(1)).await?;
         }
-    }
-    anyhow::bail!("no operator has renewed its lease in namespace {namespace}")
+
+        let leases = Api::<Lease>::namespaced(client, namespace);
+        let read = async || {
+            leases.get_opt(OPERATOR_NAME).await.map(|lease| lease.and_then(|l| l.spec).unwrap_or_default())
+        };
+        let (first, deadline) = (read().await?, Instant::now() + LASTS * 2);
+        while Instant::now() < deadline {
+            tokio::time::sleep(RENEW_EVERY / 2).await;
+            let spec = read().await?;
+            if spec != first
+                && let Some(holder) = spec.holder_identity.filter(|holder| !holder.is_empty())
+            {
+                println!("operator {holder} works");
+                return Ok(());
+            }
+        }
+        anyhow::bail!("no operator has renewed its lease in namespace {namespace}")
+    })
 }
 
 #[cfg(test)]

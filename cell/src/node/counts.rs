@@ -20,7 +20,7 @@ macro_rules! read_all {
 }
 
 impl Cell {
-    /// docs/monitoring.md lists each as `meridian_cell_NAME_total`.
+    /// docs/reference/metrics.md lists each as `meridian_cell_NAME_total`.
     pub fn counts(&self) -> impl Iterator<Item = Count> {
         let replicas = read_all!(self.counters() => Counters {
             proposals: "commands proposed to Raft groups",

@@ -8,7 +8,7 @@
 //! right leader       thaws its range once the left one has passed that generation with the border between them standing
 //! ```
 //! Only the left range's log decides. A frozen range whose merge has lost its leader asks the left range to give it up.
-//! See docs/internals/load.md.
+//! See docs/internals/placement.md.
 
 use super::Inner;
 use crate::{

@@ -77,8 +77,13 @@ impl Accept for tokio::net::TcpListener {
 }
 
 /// Accepts until the stream is dropped. With `tls`, only peers with a certificate of our CA come through.
-pub fn accept(
-    mut listener: impl Accept,
+pub fn accept(listener: impl Accept, tls: Option<Arc<TlsFiles>>) -> ReceiverStream<io::Result<ServerSocket>> {
+    accept_from(Box::new(listener), tls)
+}
+
+/// This function is not generic, so the TLS stream is compiled and optimised in this crate.
+fn accept_from(
+    mut listener: Box<dyn Accept>,
     tls: Option<Arc<TlsFiles>>,
 ) -> ReceiverStream<io::Result<ServerSocket>> {
     let (ready, sockets) = mpsc::channel(HANDSHAKES_MAX);

@@ -6,6 +6,7 @@ use crate::registry;
 use async_trait::async_trait;
 use cell::placement::{CellState, Standing};
 use futures::StreamExt as _;
+use futures::future::BoxFuture;
 use kv::{
     CellDescriptor, DomicileDescriptor, DomicileId, RangeDescriptor, ReplicaDescriptor, ReplicaKind, StoreId,
     key,
@@ -146,9 +147,14 @@ pub fn root_range(cells: &[CellDescriptor]) -> ControlResult<RangeDescriptor> {
 ///
 /// # Errors
 /// A store did not answer: call again, it is idempotent.
-pub async fn seed_everywhere(seeder: &dyn RangeSeeder, range: &RangeDescriptor) -> ControlResult<()> {
-    let all = range.replicas.iter().map(|r| seeder.seed(r.store(), range.clone()));
-    futures::future::try_join_all(all).await.map(drop)
+pub fn seed_everywhere<'a>(
+    seeder: &'a dyn RangeSeeder,
+    range: &'a RangeDescriptor,
+) -> BoxFuture<'a, ControlResult<()>> {
+    Box::pin(async move {
+        let all = range.replicas.iter().map(|r| seeder.seed(r.store(), range.clone()));
+        futures::future::try_join_all(all).await.map(drop)
+    })
 }
 
 /// Makes domiciles over the cells that are known.
@@ -163,23 +169,25 @@ impl Domiciles {
     ///
     /// # Errors
     /// The system domicile or one of the ranges does not answer.
-    pub async fn is_at_home(&self, id: DomicileId) -> ControlResult<bool> {
-        let Some(domicile) = registry::domicile(&self.db, id).await? else { return Ok(true) };
-        let cells = self.cells().await?;
-        let permits = |replica: &ReplicaDescriptor| {
-            let cell = cells.iter().find(|c| c.store_id == replica.store().0);
-            domicile.regions.is_empty() || cell.is_some_and(|c| domicile.regions.contains(&c.region))
-        };
-        let ranges = registry::ranges(&self.db, id).await?.into_iter();
-        let asked = ranges.map(|range| registry::range_info(&self.db, range.span.start, RANGE_ANSWER_MS));
-        let mut asked = futures::stream::iter(asked).buffered(ASKED_AT_ONCE);
-        while let Some(info) = asked.next().await {
-            let range = info?.range;
-            if range.is_changing() || !range.replicas.iter().all(permits) {
-                return Ok(false);
+    pub fn is_at_home(&self, id: DomicileId) -> BoxFuture<'_, ControlResult<bool>> {
+        Box::pin(async move {
+            let Some(domicile) = registry::domicile(&self.db, id).await? else { return Ok(true) };
+            let cells = self.cells().await?;
+            let permits = |replica: &ReplicaDescriptor| {
+                let cell = cells.iter().find(|c| c.store_id == replica.store().0);
+                domicile.regions.is_empty() || cell.is_some_and(|c| domicile.regions.contains(&c.region))
+            };
+            let ranges = registry::ranges(&self.db, id).await?.into_iter();
+            let asked = ranges.map(|range| registry::range_info(&self.db, range.span.start, RANGE_ANSWER_MS));
+            let mut asked = futures::stream::iter(asked).buffered(ASKED_AT_ONCE);
+            while let Some(info) = asked.next().await {
+                let range = info?.range;
+                if range.is_changing() || !range.replicas.iter().all(permits) {
+                    return Ok(false);
+                }
             }
-        }
-        Ok(true)
+            Ok(true)
+        })
     }
 
     /// All cells, by the registry; in a process that has them all there is none.
@@ -219,34 +227,37 @@ impl Domiciles {
     ///
     /// # Errors
     /// `NoPlace`: there are too few cells where they should be. Others: one of them does not answer.
-    pub async fn make_domicile(&self, wanted: DomicileDescriptor) -> ControlResult<DomicileId> {
-        let cells = self.usable_cells().await?;
-        self.seeder.meet(&cells);
-        let number: u32 = registry::next_number(&self.db, key::domicile_id_counter()).await?;
-        let (turn, usual) = (number as usize, self.usual_voters().await?);
-        let with = |voters| pick(&cells, turn, &DomicileDescriptor { voters, ..wanted.clone() });
-        let stores = match wanted.voters {
-            0 => with(usual).or_else(|_| with(VOTERS as u32))?,
-            voters => with(voters)?,
-        };
+    pub fn make_domicile(&self, wanted: DomicileDescriptor) -> BoxFuture<'_, ControlResult<DomicileId>> {
+        Box::pin(async move {
+            let cells = self.usable_cells().await?;
+            self.seeder.meet(&cells);
+            let number: u32 = registry::next_number(&self.db, key::domicile_id_counter()).await?;
+            let (turn, usual) = (number as usize, self.usual_voters().await?);
+            let with = |voters| pick(&cells, turn, &DomicileDescriptor { voters, ..wanted.clone() });
+            let stores = match wanted.voters {
+                0 => with(usual).or_else(|_| with(VOTERS as u32))?,
+                voters => with(voters)?,
+            };
 
-        let id = DomicileId(number + DomicileId::FIRST_USER.0 - 1);
-        let range_id =
-            registry::next_number::<u64>(&self.db, key::range_id_counter()).await? + key::RANGE_ID_FIRST - 1;
-        let mut range = first_range(range_id, id, &stores);
-        for replica in &mut range.replicas {
-            replica.is_witness =
-                cells.iter().any(|cell| cell.store_id == replica.store_id && cell.is_witness);
-        }
-        seed_everywhere(&*self.seeder, &range).await?;
+            let id = DomicileId(number + DomicileId::FIRST_USER.0 - 1);
+            let range_id = registry::next_number::<u64>(&self.db, key::range_id_counter()).await?
+                + key::RANGE_ID_FIRST
+                - 1;
+            let mut range = first_range(range_id, id, &stores);
+            for replica in &mut range.replicas {
+                replica.is_witness =
+                    cells.iter().any(|cell| cell.store_id == replica.store_id && cell.is_witness);
+            }
+            seed_everywhere(&*self.seeder, &range).await?;
 
-        // The leaseholder publishes the row too; it is written here so that the domicile can be used at once.
-        self.db.put(key::root(id), range.encode_to_vec()).await?;
-        let voters = if wanted.voters == 0 { usual } else { wanted.voters };
-        let domicile = DomicileDescriptor { domicile_id: id.0, voters, version: 1, ..wanted };
-        // Last: whoever reads it asks the range.
-        self.db.put(key::domicile_row(id), domicile.encode_to_vec()).await?;
-        Ok(id)
+            // The leaseholder publishes the row too; it is written here so that the domicile can be used at once.
+            self.db.put(key::root(id), range.encode_to_vec()).await?;
+            let voters = if wanted.voters == 0 { usual } else { wanted.voters };
+            let domicile = DomicileDescriptor { domicile_id: id.0, voters, version: 1, ..wanted };
+            // Last: whoever reads it asks the range.
+            self.db.put(key::domicile_row(id), domicile.encode_to_vec()).await?;
+            Ok(id)
+        })
     }
 }
 

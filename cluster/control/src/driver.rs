@@ -17,6 +17,7 @@ use cell::{
     node::{Cell, MergeLimits},
     placement::{Advice, Budget, LeaseMove, Steering, advise_leases_together},
 };
+use futures::future::BoxFuture;
 use kv::{
     Key, RangeDescriptor, RangeId, ReplicaChange, Request, StoreId,
     request::{AdminChangeReplicas, AdminTransferLease},
@@ -40,57 +41,67 @@ const ORDERED_AT_ONCE: usize = 32;
 /// Moves replicas while this cell holds the lease of the root range, and its own leases always; never ends. It takes a cell
 /// for lost only after it has watched for `lost_after` itself: when all cells come back after a long night, the first
 /// heartbeats are old. `observe` gets each view that may differ from the last, or `None` while another cell drives.
-pub async fn run(cell: &Cell, db: &Db, lost_after: Duration, observe: impl Fn(Option<&View>)) {
-    let mut since: Option<Instant> = None;
-    let (mut held, mut driver, mut known) = (Held::default(), Driver::new(), KnownDomiciles::default());
-    loop {
-        runtime::beat::tick(LOOK_EVERY).await;
-        // Cells send their heartbeats on the same tick, so this pass still reads the previous ones.
-        let (sends_home, drives) = (held.look(cell), holds_root(cell));
-        if !drives {
-            (since, driver.last) = (None, None);
-            observe(None);
-            if !sends_home {
-                continue;
+pub fn run<'a>(
+    cell: &'a Cell,
+    db: &'a Db,
+    lost_after: Duration,
+    observe: &'a (dyn Fn(Option<&View>) + Sync),
+) -> BoxFuture<'a, ()> {
+    Box::pin(async move {
+        let mut since: Option<Instant> = None;
+        let (mut held, mut driver, mut known) = (Held::default(), Driver::new(), KnownDomiciles::default());
+        loop {
+            runtime::beat::tick(LOOK_EVERY).await;
+            // Cells send their heartbeats on the same tick, so this pass still reads the previous ones.
+            let (sends_home, drives) = (held.look(cell), holds_root(cell));
+            if !drives {
+                (since, driver.last) = (None, None);
+                observe(None);
+                if !sends_home {
+                    continue;
+                }
             }
-        }
 
-        let watched = if drives { since.get_or_insert_with(Instant::now).elapsed() } else { Duration::ZERO };
-        let lost_after = if watched < lost_after { NEVER } else { lost_after };
-        let look = async {
-            let mut view = View::read_cells(db, &mut known, None, lost_after).await?;
-            view.budget = Budget::among(view.cells.len(), cell.changes_max());
-            driver.merge_limits = cell.merge_limits();
-            if sends_home {
-                held.send_home(cell, db, &view).await;
-            }
-            if drives {
-                driver.look(db, view, |view| observe(Some(view))).await?;
-            }
-            Ok(())
-        };
-        say(look.await);
-    }
+            let watched =
+                if drives { since.get_or_insert_with(Instant::now).elapsed() } else { Duration::ZERO };
+            let lost_after = if watched < lost_after { NEVER } else { lost_after };
+            let look = async {
+                let mut view = View::read_cells(db, &mut known, None, lost_after).await?;
+                view.budget = Budget::among(view.cells.len(), cell.changes_max());
+                driver.merge_limits = cell.merge_limits();
+                if sends_home {
+                    held.send_home(cell, db, &view).await;
+                }
+                if drives {
+                    driver.look(db, view, |view| observe(Some(view))).await?;
+                }
+                Ok(())
+            };
+            say(look.await);
+        }
+    })
 }
 
 /// As [`run`], for all cells of this process, none of which is ever lost alone.
-pub async fn run_here(cells: Vec<Cell>, db: Db, local: LocalCells) {
-    let mut held: Vec<Held> = cells.iter().map(|_| Held::default()).collect();
-    let (mut driver, mut known) = (Driver::new(), KnownDomiciles::default());
-    loop {
-        runtime::beat::tick(LOOK_EVERY).await;
-        let look = async {
-            let view = View::read_cells(&db, &mut known, Some(local()), NEVER).await?;
-            driver.merge_limits = cells.first().and_then(Cell::merge_limits);
-            for (cell, held) in cells.iter().zip(&mut held) {
-                if held.look(cell) {
-                    held.send_home(cell, &db, &view).await;
+pub fn run_here(cells: Vec<Cell>, db: Db, local: LocalCells) -> BoxFuture<'static, ()> {
+    Box::pin(async move {
+        let mut held: Vec<Held> = cells.iter().map(|_| Held::default()).collect();
+        let (mut driver, mut known) = (Driver::new(), KnownDomiciles::default());
+        loop {
+            runtime::beat::tick(LOOK_EVERY).await;
+            let look = async {
+                let view = View::read_cells(&db, &mut known, Some(local()), NEVER).await?;
+                driver.merge_limits = cells.first().and_then(Cell::merge_limits);
+                for (cell, held) in cells.iter().zip(&mut held) {
+                    if held.look(cell) {
+                        held.send_home(cell, &db, &view).await;
+                    }
                 }
-            }
-            driver.look(&db, view, |_| ()).await
-        };
-        say(look.await);
-    }
+                driver.look(&db, view, |_| ()).await
+            };
+            say(look.await);
+        }
+    })
 }
 
 fn say(looked: ControlResult<()>) {

@@ -14,6 +14,7 @@ use crate::identity::Starts;
 use crate::network::Network;
 use crate::registry::hex;
 use bytes::Bytes;
+use futures::future::BoxFuture;
 use kv::{CellDescriptor, StoreId};
 use prost::Message;
 
@@ -41,42 +42,50 @@ impl Claim<'_> {
     ///
     /// # Errors
     /// This process must not go on with the store; the text says why.
-    pub async fn ask(&self, network: &dyn Network, join: &[String], known: Vec<String>) -> ControlResult<()> {
-        let mut addresses: Vec<&String> = join.iter().chain(&known).filter(|a| *a != self.address).collect();
-        addresses.sort();
-        addresses.dedup();
-        let answers = addresses
-            .iter()
-            .map(|address| async move { network.peers(address).await.map(|reply| (*address, reply)) });
-        let mut elsewhere = Vec::new();
-        // A peer that does not answer, or has no cluster yet, has no veto.
-        for (address, reply) in futures::future::join_all(answers).await.into_iter().flatten() {
-            if reply.cluster_id != self.cluster_id {
-                // A remembered address may be somebody else's by now.
-                if join.contains(address) {
-                    return Err(ControlError::ForeignCluster {
-                        address: address.clone(),
-                        theirs: hex(&reply.cluster_id),
-                        ours: hex(&self.cluster_id),
-                    });
+    pub fn ask<'a>(
+        &'a self,
+        network: &'a dyn Network,
+        join: &'a [String],
+        known: Vec<String>,
+    ) -> BoxFuture<'a, ControlResult<()>> {
+        Box::pin(async move {
+            let mut addresses: Vec<&String> =
+                join.iter().chain(&known).filter(|a| *a != self.address).collect();
+            addresses.sort();
+            addresses.dedup();
+            let answers = addresses
+                .iter()
+                .map(|address| async move { network.peers(address).await.map(|reply| (*address, reply)) });
+            let mut elsewhere = Vec::new();
+            // A peer that does not answer, or has no cluster yet, has no veto.
+            for (address, reply) in futures::future::join_all(answers).await.into_iter().flatten() {
+                if reply.cluster_id != self.cluster_id {
+                    // A remembered address may be somebody else's by now.
+                    if join.contains(address) {
+                        return Err(ControlError::ForeignCluster {
+                            address: address.clone(),
+                            theirs: hex(&reply.cluster_id),
+                            ours: hex(&self.cluster_id),
+                        });
+                    }
+                    continue;
                 }
-                continue;
-            }
-            if reply.lost_stores.contains(&self.store.0) {
-                return Err(ControlError::GivenUp(self.store));
-            }
-            let cells = reply.cells.into_iter().filter_map(|c| CellDescriptor::decode(c).ok());
-            for cell in cells.filter(|c| c.store_id == self.store.0) {
-                self.judge(&cell)?;
-                if cell.address != self.address && !elsewhere.contains(&cell.address) {
-                    elsewhere.push(cell.address);
+                if reply.lost_stores.contains(&self.store.0) {
+                    return Err(ControlError::GivenUp(self.store));
+                }
+                let cells = reply.cells.into_iter().filter_map(|c| CellDescriptor::decode(c).ok());
+                for cell in cells.filter(|c| c.store_id == self.store.0) {
+                    self.judge(&cell)?;
+                    if cell.address != self.address && !elsewhere.contains(&cell.address) {
+                        elsewhere.push(cell.address);
+                    }
                 }
             }
-        }
-        for address in elsewhere {
-            self.refuse_if_live(network, &address).await?;
-        }
-        Ok(())
+            for address in elsewhere {
+                self.refuse_if_live(network, &address).await?;
+            }
+            Ok(())
+        })
     }
 
     async fn refuse_if_live(&self, network: &dyn Network, address: &str) -> ControlResult<()> {

@@ -16,6 +16,7 @@ use crate::seam::DomicileUsers;
 use crate::{driver, registry};
 use catalog::reserved::{TABLE_UNUSED_DOMICILES, removed_domicile_key, unused_domicile_key};
 use cell::node::Cell;
+use futures::future::BoxFuture;
 use kv::{DomicileId, Key, Timestamp, key, request::WaitPolicy};
 use prost::Message;
 use std::collections::{BTreeMap, BTreeSet};
@@ -55,13 +56,15 @@ pub struct Remover<'a> {
 
 impl Remover<'_> {
     /// Never ends. The cluster's version must allow `Feature::IdleRanges`.
-    pub async fn run(&self) {
-        loop {
-            let looked = self.look().await.inspect_err(|error| {
-                tracing::debug!(%error, "unused domiciles are removed later");
-            });
-            runtime::beat::pause(if looked.is_ok() { self.grace / LOOKS_PER_GRACE } else { RETRY }).await;
-        }
+    pub fn run(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            loop {
+                let looked = self.look().await.inspect_err(|error| {
+                    tracing::debug!(%error, "unused domiciles are removed later");
+                });
+                runtime::beat::pause(if looked.is_ok() { self.grace / LOOKS_PER_GRACE } else { RETRY }).await;
+            }
+        })
     }
 
     /// Takes each step once.

@@ -147,19 +147,21 @@ impl Peers {
     }
 
     /// Keeps the book fresh until it is dropped. `join` is asked while no cell is known or none answers.
-    pub async fn keep_fresh(self: Arc<Self>, join: Vec<String>, every: Duration) {
-        let mut turn = 0;
-        loop {
-            let known = self.cells();
-            // One cell after the other, so that no single one is asked by all.
-            let first = known.get(turn % known.len().max(1)).map(|c| c.address.clone());
-            turn += 1;
-            let ask: Vec<String> = first.into_iter().chain(join.iter().cloned()).collect();
-            if let Err(e) = self.refresh(&ask).await {
-                tracing::warn!(error = %e, "cannot learn who the cells are");
+    pub fn keep_fresh(self: Arc<Self>, join: Vec<String>, every: Duration) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            let mut turn = 0;
+            loop {
+                let known = self.cells();
+                // One cell after the other, so that no single one is asked by all.
+                let first = known.get(turn % known.len().max(1)).map(|c| c.address.clone());
+                turn += 1;
+                let ask: Vec<String> = first.into_iter().chain(join.iter().cloned()).collect();
+                if let Err(e) = self.refresh(&ask).await {
+                    tracing::warn!(error = %e, "cannot learn who the cells are");
+                }
+                tokio::time::sleep(every).await;
             }
-            tokio::time::sleep(every).await;
-        }
+        })
     }
 
     fn take_over(&self, reply: PeersReply, address: &str) -> Result<(), AdminError> {

@@ -4,9 +4,6 @@ use std::num::NonZero;
 use std::sync::LazyLock;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
-/// A process under a limit keeps threads ready for so many cores at most.
-const READY_FOR_MAX: usize = 64;
-
 /// The bits of an `f64`. Zero: nobody has reported a share.
 static SHARE: AtomicU64 = AtomicU64::new(0);
 
@@ -21,11 +18,6 @@ pub fn share() -> f64 {
 /// The threads that it takes to use all of the share.
 pub fn count() -> usize {
     (share().ceil() as usize).max(1)
-}
-
-/// What `count` may become if the limit is raised in place.
-pub fn count_max() -> usize {
-    count().max(processors().unwrap_or(1).min(READY_FOR_MAX))
 }
 
 /// `limit` is that of the container, in cores, if it has one.

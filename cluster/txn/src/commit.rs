@@ -76,11 +76,13 @@ impl Coordinator {
             }
         }))
     }
-    pub async fn rollback(&self) {
-        if let Some(ended) = self.abandon() {
-            self.clean_up(ended).await;
-            self.await_release().await;
-        }
+    pub fn rollback(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            if let Some(ended) = self.abandon() {
+                self.clean_up(ended).await;
+                self.await_release().await;
+            }
+        })
     }
 
     async fn try_commit(self: &Arc<Self>) -> Result<CommitInfo, TxnError> {

@@ -7,6 +7,7 @@ use crate::{
     view::View,
     weak::{Basis, Reads},
 };
+use futures::future::BoxFuture;
 use kv::{
     BatchReply, Bytes, Header, Key, KvError, Reply, Request, Span,
     mvcc::LockStrength,
@@ -110,45 +111,49 @@ pub(crate) struct BatchLimits {
 }
 
 impl Coordinator {
-    pub async fn get_many(
-        self: &Arc<Self>,
-        keys: &[Key],
+    pub fn get_many<'a>(
+        self: &'a Arc<Self>,
+        keys: &'a [Key],
         lock: LockStrength,
         wait: WaitPolicy,
         mut view: View,
         values: Values,
-    ) -> Result<Vec<GetReply>, TxnError> {
-        if lock != LockStrength::None && self.is_read_only() {
-            return Err(TxnError::ReadOnly);
-        }
-        // What this transaction has written and not sent yet is nobody else's business.
-        let own = {
-            let state = self.state.lock();
-            state.usable()?;
-            let sequence = view.fix(&state);
-            keys.iter().map(|k| state.buffer.value_at(k, sequence)).collect::<Vec<_>>()
-        };
-        if own.iter().all(Option::is_none) {
-            return self.get_at_ranges(keys, lock, wait, view, values).await;
-        }
-
-        let asked: Vec<usize> = {
-            let state = self.state.lock();
-            (0..keys.len()).filter(|at| own[*at].is_none() || state.needs_upgrade(&keys[*at], lock)).collect()
-        };
-        let asked_keys: Vec<Key> = asked.iter().map(|at| keys[*at].clone()).collect();
-        let read = self.get_at_ranges(&asked_keys, lock, wait, view, values).await?;
-
-        let mut replies: Vec<_> = own
-            .iter()
-            .map(|own| GetReply { value: own.clone().flatten(), skipped: false, deferral: None })
-            .collect();
-        for (at, reply) in asked.into_iter().zip(read) {
-            if own[at].is_none() || reply.skipped {
-                replies[at] = reply;
+    ) -> BoxFuture<'a, Result<Vec<GetReply>, TxnError>> {
+        Box::pin(async move {
+            if lock != LockStrength::None && self.is_read_only() {
+                return Err(TxnError::ReadOnly);
             }
-        }
-        Ok(replies)
+            // What this transaction has written and not sent yet is nobody else's business.
+            let own = {
+                let state = self.state.lock();
+                state.usable()?;
+                let sequence = view.fix(&state);
+                keys.iter().map(|k| state.buffer.value_at(k, sequence)).collect::<Vec<_>>()
+            };
+            if own.iter().all(Option::is_none) {
+                return self.get_at_ranges(keys, lock, wait, view, values).await;
+            }
+
+            let asked: Vec<usize> = {
+                let state = self.state.lock();
+                (0..keys.len())
+                    .filter(|at| own[*at].is_none() || state.needs_upgrade(&keys[*at], lock))
+                    .collect()
+            };
+            let asked_keys: Vec<Key> = asked.iter().map(|at| keys[*at].clone()).collect();
+            let read = self.get_at_ranges(&asked_keys, lock, wait, view, values).await?;
+
+            let mut replies: Vec<_> = own
+                .iter()
+                .map(|own| GetReply { value: own.clone().flatten(), skipped: false, deferral: None })
+                .collect();
+            for (at, reply) in asked.into_iter().zip(read) {
+                if own[at].is_none() || reply.skipped {
+                    replies[at] = reply;
+                }
+            }
+            Ok(replies)
+        })
     }
 
     /// Reads keys at their ranges, past the buffer.

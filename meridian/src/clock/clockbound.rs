@@ -5,7 +5,7 @@
 //! ```
 //! Numbers are in the machine's byte order, and the two times are `timespec`s of the monotonic clock.
 //!
-//! Source: docs/PROTOCOL.md of github.com/aws/clock-bound, version 2 of the format.
+//! Source: PROTOCOL.md in the documentation of github.com/aws/clock-bound, version 2 of the format.
 
 use std::fs::File;
 use std::io::{self, Read};

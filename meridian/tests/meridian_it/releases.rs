@@ -56,6 +56,11 @@ async fn data_of_format_8_is_read_whole_and_upgraded() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn data_of_format_9_is_read_whole_and_upgraded() {
+    is_read_whole_and_upgraded(Path::new("tests/releases/format-9")).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn backups_of_format_1_are_restored_into_an_empty_cluster() {
     let release = Path::new("tests/releases/backup-1").canonicalize().expect("the folder of the backups");
     let expected = std::fs::read_to_string(release.join("read.expected")).expect("the expected answers");

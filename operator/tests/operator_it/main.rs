@@ -13,13 +13,13 @@ fn pair(name: &str) -> Pair {
 
 #[test]
 fn every_object_of_a_database_is_as_it_was() {
-    let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/scripts");
+    let dir = Path::new("tests/scripts");
     let certificates = Certificates {
         ca: "ca".to_owned(),
         pairs: BTreeMap::from([("shop-operator-tls".to_owned(), pair("admin"))]),
     };
     let mut seen = 0;
-    for entry in std::fs::read_dir(&dir).unwrap() {
+    for entry in std::fs::read_dir(dir).unwrap() {
         let path = entry.unwrap().path();
         let name = path.file_name().unwrap().to_str().unwrap();
         if name.ends_with(".objects.yaml") || !name.ends_with(".yaml") {

@@ -64,14 +64,14 @@ mod tests {
 
     #[test]
     fn every_file_of_the_folder_is_served_and_nothing_else() {
-        let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("assets");
-        let mut paths = vec![root.clone()];
+        let root = Path::new("assets");
+        let mut paths = vec![root.to_owned()];
         while let Some(path) = paths.pop() {
             if path.is_dir() {
                 paths.extend(path.read_dir().unwrap().map(|entry| entry.unwrap().path()));
                 continue;
             }
-            let name = path.strip_prefix(&root).unwrap().display().to_string();
+            let name = path.strip_prefix(root).unwrap().display().to_string();
             assert_eq!(find(&format!("/{name}")).is_some(), !name.ends_with(".d.ts"), "FILES and {name}");
         }
         assert!(find("/").is_some() && find("/../Cargo.toml").is_none());

@@ -125,6 +125,8 @@ pub enum Feature {
 
     /// Anything that 0.9 has added, by its name in "cannot use ...". The release is one step, so its features need no variants.
     Of0_9(&'static str),
+    /// An addition of release 0.10, with the name by which a refusal calls it.
+    Of0_10(&'static str),
 }
 
 impl Feature {
@@ -202,6 +204,7 @@ impl Feature {
             Feature::ExpressionsOf0_7 => (ClusterVersion::V0_7, "this expression in a definition"),
             Feature::ExpressionsOf0_8 => (ClusterVersion::V0_8, "this expression in a definition"),
             Feature::Of0_9(name) => (ClusterVersion::V0_9, name),
+            Feature::Of0_10(name) => (ClusterVersion::V0_10, name),
         }
     }
 }
@@ -432,8 +435,9 @@ impl ClusterVersion {
     pub const V0_7: ClusterVersion = ClusterVersion { major: 0, minor: 7 };
     pub const V0_8: ClusterVersion = ClusterVersion { major: 0, minor: 8 };
     pub const V0_9: ClusterVersion = ClusterVersion { major: 0, minor: 9 };
+    pub const V0_10: ClusterVersion = ClusterVersion { major: 0, minor: 10 };
     /// The version of this binary: new clusters begin with it, and a finished upgrade raises a cluster to it.
-    pub const CURRENT: ClusterVersion = ClusterVersion::V0_9;
+    pub const CURRENT: ClusterVersion = ClusterVersion::V0_10;
 
     /// Reads `major.minor` from the start of a version such as `0.2` or `0.2.1`.
     pub fn parse(text: &str) -> Option<ClusterVersion> {

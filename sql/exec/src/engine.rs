@@ -8,6 +8,7 @@ use crate::scope::{Run, Scope};
 use crate::{ExecContext, ExecError};
 use datafusion_execution::TaskContext;
 use datum::Datum;
+use futures::future::BoxFuture;
 use futures::stream;
 use futures::{StreamExt, TryStreamExt};
 use planner::plan::{Plan, Rel, RelKind, SlotKind};
@@ -25,37 +26,43 @@ impl Engine {
     ///
     /// # Errors
     /// As `ExecError` says; also later, in the stream.
-    pub async fn run(plan: &Arc<Plan>, rel: &Rel, ctx: ExecContext) -> Result<RowStream, ExecError> {
-        let cancel = ctx.cancel.clone();
-        let start = async {
-            let task = task(&ctx)?;
-            let ctes: Arc<[OnceCell<_>]> = plan.ctes.iter().map(|_| OnceCell::new()).collect();
-            let mut values = vec![Datum::Null; plan.slots.len()];
-            for index in needed_slots(plan, rel) {
-                let scope = scope(plan, &ctx, values.clone().into(), &ctes, &task);
-                let slot = &plan.slots[index];
-                values[index] = slot_value(&scope, slot.kind, &slot.rel, slot.ty).await?;
-            }
-            let top = lower_output(rel, &scope(plan, &ctx, values.into(), &ctes, &task))?;
-            rows::execute(&top, &rows::types(rel), &task, ctx.memory_limit_bytes)
-        };
-        let rows = tokio::select! {
-            biased;
-            () = cancel.cancelled() => return Err(ExecError::Cancelled),
-            rows = start => rows?,
-        };
-        let until = stream::unfold(Some((rows, cancel)), |state| async move {
-            let (mut rows, cancel) = state?;
-            tokio::select! {
+    pub fn run<'a>(
+        plan: &'a Arc<Plan>,
+        rel: &'a Rel,
+        ctx: ExecContext,
+    ) -> BoxFuture<'a, Result<RowStream, ExecError>> {
+        Box::pin(async move {
+            let cancel = ctx.cancel.clone();
+            let start = async {
+                let task = task(&ctx)?;
+                let ctes: Arc<[OnceCell<_>]> = plan.ctes.iter().map(|_| OnceCell::new()).collect();
+                let mut values = vec![Datum::Null; plan.slots.len()];
+                for index in needed_slots(plan, rel) {
+                    let scope = scope(plan, &ctx, values.clone().into(), &ctes, &task);
+                    let slot = &plan.slots[index];
+                    values[index] = slot_value(&scope, slot.kind, &slot.rel, slot.ty).await?;
+                }
+                let top = lower_output(rel, &scope(plan, &ctx, values.into(), &ctes, &task))?;
+                rows::execute(&top, &rows::types(rel), &task, ctx.memory_limit_bytes)
+            };
+            let rows = tokio::select! {
                 biased;
-                () = cancel.cancelled() => Some((Err(ExecError::Cancelled), None)),
-                next = rows.next() => match next? {
-                    Ok(batch) => Some((Ok(batch), Some((rows, cancel)))),
-                    Err(e) => Some((Err(e), None)),
-                },
-            }
-        });
-        Ok(until.boxed())
+                () = cancel.cancelled() => return Err(ExecError::Cancelled),
+                rows = start => rows?,
+            };
+            let until = stream::unfold(Some((rows, cancel)), |state| async move {
+                let (mut rows, cancel) = state?;
+                tokio::select! {
+                    biased;
+                    () = cancel.cancelled() => Some((Err(ExecError::Cancelled), None)),
+                    next = rows.next() => match next? {
+                        Ok(batch) => Some((Ok(batch), Some((rows, cancel)))),
+                        Err(e) => Some((Err(e), None)),
+                    },
+                }
+            });
+            Ok(until.boxed())
+        })
     }
 }
 

@@ -16,6 +16,7 @@ use datafusion_execution::TaskContext;
 use datafusion_execution::memory_pool::{MemoryConsumer, MemoryReservation};
 use datafusion_execution::spill_file::{SpillFile, SpillWriter};
 use datum::{Datum, TypeId};
+use futures::future::BoxFuture;
 use futures::{StreamExt, TryStreamExt, stream};
 use planner::distribute::{Fragment, Output};
 use planner::program::{Chain, KeyFilter};
@@ -53,41 +54,48 @@ impl Outbox {
     ///
     /// # Errors
     /// As `ExecError` says.
-    pub async fn fill(fragment: &Fragment, ctx: ExecContext) -> Result<(Outbox, Answer, u64), ExecError> {
-        let (plan, task) = (Arc::new(fragment.to_plan()), task(&ctx)?);
-        let ctes: Arc<[OnceCell<_>]> = plan.ctes.iter().map(|_| OnceCell::new()).collect();
-        let scope = scope(&plan, &ctx, Arc::default(), &ctes, &task);
+    pub fn fill(
+        fragment: &Fragment,
+        ctx: ExecContext,
+    ) -> BoxFuture<'_, Result<(Outbox, Answer, u64), ExecError>> {
+        Box::pin(async move {
+            let (plan, task) = (Arc::new(fragment.to_plan()), task(&ctx)?);
+            let ctes: Arc<[OnceCell<_>]> = plan.ctes.iter().map(|_| OnceCell::new()).collect();
+            let scope = scope(&plan, &ctx, Arc::default(), &ctes, &task);
 
-        let mut batches = match &fragment.delivery.output {
-            Output::States => states(&fragment.rel, &scope)?,
-            Output::Summary(terms) => {
-                crate::summary::states(&fragment.rel, terms, &scope, states_by_programs)?
+            let mut batches = match &fragment.delivery.output {
+                Output::States => states(&fragment.rel, &scope)?,
+                Output::Summary(terms) => {
+                    crate::summary::states(&fragment.rel, terms, &scope, states_by_programs)?
+                }
+                Output::Rows | Output::Shuffle { .. } => scope.stream(&fragment.rel)?,
+            };
+            let (mut packer, mut rows, mut key) = (Packer::new(fragment, &scope), 0, Vec::new());
+            while let Some(batch) = batches.try_next().await? {
+                for row in &batch {
+                    let partition = match &fragment.delivery.output {
+                        Output::Shuffle { keys, partitions } => {
+                            hash(keys, row, &scope, &mut key)? % partitions
+                        }
+                        Output::Rows | Output::States | Output::Summary(_) => 0,
+                    };
+                    packer.push(partition, row).map_err(scope.fail())?;
+                }
+                rows += batch.len() as u64;
+                // The operators below may never wait: let a cancellation through.
+                tokio::task::consume_budget().await;
             }
-            Output::Rows | Output::Shuffle { .. } => scope.stream(&fragment.rel)?,
-        };
-        let (mut packer, mut rows, mut key) = (Packer::new(fragment, &scope), 0, Vec::new());
-        while let Some(batch) = batches.try_next().await? {
-            for row in &batch {
-                let partition = match &fragment.delivery.output {
-                    Output::Shuffle { keys, partitions } => hash(keys, row, &scope, &mut key)? % partitions,
-                    Output::Rows | Output::States | Output::Summary(_) => 0,
-                };
-                packer.push(partition, row).map_err(scope.fail())?;
-            }
-            rows += batch.len() as u64;
-            // The operators below may never wait: let a cancellation through.
-            tokio::task::consume_budget().await;
-        }
-        drop(batches);
+            drop(batches);
 
-        packer.finish().map_err(scope.fail())?;
-        let Packer { outbox, mut answer, spilled_bytes, .. } = packer;
-        answer.pages = outbox.partitions.iter().map(Vec::len).collect();
-        if let Some(profile) = &ctx.profile {
-            profile.counters(&fragment.rel).spilled_bytes.fetch_add(spilled_bytes, Relaxed);
-            answer.figures = profile.figures();
-        }
-        Ok((outbox, answer, rows))
+            packer.finish().map_err(scope.fail())?;
+            let Packer { outbox, mut answer, spilled_bytes, .. } = packer;
+            answer.pages = outbox.partitions.iter().map(Vec::len).collect();
+            if let Some(profile) = &ctx.profile {
+                profile.counters(&fragment.rel).spilled_bytes.fetch_add(spilled_bytes, Relaxed);
+                answer.figures = profile.figures();
+            }
+            Ok((outbox, answer, rows))
+        })
     }
 
     pub fn is_empty(&self) -> bool {

@@ -144,8 +144,8 @@ impl Cluster {
 
         tokio::select! {
             biased;
-            error = node.keep_registered(cell, || 0, || ()) => Err(error),
-            () = driver::run(cell, &node.db, self.layout.lost_after, |_| ()) => Ok(()),
+            error = node.keep_registered(cell, || 0, &|| ()) => Err(error),
+            () = driver::run(cell, &node.db, self.layout.lost_after, &|_| ()) => Ok(()),
             () = node.tend_idle_ranges(cell, REMOVE_AFTER) => Ok(()),
             () = self.tell_clients(node, cell) => Ok(()),
         }

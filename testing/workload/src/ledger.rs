@@ -2,6 +2,7 @@
 //! one of them must be there. Also measures the longest time in which nothing was acknowledged.
 
 use crate::postgres::connect;
+use futures::future::BoxFuture;
 use std::sync::{
     Arc,
     atomic::{AtomicU64, Ordering},
@@ -31,34 +32,37 @@ pub struct Report {
 ///
 /// # Errors
 /// The table cannot be made, or the rows cannot be counted at the end.
-pub async fn run(
+pub fn run(
     url: &str,
     clients: u64,
-    is_over: impl Fn() -> bool + Clone + Send + 'static,
-) -> Result<Report, String> {
-    let make =
-        "create table if not exists ledger (client bigint, number bigint, primary key (client, number))";
-    let run: u64 = rand::random::<u32>().into();
-    patiently(url, make).await?;
-    let retried = Arc::new(AtomicU64::new(0));
-    let started = (0..clients).map(|n| {
-        let (url, is_over, retried) = (url.to_owned(), is_over.clone(), retried.clone());
-        let client = run * 1_000 + n;
-        tokio::spawn(async move { write(&url, client, is_over, &retried).await })
-    });
-    let tasks: Vec<_> = started.collect();
-    let mut report = Report::default();
-    for (client, task) in (run * 1_000..).zip(tasks) {
-        let (acknowledged, gap, fatal) = task.await.map_err(|e| e.to_string())?;
-        report.acknowledged += acknowledged;
-        report.longest_gap = report.longest_gap.max(gap);
-        report.fatal.extend(fatal);
-        // Numbers are acknowledged in order: all below the last must be there.
-        let sql = format!("select count(*) from ledger where client = {client} and number < {acknowledged}");
-        report.missing += acknowledged.saturating_sub(patiently(url, &sql).await?);
-    }
-    report.retried = retried.load(Ordering::Relaxed);
-    Ok(report)
+    is_over: Arc<dyn Fn() -> bool + Send + Sync>,
+) -> BoxFuture<'_, Result<Report, String>> {
+    Box::pin(async move {
+        let make =
+            "create table if not exists ledger (client bigint, number bigint, primary key (client, number))";
+        let run: u64 = rand::random::<u32>().into();
+        patiently(url, make).await?;
+        let retried = Arc::new(AtomicU64::new(0));
+        let started = (0..clients).map(|n| {
+            let (url, is_over, retried) = (url.to_owned(), is_over.clone(), retried.clone());
+            let client = run * 1_000 + n;
+            tokio::spawn(async move { write(&url, client, &*is_over, &retried).await })
+        });
+        let tasks: Vec<_> = started.collect();
+        let mut report = Report::default();
+        for (client, task) in (run * 1_000..).zip(tasks) {
+            let (acknowledged, gap, fatal) = task.await.map_err(|e| e.to_string())?;
+            report.acknowledged += acknowledged;
+            report.longest_gap = report.longest_gap.max(gap);
+            report.fatal.extend(fatal);
+            // Numbers are acknowledged in order: all below the last must be there.
+            let sql =
+                format!("select count(*) from ledger where client = {client} and number < {acknowledged}");
+            report.missing += acknowledged.saturating_sub(patiently(url, &sql).await?);
+        }
+        report.retried = retried.load(Ordering::Relaxed);
+        Ok(report)
+    })
 }
 
 /// Runs one statement until it is answered; the first value of its first row, or 0.

@@ -2,6 +2,7 @@
 
 use crate::client::{Client, ClientError, Transaction};
 use async_trait::async_trait;
+use futures::future::BoxFuture;
 use rustls::{
     ClientConfig, DigitallySignedStruct, SignatureScheme,
     client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
@@ -18,28 +19,38 @@ use tokio_postgres::{
 ///
 /// # Errors
 /// As tokio-postgres.
-pub async fn connect(url: &str) -> Result<tokio_postgres::Client, tokio_postgres::Error> {
-    connect_and_hear(url, |_| ()).await
+pub fn connect(url: &str) -> BoxFuture<'_, Result<tokio_postgres::Client, tokio_postgres::Error>> {
+    connect_and_hear(url, |_| ())
 }
 
 /// As `connect`, with what is to be done with notices and warnings. Those of a statement come before its end.
 ///
 /// # Errors
 /// As tokio-postgres.
-pub async fn connect_and_hear(
+pub fn connect_and_hear(
     url: &str,
     hear: impl Fn(DbError) + Send + 'static,
-) -> Result<tokio_postgres::Client, tokio_postgres::Error> {
-    let (client, mut connection) = tokio_postgres::connect(url, tls()).await?;
-    tokio::spawn(async move {
-        // The client sees the same error at its next call.
-        while let Some(Ok(message)) = poll_fn(|context| connection.poll_message(context)).await {
-            if let AsyncMessage::Notice(notice) = message {
-                hear(notice);
+) -> BoxFuture<'_, Result<tokio_postgres::Client, tokio_postgres::Error>> {
+    open(url, Box::new(hear))
+}
+
+/// This function is not generic, so the crates that connect do not compile the client again.
+fn open(
+    url: &str,
+    hear: Box<dyn Fn(DbError) + Send>,
+) -> BoxFuture<'_, Result<tokio_postgres::Client, tokio_postgres::Error>> {
+    Box::pin(async move {
+        let (client, mut connection) = tokio_postgres::connect(url, tls()).await?;
+        tokio::spawn(async move {
+            // The client sees the same error at its next call.
+            while let Some(Ok(message)) = poll_fn(|context| connection.poll_message(context)).await {
+                if let AsyncMessage::Notice(notice) = message {
+                    hear(notice);
+                }
             }
-        }
-    });
-    Ok(client)
+        });
+        Ok(client)
+    })
 }
 
 /// TLS as `sslmode=require` has it.

@@ -4,7 +4,7 @@
 //! called with blocks of rows, each on an instance that has seen no other row, within limits that are the same everywhere
 //! ([`limits`]). Calls are short and block the thread; nothing here is async.
 //!
-//! The contract is `wasm-policies/wit/policy.wit` with `policy-1.1.wit`; how to write a module is in `docs/policies.md`.
+//! The contract is `wasm-policies/wit/policy.wit` with `policy-1.1.wit`; how to write a module is in `docs/guides/policies.md`.
 //!
 //! The same host runs SQL functions of `LANGUAGE wasm` ([`Host::load_functions`]), by `wasm-policies/wit/function.wit`.
 

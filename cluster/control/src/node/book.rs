@@ -7,6 +7,7 @@ use crate::identity::Stores;
 use crate::registry::{self, ClusterRow};
 use bytes::Bytes;
 use catalog::ClusterVersion;
+use futures::future::BoxFuture;
 use kv::{RangeId, StoreId};
 use prost::Message;
 use proto::wire;
@@ -26,25 +27,27 @@ impl Node {
     ///
     /// # Errors
     /// The store failed, or is of another place than the command line says.
-    pub async fn remember(&self) -> ControlResult<bool> {
-        let stores = self.stores.lock().await;
-        let Some(identity) = &stores.identity else { return Ok(false) };
-        if identity.region != self.options.region || identity.zone != self.options.zone {
-            return Err(ControlError::WrongPlace {
-                region: identity.region.clone(),
-                zone: identity.zone.clone(),
-            });
-        }
+    pub fn remember(&self) -> BoxFuture<'_, ControlResult<bool>> {
+        Box::pin(async move {
+            let stores = self.stores.lock().await;
+            let Some(identity) = &stores.identity else { return Ok(false) };
+            if identity.region != self.options.region || identity.zone != self.options.zone {
+                return Err(ControlError::WrongPlace {
+                    region: identity.region.clone(),
+                    zone: identity.zone.clone(),
+                });
+            }
 
-        if let Some(book) = stores.book()? {
-            self.learn(&book.cells, &book.root_range)?;
-            self.give_up(&book.lost_stores);
-        }
-        if let Some(row) = stores.cluster()? {
-            self.set_cluster(row);
-        }
-        self.peers.set_identity(StoreId(identity.store_id), registry::unhex(&identity.cluster_id)?);
-        Ok(true)
+            if let Some(book) = stores.book()? {
+                self.learn(&book.cells, &book.root_range)?;
+                self.give_up(&book.lost_stores);
+            }
+            if let Some(row) = stores.cluster()? {
+                self.set_cluster(row);
+            }
+            self.peers.set_identity(StoreId(identity.store_id), registry::unhex(&identity.cluster_id)?);
+            Ok(true)
+        })
     }
     pub(super) fn learn(&self, cells: &[Bytes], root_range: &Bytes) -> ControlResult<()> {
         for cell in cells {

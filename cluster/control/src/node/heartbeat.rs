@@ -4,6 +4,7 @@ use super::{ASK_AGAIN, Node};
 use crate::error::{ControlError, ControlErrorKind, ControlResult};
 use crate::registry::{self, HEARTBEAT_EVERY, Order};
 use cell::node::Cell;
+use futures::future::BoxFuture;
 use kv::{CellDescriptor, DomicileId, KvError, StoreId};
 use std::collections::BTreeMap;
 use tokio::time::{Duration, Instant, sleep, timeout, timeout_at};
@@ -23,35 +24,38 @@ struct Progress {
 
 impl Node {
     /// Sends heartbeats, and calls `on_heartbeat` after each that the registry has taken. Returns why this process must stop.
-    pub async fn keep_registered(
-        &self,
-        cell: &Cell,
-        mut cpu_percent: impl FnMut() -> u32,
-        on_heartbeat: impl Fn(),
-    ) -> ControlError {
-        let mut progress = Progress::default();
-        loop {
-            match timeout(HEARTBEAT_EVERY, self.heartbeat(cell, cpu_percent(), &mut progress)).await {
-                Ok(Ok(())) => {
-                    on_heartbeat();
-                    if let Err(error) = self.save_changed_book(&mut progress).await {
-                        return error;
+    pub fn keep_registered<'a>(
+        &'a self,
+        cell: &'a Cell,
+        cpu_percent: fn() -> u32,
+        on_heartbeat: &'a (dyn Fn() + Sync),
+    ) -> BoxFuture<'a, ControlError> {
+        Box::pin(async move {
+            let mut progress = Progress::default();
+            loop {
+                match timeout(HEARTBEAT_EVERY, self.heartbeat(cell, cpu_percent(), &mut progress)).await {
+                    Ok(Ok(())) => {
+                        on_heartbeat();
+                        if let Err(error) = self.save_changed_book(&mut progress).await {
+                            return error;
+                        }
+                        // The other cells must soon hear of a full disk.
+                        let _ =
+                            timeout_at(runtime::beat::next(HEARTBEAT_EVERY), cell.disk_level_changed()).await;
                     }
-                    // The other cells must soon hear of a full disk.
-                    let _ = timeout_at(runtime::beat::next(HEARTBEAT_EVERY), cell.disk_level_changed()).await;
-                }
-                Ok(Err(error)) if is_fatal(&error) => return error,
-                Ok(Err(error)) => {
-                    tracing::info!(%error, "the registry does not answer; asking the other cells");
-                    self.meet().await;
-                    sleep(ASK_AGAIN).await;
-                }
-                Err(_) => {
-                    tracing::info!("the registry does not answer in time; asking the other cells");
-                    self.meet().await;
+                    Ok(Err(error)) if is_fatal(&error) => return error,
+                    Ok(Err(error)) => {
+                        tracing::info!(%error, "the registry does not answer; asking the other cells");
+                        self.meet().await;
+                        sleep(ASK_AGAIN).await;
+                    }
+                    Err(_) => {
+                        tracing::info!("the registry does not answer in time; asking the other cells");
+                        self.meet().await;
+                    }
                 }
             }
-        }
+        })
     }
 
     async fn heartbeat(&self, cell: &Cell, cpu_percent: u32, progress: &mut Progress) -> ControlResult<()> {

@@ -4,6 +4,7 @@ use super::{ASK_AGAIN, Node};
 use crate::error::{ControlError, ControlResult, decode};
 use crate::registry;
 use cell::node::Cell;
+use futures::future::BoxFuture;
 use kv::{CellDescriptor, StoreId};
 use prost::Message;
 use proto::{admin::AdminError, wire};
@@ -18,25 +19,27 @@ impl Node {
     ///
     /// # Errors
     /// The store failed, or this binary does not fit the cluster.
-    pub async fn wait_for_cluster(&self) -> ControlResult<&Cell> {
-        let mut said: Option<Instant> = None;
-        loop {
-            let started = self.started.notified();
-            if self.cell().is_none() {
-                self.try_join().await?;
-            }
-            if let Some(cell) = self.cell() {
-                return Ok(cell);
-            }
+    pub fn wait_for_cluster(&self) -> BoxFuture<'_, ControlResult<&Cell>> {
+        Box::pin(async move {
+            let mut said: Option<Instant> = None;
+            loop {
+                let started = self.started.notified();
+                if self.cell().is_none() {
+                    self.try_join().await?;
+                }
+                if let Some(cell) = self.cell() {
+                    return Ok(cell);
+                }
 
-            if said.is_none_or(|at| at.elapsed() >= SAY_AGAIN) {
-                said = Some(Instant::now());
-                tracing::info!(
-                    "waiting for a cluster: run `meridian init --join ...` once, for all first cells"
-                );
+                if said.is_none_or(|at| at.elapsed() >= SAY_AGAIN) {
+                    said = Some(Instant::now());
+                    tracing::info!(
+                        "waiting for a cluster: run `meridian init --join ...` once, for all first cells"
+                    );
+                }
+                drop(timeout(ASK_AGAIN, started).await);
             }
-            drop(timeout(ASK_AGAIN, started).await);
-        }
+        })
     }
 
     /// Asks each address once for a place in a complete cluster.

@@ -152,14 +152,16 @@ impl Node {
     ///
     /// # Errors
     /// The store failed, or is an old copy, a copy of one that runs, or of another cluster.
-    pub async fn resume(&self) -> ControlResult<()> {
-        let _one = self.starting.lock().await;
-        let known = self.peers.cells().into_iter().map(|c| c.address).collect();
-        let join = self.network.resolve(&self.options.join).await;
-        self.claim(self.peers.store()).ask(&*self.network, &join, known).await?;
+    pub fn resume(&self) -> BoxFuture<'_, ControlResult<()>> {
+        Box::pin(async move {
+            let _one = self.starting.lock().await;
+            let known = self.peers.cells().into_iter().map(|c| c.address).collect();
+            let join = self.network.resolve(&self.options.join).await;
+            self.claim(self.peers.store()).ask(&*self.network, &join, known).await?;
 
-        self.write_stores(|stores| stores.set_last_start(stores.starts.this)).await?;
-        self.start().await.map(drop)
+            self.write_stores(|stores| stores.set_last_start(stores.starts.this)).await?;
+            self.start().await.map(drop)
+        })
     }
 
     fn claim(&self, store: StoreId) -> Claim<'_> {
@@ -278,17 +280,19 @@ impl Node {
 
     /// Once the cluster's version allows it, lets idle ranges sleep and merge, and removes those that no database has used for `grace`.
     /// Never ends.
-    pub async fn tend_idle_ranges(&self, cell: &Cell, grace: Duration) {
-        self.until_allowed(Feature::IdleRanges).await;
-        cell.allow_sleep();
+    pub fn tend_idle_ranges<'a>(&'a self, cell: &'a Cell, grace: Duration) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            self.until_allowed(Feature::IdleRanges).await;
+            cell.allow_sleep();
 
-        let reshape = async {
-            self.until_allowed(Feature::Of0_9("merges and cuts by load")).await;
-            cell.allow_reshaping();
-        };
-        let users = self.catalog.domicile_users();
-        let remover = Remover { cells: std::slice::from_ref(cell), db: &self.db, users, grace };
-        futures::join!(reshape, remover.run());
+            let reshape = async {
+                self.until_allowed(Feature::Of0_9("merges and cuts by load")).await;
+                cell.allow_reshaping();
+            };
+            let users = self.catalog.domicile_users();
+            let remover = Remover { cells: std::slice::from_ref(cell), db: &self.db, users, grace };
+            futures::join!(reshape, remover.run());
+        })
     }
 
     async fn until_allowed(&self, feature: Feature) {

@@ -17,6 +17,7 @@ pub use choice::{RangeRepair, Verdict};
 use crate::error::{ControlError, ControlResult};
 use async_trait::async_trait;
 use choice::{Surveys, judge};
+use futures::future::BoxFuture;
 use futures::future::{join_all, try_join_all};
 use kv::{CellDescriptor, DomicileId, StoreId};
 use prost::Message;
@@ -88,116 +89,135 @@ impl<'a> Repair<'a> {
     ///
     /// # Errors
     /// `CannotRepair`: a cell of `lost` answers or is unknown, or another one is silent.
-    pub async fn find(
+    pub fn find(
         cells: &'a dyn Cells,
-        join: &[String],
+        join: &'a [String],
         mut lost: BTreeSet<StoreId>,
-    ) -> ControlResult<Repair<'a>> {
-        let (mut addresses, mut surveys) = (BTreeMap::new(), Surveys::new());
-        let (mut known, mut given_up) = (BTreeSet::new(), BTreeSet::new());
-        let (mut due, mut asked) = (join.iter().cloned().collect::<BTreeSet<String>>(), BTreeSet::new());
-        let mut cluster_id = None;
-        while !due.is_empty() {
-            let calls: Vec<_> =
-                due.iter().map(|address| cells.ask(address, RepairRequest::default())).collect();
-            let answers = join_all(calls).await;
-            asked.extend(due.iter().cloned());
+    ) -> BoxFuture<'a, ControlResult<Repair<'a>>> {
+        Box::pin(async move {
+            let (mut addresses, mut surveys) = (BTreeMap::new(), Surveys::new());
+            let (mut known, mut given_up) = (BTreeSet::new(), BTreeSet::new());
+            let (mut due, mut asked) = (join.iter().cloned().collect::<BTreeSet<String>>(), BTreeSet::new());
+            let mut cluster_id = None;
+            while !due.is_empty() {
+                let calls: Vec<_> =
+                    due.iter().map(|address| cells.ask(address, RepairRequest::default())).collect();
+                let answers = join_all(calls).await;
+                asked.extend(due.iter().cloned());
 
-            for (address, answer) in std::mem::take(&mut due).into_iter().zip(answers) {
-                let Ok(mut survey) = answer.inspect_err(|error| tracing::info!(address, %error, "no survey"))
-                else {
-                    continue;
-                };
-                let book = survey.book.take().unwrap_or_default();
-                // An address may be another cluster's by now.
-                if *cluster_id.get_or_insert_with(|| book.cluster_id.clone()) != book.cluster_id {
-                    continue;
+                for (address, answer) in std::mem::take(&mut due).into_iter().zip(answers) {
+                    let Ok(mut survey) =
+                        answer.inspect_err(|error| tracing::info!(address, %error, "no survey"))
+                    else {
+                        continue;
+                    };
+                    let book = survey.book.take().unwrap_or_default();
+                    // An address may be another cluster's by now.
+                    if *cluster_id.get_or_insert_with(|| book.cluster_id.clone()) != book.cluster_id {
+                        continue;
+                    }
+                    for cell in book.cells.into_iter().filter_map(|cell| CellDescriptor::decode(cell).ok()) {
+                        known.insert(StoreId(cell.store_id));
+                        due.extend(Some(cell.address).filter(|address| !asked.contains(address)));
+                    }
+                    given_up.extend(book.lost_stores.into_iter().map(StoreId));
+                    addresses.insert(StoreId(survey.store_id), address);
+                    surveys.insert(StoreId(survey.store_id), survey);
                 }
-                for cell in book.cells.into_iter().filter_map(|cell| CellDescriptor::decode(cell).ok()) {
-                    known.insert(StoreId(cell.store_id));
-                    due.extend(Some(cell.address).filter(|address| !asked.contains(address)));
-                }
-                given_up.extend(book.lost_stores.into_iter().map(StoreId));
-                addresses.insert(StoreId(survey.store_id), address);
-                surveys.insert(StoreId(survey.store_id), survey);
             }
-        }
 
-        if surveys.is_empty() {
-            return Err(refusal(format!("no cell of --join {} answers", join.join(","))));
-        }
-        let unknown = list(lost.iter().filter(|store| !known.contains(*store) && !given_up.contains(*store)));
-        if !unknown.is_empty() {
-            return Err(refusal(format!("there is no cell {unknown}; the cells are {}", list(known.iter()))));
-        }
-        lost.extend(given_up);
-        let alive = list(lost.iter().filter(|store| surveys.contains_key(*store)));
-        if !alive.is_empty() {
-            return Err(refusal(format!(
-                "cell {alive} answers; stop it for good, or leave it out of --lost"
-            )));
-        }
-        let silent =
-            list(known.iter().filter(|store| !surveys.contains_key(*store) && !lost.contains(*store)));
-        if !silent.is_empty() {
-            return Err(refusal(format!(
-                "cell {silent} does not answer; start it with this release, or add it to --lost if it is gone for good"
-            )));
-        }
-        Ok(Repair { cells, addresses, lost, first_surveys: surveys })
+            if surveys.is_empty() {
+                return Err(refusal(format!("no cell of --join {} answers", join.join(","))));
+            }
+            let unknown =
+                list(lost.iter().filter(|store| !known.contains(*store) && !given_up.contains(*store)));
+            if !unknown.is_empty() {
+                return Err(refusal(format!(
+                    "there is no cell {unknown}; the cells are {}",
+                    list(known.iter())
+                )));
+            }
+            lost.extend(given_up);
+            let alive = list(lost.iter().filter(|store| surveys.contains_key(*store)));
+            if !alive.is_empty() {
+                return Err(refusal(format!(
+                    "cell {alive} answers; stop it for good, or leave it out of --lost"
+                )));
+            }
+            let silent =
+                list(known.iter().filter(|store| !surveys.contains_key(*store) && !lost.contains(*store)));
+            if !silent.is_empty() {
+                return Err(refusal(format!(
+                    "cell {silent} does not answer; start it with this release, or add it to --lost if it is gone for good"
+                )));
+            }
+            Ok(Repair { cells, addresses, lost, first_surveys: surveys })
+        })
     }
 
     /// Says what `carry_out` would do, and changes nothing.
     ///
     /// # Errors
     /// A survivor does not answer. `CannotRepair`: a part of the system domicile has no copy left.
-    pub async fn plan(&self) -> ControlResult<Plan> {
-        let (mut names, mut holders) = (BTreeMap::new(), BTreeMap::new());
-        for (store, survey) in &self.first_surveys {
-            names.extend(survey.domiciles.iter().map(|row| (DomicileId(row.domicile_id), row.name.clone())));
-            holders.extend(survey.replicas.iter().map(|replica| (DomicileId(replica.domicile_id), *store)));
-        }
-        names.entry(DomicileId::SYSTEM).or_insert_with(|| "system".to_owned());
-
-        let (mut uncovered, mut by_holder) = (Vec::new(), BTreeMap::<StoreId, Vec<u32>>::new());
-        for domicile in names.keys() {
-            match holders.get(domicile) {
-                Some(holder) => by_holder.entry(*holder).or_default().push(domicile.0),
-                None => uncovered.push(*domicile),
+    pub fn plan(&self) -> BoxFuture<'_, ControlResult<Plan>> {
+        Box::pin(async move {
+            let (mut names, mut holders) = (BTreeMap::new(), BTreeMap::new());
+            for (store, survey) in &self.first_surveys {
+                names.extend(
+                    survey.domiciles.iter().map(|row| (DomicileId(row.domicile_id), row.name.clone())),
+                );
+                holders
+                    .extend(survey.replicas.iter().map(|replica| (DomicileId(replica.domicile_id), *store)));
             }
-        }
-        for (holder, domicile_ids) in by_holder {
-            let reply =
-                self.ask(holder, RepairRequest { domicile_ids, ..self.request(RepairStep::Cover) }).await?;
-            uncovered.extend(reply.uncovered_domicile_ids.into_iter().map(DomicileId));
-        }
-        if uncovered.contains(&DomicileId::SYSTEM) {
-            let text = "no survivor has a copy of the whole catalog; bring back one of the lost stores, or restore a backup";
-            return Err(refusal(text.to_owned()));
-        }
+            names.entry(DomicileId::SYSTEM).or_insert_with(|| "system".to_owned());
 
-        uncovered.sort();
-        Ok(Plan { ranges: judge(&self.first_surveys, &self.lost).ranges, uncovered, names })
+            let (mut uncovered, mut by_holder) = (Vec::new(), BTreeMap::<StoreId, Vec<u32>>::new());
+            for domicile in names.keys() {
+                match holders.get(domicile) {
+                    Some(holder) => by_holder.entry(*holder).or_default().push(domicile.0),
+                    None => uncovered.push(*domicile),
+                }
+            }
+            for (holder, domicile_ids) in by_holder {
+                let reply = self
+                    .ask(holder, RepairRequest { domicile_ids, ..self.request(RepairStep::Cover) })
+                    .await?;
+                uncovered.extend(reply.uncovered_domicile_ids.into_iter().map(DomicileId));
+            }
+            if uncovered.contains(&DomicileId::SYSTEM) {
+                let text = "no survivor has a copy of the whole catalog; bring back one of the lost stores, or restore a backup";
+                return Err(refusal(text.to_owned()));
+            }
+
+            uncovered.sort();
+            Ok(Plan { ranges: judge(&self.first_surveys, &self.lost).ranges, uncovered, names })
+        })
     }
 
     /// Repairs, and returns the ranges that it had to leave without a majority.
     ///
     /// # Errors
     /// `CannotRepair`: commits may be lost, and `loss` forbids that. After any other error it must be run again.
-    pub async fn carry_out(&self, plan: &Plan, loss: Loss) -> ControlResult<Vec<RangeRepair>> {
-        if plan.may_lose_commits() && loss == Loss::Refused {
-            return Err(needs_consent());
-        }
-        self.ask_all(self.request(RepairStep::Seal)).await?;
-        sleep(cell::replica::LEASE + SEAL_MARGIN).await;
+    pub fn carry_out<'b>(
+        &'b self,
+        plan: &'b Plan,
+        loss: Loss,
+    ) -> BoxFuture<'b, ControlResult<Vec<RangeRepair>>> {
+        Box::pin(async move {
+            if plan.may_lose_commits() && loss == Loss::Refused {
+                return Err(needs_consent());
+            }
+            self.ask_all(self.request(RepairStep::Seal)).await?;
+            sleep(cell::replica::LEASE + SEAL_MARGIN).await;
 
-        let left = self.revive_all(loss).await?;
-        let first = self.addresses.keys().next().copied().unwrap_or_default();
-        let record =
-            RepairRequest { may_have_lost: loss == Loss::Accepted, ..self.request(RepairStep::Record) };
-        self.ask(first, record).await?;
-        self.ask_all(self.request(RepairStep::Publish)).await?;
-        Ok(left)
+            let left = self.revive_all(loss).await?;
+            let first = self.addresses.keys().next().copied().unwrap_or_default();
+            let record =
+                RepairRequest { may_have_lost: loss == Loss::Accepted, ..self.request(RepairStep::Record) };
+            self.ask(first, record).await?;
+            self.ask_all(self.request(RepairStep::Publish)).await?;
+            Ok(left)
+        })
     }
 
     /// Goes on until two surveys in a row find nothing to do: the first may have missed a half that was just being born.

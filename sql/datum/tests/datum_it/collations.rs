@@ -37,8 +37,7 @@ fn sort_keys_are_those_of_their_version() {
         digest.update(key(&order(locale, TypeId::TEXT), &sample));
     }
 
-    let recorded =
-        std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/oracle/sort_keys.txt")).unwrap();
+    let recorded = std::fs::read_to_string("tests/oracle/sort_keys.txt").unwrap();
     assert_eq!(format!("{KEYS_VERSION} {}", hex::encode(digest.finalize())), recorded.trim());
 }
 

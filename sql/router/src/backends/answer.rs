@@ -5,6 +5,7 @@ use super::message::{Answer, Question, Wish};
 use super::{Backend, RelayCell, Relays, Signal};
 use crate::server::Services;
 use crate::session::shared::SessionShared;
+use futures::future::BoxFuture;
 use prost::Message;
 use proto::CallError;
 use proto::wire::{Letter, RelayListen, RelayRequest, relay_request::Call};
@@ -23,13 +24,13 @@ const QUERY_BYTES_MAX: usize = 1_023;
 const PAST_BYTES_MAX: usize = 4 << 20;
 
 /// Connects a router with the others. They reach it for as long as the returned future runs.
-pub fn listen(services: Arc<Services>, relays: Arc<dyn Relays>) -> impl Future<Output = ()> + Send {
+pub fn listen(services: Arc<Services>, relays: Arc<dyn Relays>) -> BoxFuture<'static, ()> {
     let relays = services.relays.get_or_init(|| relays).clone();
     if let Some(lease) = services.catalog.lease() {
         lease.connect(Arc::new(RelayedRouters::new(&services)));
     }
 
-    async move {
+    Box::pin(async move {
         let me = &services.options;
         loop {
             // The own region comes first. The router of a cell has the id of its store, and so listens in its own process.
@@ -43,7 +44,7 @@ pub fn listen(services: Arc<Services>, relays: Arc<dyn Relays>) -> impl Future<O
             }
             tokio::time::sleep(TRY_AGAIN).await;
         }
-    }
+    })
 }
 
 /// Each call brings the answers to the questions that the call before it has fetched.

@@ -10,7 +10,7 @@
 //! A notification commits with its transaction, so it exists once or not at all, whatever becomes of a router. A reader knows for each
 //! lane up to which timestamp it has read. Its read keeps later commits above that, so it misses none and doubles none.
 //!
-//! See docs/internals/notifications.md.
+//! See docs/internals/transactions.md.
 
 pub(crate) mod lane;
 pub(crate) mod pending;

@@ -1,4 +1,4 @@
-//! Counts the round trips between regions that everyday work takes, on the simulator's clock. `docs/consistency.md` has the same table.
+//! Counts the round trips between regions that everyday work takes, on the simulator's clock. `docs/guides/transactions.md` has the same table.
 
 use crate::client::Client;
 use crate::world::{ROUTERS, THREE_REGIONS, World, in_peace};

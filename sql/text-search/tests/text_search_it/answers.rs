@@ -87,7 +87,7 @@ pub fn answer(name: &str, args: &[&str]) -> Result<String> {
 
 #[test]
 fn each_call_gives_the_recorded_answer() {
-    let file = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/answers.txt")).unwrap();
+    let file = std::fs::read_to_string("tests/answers.txt").unwrap();
     let mut wrong = BTreeMap::<&str, Vec<String>>::new();
     for record in super::records(&file) {
         let [name, args @ .., expected] = &record[..] else { panic!("{record:?} is too short") };

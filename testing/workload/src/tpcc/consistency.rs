@@ -2,6 +2,7 @@
 
 use super::schema::Database;
 use super::session::{Error, Session, Values};
+use futures::future::BoxFuture;
 
 /// A condition that does not hold.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -91,15 +92,17 @@ const CONDITIONS: [(&str, &str); 12] = [
 ///
 /// # Errors
 /// A statement has failed.
-pub async fn check(database: &Database) -> Result<Vec<Violation>, Error> {
-    let mut session = Session::open(database.url_of(1), Values::InText).await?;
-    let mut violations = Vec::new();
-    for (number, (condition, breaking)) in (1..).zip(CONDITIONS) {
-        let sql = format!("{SUMS} select count(*) from {breaking}");
-        let rows = session.row(&sql, &[&database.delivered()]).await?.integer(0)?;
-        if rows > 0 {
-            violations.push(Violation { number, condition, rows });
+pub fn check(database: &Database) -> BoxFuture<'_, Result<Vec<Violation>, Error>> {
+    Box::pin(async move {
+        let mut session = Session::open(database.url_of(1), Values::InText).await?;
+        let mut violations = Vec::new();
+        for (number, (condition, breaking)) in (1..).zip(CONDITIONS) {
+            let sql = format!("{SUMS} select count(*) from {breaking}");
+            let rows = session.row(&sql, &[&database.delivered()]).await?.integer(0)?;
+            if rows > 0 {
+                violations.push(Violation { number, condition, rows });
+            }
         }
-    }
-    Ok(violations)
+        Ok(violations)
+    })
 }

@@ -4,6 +4,7 @@ use super::random::{NAMES, Random, last_name};
 use super::schema::{self, DISTRICTS, Database, SCHEMA, Table};
 use super::session::{Cents, Error, Session, Values};
 use bytes::Bytes;
+use futures::future::BoxFuture;
 use futures::{SinkExt, StreamExt, TryStreamExt, stream};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
@@ -30,35 +31,41 @@ pub fn load_parts(database: &Database) -> u64 {
 ///
 /// # Errors
 /// `OtherLoad`: the schema exists with other contents, which are left alone.
-pub async fn load(database: &Database, parts_done: &AtomicU64) -> Result<Loaded, Error> {
-    let Database { warehouses, shrink, regions, .. } = database;
-    let wanted = format!("warehouses: {warehouses}, shrink: {shrink}, regions: [{}]", regions.join(", "));
-    let mut session = Session::open(database.url_of(1), Values::InText).await?;
-    let comment = "select coalesce(obj_description(oid, 'pg_namespace'), 'no complete load') from pg_namespace where nspname = $1";
-    if let Some(row) = session.rows(comment, &[&SCHEMA.to_owned()]).await?.pop() {
-        let found = row.text(0)?;
-        return if found == wanted { Ok(Loaded::Earlier) } else { Err(Error::OtherLoad(found)) };
-    }
-
-    session.run(&format!("create schema {SCHEMA}")).await?;
-    for definition in database.definitions() {
-        let made = session.run(&definition).await;
-        if made.is_err() {
-            // The schema is still empty, and would be in the way of the next try. The first error is the one to report.
-            let _ = session.run(&format!("drop schema {SCHEMA} cascade")).await;
+pub fn load<'a>(database: &'a Database, parts_done: &'a AtomicU64) -> BoxFuture<'a, Result<Loaded, Error>> {
+    Box::pin(async move {
+        let Database { warehouses, shrink, regions, .. } = database;
+        let wanted = format!("warehouses: {warehouses}, shrink: {shrink}, regions: [{}]", regions.join(", "));
+        let mut session = Session::open(database.url_of(1), Values::InText).await?;
+        let comment = "select coalesce(obj_description(oid, 'pg_namespace'), 'no complete load') from pg_namespace where nspname = $1";
+        if let Some(row) = session.rows(comment, &[&SCHEMA.to_owned()]).await?.pop() {
+            let found = row.text(0)?;
+            return if found == wanted { Ok(Loaded::Earlier) } else { Err(Error::OtherLoad(found)) };
         }
-        made?;
-    }
 
-    Loader::open(database, 1).await?.items().await?;
-    parts_done.fetch_add(1, Relaxed);
-    let fill =
-        |warehouse| async move { Loader::open(database, warehouse).await?.warehouse(parts_done).await };
-    stream::iter(1..=*warehouses).map(fill).buffer_unordered(WAREHOUSES_AT_ONCE).try_collect::<()>().await?;
+        session.run(&format!("create schema {SCHEMA}")).await?;
+        for definition in database.definitions() {
+            let made = session.run(&definition).await;
+            if made.is_err() {
+                // The schema is still empty, and would be in the way of the next try. The first error is the one to report.
+                let _ = session.run(&format!("drop schema {SCHEMA} cascade")).await;
+            }
+            made?;
+        }
 
-    session.run(&format!("analyze {}", schema::table_names())).await?;
-    session.rows(&format!("comment on schema {SCHEMA} is $1"), &[&wanted]).await?;
-    Ok(Loaded::Now)
+        Loader::open(database, 1).await?.items().await?;
+        parts_done.fetch_add(1, Relaxed);
+        let fill =
+            |warehouse| async move { Loader::open(database, warehouse).await?.warehouse(parts_done).await };
+        stream::iter(1..=*warehouses)
+            .map(fill)
+            .buffer_unordered(WAREHOUSES_AT_ONCE)
+            .try_collect::<()>()
+            .await?;
+
+        session.run(&format!("analyze {}", schema::table_names())).await?;
+        session.rows(&format!("comment on schema {SCHEMA} is $1"), &[&wanted]).await?;
+        Ok(Loaded::Now)
+    })
 }
 
 /// Writes lines of values that are separated by `|`.

@@ -4,6 +4,7 @@ use super::random::Random;
 use super::schema::{DISTRICTS, Database};
 use super::session::{Error, Isolation, Session, Values};
 use super::transactions::{District, End, Input, Kind};
+use futures::future::BoxFuture;
 use futures::future::try_join_all;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -77,23 +78,25 @@ pub struct Report {
 ///
 /// # Errors
 /// The first of any terminal that is no conflict. It ends the run.
-pub async fn run(
-    database: &Database,
+pub fn run<'a>(
+    database: &'a Database,
     run: Run,
     duration: Duration,
-    is_stopped: impl Fn() -> bool + Sync,
-) -> Result<Report, Error> {
-    let terminals =
-        try_join_all((0..run.terminals).map(|number| Terminal::open(database, run, number))).await?;
-    let started = Instant::now();
-    let is_over = || started.elapsed() >= duration || is_stopped();
-    let measured = try_join_all(terminals.into_iter().map(|terminal| terminal.work(&is_over))).await?;
+    is_stopped: &'a (dyn Fn() -> bool + Sync),
+) -> BoxFuture<'a, Result<Report, Error>> {
+    Box::pin(async move {
+        let terminals =
+            try_join_all((0..run.terminals).map(|number| Terminal::open(database, run, number))).await?;
+        let started = Instant::now();
+        let is_over = || started.elapsed() >= duration || is_stopped();
+        let measured = try_join_all(terminals.into_iter().map(|terminal| terminal.work(&is_over))).await?;
 
-    let mut report = Report { took: started.elapsed(), kinds: BTreeMap::new() };
-    for (kind, times) in measured.into_iter().flatten() {
-        report.kinds.entry(kind).or_default().add(times);
-    }
-    Ok(report)
+        let mut report = Report { took: started.elapsed(), kinds: BTreeMap::new() };
+        for (kind, times) in measured.into_iter().flatten() {
+            report.kinds.entry(kind).or_default().add(times);
+        }
+        Ok(report)
+    })
 }
 
 /// How long a person types a transaction's input, and on average thinks about its output, in seconds (clause 5.2.5.7).

@@ -14,6 +14,7 @@ use super::{ScanOp, is_identity, row_count};
 use crate::error::{SqlResult, SqlState};
 use catalog::row::IndexCodec;
 use datum::{Datum, EvalContext};
+use futures::future::BoxFuture;
 use futures::future::try_join_all;
 use kv::key::INDEX_PREFIX_LEN;
 use kv::request::ColumnIds;
@@ -106,26 +107,30 @@ impl Lookup {
     ///
     /// # Errors
     /// As a scan.
-    pub async fn find(
+    pub fn find(
         &self,
         probes: Vec<Vec<Datum>>,
         key_rows_max: usize,
         bytes_max: usize,
-    ) -> SqlResult<Vec<Matches>> {
-        let (targets, numbers) = self.distinct_targets(probes)?;
-        let is_asked =
-            |part: usize| targets.iter().any(|of| !of[part].keys.is_empty() || !of[part].spans.is_empty());
-        let are_far = (0..self.index().parts().len()).any(|part| self.is_far(part) && is_asked(part))
-            || self.guard.is_some() && self.txn.reads_for_other_region();
-        let block = Block { lookup: self, targets, are_far, key_rows_max, bytes_max };
+    ) -> BoxFuture<'_, SqlResult<Vec<Matches>>> {
+        Box::pin(async move {
+            let (targets, numbers) = self.distinct_targets(probes)?;
+            let is_asked = |part: usize| {
+                targets.iter().any(|of| !of[part].keys.is_empty() || !of[part].spans.is_empty())
+            };
+            let are_far = (0..self.index().parts().len()).any(|part| self.is_far(part) && is_asked(part))
+                || self.guard.is_some() && self.txn.reads_for_other_region();
+            let block = Block { lookup: self, targets, are_far, key_rows_max, bytes_max };
 
-        let mut found: Vec<Found> = block.targets.iter().map(|_| Found::default()).collect();
-        block.read_keys(&mut found).await?;
-        block.read_spans(&mut found).await?;
-        let rows = block.rows(found).await?;
+            let mut found: Vec<Found> = block.targets.iter().map(|_| Found::default()).collect();
+            block.read_keys(&mut found).await?;
+            block.read_spans(&mut found).await?;
+            let rows = block.rows(found).await?;
 
-        let answers: Vec<Matches> = numbers.iter().map_while(|number| rows.get(*number).cloned()).collect();
-        Ok(if answers.is_empty() && !numbers.is_empty() { vec![None] } else { answers })
+            let answers: Vec<Matches> =
+                numbers.iter().map_while(|number| rows.get(*number).cloned()).collect();
+            Ok(if answers.is_empty() && !numbers.is_empty() { vec![None] } else { answers })
+        })
     }
 
     /// The distinct targets, and for each probe the number of its own.
