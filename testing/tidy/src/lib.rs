@@ -4,3 +4,5 @@
 pub mod workspace;
 pub mod modules;
 pub mod rules;
+pub mod dependencies;
+pub mod links;

@@ -171,3 +171,9 @@ pub const OWNERS: &[(&str, &[&str])] = &[
     ("adya::", &["testing/workload/src/lists.rs"]),
     ("turmoil::", &["testing/sim/src"]),
 ];
+
+/// Packages whose library has another name.
+pub const LIBRARY_NAMES: &[(&str, &str)] = &[("md-5", "md5"), ("rustls-webpki", "webpki")];
+
+/// A crate, and a dependency that only its generated code names.
+pub const UNNAMED_DEPENDENCIES: &[(&str, &str)] = &[("proto", "tonic-prost")];

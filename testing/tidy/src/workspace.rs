@@ -42,10 +42,19 @@ pub fn members(root: &Path) -> BTreeMap<String, Member> {
         .collect()
 }
 
+/// The entries of `[workspace.dependencies]`.
+///
+/// # Panics
+/// If the workspace has no manifest.
+pub fn shared_dependencies(root: &Path) -> BTreeSet<String> {
+    member(&std::fs::read_to_string(root.join("Cargo.toml")).expect("the workspace has a manifest"))
+        .dependencies
+}
+
 fn member(manifest: &str) -> Member {
     let mut out = Member::default();
     let mut section = String::new();
-    for line in manifest.lines().map(str::trim) {
+    for line in manifest.lines().map(str::trim).filter(|line| !line.starts_with('#')) {
         if let Some(name) = line.strip_prefix('[') {
             section = name.trim_end_matches(']').to_owned();
             continue;
@@ -54,7 +63,7 @@ fn member(manifest: &str) -> Member {
         let key = left.trim().split('.').next().unwrap_or_default().to_owned();
         match section.as_str() {
             "package" if key == "name" => out.name = right.trim().trim_matches('"').to_owned(),
-            "dependencies" => drop(out.dependencies.insert(key)),
+            "dependencies" | "workspace.dependencies" => drop(out.dependencies.insert(key)),
             "build-dependencies" => drop(out.build_dependencies.insert(key)),
             "dev-dependencies" => drop(out.dev_dependencies.insert(key)),
             _ => {}
@@ -107,18 +116,28 @@ pub fn closure(
 
 /// Rust sources of a member below `src`, sorted.
 pub fn sources(root: &Path, folder: &str) -> Vec<PathBuf> {
-    let mut out = Vec::new();
-    let mut todo = vec![root.join(folder).join("src")];
-    while let Some(dir) = todo.pop() {
-        for entry in std::fs::read_dir(&dir).into_iter().flatten().flatten() {
-            let path = entry.path();
-            if path.is_dir() {
-                todo.push(path);
-            } else if path.extension().is_some_and(|e| e == "rs") {
-                out.push(path);
-            }
+    let mut sources = files(&root.join(folder).join("src"));
+    sources.retain(|path| path.extension().is_some_and(|extension| extension == "rs"));
+    sources
+}
+
+/// The files at or below a path, sorted, without symbolic links and the output of builds.
+pub fn files(top: &Path) -> Vec<PathBuf> {
+    let is_output = |path: &Path| {
+        [".git", "node_modules", "__pycache__", "meridian-data"].iter().any(|name| path.ends_with(name))
+            || ["target", "dist"].iter().any(|name| path == root().join(name))
+            || path.join("CACHEDIR.TAG").exists()
+    };
+
+    let (mut found, mut todo) = (Vec::new(), vec![top.to_owned()]);
+    while let Some(path) = todo.pop() {
+        if path.is_file() {
+            found.push(path);
+        } else if !is_output(&path) {
+            let entries = std::fs::read_dir(&path).into_iter().flatten().flatten();
+            todo.extend(entries.map(|entry| entry.path()).filter(|path| !path.is_symlink()));
         }
     }
-    out.sort();
-    out
+    found.sort();
+    found
 }

@@ -1,7 +1,7 @@
-//! The layering and naming test.
+//! Tests the layering of crates, their dependencies, and the links to the manual.
 
 use std::collections::BTreeMap;
-use tidy::{rules, workspace};
+use tidy::{dependencies, links, rules, workspace};
 
 fn edges() -> BTreeMap<&'static str, &'static [&'static str]> {
     rules::EDGES.iter().copied().collect()
@@ -158,4 +158,54 @@ fn the_number_of_modules_in_circles_only_falls() {
         }
     }
     assert!(faults.is_empty(), "{}", faults.join("\n"));
+}
+
+#[test]
+fn every_dependency_is_named_by_code() {
+    let root = workspace::root();
+    let (mut unused, mut shared) = (Vec::new(), workspace::shared_dependencies(&root));
+    assert!(shared.contains("tokio"));
+
+    for (name, member) in workspace::members(&root) {
+        unused
+            .extend(dependencies::unused(&root, &member).iter().map(|package| format!("{name}: {package}")));
+        let sections = [&member.dependencies, &member.build_dependencies, &member.dev_dependencies];
+        shared.retain(|package| !sections.iter().any(|section| section.contains(package)));
+    }
+    unused.extend(shared.iter().map(|package| format!("workspace: {package}")));
+    assert!(unused.is_empty(), "no code names these, so remove them from their Cargo.toml: {unused:#?}");
+}
+
+#[test]
+fn every_link_to_the_manual_leads_to_a_page_and_heading() {
+    let root = workspace::root();
+    let (mut count, mut broken) = (0, Vec::new());
+    for file in workspace::files(&root) {
+        let Ok(text) = std::fs::read_to_string(&file) else { continue };
+        let (from, targets) = match file.extension().is_some_and(|extension| extension == "md") {
+            true => (file.clone(), links::in_markdown(&text)),
+            false => (root.join("README.md"), links::in_code(&text)),
+        };
+
+        count += targets.len();
+        let missing = targets.iter().filter(|target| !links::resolves(&from, target));
+        broken.extend(missing.map(|target| format!("{}: {target}", file.display())));
+    }
+    assert!(count > 100, "only {count} links were found");
+    assert!(broken.is_empty(), "{broken:#?}");
+}
+
+#[test]
+fn the_index_of_the_manual_lists_every_page() {
+    let docs = workspace::root().join("docs");
+    let listed = links::in_markdown(&std::fs::read_to_string(docs.join("README.md")).unwrap());
+    for folder in ["start", "guides", "operations", "reference"] {
+        for page in workspace::files(&docs.join(folder)) {
+            assert!(
+                listed.iter().any(|target| docs.join(target) == page),
+                "the index lacks {}",
+                page.display()
+            );
+        }
+    }
 }
