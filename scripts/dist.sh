@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Makes what people install, and SHA256SUMS. docs/install.md describes each artefact.
+# Makes what people install, and SHA256SUMS. docs/start/install.md describes each artefact.
 #   dist.sh [OPTIONS] [tarball] [deb] [image] [chart]     without a name, all four
 #     --out DIR                  where to write them (dist in the checkout)
 #     --image-name NAME[,NAME]   what the image is called (localhost/meridian:VERSION)
@@ -15,6 +15,7 @@ parts=$checkout/scripts/dist
 SUMMARY="distributed SQL database that PostgreSQL clients use"
 
 fail() { echo "dist.sh: $1" >&2; exit 1; }
+progress() { echo "[$SECONDS s] $1" >&2; }
 usage() { sed -n '2,/^set /s/^# \?//p' "$0"; }
 need() { "$checkout/scripts/packages.sh" "$@"; }
 
@@ -45,7 +46,7 @@ wants() { [[ " ${artefacts[*]} " == *" $1 "* ]]; }
 # Checks tools and folder first, so that a long build is not in vain.
 prepare() {
   if wants deb; then need dpkg-deb=dpkg dpkg-shlibdeps=dpkg-dev; fi
-  if wants image; then need python3=python3; fi
+  [[ ${artefacts[*]} == chart ]] || need python3=python3
   [[ -d $out && -w $out ]] || mkdir -p "$out" || fail "cannot make the folder $out: choose another with --out"
   [ -w "$out" ] || fail "cannot write into $out: choose another folder with --out"
 
@@ -69,6 +70,7 @@ find_binary() {
     "$checkout/scripts/release/pgo.sh"
     binary=$target/pgo/release/meridian
   else
+    progress "building the release; its last step, the link-time optimisation, is long and prints nothing"
     "$checkout/scripts/release.sh"
     binary=$target/release/meridian
   fi
@@ -94,11 +96,12 @@ examine_binary() {
 # Fills $work/prefix with what tarball and package share, laid out as below /usr/local.
 stage_prefix() {
   local program=$work/prefix/bin/meridian share=$work/prefix/share
+  progress "stripping the binary, and collecting licences, manual pages and completions"
   mkdir -p "$work/prefix/bin" "$share"/{man/man1,doc/meridian,bash-completion/completions,zsh/site-functions,fish/vendor_completions.d}
   strip --remove-section=.comment -o "$program" "$binary"
   chmod 755 "$program"
 
-  install -m 644 "$checkout/services/console/assets/vendor/LICENSES.txt" "$share/doc/meridian/LICENSES-console.txt"
+  python3 "$parts/licences.py" >"$share/doc/meridian/THIRD-PARTY-LICENSES.txt"
   "$program" manual "$share/man/man1" >/dev/null || fail "$binary writes no manual: set MERIDIAN to a binary of this checkout"
   "$program" completions bash >"$share/bash-completion/completions/meridian"
   "$program" completions zsh >"$share/zsh/site-functions/_meridian"
@@ -125,6 +128,7 @@ make_deb() {
   stage_deb_control "$root" "$deb_version"
 
   find "$root" -exec touch -h -d "@$SOURCE_DATE_EPOCH" {} +
+  [ "$deb_compression" = none ] || progress "compressing it with $deb_compression, which takes minutes; --quick leaves that out"
   dpkg-deb --root-owner-group "-Z$deb_compression" --build "$root" "$work/made/meridian_${deb_version}_$architecture.deb" >/dev/null
 }
 
@@ -201,5 +205,9 @@ else
 fi
 
 if wants tarball || wants deb; then stage_prefix; fi
-for artefact in "${artefacts[@]}"; do "make_$artefact"; done
+for index in "${!artefacts[@]}"; do
+  progress "making the ${artefacts[index]} ($((index + 1)) of ${#artefacts[@]})"
+  "make_${artefacts[index]}"
+done
+progress "writing the checksums"
 deliver

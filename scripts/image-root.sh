@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# image-root.sh BINARY DIR: the root file system of the image: the program with its licence and libraries, a user without rights,
+# image-root.sh BINARY DIR: the root file system of the image: the program with its licences and libraries, a user without rights,
 # and nothing else: no shell, no package manager.
 set -euo pipefail
 [ $# -eq 2 ] || { echo "usage: $0 BINARY DIR" >&2; exit 2; }
@@ -13,11 +13,24 @@ strip -o "$dir/meridian" "$binary"
 chmod 755 "$dir/meridian"
 "$dir/meridian" --version >/dev/null
 install -m 644 "$(dirname "$0")/../LICENSE" "$dir/"
+python3 "$(dirname "$0")/dist/licences.py" >"$dir/THIRD-PARTY-LICENSES.txt"
+
+# Copies the notice of the Debian package that a system library comes from, and the licence texts to which such notices refer.
+copy_notice() {
+  local package
+  package=$(dpkg-query --search "$1" "/usr$1" "$(realpath "$1")" 2>/dev/null | sed -n '/^diversion/d; s/:.*//p' | head -n 1) || true
+  if [ -f "/usr/share/doc/$package/copyright" ]; then
+    cp -RL --parents "/usr/share/doc/$package/copyright" /usr/share/common-licenses "$dir"
+  else
+    echo "warning: the image lacks the licence of $1; build it on Debian or Ubuntu to include that" >&2
+  fi
+}
 
 # As the loader finds them; the kernel's own has no file.
 ldd "$binary" | grep -o '/[^ ]*' | sort -u | while read -r library; do
   mkdir -p "$dir$(dirname "$library")"
   cp -L "$library" "$dir$library"
+  copy_notice "$library"
 done
 echo 'nonroot:x:65532:65532:nonroot:/tmp:/sbin/nologin' >"$dir/etc/passwd"
 echo 'nonroot:x:65532:' >"$dir/etc/group"

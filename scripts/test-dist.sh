@@ -1,15 +1,19 @@
 #!/usr/bin/env bash
 # Makes every artefact of dist.sh, installs tarball and package outside the checkout, and runs a query through each.
 # It changes nothing on the machine: as root, dpkg works on a private copy of /etc, /usr and /var.
-# MERIDIAN (bin/meridian): the binary to pack. BASE_PORT (27200): ports from there to +21.
+# MERIDIAN (bin/meridian): the binary to pack. lib.sh lists the other settings.
 set -euo pipefail
 checkout=$(cd "$(dirname "$0")/.." && pwd)
 MERIDIAN=$(realpath -m "${MERIDIAN:-$checkout/bin/meridian}")
 export MERIDIAN SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(date +%s)}
 [ -x "$MERIDIAN" ] || { echo "$MERIDIAN is missing: make bin/meridian, or set MERIDIAN" >&2; exit 1; }
 "$checkout/scripts/packages.sh" psql=postgresql-client-15 curl=curl python3=python3
-# shellcheck source=scripts/dist/test/lib.sh
-. "$checkout/scripts/dist/test/lib.sh"
+# shellcheck source=scripts/lib.sh
+. "$checkout/scripts/lib.sh"
+# The space in the folder's name tests the quoting.
+make_work "dist test"
+reserve_ports
+tests=$scripts/dist/test base=$BASE_PORT
 
 cd "$work"
 dist=$checkout/scripts/dist.sh
@@ -17,6 +21,15 @@ version=$("$MERIDIAN" --version | cut -d' ' -f2)
 architecture=$(dpkg --print-architecture)
 name=meridian-$version-linux-$architecture
 image_names=localhost/meridian:1,localhost/meridian:2
+
+# has_licences ARTEFACT FILE: looks for a Rust package, two bundled C libraries, ICU's data and the console's editor.
+has_licences() {
+  local notice
+  for notice in "Tokio Contributors" "AWS-LC" "For Zstandard software" "UNICODE LICENSE" "Marijn Haverbeke"; do
+    grep -qF "$notice" "$2" || fail "the $1 lacks the licence that names $notice"
+  done
+  ok "the $1 holds the licences of the linked libraries"
+}
 
 test_refusals() {
   refuses "an unknown artefact is refused" "'rpm' is no option and no artefact" "$dist" --out out rpm
@@ -35,18 +48,21 @@ test_tarball() {
   tar -xzf "out/$name.tar.gz" -C prefix --strip-components=1 --no-overwrite-dir
   has "the tarball holds licence, manual and completions" prefix/share doc/meridian/LICENSE man/man1/meridian{,-cell,-router}.1 \
     bash-completion/completions/meridian zsh/site-functions/_meridian fish/vendor_completions.d/meridian.fish
+  has_licences tarball prefix/share/doc/meridian/THIRD-PARTY-LICENSES.txt
   is "its binary is stripped" "" "$(readelf -S prefix/bin/meridian | grep -F .symtab)"
 
   launch demo prefix/bin/meridian demo --listen-sql "127.0.0.1:$base" --listen-http "127.0.0.1:$((base + 3))"
   await demo grep -qs "Ctrl-C stops" demo.log
   is "its demo answers a query" Frankenstein \
     "$(sql "$(grep -o -m 1 "postgresql://[^']*" demo.log)" "select title from books where id = 1")"
-  stop demo
+  stops_cleanly demo
 }
 
 test_package() {
   local deb=("$work"/out/*.deb) status=77
   [[ $(dpkg-deb --field "${deb[0]}" Depends) == *"libc6 (>= "* ]] || fail "the package names no version of the C library"
+  dpkg-deb --fsys-tarfile "${deb[0]}" | tar -xO ./usr/share/doc/meridian/THIRD-PARTY-LICENSES.txt >package-licences.txt
+  has_licences package package-licences.txt
 
   if [ "$(id -u)" = 0 ]; then
     status=0
@@ -62,6 +78,8 @@ test_image() {
     "$(python3 "$tests/check_image.py" "out/$name.oci.tar" layer.tar)"
   mkdir -m 755 image
   tar -xf layer.tar -C image
+  has_licences image image/THIRD-PARTY-LICENSES.txt
+  has "it holds the licence of the C library" image/usr/share doc/libc6/copyright common-licenses/LGPL-2.1
 
   if chroot / true 2>/dev/null; then
     is "its binary runs in it, as its user" "meridian $version" "$(chroot --userspec=65532:65532 image /meridian --version)"
