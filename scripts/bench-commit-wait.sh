@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
 # What external consistency costs: one client inserts single rows, while all processes are told an error of their clocks of 1 to 40 ms.
-#   bench-commit-wait.sh [SECONDS [PLOT]]   for each error and setting (5); the file of the plot (docs/pictures/commit-wait.svg)
+#   bench-commit-wait.sh [SECONDS [PLOT]]   for each error and setting (5); the file of the plot (commit-wait.svg)
 set -euo pipefail
 cd "$(dirname "$0")/.."
-seconds=${1:-5} plot=${2:-docs/pictures/commit-wait.svg}
+seconds=${1:-5} plot=${2:-commit-wait.svg}
 export MERIDIAN_CLOCK_SOURCE=none
 . scripts/lib.sh
 make_work bench-commit-wait

@@ -1,8 +1,15 @@
 #!/usr/bin/env bash
-# cargo, after a check that what the build needs is there.
+# Runs cargo in the checkout, after a check that the build's prerequisites are installed.
 set -euo pipefail
-"$(dirname "$0")/packages.sh" cc=build-essential cmake=cmake
-[ -x "$HOME/.cargo/bin/cargo" ] && PATH="$HOME/.cargo/bin:$PATH"
-command -v cargo >/dev/null || { echo "missing: Rust, by rustup (rust-toolchain.toml names the version)" >&2; exit 1; }
+cd "$(dirname "$0")/.."
+[ ! -x "$HOME/.cargo/bin/cargo" ] || PATH="$HOME/.cargo/bin:$PATH"
+scripts/prerequisites.sh build
 unset RUSTFLAGS
+
+# A target directory outside the checkout may be shared with other checkouts, such as CI's.
+CARGO_TARGET_DIR=$(realpath -m "${CARGO_TARGET_DIR:-target}")
+export CARGO_TARGET_DIR
+if [[ $CARGO_TARGET_DIR != "$(pwd -P)"/* && $1 =~ ^(build|check|clippy|run|rustc|test)$ ]]; then
+  exec python3 scripts/shared_target.py "$CARGO_TARGET_DIR" cargo "$@"
+fi
 exec cargo "$@"

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # Checks, tests, measures or photographs the console's pages. It needs Node.js 20.11 or later; building Meridian does not.
+#   console.sh install               only installs the npm packages, as every other task does first
 #   console.sh lint                  formatting, linter, types, and that the bundled library is what its packages give
 #   console.sh fmt                   formats the pages and their tests
 #   console.sh bundle                makes assets/vendor again
@@ -14,10 +15,7 @@ folder=$scripts/../services/console
 task=${1:-}
 shift || true
 
-if ! node -e 'const [major, minor] = process.versions.node.split("."); process.exit(major * 100 + +minor < 2011 ? 1 : 0)' 2>/dev/null; then
-  echo "missing: Node.js 20.11 or later, with npm" >&2
-  exit 1
-fi
+"$scripts/prerequisites.sh" console
 if ! cmp -s "$folder/package-lock.json" "$folder/node_modules/installed.json"; then
   (cd "$folder" && npm ci --loglevel=error >/dev/null && cp package-lock.json node_modules/installed.json)
 fi
@@ -27,6 +25,7 @@ needs_browser() {
 }
 
 case $task in
+  install) ;;
   lint)
     cd "$folder"
     node_modules/.bin/prettier --check --log-level warn .

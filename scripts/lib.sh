@@ -38,10 +38,10 @@ has() {
   ok "$1"
 }
 
-# refuses NAME REGEX COMMAND...: the command fails, and its output matches. A program gets a minute; a function has no limit.
+# refuses NAME REGEX COMMAND...: the command fails, and its output matches. A program gets 20 seconds; a function has no limit.
 refuses() {
   local said with_timeout=()
-  [ "$(type -t "$3")" = function ] || with_timeout=(timeout 60)
+  [ "$(type -t "$3")" = function ] || with_timeout=(timeout 20)
   if said=$("${with_timeout[@]}" "${@:3}" 2>&1); then fail "$1: it was not refused: $said"; fi
   grep -qE -e "$2" <<<"$said" || fail "$1: wanted '$2' in '$said'"
   ok "$1"

@@ -3,11 +3,10 @@
 # Then the console's pages.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-scripts/packages.sh shellcheck=shellcheck
+scripts/prerequisites.sh lint
 
 tools=${XDG_CACHE_HOME:-$HOME/.cache}/meridian/linters
 if ! cmp -s scripts/lint/requirements.txt "$tools/requirements.txt"; then
-  python3 -c "import ensurepip" 2>/dev/null || scripts/packages.sh ensurepip=python3-venv
   python3 -m venv --clear "$tools"
   "$tools/bin/pip" install --quiet --disable-pip-version-check --requirement scripts/lint/requirements.txt
   cp scripts/lint/requirements.txt "$tools/"

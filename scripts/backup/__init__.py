@@ -1,1 +1,1 @@
-"""Tests and measures backup and restore from outside, on processes of their own. docs/internals/backup-tests.md is its manual."""
+"""Tests and measures backup and restore from outside, on processes of their own. docs/internals/testing.md is its manual."""

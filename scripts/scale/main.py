@@ -220,7 +220,7 @@ def main() -> None:
     option("--seconds", type=int, default=30, help="of a measurement; at least 3")
     option("--rows", type=int, default=loads.ROWS, help="of the table that is read and updated")
     option("--shrink", type=int, default=20, help="divides the sizes of the tables of order entry")
-    option("--plot", type=Path, default="docs/pictures/scale.svg")
+    option("--plot", type=Path, default="scale.svg")
     if parser.parse_args().short:
         parser.set_defaults(**SHORT_DEFAULTS)
     options = parser.parse_args()

@@ -10,9 +10,9 @@ class Exemption(Enum):
     """The answer of an exempt statement is compared all the same."""
 
     GAMBLE = "PostgreSQL bets that an ordered scan soon meets rows that pass the filter, and Meridian may decline the bet"
-    GIST = "GiST does not narrow a search (docs/limits.md)"
-    WHOLE = "a LIMIT does not stop a full join or a MATERIALIZED WITH query (docs/limits.md)"
-    COLLATION = "under a locale, a key serves equality but not order (docs/limits.md)"
+    GIST = "GiST does not narrow a search (docs/reference/tables.md)"
+    WHOLE = "a LIMIT does not stop a full join or a MATERIALIZED WITH query (docs/guides/query-performance.md)"
+    COLLATION = "under a locale, a key serves equality but not order (docs/reference/types.md)"
 
 
 @dataclass(frozen=True)

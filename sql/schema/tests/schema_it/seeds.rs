@@ -54,6 +54,7 @@ fn a_seed_repeats() {
 }
 
 #[test]
+#[ignore = "make test-all ONLY=planted-faults"]
 fn finds_changes_that_do_not_wait_for_old_users() {
     let is_found = |seed| {
         let mut plot =

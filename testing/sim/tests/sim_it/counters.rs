@@ -24,6 +24,7 @@ fn values_come_once_and_in_order() {
 }
 
 #[test]
+#[ignore = "make test-all ONLY=planted-faults"]
 fn finds_values_from_an_outdated_reserve() {
     let faulty = Options { planted: Planted::KeepOutdatedReserves, ..counters() };
     let shows = |seed: &u64| matches!(run(*seed, &faulty), Err(Failure::Wrong(e)) if e.contains("has given"));

@@ -16,6 +16,7 @@ fn timestamps_agree_with_real_time() {
 }
 
 #[test]
+#[ignore = "make test-all ONLY=planted-faults"]
 fn without_the_wait_they_do_not() {
     let violations = run(1, Wait::TakenOut).unwrap();
     println!("{} violations in {PAIRS} pairs", violations.len());

@@ -44,12 +44,14 @@ fn no_level_leaves_orphans() {
 }
 
 #[test]
+#[ignore = "make test-all ONLY=planted-faults"]
 fn finds_a_snapshot_for_each_statement() {
     let sound = options(Work::Mixed, Isolation::RepeatableRead);
     assert_found(Planted::SnapshotPerStatement, &sound, &["an audit saw", "not snapshot-isolation"]);
 }
 
 #[test]
+#[ignore = "make test-all ONLY=planted-faults"]
 fn finds_a_search_for_children_in_a_snapshot() {
     assert_found(Planted::SearchInSnapshot, &options(Work::Families, Isolation::ReadCommitted), &["orphans"]);
 }

@@ -59,6 +59,7 @@ fn same_seed_same_trace() {
 }
 
 #[test]
+#[ignore = "make test-all ONLY=planted-faults"]
 fn planted_faults_are_found() {
     for planted in [
         Planted::SkippedSync,
@@ -90,6 +91,7 @@ fn seeds_with_foreign_keys_leave_no_orphans() {
 }
 
 #[test]
+#[ignore = "make test-all ONLY=planted-faults"]
 fn orphans_of_a_planted_fault_are_found() {
     let sound = Options { work: Work::Families, ..Options::default() };
     let faulty = Options { planted: Planted::DeleteBelowPresence, ..sound };

@@ -47,11 +47,13 @@ fn assert_found(planted: Planted) {
 }
 
 #[test]
+#[ignore = "make test-all ONLY=planted-faults"]
 fn finds_a_merge_that_waits_for_no_other_store() {
     assert_found(Planted::MergeWithoutAsking);
 }
 
 #[test]
+#[ignore = "make test-all ONLY=planted-faults"]
 fn finds_a_thaw_beside_a_merge() {
     assert_found(Planted::ThawWithoutAsking);
 }

@@ -22,6 +22,7 @@ fn seeds_with_long_pauses_keep_every_promise() {
 }
 
 #[test]
+#[ignore = "make test-all ONLY=planted-faults"]
 fn finds_an_aborted_transaction_that_comes_back() {
     let finds = |seed: &u64| {
         let failure = run(*seed, &Options { planted: Planted::TrustMissingRecords, ..options(*seed) }).err();

@@ -31,6 +31,7 @@ fn seeds_of_the_control_plane_lose_no_row() {
 }
 
 #[test]
+#[ignore = "make test-all ONLY=planted-faults"]
 fn finds_a_range_that_is_handed_to_dead_voters() {
     let symptom = |seed| {
         run(seed, Planted::TrustNewVoters)

@@ -85,31 +85,37 @@ fn assert_found(planted: Planted, mix: Mix, strain: Strain, symptoms: &[&str]) {
 }
 
 #[test]
+#[ignore = "make test-all ONLY=planted-faults"]
 fn finds_commands_that_grow_with_the_square_of_the_updates() {
     assert_found(Planted::ProposeEveryIntent, Mix::Everything, Strain::None, &["a command of"]);
 }
 
 #[test]
+#[ignore = "make test-all ONLY=planted-faults"]
 fn finds_a_commit_after_its_cancellation() {
     assert_found(Planted::CancelWithoutSettling, Mix::Churn, Strain::None, &["a cancelled transaction"]);
 }
 
 #[test]
+#[ignore = "make test-all ONLY=planted-faults"]
 fn finds_write_skew_after_a_rollback_to_a_savepoint() {
     assert_found(Planted::WriteBelowOwnRead, Mix::Conflicts, Strain::None, &["not serializable"]);
 }
 
 #[test]
+#[ignore = "make test-all ONLY=planted-faults"]
 fn finds_an_insert_that_a_lost_answer_has_lost() {
     assert_found(Planted::RepeatWithoutTimestamp, Mix::Churn, Strain::None, &["not serializable"]);
 }
 
 #[test]
+#[ignore = "make test-all ONLY=planted-faults"]
 fn finds_a_block_that_inserts_over_a_row() {
     assert_found(Planted::WriteBlocksBlindly, Mix::Churn, Strain::None, &["not serializable"]);
 }
 
 #[test]
+#[ignore = "make test-all ONLY=planted-faults"]
 fn finds_the_damage_of_a_wrong_clock() {
     assert_found(
         Planted::UnguardedClocks,
@@ -120,21 +126,25 @@ fn finds_the_damage_of_a_wrong_clock() {
 }
 
 #[test]
+#[ignore = "make test-all ONLY=planted-faults"]
 fn finds_a_row_that_is_skipped_for_ever() {
     assert_found(Planted::SkipWithoutAsking, Mix::Queue, Strain::None, &["is still skipped"]);
 }
 
 #[test]
+#[ignore = "make test-all ONLY=planted-faults"]
 fn finds_a_cursor_that_sees_later_writes() {
     assert_found(Planted::CursorWithoutView, Mix::Cursors, Strain::None, &["a cursor shows"]);
 }
 
 #[test]
+#[ignore = "make test-all ONLY=planted-faults"]
 fn finds_a_row_that_is_skipped_as_dead() {
     assert_found(Planted::KeepDeadSpans, Mix::Cursors, Strain::None, &["not serializable"]);
 }
 
 #[test]
+#[ignore = "make test-all ONLY=planted-faults"]
 fn finds_the_faults_of_staged_commits() {
     for planted in
         [Planted::VoteAlone, Planted::TallyFirstPart, Planted::AskWithoutRefusing, Planted::TrustLocks]

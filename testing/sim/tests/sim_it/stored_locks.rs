@@ -49,11 +49,13 @@ fn prepared_transactions_commit_and_stay_serializable() {
 }
 
 #[test]
+#[ignore = "make test-all ONLY=planted-faults"]
 fn finds_two_holders_of_a_forgotten_lock() {
     assert_found(Planted::ForgetStoredLocks, |_| mutexes(), "two holders at once");
 }
 
 #[test]
+#[ignore = "make test-all ONLY=planted-faults"]
 fn finds_a_write_into_the_unlocked_reads_of_a_prepared_transaction() {
     assert_found(Planted::HoldNoReads, prepared, "not serializable");
 }
