@@ -40,9 +40,11 @@ has() {
 
 # refuses NAME REGEX COMMAND...: the command fails, and its output matches. A program gets 20 seconds; a function has no limit.
 refuses() {
-  local said with_timeout=()
+  local said status=0 with_timeout=()
   [ "$(type -t "$3")" = function ] || with_timeout=(timeout 20)
-  if said=$("${with_timeout[@]}" "${@:3}" 2>&1); then fail "$1: it was not refused: $said"; fi
+  said=$("${with_timeout[@]}" "${@:3}" 2>&1) || status=$?
+  [ $status != 0 ] || fail "$1: it was not refused: $said"
+  [ $status != 124 ] || fail "$1: it did not end: $said"
   grep -qE -e "$2" <<<"$said" || fail "$1: wanted '$2' in '$said'"
   ok "$1"
 }

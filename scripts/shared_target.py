@@ -5,6 +5,7 @@ given the fresh clone's code. This wrapper records each file's digest and time i
 with the recorded content gets its recorded time back, and every other file is made newer than the last build.
 """
 
+import fcntl
 import hashlib
 import json
 import os
@@ -12,14 +13,41 @@ import signal
 import subprocess
 import sys
 import tempfile
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
 RECORD = "sources.json"
+TURN_WAIT_SECONDS_MAX = 2 * 3600
 OUTPUT_FOLDERS = {".git", "__pycache__", "meridian-data", "node_modules", "target"}
 TOP_OUTPUT_FOLDERS = {Path("bin"), Path("dist")}
 
 # The digest and the modification time in nanoseconds of each file, by its path in the checkout.
 Sources = dict[str, tuple[str, int]]
+
+
+@contextmanager
+def take_turn(target: Path) -> Iterator[None]:
+    """Keeps other checkouts from replacing the binaries in use. Any number of commands of one checkout share a turn."""
+    target.mkdir(parents=True, exist_ok=True)
+    owner = target / "turn.owner"
+    with (target / "turn.lock").open("a") as users:
+        for waited_seconds in range(TURN_WAIT_SECONDS_MAX):
+            with owner.open("a") as gate, suppress(BlockingIOError):
+                fcntl.flock(gate, fcntl.LOCK_EX)
+                if owner.read_text() != os.getcwd():
+                    fcntl.flock(users, fcntl.LOCK_EX | fcntl.LOCK_NB)
+                    owner.write_text(os.getcwd())
+                fcntl.flock(users, fcntl.LOCK_SH)
+                break
+
+            if waited_seconds == 0:
+                print(f"waiting until {owner.read_text()} has finished with {target}", file=sys.stderr)
+            time.sleep(1)
+        else:
+            sys.exit(f"{owner.read_text()} still uses {target}: stop its command, or set another CARGO_TARGET_DIR")
+        yield
 
 
 def read_sources(target: Path) -> Sources:
@@ -86,9 +114,7 @@ def adjust_times(target: Path) -> None:
             os.utime(path)
 
 
-def main() -> int:
-    target, command = Path(sys.argv[1]), sys.argv[2:]
-    target.mkdir(parents=True, exist_ok=True)
+def run(target: Path, command: list[str]) -> int:
     adjust_times(target)
     write_record(target)
 
@@ -100,4 +126,5 @@ def main() -> int:
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    with take_turn(Path(sys.argv[1])):
+        sys.exit(run(Path(sys.argv[1]), sys.argv[2:]))

@@ -10,8 +10,10 @@ import signal
 import subprocess
 import sys
 import time
-from contextlib import closing
+from contextlib import ExitStack, closing
 from pathlib import Path
+
+from shared_target import take_turn
 
 from suite import rust, schedule, tiers
 from suite.report import Report, print_step
@@ -51,12 +53,12 @@ def run_together(tests: list[Test]) -> bool:
     foreground = int(os.environ.get("JOBS") or min(cores + 1, FOREGROUND_SLOTS_MAX))
     slots = {Lane.FOREGROUND: max(foreground, 1), Lane.BACKGROUND: cores}
     report, started = Report(tests), time.monotonic()
-    with closing(schedule.run(tests, slots, TEST_SECONDS_MAX)) as outcomes:
+    with closing(schedule.run(tests, slots, TEST_SECONDS_MAX)) as outcomes, ExitStack() as at_end:
+        at_end.callback(lambda: TIMES.write_text(json.dumps(times, indent=1)))
         for outcome in outcomes:
             report.add(outcome)
             times[str(outcome.test)] = {"seconds": outcome.cost_seconds, "cpu_seconds": outcome.cpu_seconds}
 
-    TIMES.write_text(json.dumps(times, indent=1))
     return report.finish(time.monotonic() - started)
 
 
@@ -77,6 +79,9 @@ def run_short_tier(words: list[str]) -> bool:
     provide_binary()
     print_step("ok", time.monotonic() - started, "build")
 
+    for test in tests:
+        if str(test) in tiers.SHORT_SEEDS and "SEEDS" not in os.environ:
+            test.environment = test.environment | {"SEEDS": str(tiers.SHORT_SEEDS[str(test)])}
     return run_together(tests)
 
 
@@ -135,7 +140,8 @@ if __name__ == "__main__":
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         signal.signal(number, signal.default_int_handler)
     try:
-        sys.exit(0 if main() else 1)
+        with take_turn(TARGET):
+            sys.exit(0 if main() else 1)
     except subprocess.CalledProcessError as error:
         sys.exit(f"{error.cmd[0]} failed, so no further test has run")
     except KeyboardInterrupt:

@@ -29,9 +29,8 @@ class Report:
         if self.unfinished[step] == 0:
             parts = [part for part in self.outcomes if part.test.step == step]
             verdict = "FAIL" if any(part.failure for part in parts) else "ok"
-            count = f"{len(parts)} tests, " if len(parts) > 1 else ""
-            cpu_seconds = sum(part.cpu_seconds for part in parts)
-            print_step(verdict, sum(part.seconds for part in parts), f"{step} ({count}{cpu_seconds:.0f} s of processor time)")
+            count = f" ({len(parts)} tests)" if len(parts) > 1 else ""
+            print_step(verdict, sum(part.cost_seconds for part in parts), step + count)
 
     def finish(self, seconds: float) -> bool:
         """Prints the summary, and returns whether every test has passed."""

@@ -72,5 +72,5 @@ def build_tests(cargo_arguments: list[str], words: list[str]) -> list[Test]:
         executable, step, folder = message["executable"], message["target"]["name"], Path(message["manifest_path"]).parent
         lane = Lane.BACKGROUND if step in tiers.BACKGROUND else Lane.FOREGROUND
         for name in sorted(list_names(executable, words) - list_names(executable, ["--ignored"])):
-            tests.append(Test(step, name, [executable, "--exact", "--nocapture", name], folder, lane, environment))
+            tests.append(Test(step, name, [executable, "--exact", "--nocapture", name], folder, lane, environment, " 1 passed;"))
     return tests

@@ -34,6 +34,8 @@ class Test:
     folder: Path = Path()
     lane: Lane = Lane.FOREGROUND
     environment: dict[str, str] = field(default_factory=dict)
+    # The output must contain this text, because a test binary that has run nothing also exits with 0.
+    proof: str = ""
 
     def __str__(self) -> str:
         return f"{self.step} {self.name}".rstrip()
@@ -80,7 +82,11 @@ class RunningTest:
             failure = f"stopped at the time limit of {seconds_max:.0f} s"
         else:
             return None
-        return Outcome(self.test, seconds, usage.ru_utime + usage.ru_stime, failure, self.stop())
+
+        output = self.stop()
+        if not failure and self.test.proof not in output:
+            failure = f"its output lacks '{self.test.proof}'"
+        return Outcome(self.test, seconds, usage.ru_utime + usage.ru_stime, failure, output)
 
     def stop(self) -> str:
         """Ends all processes of the test, and returns their output."""

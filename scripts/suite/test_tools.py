@@ -7,8 +7,10 @@ import subprocess
 import sys
 import tempfile
 import unittest
-from contextlib import redirect_stdout
+from contextlib import chdir, redirect_stdout
 from pathlib import Path
+
+from shared_target import take_turn
 
 from suite import rust, schedule, tiers
 from suite.report import Report
@@ -32,6 +34,10 @@ class RunnerTest(unittest.TestCase):
         self.assertIn("1 passed, 2 failed", printed.getvalue())
         self.assertIn("loud", printed.getvalue())
         self.assertNotIn("quiet", printed.getvalue())
+
+    def test_a_binary_that_runs_no_test_fails(self) -> None:
+        [outcome] = schedule.run([Test("step", "gone", ["echo", "0 passed"], proof="1 passed")], dict.fromkeys(Lane, 1), 120)
+        self.assertIn("lacks", str(outcome.failure))
 
     def test_a_hanging_test_fails(self) -> None:
         self.assertIn("time limit", str(run_scripts({"hang": "sleep 600"}, seconds_max=0.2)["hang"].failure))
@@ -88,6 +94,15 @@ class SharedTargetTest(unittest.TestCase):
 
     def build(self, checkout: Path) -> str:
         return self.cargo_run(checkout, [sys.executable, os.path.abspath("scripts/shared_target.py"), str(self.target)])
+
+    def test_only_another_checkout_waits_for_its_turn(self) -> None:
+        command = [sys.executable, os.path.abspath("scripts/shared_target.py"), str(self.target), "touch", "ran"]
+        with chdir(self.first), take_turn(self.target):
+            other = self.enterContext(subprocess.Popen(command, cwd=self.second, stderr=subprocess.PIPE, text=True))
+            self.assertIn("waiting until", next(iter(other.stderr or []), ""))
+            subprocess.run(command, check=True, timeout=120)
+            self.assertFalse((self.second / "ran").exists())
+        self.assertEqual(other.wait(120), 0)
 
     def test_equal_checkouts_reuse_the_build(self) -> None:
         self.assertEqual([self.build(self.second), self.build(self.first)], ["reused old old"] * 2)
