@@ -71,6 +71,7 @@ def run_short_tier(words: list[str]) -> bool:
     started = time.monotonic()
     tests = [Test(name, "", shell_command(part, [])) for name, part in tiers.SHORT.items()]
     if os.environ.get("MERIDIAN"):
+        print("MERIDIAN is set, so only the tests that start that binary run; unset it for all tests", flush=True)
         cargo_arguments = ["--workspace", "--test=meridian_it"]
     else:
         cargo_arguments = ["--workspace"]
