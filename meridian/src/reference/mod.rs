@@ -31,7 +31,7 @@ fn the_page_of_resources_is_current() {
 
 #[test]
 fn the_page_of_settings_is_current() {
-    assert_current("settings", &settings::page(router::session::parameter::PARAMETERS));
+    assert_current("settings", &settings::page(router::session::config::parameter::PARAMETERS));
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! The page of settings, from the table of run-time parameters.
 
 use super::markdown::{code, codes, table};
-use router::session::parameter::{Kind, Parameter, Unit, show_int};
+use router::session::config::parameter::{Kind, Parameter, Unit, show_int};
 
 /// How the description of a setting without effect begins.
 const IGNORED: &str = "Accepted; of no effect";

@@ -2,9 +2,10 @@
 
 use crate::admission::{Limit, Limits, Slot};
 use crate::server::{Endpoints, Proxied, Registration, Services};
-use crate::session::settings::Settings;
-use crate::session::stored_settings::StoredSettings;
-use crate::session::{LogIn, identity};
+use crate::session::LogIn;
+use crate::session::config::identity;
+use crate::session::config::settings::Settings;
+use crate::session::config::stored_settings::StoredSettings;
 use crate::wire::startup::{self, Opening, Startup};
 use crate::wire::{Frontend, Socket, Wire, WireError, backend, scram};
 use catalog::descriptor::privilege;
@@ -259,7 +260,7 @@ fn settings(startup: &Startup, user: &str) -> SqlResult<Settings> {
         match name.as_str() {
             "user" | "database" => {}
             "replication" => {
-                if crate::session::parameter::parse_bool(value) != Some(false) {
+                if crate::session::config::parameter::parse_bool(value) != Some(false) {
                     return Err(SqlError::unsupported("replication connections are not supported"));
                 }
             }

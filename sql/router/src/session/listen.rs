@@ -7,12 +7,12 @@
 //! ```
 
 use super::Session;
-use super::run::Mode;
 use super::shared::SessionShared;
 use crate::notifications::inbox::Inbox;
 use crate::notifications::lane::{self, Audience, Lane, Notification};
 use crate::notifications::listening::Listening;
 use crate::notifications::pending::{Change, Sent};
+use crate::session::execution::run::Mode;
 use crate::signals::Demand;
 use crate::wire::Wire;
 use catalog::{DatabaseDescriptor, Feature};
@@ -37,7 +37,7 @@ const LOSS_WAIT_MAX: Duration = Duration::from_secs(600);
 const NOTIFY: Feature = Feature::Of0_9("NOTIFY");
 
 /// What a transaction that is committing has asked for.
-pub(super) struct Notifying {
+pub(crate) struct Notifying {
     changes: Vec<Change>,
     /// The channels that it begins, and after which time.
     new: Vec<String>,
@@ -51,7 +51,7 @@ pub(super) struct Notifying {
 
 impl SessionShared {
     /// `pg_notify`.
-    pub(super) fn notify_by_function(&self, args: &[Datum]) -> Result<Datum, DatumError> {
+    pub(crate) fn notify_by_function(&self, args: &[Datum]) -> Result<Datum, DatumError> {
         let gate = self.catalog().snapshot.cluster_version.require(NOTIFY);
         gate.map_err(|error| DatumError::ObjectNotInPrerequisiteState(error.to_string()))?;
 
@@ -84,7 +84,7 @@ impl SessionShared {
     }
 
     /// The rows of `pg_listening_channels`.
-    pub(super) fn listening_channels(&self) -> Datum {
+    pub(crate) fn listening_channels(&self) -> Datum {
         let listening = self.listening.lock();
         let mut channels: Vec<_> = listening.iter().flat_map(|listening| &listening.channels).collect();
         channels.sort_by_key(|(_, place)| **place);
@@ -97,7 +97,7 @@ impl SessionShared {
 impl Session {
     /// # Errors
     /// The gate's; 54000; those of a commit.
-    pub(super) async fn listen(&mut self, channel: &str, mode: Mode) -> SqlResult<()> {
+    pub(crate) async fn listen(&mut self, channel: &str, mode: Mode) -> SqlResult<()> {
         self.shared.catalog().snapshot.cluster_version.require(Feature::Of0_9("LISTEN"))?;
         // A wrong clock would let the channel begin at a wrong time.
         let clock = self.services.db.clock().check();
@@ -114,7 +114,7 @@ impl Session {
 
     /// # Errors
     /// 54000.
-    pub(super) async fn unlisten(&mut self, channel: Option<&str>, mode: Mode) -> SqlResult<()> {
+    pub(crate) async fn unlisten(&mut self, channel: Option<&str>, mode: Mode) -> SqlResult<()> {
         // Pools send it with each connection that they take back.
         if self.shared.listening.lock().is_none() && self.shared.notifications.lock().changes_len() == 0 {
             return Ok(());
@@ -126,7 +126,7 @@ impl Session {
 
     /// # Errors
     /// The gate's; 22023, 54000; those of a commit.
-    pub(super) async fn notify(&mut self, channel: &str, payload: &str, mode: Mode) -> SqlResult<()> {
+    pub(crate) async fn notify(&mut self, channel: &str, payload: &str, mode: Mode) -> SqlResult<()> {
         self.shared.catalog().snapshot.cluster_version.require(NOTIFY)?;
         self.shared.notify(channel, payload)?;
         self.commit_if_alone(mode).await
@@ -137,7 +137,7 @@ impl Session {
     }
 
     /// Comes right before the commit. `writer`: the transaction, if it has written. `None`: it has asked for nothing.
-    pub(super) fn begin_notifying(
+    pub(crate) fn begin_notifying(
         &self,
         writer: impl FnOnce() -> Option<Transaction>,
     ) -> Option<Box<Notifying>> {
@@ -221,7 +221,7 @@ impl Session {
     }
 
     /// Comes right after the commit of `txn`, with its `result`, and returns that of the whole.
-    pub(super) async fn end_notifying<T: Send>(
+    pub(crate) async fn end_notifying<T: Send>(
         &mut self,
         notifying: &mut Notifying,
         txn: Option<&Transaction>,
@@ -264,7 +264,7 @@ impl Session {
     }
 
     /// Comes between a commit and its answer.
-    pub(super) async fn await_notifying(&mut self, notifying: Box<Notifying>) {
+    pub(crate) async fn await_notifying(&mut self, notifying: Box<Notifying>) {
         let Notifying { since, channels, committed, .. } = *notifying;
         let (hub, database_id) = (&self.services.notifications, self.database_id);
         let offset = Duration::from_nanos(self.services.db.clock().max_offset_ns());
@@ -288,7 +288,7 @@ impl Session {
     }
 
     /// Writes waiting notifications until the output has `bytes_max`. The session must have no transaction.
-    pub(super) fn deliver(&self, wire: &mut Wire, bytes_max: usize) {
+    pub(crate) fn deliver(&self, wire: &mut Wire, bytes_max: usize) {
         let listening = self.shared.listening.lock();
         let Some(listening) = listening.as_ref() else { return self.handle.signals.lower(Demand::Deliver) };
 
@@ -303,12 +303,12 @@ impl Session {
     }
 
     /// Why the session is ended, if that is because it has fallen behind.
-    pub(super) fn listener_loss(&self) -> Option<SqlError> {
+    pub(crate) fn listener_loss(&self) -> Option<SqlError> {
         self.shared.listening.lock().as_ref()?.inbox.loss()
     }
 
     /// Ends the channels with the session. A client that has fallen behind gets time to read up to the reason.
-    pub(super) async fn end_listening(&mut self, wire: &mut Wire) {
+    pub(crate) async fn end_listening(&mut self, wire: &mut Wire) {
         let has_loss = self.listener_loss().is_some();
         *self.shared.listening.lock() = None;
         if has_loss {

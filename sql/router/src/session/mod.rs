@@ -1,159 +1,53 @@
 //! A client's session: its settings, transaction, statements, and how each statement runs.
 //!
+//! A statement passes through the first four folders, in this order.
+//!
 //! ```text
-//! connection   messages of the protocol, one at a time
-//! run          one statement: plan, privileges, attempts, rows out
-//! extended     Parse, Bind, Describe, Execute
-//! prepared     statements and portals, and which plan runs for which values
-//! choosing     what the session gives to that choice, and notes of it
-//! auto_explain the plans of slow statements in the log
-//! shortcut     what a plan needs checked only once for each catalog
-//! short        an attempt that goes by a shortcut
-//! write        INSERT, UPDATE and DELETE, once their source is open
-//! nested       routines, and the statements within them
-//! routine_notices  what they say, on its way to the client
-//! triggers     runs their functions; what fires when a statement or a transaction ends
-//! change       a statement that changes the schema
-//! alter_rows   ALTER TABLE whose default or check calls a routine in the session
-//! analyze      EXPLAIN ANALYZE
-//! keys_read    how it words what was read
-//! check        CHECK TABLE
-//! backup       BACKUP, RESTORE and their kin
-//! explain      the rows of EXPLAIN, as text or JSON
-//! vacuum       ANALYZE and VACUUM
-//! statistics   what plans and views get of them, and what a commit does to them
-//! forecast     EXPLAIN of a schema change
-//! layouts      where the replicas lie, for plans of moves and for what-if
-//! tenants      isolates and places them
-//! rebalance    Citus's functions that start, await and stop one
-//! as_of        AS OF SYSTEM TIME
-//! activity     what pg_stat_activity shows
-//! backends     what statements see of other sessions, and do to them
-//! control      what the session does itself: BEGIN, SET, SHOW, PREPARE, ...
-//! constraints  how a write ends, SET CONSTRAINTS, checks at COMMIT
-//! create_as    CREATE TABLE AS
-//! create_schema  CREATE SCHEMA with elements
-//! cursor       DECLARE, FETCH, CLOSE
-//! identity     SET ROLE, SET SESSION AUTHORIZATION
-//! isolation    the level of a transaction, and the snapshots of its statements
-//! read_only    what a read-only transaction refuses
-//! stored_settings  those of roles and databases
-//! interrupt    cancel requests, time-outs, and what they do to a commit
-//! cursor_place where a cursor stands, SCROLL
-//! portal_view  what a cursor sees of its own transaction
-//! listen       LISTEN, UNLISTEN and NOTIFY
-//! loading      the parts of the catalog that a statement lacks
-//! known_objects  questions to the system views that need no newer catalog
-//! recent_catalogs  the catalogs that the session goes back to
-//! dependencies when a cached plan still holds
-//! lock_counts  which advisory and table locks the session has
-//! locks        asks for them, and gives them up
-//! lock_table   LOCK TABLE, and the statements that meet its locks
-//! long_read    the snapshot of pg_dump
-//! exported     pg_export_snapshot, SET TRANSACTION SNAPSHOT
-//! residency    meridian_residency_report
-//! deferring    schema changes that lock at their commit
-//! temporary    temporary tables
-//! traces       which messages make up the span of a statement
-//! statement_span  what that span says
-//! traceparent  the span that an application names in a comment
-//! tracking     what pg_stat_statements counts
-//! transaction  begin, commit, savepoints, when another attempt is allowed
-//! uses         the objects that a transaction uses
-//! absent       DROP of what cannot exist here
-//! waits        notices and deadlocks of a schema change that waits
+//! protocol        the client's messages, and the rows that go back
+//! plans           prepared statements and the plan cache
+//! catalog_access  the catalog as this session sees it
+//! execution       attempts, reads, writes, constraints and triggers
+//!
+//! nested          routines, and the statements within them
+//! transactions    blocks, savepoints, snapshots and commits
+//! cursors         DECLARE, FETCH and CLOSE
+//! locking         advisory locks and LOCK TABLE
+//! ddl             schema changes
+//! config          run-time parameters and SET ROLE
+//! explaining      EXPLAIN and auto_explain
+//! monitoring      pg_stat_activity, pg_stat_statements, logs and traces
+//! admin           backups, ANALYZE, CHECK TABLE, placement and residency reports
+//! listen          LISTEN and NOTIFY
+//! shared          the state that functions in expressions can reach
 //! ```
 
-mod absent;
-pub mod activity;
-mod alter_rows;
-mod analyze;
-mod auto_explain;
-mod change;
-mod check;
-mod check_queries;
-mod choosing;
-mod extended;
-mod explain;
-mod exported;
-mod forecast;
-mod as_of;
-mod backends;
-mod backup;
-mod connection;
-mod consistency;
-mod constraints;
-mod control;
-mod copy;
-mod create_as;
-mod create_schema;
-mod current_of;
-mod cursor;
-mod cursor_place;
-mod deferring;
-mod dependencies;
-mod distribute;
-mod held;
-pub mod identity;
-mod interrupt;
-mod isolation;
-mod keys_read;
-mod known_objects;
-mod layouts;
-mod listen;
-mod loading;
-mod lock_counts;
-mod lock_table;
-mod locks;
-mod long_read;
-mod materialize;
+mod protocol;
+mod plans;
+mod catalog_access;
+mod execution;
 mod nested;
-pub mod parameter;
-mod planning;
-mod portal_view;
-mod portions;
-mod prepared;
-mod queueing;
-mod read_only;
-mod reading;
-mod rebalance;
-mod recent_catalogs;
-mod residency;
-mod rewrite;
 mod routine_notices;
-mod run;
-mod setting_row;
-pub mod settings;
+mod transactions;
+mod cursors;
+mod locking;
+mod ddl;
+pub mod config;
+mod explaining;
+pub mod monitoring;
+mod admin;
+mod listen;
 pub mod shared;
-mod short;
-mod shortcut;
-mod slots;
-mod source;
-mod statement_log;
-mod statement_span;
-mod state;
-mod statistics;
-mod steps;
-pub mod stored_settings;
-mod temporary;
-mod tenants;
-mod traceparent;
-mod traces;
-mod tracking;
-mod transaction;
-mod transaction_timeout;
-mod triggers;
-mod two_phase;
-mod uses;
-mod vacuum;
-mod waits;
-mod write;
 
 use crate::server::{Services, SessionHandle};
-use as_of::ReadTime;
+use catalog_access::{loading, uses};
+use config::{identity, settings};
 use datum::context::SessionInfo;
 use datum::{Datum, EvalContext};
-use prepared::{Choice, Named, PlanCache, Planned, Portal, Prepared};
+use execution::{interrupt, run};
+use explaining::auto_explain;
+use monitoring::{activity, traces};
+use plans::prepared::{Choice, Named, PlanCache, Planned, Portal, Prepared};
+use plans::statistics;
 use schema::DdlSession;
 use shared::SessionShared;
 use std::collections::BTreeMap;
@@ -162,7 +56,8 @@ use tables::SessionCatalog;
 use tables::compiled::foreign_key::Links;
 use tables::error::{SqlError, SqlResult, SqlState};
 use tables::snapshot::CatalogSnapshot;
-use transaction::TxnContext;
+use transactions::as_of::ReadTime;
+use transactions::transaction::TxnContext;
 
 /// See the module.
 pub struct Session {
@@ -223,7 +118,7 @@ pub struct Session {
 }
 
 /// What the session's catalog was made from.
-struct CatalogKey {
+pub(crate) struct CatalogKey {
     snapshot: Arc<CatalogSnapshot>,
     settings_version: u64,
     statistics_version: statistics::StatisticsVersion,

@@ -1,12 +1,12 @@
 //! The part of a session that functions may ask: settings, sequences, the catalog at hand. Behind small locks that are
 //! never held while something is awaited.
 
-use super::activity::{Activity, Sleeps};
-use super::backends::Others;
-use super::identity;
-use super::settings::Settings;
 use crate::backends::Signal;
 use crate::server::{Endpoints, Services};
+use crate::session::config::identity;
+use crate::session::config::settings::Settings;
+use crate::session::monitoring::activity::{Activity, Sleeps};
+use crate::session::monitoring::backends::Others;
 use catalog::descriptor::privilege::{SELECT, UPDATE, USAGE};
 use datum::context::SessionInfo;
 use datum::{Datum, DatumError};
@@ -44,7 +44,7 @@ struct Pinned {
 
 /// The triggers within which a statement runs.
 #[derive(Clone, Default)]
-pub(super) struct Within {
+pub(crate) struct Within {
     pub depth: i32,
     /// Of their rows.
     pub origin: Option<Arc<Origin>>,
@@ -67,29 +67,29 @@ impl std::ops::Deref for SessionShared {
 
 pub struct SessionData {
     pub pid: i32,
-    pub(super) handle: Weak<crate::server::SessionHandle>,
+    pub(crate) handle: Weak<crate::server::SessionHandle>,
     /// When `statement_timeout` ends the statement that runs.
-    pub(super) deadline: Mutex<Option<tokio::time::Instant>>,
+    pub(crate) deadline: Mutex<Option<tokio::time::Instant>>,
     /// When `transaction_timeout` ends the session.
-    pub(super) transaction_deadline: Mutex<Option<tokio::time::Instant>>,
+    pub(crate) transaction_deadline: Mutex<Option<tokio::time::Instant>>,
     pub services: Weak<Services>,
     /// When the session began.
     pub started_micros: i64,
     pub activity: Mutex<Activity>,
     pub sleeps: Mutex<Sleeps>,
     /// What functions have said, and the client has not heard yet.
-    pub(super) notices: Mutex<Vec<String>>,
-    pub(super) routine_notices: super::routine_notices::RoutineNotices,
-    pub(super) within: Mutex<Within>,
-    pub(super) locks: Mutex<super::locks::Locks>,
-    pub(super) notifications: Mutex<crate::notifications::pending::Pending>,
-    pub(super) listening: Mutex<Option<crate::notifications::listening::Listening>>,
-    pub(super) others: Mutex<Others>,
-    pub(super) shown_statistics: Mutex<Weak<tables::statistics::Analyses>>,
+    pub(crate) notices: Mutex<Vec<String>>,
+    pub(crate) routine_notices: super::routine_notices::RoutineNotices,
+    pub(crate) within: Mutex<Within>,
+    pub(crate) locks: Mutex<crate::session::locking::advisory::Locks>,
+    pub(crate) notifications: Mutex<crate::notifications::pending::Pending>,
+    pub(crate) listening: Mutex<Option<crate::notifications::listening::Listening>>,
+    pub(crate) others: Mutex<Others>,
+    pub(crate) shown_statistics: Mutex<Weak<tables::statistics::Analyses>>,
     /// What its transaction has found by ANALYZE, or has made void.
-    pub(super) own_statistics: Mutex<Weak<schema::statistics::store::Updates>>,
+    pub(crate) own_statistics: Mutex<Weak<schema::statistics::store::Updates>>,
     /// The rows of `pg_prepared_xacts` for the last statement that has read it.
-    pub(super) shown_prepared: Mutex<Vec<tables::activity::listing::PreparedRow>>,
+    pub(crate) shown_prepared: Mutex<Vec<tables::activity::listing::PreparedRow>>,
     pub settings: Mutex<Settings>,
     pub sequences: Mutex<Sequences>,
     pub cursors: Listing<CursorRow>,
@@ -103,9 +103,9 @@ pub struct SessionData {
     /// The statement has made its transaction read-only by `set_config`.
     pub asks_read_only: AtomicBool,
     /// Of the last transaction that has written.
-    pub(super) last_commit: Mutex<Option<kv::Timestamp>>,
+    pub(crate) last_commit: Mutex<Option<kv::Timestamp>>,
     /// The client has been told that the clock has no measured error.
-    pub(super) knows_of_assumed_error: AtomicBool,
+    pub(crate) knows_of_assumed_error: AtomicBool,
     pub clock: Arc<runtime::Clock>,
     pub row_ids: Arc<RowIds>,
     /// After `setseed`.
@@ -118,12 +118,12 @@ impl SessionShared {
     }
 
     /// A handle that keeps this catalog, and does not see the SET clauses of routines that are called later.
-    pub(super) fn pinned(&self, catalog: Arc<SessionCatalog>) -> Arc<SessionShared> {
+    pub(crate) fn pinned(&self, catalog: Arc<SessionCatalog>) -> Arc<SessionShared> {
         let pinned = Pinned { catalog, settings_depth: self.settings.lock().depth(), within: self.within() };
         Arc::new(SessionShared { data: self.data.clone(), pinned: Some(pinned) })
     }
 
-    pub(super) fn within(&self) -> Within {
+    pub(crate) fn within(&self) -> Within {
         self.pinned.as_ref().map_or_else(|| self.within.lock().clone(), |pinned| pinned.within.clone())
     }
 
@@ -324,7 +324,7 @@ impl SessionInfo for SessionShared {
         }
 
         let values = value.map(|value| vec![value.to_owned()]);
-        let changed = match name.eq_ignore_ascii_case(super::read_only::SETTING) {
+        let changed = match name.eq_ignore_ascii_case(crate::session::transactions::read_only::SETTING) {
             true => self.ask_read_only(values.as_deref()),
             false => self.set(name, values.as_deref(), local),
         };

@@ -21,7 +21,7 @@ impl Frames {
 
 impl Session {
     /// Gives the running statement its guard, unless it has one.
-    pub(in crate::session) fn guard_effects(&mut self) {
+    pub(crate) fn guard_effects(&mut self) {
         self.frames.history();
         if self.txn.guard.is_none() {
             let writes = self.transaction().savepoint_keeping_locks();
@@ -36,7 +36,7 @@ impl Session {
     }
 
     /// Takes back all that the running statement has done since it got its guard.
-    pub(in crate::session) fn undo_guarded(&mut self) {
+    pub(crate) fn undo_guarded(&mut self) {
         if let Some(at) = self.txn.guard.take() {
             // The statement has an error already, and of an aborted transaction nothing is left anyway.
             let _ = self.undo_from(at);
@@ -73,7 +73,7 @@ impl Session {
         self.end_abandoned_jobs().await
     }
 
-    pub(in crate::session) async fn end_abandoned_jobs(&mut self) -> SqlResult<()> {
+    pub(crate) async fn end_abandoned_jobs(&mut self) -> SqlResult<()> {
         if self.frames.history().has_changed_schema {
             Box::pin(self.txn.schema.take_back_abandoned(&self.services.db)).await?;
         }
@@ -81,7 +81,7 @@ impl Session {
     }
 
     /// Whether a nested write to this table leaves the check of its unique keys to the client's statement, which spares a round trip.
-    pub(in crate::session) fn leaves_conditions(&mut self, table_id: u32) -> bool {
+    pub(crate) fn leaves_conditions(&mut self, table_id: u32) -> bool {
         if !self.frames.is_nested() || self.frames.has_handlers() || self.txn.schema.has_changes() {
             return false;
         }
@@ -98,7 +98,7 @@ impl Session {
     }
 
     /// Notes that the client's statement goes on to its routines before it has checked its unique keys.
-    pub(in crate::session) fn leave_conditions(&mut self) {
+    pub(crate) fn leave_conditions(&mut self) {
         self.frames.history().has_open_conditions = true;
     }
 
@@ -131,7 +131,7 @@ impl Session {
     }
 
     /// As `end_routines`, for a client's statement that was dropped midway. Says whether it may run again.
-    pub(in crate::session) fn abandon_routines(&mut self) -> bool {
+    pub(crate) fn abandon_routines(&mut self) -> bool {
         if !self.frames.are_used() {
             return true;
         }
@@ -147,7 +147,7 @@ impl Session {
     }
 
     /// For the end of an attempt, whether it has run routines or not.
-    pub(in crate::session) async fn end_attempt<T>(&mut self, attempted: SqlResult<T>) -> SqlResult<T> {
+    pub(crate) async fn end_attempt<T>(&mut self, attempted: SqlResult<T>) -> SqlResult<T> {
         if self.frames.are_used() { Box::pin(self.end_routines(attempted)).await } else { attempted }
     }
 }

@@ -3,12 +3,12 @@
 use super::frames::Loop;
 use super::statement::{Kept, NESTED, Started, columns_of};
 use crate::session::Session;
-use crate::session::cursor_place::Place;
-use crate::session::extended::PORTALS_MAX;
-use crate::session::prepared::{Portal, PortalState, Prepared, Suspended, Verb};
-use crate::session::run::Bound;
-use crate::session::source::Source;
-use crate::session::tracking::rows_of;
+use crate::session::cursors::position::Place;
+use crate::session::execution::run::Bound;
+use crate::session::execution::source::Source;
+use crate::session::monitoring::tracking::rows_of;
+use crate::session::plans::prepared::{Portal, PortalState, Prepared, Suspended, Verb};
+use crate::session::protocol::extended::PORTALS_MAX;
 use planner::parse::ast::StatementKind;
 use planner::parse::cursor::Scroll;
 use planner::parse::ddl::FetchCount;

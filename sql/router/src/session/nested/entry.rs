@@ -2,8 +2,9 @@
 
 use super::frames::{Frame, Manner, Outer};
 use super::{programs, reports};
-use crate::session::transaction::Block;
-use crate::session::{Session, identity};
+use crate::session::Session;
+use crate::session::config::identity;
+use crate::session::transactions::transaction::Block;
 use datum::function::Volatility;
 use futures::future::BoxFuture;
 use planner::callee::Callee;
@@ -18,7 +19,7 @@ const DEPTH_MAX: usize = 1_000;
 const STACK_BYTES_MAX: usize = 64 << 20;
 
 /// A call whose rights have been checked, with the plan that makes it or when its trigger was made.
-pub(in crate::session) struct Entry<'a> {
+pub(crate) struct Entry<'a> {
     pub callee: &'a Arc<Callee>,
     pub invocation: Invocation,
     /// As whom it runs, unless it is SECURITY DEFINER. `None`: the current role.
@@ -30,10 +31,7 @@ pub(in crate::session) struct Entry<'a> {
 impl Session {
     /// # Errors
     /// For the client, or for another attempt at the statement that calls it.
-    pub(in crate::session) fn run_routine<'a>(
-        &'a mut self,
-        entry: Entry<'a>,
-    ) -> BoxFuture<'a, SqlResult<Returned>> {
+    pub(crate) fn run_routine<'a>(&'a mut self, entry: Entry<'a>) -> BoxFuture<'a, SqlResult<Returned>> {
         Box::pin(async move {
             let Entry { callee, mut invocation, role, caller } = entry;
             let routine = callee.descriptor();

@@ -1,9 +1,9 @@
 //! The stack of routines that run in a session.
 
-use crate::session::auto_explain::Watch;
-use crate::session::portal_view::PortalView;
-use crate::session::prepared::Suspended;
-use crate::session::settings::Saved;
+use crate::session::config::settings::Saved;
+use crate::session::cursors::portal_view::PortalView;
+use crate::session::explaining::auto_explain::Watch;
+use crate::session::plans::prepared::Suspended;
 use crate::wire::Wire;
 use datum::Datum;
 use datum::record::RowType;

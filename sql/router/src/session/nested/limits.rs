@@ -1,9 +1,11 @@
 //! What a statement within a routine may not do.
 
-use crate::session::constraints::reshaped;
-use crate::session::prepared::PortalState;
-use crate::session::transaction::Block;
-use crate::session::{Session, run, uses};
+use crate::session::Session;
+use crate::session::catalog_access::uses;
+use crate::session::execution::constraints::reshaped;
+use crate::session::execution::run;
+use crate::session::plans::prepared::PortalState;
+use crate::session::transactions::transaction::Block;
 use catalog::descriptor::privilege::UPDATE;
 use planner::parse::Statement;
 use planner::parse::ast::StatementKind;
@@ -81,7 +83,7 @@ impl Session {
     }
 
     /// Refuses a plan that writes or locks rows within a STABLE routine.
-    pub(in crate::session) fn check_volatility(&self, plan: &Plan) -> SqlResult<()> {
+    pub(crate) fn check_volatility(&self, plan: &Plan) -> SqlResult<()> {
         if !self.frames.stack.last().is_some_and(|frame| frame.manner.is_stable) {
             return Ok(());
         }
@@ -97,7 +99,7 @@ impl Session {
     }
 
     /// Refuses what no rollback would undo, in a block or a routine.
-    pub(in crate::session) fn stand_alone(&self, command: &str) -> SqlResult<()> {
+    pub(crate) fn stand_alone(&self, command: &str) -> SqlResult<()> {
         let why = match self.txn.block {
             Block::Explicit => "cannot run inside a transaction block",
             _ if self.frames.is_nested() => "cannot be executed from a function",
@@ -128,7 +130,7 @@ impl Session {
     ///
     /// # Errors
     /// 55006: it would reshape a table that an enclosing statement reads.
-    pub(in crate::session) fn refuse_in_use(&self, catalog: &SessionCatalog, ddl: &Ddl) -> SqlResult<()> {
+    pub(crate) fn refuse_in_use(&self, catalog: &SessionCatalog, ddl: &Ddl) -> SqlResult<()> {
         let (command, tables) = reshaped(catalog, ddl);
         let is_used =
             |id: u32| self.active_plans().any(|plan| plan.versions.iter().any(|(used, _)| *used == id));
@@ -141,7 +143,7 @@ impl Session {
     ///
     /// # Errors
     /// 55006.
-    pub(in crate::session) async fn refuse_changed_targets(
+    pub(crate) async fn refuse_changed_targets(
         &mut self,
         before: &SessionCatalog,
         command: &str,

@@ -27,6 +27,6 @@ mod limits;
 mod cursors;
 mod procedure;
 
-pub(super) use entry::Entry;
-pub(super) use frames::Frames;
-pub(super) use programs::Programs;
+pub(crate) use entry::Entry;
+pub(crate) use frames::Frames;
+pub(crate) use programs::Programs;

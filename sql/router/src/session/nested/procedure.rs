@@ -7,10 +7,10 @@ use super::entry::Entry;
 use super::frames::{Manner, Resumption};
 use super::reports;
 use crate::session::Session;
-use crate::session::prepared::Verb;
-use crate::session::run::{Bound, Finished, Mode, pause_before};
-use crate::session::source::Source;
-use crate::session::transaction::Block;
+use crate::session::execution::run::{Bound, Finished, Mode, pause_before};
+use crate::session::execution::source::Source;
+use crate::session::plans::prepared::Verb;
+use crate::session::transactions::transaction::Block;
 use crate::wire::Wire;
 use datum::{Datum, EvalContext};
 use futures::future::BoxFuture;
@@ -63,7 +63,7 @@ impl Session {
     ///
     /// # Errors
     /// For the client, or for a retry.
-    pub(in crate::session) async fn run_block(
+    pub(crate) async fn run_block(
         &mut self,
         statement: &Statement,
         (language, body): (Option<&str>, &str),
@@ -89,7 +89,7 @@ impl Session {
     ///
     /// # Errors
     /// For the client, or for a retry.
-    pub(in crate::session) async fn call_procedure(
+    pub(crate) async fn call_procedure(
         &mut self,
         wire: &mut Wire,
         (compiled, procedure): (&Allowed<Arc<Compiled>>, &Procedure),

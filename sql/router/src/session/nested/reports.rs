@@ -75,7 +75,7 @@ impl Session {
     }
 
     /// Queues the notice of a statement in a routine.
-    pub(in crate::session) fn notice_nested(&self, notice: SqlError) {
+    pub(crate) fn notice_nested(&self, notice: SqlError) {
         self.queue_notice(notice, self.frames.context());
     }
 

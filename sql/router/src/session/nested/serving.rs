@@ -2,8 +2,8 @@
 
 use super::entry::Entry;
 use crate::session::Session;
-use crate::session::slots::Reading;
-use crate::session::source::{Apart, Source};
+use crate::session::execution::source::{Apart, Source};
+use crate::session::execution::subqueries::Reading;
 use datum::{Datum, EvalContext};
 use futures::future::{BoxFuture, maybe_done};
 use planner::calls::Calls;
@@ -51,14 +51,14 @@ fn noting(catalog: &SessionCatalog, lacks: &Lacks) -> Arc<SessionCatalog> {
 
 impl Session {
     /// A nested statement does not start over for a sequence: the values that it gave back might be those of an enclosing one.
-    pub(in crate::session) fn needs_host(&self, plan: &Plan) -> bool {
+    pub(crate) fn needs_host(&self, plan: &Plan) -> bool {
         plan.calls.has_routines()
             || plan.fires_triggers
             || plan.calls == Calls::Waiting && self.frames.is_nested()
     }
 
     /// The context in which a plan runs. Whoever awaits its evaluation must do so by `serving`.
-    pub(in crate::session) fn hosted(&mut self, mut ctx: EvalContext, plan: &Arc<Plan>) -> EvalContext {
+    pub(crate) fn hosted(&mut self, mut ctx: EvalContext, plan: &Arc<Plan>) -> EvalContext {
         if self.needs_host(plan) {
             self.add_host(&mut ctx, plan);
         }
@@ -66,7 +66,7 @@ impl Session {
     }
 
     /// The values of expressions that are no part of `plan`, their statement's.
-    pub(in crate::session) async fn evaluate_alone(
+    pub(crate) async fn evaluate_alone(
         &mut self,
         scalars: &[Scalar],
         plan: &Arc<Plan>,
@@ -80,7 +80,7 @@ impl Session {
         Box::pin(self.serving(Host::of(&ctx), eval_all_hosted(scalars, &[], env))).await
     }
 
-    pub(in crate::session) fn add_host(&mut self, ctx: &mut EvalContext, plan: &Arc<Plan>) {
+    pub(crate) fn add_host(&mut self, ctx: &mut EvalContext, plan: &Arc<Plan>) {
         self.statement_micros = ctx.statement_micros;
         let caller = Caller { plan: plan.clone(), reading: Default::default(), watch: Default::default() };
         ctx.host = Some(Host::new(Arc::new(caller)));
@@ -88,7 +88,7 @@ impl Session {
     }
 
     /// Tells a statement's host, if it has one, with which handle it reads. Call it before its first routine.
-    pub(in crate::session) fn show_reading(&self, ctx: &EvalContext, txn: &Transaction) {
+    pub(crate) fn show_reading(&self, ctx: &EvalContext, txn: &Transaction) {
         let Some(Host { caller, .. }) = Host::of(ctx) else { return };
         caller.reading.get_or_init(|| txn.clone());
 
@@ -99,7 +99,7 @@ impl Session {
     }
 
     /// Awaits `work`, and runs the routines that it asks `host` for. If one of them fails, `work` is dropped.
-    pub(in crate::session) async fn serving<T: Send>(
+    pub(crate) async fn serving<T: Send>(
         &mut self,
         host: Option<&Host>,
         work: impl Future<Output = SqlResult<T>> + Send,
@@ -183,7 +183,7 @@ impl Session {
     }
 
     /// The next rows of a source; `None` at its end.
-    pub(in crate::session) async fn next_rows(&mut self, source: &mut Source) -> SqlResult<Option<RowBatch>> {
+    pub(crate) async fn next_rows(&mut self, source: &mut Source) -> SqlResult<Option<RowBatch>> {
         match source.host() {
             Some(host) => Box::pin(self.serving(Some(&host), source.next())).await,
             None => source.next().await,
@@ -192,7 +192,7 @@ impl Session {
 
     /// As `Reading::open`, for rows that may be computed while routines run. They get a host of their own, so that their calls
     /// are served only while somebody waits for them.
-    pub(in crate::session) async fn open_apart(
+    pub(crate) async fn open_apart(
         &mut self,
         reading: &Reading<'_>,
         (rel, reader): (&Rel, &Reader),

@@ -5,13 +5,13 @@
 
 use super::frames::Remaining;
 use crate::session::Session;
-use crate::session::activity::Sleeps;
-use crate::session::cursor::row_bytes;
-use crate::session::held::STALE_PLANS_MAX;
-use crate::session::lock_counts::Nested as NestedLocks;
-use crate::session::prepared::{Prepared, Verb};
-use crate::session::run::{Bound, Finished, Mode};
-use crate::session::tracking::rows_of;
+use crate::session::cursors::cursor::row_bytes;
+use crate::session::ddl::held_tables::STALE_PLANS_MAX;
+use crate::session::execution::run::{Bound, Finished, Mode};
+use crate::session::locking::lock_counts::Nested as NestedLocks;
+use crate::session::monitoring::activity::Sleeps;
+use crate::session::monitoring::tracking::rows_of;
+use crate::session::plans::prepared::{Prepared, Verb};
 use crate::wire::Wire;
 use datum::record::RowType;
 use parking_lot::Mutex;
@@ -177,7 +177,7 @@ impl Session {
             let Some(row) = remaining.at_hand.next() else {
                 let Some(rest) = &mut remaining.source else { break };
                 let Some(batch) = self.next_rows(&mut rest.source).await? else {
-                    rest.source = crate::session::source::Source::Rows(None);
+                    rest.source = crate::session::execution::source::Source::Rows(None);
                     break;
                 };
                 remaining.at_hand = batch.into_iter();

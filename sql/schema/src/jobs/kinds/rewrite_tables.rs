@@ -168,7 +168,7 @@ impl JobKind for RewriteTables {
 }
 
 /// Checks the foreign keys that the conversion of a table may break, by the catalog that the switch will make. Their writers wait
-/// meanwhile (`session::rewrite`).
+/// meanwhile (`session::ddl::rewrite`).
 async fn check_foreign_keys(
     cx: &Context,
     present: &Arc<CatalogSnapshot>,

@@ -1,0 +1,229 @@
+//! Registers the objects that a statement uses, so that changes of them wait for its transaction.
+
+use crate::session::Session;
+use crate::session::ddl::rewrite::reach;
+use planner::parse::ddl::Ddl;
+use planner::plan::AccessObject;
+use planner::{CatalogView, Plan, PlanKind, Relation, policy};
+use schema::{Entered, Publisher, Use};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use tables::SessionCatalog;
+use tables::error::SqlResult;
+use tables::snapshot::{CatalogSnapshot, Object};
+
+impl Session {
+    /// Call it before the plan reads or writes anything.
+    ///
+    /// # Errors
+    /// As `use_objects`.
+    pub(crate) async fn use_plan(&mut self, plan: &Plan, snapshot: &Arc<CatalogSnapshot>) -> SqlResult<()> {
+        if self.txn.schema.has_changes() {
+            Box::pin(self.hold_altered(plan, snapshot)).await?;
+        }
+
+        self.use_objects(named_by(plan, snapshot), snapshot).await
+    }
+
+    /// Other schema changes lock their objects, but TRUNCATE writes rows as a DELETE does. Returns the tables that it empties.
+    ///
+    /// # Errors
+    /// As `use_objects`.
+    pub(crate) async fn use_ddl(&mut self, ddl: &Ddl, catalog: &SessionCatalog) -> SqlResult<BTreeSet<u32>> {
+        let mut found = Vec::new();
+        if let Ddl::Truncate { names, .. } = ddl {
+            for name in names {
+                if let Some(Relation::Table(table)) = catalog.relation(name.schema.as_deref(), &name.name) {
+                    found.push(table.id);
+                }
+            }
+        }
+
+        let (mut emptied, mut above) = (BTreeSet::new(), BTreeSet::<u32>::new());
+        while let Some(id) = found.pop() {
+            if emptied.insert(id) {
+                found.extend(catalog.snapshot.references_to_rows(id).iter().map(|(child, _)| child.id));
+                if let Some(table) = catalog.snapshot.table(id) {
+                    found.extend(table.descriptor.members().iter().map(|member| member.table_id));
+                    above.extend(table.descriptor.referenced_above());
+                }
+            }
+        }
+
+        Box::pin(self.let_prepared_end(&emptied, &catalog.snapshot)).await?;
+        Box::pin(self.hold_altered_among(emptied.iter().copied().collect(), &catalog.snapshot)).await?;
+        let uses = emptied.union(&above).flat_map(|id| [Use::read(*id), Use::write(*id)]).collect();
+        self.use_objects(uses, &catalog.snapshot).await?;
+        Ok(emptied)
+    }
+
+    /// Waits for the prepared transactions that use tables which are to be emptied. A scan would push their rows past the TRUNCATE.
+    async fn let_prepared_end(&mut self, ids: &BTreeSet<u32>, snapshot: &CatalogSnapshot) -> SqlResult<()> {
+        let is_shared = |id: &u32| {
+            !self.txn.schema.has_made(*id)
+                && snapshot.table(*id).is_some_and(|table| !snapshot.is_temporary(table.descriptor.schema_id))
+        };
+        let uses: Vec<Use> = ids.iter().copied().filter(is_shared).map(Use::read).collect();
+        let Some(lease) = self.services.catalog.lease().filter(|_| !uses.is_empty()).cloned() else {
+            return Ok(());
+        };
+
+        let waiter = self.waiter();
+        if Publisher::new(lease).wait_for_prepared(uses, &waiter).await? {
+            self.transaction().refresh("a prepared transaction has changed what this one has read").await?;
+        }
+        Ok(())
+    }
+
+    /// For a statement that needs no objects besides those that its transaction has.
+    ///
+    /// # Errors
+    /// As `use_objects`.
+    pub(crate) async fn use_catalog(&mut self, snapshot: &Arc<CatalogSnapshot>) -> SqlResult<()> {
+        self.use_objects(Vec::new(), snapshot).await
+    }
+
+    /// The transaction then reads above the commits of the descriptors: a new index has no entries of the time before.
+    ///
+    /// # Errors
+    /// 40001: an object has changed since the statement was planned, which asks for another attempt; or what was read has changed.
+    pub(crate) async fn use_objects(
+        &mut self,
+        mut uses: Vec<Use>,
+        snapshot: &Arc<CatalogSnapshot>,
+    ) -> SqlResult<()> {
+        // A read of the past goes by the catalog of its time.
+        if self.txn.as_of.is_some() {
+            return Ok(());
+        }
+        if self.services.catalog.lease().is_some_and(|lease| lease.stands_still()) {
+            // `SELECT 1` needs no lease. Any other statement fails here, unless the majority is back.
+            if uses.is_empty() && self.txn.uses.held().is_empty() {
+                return Ok(());
+            }
+            self.services.catalog.refresh().await?;
+        }
+        if self.is_long_read() {
+            return Box::pin(self.keep_catalog(snapshot)).await;
+        }
+
+        add_dependencies(&mut uses, snapshot, self.database_id);
+        self.wait_for_holders(&uses, snapshot).await?;
+        self.enter(&uses, snapshot).await?;
+
+        // Deferred checks of foreign keys will read the tables of earlier statements by this catalog.
+        if self.txn.deferred.is_pending() && self.txn.catalog_version < snapshot.version {
+            uses = self.txn.uses.held();
+        }
+        self.read_from(readable_since(&uses, snapshot), snapshot).await?;
+        if self.txn.schema.has_changes() {
+            let altered = self.altered_since(&uses);
+            self.txn.reading.since.forward(altered);
+        }
+        Ok(())
+    }
+
+    pub(crate) async fn enter(&mut self, uses: &[Use], snapshot: &CatalogSnapshot) -> SqlResult<()> {
+        let mut granted = Vec::new();
+        loop {
+            let Some(lease) = self.services.catalog.lease() else { return Ok(()) };
+            match self.txn.uses.enter(lease, self.handle.pid, snapshot, uses, &granted) {
+                Entered::Yes => return Ok(()),
+                Entered::Stale => return Err(crate::session::ddl::held_tables::stale(&self.transaction())),
+                Entered::Marked(used) => {
+                    if Box::pin(self.pass_table_locks(used)).await? {
+                        granted.push(used);
+                        self.txn.opening.iter_mut().for_each(|view| view.has_waited = true);
+                    }
+                }
+                Entered::Fenced => {
+                    let (waiter, own) = (self.waiter(), &self.txn.uses);
+                    Box::pin(waiter.within_lock_timeout(futures::FutureExt::map(own.unfenced(uses), Ok)))
+                        .await?;
+                }
+            }
+        }
+    }
+
+    pub(crate) async fn read_from(
+        &mut self,
+        since: kv::Timestamp,
+        snapshot: &CatalogSnapshot,
+    ) -> SqlResult<()> {
+        self.txn.not_before.forward(since);
+        self.txn.reading.since = since;
+        let txn = self.transaction();
+        txn.set_catalog_version(snapshot.version);
+        if txn.read_ts() < since {
+            self.services.db.clock().reach(since).await;
+            Box::pin(txn.refresh("the schema has changed since the transaction began")).await?;
+        }
+        self.txn.catalog_version = snapshot.version;
+        Ok(())
+    }
+}
+
+/// The objects that a plan names, and the tables that its foreign keys reach.
+pub(crate) fn named_by(plan: &Plan, snapshot: &CatalogSnapshot) -> Vec<Use> {
+    let accessed = plan.access.iter().map(|access| match access.object {
+        AccessObject::Table(id) | AccessObject::Sequence(id) | AccessObject::Routine(id) => id,
+    });
+    let mut uses: Vec<_> = plan.versions.iter().map(|(id, _)| *id).chain(accessed).map(Use::read).collect();
+    if !plan.read_only {
+        let reach = reach(plan, snapshot);
+        uses.extend(row_locked(plan).filter(|id| !reach.written.contains(id)).map(Use::lock_rows));
+        uses.extend(reach.read.into_iter().map(Use::read));
+        uses.extend(reach.written.into_iter().map(Use::write));
+    }
+    uses
+}
+
+/// The tables of FOR UPDATE and its weaker forms, and the parents of new rows.
+fn row_locked(plan: &Plan) -> impl Iterator<Item = u32> {
+    let children = plan.parts().filter_map(|part| match part {
+        PlanKind::Insert(insert) => Some(&insert.table.descriptor),
+        PlanKind::CopyFrom(copy) => Some(&copy.table.descriptor),
+        _ => None,
+    });
+    let parents = children.flat_map(|child| child.enforced_foreign_keys()).map(|key| key.parent_id);
+    parents.chain(plan.access.iter().filter_map(|access| match access.object {
+        AccessObject::Table(id) if access.privileges & catalog::descriptor::privilege::UPDATE != 0 => {
+            Some(id)
+        }
+        _ => None,
+    }))
+}
+
+/// The timestamp from which all these objects can be read.
+pub(crate) fn readable_since(uses: &[Use], snapshot: &CatalogSnapshot) -> kv::Timestamp {
+    uses.iter().filter_map(|used| snapshot.loaded(used.id)).map(|entry| entry.since).max().unwrap_or_default()
+}
+
+/// A statement without tables may look at any object in the system views.
+pub(crate) fn may_depend_on(plan: &Plan, ids: &[u32]) -> bool {
+    ids.iter().any(|id| match plan.kind {
+        PlanKind::Session(_) | PlanKind::Ddl(_) | PlanKind::Empty => !plan.columns.is_empty(),
+        _ => plan.versions.is_empty() || plan.versions.iter().any(|(used, _)| used == id),
+    })
+}
+
+/// Adds the database with its regions, the policy modules of tables, and the sequences of written ones.
+pub(crate) fn add_dependencies(uses: &mut Vec<Use>, snapshot: &CatalogSnapshot, database_id: u32) {
+    uses.sort_unstable();
+    uses.dedup();
+    for at in 0..uses.len() {
+        let used = uses[at];
+        let Some(Object::Table(table)) = snapshot.loaded(used.id).map(|entry| &entry.object) else {
+            continue;
+        };
+        if used == Use::write(used.id) {
+            uses.extend(table.columns.iter().map(|c| c.owned_sequence).filter(|id| *id != 0).map(Use::read));
+        } else {
+            uses.extend(policy::module_ids(table).map(Use::read));
+        }
+    }
+
+    if !uses.is_empty() {
+        uses.push(Use::read(database_id));
+    }
+}

@@ -1,0 +1,527 @@
+//! A session's settings: SET, SET LOCAL, RESET, with the scope of transactions and savepoints.
+//!
+//! Two layers over the defaults: `session` lives on after commit, `local` until the end of the transaction. Both are
+//! shared maps, so that a savepoint keeps a copy for the price of two counters.
+
+mod overlay;
+
+use super::parameter::{self, Kind, PARAMETERS, Parameter};
+use crate::session::explaining::auto_explain;
+use crate::session::monitoring::statement_log::LogLevel;
+use crate::session::plans::prepared::PlanCacheMode;
+use crate::session::transactions::isolation::{self, Levels};
+use crate::wire::keepalive::Keepalive;
+use datum::context::{DateOrder, DateStyle, IntervalStyle};
+use datum::encoding::Encoding;
+use planner::parse::ddl::IsolationLevel;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+use tables::SettingRow;
+use tables::error::{SqlError, SqlResult, SqlState};
+
+type Layer = Arc<BTreeMap<String, String>>;
+
+/// What statements need of the settings, ready to use.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Derived {
+    /// `None`: no limit.
+    pub statement_timeout: Option<Duration>,
+    pub transaction_timeout: Option<Duration>,
+    pub lock_timeout: Option<Duration>,
+    pub idle_in_transaction_timeout: Option<Duration>,
+    pub idle_session_timeout: Option<Duration>,
+    pub connection_check_interval: Option<Duration>,
+    pub keepalive: Keepalive,
+    pub query_memory_bytes: usize,
+    pub region_round_trip_ms: u32,
+    /// `None`: by cost.
+    pub read_from: Option<planner::plan::Store>,
+    pub time_zone: Arc<str>,
+    pub date_style: DateStyle,
+    pub date_order: DateOrder,
+    pub interval_style: IntervalStyle,
+    pub bytea_escape: bool,
+    /// `None`: it needs no conversion.
+    pub client_encoding: Option<Encoding>,
+    pub extra_float_digits: i32,
+    pub default_read_only: bool,
+    pub default_isolation: IsolationLevel,
+    /// New transactions ask for external consistency.
+    pub is_external: bool,
+    /// Least severity of messages that go to the client: 0 all, 1 warnings, 2 errors only.
+    pub min_messages: u8,
+    pub log_statement: LogLevel,
+    /// `None`: no statement is logged as slow.
+    pub log_min_duration: Option<Duration>,
+    /// `None`: no plan is logged.
+    pub auto_explain: Option<Arc<auto_explain::Options>>,
+    pub plan_cache_mode: PlanCacheMode,
+}
+
+/// See the module.
+pub struct Settings {
+    session: Layer,
+    local: Layer,
+    /// What RESET goes back to: given at start-up.
+    reset: Layer,
+    at_begin: Option<Layer>,
+    savepoints: Vec<(Layer, Layer)>,
+    /// The values before the first `set_config` of the running statement.
+    before_calls: Option<Saved>,
+    derived: Derived,
+    /// Apart from the layers, so that choosing a level costs no plan its shortcut.
+    pub(crate) levels: Levels,
+    /// What `txid_current()` has answered in this transaction.
+    pub(crate) transaction_id: Option<i64>,
+    /// What `pg_export_snapshot()` answers in this statement and transaction.
+    pub(crate) exported: Option<kv::Timestamp>,
+    /// Names of reported parameters that changed since the client was last told.
+    changed: Vec<&'static str>,
+    /// Another one after each change that may make a cached plan wrong. Only the same values get the same number again.
+    version: u64,
+    versions: u64,
+    overlays: overlay::Overlays,
+}
+
+/// The values at one moment of a statement.
+pub struct Saved {
+    session: Layer,
+    local: Layer,
+}
+
+impl Default for Settings {
+    fn default() -> Self {
+        Settings::new()
+    }
+}
+
+impl Settings {
+    pub fn new() -> Settings {
+        let empty = Layer::default();
+        let mut out = Settings {
+            session: empty.clone(),
+            local: empty.clone(),
+            reset: empty,
+            at_begin: None,
+            savepoints: Vec::new(),
+            before_calls: None,
+            derived: Derived::default(),
+            transaction_id: None,
+            exported: None,
+            levels: Levels::default(),
+            changed: Vec::new(),
+            version: 0,
+            versions: 0,
+            overlays: Default::default(),
+        };
+        out.derive();
+        out
+    }
+    /// Sets a value that the server decides itself (`is_superuser`), or a start-up option; RESET keeps it.
+    pub fn set_initial(&mut self, name: &str, value: String) {
+        Arc::make_mut(&mut self.reset).insert(name.to_ascii_lowercase(), value);
+        self.refresh(name);
+    }
+    /// A start-up option from the client.
+    ///
+    /// # Errors
+    /// As `set`.
+    pub fn set_startup(&mut self, name: &str, value: &str) -> SqlResult<()> {
+        let value = match parameter::find(name) {
+            // It is a list already, and keeps its spelling.
+            Some(p) if matches!(p.kind, Kind::Path) => value.to_owned(),
+            Some(p) => p.check(&[value.to_owned()], self.value_of(p))?,
+            None if name.contains('.') => value.to_owned(),
+            None => return Err(unknown(name)),
+        };
+        self.set_initial(name, value);
+        Ok(())
+    }
+
+    /// The value that the session began with, unless that is the default.
+    pub fn initial(&self, key: &str) -> Option<&str> {
+        self.reset.get(key).map(String::as_str)
+    }
+
+    fn lookup(&self, key: &str) -> Option<&String> {
+        self.local.get(key).or_else(|| self.session.get(key)).or_else(|| self.reset.get(key))
+    }
+    fn value_of(&self, p: &Parameter) -> &str {
+        match p.kind {
+            Kind::Isolation if p.name == isolation::CURRENT => return self.isolation().name(),
+            Kind::Isolation => return self.default_isolation().name(),
+            _ => {}
+        }
+        self.lookup(&p.name.to_ascii_lowercase()).map_or(p.default, String::as_str)
+    }
+    /// The value as SHOW prints it; `None`: no such parameter.
+    pub fn get(&self, name: &str) -> Option<String> {
+        match parameter::find(name) {
+            Some(p) => Some(self.value_of(p).to_owned()),
+            None => self.lookup(&name.to_ascii_lowercase()).cloned(),
+        }
+    }
+    pub fn derived(&self) -> &Derived {
+        &self.derived
+    }
+    pub fn version(&self) -> u64 {
+        self.version
+    }
+    pub fn methods(&self) -> planner::Methods {
+        let is_on = |name| self.lookup(name).is_none_or(|value| value != "off");
+        planner::Methods {
+            hash_join: is_on("enable_hashjoin"),
+            merge_join: is_on("enable_mergejoin"),
+            nested_loop: is_on("enable_nestloop"),
+            seq_scan: is_on("enable_seqscan"),
+            index_scan: is_on("enable_indexscan"),
+            fragments: is_on("meridian.fragments"),
+            region_round_trip_ms: self.derived.region_round_trip_ms,
+            read_from: self.derived.read_from,
+        }
+    }
+    pub fn row_security(&self) -> bool {
+        self.lookup("row_security").is_none_or(|value| value != "off")
+    }
+    /// Whether the session's writes ignore foreign keys.
+    pub fn is_replica(&self) -> bool {
+        self.lookup("session_replication_role").is_some_and(|value| value == "replica")
+    }
+    pub fn restricts_views(&self) -> bool {
+        let kinds = self.get("restrict_nonsystem_relation_kind").unwrap_or_default();
+        parameter::split_idents(&kinds).iter().any(|kind| kind == "view")
+    }
+    pub fn search_path(&self) -> Vec<String> {
+        parameter::split_idents(&self.get("search_path").unwrap_or_default())
+    }
+    /// SET [LOCAL] name = values; `None`: DEFAULT.
+    ///
+    /// # Errors
+    /// 42704 for an unknown name; the value's own.
+    pub fn set(&mut self, name: &str, values: Option<&[String]>, local: bool) -> SqlResult<()> {
+        let key = name.to_ascii_lowercase();
+        if key == isolation::CURRENT {
+            return self.keep_isolation(values);
+        }
+        let value = match (parameter::find(name), values) {
+            (Some(p), Some(v)) => Some(p.check(v, self.value_of(p))?),
+            (Some(p), None) => {
+                if matches!(p.kind, Kind::Fixed) {
+                    return Err(SqlError::new(
+                        SqlState::CANT_CHANGE_RUNTIME_PARAM,
+                        format!("parameter \"{}\" cannot be changed", p.name),
+                    ));
+                }
+                Some(self.reset.get(&key).cloned().unwrap_or_else(|| p.default.to_owned()))
+            }
+            // A name with a dot is a placeholder of the application's own. Once named, it exists until the session ends.
+            (None, values) if name.contains('.') => {
+                let initial = Arc::make_mut(&mut self.reset).entry(key.clone()).or_default();
+                Some(values.map_or_else(|| initial.clone(), |values| values.join(", ")))
+            }
+            (None, _) => return Err(unknown(name)),
+        };
+        self.set_checked(&key, value, local);
+        Ok(())
+    }
+    /// Sets a value that was checked elsewhere, or removes it.
+    pub fn set_checked(&mut self, key: &str, value: Option<String>, local: bool) {
+        if self.at_begin.is_none() {
+            self.at_begin = Some(self.session.clone());
+        }
+        if local {
+            Arc::make_mut(&mut self.local).insert(key.to_owned(), value.unwrap_or_default());
+        } else {
+            Arc::make_mut(&mut self.local).remove(key);
+            let session = Arc::make_mut(&mut self.session);
+            match value {
+                Some(v) => session.insert(key.to_owned(), v),
+                None => session.remove(key),
+            };
+        }
+        self.refresh(key);
+    }
+    /// RESET ALL, except for the keys in `kept`.
+    pub fn reset_all(&mut self, kept: &[&str]) {
+        if self.at_begin.is_none() {
+            self.at_begin = Some(self.session.clone());
+        }
+        // The transaction's own characteristics stay.
+        let keep = |l: &Layer| -> Layer {
+            Arc::new(
+                l.iter()
+                    .filter(|(k, _)| parameter::is_of_transaction(k) || kept.contains(&k.as_str()))
+                    .map(|(k, v)| (k.clone(), v.clone()))
+                    .collect(),
+            )
+        };
+        (self.session, self.local) = (keep(&self.session), keep(&self.local));
+        self.refresh_all();
+    }
+    /// The transaction ends.
+    pub fn end_transaction(&mut self, committed: bool) {
+        self.savepoints.clear();
+        self.levels.of_block = None;
+        (self.transaction_id, self.exported) = (None, None);
+        let begin = self.at_begin.take();
+        let had_local = !self.local.is_empty();
+        if had_local {
+            self.local = Layer::default();
+        }
+        if let (Some(begin), false) = (&begin, committed) {
+            self.session = begin.clone();
+        }
+        if had_local || (begin.is_some() && !committed) {
+            self.refresh_all();
+        }
+    }
+    pub fn push_savepoint(&mut self) {
+        self.savepoints.push((self.session.clone(), self.local.clone()));
+    }
+    /// Keeps the first `depth` savepoints; RELEASE.
+    pub fn release_savepoints(&mut self, depth: usize) {
+        self.savepoints.truncate(depth);
+    }
+    /// ROLLBACK TO the savepoint at `depth` (counted from 0), which stays.
+    pub fn rollback_to_savepoint(&mut self, depth: usize) {
+        if let Some((session, local)) = self.savepoints.get(depth).cloned() {
+            self.savepoints.truncate(depth + 1);
+            if !(Arc::ptr_eq(&session, &self.session) && Arc::ptr_eq(&local, &self.local)) {
+                self.restore(&Saved { session, local });
+            }
+        }
+    }
+    /// What `restore` goes back to.
+    pub fn save(&self) -> Saved {
+        Saved { session: self.session.clone(), local: self.local.clone() }
+    }
+    pub fn restore(&mut self, saved: &Saved) {
+        (self.session, self.local) = (saved.session.clone(), saved.local.clone());
+        self.refresh_all();
+    }
+
+    /// Comes before a function changes a setting.
+    pub fn note_call(&mut self) {
+        if self.before_calls.is_none() {
+            self.before_calls = Some(self.save());
+        }
+    }
+
+    /// Undoes what functions have set since `keep_calls`, for a statement that starts over and calls them again.
+    pub fn take_back_calls(&mut self) {
+        if let Some(saved) = self.before_calls.take() {
+            self.restore(&saved);
+        }
+    }
+
+    /// Exchanges what `take_back_calls` would go back to. A routine's values must not become its caller's.
+    pub fn replace_calls(&mut self, saved: Option<Saved>) -> Option<Saved> {
+        std::mem::replace(&mut self.before_calls, saved)
+    }
+    /// A statement begins: what functions have set so far stays.
+    pub fn keep_calls(&mut self) {
+        (self.before_calls, self.exported) = (None, None);
+    }
+
+    /// Reported parameters that changed, with their values; forgets them.
+    pub fn take_changed(&mut self) -> Vec<(&'static str, String)> {
+        let names = std::mem::take(&mut self.changed);
+        names.into_iter().map(|n| (n, self.get(n).unwrap_or_default())).collect()
+    }
+    /// All that a client is told at start.
+    pub fn reported(&self) -> Vec<(&'static str, String)> {
+        PARAMETERS.iter().filter(|p| p.reported).map(|p| (p.name, self.value_of(p).to_owned())).collect()
+    }
+    pub fn rows(&self) -> Vec<SettingRow> {
+        let row = |p: &Parameter| {
+            let name = p.name.to_ascii_lowercase();
+            let at_start = self.reset.get(&name);
+            let is_set = self.local.contains_key(&name)
+                || self.session.get(&name).is_some_and(|value| Some(value) != at_start);
+            let source = if is_set { "session" } else { at_start.map_or("default", |_| "client") };
+            super::setting_row::describe(
+                p,
+                self.value_of(p),
+                at_start.map_or(p.default, String::as_str),
+                source,
+            )
+        };
+        PARAMETERS.iter().map(row).collect()
+    }
+    /// The settings that bear on plans and are not at their defaults, each as `name = 'value'`.
+    fn changed_for_plans(&self) -> Vec<String> {
+        let bears = |name: &str| {
+            ["enable_", "meridian.", "plan_cache_mode"].iter().any(|start| name.starts_with(start))
+        };
+        let changed = PARAMETERS.iter().filter(|p| bears(p.name) && self.value_of(p) != p.default);
+        changed.map(|p| format!("{} = '{}'", p.name, self.value_of(p))).collect()
+    }
+    fn renumber(&mut self) {
+        self.versions += 1;
+        self.version = self.versions;
+    }
+
+    fn refresh(&mut self, name: &str) {
+        self.renumber();
+        if let Some(p) = parameter::find(name).filter(|p| p.reported && !self.changed.contains(&p.name)) {
+            self.changed.push(p.name);
+        }
+        self.derive();
+    }
+    fn refresh_all(&mut self) {
+        self.renumber();
+        self.changed = PARAMETERS
+            .iter()
+            .filter(|p| p.reported && !matches!(p.kind, Kind::Fixed | Kind::Only))
+            .map(|p| p.name)
+            // Clients cannot set these two as other parameters, but they follow the role.
+            .chain(["is_superuser", "session_authorization"])
+            .collect();
+        self.derive();
+    }
+    fn derive(&mut self) {
+        let get = |name: &str| self.get(name).unwrap_or_default();
+        let int = |name: &str| parameter::find(name).map_or(0, |p| parameter::int_value(p, self.value_of(p)));
+        let timeout = |name: &str| match int(name) {
+            0 => None,
+            ms => Some(Duration::from_millis(ms.unsigned_abs())),
+        };
+        let count = |name: &str| u32::try_from(int(name)).unwrap_or(0);
+        let style = get("datestyle");
+        self.derived = Derived {
+            statement_timeout: timeout("statement_timeout"),
+            transaction_timeout: timeout("transaction_timeout"),
+            lock_timeout: timeout("lock_timeout"),
+            idle_in_transaction_timeout: timeout("idle_in_transaction_session_timeout"),
+            idle_session_timeout: timeout("idle_session_timeout"),
+            connection_check_interval: timeout("client_connection_check_interval"),
+            keepalive: Keepalive {
+                idle_seconds: count("tcp_keepalives_idle"),
+                interval_seconds: count("tcp_keepalives_interval"),
+                count: count("tcp_keepalives_count"),
+                user_timeout: timeout("tcp_user_timeout"),
+            },
+            query_memory_bytes: count(tables::query::MEMORY_SETTING) as usize * 1024,
+            region_round_trip_ms: count("meridian.region_round_trip"),
+            read_from: match get("meridian.read_from").as_str() {
+                "rows" => Some(planner::plan::Store::Rows),
+                "columns" => Some(planner::plan::Store::Columns),
+                _ => None,
+            },
+            time_zone: get("timezone").into(),
+            date_style: match style.split(',').next().unwrap_or_default() {
+                "SQL" => DateStyle::Sql,
+                "Postgres" => DateStyle::Postgres,
+                "German" => DateStyle::German,
+                _ => DateStyle::Iso,
+            },
+            date_order: match style.rsplit(' ').next().unwrap_or_default() {
+                "DMY" => DateOrder::Dmy,
+                "YMD" => DateOrder::Ymd,
+                _ => DateOrder::Mdy,
+            },
+            interval_style: match get("intervalstyle").as_str() {
+                "postgres_verbose" => IntervalStyle::PostgresVerbose,
+                "sql_standard" => IntervalStyle::SqlStandard,
+                "iso_8601" => IntervalStyle::Iso8601,
+                _ => IntervalStyle::Postgres,
+            },
+            client_encoding: Some(get("client_encoding"))
+                .filter(|name| *name != "UTF8")
+                .and_then(|name| Encoding::named(&name)?.if_converted()),
+            bytea_escape: get("bytea_output") == "escape",
+            extra_float_digits: i32::try_from(int("extra_float_digits")).unwrap_or(1),
+            default_read_only: get("default_transaction_read_only") == "on",
+            default_isolation: self
+                .lookup(isolation::DEFAULT)
+                .and_then(|name| IsolationLevel::named(name))
+                .unwrap_or_default(),
+            is_external: get(parameter::CONSISTENCY) == "external",
+            log_statement: LogLevel::named(&self.get("log_statement").unwrap_or_default()),
+            log_min_duration: u64::try_from(int("log_min_duration_statement"))
+                .ok()
+                .map(Duration::from_millis),
+            auto_explain: u64::try_from(int("auto_explain.log_min_duration")).ok().map(|ms| {
+                Arc::new(auto_explain::Options::new(Duration::from_millis(ms), get, || {
+                    self.changed_for_plans()
+                }))
+            }),
+            plan_cache_mode: PlanCacheMode::named(&get("plan_cache_mode")),
+            min_messages: match get("client_min_messages").as_str() {
+                "error" | "fatal" | "panic" => 2,
+                "warning" => 1,
+                _ => 0,
+            },
+        };
+    }
+}
+
+pub(crate) fn unknown(name: &str) -> SqlError {
+    SqlError::new(SqlState::UNDEFINED_OBJECT, format!("unrecognized configuration parameter \"{name}\""))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn v(s: &str) -> Vec<String> {
+        vec![s.to_owned()]
+    }
+
+    #[test]
+    fn set_is_undone_by_rollback_and_kept_by_commit() {
+        let mut s = Settings::new();
+        s.set("timezone", Some(&v("UTC")), false).unwrap();
+        s.end_transaction(true);
+        s.set("statement_timeout", Some(&v("7s")), false).unwrap();
+        assert_eq!(s.derived().statement_timeout, Some(Duration::from_secs(7)));
+        s.end_transaction(false);
+        assert_eq!(s.get("STATEMENT_TIMEOUT").unwrap(), "0");
+        assert_eq!(s.derived().statement_timeout, None);
+    }
+
+    #[test]
+    fn set_local_ends_with_the_transaction_either_way() {
+        let mut s = Settings::new();
+        s.set("search_path", Some(&v("a")), true).unwrap();
+        assert_eq!(s.search_path(), ["a"]);
+        s.end_transaction(true);
+        assert_eq!(s.search_path(), ["$user", "public"]);
+    }
+
+    #[test]
+    fn rollback_to_a_savepoint_restores_its_settings() {
+        let mut s = Settings::new();
+        s.set("jit", Some(&v("on")), false).unwrap();
+        s.push_savepoint();
+        s.set("jit", Some(&v("off")), false).unwrap();
+        s.push_savepoint();
+        s.set("jit", Some(&v("on")), true).unwrap();
+        s.rollback_to_savepoint(1);
+        assert_eq!(s.get("jit").unwrap(), "off");
+        s.rollback_to_savepoint(0);
+        assert_eq!(s.get("jit").unwrap(), "on");
+        s.end_transaction(true);
+        assert_eq!(s.get("jit").unwrap(), "on");
+    }
+
+    #[test]
+    fn the_client_is_told_of_reported_changes_only() {
+        let mut s = Settings::new();
+        s.set("application_name", Some(&v("x")), false).unwrap();
+        s.set("jit", Some(&v("on")), false).unwrap();
+        assert_eq!(s.take_changed(), [("application_name", "x".to_owned())]);
+        assert!(s.take_changed().is_empty());
+    }
+
+    #[test]
+    fn names_with_a_dot_are_the_applications_own() {
+        let mut s = Settings::new();
+        s.set("my.flag", Some(&v("1")), false).unwrap();
+        assert_eq!(s.get("my.flag").unwrap(), "1");
+        s.end_transaction(false);
+        assert_eq!(s.get("my.flag").unwrap(), "");
+        assert_eq!(s.set("nothing", Some(&v("1")), false).unwrap_err().code(), SqlState::UNDEFINED_OBJECT);
+    }
+}

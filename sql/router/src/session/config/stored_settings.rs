@@ -1,0 +1,105 @@
+//! The settings of roles, databases and routines. A session checks a value before it is stored, and begins with those that concern it.
+
+use super::parameter;
+use super::settings::{self, Settings};
+use crate::session::Session;
+use catalog::descriptor::StoredSetting;
+use catalog::rights::Need;
+use catalog::{DatabaseDescriptor, RoleDescriptor};
+use planner::parse::ddl::{Ddl, SetValue};
+use tables::error::{SqlError, SqlResult};
+use tables::snapshot::CatalogSnapshot;
+
+/// The stored settings of one session, those that override others first.
+pub struct StoredSettings<'a>(Vec<&'a StoredSetting>);
+
+impl<'a> StoredSettings<'a> {
+    pub fn new(role: &'a RoleDescriptor, database_id: u32, database: &'a DatabaseDescriptor) -> Self {
+        let of_role = |id: u32| role.settings.iter().filter(move |setting| setting.database_id == id);
+        StoredSettings(of_role(database_id).chain(of_role(0)).chain(&database.settings).collect())
+    }
+
+    /// Takes on the stored `role`, unless the client names one or the user may not become it. Call it before `identity::log_in`.
+    pub fn choose_role(&self, settings: &mut Settings, snapshot: &CatalogSnapshot, user_id: u32) {
+        let may_become = |name: &str| {
+            snapshot.role(name).is_some_and(|(id, _)| snapshot.may(user_id, Need::Become(id)).is_ok())
+        };
+        let stored =
+            self.0.iter().find(|setting| setting.name == "role").filter(|setting| may_become(&setting.value));
+        if let (Some(stored), None) = (stored, settings.initial("role")) {
+            settings.set_initial("role", stored.value.clone());
+        }
+    }
+
+    /// Sets what the client has not set. Call it after `identity::log_in`, which refuses a client the parameters of superusers.
+    pub fn apply(&self, settings: &mut Settings) {
+        for StoredSetting { name, value, .. } in self.0.iter().copied() {
+            // A value that this release refuses must not lock anybody out.
+            if settings.initial(&name.to_ascii_lowercase()).is_none()
+                && let Err(error) = settings.set_startup(name, value)
+            {
+                tracing::warn!(parameter = name.as_str(), %error, "a stored setting is left out");
+            }
+        }
+    }
+}
+
+impl Session {
+    /// A statement that stores parameters, with their names and values as SHOW prints them.
+    ///
+    /// # Errors
+    /// As SET.
+    pub(crate) fn with_checked_setting(&self, ddl: &Ddl) -> SqlResult<Ddl> {
+        let mut checked = ddl.clone();
+        match &mut checked {
+            Ddl::AlterRoleSet { variable, value, .. } | Ddl::AlterDatabaseSet { variable, value, .. } => {
+                self.check_setting(variable, value)?;
+            }
+            Ddl::Routine(statement) => {
+                for (variable, value) in statement.options_mut().into_iter().flat_map(|own| &mut own.settings)
+                {
+                    self.check_setting(variable, value)?;
+                }
+            }
+            _ => {}
+        }
+        Ok(checked)
+    }
+
+    fn check_setting(&self, variable: &mut String, value: &mut Option<SetValue>) -> SqlResult<()> {
+        if value.is_none() && *variable == "all" {
+            return Ok(());
+        }
+        let known = parameter::find(variable);
+        *variable = checked_name(variable)?;
+        let text = match (&*value, known) {
+            (None | Some(SetValue::Default), _) => None,
+            (Some(SetValue::Values(values)), Some(known)) => Some(known.check(values, known.default)?),
+            (Some(SetValue::Values(values)), None) => Some(values.join(", ")),
+            (Some(SetValue::Current), _) => {
+                Some(self.shared.settings.lock().get(variable).ok_or_else(|| settings::unknown(variable))?)
+            }
+        };
+        if *variable == parameter::CONSISTENCY && text.is_some() {
+            // A router of 0.8 would take it for a placeholder, and promise nothing.
+            let version = self.shared.catalog().snapshot.cluster_version;
+            version.require(catalog::Feature::Of0_9("a stored meridian.consistency"))?;
+        }
+        *value = Some(text.map_or(SetValue::Default, |text| SetValue::Values(vec![text])));
+        Ok(())
+    }
+}
+
+fn checked_name(name: &str) -> SqlResult<String> {
+    match parameter::find(name) {
+        Some(known) if matches!(known.kind, parameter::Kind::Fixed) => known.check(&[], ""),
+        Some(known) if parameter::is_of_transaction(known.name) => {
+            let error =
+                SqlError::unsupported(format!("a stored value of \"{}\" is not supported", known.name));
+            Err(error.with_hint(format!("Set default_{} instead.", known.name)))
+        }
+        Some(known) => Ok(known.name.to_owned()),
+        None if name.contains('.') => Ok(name.to_owned()),
+        None => Err(settings::unknown(name)),
+    }
+}

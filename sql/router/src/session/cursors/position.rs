@@ -1,0 +1,190 @@
+//! Where a cursor stands, and how FETCH and MOVE take it on.
+//!
+//! The query runs once and only forward. A cursor that can go back keeps the rows that it has read; any other keeps only the last.
+
+use super::cursor::{HELD_BYTES_MAX, row_bytes};
+use crate::session::plans::prepared::Suspended;
+use datum::Datum;
+use planner::parse::cursor::Scroll;
+use planner::parse::ddl::FetchCount;
+use std::collections::BTreeSet;
+use tables::error::{SqlError, SqlResult, SqlState};
+
+/// A cursor that does not say SCROLL forgets its rows once they take more memory than this.
+const SMALL_BYTES_MAX: usize = 16 << 20;
+
+#[derive(Default)]
+pub struct Place {
+    pub scroll: Scroll,
+    /// The number of the current row; 0 is before the first, and `read + 1` behind the last.
+    at: u64,
+    read: u64,
+    /// The query has no further rows.
+    pub is_exhausted: bool,
+    /// The last rows of those that were read.
+    kept: Vec<Vec<Datum>>,
+    kept_bytes: usize,
+    /// The numbers of rows, with the ids of tables, whose keys WHERE CURRENT OF has assigned.
+    rekeyed: BTreeSet<(u64, u32)>,
+}
+
+/// The rows that a FETCH visits, from where the cursor stands.
+#[derive(Clone, Copy)]
+pub enum Walk {
+    Forward(u64),
+    Backward(u64),
+    /// The row that it stands on.
+    Current,
+}
+
+impl Place {
+    pub fn new(scroll: Scroll) -> Place {
+        Place { scroll, ..Place::default() }
+    }
+
+    /// Goes to where a FETCH begins.
+    ///
+    /// # Errors
+    /// For the client: 55000 if it would go back without SCROLL, and as `go_to`.
+    pub async fn begin(
+        &mut self,
+        mut rest: Option<&mut Suspended>,
+        count: FetchCount,
+        is_move: bool,
+    ) -> SqlResult<Walk> {
+        let target = match count {
+            FetchCount::All => return Ok(Walk::Forward(u64::MAX)),
+            FetchCount::BackwardAll => return self.backward(u64::MAX),
+            FetchCount::Forward(0) | FetchCount::Backward(0) | FetchCount::Relative(0) => {
+                // PostgreSQL reads the row again, by a step back and one forward.
+                if !is_move && self.row().is_some() {
+                    self.need_scroll()?;
+                }
+                return Ok(Walk::Current);
+            }
+            FetchCount::Forward(n @ 1..) | FetchCount::Backward(n @ ..0) => {
+                return Ok(Walk::Forward(n.unsigned_abs()));
+            }
+            FetchCount::Forward(n) | FetchCount::Backward(n) => return self.backward(n.unsigned_abs()),
+            FetchCount::Relative(n) => self.at.saturating_add_signed(n),
+            FetchCount::First => 1,
+            FetchCount::Absolute(n @ 0..) => n.unsigned_abs(),
+            FetchCount::Absolute(n) => self.counted_from_end(rest.as_deref_mut(), n).await?,
+            FetchCount::Last => self.counted_from_end(rest.as_deref_mut(), -1).await?,
+        };
+
+        if target <= self.at && self.at > 0 {
+            self.need_scroll()?;
+        }
+        self.go_to(rest, target).await?;
+        Ok(Walk::Current)
+    }
+
+    /// Takes the next step of a walk; gives the row that it comes to, or `None` at the walk's end.
+    ///
+    /// # Errors
+    /// As `go_to`.
+    pub async fn step(
+        &mut self,
+        rest: Option<&mut Suspended>,
+        walk: &mut Walk,
+    ) -> SqlResult<Option<&[Datum]>> {
+        let (target, further) = match *walk {
+            Walk::Forward(0) | Walk::Backward(0) => return Ok(None),
+            Walk::Forward(n) => (self.at + 1, Walk::Forward(n - 1)),
+            Walk::Backward(n) => (self.at.saturating_sub(1), Walk::Backward(n - 1)),
+            Walk::Current => (self.at, Walk::Forward(0)),
+        };
+        *walk = further;
+        self.go_to(rest, target).await?;
+        Ok(self.row())
+    }
+
+    /// Notes that the current row no longer tells the key of its row in a table.
+    pub fn note_rekeyed(&mut self, table_id: u32) {
+        if self.scroll == Scroll::Never {
+            self.rekeyed.retain(|(at, _)| *at == self.at);
+        }
+        self.rekeyed.insert((self.at, table_id));
+    }
+
+    pub fn is_rekeyed(&self, table_id: u32) -> bool {
+        self.rekeyed.contains(&(self.at, table_id))
+    }
+
+    /// The row that it stands on.
+    pub fn row(&self) -> Option<&[Datum]> {
+        let behind = usize::try_from(self.read.checked_sub(self.at)?).ok()?;
+        self.kept.iter().rev().nth(behind).map(Vec::as_slice)
+    }
+
+    fn need_scroll(&self) -> SqlResult<()> {
+        if self.scroll != Scroll::Never {
+            return Ok(());
+        }
+        Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, "cursor can only scan forward")
+            .with_hint("Declare it with SCROLL option to enable backward scan."))
+    }
+
+    fn backward(&self, rows: u64) -> SqlResult<Walk> {
+        self.need_scroll().map(|()| Walk::Backward(rows))
+    }
+
+    /// The number of the row that a negative count means; -1 is the last.
+    async fn counted_from_end(&mut self, rest: Option<&mut Suspended>, count: i64) -> SqlResult<u64> {
+        self.need_scroll()?;
+        self.go_to(rest, u64::MAX).await?;
+        self.need_scroll()?; // it may have forgotten its rows on the way
+        Ok(self.at.saturating_add_signed(count))
+    }
+
+    /// Stops behind the last row if there are fewer than `target`.
+    ///
+    /// # Errors
+    /// As reads; 53200 for more rows than may be kept.
+    async fn go_to(&mut self, mut rest: Option<&mut Suspended>, target: u64) -> SqlResult<()> {
+        while self.read < target && !self.is_exhausted {
+            let row = match rest.as_deref_mut() {
+                Some(rest) => rest.next_row().await?,
+                None => None,
+            };
+            match row {
+                Some(row) => self.keep(row)?,
+                None => self.is_exhausted = true,
+            }
+        }
+        self.at = target.min(self.read + 1);
+        Ok(())
+    }
+
+    fn keep(&mut self, row: Vec<Datum>) -> SqlResult<()> {
+        if self.scroll == Scroll::WhileSmall && self.kept_bytes > SMALL_BYTES_MAX {
+            (self.scroll, self.kept, self.kept_bytes) = (Scroll::Never, Vec::new(), 0);
+        }
+        if self.scroll == Scroll::Never {
+            self.kept.clear();
+        } else {
+            self.kept_bytes += size_of::<Vec<Datum>>() + row_bytes(&row);
+        }
+        if self.kept_bytes > HELD_BYTES_MAX {
+            let text = format!("a SCROLL cursor has read more than {HELD_BYTES_MAX} bytes of rows");
+            return Err(SqlError::new(SqlState::OUT_OF_MEMORY, text).with_hint("Declare it without SCROLL."));
+        }
+        self.kept.push(row);
+        self.read += 1;
+        Ok(())
+    }
+}
+
+impl Suspended {
+    async fn next_row(&mut self) -> SqlResult<Option<Vec<Datum>>> {
+        while self.left.is_empty() {
+            let batch = self.source.next().await;
+            self.lacks.check()?;
+            let Some(mut batch) = batch? else { return Ok(None) };
+            batch.reverse();
+            self.left = batch;
+        }
+        Ok(self.left.pop())
+    }
+}

@@ -1,0 +1,166 @@
+//! An attempt at a statement that changes the schema.
+
+use super::materialize;
+use crate::session::Session;
+use crate::session::execution::run::{Bound, Mode, read_only};
+use crate::session::plans::planning;
+use crate::wire::Wire;
+use datum::SqlType;
+use planner::Plan;
+use planner::parse::ddl::Ddl;
+use planner::parse::distribute::ReshardAction;
+use schema::{CheckedBy, DdlSession};
+use std::sync::Arc;
+use tables::SessionCatalog;
+use tables::error::{SqlError, SqlResult, SqlState};
+
+impl Session {
+    /// Gives the statement's tag.
+    ///
+    /// # Errors
+    /// For the client, or for a retry.
+    pub(crate) async fn change_schema(
+        &mut self,
+        wire: &mut Wire,
+        catalog: &Arc<SessionCatalog>,
+        ddl: &Ddl,
+        (bound, plan): (&Bound, &Arc<Plan>),
+        mode: Mode,
+    ) -> SqlResult<String> {
+        for warning in &bound.prepared.statement.warnings {
+            self.notice(SqlError::warning(SqlState::WARNING, warning.clone()));
+        }
+        if mode.autocommit {
+            self.consider_deferring(std::slice::from_ref(&bound.prepared));
+        }
+        if let Ddl::Reindex(reindex) = ddl
+            && let Some(name) = reindex.standing_alone()
+        {
+            self.stand_alone(name)?;
+        }
+        if self.frames.is_nested() {
+            self.refuse_in_use(catalog, ddl)?;
+            let origin = self.shared.within().confined().filter(|_| !matches!(ddl, Ddl::Truncate { .. }));
+            origin.map_or(Ok(()), |origin| origin.check_schema_change())?;
+        }
+
+        self.check_read_only_change(ddl)?;
+
+        let emptied = Box::pin(self.use_ddl(ddl, catalog)).await?;
+        let truncated = self.truncated_with_triggers(catalog, ddl, &emptied)?;
+        let mut fired = None;
+        if !truncated.is_empty() {
+            fired = Some(Box::pin(self.before_truncate(&truncated, plan)).await?);
+        }
+        let tag = self.carry_out(wire, catalog, ddl, (bound, &plan.parameters)).await?;
+        if self.frames.is_nested() {
+            Box::pin(self.refuse_changed_targets(catalog, &tag)).await?;
+        }
+        emptied.into_iter().for_each(|id| self.update_at_commit(id, None));
+        if let Some((firing, ctx)) = fired {
+            Box::pin(self.after_truncate(&truncated, &firing, &ctx)).await?;
+        }
+        if mode.autocommit {
+            Box::pin(self.commit()).await?;
+        }
+        Ok(tag)
+    }
+
+    async fn carry_out(
+        &mut self,
+        wire: &mut Wire,
+        catalog: &Arc<SessionCatalog>,
+        ddl: &Ddl,
+        (bound, types): (&Bound, &[SqlType]),
+    ) -> SqlResult<String> {
+        let text = &bound.prepared.statement.text;
+        match ddl {
+            Ddl::Analyze(statement) => Box::pin(self.analyze_tables(catalog, statement)).await,
+            Ddl::SetAutovacuum { is_on } => {
+                catalog.allow_change(ddl)?;
+                Box::pin(self.switch_autovacuum(*is_on)).await
+            }
+            Ddl::CreateSchemaWith { name, owner, elements } => {
+                let schema = (name.as_str(), owner.as_deref());
+                Box::pin(self.create_schema_with(wire, catalog, schema, elements, text)).await
+            }
+            Ddl::AlterRoleSet { .. } | Ddl::AlterDatabaseSet { .. } | Ddl::Routine(_) => {
+                if let Ddl::AlterRoleSet { variable, .. } | Ddl::AlterDatabaseSet { variable, .. } = ddl {
+                    self.warn_of_unknown_setting(variable);
+                }
+                let ddl = self.with_checked_setting(ddl)?;
+                Ok(Box::pin(self.ddl(catalog, text, &ddl)).await?.0)
+            }
+            Ddl::View(statement) if materialize::has_rows(statement) => {
+                Box::pin(self.materialize(wire, catalog, statement, bound)).await
+            }
+            Ddl::Reshard(statement)
+                if statement.action == ReshardAction::InjectWrongRow
+                    && self.services.options.faults.is_none() =>
+            {
+                catalog.allow_change(ddl)?;
+                let text = "this router allows no faults; start it with --allow-faults";
+                Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text))
+            }
+            Ddl::CreateTableAs(create) => {
+                Box::pin(self.create_table_as(wire, catalog, create, bound, types)).await
+            }
+            _ => {
+                let ddl = planning::with_parameters(ddl, bound.prepared.statement.parameters, &bound.params)?;
+                if let Ddl::AlterTable { name, actions, .. } = &*ddl
+                    && Box::pin(self.needs_routines(name, actions)).await?
+                {
+                    return Box::pin(self.alter_with_routines(wire, name, actions, text)).await;
+                }
+                Ok(Box::pin(self.ddl(catalog, text, &ddl)).await?.0)
+            }
+        }
+    }
+
+    /// A schema change; gives its tag, and whether it changed anything.
+    pub(crate) async fn ddl(
+        &mut self,
+        catalog: &Arc<SessionCatalog>,
+        text: &Arc<str>,
+        ddl: &Ddl,
+    ) -> SqlResult<(String, bool)> {
+        self.ddl_checked_by(catalog, text, ddl, CheckedBy::Editor).await
+    }
+
+    /// As `ddl`.
+    pub(crate) async fn ddl_checked_by(
+        &mut self,
+        catalog: &Arc<SessionCatalog>,
+        text: &Arc<str>,
+        ddl: &Ddl,
+        checked_by: CheckedBy,
+    ) -> SqlResult<(String, bool)> {
+        if self.txn.read_only {
+            return Err(read_only("a schema change"));
+        }
+        self.refuse_pending(catalog, ddl)?;
+        self.notice_migration(ddl, catalog);
+
+        let catalog = &self.with_temporary_schema(catalog, ddl).await?;
+        let txn = self.transaction();
+        txn.begin_statement();
+        let session = DdlSession {
+            checked_by,
+            ..self.ddl_session(catalog, &crate::session::admin::distribute::description(ddl, text))
+        };
+        let outcome = self.services.catalog.execute_ddl(&txn, &mut self.txn.schema, &session, ddl).await?;
+
+        // A statement that has not deferred may have waited, and would wait again if the transaction were repeated.
+        self.txn.may_defer_locks &= self.txn.schema.deferred_locks().is_some();
+        for notice in outcome.notices {
+            self.notice(notice);
+        }
+        if outcome.catalog_changed {
+            self.txn.reading.altered_at = self.services.db.clock().now().to_timestamp().max(txn.read_ts());
+            self.note_on_commit(ddl).await?;
+            self.txn.change_lock_timeout =
+                session.waiter.at_most(self.txn.change_lock_timeout).lock_timeout();
+        }
+        Ok((outcome.tag, outcome.catalog_changed))
+    }
+}

@@ -1,0 +1,13 @@
+//! The session's part in schema changes. `schema` edits the descriptors and runs the jobs.
+
+pub(super) mod change;
+pub(super) mod deferred_locks;
+pub(super) mod waits;
+pub(super) mod held_tables;
+pub(super) mod alter_rows;
+pub(super) mod rewrite;
+pub(super) mod create_as;
+pub(super) mod create_schema;
+pub(super) mod materialize;
+pub(super) mod temporary;
+pub(super) mod absent;

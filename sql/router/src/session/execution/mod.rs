@@ -1,0 +1,15 @@
+//! Runs one statement: admission, attempts, reads, writes, constraints and triggers.
+
+pub(super) mod run;
+pub(super) mod admission;
+pub(super) mod interrupt;
+pub(super) mod fast_path;
+pub(super) mod control;
+pub(super) mod source;
+pub(super) mod subqueries;
+pub(super) mod reading;
+pub(super) mod write;
+pub(super) mod multi_write;
+pub(super) mod check_queries;
+pub(super) mod constraints;
+pub(super) mod triggers;

@@ -1,0 +1,251 @@
+//! The session's part in triggers (`tables::compiled::triggers`): it runs their functions, and fires what waits for the end of a
+//! statement or of the transaction.
+
+use super::run::Mode;
+use crate::session::Session;
+use crate::session::nested::Entry;
+use crate::session::shared::{SessionShared, Within};
+use catalog::trigger::Operation;
+use datum::EvalContext;
+use planner::parse::ddl::Ddl;
+use planner::routine::{Invocation, Returned};
+use planner::{Plan, TableRef};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use tables::SessionCatalog;
+use tables::compiled::exclusion::Commit;
+use tables::compiled::foreign_key::{self, Changes, Due, Scope};
+use tables::compiled::modify::{self, Write};
+use tables::compiled::triggers::{Firing, Target, Triggers};
+use tables::error::{Retry, SqlResult};
+use tables::host::{Host, TriggerCall};
+use tables::origin::Origin;
+
+/// Statements that have loaded different parts of one catalog go by different snapshots.
+const SNAPSHOTS_MAX: usize = 4;
+
+/// Ends a trigger's part in `SessionData::within`, also if its statement is dropped midway.
+struct Leaving {
+    shared: Arc<SessionShared>,
+    outer: Within,
+}
+
+impl Drop for Leaving {
+    fn drop(&mut self) {
+        *self.shared.within.lock() = std::mem::take(&mut self.outer);
+    }
+}
+
+impl Session {
+    fn triggers_of(&mut self, catalog: &Arc<SessionCatalog>) -> Arc<Triggers> {
+        if let Some(known) =
+            self.triggers.iter().find(|own| Arc::ptr_eq(&own.catalog.snapshot, &catalog.snapshot))
+        {
+            return known.clone();
+        }
+        self.triggers.retain(|own| own.catalog.snapshot.version == catalog.snapshot.version);
+        self.triggers.truncate(SNAPSHOTS_MAX - 1);
+        self.triggers.insert(0, Triggers::new(catalog.clone()));
+        self.triggers[0].clone()
+    }
+
+    fn new_firing(&mut self) -> Arc<Firing> {
+        let (catalog, memory_bytes) = (self.shared.catalog(), self.query_memory_bytes());
+        let is_replica = self.shared.settings.lock().is_replica();
+        Firing::new(self.triggers_of(&catalog), catalog, is_replica, memory_bytes)
+    }
+
+    /// What one attempt at a statement needs if it has triggers of its own.
+    pub(crate) fn firing_of(&mut self, plan: &Plan) -> Option<Arc<Firing>> {
+        let fills_column = self.filling.upgrade().is_some_and(|depth| *depth == self.frames.depth());
+        (plan.fires_triggers && !fills_column).then(|| self.new_firing())
+    }
+
+    /// Fires BEFORE STATEMENT.
+    ///
+    /// # Errors
+    /// What a trigger raises.
+    pub(crate) async fn before_writes(
+        &mut self,
+        writes: &[&Write],
+        firing: &Firing,
+        ctx: &EvalContext,
+    ) -> SqlResult<()> {
+        self.serving(Host::of(ctx), modify::begin_statement(writes, firing, ctx)).await
+    }
+
+    /// Queues AFTER STATEMENT.
+    ///
+    /// # Errors
+    /// What a condition raises.
+    pub(crate) async fn after_writes(
+        &mut self,
+        writes: &[&Write],
+        firing: &Firing,
+        ctx: &EvalContext,
+    ) -> SqlResult<()> {
+        self.serving(Host::of(ctx), modify::end_statement(writes, firing, ctx)).await
+    }
+
+    /// Runs a trigger's function. `caller`: as of `Entry`.
+    ///
+    /// # Errors
+    /// What it raises.
+    pub(crate) async fn fire(&mut self, call: TriggerCall, caller: Option<&Host>) -> SqlResult<Returned> {
+        let TriggerCall { callee, firing, origin, role_id } = call;
+        let outer = self.shared.within();
+        let origin = Origin::within(outer.origin.as_ref(), origin, callee.descriptor());
+        *self.shared.within.lock() = Within { depth: outer.depth + 1, origin };
+        let _leaving = Leaving { shared: self.shared.clone(), outer };
+
+        let invocation = Invocation { trigger: Some(firing), ..Invocation::default() };
+        let role = role_id.filter(|role_id| *role_id != self.shared.catalog().user_id);
+        self.run_routine(Entry { callee: &callee, invocation, role, caller }).await
+    }
+
+    /// As `end_write`, for a statement that has queued triggers, or whose foreign keys may act on tables with triggers.
+    pub(crate) async fn end_fired_write(
+        &mut self,
+        (plan, ctx): (&Arc<Plan>, &EvalContext),
+        scope: Option<Scope>,
+        mut changes: Changes,
+        mode: Mode,
+    ) -> SqlResult<()> {
+        let mut ctx = ctx.clone();
+        if ctx.host.is_none() {
+            self.add_host(&mut ctx, plan);
+        }
+        let firing = changes.firing.get_or_insert_with(|| self.new_firing()).clone();
+        self.guard_effects();
+
+        let unsettled = changes.unsettled.take();
+        if !unsettled.is_empty() {
+            self.settle(unsettled, Mode { autocommit: false, ..mode }).await?;
+        }
+        if let Some(scope) = scope {
+            let scope = Scope { eval: ctx.clone(), ..scope };
+            let acting = foreign_key::run_actions(&scope, changes, Commit::Later);
+            let acted = self.serving(Host::of(&ctx), acting).await?;
+            foreign_key::check_statement(&scope, acted, &mut self.txn.deferred).await?;
+        } else if mode.autocommit {
+            // The commit checks the unique keys.
+            self.leave_conditions();
+        } else {
+            self.transaction().end_statement().await?;
+        }
+
+        self.fire_queued(&firing, &ctx).await?;
+        if mode.autocommit { self.commit().await } else { Ok(()) }
+    }
+
+    /// Fires a statement's AFTER triggers, or leaves them to the transaction if they are deferred.
+    async fn fire_queued(&mut self, firing: &Firing, ctx: &EvalContext) -> SqlResult<()> {
+        let (mut queue, bytes_max) = (firing.take_queue(), self.query_memory_bytes());
+        self.txn.deferred.take_events(&mut queue, self.shared.catalog().user_id, bytes_max)?;
+        while let Some(call) = queue.next_call()? {
+            self.fire(call, Host::of(ctx)).await?;
+        }
+        Ok(())
+    }
+
+    /// Fires the deferred triggers that are due, and those that they defer in turn.
+    ///
+    /// # Errors
+    /// What a trigger raises.
+    pub(crate) async fn fire_deferred(&mut self, due: Due) -> SqlResult<()> {
+        self.loading.wanted.lacks.check()?;
+        self.guard_effects();
+        let mut next = 0;
+        loop {
+            let catalog = self.load_catalog(None).await?;
+            let triggers = self.triggers_of(&catalog);
+            match self.txn.deferred.next_call(&mut next, due, &triggers) {
+                Ok(Some(call)) => drop(self.fire(call, None).await?),
+                Ok(None) => return Ok(()),
+                Err(_) if self.loading.wanted.grow(self.database_id)? => {}
+                Err(error) => return Err(error),
+            }
+        }
+    }
+
+    /// Fires all deferred triggers. Unless a statement is midway that commits by itself, they count as one that may run again.
+    ///
+    /// # Errors
+    /// What a trigger raises.
+    pub(crate) async fn fire_before_commit(&mut self) -> SqlResult<()> {
+        if self.frames.are_used() {
+            return self.fire_deferred(Due::All).await;
+        }
+
+        let mut attempts_left = self.attempts_max();
+        loop {
+            let notices = self.shared.routine_notices.count();
+            self.begin_statement();
+            let fired = self.fire_deferred(Due::All).await;
+            attempts_left -= 1;
+            match self.end_attempt(fired).await {
+                Err(error) if attempts_left > 0 && matches!(error.retry(), Retry::Restart(_)) => {
+                    self.recover(error, false).await?;
+                    self.shared.routine_notices.take_back_to(notices);
+                    self.services.metrics.retries.inc();
+                }
+                ended => return ended,
+            }
+        }
+    }
+
+    /// The tables with TRUNCATE triggers among those that a statement empties, in its order. `ids`: those that it may empty.
+    ///
+    /// # Errors
+    /// The statement may not empty them.
+    pub(crate) fn truncated_with_triggers(
+        &self,
+        catalog: &Arc<SessionCatalog>,
+        ddl: &Ddl,
+        ids: &BTreeSet<u32>,
+    ) -> SqlResult<Vec<TableRef>> {
+        let has_one =
+            |table: &TableRef| table.descriptor.triggers.iter().any(|own| own.is_on(Operation::Truncate));
+        if !ids.iter().filter_map(|id| catalog.snapshot.table(*id)).any(|table| has_one(&table)) {
+            return Ok(Vec::new());
+        }
+        let mut tables =
+            schema::truncated_tables(&self.ddl_session(catalog, &"".into()), ddl, &mut Vec::new())?;
+        tables.retain(has_one);
+        Ok(tables)
+    }
+
+    /// Fires BEFORE TRUNCATE, and gives what `after_truncate` takes.
+    ///
+    /// # Errors
+    /// What a trigger raises.
+    pub(crate) async fn before_truncate(
+        &mut self,
+        tables: &[TableRef],
+        plan: &Arc<Plan>,
+    ) -> SqlResult<(Arc<Firing>, EvalContext)> {
+        let (firing, mut ctx) = (self.new_firing(), self.eval_context());
+        self.add_host(&mut ctx, plan);
+        self.guard_effects();
+        self.txn.may_defer_locks = false;
+
+        for table in tables {
+            self.serving(Host::of(&ctx), firing.begin(Target::of(table, Operation::Truncate), &ctx)).await?;
+        }
+        Ok((firing, ctx))
+    }
+
+    /// # Errors
+    /// What a trigger raises.
+    pub(crate) async fn after_truncate(
+        &mut self,
+        tables: &[TableRef],
+        firing: &Firing,
+        ctx: &EvalContext,
+    ) -> SqlResult<()> {
+        for table in tables {
+            self.serving(Host::of(ctx), firing.end(Target::of(table, Operation::Truncate), ctx)).await?;
+        }
+        self.fire_queued(firing, ctx).await
+    }
+}

@@ -1,0 +1,123 @@
+//! INSERT, UPDATE and DELETE, from the open source of their rows to their tag.
+
+use super::run::{Bound, Finished, Mode};
+use super::source::Source;
+use crate::session::Session;
+use crate::session::plans::prepared::Verb;
+use crate::wire::Wire;
+use datum::{Datum, EvalContext};
+use futures::TryFutureExt;
+use std::sync::Arc;
+use tables::compiled::Compiled;
+use tables::compiled::modify::{Progress, Write, WriteContext};
+use tables::compiled::row_checks::CheckQueries;
+use tables::error::{Retry, SqlResult};
+use tables::host::Host;
+use tables::query::RowBatch;
+use tables::rights::Allowed;
+use tables::rights::row_details::with_given_values;
+
+/// While a batch of so many rows is written, the next one is read.
+const READ_AHEAD_ROWS_MIN: usize = 1_024;
+
+/// What one attempt writes.
+pub(crate) struct WriteInput<'a> {
+    pub write: &'a Write,
+    pub source: Source,
+    pub slots: Arc<[Datum]>,
+    pub eval: EvalContext,
+    pub queries: Option<Arc<dyn CheckQueries>>,
+}
+
+impl Session {
+    pub(crate) fn write_context(
+        &mut self,
+        eval: EvalContext,
+        params: Arc<[Datum]>,
+        slots: Arc<[Datum]>,
+        queries: Option<Arc<dyn CheckQueries>>,
+    ) -> WriteContext {
+        let (txn, row_ids) = (self.transaction().for_checks(), self.services.row_ids.clone());
+        WriteContext { eval, params, slots, txn, row_ids, queries, confined: self.shared.within().confined() }
+    }
+
+    /// Writes the rows, checks their constraints, and commits if the statement is a transaction by itself.
+    ///
+    /// # Errors
+    /// For the client, or for a retry.
+    pub(crate) async fn write_rows(
+        &mut self,
+        wire: &mut Wire,
+        compiled: &Allowed<Arc<Compiled>>,
+        bound: &Bound,
+        mode: Mode,
+        input: WriteInput<'_>,
+    ) -> SqlResult<Finished> {
+        let WriteInput { write, mut source, slots, eval, queries } = input;
+        let cx = self.write_context(eval, bound.params.clone(), slots, queries);
+        let (scope, mut changes) = self.begin_write(&self.shared.catalog(), &write.codec.table, &cx.eval)?;
+        let firing = self.firing_of(&compiled.plan);
+        changes.firing.clone_from(&firing);
+
+        source.expect_all_rows();
+
+        let (mut progress, mut returned) = (Progress::new(changes), RowBatch::new());
+        let written: SqlResult<()> = async {
+            if let Some(firing) = &firing {
+                Box::pin(self.before_writes(&[write], firing, &cx.eval)).await?;
+            }
+            let mut next = self.next_rows(&mut source).await?;
+            while let Some(batch) = next {
+                batch.iter().try_for_each(|row| datum::value::Extent::of(row).reserve_encoding())?;
+
+                // Checks of foreign keys change what the statement's reads see, and a stream reads ahead by itself.
+                let reads_ahead = batch.len() >= READ_AHEAD_ROWS_MIN
+                    && scope.is_none()
+                    && cx.eval.host.is_none()
+                    && matches!(source, Source::Cursor(_));
+                let written = write.run(&cx, batch, &mut progress, &mut returned).map_err(|e| {
+                    match write.is_through_view() {
+                        true => e,
+                        false => with_given_values(e, &bound.prepared.statement.kind),
+                    }
+                });
+                if reads_ahead {
+                    next = Box::pin(source.next_beside(written)).await?;
+                    continue;
+                }
+
+                self.serving(Host::of(&cx.eval), written).await?;
+                if let Some(scope) = &scope {
+                    progress.changes.sift(scope).await?;
+                }
+                next = self.next_rows(&mut source).await?;
+            }
+            progress.moved.write(&cx.txn).await?;
+            if let Some(firing) = &firing {
+                Box::pin(self.after_writes(&[write], firing, &cx.eval)).await?;
+            }
+            Ok(())
+        }
+        .await;
+        drop(source);
+        written.map_err(|e| self.name_conflict(e))?;
+
+        crate::wire::row::check_encoding(&cx.eval, &compiled.fields, &bound.formats, &returned)?;
+        let tag = write.tag(progress.count);
+        let is_plain =
+            scope.is_none() && progress.changes.unsettled.is_empty() && !progress.changes.has_queued();
+        if !(is_plain && self.leaves_conditions(write.codec.table.id)) {
+            self.end_write((&compiled.plan, &cx.eval), scope, progress.changes, mode).await?;
+        }
+        self.counters.count_write(&compiled.plan.kind, progress.count);
+        self.count_changes(write.codec.table.id, progress.count);
+        if !write.returns_rows() {
+            return Ok(Finished::tag(tag));
+        }
+
+        let source = Source::Rows(Some(returned));
+        let given = self.give_rows(wire, compiled, bound, mode, &cx.eval, source, Verb::Fixed(tag)).await;
+        // What has committed is not run again.
+        given.map_err(|e| if mode.autocommit { e.with_retry(Retry::Never) } else { e })
+    }
+}

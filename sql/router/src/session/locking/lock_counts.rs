@@ -1,0 +1,352 @@
+//! The advisory and table locks that a session has, and for how long. No I/O.
+//!
+//! Evaluation cannot wait. A call that needs a new lock ends the attempt, the session asks for the lock, and the statement runs again.
+//! Each attempt begins with the counts that the statement began with, so only the calls of the last one count. A lock without a count
+//! is given up when the statement ends.
+
+use catalog::locks::{LockMode, LockTag, Modes};
+use datum::functions::advisory::{Patience, Scope};
+use rand::rngs::StdRng;
+use rand::{Rng, SeedableRng};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Locks of one session, together with those that its statement has tried in vain.
+pub(crate) const LOCKS_MAX: usize = 10_000;
+/// Of one statement.
+const WARNINGS_MAX: usize = 1_000;
+
+pub(crate) type Lock = (LockTag, LockMode);
+
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+struct Count {
+    /// The calls that an unlock must match.
+    of_session: u64,
+    /// How many savepoints stood when the transaction first took it.
+    savepoints: Option<usize>,
+}
+
+#[derive(Clone, Copy)]
+struct Granted {
+    count: Count,
+    /// Tells a lock that was held without a break from one that was taken again.
+    number: u64,
+}
+
+/// The locks at the beginning of several statements that may be run again together.
+pub(crate) struct Checkpoint(BTreeMap<Lock, Granted>);
+
+/// What a statement has of the counts while another one runs within it.
+pub(crate) struct Nested {
+    pub counts: Checkpoint,
+    has_called: bool,
+    has_tried: bool,
+    replay: Option<Box<([u8; 32], StdRng)>>,
+}
+
+#[derive(Default)]
+pub(crate) struct LockCounts {
+    granted: BTreeMap<Lock, Granted>,
+    last_number: u64,
+    savepoints: usize,
+    may_have_uncounted: bool,
+    /// The counts that this attempt has changed, as they were before it.
+    before: BTreeMap<Lock, Count>,
+    /// What this statement has tried in vain.
+    refused: BTreeSet<Lock>,
+    /// What this statement has seen others hold, without trying.
+    taken: BTreeSet<Lock>,
+    /// The modes of unlocks that have found nothing.
+    warnings: Vec<LockMode>,
+    /// Keys may be random, so once a statement has asked for a lock, all its attempts draw the same numbers from this seed.
+    replay: Option<Box<([u8; 32], StdRng)>>,
+    has_called: bool,
+}
+
+impl LockCounts {
+    /// Counts a call, and says whether it has the lock. `None`: the session must ask for it first.
+    pub fn lock(&mut self, lock: Lock, scope: Scope, patience: Patience) -> Option<bool> {
+        self.has_called = true;
+        let savepoints = self.savepoints;
+        match (self.count_mut(lock), scope) {
+            (Some(count), Scope::Session) => count.of_session += 1,
+            (Some(count), Scope::Transaction) => count.savepoints = count.savepoints.or(Some(savepoints)),
+            (None, _) => {
+                let is_taken = self.refused.contains(&lock) || self.taken.contains(&lock);
+                return (patience == Patience::GiveUp && is_taken).then_some(false);
+            }
+        }
+        Some(true)
+    }
+
+    /// Says whether the session had the lock. That of a transaction cannot be unlocked.
+    pub fn unlock(&mut self, lock: Lock) -> bool {
+        self.has_called = true;
+        let Some(count) = self.count_mut(lock).filter(|count| count.of_session > 0) else {
+            if self.warnings.len() < WARNINGS_MAX {
+                self.warnings.push(lock.1);
+            }
+            return false;
+        };
+        count.of_session -= 1;
+        true
+    }
+
+    pub fn unlock_all(&mut self) {
+        for (lock, granted) in &mut self.granted {
+            self.before.entry(*lock).or_insert(granted.count);
+            granted.count.of_session = 0;
+            self.may_have_uncounted = true;
+        }
+    }
+
+    fn count_mut(&mut self, lock: Lock) -> Option<&mut Count> {
+        let count = &mut self.granted.get_mut(&lock)?.count;
+        self.before.entry(lock).or_insert(*count);
+        self.may_have_uncounted = true;
+        Some(count)
+    }
+
+    pub fn is_full(&self) -> bool {
+        self.granted.len() + self.refused.len() >= LOCKS_MAX
+    }
+
+    /// The session has got a lock, which has no count yet.
+    pub fn add(&mut self, lock: Lock) {
+        self.last_number += 1;
+        self.granted.insert(lock, Granted { count: Count::default(), number: self.last_number });
+        self.may_have_uncounted = true;
+    }
+
+    /// Says how many the statement has tried in vain.
+    pub fn refuse(&mut self, lock: Lock) -> usize {
+        self.refused.insert(lock);
+        self.refused.len()
+    }
+
+    pub fn note_taken(&mut self, locks: impl Iterator<Item = Lock>) {
+        self.taken = locks.take(LOCKS_MAX).collect();
+    }
+
+    pub fn has(&self, lock: Lock) -> bool {
+        self.granted.contains_key(&lock)
+    }
+
+    pub fn is_counted(&self, lock: Lock) -> bool {
+        self.granted.get(&lock).is_some_and(|granted| granted.count != Count::default())
+    }
+
+    pub fn counted(&self) -> impl Iterator<Item = Lock> {
+        self.granted.iter().filter(|(_, granted)| granted.count != Count::default()).map(|(lock, _)| *lock)
+    }
+
+    /// The locks that end with the transaction.
+    pub fn of_transaction(&self) -> BTreeMap<LockTag, Modes> {
+        let mut locks: BTreeMap<LockTag, Modes> = BTreeMap::new();
+        for ((tag, mode), _) in self.granted.iter().filter(|(_, granted)| granted.count.savepoints.is_some())
+        {
+            *locks.entry(*tag).or_default() |= mode.bit();
+        }
+        locks
+    }
+
+    /// Whether the session and the transaction have locks on the same key.
+    pub fn has_both_scopes(&self) -> bool {
+        let of_session: BTreeSet<&LockTag> = self
+            .granted
+            .iter()
+            .filter(|(_, granted)| granted.count.of_session > 0)
+            .map(|((tag, _), _)| tag)
+            .collect();
+        self.granted
+            .iter()
+            .any(|((tag, _), granted)| granted.count.savepoints.is_some() && of_session.contains(tag))
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.granted.is_empty()
+    }
+
+    /// Whether the statement has called a lock function.
+    pub fn has_called(&self) -> bool {
+        self.has_called
+    }
+
+    /// Whether the statement has asked for an advisory lock that the session did not have.
+    pub fn has_asked(&self) -> bool {
+        self.replay.is_some()
+    }
+
+    pub fn take_warnings(&mut self) -> Vec<LockMode> {
+        std::mem::take(&mut self.warnings)
+    }
+
+    /// Makes the attempts that follow draw the same random numbers.
+    pub fn begin_replay(&mut self) {
+        self.replay.get_or_insert_with(|| {
+            let seed = rand::random();
+            Box::new((seed, StdRng::from_seed(seed)))
+        });
+    }
+
+    pub fn replayed_random(&mut self) -> Option<u64> {
+        self.replay.as_mut().map(|replay| replay.1.next_u64())
+    }
+
+    /// Takes back the calls of the attempt before.
+    pub fn begin_attempt(&mut self) {
+        while let Some((lock, count)) = self.before.pop_first() {
+            self.granted.entry(lock).and_modify(|granted| granted.count = count);
+        }
+        self.warnings.clear();
+        if let Some((seed, numbers)) = self.replay.as_deref_mut() {
+            *numbers = StdRng::from_seed(*seed);
+        }
+    }
+
+    /// Forgets the locks without a count, and returns them.
+    pub fn end_statement(&mut self) -> Vec<(LockTag, Modes)> {
+        if std::mem::take(&mut self.has_called) {
+            (self.refused, self.taken, self.replay) = Default::default();
+        }
+        if !std::mem::take(&mut self.may_have_uncounted) {
+            return Vec::new();
+        }
+
+        self.before.clear();
+        let ended = self.granted.extract_if(.., |_, granted| granted.count == Count::default());
+        ended.map(|((tag, mode), _)| (tag, mode.bit())).collect()
+    }
+
+    /// So many savepoints stand now. The locks that were taken under released ones pass to what encloses them.
+    pub fn set_savepoints(&mut self, savepoints: usize) {
+        self.savepoints = savepoints;
+        for granted in self.granted.values_mut() {
+            granted.count.savepoints = granted.count.savepoints.min(Some(savepoints));
+        }
+    }
+
+    /// Ends the transaction's locks that were taken while at least so many savepoints stood. 0 ends all.
+    pub fn roll_back_to(&mut self, savepoints: usize) {
+        self.savepoints = savepoints;
+        for granted in self.granted.values_mut() {
+            self.may_have_uncounted |=
+                granted.count.savepoints.take_if(|under| *under >= savepoints).is_some();
+        }
+    }
+
+    pub fn begin_nested(&mut self) -> Nested {
+        Nested {
+            counts: self.checkpoint(),
+            has_called: std::mem::take(&mut self.has_called),
+            has_tried: !self.refused.is_empty(),
+            replay: self.replay.take(),
+        }
+    }
+
+    /// Forgets and returns the locks that the client's statement has taken and given back. Another attempt needs the others.
+    pub fn end_nested(&mut self, outer: Nested) -> Vec<(LockTag, Modes)> {
+        let has_called = self.has_called;
+        (self.has_called, self.replay) = (has_called || outer.has_called, outer.replay);
+        if !has_called {
+            return Vec::new();
+        }
+        if !outer.has_tried {
+            (self.refused, self.taken) = Default::default();
+        }
+
+        let none = Count::default();
+        let ended = self
+            .granted
+            .extract_if(.., |lock, own| own.count == none && self.before.get(lock) == Some(&none));
+        let ended: Vec<Lock> = ended.map(|(lock, _)| lock).collect();
+        self.before.retain(|lock, _| !ended.contains(lock));
+        ended.into_iter().map(|(tag, mode)| (tag, mode.bit())).collect()
+    }
+
+    pub fn checkpoint(&self) -> Checkpoint {
+        Checkpoint(self.granted.clone())
+    }
+
+    /// Whether no lock of the checkpoint has been given up since.
+    pub fn can_return_to(&self, checkpoint: &Checkpoint) -> bool {
+        checkpoint
+            .0
+            .iter()
+            .all(|(lock, then)| self.granted.get(lock).is_some_and(|now| now.number == then.number))
+    }
+
+    pub fn return_to(&mut self, checkpoint: &Checkpoint) {
+        for (lock, granted) in &mut self.granted {
+            granted.count = checkpoint.0.get(lock).map(|then| then.count).unwrap_or_default();
+            self.may_have_uncounted = true;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn lock(key: u32) -> Lock {
+        (LockTag::table(key), LockMode::Exclusive)
+    }
+
+    fn take(counts: &mut LockCounts, key: u32, scope: Scope) {
+        if !counts.has(lock(key)) {
+            counts.add(lock(key));
+        }
+        assert_eq!(counts.lock(lock(key), scope, Patience::Wait), Some(true));
+    }
+
+    fn ended(counts: &mut LockCounts) -> Vec<i64> {
+        counts.end_statement().iter().map(|(tag, _)| tag.key).collect()
+    }
+
+    #[test]
+    fn only_the_last_attempt_counts() {
+        let counts = &mut LockCounts::default();
+        take(counts, 1, Scope::Session);
+        take(counts, 2, Scope::Session);
+        counts.begin_attempt();
+        take(counts, 1, Scope::Session);
+        assert_eq!(ended(counts), [2]);
+
+        assert!(counts.unlock(lock(1)));
+        counts.begin_attempt();
+        assert!(counts.unlock(lock(1)) && !counts.unlock(lock(1)));
+        assert_eq!(ended(counts), [1]);
+    }
+
+    #[test]
+    fn a_lock_ends_with_the_savepoint_under_which_it_was_first_taken() {
+        let counts = &mut LockCounts::default();
+        take(counts, 1, Scope::Transaction);
+        counts.set_savepoints(1);
+        take(counts, 2, Scope::Transaction);
+        counts.set_savepoints(0);
+        counts.set_savepoints(1);
+        (1..=3).for_each(|key| take(counts, key, Scope::Transaction));
+        take(counts, 4, Scope::Session);
+
+        counts.roll_back_to(1);
+        assert_eq!(ended(counts), [3]);
+        counts.roll_back_to(0);
+        assert_eq!(ended(counts), [1, 2]);
+    }
+
+    #[test]
+    fn statements_are_not_repeated_after_they_have_given_up_an_earlier_lock() {
+        let counts = &mut LockCounts::default();
+        take(counts, 1, Scope::Session);
+        let checkpoint = counts.checkpoint();
+        take(counts, 1, Scope::Session);
+        take(counts, 2, Scope::Session);
+        assert!(ended(counts).is_empty() && counts.can_return_to(&checkpoint));
+
+        counts.return_to(&checkpoint);
+        assert!(counts.unlock(lock(1)));
+        assert_eq!(ended(counts), [1, 2]);
+        take(counts, 1, Scope::Session);
+        assert!(!counts.can_return_to(&checkpoint));
+    }
+}

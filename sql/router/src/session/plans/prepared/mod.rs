@@ -1,0 +1,190 @@
+//! Prepared statements, portals and the session's plans.
+
+mod planned;
+mod plans;
+mod statement;
+mod cache;
+
+pub use cache::PlanCache;
+pub use planned::{MadeFor, Planned};
+pub use statement::{Choice, Choosing, PlanCacheMode, Prepared};
+
+use crate::session::catalog_access::loading::{look_ahead, look_ahead_with};
+use crate::session::cursors::portal_view::PortalView;
+use crate::session::execution::source::Source;
+use crate::session::explaining::auto_explain::Watch;
+use crate::session::monitoring::tracking::Unfinished;
+use crate::wire::backend::RESULT_TYPE_CHANGED;
+use crate::wire::row::RowWriter;
+use datum::{Datum, SqlType};
+use planner::parse::ast::StatementKind;
+use runtime::trace::Caller;
+use std::sync::Arc;
+use tables::SessionCatalog;
+use tables::activity::listing::{CursorRow, Listed, StatementRow};
+use tables::compiled::Compiled;
+use tables::compiled::Field;
+use tables::error::{SqlError, SqlResult, SqlState};
+use tables::rights::Allowed;
+use tokio_util::sync::DropGuard;
+
+/// A statement that the client prepared under a name.
+pub struct Named {
+    pub prepared: Arc<Prepared>,
+    /// The columns that it had first: the client may read rows by them for as long as the name stands.
+    shape: Option<Vec<(String, SqlType)>>,
+    /// The unnamed statement is not listed.
+    listed: Option<Arc<Listed<StatementRow>>>,
+    /// The application's span that its text names.
+    pub caller: Option<Caller>,
+}
+
+impl Named {
+    pub fn new(
+        prepared: Arc<Prepared>,
+        listed: Option<Listed<StatementRow>>,
+        caller: Option<Caller>,
+    ) -> Named {
+        Named { prepared, shape: None, listed: listed.map(Arc::new), caller }
+    }
+
+    pub fn count_execution(&self) {
+        if let Some(listed) = &self.listed {
+            listed.update(|row| row.executions += 1);
+            *self.prepared.counted_in.lock() = Arc::downgrade(listed);
+        }
+    }
+
+    /// Takes note of the columns that the client is told of, or will get.
+    ///
+    /// # Errors
+    /// `FeatureNotSupported` where a schema change has made others of them: the client prepares anew.
+    pub fn keep_shape(&mut self, fields: &[Field]) -> SqlResult<()> {
+        // FETCH and EXECUTE have the columns of whatever has the name when they run.
+        if matches!(self.prepared.statement.kind, StatementKind::Session(_)) {
+            return Ok(());
+        }
+        let Some(shape) = &self.shape else {
+            self.shape = Some(fields.iter().map(|f| (f.name.clone(), f.ty)).collect());
+            return Ok(());
+        };
+        let same = shape.len() == fields.len()
+            && shape.iter().zip(fields).all(|((name, ty), f)| *name == f.name && *ty == f.ty);
+        if same { Ok(()) } else { Err(SqlError::unsupported(RESULT_TYPE_CHANGED)) }
+    }
+}
+
+/// A bound statement.
+pub struct Portal {
+    pub prepared: Arc<Prepared>,
+    /// The role and search path of DECLARE or Bind, and the plan that was made with them.
+    pub catalog: Arc<SessionCatalog>,
+    pub compiled: Allowed<Arc<Compiled>>,
+    pub params: Arc<[Datum]>,
+    pub formats: Vec<i16>,
+    pub state: PortalState,
+    /// Where FETCH and MOVE have taken it.
+    pub place: crate::session::cursors::position::Place,
+    /// Of a query, until it has begun to give rows.
+    pub view: Option<PortalView>,
+    /// A cursor WITH HOLD: it stays when its transaction commits.
+    pub hold: bool,
+    /// How many of the transaction's savepoints are older than the portal; `None` once it has outlived its transaction.
+    pub savepoints: Option<usize>,
+    /// The application's span that its statement names.
+    pub caller: Option<Caller>,
+    /// The unnamed portal is not listed.
+    pub _listed: Option<Listed<CursorRow>>,
+}
+
+impl Portal {
+    /// Moves a portal that has not started yet to the catalog of `present`. It keeps its role and search path, and also its plan
+    /// unless one of the plan's tables has changed or it is a template's. `how` must not allow one of these.
+    ///
+    /// # Errors
+    /// For the client: the query no longer binds, or it has other columns now.
+    pub fn catch_up(&mut self, present: &SessionCatalog, how: &Choosing) -> SqlResult<()> {
+        let snapshot = &present.snapshot;
+        Arc::make_mut(&mut self.catalog).snapshot = snapshot.clone();
+        look_ahead_with(&self.compiled.plan, &self.catalog, &self.params)?;
+
+        let is_current =
+            |&(id, version): &(u32, u64)| snapshot.entry(id).is_some_and(|e| e.version == version);
+        if !self.prepared.has_template() && self.compiled.plan.versions.iter().all(is_current) {
+            look_ahead(&self.compiled.plan, &self.catalog);
+            return snapshot.check_answered();
+        }
+
+        let compiled = self.prepared.choose(&self.catalog, Some(&self.params), how)?.planned.compiled.clone();
+        if compiled.fields != self.compiled.fields {
+            return Err(SqlError::unsupported(RESULT_TYPE_CHANGED));
+        }
+        self.compiled = self.catalog.allow(compiled)?;
+        Ok(())
+    }
+
+    /// # Errors
+    /// 55000: an error has ended its rows.
+    pub fn check_runnable(&self, name: &str) -> SqlResult<()> {
+        if matches!(self.state, PortalState::Failed) {
+            let text = format!("portal \"{name}\" cannot be run");
+            return Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text));
+        }
+        Ok(())
+    }
+
+    /// Whether it needs no transaction any more.
+    pub fn is_held(&self) -> bool {
+        self.hold
+            && match &self.state {
+                PortalState::Ready => false,
+                PortalState::Suspended(rest) => matches!(rest.source, Source::Held(_)),
+                PortalState::Done | PortalState::Failed => true,
+            }
+    }
+}
+
+pub enum PortalState {
+    Ready,
+    /// Some rows were given out.
+    Suspended(Box<Suspended>),
+    Done,
+    /// An error has ended its rows. It can only be closed.
+    Failed,
+}
+
+/// The rest of a portal's rows.
+pub struct Suspended {
+    /// The plan that produces the rows.
+    pub compiled: Allowed<Arc<Compiled>>,
+    pub source: Source,
+    pub writer: RowWriter,
+    /// Rows of the last batch that were not wanted yet, in reverse.
+    pub left: Vec<Vec<Datum>>,
+    pub count: u64,
+    pub verb: Verb,
+    /// Dropped with the rows: it ends the query behind them.
+    pub guard: Option<DropGuard>,
+    /// No row leaves once a look-up has gone unanswered.
+    pub lacks: tables::snapshot::Lacks,
+    /// Of a portal of the protocol. Each FETCH of a cursor counts by itself.
+    pub execution: Option<Unfinished>,
+    /// For `auto_explain`, of all portions together.
+    pub watch: Option<Box<Watch>>,
+}
+
+/// What the tag of a statement that returns rows begins with.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Verb {
+    Select,
+    Fixed(String),
+}
+
+impl Verb {
+    pub fn tag(&self, count: u64) -> String {
+        match self {
+            Verb::Select => format!("SELECT {count}"),
+            Verb::Fixed(tag) => tag.clone(),
+        }
+    }
+}
