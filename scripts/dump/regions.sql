@@ -8,3 +8,14 @@ create table complaints (customer int, foreign key (meridian_region, customer) r
 insert into people (id, note, meridian_region) values (1, 'unseen', 'us-east');
 insert into customers values (1, 'US');
 insert into keyed values (1, 'US');
+
+-- No key names the region of these tables, but another definition does.
+create table viewed (country text) residency by_country(country);
+create table checked (country text) residency by_country(country);
+create table guarded (country text) residency by_country(country);
+create table called (country text) residency by_country(country);
+create view homes as select meridian_region from viewed;
+alter table checked add check (meridian_region is not null);
+create policy at_home on guarded using (meridian_region = 'us-east');
+create function home() returns text return (select meridian_region::text from called);
+insert into viewed values ('US');

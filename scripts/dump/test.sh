@@ -50,11 +50,14 @@ run_psql "$regional" -f "$here/regions.sql"
 grep -q 'cannot express the locality and hidden columns of table "people"' "$work/refusal" || fail "$(cat "$work/refusal")"
 PGOPTIONS='-c meridian.plain_dump=on' pg_dump "$regional" --format=custom -f "$work/archive"
 
-sql "$regional" "delete from people; delete from customers"
-pg_restore --exit-on-error --data-only -t people -t customers -d "$regional" "$work/archive"
+sql "$regional" "delete from people; delete from customers; delete from keyed; delete from viewed"
+pg_restore --exit-on-error --data-only -t people -t customers -t keyed -t viewed -d "$regional" "$work/archive"
 pg_restore --exit-on-error -d "$(meridian dump_parts)" "$work/archive"
 pg_restore --exit-on-error -d "$(postgres "$copy")" "$work/archive"
 for target in "$regional" "$(meridian dump_parts)" "$(postgres "$copy")"; do
   found=$(sql "$target" "select p.meridian_region, note, c.country, k.meridian_region from people p, customers c, keyed k")
   [ "$found" = "us-east|unseen|US|us-east" ] || fail "hidden columns came back as '$found'"
+  [ "$(sql "$target" "table homes")" = us-east ] || fail "a view has lost the region of its rows"
 done
+printf 'US\teu-west\n' | sql "$regional" "copy called (country, meridian_region) from stdin"
+[ "$(sql "$regional" "select home()")" = us-east ] || fail "COPY has overruled a residency policy"

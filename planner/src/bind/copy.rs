@@ -8,6 +8,7 @@ use crate::parse::ddl::{CopySource, CopyStatement};
 use crate::plan::*;
 use crate::scalar::Scalar;
 use crate::view::{Relation, TableRef};
+use catalog::ColumnDescriptor;
 use catalog::descriptor::privilege;
 use catalog::trigger::{Moment, Operation};
 
@@ -96,7 +97,7 @@ impl Binder<'_> {
 
         let mut values = Vec::new();
         for (i, c) in columns.iter().enumerate() {
-            values.push(match input.iter().position(|x| *x == i) {
+            values.push(match input.iter().position(|x| *x == i && !is_filled_by_policy(&table, c)) {
                 Some(at) => self.checked(Scalar::column(at, c.sql_type()), c.sql_type())?,
                 None => self.default_value(c)?,
             });
@@ -148,14 +149,23 @@ fn copied(table: &TableRef, given: &[(String, usize)], at: usize) -> Result<Vec<
         let plain = table.descriptor.visible_columns().filter(|c| c.generated_sql.is_none());
         return Ok(plain.map(|c| (c.name.clone(), at)).collect());
     }
-    let is_generated =
-        |name: &str| table.descriptor.column_by_name(name).is_some_and(|c| c.generated_sql.is_some());
+    let is_generated = |name: &str| {
+        let column = table.descriptor.column_by_name(name);
+        column.is_some_and(|c| c.generated_sql.is_some() && !is_filled_by_policy(table, c))
+    };
     if let Some((name, _)) = given.iter().find(|(name, _)| is_generated(name)) {
         let what = format!("column \"{name}\" is a generated column");
         return Err(PlanError::new(PlanErrorKind::InvalidColumnReference(what))
             .with_detail("Generated columns cannot be used in COPY."));
     }
     Ok(given.to_vec())
+}
+
+/// A dump can contain such a column. COPY FROM ignores its values, because the policy decides where a row is stored.
+fn is_filled_by_policy(table: &TableRef, column: &ColumnDescriptor) -> bool {
+    let primary = &table.descriptor.primary;
+    let places_rows = [primary.region_column_id, primary.policy_column_id()].contains(&column.id);
+    places_rows && column.hidden && column.generated_sql.is_some()
 }
 
 fn names_hidden(table: &TableRef, given: &[(String, usize)]) -> bool {

@@ -4,8 +4,10 @@
 //! the session sets [`SETTING`]. pg_catalog then shows their hidden columns as ordinary ones, and the dump holds their values.
 
 use super::selection::Selection;
+use catalog::view::ViewDefinition;
 use catalog::{ColumnDescriptor, Descriptor, DescriptorKind, ForeignKey, TableDescriptor};
 use datum::functions::string_any::{quote_ident, quote_literal};
+use planner::parse::stored::names_column;
 use std::sync::Arc;
 use tables::SessionCatalog;
 use tables::error::{SqlError, SqlResult, SqlState};
@@ -74,8 +76,11 @@ pub(crate) fn shown(catalog: &Arc<SessionCatalog>, selected: &Selection) -> Arc<
 
     let mut snapshot = (*catalog.snapshot).clone();
     for (id, table) in selected.tables(catalog) {
-        let columns =
-            table.columns.iter().map(|c| plain_column(table, c, &database.primary_region)).collect();
+        let columns = table
+            .columns
+            .iter()
+            .map(|c| plain_column(catalog, id, table, c, &database.primary_region))
+            .collect();
         snapshot.put(Descriptor::new(
             id,
             DescriptorKind::Table(TableDescriptor { columns, ..(**table).clone() }),
@@ -104,19 +109,37 @@ pub fn foreign_key(catalog: &SessionCatalog, key: &ForeignKey) -> ForeignKey {
     plain
 }
 
+/// Whether another definition names the column, and so would not restore without it.
+fn is_named(
+    catalog: &SessionCatalog,
+    table_id: u32,
+    table: &TableDescriptor,
+    column: &ColumnDescriptor,
+) -> bool {
+    let reads_it = |query: &ViewDefinition| query.reads_column(table_id, column.id);
+    let user_ids = [&table.used_by_views[..], &table.used_by_row_policies[..], &[table_id][..]].concat();
+    let mut users = user_ids.into_iter().filter_map(|id| Some(catalog.snapshot.table(id)?.descriptor));
+    let mut routines = catalog.snapshot.routines(table.database_id);
+
+    table.all_indexes().any(|index| index.holds_column(column.id))
+        || table.foreign_keys.iter().any(|key| key.column_ids.contains(&column.id))
+        || table.declared_checks().any(|check| names_column(&check.check_sql, &column.name).unwrap_or(true))
+        || table.triggers.iter().any(|trigger| trigger.names_column(column.id))
+        || users.any(|user| user.view.as_deref().into_iter().chain(user.kept_conditions()).any(reads_it))
+        || routines.any(|routine| routine.descriptor.definitions().any(reads_it))
+}
+
 fn plain_column(
+    catalog: &SessionCatalog,
+    table_id: u32,
     table: &TableDescriptor,
     column: &ColumnDescriptor,
     primary_region: &str,
 ) -> ColumnDescriptor {
     let mut plain = column.clone();
     let is_filled = policy::uses(table).any(|(filled, _)| filled.id == column.id);
-    let is_in_key = table.all_indexes().any(|index| {
-        index.columns.iter().any(|c| c.column_id == column.id)
-            || index.input_column_ids().any(|id| id == column.id)
-    }) || table.foreign_keys.iter().any(|key| key.column_ids.contains(&column.id));
-    // A policy computes its column again when rows are restored under it, so only a key needs the values.
-    if is_hidden(table, column) && (!is_filled || is_in_key) {
+    // A policy computes its column again when rows are restored under it, so only other definitions need the values.
+    if is_hidden(table, column) && (!is_filled || is_named(catalog, table_id, table, column)) {
         plain.hidden = false;
     }
 
