@@ -24,7 +24,17 @@ UNUSED_SHOWN_MAX = 30
 # A seed with larger statements takes a third of the steps, or it would take most of a run.
 MANY_ROWS = 10_000
 # The same statements on a quick machine and on a slow one. These seeds have 600, 50,000 and 3,000 rows, and all kinds of fault.
-SHORT = {"seed": 9, "seeds": 3, "steps": 15, "fault_every": 5, "reshard_every": 0, "minutes": 30, "selective": 40}
+SHORT = {
+    "seed": 9,
+    "seeds": 3,
+    "steps": 15,
+    "fault_every": 5,
+    "reshard_every": 0,
+    "minutes": 30,
+    "selective": 40,
+    "pause_ms": 200,
+    "scenario_every": 5,
+}
 
 
 def parse_options() -> argparse.Namespace:
@@ -41,9 +51,13 @@ def parse_options() -> argparse.Namespace:
     option("--rows", type=int, default=50_000, help="of the largest statements (%(default)s)")
     option("--fault-every", type=int, default=15, metavar="STEPS", help="how often a fault begins; 0: never (%(default)s)")
     option("--reshard-every", type=int, default=3, metavar="STEPS", help="a reshard may begin or go on; 0: never (%(default)s)")
+    option("--scenario-every", type=int, default=3, metavar="STEPS", help="wrappers or changing names; 0: never (%(default)s)")
+    option("--pause-ms", type=int, default=40, help="of the other clients, for each statement; 0: no such clients (%(default)s)")
+    option("--timeout", type=int, default=300, metavar="SECONDS", help="a longer statement fails the run (%(default)s)")
     option(
         "--selective", type=int, default=200, metavar="N", help="statements whose work is checked on each cluster (%(default)s)"
     )
+    option("--no-dump", action="store_true", help="skips pg_dump and its restores, which take a quarter of a short seed")
     option("--without", nargs="+", default=[], choices=sorted(FEATURES), metavar="FEATURE", help="features that are not drawn")
     option("--short", action="store_true", help=f"other defaults: {short}")
     option("--replay", type=Path, metavar="SCRIPT", help="runs the script of a failure instead of seeds")
@@ -80,7 +94,7 @@ class Run:
     def new_cluster(self) -> None:
         self.close()
         self.servers.start()
-        self.runner = Runner(self.servers, self.counts)
+        self.runner = Runner(self.servers, self.counts, self.options.pause_ms / 1000)
 
     def unit(self, unit: Unit) -> bool:
         assert self.runner
@@ -95,6 +109,8 @@ class Run:
         generator = Generator(seed, options.rows, frozenset(options.without), self.unit)
         try:
             generator.create()
+            if options.pause_ms:
+                generator.start_clients()
             steps = options.steps // 3 if generator.draw.rows_max > MANY_ROWS else options.steps
             for step in takewhile(lambda _: self.has_time(), range(steps)):
                 if options.fault_every and step % options.fault_every == options.fault_every // 2:
@@ -103,8 +119,12 @@ class Run:
                     generator.back_up()
                 if options.reshard_every and step % options.reshard_every == 0:
                     generator.reshard()
+                if options.scenario_every and step % options.scenario_every == 0:
+                    generator.scenario()
                 generator.step()
             generator.audit()
+            if not options.no_dump:
+                generator.dump()
         except Failure as failure:
             options.scripts = options.scripts or Path(tempfile.mkdtemp(prefix="meridian-mix-failures-"))
             self.report(f"seed {seed} FAILS", failure, options.scripts / f"mix-{seed}.sql")
@@ -124,7 +144,7 @@ class Run:
         logs = (f"{log.stem} {line}" for log in self.servers.cluster.logs() for line in log.read_text().splitlines(True))
         path.with_suffix(".log").write_text("".join(logs))
         print(f"{title}: " + str(failure).replace("\n", "\n    "))
-        print(f'    again: make test-mix ARGS="--replay {path}"')
+        print(f'    again: make test-all ONLY=mix ARGS="--replay {path}"')
 
     def seeds(self) -> bool:
         options, on_cluster = self.options, SEEDS_PER_CLUSTER
@@ -195,7 +215,7 @@ class Run:
 def main() -> None:
     options = parse_options()
     with work_folder(options.keep) as work:
-        servers = Servers(work)
+        servers = Servers(work, options.timeout)
         run = Run(options, servers)
         try:
             has_passed = run.replay(options.replay) if options.replay else run.seeds()

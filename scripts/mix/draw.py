@@ -51,8 +51,8 @@ class Draw:
     rows_max: int
     without: frozenset[str]
     schema: Schema = field(default_factory=Schema)
-    # Of the unit that is being drawn: the region of its router, and its features.
-    gateway: str = ""
+    # Of the unit that is being drawn: the cell of its router, and its features.
+    router: int = 1
     used: list[str] = field(default_factory=list)
     names: int = 0
     next_fresh: int = FIRST_FRESH_NUMBER
@@ -75,6 +75,10 @@ class Draw:
     def name(self, prefix: str) -> str:
         self.names += 1
         return f"{prefix}{self.names}"
+
+    def unordered_name(self, prefix: str) -> str:
+        """pg_dump sorts by name, so these objects are restored in another order than they were created in."""
+        return self.name(f"{prefix}{self.random.randrange(100, 1000)}")
 
     def by_weight(self, weights: dict[str, float]) -> list[str]:
         """The features in the order in which to try them."""

@@ -18,7 +18,8 @@ import psycopg
 
 from cluster import Failure
 
-from .servers import REGIONS, Servers
+from .script import REGIONS
+from .servers import Servers
 
 LEASES_MOVED_MAX = 3
 # For so long after a cell is back, leases and locks of its former life may still be in the way.
@@ -46,8 +47,8 @@ class Faults:
         # The cell to which each range's lease was last sent.
         self.pins: dict[int, int] = {}
 
-    def is_calm(self) -> bool:
-        return self.down is None and time.monotonic() > self.calm_at
+    def is_calm_since(self, start: float) -> bool:
+        return self.down is None and start > self.calm_at
 
     def wait(self) -> None:
         """Until the last fault is over. All cells must run then."""
@@ -109,7 +110,7 @@ class Faults:
         time.sleep(dead_s)
         self.servers.cluster.check_running(but=cell)
         self.servers.cluster.start()
-        self.down, self.calm_at = None, time.monotonic() + AFTERMATH_S
+        self.calm_at, self.down = time.monotonic() + AFTERMATH_S, None
 
     def kill(self, cell: int, after_s: float, dead_s: float) -> None:
         time.sleep(after_s)

@@ -14,7 +14,9 @@ from .draw import Draw, Features, Inapplicable, need
 from .model import REGION_TYPE, Table
 from .queries import query, search, searchable
 from .reshards import beginning, move
-from .script import HOMES, ROLE, SEVERAL_ROWS, THIRD_REGION, Unit, listed, ours, theirs
+from .scenarios import lasting_wrappers, scenario
+from .script import HOMES, ROLE, SEVERAL_ROWS, Unit, busy, listed, ours, theirs
+from .sessions import atomic, session
 from .tables import create_table, database, if_placement_allows
 from .views import view_kind
 from .writes import MUST_BE_SHOWN, draw_target, rows, whole, write
@@ -22,22 +24,13 @@ from .writes import MUST_BE_SHOWN, draw_target, rows, whole, write
 # The rows of a seed's largest statements, and the commands of `faults.py`. Both take turns, so that a short run has them all.
 SCALES = [40, 600, 3_000, 600, 50_000, 3_000]
 FAULTS = ["move_leases", "kill", "move_leases", "move_leases", "move_leases", "empty_caches", "move_leases"]
-LEVELS = ["read committed", "repeatable read", "serializable"]
-ZONES = ["UTC", "Asia/Tokyo", "America/New_York"]
-SETTINGS = [
-    *(f"enable_{plan} = off" for plan in ("seqscan", "seqscan", "seqscan", "indexscan", "hashjoin", "nestloop")),
-    *(f"meridian.{setting}" for setting in ("fragments = off", "exchanges = shuffle", "exchanges = broadcast")),
-    *(f"meridian.{setting}" for setting in ("read_from = 'columns'", "read_from = 'columns'", "query_cores = 3")),
-]
 # How often a turn of resharding begins one. An open one keeps other schema changes away.
 RESHARD_SHARE = 0.3
+# How often a query at another router follows a transaction at once.
+FOLLOWED_SHARE = 0.4
 
 # Each gives the statements of a transaction.
 transaction: Features[[Table], list[str]] = Features()
-
-
-def atomic(lines: list[str]) -> list[str]:
-    return lines if len(lines) == 1 else ["begin", *lines, "commit"]
 
 
 def statements(draw: Draw, table: Table, count_max: int) -> list[str]:
@@ -168,13 +161,6 @@ class Generator:
         else:
             draw.schema = schema
 
-    def session(self) -> list[str]:
-        draw = self.draw
-        draw.gateway = draw.one([*HOMES * 3, THIRD_REGION])
-        settings = [f"default_transaction_isolation = '{draw.one(LEVELS)}'", *draw.random.sample(SETTINGS, draw.one([0, 1, 2]))]
-        zone = f"set timezone = '{draw.one(ZONES)}'"
-        return [f"\\at {draw.gateway}", zone, ours("; ".join(f"set {setting}" for setting in settings))]
-
     def any_table(self) -> Table:
         return self.draw.one(self.draw.schema.tables)
 
@@ -208,7 +194,7 @@ class Generator:
     def fill(self, table: Table) -> Unit:
         draw = self.draw
         size = draw.rows_max if table is draw.schema.tables[0] else max(30, draw.size())
-        return [*self.session(), f"insert into {table.name} {rows(draw, whole(table), draw.new_rows(table, size))}"]
+        return [*session(draw), f"insert into {table.name} {rows(draw, whole(table), draw.new_rows(table, size))}"]
 
     def fault(self) -> None:
         draw, command = self.draw, next(self.faults)
@@ -223,21 +209,44 @@ class Generator:
         draw = self.draw
 
         def lines() -> Unit:
-            session, tables = self.session(), draw.schema.tables
+            first, tables = session(draw), draw.schema.tables
             if draw.schema.reshard:
                 with suppress(Inapplicable):
-                    return [*session, *move.draw(draw, draw.schema.reshard)]
-                return session
+                    return [*first, *move.draw(draw, draw.schema.reshard)]
+                return first
             for table in draw.random.sample(tables, len(tables)):
                 with suppress(Inapplicable):
-                    return [*session, *beginning.draw(draw, table)]
-            return session
+                    return [*first, *beginning.draw(draw, table)]
+            return first
 
         if draw.schema.reshard or draw.chance(RESHARD_SHARE):
             self.unit(lines)
 
     def step(self) -> None:
-        self.unit(lambda: [*self.session(), *transaction.draw(self.draw, self.any_table())])
+        """Runs a transaction on busy rows. Often a query at another router follows at once, and must see its effects."""
+        draw = self.draw
+
+        def lines() -> Unit:
+            name, first = self.any_table().name, session(draw)
+            statements = transaction.draw(draw, draw.schema.table(name))
+            table = draw.schema.table(name)
+            unit = [*first, busy(name, table.recent_ids), *statements]
+            return [*unit, *session(draw), *atomic(query.draw(draw, table))] if draw.chance(FOLLOWED_SHARE) else unit
+
+        self.unit(lines)
+
+    def scenario(self) -> None:
+        draw = self.draw
+        draw.used = []
+        with suppress(Inapplicable):
+            [definitions, *units] = scenario.draw(draw, self.any_table())
+            if self.run(definitions):
+                for unit in units:
+                    self.run(unit)
+                self.used.update(draw.used)
+
+    def start_clients(self) -> None:
+        self.run([f"\\clients {self.draw.seed}"])
 
     def copy_if_allowed(self, table: Table) -> None:
         """Meridian must refuse this if it would take a row abroad, whatever the table has become."""
@@ -247,6 +256,7 @@ class Generator:
     def audit(self) -> None:
         """All rows, by the table and by each index; then Meridian's own check, columnar and restored copies, and the markers."""
         draw = self.draw
+        self.run(["\\quiet"])
         if reshard := draw.schema.reshard:
             self.run([ours(f"alter table {reshard.table} reshard verify")])
         for table in draw.schema.tables:
@@ -269,3 +279,8 @@ class Generator:
         self.run(["\\columns"])
         self.run(["\\restore"])
         self.run(["\\markers"])
+
+    def dump(self) -> None:
+        """It follows the audit, because a restored dump takes the markers abroad."""
+        self.unit(lambda: lasting_wrappers(self.draw))
+        self.run(["\\dump"])

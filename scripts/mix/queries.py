@@ -2,7 +2,7 @@
 
 from .draw import Draw, Features, need
 from .model import Index, Table
-from .script import HOMES, listed, marker, ours
+from .script import HOMES, REGIONS, listed, marker, ours
 
 query: Features[[Table], list[str]] = Features()
 
@@ -108,7 +108,7 @@ def locking_scan(draw: Draw, table: Table) -> list[str]:
 @query(0.5)
 def temporary_table(draw: Draw, table: Table) -> list[str]:
     """It lies in the region of its router, so it may hold that region's marker."""
-    name, mark = draw.name("staged"), marker(draw.gateway) if draw.gateway in HOMES else "null"
+    name, mark = draw.name("staged"), marker(REGIONS[draw.router]) if REGIONS[draw.router] in HOMES else "null"
     return [
         f"create temporary table {name} (id bigint, mark text) on commit drop",
         f"insert into {name} select id, {mark} from {table.name} t where {draw.old_rows(table).condition()}",

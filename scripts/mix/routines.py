@@ -9,6 +9,7 @@ from .draw import Draw, need
 from .model import Column, Index, Table
 from .queries import query
 from .script import SEVERAL_ROWS, ours
+from .wrappers import Expression, Wrapping, wrap_expression
 from .writes import Target, write
 
 # In PostgreSQL, the time of a trigger that counts grows with the square of a statement's rows.
@@ -16,9 +17,9 @@ TRIGGERED_ROWS_MAX = 3_000
 MAY_EXPORT = ours("set meridian.may_export = on")
 
 
-def pure_function(draw: Draw) -> tuple[str, str]:
-    """The name and definition of a function that keeps numbers apart. Meridian inlines two of the bodies, and interprets one."""
-    name = draw.name("f")
+def pure_function(draw: Draw) -> tuple[str, list[str]]:
+    """The name of a function that keeps numbers apart, and the definitions of it and of the functions that it calls."""
+    name = f"public.{draw.unordered_name('f')}"
     body = draw.one(
         [
             "language sql as 'select n * 3 + 1'",
@@ -26,27 +27,37 @@ def pure_function(draw: Draw) -> tuple[str, str]:
             "language plpgsql as $$ declare sum bigint := 1; begin for i in 1..3 loop sum := sum + n; end loop; return sum; end $$",
         ]
     )
-    return name, f"create function {name}(n bigint) returns bigint immutable{draw.maybe(' strict')} {body}"
+    create = f"create function {name}(n bigint) returns bigint immutable{draw.maybe(' strict')} {body}"
+    wrapping = Wrapping("public", "immutable", definitions=[create])
+    if draw.chance(0.6):
+        name = wrap_expression(draw, wrapping, Expression(f"{name}(n)", "bigint", {"n": "bigint"})).removesuffix("(n)")
+    return name, wrapping.definitions
+
+
+@change(1)
+def function_of_row_type(draw: Draw, table: Table) -> list[str]:
+    """pg_dump puts the table before this function, and so before some of the functions that the table needs."""
+    return [f"create function {draw.unordered_name('f')}(t {table.name}) returns bigint language sql as 'select t.id'"]
 
 
 @change(1)
 def index_by_function(draw: Draw, table: Table) -> list[str]:
     name, create = pure_function(draw)
-    return [create, *create_index(table, Index(draw.name("i"), ["id"], f"{name}({{v}})"), f"({name}(id))")]
+    return [*create, *create_index(table, Index(draw.name("i"), ["id"], f"{name}({{v}})"), f"({name}(id))")]
 
 
 @change(0.7)
 def check_by_function(draw: Draw, table: Table) -> list[str]:
     (name, create), check = pure_function(draw), draw.name("k")
     table.checks.append(check)
-    return [create, f"alter table {table.name} add constraint {check} check ({name}(tenant) > 0)"]
+    return [*create, f"alter table {table.name} add constraint {check} check ({name}(tenant) > 0)"]
 
 
 @change(0.7)
 def generated_by_function(draw: Draw, table: Table) -> list[str]:
     name, create = pure_function(draw)
     table.columns.append(column := Column(draw.name("g"), BIGINT, f"generated always as ({name}(id)) stored", is_written=False))
-    return [create, f"alter table {table.name} add {column.definition.removeprefix(', ')}"]
+    return [*create, f"alter table {table.name} add {column.definition.removeprefix(', ')}"]
 
 
 def add_trigger(draw: Draw, table: Table, head: str, body: str, options: str = MAY_EXPORT) -> list[str]:
@@ -188,4 +199,5 @@ def write_in_block(draw: Draw, target: Target) -> list[str]:
     statement = line.removeprefix(SEVERAL_ROWS).strip()
     if draw.chance(0.3):
         statement = f"execute $statement${statement}$statement$"
-    return [f"{SEVERAL_ROWS} do $$ begin {statement};{draw.maybe(' exception when others then null;')} end $$"]
+    handler = draw.maybe(" exception when deadlock_detected then raise; when others then null;")
+    return [f"{SEVERAL_ROWS} do $$ begin {statement};{handler} end $$"]

@@ -16,63 +16,57 @@ import psycopg
 
 from cluster import Client, Failure
 
-from .answers import CONNECTION_LOST, Answer, ask, difference, failed
+from . import dumps
+from .answers import (
+    DEADLOCK,
+    INTERRUPTIONS,
+    SERIALIZATION_FAILURE,
+    Answer,
+    Interrupted,
+    ask,
+    ask_in_time,
+    difference,
+    failed,
+    wrapper_difference,
+)
+from .catalog import CATALOG, COLUMNAR, DEFINITIONS, DISTRIBUTED, stored_tables
+from .clients import IMBALANCE, Clients
 from .faults import Faults
-from .script import HOMES, ONCE, OWN_PREFIX, Server, Unit, listed, refusals, text_for
-from .servers import LOCATION, REGIONS, Servers
+from .script import (
+    HOMES,
+    NO_CONFLICT,
+    ONCE,
+    PLAIN,
+    REGIONS,
+    WRAPPED,
+    Server,
+    Unit,
+    busy_rows,
+    listed,
+    refusals,
+    text_for,
+    transactions,
+)
+from .servers import LOCATION, Servers
 
-CONFLICTS = ("40001", "40P01")
-# Only a fault excuses these.
-INTERRUPTIONS = (CONNECTION_LOST, "40003", "57P01", "57P03")
+# After so many attempts, the other clients leave the rows of a transaction alone.
+BUSY_ATTEMPTS_MAX = 2
 ATTEMPTS_MAX = 12
 ATTEMPT_PAUSE_S = 0.25
 JOBS_TIMEOUT_S = 180
-STATEMENT_TIMEOUT_S = 300
 # The store's compression may take a few characters of a marker, so each half is searched for. 62^10 is no chance.
 MARKER_CHARS = 20
 PANIC = b"panicked at"
 COPY = re.compile(r"\\copy (.*?) (\(format \w+\)) from (.*)")
-IN_PUBLIC = "join pg_namespace n on n.oid = relnamespace where nspname = 'public'"
-COLUMNS = f"""select relname, attname from pg_attribute join pg_class c on c.oid = attrelid {IN_PUBLIC}
-    and relkind in ('r', 'm') and attnum > 0 and not attisdropped and not starts_with(attname, '{OWN_PREFIX}') order by 1, 2"""
-# What the schema changes of a script can change. Names that a server makes up are left out.
-CATALOG = [
-    f"select relname, relkind, relrowsecurity from pg_class {IN_PUBLIC} and relname ~ '^[a-z]\\d+(_p\\d+)*$'",
-    f"""select relname, attname, format_type(atttypid, atttypmod), attnotnull from pg_attribute
-    join pg_class c on c.oid = attrelid {IN_PUBLIC}
-    and relkind in ('r', 'p') and attnum > 0 and not attisdropped and attname <> 'meridian_region'""",
-    "select distinct conname, convalidated from pg_constraint where conname ~ '^[a-z]\\d+(_pkey)?$'",
-    "select polname from pg_policy",
-    "select proname from pg_proc p join pg_namespace n on n.oid = pronamespace where nspname = 'public' and proname ~ '^f\\d+$'",
-    "select distinct tgname, tgenabled from pg_trigger where tgname ~ '^r\\d+$'",
-]
-DISTRIBUTED = "select table_name, citus_table_type from citus_tables order by 1"
-COLUMNAR = "from meridian_catalog.columnar_replicas where database_name = current_database()"
 COLUMNAR_TABLES, COLUMNAR_ROWS = "columnar copies with rows", "rows read from them"
-# What a restored copy must share with its original, beyond CATALOG. PostgreSQL spells it otherwise, or does not have it.
-DEFINITIONS = [
-    DISTRIBUTED,
-    f"select table_name, replicas {COLUMNAR}",
-    "select indexdef from pg_indexes where schemaname = 'public'",
-    "select viewname, definition from pg_views where schemaname = 'public'",
-    f"select conname, pg_get_constraintdef(k.oid) from pg_constraint k join pg_class c on c.oid = conrelid {IN_PUBLIC}",
-    f"select relname, relacl from pg_class {IN_PUBLIC}",
-    """select table_name, locality, residency, shard_by, buckets from meridian_catalog.tables
-    where database = current_database() and schema_name = 'public' """,
-]
-
-
-class Interrupted(Exception):
-    """An attempt has no outcome, for a reason that is no fault of Meridian."""
-
-    def __init__(self, answer: Answer) -> None:
-        self.answer = answer
 
 
 class Runner:
-    def __init__(self, servers: Servers, counts: Counter[str]) -> None:
+    def __init__(self, servers: Servers, counts: Counter[str], pause_s: float) -> None:
         self.servers, self.counts, self.faults = servers, counts, Faults(servers, counts)
         self.databases, self.turns = count(1), count()
+        self.others = Clients(servers, self.faults, counts, pause_s)
+        self.last_router = 0
         self.database, self.created_at = "", 0.0
         self.is_restricted = False
         self.markers: dict[str, str] = {}
@@ -86,6 +80,8 @@ class Runner:
         command, _, rest = unit[0].partition(" ")
         if command == "\\database":
             self.script = []
+        else:
+            self.others.check()
         self.script.append(unit)
 
         if command == "\\database":
@@ -100,18 +96,34 @@ class Runner:
             self.restore()
         elif command == "\\columns":
             self.read_columnar_copies()
-        elif command == "\\at":
-            return self.transaction(rest, unit[1:])
-        elif command.startswith("\\") and command != "\\copy":
+        elif command == "\\dump":
+            self.faults.wait()
+            dumps.check(self.servers, self.database, self.counts)
+        elif command == "\\clients":
+            self.others.start(self.database, int(rest))
+        elif command == "\\quiet":
+            self.stop_other_clients()
+        elif command.startswith("\\") and command not in ("\\at", "\\copy"):
             self.faults.start(self.database, command[1:], *rest.split())
         else:
-            return self.transaction(HOMES[0], unit)
+            return self.unit(unit)
         return True
 
     def close(self) -> None:
         for client in [*self.clients.values(), self.postgres]:
             client.close()
         self.clients = {}
+        self.others.stop()
+
+    def stop_other_clients(self) -> None:
+        def imbalance(client: Client) -> str | None:
+            return difference(IMBALANCE, self.ask_meridian(client, IMBALANCE), Answer("SELECT 1", ["0"]))
+
+        has_ledger = bool(self.others.tasks)
+        if failure := self.others.stop():
+            raise failure
+        if has_ledger and (found := self.retried(imbalance)):
+            raise Failure(f"the ledger does not balance\n{found}")
 
     def create_database(self, clauses: str) -> None:
         self.faults.wait()
@@ -128,15 +140,21 @@ class Runner:
                     raise Failure(f"a database cannot be created\n{answer}")
         self.postgres = self.servers.postgres(self.database)
 
-    def session(self, region: str) -> Client:
-        """A session as new. The routers of a region take turns."""
-        cells = [cell for cell in REGIONS if REGIONS[cell] == region and cell != self.faults.down]
-        if not cells:
-            self.faults.wait()
-            return self.session(region)
+    def next_router(self) -> int:
+        """For a transaction that names no router. It runs in the first region, at another router than the last transaction."""
+        cells = [cell for cell in REGIONS if REGIONS[cell] == HOMES[0] and cell != self.last_router]
+        return cells[next(self.turns) % len(cells)]
 
-        cell = cells[next(self.turns) % len(cells)]
-        reset = f"reset all; deallocate all; set statement_timeout = '{STATEMENT_TIMEOUT_S}s'"
+    def session(self, cell: int) -> Client:
+        """A session as new. If the cell is down, another one of its region stands in."""
+        if cell == self.faults.down:
+            if others := [other for other in REGIONS if REGIONS[other] == REGIONS[cell] and other != cell]:
+                cell = others[0]
+            else:
+                self.faults.wait()
+
+        self.last_router = cell
+        reset = f"reset all; deallocate all; {self.servers.set_timeout}"
         if cell not in self.clients or ask(self.clients[cell], reset).code:
             try:
                 self.clients[cell] = self.servers.meridian(cell, self.database)
@@ -146,8 +164,10 @@ class Runner:
         return self.clients[cell]
 
     def ask_meridian(self, client: Client, statement: str, copied: bytes | None = None) -> Answer:
-        answer = ask(client, statement, copied)
-        if answer.code in CONFLICTS or answer.code in INTERRUPTIONS and not self.faults.is_calm():
+        started = time.monotonic()
+        answer = ask_in_time(client, statement, self.servers.timeout_s, copied)
+        is_excused = answer.code in INTERRUPTIONS and not self.faults.is_calm_since(started)
+        if is_excused or answer.code in (SERIALIZATION_FAILURE, DEADLOCK):
             ask(client, "rollback")
             raise Interrupted(answer)
         return answer
@@ -167,30 +187,57 @@ class Runner:
             return b"".join(map(bytes, copy))
         return b""
 
-    def transaction(self, region: str, lines: list[str]) -> bool:
-        data = [self.copied(line) for line in lines]
-        answers, is_complete = self.on_meridian(region, lines, data)
+    def unit(self, unit: Unit) -> bool:
+        """Says whether the unit's first transaction has taken effect."""
+        parts = [(cell or self.next_router(), lines, list(map(self.copied, lines))) for cell, lines in transactions(unit)]
+        # A log-in between two transactions would give the second router time to catch up.
+        for cell, _, _ in parts[1:]:
+            with suppress(Interrupted):
+                self.session(cell)
 
+        self.others.busy = busy_rows(unit)
+        outcomes = [self.on_meridian(*part) for part in parts]
+        self.others.busy = None
+        effects = [self.on_postgres(lines, data, answers) for (_, lines, data), (answers, _) in zip(parts, outcomes)]
+
+        if not all(is_complete for _, is_complete in outcomes) and (found := self.retried(self.databases_differ)):
+            raise Failure(f"a commit with an unknown outcome has taken effect in part\n{found}")
+        return effects[0]
+
+    def on_postgres(self, lines: list[str], data: list[bytes | None], answers: list[Answer]) -> bool:
+        """Compares Meridian's answers, and says whether the transaction has taken effect."""
         try:
             for at, line in enumerate(lines):
                 last = self.compare(line, data[at], answers[at] if at < len(answers) else None)
         finally:
-            self.postgres.execute("rollback; reset all; deallocate all")
+            # A cached plan of PostgreSQL does not notice a new object that hides another.
+            self.postgres.execute("rollback; reset all; deallocate all; discard plans")
             for name in ask(self.postgres, "select gid from pg_prepared_xacts").rows:
                 self.postgres.execute(f"rollback prepared '{name}'")
 
-        if not is_complete and (found := self.retried(region, self.databases_differ)):
-            raise Failure(f"a commit with an unknown outcome has taken effect in part\n{found}")
+        self.compare_wrapped(lines, answers)
         return not last.code and not last.tag.startswith("ROLLBACK")
 
-    def on_meridian(self, region: str, lines: list[str], data: list[bytes | None]) -> tuple[list[Answer], bool]:
+    def compare_wrapped(self, lines: list[str], answers: list[Answer]) -> None:
+        """PostgreSQL knows no residency, so only the plain statement can tell which refusal or warning is due."""
+        plain = Answer()
+        for line, answer in zip(lines, answers):
+            if PLAIN in line:
+                plain = answer
+            elif WRAPPED in line:
+                if found := wrapper_difference(line, answer, plain):
+                    raise Failure(f"a wrapper changes the answer: {found}\nin: {line}")
+                self.counts["equal refusals in wrappers" if answer.code else "equal answers in wrappers"] += 1
+
+    def on_meridian(self, cell: int, lines: list[str], data: list[bytes | None]) -> tuple[list[Answer], bool]:
         """The answers, and whether they are complete. Otherwise the last ones were lost, but the unit has taken effect."""
         is_once = any(ONCE in line for line in lines)
-        before = is_once and self.retried(region, self.distributed_tables)
+        before = is_once and self.retried(self.distributed_tables)
         for attempt in range(ATTEMPTS_MAX):
             answers: list[Answer] = []
+            started = time.monotonic()
             try:
-                client = self.session(region)
+                client = self.session(cell)
                 for line, copied in zip(lines, data):
                     text = self.statement("meridian", line)
                     answers.append(self.ask_meridian(client, text, copied) if text else Answer())
@@ -200,23 +247,23 @@ class Runner:
             except Interrupted as interrupted:
                 last = interrupted.answer
 
+            if last.code == SERIALIZATION_FAILURE and NO_CONFLICT in "".join(lines) and self.faults.is_calm_since(started):
+                raise Failure(f"40001 where PostgreSQL has none\n{last}\nin: {lines[len(answers)]}")
+            if attempt + 1 >= BUSY_ATTEMPTS_MAX:
+                self.others.busy = None
             self.counts[f"attempts that ended with {last.code}"] += 1
             time.sleep(ATTEMPT_PAUSE_S * attempt)
             if last.code in INTERRUPTIONS:
-                self.retried(region, self.settle)
-                if (
-                    self.retried(region, self.databases_differ)
-                    or is_once
-                    and self.retried(region, self.distributed_tables) != before
-                ):
+                self.retried(self.settle)
+                if self.retried(self.databases_differ) or is_once and self.retried(self.distributed_tables) != before:
                     self.counts["unknown outcomes that were commits"] += 1
                     return answers, False
         raise Failure(f"no outcome in {ATTEMPTS_MAX} attempts\nthe last: {last}")
 
-    def retried(self, region: str, look: Callable[[Client], str | None]) -> str | None:
+    def retried(self, look: Callable[[Client], str | None]) -> str | None:
         for attempt in range(ATTEMPTS_MAX):
             try:
-                return look(self.session(region))
+                return look(self.session(self.next_router()))
             except Interrupted as interrupted:
                 last = interrupted.answer
             time.sleep(ATTEMPT_PAUSE_S * attempt)
@@ -238,15 +285,8 @@ class Runner:
     def distributed_tables(self, client: Client) -> str:
         return str(self.ask_meridian(client, DISTRIBUTED).rows)
 
-    def tables(self) -> dict[str, list[str]]:
-        """All that hold rows, with the columns that can be compared."""
-        tables: dict[str, list[str]] = {}
-        for table, column in self.postgres.execute(COLUMNS):
-            tables.setdefault(table, []).append(column)
-        return tables
-
     def databases_differ(self, client: Client) -> str | None:
-        for query in CATALOG + [listed(columns, table) for table, columns in self.tables().items()]:
+        for query in CATALOG + [listed(columns, table) for table, columns in stored_tables(self.postgres).items()]:
             if found := difference(query, self.ask_meridian(client, query), ask(self.postgres, query)):
                 return f"{found}\nin: {query}"
         return None
@@ -292,12 +332,12 @@ class Runner:
     def read_columnar_copies(self) -> None:
         """A read falls back to the rows without a word, so the cells say how much came from the copies."""
         self.faults.wait()
-        names = (self.retried(HOMES[0], self.built_columnar_copies) or "").split()
+        names = (self.retried(self.built_columnar_copies) or "").split()
         metric = "meridian_cell_columnar_rows_read_total"
         before = self.servers.cluster.counter(metric)
-        for table, columns in self.tables().items():
+        for table, columns in stored_tables(self.postgres).items():
             if table in names:
-                self.transaction(HOMES[0], ["/*meridian: set meridian.read_from = 'columns'*/", listed(columns, table)])
+                self.unit(["/*meridian: set meridian.read_from = 'columns'*/", listed(columns, table)])
                 self.counts[COLUMNAR_TABLES] += len(ask(self.postgres, f"select 1 from {table} limit 1").rows)
         self.counts[COLUMNAR_ROWS] += self.servers.cluster.counter(metric) - before
 
@@ -308,7 +348,7 @@ class Runner:
             if (answer := self.ask_meridian(client, f"{statement} label = '{self.database} {purpose}'")).code:
                 raise Failure(f"a job of backup fails\n{answer}\nin: {statement}")
 
-        self.retried(HOMES[0], run)
+        self.retried(run)
 
     def restore(self) -> None:
         """Restores the backup that ran beside the statements, with an incremental one on top, and compares the copy."""
@@ -318,7 +358,7 @@ class Runner:
         self.run_job(f"{backup} incremental,", "incremental")
         self.run_job(f"restore database {self.database} from location {LOCATION} with new_db_name = '{copy}',", "restore")
 
-        tables = self.tables()
+        tables = stored_tables(self.postgres)
         rows = [listed(columns, table) for table, columns in tables.items()]
         homes = [f"select meridian_region, count(*) from {table} group by 1" for table in tables]
 
@@ -332,7 +372,7 @@ class Runner:
                         return f"{found.replace('PostgreSQL:', 'the original:')}\nin: {query}"
             return None
 
-        if found := self.retried(HOMES[0], differs):
+        if found := self.retried(differs):
             raise Failure(f"a restored copy differs: {found}")
         self.counts["tables restored"] += len(tables)
 
@@ -352,7 +392,7 @@ class Runner:
                     at_home.add(home)
 
         # A search that finds nothing anywhere proves nothing.
-        for table in self.tables() if self.is_restricted else []:
+        for table in stored_tables(self.postgres) if self.is_restricted else []:
             for home in set(HOMES) - at_home:
                 if ask(self.postgres, f"select 1 from {table} where mark = '{self.markers[home]}' limit 1").rows:
                     raise Failure(f"a marker is not found at home\nthat of {home}, which {table} has")

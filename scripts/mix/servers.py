@@ -1,4 +1,7 @@
-"""Seven cells as processes of their own, each with a router, and one PostgreSQL."""
+"""Seven cells as processes of their own, each with a router, and one PostgreSQL.
+
+The cells keep the maximum clock offset of production, whereas the demo has none.
+"""
 
 import errno
 import os
@@ -9,10 +12,8 @@ from pathlib import Path
 
 from cluster import Client, Cluster, connect, start_postgres, stop_postgres
 
-from .script import HOMES, ROLE, THIRD_REGION
+from .script import GUEST, REGIONS, ROLE
 
-# The region of each cell, by its number.
-REGIONS = dict(enumerate([*HOMES * 3, THIRD_REGION], 1))
 SPLIT_BYTES = 300_000
 MERGE_AFTER_S = 2
 LOCATION = "folders"
@@ -35,11 +36,13 @@ def without_holes(path: Path) -> bytes:
 
 
 class Servers:
-    def __init__(self, work: Path) -> None:
+    def __init__(self, work: Path, timeout_s: int) -> None:
+        self.timeout_s, self.set_timeout = timeout_s, f"set statement_timeout = '{timeout_s}s'"
         self.cluster = Cluster(
             work / "cells", list(REGIONS.values()), f"--split-bytes {SPLIT_BYTES} --merge-after {MERGE_AFTER_S}"
         )
         self.postgres_home, self.backups = work / "postgres", work / "backups"
+        self.last_dump = work / "dump.sql"
 
     def start(self) -> None:
         """Both begin empty."""
@@ -47,11 +50,11 @@ class Servers:
         for folder in self.cluster.home, self.postgres_home, self.backups:
             shutil.rmtree(folder, ignore_errors=True)
         self.cluster.start()
-        self.postgres_url = start_postgres("test", self.postgres_home, "jit=off", "shared_buffers=256MB")
+        self.postgres_admin_url = start_postgres("test", self.postgres_home, "jit=off", "shared_buffers=256MB")
 
         for client in self.postgres("postgres"), self.meridian(1, "app"):
             with client:
-                client.execute(f"create role {ROLE}")
+                client.execute(f"create role {ROLE}; create role {GUEST}")
 
         with self.meridian(1, "app") as client:
             for region in sorted(set(REGIONS.values())):
@@ -66,7 +69,10 @@ class Servers:
         return connect(self.cluster.url(cell, database))
 
     def postgres(self, database: str) -> Client:
-        return connect(self.postgres_url, dbname=database)
+        return connect(self.postgres_url(database))
+
+    def postgres_url(self, database: str) -> str:
+        return f"{self.postgres_admin_url.rpartition('/')[0]}/{database}"
 
     def files(self, since: float) -> Iterator[tuple[Path, str | None, bytes]]:
         """What the cells have written since then, with its region. A log has none, because logs are gathered."""

@@ -5,7 +5,7 @@ from dataclasses import dataclass, field, replace
 from .datatypes import BIGINT, INT, draw_column
 from .draw import Draw, Features, need
 from .model import REGION_TYPE, Column, Index, Locality, Partition, Table, Type, region_of
-from .script import HOMES, OWN_PREFIX, THIRD_REGION, may, ours, theirs
+from .script import HOMES, OWN_PREFIX, THIRD_REGION, VISITS, may, ours, theirs
 
 TENANT = Type("int", "{n} % 7", is_distinct=False)
 LAND = Type("text", "(array['DE', 'US', 'FR', 'CA'])[1 + {n} % 4]", is_distinct=False)
@@ -329,6 +329,7 @@ def create_table(draw: Draw) -> list[str]:
         Column("land", LAND, "not null"),
         Column("mark", MARK),
         Column("parent_id", INT, period=28),
+        Column(VISITS, INT, "default 0", is_written=False),
         *(draw_column(draw) for _ in range(draw.random.randint(2, 5))),
     ]
     table = Table(draw.name("t"), columns)

@@ -3,6 +3,7 @@
 from .draw import Draw, Features
 from .model import Table, View
 from .tables import PREDICATES, if_placement_allows
+from .wrappers import Wrapping, wrap_query
 
 view_kind: Features[[Table], list[str]] = Features()
 
@@ -56,6 +57,20 @@ def recursive_view(draw: Draw, table: Table) -> list[str]:
     rows = f"select {', '.join(f't.{name}' for name in columns)} from {table.name} t"
     query = f"{rows} where id between 20 and 60 union {rows} join {view.name} child on t.id = child.parent_id"
     return [f"create recursive view {view.name} ({', '.join(columns)}) as {query}"]
+
+
+@view_kind(2)
+def materialized_wrapper(draw: Draw, table: Table) -> list[str]:
+    """Its names are qualified, because a restore refreshes it without a search path."""
+    wrapping = Wrapping("public")
+    rows = f"select id || ' ' || mark as line from public.{table.name} where id < 500 and {draw.one(PREDICATES)}"
+    query = (
+        f"select split_part(line, ' ', 1)::bigint id, split_part(line, ' ', 2) mark from ({wrap_query(draw, wrapping, rows)}) w"
+    )
+    draw.schema.views.append(view := View(draw.name("m"), table.name, ["id", "mark"], "materialized"))
+    create = f"create materialized view {view.name} as {query}"
+    lines = draw.one([[create], [f"{create} with no data", f"refresh materialized view {view.name}"]])
+    return [*wrapping.definitions, *(if_placement_allows(draw, line) for line in lines)]
 
 
 @view_kind(3)

@@ -205,7 +205,10 @@ def upsert(draw: Draw, target: Target) -> list[str]:
         condition = f"{theirs(f'case when must_be_shown({is_shown}) then')} {condition or 'true'} {theirs('end')}"
     action = "nothing" if draw.chance(0.2) else f"update set {set_list(values)}{condition and ' where '}{condition}"
     statement = f"insert into {target.name} as t {rows(draw, target, window, shift)} on conflict {index.arbiter} do {action}"
-    return finish(draw, target, window, statement)
+    lines = finish(draw, target, window, statement)
+    # A deferrable key over the same columns is an arbiter too.
+    twins = [other for other in target.table.indexes if set(other.columns) == set(index.columns)]
+    return [may("55000", line) for line in lines] if any(twin.check == "deferrable" for twin in twins) else lines
 
 
 def chosen_rows(draw: Draw, target: Target) -> tuple[Window, str]:

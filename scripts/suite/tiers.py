@@ -14,7 +14,7 @@ SHORT = {
     "members": "scripts/test-members.sh",
     "regions": "scripts/test-regions.sh",
     "restore": 'scripts/test-backup.sh --short "$@"',
-    "mix": 'scripts/test-mix.sh --short --seeds 1 "$@"',
+    "mix": 'scripts/test-mix.sh --short --seeds 1 --no-dump "$@"',
     "tutorial": f"{PAGE_TEST} docs/start/tutorial.md",
     "dist": "scripts/test-dist.sh",
     "tools": 'python3 -B -m unittest discover --start-directory scripts/suite --top-level-directory scripts "$@"',
