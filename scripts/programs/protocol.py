@@ -79,6 +79,27 @@ def rows_precede_their_error(a, _):
         check(source, [state(r) or r.get_value(0, 0) for r in results(a.pgconn)], [b"3", b"6", "22012"])
 
 
+def a_procedure_commits_within_a_batch(a, b):
+    a.execute("CREATE TABLE protocol_calls (n bigint)")
+    insert = "INSERT INTO protocol_calls VALUES (v)"
+    a.execute(f"CREATE PROCEDURE protocol_put(v int) LANGUAGE plpgsql AS 'BEGIN {insert}; COMMIT; {insert}; END'")
+    a.cursor().executemany("CALL protocol_put(%s)", [[1], [2], [3]])
+    check("rows", value(a, "SELECT count(*) FROM protocol_calls"), 6)
+
+    # If that COMMIT fails, a retry of the CALL alone would lose the statement before it.
+    a.execute("CREATE TABLE protocol_skew (n bigint)")
+    outcome = None
+    try:
+        with a.pipeline():
+            value(a, "INSERT INTO protocol_calls SELECT count(*) FROM protocol_skew RETURNING n")
+            b.execute("INSERT INTO protocol_skew SELECT count(*) FROM protocol_calls")
+            a.execute("DO 'BEGIN COMMIT; END'")
+    except psycopg.Error as error:
+        outcome = error.sqlstate
+    check("a conflict", (outcome, value(b, "SELECT count(*) FROM protocol_calls")), ("40001", 6))
+    a.execute("DROP PROCEDURE protocol_put; DROP TABLE protocol_calls, protocol_skew")
+
+
 def a_busy_session_is_terminated(a, b):
     pid = a.info.backend_pid
     a.pgconn.send_query(b"SELECT pg_sleep(600)")
@@ -157,6 +178,7 @@ def main(url, other_url):
         (fetch_is_prepared_before_its_cursor, url),
         (statement_timeout_runs_between_messages, url),
         (rows_precede_their_error, url),
+        (a_procedure_commits_within_a_batch, url),
         (a_busy_session_is_terminated, url),
         (a_session_that_terminates_itself_commits_nothing, url),
         (a_restart_reaches_other_routers, other_url),

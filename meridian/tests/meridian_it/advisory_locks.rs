@@ -53,7 +53,7 @@ async fn locks_are_counted_and_end_with_their_scope() {
     assert_eq!(rows(&b, tries).await, "t|t|t|t");
     run(&a, "rollback").await;
 
-    // The router runs each of these several times.
+    // Each of these is suspended several times.
     run(&a, "create sequence numbers").await;
     run(&a, "select pg_advisory_lock(1), pg_sleep(0.001), pg_advisory_lock(2), nextval('numbers')").await;
     assert_eq!(

@@ -1,4 +1,4 @@
-//! Calls of routines that run in the client's session, and how an expression waits for them.
+//! Suspends an expression while the client's session runs a routine, or gets what a built-in function waits for.
 //!
 //! The evaluator cannot wait. At a call without an answer it stops, and its caller gets the answer from the session and evaluates
 //! the expression for that row again. Built-in functions that are not immutable keep their first values too, so each runs once.
@@ -9,24 +9,33 @@
 use super::{Env, eval_in};
 use crate::callee::Callee;
 use crate::checked::Rules;
+use crate::plan::Plan;
 use crate::scalar::Scalar;
 use datum::function::Volatility;
-use datum::functions::advisory::scope_of;
+use datum::functions::advisory::{AdvisoryLock, Patience, scope_of};
 use datum::{Datum, DatumError, Function};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 type Result<T> = std::result::Result<T, DatumError>;
 
-/// Beside the advisory locks.
-const WAITING: [&str; 6] =
-    ["nextval", "setval", "pg_sleep", "pg_sleep_for", "pg_sleep_until", "meridian_residency_report"];
+/// The built-in functions that may wait, besides `nextval` and the advisory locks.
+const WAITING: [&str; 6] = [
+    "setval",
+    "pg_sleep",
+    "pg_sleep_for",
+    "pg_sleep_until",
+    "pg_export_snapshot",
+    "meridian_residency_report",
+];
 
 /// What an expression or a plan asks of the session while it runs. Each includes those before it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Calls {
     #[default]
     None,
-    /// Built-in functions that may have to wait. Without a host their statement starts over instead.
+    /// `nextval`, which may be computed for many rows at once.
+    Sequence,
+    /// Other built-in functions that may have to wait.
     Waiting,
     Stable,
     Volatile,
@@ -41,6 +50,7 @@ impl Calls {
                 return Calls::Volatile;
             }
             Scalar::Routine { .. } => Calls::Stable,
+            Scalar::Call { function, .. } if function.name == "nextval" => Calls::Sequence,
             Scalar::Call { function, .. } if may_wait(function) => Calls::Waiting,
             Scalar::Checked { rules, .. } => Calls::of_rules(rules),
             _ => Calls::None,
@@ -80,11 +90,56 @@ pub fn has_calls(scalar: &Scalar) -> bool {
     Calls::of(scalar).has_routines()
 }
 
-/// What an expression waits for.
+/// Whether other statements may run within a plan's own.
+pub fn runs_routines(plan: &Plan) -> bool {
+    plan.calls.has_routines() || plan.fires_triggers
+}
+
+/// Whether an expression may wait for the session, because of a routine or a built-in function.
+pub fn suspends(scalar: &Scalar) -> bool {
+    Calls::of(scalar) != Calls::None
+}
+
+/// Whether the text of a stored expression may name a built-in function that waits. False positives are possible.
+pub fn mentions_waiting_function(sql: &str) -> bool {
+    let sql = sql.to_ascii_lowercase();
+    WAITING.iter().chain(&["nextval", "_advisory_"]).any(|name| sql.contains(name))
+}
+
+/// A request to the session, other than to run a routine.
+#[derive(Clone, Copy, Debug)]
+pub enum Wait {
+    /// Allocates a block of this sequence's values, or carries out a `setval`.
+    Sequence(u32),
+    Sleep {
+        micros: u64,
+    },
+    Lock(AdvisoryLock, Patience),
+    /// Chooses the timestamp that `pg_export_snapshot` exports.
+    Snapshot,
+    /// Makes the residency report of this database.
+    Report(u32),
+    /// Ends as soon as the session wants more rows, so that a query does not read ahead.
+    Demand,
+}
+
+impl Wait {
+    fn of(error: &DatumError) -> Option<Wait> {
+        Some(match *error {
+            DatumError::SequenceEmpty(id) => Wait::Sequence(id),
+            DatumError::Sleep(micros) => Wait::Sleep { micros },
+            DatumError::LockWanted(lock, patience) => Wait::Lock(lock, patience),
+            DatumError::SnapshotWanted => Wait::Snapshot,
+            DatumError::ReportWanted(database_id) => Wait::Report(database_id),
+            _ => return None,
+        })
+    }
+}
+
+/// The request that has suspended an expression.
 pub enum Wanted {
     Call(Arc<Callee>, Vec<Datum>),
-    /// What `SequenceEmpty`, `Sleep`, `LockWanted`, `SnapshotWanted` or `ReportWanted` asks for.
-    Wait(DatumError),
+    Wait(Wait),
 }
 
 pub enum Evaluated {
@@ -125,14 +180,10 @@ impl Answers {
         self.log().next = 0;
         match eval_in(scalar, row, &Env { answers: Some(self), ..*env }) {
             Ok(value) => Ok(Evaluated::Value(value)),
-            Err(
-                wait @ (DatumError::SequenceEmpty(_)
-                | DatumError::Sleep(_)
-                | DatumError::LockWanted(..)
-                | DatumError::SnapshotWanted
-                | DatumError::ReportWanted(_)),
-            ) => Ok(Evaluated::Wants(Wanted::Wait(wait))),
-            Err(error) => self.log().call.take().map(Evaluated::Wants).ok_or(error),
+            Err(error) => {
+                let wanted = Wait::of(&error).map(Wanted::Wait).or_else(|| self.log().call.take());
+                wanted.map(Evaluated::Wants).ok_or(error)
+            }
         }
     }
 

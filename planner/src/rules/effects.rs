@@ -5,7 +5,7 @@
 
 use super::{for_each_rel_mut, node_scalars_mut, wrap};
 use crate::calls::Calls;
-use crate::plan::{JoinStrategy, Rel, RelKind};
+use crate::plan::{JoinStrategy, Plan, PlanKind, Rel, RelKind};
 use crate::scalar::{Scalar, SubqueryKind};
 use datum::functions::advisory::scope_of;
 use datum::{Datum, Function, TypeId};
@@ -41,8 +41,29 @@ pub fn reads_sequence(scalar: &Scalar) -> bool {
     calls(scalar, |function| matches!(function.name, "nextval" | "currval" | "lastval"))
 }
 
+pub fn calls_nextval(scalar: &Scalar) -> bool {
+    calls(scalar, |function| function.name == "nextval")
+}
+
+/// Whether an INSERT runs code for each row that would notice if its source had already called `nextval` for later rows.
+pub fn observes_each_row(plan: &Plan) -> bool {
+    plan.parts().any(|part| {
+        let PlanKind::Insert(insert) = part else { return false };
+        let observes = |scalar: &Scalar| {
+            calls(scalar, |function| matches!(function.name, "currval" | "lastval"))
+                // An upsert looks up the keys of a whole batch in one round trip.
+                || insert.on_conflict.is_none() && calls_nextval(scalar)
+                || Calls::of(scalar) == Calls::Volatile
+        };
+        let has_row_triggers = || {
+            insert.table.descriptor.is_plain_view() || crate::triggers::precede_rows(part, &plan.partitions)
+        };
+        plan.fires_triggers && has_row_triggers() || part.own_scalars().into_iter().any(observes)
+    })
+}
+
 pub fn has_effect(scalar: &Scalar) -> bool {
-    acts(scalar) || calls(scalar, |function| function.name == "nextval")
+    acts(scalar) || calls_nextval(scalar)
 }
 
 pub(super) fn tree_has_effect(rel: &mut Rel) -> bool {

@@ -1,23 +1,30 @@
-//! Moves the calls of routines that run in the session to where an executor can wait for them (`crate::calls`).
+//! Moves the calls that need the session to where an executor can wait for them (`crate::calls`).
 //!
-//! Such places are VALUES, filters, projections, the arguments of set-returning functions, and the conditions of an `Apply` or a
-//! scan. Any other operator gets the whole expression as a column of its input.
+//! Such places are VALUES, filters, projections, the arguments of set-returning functions, and the conditions of an `Apply`, a
+//! FULL JOIN or a scan. Any other operator gets the whole expression as a column of its input.
 
 use super::{
     Rules, for_each_rel_mut, ids, is_declared_volatile, node_scalars_mut, push_down_filter, used_by, wrap,
 };
-use crate::calls::has_calls;
+use crate::calls::{has_calls, suspends};
 use crate::error::{PlanError, Result};
 use crate::plan::*;
 use crate::scalar::Scalar;
 use datum::{SqlType, TypeId};
 
-/// Looks into subqueries too.
+/// Whether a tree or one of its subqueries calls a routine.
 pub(super) fn tree_has_calls(rel: &mut Rel) -> bool {
+    any_scalar(rel, has_calls)
+}
+
+/// Whether a tree or one of its subqueries may wait for the session.
+pub(super) fn tree_suspends(rel: &mut Rel) -> bool {
+    any_scalar(rel, suspends)
+}
+
+fn any_scalar(rel: &mut Rel, test: fn(&Scalar) -> bool) -> bool {
     let mut found = false;
-    for_each_rel_mut(rel, &mut |rel| {
-        found = found || node_scalars_mut(rel).into_iter().any(|s| has_calls(s))
-    });
+    for_each_rel_mut(rel, &mut |rel| found = found || node_scalars_mut(rel).into_iter().any(|s| test(s)));
     found
 }
 
@@ -63,7 +70,7 @@ fn extend(rel: &mut Rel, computed: Vec<(Column, Scalar)>) {
 /// Takes the first condition with a call out of a filter, and all after it, which it may guard.
 fn split_off_calls(filter: &mut Option<Scalar>) -> Vec<Scalar> {
     let mut conditions = filter.take().map_or(Vec::new(), Scalar::conjuncts);
-    let rest = conditions.split_off(conditions.iter().position(has_calls).unwrap_or(conditions.len()));
+    let rest = conditions.split_off(conditions.iter().position(suspends).unwrap_or(conditions.len()));
     *filter = Scalar::conjunction(conditions);
     rest
 }
@@ -92,7 +99,7 @@ impl Rules<'_, '_> {
 
     /// Replaces an expression with a call by a column, which `computed` is to yield.
     fn name_value(&mut self, value: &mut Scalar, computed: &mut Vec<(Column, Scalar)>) {
-        if has_calls(value) {
+        if suspends(value) {
             let column = self.new_column(value.ty());
             let value = std::mem::replace(value, Scalar::column(column.id, column.ty));
             computed.push((column, value));
@@ -106,7 +113,7 @@ impl Rules<'_, '_> {
         match &mut rel.kind {
             RelKind::Filter { predicate, .. } => self.settle_condition(predicate),
             RelKind::Join(join) => join.residual.iter_mut().for_each(|on| self.settle_condition(on)),
-            RelKind::Sort { fetch, .. } => drop(fetch.take_if(|count| has_calls(count))),
+            RelKind::Sort { fetch, .. } => drop(fetch.take_if(|count| suspends(count))),
             _ => {}
         }
 
@@ -126,7 +133,7 @@ impl Rules<'_, '_> {
     }
 
     fn settle_condition(&mut self, condition: &mut Scalar) {
-        if !has_calls(condition) {
+        if !suspends(condition) {
             return;
         }
         let mut parts = std::mem::replace(condition, Scalar::bool(true)).conjuncts();
@@ -164,7 +171,7 @@ impl Rules<'_, '_> {
         let names_param = |scalar: &Scalar| scalar.any(&mut |part| matches!(part, Scalar::Param { .. }));
         let is_of_row =
             self.binder.declared.has_row_queries && guards.iter().chain([&*value]).any(names_param);
-        if is_of_row || !has_calls(value) || !used_by(value).is_empty() {
+        if is_of_row || !suspends(value) || !used_by(value).is_empty() {
             return;
         }
 
@@ -180,7 +187,7 @@ impl Rules<'_, '_> {
     pub(super) fn free_joins_of_calls(&mut self, rel: &mut Rel) -> Result<()> {
         rel.inputs_mut().into_iter().try_for_each(|input| self.free_joins_of_calls(input))?;
         let RelKind::Join(join) = &mut rel.kind else { return Ok(()) };
-        if !join.residual.iter().any(has_calls) {
+        if !join.residual.iter().any(suspends) {
             return Ok(());
         }
 
@@ -201,7 +208,7 @@ impl Rules<'_, '_> {
     /// Lets each side compute its operands of `f(left) = g(right)`, unless the join has a condition without calls to go by.
     fn compute_keys(&mut self, join: &mut Join) -> bool {
         let mut conditions = join.residual.take().map_or(Vec::new(), Scalar::conjuncts);
-        let needs_keys = conditions.iter().all(has_calls) || join.kind != JoinKind::Inner;
+        let needs_keys = conditions.iter().all(suspends) || join.kind != JoinKind::Inner;
         let (sides, mut computed) = ([ids(&join.left), ids(&join.right)], [Vec::new(), Vec::new()]);
         let side_of = |operand: &Scalar| {
             let named = used_by(operand);
@@ -212,7 +219,8 @@ impl Rules<'_, '_> {
             let may_move = join.null_aware || !is_declared_volatile(condition);
             if let Scalar::Operator { operator, args, .. } = condition
                 && let [a, b] = &mut args[..]
-                && let (Some(of_a), Some(of_b)) = (side_of(a), side_of(b))
+                // NOT IN computes its operand for each left row, even if the operand names no column.
+                && let (Some(of_a), Some(of_b)) = (side_of(a).or(join.null_aware.then_some(0)), side_of(b))
                 && (may_move && operator.name == "=" && of_a != of_b)
             {
                 self.name_value(a, &mut computed[of_a]);
@@ -228,19 +236,16 @@ impl Rules<'_, '_> {
         is_widened
     }
 
-    /// Runs the right side of an outer, semi or anti join for each left row if its condition has calls, and says whether it does.
+    /// Runs the right side of a left, semi or anti join for each left row if its condition has calls, and says whether it does.
     fn apply_instead(&mut self, rel: &mut Rel) -> Result<bool> {
         let RelKind::Join(join) = &mut rel.kind else { return Ok(false) };
-        if join.kind == JoinKind::Inner || !join.residual.iter().any(has_calls) {
+        if matches!(join.kind, JoinKind::Inner | JoinKind::Full) || !join.residual.iter().any(suspends) {
             return Ok(false);
         }
-        if join.kind == JoinKind::Full || join.null_aware {
-            let place = if join.null_aware {
-                "the comparison of that NOT IN"
-            } else {
-                "the condition of that FULL JOIN"
-            };
-            return Err(PlanError::not_supported(format!("a function that runs in the session in {place}")));
+        if join.null_aware {
+            return Err(PlanError::not_supported(
+                "a function that runs in the session in the comparison of that NOT IN",
+            ));
         }
 
         let keys =
@@ -274,7 +279,7 @@ impl Rules<'_, '_> {
             }
             _ => rel.inputs_mut().into_iter().try_for_each(|input| self.lift_calls(input))?,
         }
-        if !node_scalars_mut(rel).into_iter().any(|scalar| has_calls(scalar)) || self.apply_instead(rel)? {
+        if !node_scalars_mut(rel).into_iter().any(|scalar| suspends(scalar)) || self.apply_instead(rel)? {
             return Ok(());
         }
 
@@ -287,7 +292,9 @@ impl Rules<'_, '_> {
             }
             RelKind::VirtualScan(scan) => above = split_off_calls(&mut scan.filter),
             RelKind::Join(join) => {
-                above = split_off_calls(&mut join.residual);
+                if join.kind != JoinKind::Full {
+                    above = split_off_calls(&mut join.residual);
+                }
                 self.compute_sides(join);
                 widen(rel);
             }
@@ -362,7 +369,7 @@ impl Rules<'_, '_> {
             let condition = std::mem::replace(filter, Scalar::column(column.id, column.ty));
             first.push((column, condition));
 
-            for arg in args.into_iter().filter(|arg| has_calls(arg)) {
+            for arg in args.into_iter().filter(|arg| suspends(arg)) {
                 let (ty, whens) = (arg.ty(), vec![(filter.clone(), arg.clone())]);
                 *arg = Scalar::Case { whens, otherwise: Box::new(Scalar::null(ty)), ty };
                 self.name_value(arg, &mut guarded);

@@ -242,7 +242,7 @@ pub fn ids(rel: &Rel) -> HashSet<usize> {
 }
 /// Whether evaluating twice, or not at all, may be noticed. Any call in the session counts, since few operators can wait for one.
 pub fn is_volatile(s: &Scalar) -> bool {
-    varies(s, Calls::Stable)
+    varies(s, Calls::Sequence)
 }
 
 /// As `is_volatile`, for a rule that only moves a whole condition, or drops an expression.
@@ -359,7 +359,7 @@ impl Rules<'_, '_> {
         self.inline_ctes(&mut rel);
         skip_unread::skip_unread(&mut rel);
         for_each_scalar_mut(&mut rel, &mut effects::limit_exists);
-        let has_calls = lift_calls::tree_has_calls(&mut rel);
+        let has_calls = lift_calls::tree_suspends(&mut rel);
         if has_calls {
             for_each_rel_mut(&mut rel, &mut lift_calls::postpone_calls);
         }
@@ -603,6 +603,10 @@ pub(crate) fn finish(
     let partitions = b.written_trees(steps.kinds().chain([&kind]))?;
     let fires_triggers =
         steps.kinds().chain([&kind]).any(|part| crate::triggers::are_fired_by(part, &partitions));
+    if matches!(kind, PlanKind::Ddl(_)) {
+        // A schema change reads its literals itself, and they may name the object that it creates.
+        b.open_literals.clear();
+    }
     let mut plan = Plan {
         kind,
         columns,
@@ -621,11 +625,13 @@ pub(crate) fn finish(
         versions: std::mem::take(&mut b.versions),
         road: Road::Router,
         failure,
+        open_literals: std::mem::take(&mut b.open_literals),
         cursor_keys: std::mem::take(&mut b.cursor_keys),
     };
     if let PlanKind::Explain(e) = &plan.kind {
         plan.access = e.statement.access.clone();
         plan.versions = e.statement.versions.clone();
+        plan.open_literals = e.statement.open_literals.clone();
         let ty = if e.json { TypeId::JSON } else { TypeId::TEXT };
         plan.columns = vec![Column { id: 0, name: "QUERY PLAN".into(), ty: ty.plain(), source: None }];
     }

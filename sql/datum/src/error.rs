@@ -212,20 +212,21 @@ pub enum DatumError {
     /// 0A000
     #[error("{0}")]
     FeatureNotSupported(String),
-    /// Not the client's: the session's block of this sequence's values is used up; fetch one and evaluate again.
-    #[error("sequence {0} has no cached value")]
+    /// Suspends the expression until the session has allocated values of this sequence. The client sees this error and the next four
+    /// only where no session serves the expression.
+    #[error("sequence {0} cannot be changed here")]
     SequenceEmpty(u32),
-    /// Not the client's, unless it has rows already: wait for so many microseconds and evaluate again.
-    #[error("pg_sleep cannot wait after rows were sent")]
+    /// Suspends the expression for this many microseconds.
+    #[error("pg_sleep cannot be called here")]
     Sleep(u64),
-    /// Not the client's, unless the statement cannot start over: ask for the lock and evaluate again.
-    #[error("a new advisory lock cannot be taken after rows were sent or received, or at a commit")]
+    /// Suspends the expression until the session has requested the lock.
+    #[error("a new advisory lock cannot be taken here")]
     LockWanted(AdvisoryLock, Patience),
-    /// Not the client's, unless the statement cannot start over: settle the transaction's snapshot and evaluate again.
-    #[error("a snapshot cannot be exported after rows were sent or received, or at a commit")]
+    /// Suspends the expression until the session has chosen the snapshot's timestamp.
+    #[error("a snapshot cannot be exported here")]
     SnapshotWanted,
-    /// Not the client's, unless the statement cannot start over: make the residency report of this database and evaluate again.
-    #[error("a residency report cannot be made after rows were sent or received, or at a commit")]
+    /// Suspends the expression until the session has made the residency report of this database.
+    #[error("a residency report cannot be made here")]
     ReportWanted(u32),
     /// Not the client's where a session serves the expression: run this routine and evaluate again.
     #[error("function {0} needs a session, and cannot be called here")]

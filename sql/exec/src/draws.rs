@@ -1,4 +1,4 @@
-//! Takes the values of sequences for a whole batch of a select list. A query that runs out of them would have to start over.
+//! Allocates sequence values for a whole batch of a select list, so that its rows need not wait for the session.
 
 use crate::ExecError;
 use crate::rows::RowStream;

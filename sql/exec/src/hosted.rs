@@ -4,6 +4,8 @@
 //! spares a change of threads for each.
 
 use crate::ExecError;
+use crate::draws::with_values_for;
+use crate::pace::{Batching, Pace};
 use crate::rows::{Node, Row, RowStream, later, only};
 use crate::scope::Scope;
 use crate::set_functions::{Opened, as_value, set_rows};
@@ -12,7 +14,7 @@ use futures::future::try_join_all;
 use futures::{StreamExt, TryStreamExt, stream};
 use planner::Scalar;
 use planner::plan::{ProjectItem, Rel, RelKind, SetCall};
-use planner::rules::{calls_volatile, stopping_at_null};
+use planner::rules::{calls_volatile, is_volatile, stopping_at_null, used_by};
 use std::sync::Arc;
 
 /// Rows whose calls wait together. `try_join_all` polls so few in their order.
@@ -24,8 +26,9 @@ pub(crate) fn try_lower(rel: &Rel, above: &Scope, scope: &Scope) -> Option<Resul
     let own = scope.clone();
     Some(match &rel.kind {
         RelKind::Values(rows) if scope.waits_for(rows.iter().flatten()) => {
+            let pace = Pace::of(rel, rows.iter().flatten(), above);
             let rows: Arc<[Vec<Scalar>]> = rows.as_slice().into();
-            scope.node("Values", rel, &[], move |_| values(own.clone(), rows.clone()))
+            scope.node("Values", rel, &[], move |_| pace.apply(values(own.clone(), rows.clone()), &own))
         }
         RelKind::TableFunction { calls, ordinality }
             if scope.waits_for(calls.iter().flat_map(|call| &call.args)) =>
@@ -40,21 +43,22 @@ pub(crate) fn try_lower(rel: &Rel, above: &Scope, scope: &Scope) -> Option<Resul
             })
         }
         RelKind::Filter { input, predicate } if scope.waits_for([predicate]) => {
-            let work = Work::new(above, vec![stopping_at_null(predicate)], Outcome::Verdict);
+            let work = Work::new(rel, above, vec![stopping_at_null(predicate)], Outcome::Verdict);
             scope.node("Filter", rel, &[input], move |inputs| work.clone().over(only(inputs)))
         }
         RelKind::Project { input, exprs } if scope.waits_for(exprs) => {
-            let work = Work::new(above, exprs.clone(), Outcome::Row);
+            let work = Work::new(rel, above, exprs.clone(), Outcome::Row);
             scope.node("Project", rel, &[input], move |inputs| work.clone().over(only(inputs)))
         }
         RelKind::ProjectSet { input, exprs } if scope.waits_for(exprs.iter().flat_map(scalars_of)) => {
+            let pace = Pace::of(rel, exprs.iter().flat_map(scalars_of), above);
             let items: Arc<[ProjectItem]> = exprs.as_slice().into();
             scope.node("ProjectSet", rel, &[input], move |inputs| {
                 let (scope, items) = (own.clone(), items.clone());
                 let sets = pieces(only(inputs), 1).map_ok(move |mut rows| {
                     expand(scope.clone(), items.clone(), rows.pop().unwrap_or_default())
                 });
-                sets.try_flatten().boxed()
+                pace.apply(sets.try_flatten().boxed(), &own)
             })
         }
         _ => return None,
@@ -150,38 +154,56 @@ struct Work {
     outcome: Outcome,
     /// Nobody can tell in which order its rows are computed.
     is_unordered: bool,
-    rows_max: usize,
+    /// Marks the expressions that have the same value in all rows of a batch.
+    is_constant: Vec<bool>,
+    pace: Pace,
 }
 
 impl Work {
-    fn new(scope: &Scope, scalars: Vec<Scalar>, outcome: Outcome) -> Arc<Work> {
-        let is_singly =
-            scope.is_watched || scope.is_repeated() || scalars.iter().any(planner::rules::effects::acts);
+    fn new(rel: &Rel, scope: &Scope, scalars: Vec<Scalar>, outcome: Outcome) -> Arc<Work> {
+        let pace = Pace::of(rel, &scalars, scope);
         let is_unordered = !scalars.iter().any(calls_volatile);
-        let rows_max = if is_singly { 1 } else { ROWS_TOGETHER_MAX };
-        Arc::new(Work { scope: scope.clone(), scalars, outcome, is_unordered, rows_max })
+        let is_constant = scalars.iter().map(|own| used_by(own).is_empty() && !is_volatile(own)).collect();
+        Arc::new(Work { scope: scope.clone(), scalars, outcome, is_unordered, is_constant, pace })
     }
 
     fn over(self: Arc<Work>, input: RowStream) -> RowStream {
-        let done = pieces(input, self.rows_max).and_then(move |rows| self.clone().compute(rows));
-        done.try_filter(|rows| std::future::ready(!rows.is_empty())).boxed()
+        let (pace, scope) = (self.pace, self.scope.clone());
+        let input = match pace.batching {
+            Batching::Single => pieces(input, 1),
+            Batching::Small => pieces(input, ROWS_TOGETHER_MAX),
+            Batching::Bulk => pieces(with_values_for(input, &self.scalars, &scope), ROWS_TOGETHER_MAX),
+        };
+        let done = input.and_then(move |rows| self.clone().compute(rows));
+        pace.apply(done.try_filter(|rows| std::future::ready(!rows.is_empty())).boxed(), &scope)
+    }
+
+    async fn compute_in_order(&self, rows: &[Row]) -> Result<Vec<Row>, ExecError> {
+        let mut computed: Vec<Row> = Vec::with_capacity(rows.len());
+        for row in rows {
+            let mut values = Vec::with_capacity(self.scalars.len());
+            for (at, scalar) in self.scalars.iter().enumerate() {
+                values.push(match computed.first() {
+                    Some(first) if self.is_constant[at] => first[at].clone(),
+                    _ => self.scope.eval_hosted(scalar, row).await?,
+                });
+            }
+            computed.push(values);
+        }
+        Ok(computed)
     }
 
     async fn compute(self: Arc<Work>, rows: Vec<Row>) -> Result<Vec<Row>, ExecError> {
         tokio::task::consume_budget().await;
-        let mut each = Vec::with_capacity(rows.len());
-        for row in &rows {
-            each.push(eval_all(&self.scope, &self.scalars, row));
-        }
-
-        let mut computed = Vec::with_capacity(rows.len());
-        if self.is_unordered {
-            computed = try_join_all(each).await?;
-        } else {
-            for values in each {
-                computed.push(values.await?);
+        let computed = if self.is_unordered {
+            let mut each = Vec::with_capacity(rows.len());
+            for row in &rows {
+                each.push(eval_all(&self.scope, &self.scalars, row));
             }
-        }
+            try_join_all(each).await?
+        } else {
+            self.compute_in_order(&rows).await?
+        };
 
         Ok(match self.outcome {
             Outcome::Row => computed,

@@ -1,7 +1,6 @@
 //! Computes the select list of a query row by row, so that the rows before an error reach the client.
 
 use crate::ExecError;
-use crate::draws::with_values_for;
 use crate::meter::metered;
 use crate::rows::{Filling, Node, Row, RowStream, only};
 use crate::scope::Scope;
@@ -23,8 +22,7 @@ pub(crate) fn lower_output(rel: &Rel, scope: &Scope) -> Result<Node, ExecError> 
     }
 
     let (inner, exprs) = (scope.clone(), Arc::<[Scalar]>::from(exprs.as_slice()));
-    let op =
-        move |inputs| project(with_values_for(only(inputs), &exprs, &inner), exprs.clone(), inner.clone());
+    let op = move |inputs| project(only(inputs), exprs.clone(), inner.clone());
     metered(rel, &crate::singly::scope_below(rel, scope), |scope| scope.node("Output", rel, &[input], op))
 }
 
@@ -44,17 +42,6 @@ fn next_piece(rest: &mut IntoIter<Row>, exprs: &[Scalar], scope: &Scope) -> Vec<
     let Err(error) = compute(rest, exprs, scope, &mut out) else { return vec![Ok(out.rows)] };
     *rest = IntoIter::default();
 
-    // These ask for another attempt, which is possible only while the client has got no row.
-    if matches!(
-        error,
-        DatumError::SequenceEmpty(_)
-            | DatumError::Sleep(_)
-            | DatumError::LockWanted(..)
-            | DatumError::SnapshotWanted
-            | DatumError::ReportWanted(_)
-    ) {
-        out.rows.clear();
-    }
     out.finish().map(Ok).into_iter().chain([Err(error.into())]).collect()
 }
 

@@ -6,7 +6,7 @@ use datafusion_execution::TaskContext;
 use datafusion_execution::memory_pool::{MemoryConsumer, MemoryReservation};
 use datum::Datum;
 use futures::TryStreamExt;
-use planner::calls::{Answers, Calls, Evaluated};
+use planner::calls::{Answers, Calls, Evaluated, Wanted};
 use planner::plan::{Pin, Plan, Rel};
 use planner::program::KeyFilter;
 use planner::{Env, Scalar, eval_in};
@@ -137,19 +137,22 @@ impl Scope {
 
     /// As `eval`, but waits for routines, sequences and locks if the statement has a host.
     pub async fn eval_hosted(&self, scalar: &Scalar, row: &[Datum]) -> Result<Datum, ExecError> {
-        if self.run.ctx.eval.host.is_none() {
+        if self.run.ctx.eval.host.is_none() || matches!(scalar, Scalar::Column { .. } | Scalar::Const { .. })
+        {
             return self.eval(scalar, row);
         }
         let answers = Answers::default();
         loop {
             match self.with_env(|env| answers.evaluate(scalar, row, env))? {
                 Evaluated::Value(value) => return Ok(value),
-                Evaluated::Wants(wanted) => {
-                    let answer = self.run.ctx.source.answer(wanted).await;
-                    answers.give(answer.map_err(|error| ExecError::Source(error.into()))?);
-                }
+                Evaluated::Wants(wanted) => answers.give(self.ask(wanted).await?),
             }
         }
+    }
+
+    /// Sends a request to the session, and waits for its answer.
+    pub async fn ask(&self, wanted: Wanted) -> Result<Datum, ExecError> {
+        self.run.ctx.source.answer(wanted).await.map_err(|error| ExecError::Source(error.into()))
     }
 
     /// A batch ends with the row that brings it to so many bytes.

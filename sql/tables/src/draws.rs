@@ -12,7 +12,7 @@ use txn::Transaction;
 /// may be refused is left to its function.
 ///
 /// # Errors
-/// 2200H at the limit of a sequence that does not cycle.
+/// A counter does not answer.
 pub async fn take_for_rows(
     catalog: &SessionCatalog,
     txn: &Transaction,

@@ -2,7 +2,6 @@
 //! workspace that knows SQLSTATE (with `workload`, where it plays a client).
 
 use datum::DatumError;
-use datum::functions::advisory::{AdvisoryLock, Patience};
 use datum::json::error::Condition;
 use kv::DomicileId;
 use planner::REGION_COLUMN;
@@ -235,12 +234,27 @@ impl Severity {
     }
 }
 
+/// The author of an error's message, which decides whether the message may leave the region of the row that caused it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MessageSource {
+    /// The server has written the message and chosen the SQLSTATE.
+    Server,
+    /// A cast, a function or a policy module has failed. Any field may quote a value, under any SQLSTATE.
+    Expression,
+    /// The message describes a failure on a row by names and counts only. The SQLSTATE may be that of an expression.
+    Redacted,
+}
+
+/// In these classes of SQLSTATE the server's own messages name only objects, and leave values to the detail.
+const VALUE_FREE_CLASSES: [&str; 10] = ["08", "0A", "23", "2B", "40", "42", "53", "54", "55", "57"];
+
 /// Everything that an ErrorResponse or a NoticeResponse may carry.
 #[derive(Clone, Debug)]
 pub struct SqlErrorFields {
     pub severity: Severity,
     pub code: SqlState,
     pub message: String,
+    pub source: MessageSource,
     pub detail: Option<String>,
     pub hint: Option<String>,
     /// In characters from 1 into `query`, or else into the statement's text.
@@ -281,16 +295,6 @@ pub enum Retry {
     NewCatalog,
     /// Schema changes have deferred their locks in vain: run the whole transaction again, and lock at each statement.
     WithLocks,
-    /// The session's block of this sequence's values is used up: fetch one, then run the statement again.
-    Sequence(u32),
-    /// The statement sleeps for so many microseconds, then runs again.
-    Sleep(u64),
-    /// The session asks for this lock, then runs the statement again.
-    Lock(AdvisoryLock, Patience),
-    /// The session settles its snapshot for an export, then runs the statement again.
-    Snapshot,
-    /// The session makes the residency report of this database, then runs the statement again.
-    Report(u32),
 }
 
 /// A failed statement, or a notice. Boxed: a result of it stays small.
@@ -305,6 +309,7 @@ impl SqlError {
             severity: Severity::Error,
             code,
             message: message.into(),
+            source: MessageSource::Server,
             detail: None,
             hint: None,
             position: None,
@@ -379,6 +384,23 @@ impl SqlError {
     pub fn with_retry(mut self, retry: Retry) -> SqlError {
         self.0.retry = retry;
         self
+    }
+    pub fn with_source(mut self, source: MessageSource) -> SqlError {
+        self.0.source = source;
+        self
+    }
+    /// Whether the message is known to quote no row. The detail may still do so.
+    pub fn is_value_free(&self) -> bool {
+        match self.0.source {
+            MessageSource::Server => VALUE_FREE_CLASSES.contains(&&self.code().as_str()[..2]),
+            MessageSource::Expression => false,
+            MessageSource::Redacted => true,
+        }
+    }
+    /// Whether the cluster has failed, so that background work should try again. A function may raise the same SQLSTATEs.
+    pub fn is_transient(&self) -> bool {
+        self.0.source == MessageSource::Server
+            && matches!(&self.code().as_str()[..2], "08" | "40" | "53" | "57")
     }
     pub fn code(&self) -> SqlState {
         self.0.code
@@ -515,15 +537,20 @@ impl From<DatumError> for SqlError {
             DatumError::ReadOnlyTransaction(_) => SqlState::READ_ONLY_SQL_TRANSACTION,
             DatumError::WrongObjectType(_) => SqlState::WRONG_OBJECT_TYPE,
             DatumError::InsufficientPrivilege(_) => SqlState::INSUFFICIENT_PRIVILEGE,
-            DatumError::FeatureNotSupported(_) | DatumError::Sleep(_) | DatumError::LockWanted(..) => {
-                SqlState::FEATURE_NOT_SUPPORTED
-            }
+            DatumError::FeatureNotSupported(_) => SqlState::FEATURE_NOT_SUPPORTED,
             DatumError::Call(_) => {
                 return SqlError::unsupported(e.to_string())
                     .with_detail("It reads a table, sends a notice or does something else that a pure function cannot.")
                     .with_hint("For USING, fill a new column by UPDATE. For a check, drop it first, and add it again afterwards.");
             }
-            DatumError::SnapshotWanted | DatumError::ReportWanted(_) => SqlState::FEATURE_NOT_SUPPORTED,
+            DatumError::SequenceEmpty(_)
+            | DatumError::Sleep(_)
+            | DatumError::LockWanted(..)
+            | DatumError::SnapshotWanted
+            | DatumError::ReportWanted(_) => {
+                return SqlError::unsupported(e.to_string())
+                    .with_hint("Call the function in a separate statement.");
+            }
             DatumError::InvalidArgumentForWidthBucket(_) => SqlState::INVALID_ARGUMENT_FOR_WIDTH_BUCKET,
             DatumError::InvalidArgumentForNtile(_) => SqlState::INVALID_ARGUMENT_FOR_NTILE,
             DatumError::InvalidArgumentForNthValue(_) => SqlState::INVALID_ARGUMENT_FOR_NTH_VALUE,
@@ -548,10 +575,9 @@ impl From<DatumError> for SqlError {
             DatumError::UndefinedSchema(_) => SqlState::INVALID_SCHEMA_NAME,
             DatumError::CorruptEncoding { .. } => SqlState::DATA_CORRUPTED,
             // Without a wildcard: a new condition needs its state here.
-            DatumError::SequenceEmpty(_) => SqlState::PROGRAM_LIMIT_EXCEEDED,
             DatumError::Internal(_) => SqlState::INTERNAL_ERROR,
         };
-        let mut error = SqlError::new(code, shortened(e.to_string()));
+        let mut error = SqlError::new(code, shortened(e.to_string())).with_source(source_of(&e));
         error.0.detail = e.detail().map(shortened);
         match e {
             DatumError::MacaddrOutOfRange => {
@@ -564,18 +590,23 @@ impl From<DatumError> for SqlError {
                 (error.0.hint, error.0.context) = (json.hint, json.context);
                 error
             }
-            DatumError::SequenceEmpty(id) => error
-                .with_hint("A query gets no more values once it has sent rows. Ask for fewer rows.")
-                .with_retry(Retry::Sequence(id)),
             DatumError::DomainCheck { constraint, .. } => error.with_constraint(constraint),
             DatumError::OutOfMemory { hint, .. } => error.with_hint(hint),
-            DatumError::Sleep(micros) => error.with_retry(Retry::Sleep(micros)),
-            DatumError::LockWanted(lock, patience) => error.with_retry(Retry::Lock(lock, patience)),
-            DatumError::SnapshotWanted => error.with_retry(Retry::Snapshot),
-            DatumError::ReportWanted(database_id) => error.with_retry(Retry::Report(database_id)),
             DatumError::UnknownEnumPlace(_) => error.with_hint(RETRY_HINT).with_retry(Retry::NewCatalog),
             _ => error,
         }
+    }
+}
+
+fn source_of(error: &DatumError) -> MessageSource {
+    match error {
+        DatumError::QueryCanceled(_) | DatumError::OutOfMemory { .. } | DatumError::UnknownEnumPlace(_) => {
+            MessageSource::Server
+        }
+        DatumError::DivisionByZero | DatumError::DomainNotNull(_) | DatumError::DomainCheck { .. } => {
+            MessageSource::Redacted
+        }
+        _ => MessageSource::Expression,
     }
 }
 
@@ -585,7 +616,7 @@ fn of_raised(raised: datum::error::Raised) -> SqlError {
     (error.0.detail, error.0.hint, error.0.schema) = (raised.detail, raised.hint, raised.schema);
     (error.0.table, error.0.column) = (raised.table, raised.column);
     (error.0.data_type, error.0.constraint) = (raised.data_type, raised.constraint);
-    error
+    error.with_source(MessageSource::Expression)
 }
 
 impl From<catalog::rights::Denied> for SqlError {
@@ -673,6 +704,9 @@ impl From<planner::PlanError> for SqlError {
         }
 
         let mut out = SqlError::new(code, detail.kind.to_string());
+        if let K::Datum(e) = &detail.kind {
+            out.0.source = source_of(e);
+        }
         let of_value = match &detail.kind {
             K::Datum(e) => e.detail(),
             _ => None,

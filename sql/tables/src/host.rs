@@ -1,15 +1,17 @@
-//! How a running statement asks its session to run a routine.
+//! How a running statement asks its session to run a routine, or to wait on behalf of a built-in function.
 //!
 //! Rows may be computed in other tasks, so a call is a message. The session serves the messages of a `Host` while it waits for the
 //! work that sends them, one at a time. If a routine fails, the session drops that work and reports the error itself.
 
-use crate::error::{Retry, SqlError, SqlResult, SqlState, cancelled};
+use crate::error::{SqlError, SqlResult, SqlState, cancelled};
 use crate::origin::Origin;
+use crate::reads::SharedReads;
 use datum::{Datum, EvalContext};
 use futures::channel::oneshot;
+use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use planner::callee::Callee;
-use planner::calls::{Answers, Evaluated, Wanted};
+use planner::calls::{Answers, Evaluated, Wait, Wanted};
 use planner::routine::{Firing, Returned};
 use planner::{Env, Plan, Scalar};
 use std::collections::VecDeque;
@@ -20,8 +22,7 @@ use txn::{Transaction, Watch};
 pub enum Ask {
     Call(Arc<Callee>, Vec<Datum>),
     Trigger(Box<TriggerCall>),
-    /// Does in place what would otherwise precede another attempt: `Retry::Sequence`, `Sleep` or `Lock`.
-    Wait(Retry),
+    Wait(Wait),
 }
 
 /// One firing of one trigger.
@@ -55,6 +56,8 @@ pub struct Caller {
     pub reading: OnceLock<Transaction>,
     /// Over the primary keys of the tables whose rows it changes.
     pub watch: OnceLock<Watch>,
+    /// The reads of its routines so far.
+    pub reads: SharedReads,
 }
 
 /// See the module.
@@ -69,11 +72,32 @@ struct Queue {
     requests: VecDeque<Request>,
     session: Option<Waker>,
     is_paused: bool,
+    role_id: Option<u32>,
+}
+
+/// While this lives, the calls of a host run as another role than its statement does.
+pub struct ActingAs<'a>(&'a Host);
+
+impl Drop for ActingAs<'_> {
+    fn drop(&mut self) {
+        self.0.queue.lock().role_id = None;
+    }
 }
 
 impl Host {
     pub fn new(caller: Arc<Caller>) -> Arc<Host> {
         Arc::new(Host { caller, queue: Mutex::default() })
+    }
+
+    /// Has calls and BEFORE triggers run as a role. The statement must compute nothing else meanwhile.
+    pub fn act_as(&self, role_id: u32) -> ActingAs<'_> {
+        self.queue.lock().role_id = Some(role_id);
+        ActingAs(self)
+    }
+
+    /// The role of `act_as`.
+    pub fn role_id(&self) -> Option<u32> {
+        self.queue.lock().role_id
     }
 
     pub fn of(ctx: &EvalContext) -> Option<&Host> {
@@ -100,7 +124,7 @@ impl Host {
     pub async fn answer(&self, wanted: Wanted) -> SqlResult<Datum> {
         let ask = match wanted {
             Wanted::Call(callee, arguments) => Ask::Call(callee, arguments),
-            Wanted::Wait(cause) => Ask::Wait(SqlError::from(cause).retry()),
+            Wanted::Wait(wait) => Ask::Wait(wait),
         };
         Ok(match self.ask(ask).await? {
             Returned::Value(value) => value,
@@ -133,15 +157,34 @@ impl Host {
         self.queue.lock().session = None;
     }
 
-    /// # Errors
-    /// For the client.
-    pub async fn evaluate(&self, scalar: &Scalar, row: &[Datum], env: &Env<'_>) -> SqlResult<Datum> {
+    /// Evaluates an expression as far as it gets without the session.
+    pub(crate) fn evaluate<'a>(
+        &'a self,
+        scalar: &'a Scalar,
+        row: &'a [Datum],
+        env: Env<'a>,
+    ) -> SqlResult<Evaluation<'a>> {
         let answers = Answers::default();
-        loop {
-            match answers.evaluate(scalar, row, env)? {
-                Evaluated::Value(value) => return Ok(value),
-                Evaluated::Wants(wanted) => answers.give(self.answer(wanted).await?),
+        let mut wanted = match answers.evaluate(scalar, row, &env)? {
+            Evaluated::Value(value) => return Ok(Evaluation::Done(value)),
+            Evaluated::Wants(wanted) => wanted,
+        };
+
+        // Each answer takes the expression past one more of its calls.
+        Ok(Evaluation::Suspended(Box::pin(async move {
+            loop {
+                answers.give(self.answer(wanted).await?);
+                wanted = match answers.evaluate(scalar, row, &env)? {
+                    Evaluated::Value(value) => return Ok(value),
+                    Evaluated::Wants(wanted) => wanted,
+                };
             }
-        }
+        })))
     }
+}
+
+/// Most expressions of a bulk insert never wait, so only a suspended one allocates a future.
+pub(crate) enum Evaluation<'a> {
+    Done(Datum),
+    Suspended(BoxFuture<'a, SqlResult<Datum>>),
 }

@@ -4,7 +4,7 @@
 //! was given out last; a sequence that was never used needs no row, the first use makes it. Its leaseholder does that by
 //! `kv::draw`. Until an upgrade from 0.8 is finished, the router does it by increments.
 //!
-//! A function cannot wait for the counter. It fails with `SequenceEmpty`, and its statement runs again after `fetch`.
+//! A function cannot wait for the counter. It returns `SequenceEmpty`, which suspends its expression until `fetch` has run.
 //!
 //! ```text
 //! counter c                 (absent: start - increment)
@@ -29,7 +29,8 @@ use kv::draw::Series;
 use kv::{Key, Timestamp};
 use ordered::Newest;
 use row::Stand;
-use std::collections::{HashMap, HashSet, VecDeque};
+use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
+use std::sync::Arc;
 use txn::{Db, Taken, TxnError};
 
 /// The cache of a sequence without that clause: a session holds no value between its statements.
@@ -39,7 +40,7 @@ const CACHE_OF_0_8: i64 = 32;
 
 /// Most values that one request takes.
 const BLOCK_VALUES_MAX: i64 = 1 << 20;
-/// The same for a statement that gets more without starting over.
+/// The same for COPY.
 const STREAM_BLOCK_VALUES_MAX: i64 = 1 << 14;
 /// The second block of a statement whose rows cannot be counted beforehand, and its greatest size if earlier ones have taken more.
 const SECOND_BLOCK_VALUES: i64 = 8;
@@ -52,6 +53,8 @@ const AHEAD_VALUES_MAX: u64 = 4_096;
 const AHEAD_SHARE_DIVISOR: u64 = 1_024;
 /// How often a session reads and replaces a counter that others change meanwhile.
 const SWAPS_MAX: usize = 64;
+/// How often an increment is sent if its answer is lost.
+const INCREMENTS_MAX: usize = 3;
 
 /// The counter's key.
 pub fn key(id: u32, sequence: &SequenceDescriptor) -> Key {
@@ -81,6 +84,14 @@ impl Block {
     }
 }
 
+/// The state to which a retry returns.
+pub struct Mark {
+    current: Arc<HashMap<u32, i64>>,
+    last: Option<u32>,
+    /// The statement had already taken values, which remain in use.
+    had_taken: bool,
+}
+
 /// A session's blocks, and the values it has seen.
 #[derive(Debug, Default)]
 pub struct Sequences {
@@ -93,17 +104,15 @@ pub struct Sequences {
     generations: HashMap<u32, u64>,
     /// The counters that this transaction has restarted, by sequence and generation.
     restarted: HashMap<(u32, u64), alter::Restarted>,
-    current: HashMap<u32, i64>,
+    current: Arc<HashMap<u32, i64>>,
     last: Option<u32>,
-    /// What the running statement took, in order: it comes back if the statement is tried again.
-    taken: Vec<(u32, Block)>,
-    /// For each of those and each `setval`: the sequence, and its entry in `current` and `last` as they were before.
-    replaced: Vec<(u32, Option<i64>, Option<u32>)>,
+    /// The values that the running statement has taken of each sequence, in order. A retry uses them again.
+    taken: BTreeMap<u32, Vec<Block>>,
     /// Size of the next block, for statements that need many values.
     wanted: HashMap<u32, i64>,
     /// The rows that the running statement is known to have; 0: not known.
     rows: i64,
-    /// The running statement does not start over for more values.
+    /// The running statement is a COPY.
     is_stream: bool,
     /// How many values the last statement took that had several rows and did not know how many.
     usual: HashMap<u32, i64>,
@@ -113,7 +122,7 @@ pub struct Sequences {
     used: HashSet<u32>,
     /// A `setval` that a function asked for: (sequence, value, is_called).
     to_set: Option<(u32, i64, bool)>,
-    /// Those of this statement that are done: evaluated again, they have their result.
+    /// The calls of `setval` that have been carried out, and whose expressions have not resumed yet.
     set: HashSet<(u32, i64, bool)>,
 }
 
@@ -130,18 +139,15 @@ impl Sequences {
         let (value, increment) = (block.next, block.increment);
         block.left -= 1;
         block.next = block.next.wrapping_add(increment);
-        match self.taken.last_mut() {
-            Some((last, b))
-                if *last == id && b.next.wrapping_add(b.left.wrapping_mul(increment)) == value =>
-            {
-                b.left += 1
+
+        let taken = self.taken.entry(id).or_default();
+        match taken.last_mut() {
+            Some(run) if run.increment == increment && run.last().wrapping_add(increment) == value => {
+                run.left += 1
             }
-            _ => {
-                self.taken.push((id, Block { next: value, left: 1, increment }));
-                self.replaced.push((id, self.current.get(&id).copied(), self.last));
-            }
+            _ => taken.push(Block { next: value, left: 1, increment }),
         }
-        self.current.insert(id, value);
+        Arc::make_mut(&mut self.current).insert(id, value);
         self.last = Some(id);
         Ok(value)
     }
@@ -158,14 +164,7 @@ impl Sequences {
     /// # Errors
     /// 55000 before the first `nextval`.
     pub fn lastval(&self) -> Result<i64, DatumError> {
-        self.last.and_then(|id| self.current.get(&id)).copied().ok_or_else(|| {
-            DatumError::ObjectNotInPrerequisiteState("lastval is not yet defined in this session".to_owned())
-        })
-    }
-
-    /// Whether the running statement has taken a value.
-    pub fn has_drawn(&self) -> bool {
-        !self.taken.is_empty()
+        self.last.and_then(|id| self.current.get(&id)).copied().ok_or_else(no_last_value)
     }
 
     /// The sequence that `lastval` answers for.
@@ -173,7 +172,7 @@ impl Sequences {
         self.last
     }
 
-    /// The first call of a statement asks (and gets `SequenceEmpty`, upon which `fetch` sets it); the second has it done.
+    /// Suspends its expression until `fetch` has set the counter, and succeeds when it is evaluated again.
     ///
     /// # Errors
     /// `SequenceEmpty`: `fetch`, then evaluate again.
@@ -184,14 +183,13 @@ impl Sequences {
         called: bool,
     ) -> Result<i64, DatumError> {
         let id = sequence.id;
-        if !self.set.contains(&(id, value, called)) {
-            // The values that the statement has taken so far come back, so that it computes the same arguments again.
+        if !self.set.remove(&(id, value, called)) {
             self.blocks.remove(&id);
             self.to_set = Some((id, value, called));
             return Err(DatumError::SequenceEmpty(id));
         }
         if called {
-            self.replaced.push((id, self.current.insert(id, value), self.last));
+            Arc::make_mut(&mut self.current).insert(id, value);
             self.last = Some(id);
         }
         Ok(value)
@@ -206,17 +204,26 @@ impl Sequences {
         }
         (self.discarded, self.generations, self.restarted) = (discarded, generations, restarted);
     }
-    /// The statement is tried again: what it took went to nobody, and `currval` and `lastval` forget it.
-    pub fn give_back(&mut self) {
-        for (id, block) in self.taken.drain(..).rev() {
-            self.blocks.entry(id).or_default().push_front(block);
+
+    pub fn mark(&self) -> Mark {
+        Mark { current: self.current.clone(), last: self.last, had_taken: !self.taken.is_empty() }
+    }
+
+    /// Restores `currval` and `lastval`.
+    pub fn return_to(&mut self, mark: &Mark) {
+        (self.current, self.last) = (mark.current.clone(), mark.last);
+    }
+
+    /// Lets a retry use the values that were taken since `mark`. The caller guarantees that none of them is still in use.
+    pub fn give_back(&mut self, mark: &Mark) {
+        self.set.clear();
+        self.to_set = None;
+        if mark.had_taken {
+            return;
         }
-        for (id, current, last) in self.replaced.drain(..).rev() {
-            match current {
-                Some(value) => self.current.insert(id, value),
-                None => self.current.remove(&id),
-            };
-            self.last = last;
+        for (id, taken) in std::mem::take(&mut self.taken) {
+            let blocks = self.blocks.entry(id).or_default();
+            taken.into_iter().rev().for_each(|block| blocks.push_front(block));
         }
     }
 
@@ -225,16 +232,9 @@ impl Sequences {
         self.rows = i64::try_from(rows).unwrap_or(i64::MAX);
     }
 
-    /// For a statement that tries only its current row again: the values so far stay taken.
-    pub fn begin_row(&mut self) {
-        self.taken.clear();
-        self.replaced.clear();
+    /// Says that the running statement is a COPY, whose client may stop at any row.
+    pub fn expect_stream(&mut self) {
         self.is_stream = true;
-    }
-
-    /// Ends a statement within the running one. Its values stay taken, and the same `setval` must be done again.
-    pub fn end_nested(&mut self) {
-        self.set.clear();
     }
 
     /// The size of the next block.
@@ -253,19 +253,23 @@ impl Sequences {
     pub fn end_statement(&mut self) {
         for (id, _) in self.ordered.drain() {
             self.blocks.remove(&id);
-            let used: i64 = self.taken.iter().filter(|(of, _)| *of == id).map(|(_, block)| block.left).sum();
-            if used > self.rows.max(1) {
+            let used: i64 = self.taken.get(&id).into_iter().flatten().map(|block| block.left).sum();
+            if used > self.rows.max(1) && !self.is_stream {
                 self.usual.insert(id, used);
             }
         }
 
         self.taken.clear();
-        self.replaced.clear();
         self.wanted.clear();
         (self.rows, self.is_stream) = (0, false);
         self.set.clear();
         self.to_set = None;
     }
+}
+
+/// The error of `lastval` before the first `nextval`, and after its sequence was dropped.
+pub fn no_last_value() -> DatumError {
+    DatumError::ObjectNotInPrerequisiteState("lastval is not yet defined in this session".to_owned())
 }
 
 fn limit_reached(sequence: &SequenceDescriptor) -> SqlError {
@@ -347,10 +351,10 @@ pub async fn fetch(
     add_block(&counter, count).await
 }
 
-/// Takes blocks until the session holds `count` values.
+/// Takes blocks until the session holds `count` values, or the sequence has reached its limit.
 ///
 /// # Errors
-/// As `fetch`.
+/// The counter does not answer.
 pub(crate) async fn fetch_at_least(
     db: &Db,
     sequences: &parking_lot::Mutex<Sequences>,
@@ -369,7 +373,11 @@ pub(crate) async fn fetch_at_least(
             return Ok(());
         }
         if counter.is_private() || !resume(db, sequences, id, sequence).await {
-            add_block(&counter, (count - held).max(sequence.cache).min(BLOCK_VALUES_MAX)).await?;
+            match add_block(&counter, (count - held).max(sequence.cache).min(BLOCK_VALUES_MAX)).await {
+                // The row that finds no value reports the limit.
+                Err(error) if error.code() == SqlState::SEQUENCE_LIMIT_EXCEEDED => return Ok(()),
+                added => added?,
+            }
         }
     }
 }
@@ -383,9 +391,8 @@ async fn add_block(counter: &alter::Counter<'_>, count: i64) -> SqlResult<()> {
         Box::pin(take_block(counter, count)).await.map(|block| (block, None))
     };
 
+    let (block, taken) = fetched?;
     let mut sequences = sequences.lock();
-    // The statement fails, and uses up the values that it had.
-    let (block, taken) = fetched.inspect_err(|_| drop(sequences.blocks.remove(&id)))?;
     if sequence.cache <= CACHE_DEFAULT {
         sequences.ordered.insert(id, Newest { last: block.last(), taken });
     }
@@ -449,7 +456,7 @@ async fn take_block(counter: &alter::Counter<'_>, count: i64) -> SqlResult<Block
         return Box::pin(swap_block(counter, count)).await;
     };
 
-    for _ in 0..3 {
+    for _ in 0..INCREMENTS_MAX {
         let new = match counter.add(step).await {
             // A gap is harmless.
             Err(TxnError::Ambiguous { .. }) => continue,
@@ -503,37 +510,45 @@ mod tests {
     #[test]
     fn a_statement_that_is_tried_again_gets_its_values_back() {
         let mut s = Sequences::default();
+        let mark = s.mark();
         assert_eq!(s.nextval(seven()), Err(DatumError::SequenceEmpty(7)));
         s.blocks.entry(7).or_default().push_back(Block { next: 1, left: 2, increment: 1 });
         assert_eq!(s.nextval(seven()), Ok(1));
         assert_eq!(s.nextval(seven()), Ok(2));
         assert!(s.nextval(seven()).is_err());
         s.blocks.entry(7).or_default().push_back(Block { next: 3, left: 4, increment: 1 });
-        s.give_back();
+        s.return_to(&mark);
+        s.give_back(&mark);
         assert_eq!((1..=5).map(|_| s.nextval(seven()).unwrap()).collect::<Vec<_>>(), [1, 2, 3, 4, 5]);
         assert_eq!(s.lastval(), Ok(5));
         s.end_statement();
-        s.give_back();
+        s.return_to(&mark);
+        s.give_back(&mark);
         assert_eq!(s.nextval(seven()), Ok(6));
     }
 
     #[test]
     fn a_statement_that_is_tried_again_sees_the_current_value_from_before_it() {
         let mut s = Sequences::default();
+        let mark = s.mark();
         s.blocks.entry(7).or_default().push_back(Block { next: 1, left: 3, increment: 1 });
         assert_eq!(s.nextval(seven()), Ok(1));
-        s.give_back();
+        s.return_to(&mark);
+        s.give_back(&mark);
         assert!(s.currval(seven(), "s").is_err() && s.lastval().is_err());
 
         assert_eq!(s.nextval(seven()), Ok(1));
         s.end_statement();
+        let mark = s.mark();
         assert_eq!([(); 2].map(|()| s.nextval(seven())), [Ok(2), Ok(3)]);
-        s.give_back();
+        s.return_to(&mark);
+        s.give_back(&mark);
         assert_eq!((s.currval(seven(), "s"), s.lastval()), (Ok(1), Ok(1)));
 
         s.set.insert((7, 42, true));
         assert_eq!(s.setval(seven(), 42, true), Ok(42));
-        s.give_back();
+        s.return_to(&mark);
+        s.give_back(&mark);
         assert_eq!(s.currval(seven(), "s"), Ok(1), "the arguments of setval must come out the same");
     }
 
@@ -566,8 +581,6 @@ mod tests {
         s.set.insert((7, 42, true));
         assert_eq!(s.setval(seven(), 42, true), Ok(42));
         assert_eq!(s.currval(seven(), "s"), Ok(42));
-        assert_eq!(s.setval(seven(), 42, true), Ok(42), "evaluated again in the same statement");
-        s.end_statement();
-        assert!(s.setval(seven(), 42, true).is_err(), "the next statement sets anew");
+        assert!(s.setval(seven(), 42, true).is_err(), "the next call sets the counter again");
     }
 }

@@ -6,6 +6,7 @@
 //! interval   holds the right side, sorted; keeps the left order
 //! lookup     holds what a block of left rows has found; keeps the left order
 //! nested     DataFusion's, for conditions without a key
+//! suspending holds the right side of a FULL JOIN whose condition waits for the session
 //! led        one of the above, whose one side first gives its keys to the computed tables of the other
 //! ```
 
@@ -19,6 +20,7 @@ mod interval;
 mod lookup;
 mod led;
 mod not_in;
+mod suspending;
 
 use crate::ExecError;
 use crate::rows::{Node, types};
@@ -30,6 +32,9 @@ use planner::plan::{Join, JoinKind, JoinStrategy, Rel};
 pub(crate) fn lower(rel: &Rel, join: &Join, scope: &Scope) -> Result<Node, ExecError> {
     if join.strategy == JoinStrategy::Lookup {
         return lookup::lower(rel, join, scope);
+    }
+    if join.kind == JoinKind::Full && scope.waits_for(&join.residual) {
+        return suspending::lower(rel, join, scope);
     }
     if join.null_aware && join.kind == JoinKind::Anti {
         return not_in::lower(rel, join, scope);

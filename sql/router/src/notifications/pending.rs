@@ -38,7 +38,6 @@ pub struct Pending {
     distinct: HashSet<Arc<Sent>>,
     changes: Vec<Change>,
     bytes: usize,
-    statement: Mark,
 }
 
 impl Pending {
@@ -108,19 +107,8 @@ impl Pending {
         self.changes.truncate(mark.changes);
     }
 
-    /// A client's statement begins.
-    pub fn begin_statement(&mut self) {
-        self.statement = self.mark();
-    }
-
-    /// Forgets what earlier attempts at that statement have asked for.
-    pub fn begin_attempt(&mut self) {
-        self.return_to(self.statement);
-    }
-
     /// Ends the transaction; `None`: it has asked for nothing.
     pub fn take(&mut self) -> Option<(Vec<Sent>, Vec<Change>)> {
-        self.statement = Mark::default();
         if self.is_empty() {
             return None;
         }

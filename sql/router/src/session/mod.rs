@@ -26,7 +26,6 @@ mod plans;
 mod catalog_access;
 mod execution;
 mod nested;
-mod routine_notices;
 mod transactions;
 mod cursors;
 mod locking;
@@ -39,7 +38,7 @@ mod listen;
 pub mod shared;
 
 use crate::server::{Services, SessionHandle};
-use catalog_access::{loading, uses};
+use catalog_access::loading;
 use config::{identity, settings};
 use datum::context::SessionInfo;
 use datum::{Datum, EvalContext};
@@ -105,6 +104,7 @@ pub struct Session {
     catalogs_made: u64,
     frames: nested::Frames,
     programs: nested::Programs,
+    reads: tables::reads::ReadTracker,
     loading: loading::Loading,
     /// Alive while EXPLAIN ANALYZE runs its statement, or `auto_explain` analyses one.
     profile: std::sync::Weak<planner::explain::Profile>,
@@ -171,7 +171,6 @@ impl Session {
             services: Arc::downgrade(&services),
             started_micros: now,
             activity: parking_lot::Mutex::new(activity::Activity::new(now)),
-            sleeps: Default::default(),
             notices: Default::default(),
             routine_notices: Default::default(),
             within: Default::default(),
@@ -231,6 +230,7 @@ impl Session {
             catalogs_made: 0,
             frames: Default::default(),
             programs: Default::default(),
+            reads: Default::default(),
             loading,
             profile: Default::default(),
             filling: Default::default(),
@@ -342,9 +342,10 @@ impl Session {
         self.keep_new_catalog(wanted, catalog.clone());
         Ok(catalog)
     }
-    /// Plans a statement, for its `values` if these are known; `time`: when it reads, if it says so. What it names and is not there may have been made through
-    /// another router a moment ago, and what is fenced may have been changed:
-    /// then the newest catalog decides.
+    /// Plans a statement, for its `values` if these are known; `time`: when it reads, if it says so.
+    ///
+    /// The router has every acknowledged change, or its fence. So the newest catalog is read only for a fenced object, and for a
+    /// missing one, whose commit may not have been announced.
     ///
     /// # Errors
     /// For the client.
@@ -371,7 +372,7 @@ impl Session {
             (catalog, first) = self.look_up(time, choose).await?;
         }
         let is_in_doubt = match &first {
-            Ok(choice) => uses::may_depend_on(&choice.planned.compiled.plan, &fenced),
+            Ok(choice) => choice.planned.may_depend_on(&fenced, &catalog),
             Err(error) => error.is_undefined() || !fenced.is_empty(),
         };
         if !is_in_doubt || self.services.catalog.refresh().await?.version == catalog.snapshot.version {

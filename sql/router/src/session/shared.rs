@@ -5,7 +5,7 @@ use crate::backends::Signal;
 use crate::server::{Endpoints, Services};
 use crate::session::config::identity;
 use crate::session::config::settings::Settings;
-use crate::session::monitoring::activity::{Activity, Sleeps};
+use crate::session::monitoring::activity::Activity;
 use crate::session::monitoring::backends::Others;
 use catalog::descriptor::privilege::{SELECT, UPDATE, USAGE};
 use datum::context::SessionInfo;
@@ -76,10 +76,9 @@ pub struct SessionData {
     /// When the session began.
     pub started_micros: i64,
     pub activity: Mutex<Activity>,
-    pub sleeps: Mutex<Sleeps>,
     /// What functions have said, and the client has not heard yet.
     pub(crate) notices: Mutex<Vec<String>>,
-    pub(crate) routine_notices: super::routine_notices::RoutineNotices,
+    pub(crate) routine_notices: super::nested::RoutineNotices,
     pub(crate) within: Mutex<Within>,
     pub(crate) locks: Mutex<crate::session::locking::advisory::Locks>,
     pub(crate) notifications: Mutex<crate::notifications::pending::Pending>,
@@ -187,6 +186,11 @@ impl SessionShared {
     }
 }
 
+/// Suspends the calling expression.
+fn sleep(micros: i64) -> Result<Datum, DatumError> {
+    if micros > 0 { Err(DatumError::Sleep(micros.unsigned_abs())) } else { Ok(Datum::Void) }
+}
+
 impl SessionInfo for SessionShared {
     fn setting(&self, name: &str) -> Option<String> {
         let depth = self.pinned.as_ref().map_or(usize::MAX, |pinned| pinned.settings_depth);
@@ -194,6 +198,11 @@ impl SessionInfo for SessionShared {
     }
     fn current_user(&self) -> String {
         self.catalog().user.to_string()
+    }
+    fn as_role(&self, role_id: u32) -> Option<Arc<dyn SessionInfo>> {
+        let catalog = self.catalog();
+        let user = catalog.snapshot.role_by_id(role_id)?.name.as_str().into();
+        Some(self.pinned(Arc::new(SessionCatalog { user_id: role_id, user, ..(*catalog).clone() })))
     }
     fn session_user(&self) -> String {
         self.catalog().session_user.to_string()
@@ -218,10 +227,9 @@ impl SessionInfo for SessionShared {
         self.sequences.lock().currval(sequence, name)
     }
     fn lastval(&self) -> Result<i64, DatumError> {
-        let last = self.sequences.lock().last_used();
-        if let Some(sequence) = last {
-            self.catalog().allow_sequence(sequence, USAGE | SELECT)?;
-        }
+        let (catalog, last) = (self.catalog(), self.sequences.lock().last_used());
+        let last = last.filter(|id| catalog.snapshot.sequence(*id).is_some());
+        catalog.allow_sequence(last.ok_or_else(tables::sequence::no_last_value)?, USAGE | SELECT)?;
         self.sequences.lock().lastval()
     }
     fn reg_in(&self, type_oid: u32, text: &str) -> Result<Option<u32>, DatumError> {
@@ -250,19 +258,17 @@ impl SessionInfo for SessionShared {
             },
             "pg_sleep" => {
                 let Some(Datum::Float8(seconds)) = args.first() else { return Ok(Datum::Null) };
-                self.sleeps.lock().sleep((seconds * 1e6) as i64)
+                sleep((seconds * 1e6) as i64)
             }
             "pg_sleep_for" => match args.first() {
                 Some(Datum::Interval(i)) => {
                     let micros = i64::try_from(i.comparison_value()).unwrap_or(i64::MAX);
-                    self.sleeps.lock().sleep(micros)
+                    sleep(micros)
                 }
                 _ => Ok(Datum::Null),
             },
             "pg_sleep_until" => match args.first() {
-                Some(Datum::Timestamptz(at)) => {
-                    self.sleeps.lock().sleep(at.saturating_sub(self.clock_micros()))
-                }
+                Some(Datum::Timestamptz(at)) => sleep(at.saturating_sub(self.clock_micros())),
                 _ => Ok(Datum::Null),
             },
             "pg_notify" => self.notify_by_function(args),
@@ -315,7 +321,6 @@ impl SessionInfo for SessionShared {
     fn set_config(&self, name: &str, value: Option<&str>, local: bool) -> Result<String, DatumError> {
         let catalog = self.catalog();
         catalog.snapshot.may_set(catalog.user_id, name)?;
-        self.settings.lock().note_call();
 
         // The text is a list already, and keeps its spelling.
         if let Some(path) = value.filter(|_| name.eq_ignore_ascii_case("search_path")) {
@@ -334,6 +339,11 @@ impl SessionInfo for SessionShared {
             SqlState::FEATURE_NOT_SUPPORTED => DatumError::FeatureNotSupported(e.0.message),
             _ => DatumError::InvalidParameterValue(e.0.message),
         })?;
+        if let Some(warning) = super::config::ineffective::warning(name, value.unwrap_or_default())
+            && self.settings.lock().derived().min_messages <= 1
+        {
+            self.routine_notices.push(warning);
+        }
         Ok(self.setting(name).unwrap_or_default())
     }
     fn advisory(&self, call: datum::functions::advisory::AdvisoryCall) -> Result<bool, DatumError> {
@@ -367,16 +377,13 @@ impl SessionInfo for SessionShared {
         *self.random.lock() = Some(rand::rngs::SmallRng::seed_from_u64(seed.to_bits()));
     }
     fn random(&self) -> u64 {
-        if let Some(replayed) = self.locks.lock().counts.replayed_random() {
-            return replayed;
-        }
         match self.random.lock().as_mut() {
             Some(seeded) => seeded.next_u64(),
             None => rand::random(),
         }
     }
     fn secure_random(&self) -> u64 {
-        self.locks.lock().counts.replayed_random().unwrap_or_else(rand::random)
+        rand::random()
     }
     fn clock_micros(&self) -> i64 {
         SessionShared::micros(self.clock.now().wall_ns)

@@ -4,7 +4,7 @@ use crate::error::{Error, Result};
 use datum::SqlType;
 use datum::record::RowType;
 use planner::bind::variables::{Selector, conversion, fields_of, part_assignment};
-use planner::calls::has_calls;
+use planner::calls::suspends;
 use planner::routine::Sql;
 use planner::{CatalogView, Scalar};
 use std::sync::{Arc, OnceLock};
@@ -33,7 +33,7 @@ impl Conversion {
             return Ok(Conversion { from, to, cast: Cast::Fields(fields_of(to, catalog)?) });
         }
         let scalar = conversion(from, to, catalog)?;
-        if !has_calls(&scalar) {
+        if !suspends(&scalar) {
             return Ok(Conversion { from, to, cast: Cast::Simple(scalar) });
         }
 

@@ -119,7 +119,7 @@ fn needs_statement(part: &Scalar) -> bool {
     match part {
         Scalar::Call { function, .. } if may_wait(function) => true,
         Scalar::Routine { .. } => true,
-        Scalar::Checked { .. } if planner::calls::has_calls(part) => true,
+        Scalar::Checked { .. } if planner::calls::suspends(part) => true,
         Scalar::Const { .. } | Scalar::Slot { .. } => false,
         _ => part.children().into_iter().chain([part]).any(has_name),
     }

@@ -2,9 +2,10 @@
 
 use crate::editor::Editor;
 use catalog::job::FitRows;
-use datum::{Datum, DatumError};
+use datum::Datum;
 use kv::{Span, reply::Row};
-use planner::{Scalar, TableRef};
+use planner::calls::{Answers, Evaluated, Wait, Wanted};
+use planner::{Env, Scalar, TableRef};
 use tables::compiled::fitting::Fitting;
 use tables::compiled::foreign_key::{Links, Scope, verify_table};
 use tables::compiled::rewrite::draft::Pages;
@@ -136,10 +137,16 @@ pub async fn compute_column(
 
 /// Evaluates an expression, and fetches values for the sequences that run dry.
 async fn evaluate(edit: &Editor<'_>, value: &Scalar, row: &[Datum]) -> SqlResult<Datum> {
+    let answers = Answers::default();
+    let env = Env { params: &[], slots: &[], outer: &[], answers: None, ctx: &edit.session.eval };
     loop {
-        let id = match planner::eval(value, row, &[], &[], &edit.session.eval) {
-            Err(DatumError::SequenceEmpty(id)) => id,
-            result => return Ok(result?),
+        let id = match datum::budget::for_row(|| answers.evaluate(value, row, &env))? {
+            Evaluated::Value(value) => return Ok(value),
+            Evaluated::Wants(Wanted::Wait(Wait::Sequence(id))) => id,
+            Evaluated::Wants(_) => {
+                return Err(SqlError::unsupported("the new column's value needs a session")
+                    .with_hint("Add the column without a default, and fill it by UPDATE."));
+            }
         };
         let (Some(session), Some((_, sequence))) = (edit.catalog.session(), edit.snapshot().sequence(id))
         else {

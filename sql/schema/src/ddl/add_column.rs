@@ -10,7 +10,9 @@ use datum::{Datum, TypeId, functions::session::NEXT_IDENTITY};
 use kv::Bytes;
 use planner::Scalar;
 use planner::bind::conversion::assigned_value;
+use planner::calls::Calls;
 use planner::parse::ddl::ColumnDef;
+use planner::rules::effects::calls_nextval;
 use tables::error::{SqlError, SqlResult, SqlState};
 
 /// Where the stored rows get their values from.
@@ -34,16 +36,13 @@ impl Filling {
         }
 
         let default = bind(edit, &[], def, default_of(edit, def)?.as_deref())?;
-        Ok(
-            if default.any(&mut |s| matches!(s, Scalar::Call { function, .. } if function.name == "nextval"))
-            {
-                Filling::Numbered
-            } else if planner::rules::is_volatile(&default) {
-                Filling::Volatile
-            } else {
-                Filling::Constant
-            },
-        )
+        Ok(if calls_nextval(&default) || Calls::of(&default) == Calls::Sequence {
+            Filling::Numbered
+        } else if planner::rules::is_volatile(&default) {
+            Filling::Volatile
+        } else {
+            Filling::Constant
+        })
     }
 }
 

@@ -1,7 +1,7 @@
 //! Expressions of the compiled road: the planner's evaluator, without outer rows.
 
 use crate::error::SqlResult;
-use crate::host::Host;
+use crate::host::{Evaluation, Host};
 use datum::{Datum, DatumError, EvalContext};
 use planner::Scalar;
 
@@ -22,7 +22,7 @@ impl<'a> Env<'a> {
 /// Evaluates `scalar` over `row`.
 ///
 /// # Errors
-/// For the client; `SequenceEmpty` for the session.
+/// For the client.
 pub fn eval(scalar: &Scalar, row: &[Datum], env: Env<'_>) -> Result<Datum, DatumError> {
     planner::eval_in(scalar, row, &env.of_planner())
 }
@@ -47,10 +47,14 @@ pub fn passes(condition: Option<&Scalar>, row: &[Datum], env: Env<'_>) -> Result
 /// # Errors
 /// As `eval`.
 pub async fn eval_hosted(scalar: &Scalar, row: &[Datum], env: Env<'_>) -> SqlResult<Datum> {
-    match Host::of(env.ctx).filter(|_| !matches!(scalar, Scalar::Column { .. } | Scalar::Param { .. })) {
-        Some(host) => Box::pin(async move { host.evaluate(scalar, row, &env.of_planner()).await }).await,
-        None => Ok(eval(scalar, row, env)?),
-    }
+    let is_plain = matches!(scalar, Scalar::Column { .. } | Scalar::Param { .. } | Scalar::Const { .. });
+    let host = if is_plain { None } else { Host::of(env.ctx) };
+    let Some(host) = host else { return Ok(eval(scalar, row, env)?) };
+    let suspended = match host.evaluate(scalar, row, env.of_planner())? {
+        Evaluation::Done(value) => return Ok(value),
+        Evaluation::Suspended(rest) => rest,
+    };
+    suspended.await
 }
 
 /// `eval_hosted` of each expression, in their order.

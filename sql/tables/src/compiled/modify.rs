@@ -624,6 +624,8 @@ impl Write {
                     return Err(twice());
                 };
                 let Some(existing) = self.existing(cx, index, key, value).await? else { continue };
+                // A row that the statement's own routines have written counts as affected.
+                cx.check_unchanged(&self.codec, &existing, "updated").map_err(|_| twice())?;
                 let both = [self.gather(&existing), self.gather(full)].concat();
                 // The statement's own condition must not see a hidden row.
                 if is_judged {

@@ -24,7 +24,7 @@ use datum::{Datum, EvalContext};
 use kv::request::ColumnIds;
 use kv::{Bytes, Key};
 use planner::Scalar;
-use planner::calls::{Calls, has_calls};
+use planner::calls::{Calls, suspends};
 use planner::plan::{IndexSpan, Rel, RelKind, RowLock, SetCall, SetFunction};
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::sync::Arc;
@@ -166,7 +166,7 @@ impl Pipeline {
             && match &self.source {
                 Source::Values(rows) => rows.iter().flatten().all(is_compilable),
                 Source::Append(_) => true,
-                Source::Function(_, args) => args.iter().all(|arg| is_compilable(arg) && !has_calls(arg)),
+                Source::Function(_, args) => args.iter().all(|arg| is_compilable(arg) && !suspends(arg)),
                 Source::Scan(s) => s.filter.iter().chain(&s.limit).all(is_compilable),
             }
     }
@@ -207,7 +207,7 @@ impl ScanOp {
             entry_wanted,
             fetch,
             filter: scan.filter.clone(),
-            has_calls: scan.filter.iter().any(has_calls),
+            has_calls: scan.filter.iter().any(suspends),
             output: scan.output.clone(),
             limit: scan.limit.clone(),
             first_rows: scan.first_rows,

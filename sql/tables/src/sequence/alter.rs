@@ -46,11 +46,14 @@ impl Sequences {
         self.restarted.clear();
     }
 
-    /// `last_value` and `is_called` as this session sees them, given the row of the shared counter. Values that it holds of
-    /// the cache that earlier releases gave unasked do not count as used.
+    /// `last_value` and `is_called` as this session sees them, given the row of the shared counter. Values that it holds
+    /// without a CACHE clause do not count as used.
     pub fn position(&self, id: u32, sequence: &SequenceDescriptor, shared: Option<Bytes>) -> (i64, bool) {
         let row = self.restarted.get(&(id, sequence.generation)).map(|own| own.stand.row()).or(shared);
-        match self.unused(id, sequence, row.as_ref()).filter(|_| sequence.cache == CACHE_OF_0_8) {
+        match self
+            .unused(id, sequence, row.as_ref())
+            .filter(|_| sequence.cache <= super::CACHE_DEFAULT || sequence.cache == CACHE_OF_0_8)
+        {
             Some(next) => position(sequence, Some(&Stand::before(sequence, next).row())),
             None => position(sequence, row.as_deref()),
         }

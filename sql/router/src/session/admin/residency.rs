@@ -1,12 +1,13 @@
 //! `meridian_residency_report`. It shows what is committed, whatever transaction calls it.
 
 use crate::backends::ask;
-use crate::session::Session;
+use crate::server::Services;
 use crate::session::shared::SessionShared;
 use catalog::Feature;
 use catalog::rights::Need;
 use datum::{Datum, DatumError};
-use tables::error::{SqlError, SqlResult, SqlState};
+use std::sync::Arc;
+use tables::error::{SqlError, SqlResult};
 use tables::snapshot::Lack;
 
 const REPORTS: Feature = Feature::Of0_9("residency reports");
@@ -36,32 +37,27 @@ impl SessionShared {
     }
 }
 
-impl Session {
-    /// Makes the report that the running statement wants.
-    ///
-    /// # Errors
-    /// 25001 after a schema change in the transaction, 55000 while an upgrade is not finished. Otherwise as `ResidencyReports::report`.
-    pub(crate) async fn make_residency_report(&mut self, database_id: u32) -> SqlResult<()> {
-        let services = self.services.clone();
-        let Some(reports) = &services.options.residency else {
-            return Err(SqlError::unsupported("this router makes no residency reports"));
-        };
+/// Makes the report that the running statement wants.
+///
+/// # Errors
+/// 55000 while an upgrade is not finished. Otherwise as `ResidencyReports::report`.
+pub(crate) async fn make_residency_report(
+    services: &Arc<Services>,
+    shared: &SessionShared,
+    database_id: u32,
+) -> SqlResult<()> {
+    let Some(reports) = &services.options.residency else {
+        return Err(SqlError::unsupported("this router makes no residency reports"));
+    };
 
-        // The report would wait for the locks of its own caller.
-        if self.txn.schema.has_changes() {
-            let text = "cannot make a residency report in a transaction that has changed the schema";
-            return Err(SqlError::new(SqlState::ACTIVE_SQL_TRANSACTION, text).with_hint("Commit first."));
-        }
-
-        let mut catalog = services.catalog.refresh().await?;
-        catalog.cluster_version.require(REPORTS)?;
-        if let Some(cache) = services.catalog.cache() {
-            catalog = cache.provide(&[Lack::Database(database_id)]).await?;
-        }
-
-        let others = ask::traffic_counters(&services).await;
-        let report = reports.report(&catalog, database_id, others).await?;
-        self.shared.others.lock().reports.insert(database_id, report.into());
-        Ok(())
+    let mut catalog = services.catalog.refresh().await?;
+    catalog.cluster_version.require(REPORTS)?;
+    if let Some(cache) = services.catalog.cache() {
+        catalog = cache.provide(&[Lack::Database(database_id)]).await?;
     }
+
+    let others = ask::traffic_counters(services).await;
+    let report = reports.report(&catalog, database_id, others).await?;
+    shared.others.lock().reports.insert(database_id, report.into());
+    Ok(())
 }

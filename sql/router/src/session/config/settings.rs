@@ -46,6 +46,7 @@ pub struct Derived {
     pub client_encoding: Option<Encoding>,
     pub extra_float_digits: i32,
     pub default_read_only: bool,
+    pub default_deferrable: bool,
     pub default_isolation: IsolationLevel,
     /// New transactions ask for external consistency.
     pub is_external: bool,
@@ -67,8 +68,6 @@ pub struct Settings {
     reset: Layer,
     at_begin: Option<Layer>,
     savepoints: Vec<(Layer, Layer)>,
-    /// The values before the first `set_config` of the running statement.
-    before_calls: Option<Saved>,
     derived: Derived,
     /// Apart from the layers, so that choosing a level costs no plan its shortcut.
     pub(crate) levels: Levels,
@@ -105,7 +104,6 @@ impl Settings {
             reset: empty,
             at_begin: None,
             savepoints: Vec::new(),
-            before_calls: None,
             derived: Derived::default(),
             transaction_id: None,
             exported: None,
@@ -151,10 +149,20 @@ impl Settings {
         match p.kind {
             Kind::Isolation if p.name == isolation::CURRENT => return self.isolation().name(),
             Kind::Isolation => return self.default_isolation().name(),
+            Kind::Bool if p.name == "transaction_deferrable" => {
+                return if self.is_deferrable() { "on" } else { "off" };
+            }
             _ => {}
         }
         self.lookup(&p.name.to_ascii_lowercase()).map_or(p.default, String::as_str)
     }
+
+    /// Whether the present transaction is DEFERRABLE. A statement outside of a block follows the default.
+    pub fn is_deferrable(&self) -> bool {
+        let chosen = self.local.get("transaction_deferrable").map(|value| value == "on");
+        chosen.or(self.levels.began_deferrable).unwrap_or(self.derived.default_deferrable)
+    }
+
     /// The value as SHOW prints it; `None`: no such parameter.
     pub fn get(&self, name: &str) -> Option<String> {
         match parameter::find(name) {
@@ -230,7 +238,7 @@ impl Settings {
         if self.at_begin.is_none() {
             self.at_begin = Some(self.session.clone());
         }
-        if local {
+        if local || key == "transaction_deferrable" {
             Arc::make_mut(&mut self.local).insert(key.to_owned(), value.unwrap_or_default());
         } else {
             Arc::make_mut(&mut self.local).remove(key);
@@ -262,7 +270,7 @@ impl Settings {
     /// The transaction ends.
     pub fn end_transaction(&mut self, committed: bool) {
         self.savepoints.clear();
-        self.levels.of_block = None;
+        (self.levels.of_block, self.levels.began_deferrable) = (None, None);
         (self.transaction_id, self.exported) = (None, None);
         let begin = self.at_begin.take();
         let had_local = !self.local.is_empty();
@@ -287,9 +295,7 @@ impl Settings {
     pub fn rollback_to_savepoint(&mut self, depth: usize) {
         if let Some((session, local)) = self.savepoints.get(depth).cloned() {
             self.savepoints.truncate(depth + 1);
-            if !(Arc::ptr_eq(&session, &self.session) && Arc::ptr_eq(&local, &self.local)) {
-                self.restore(&Saved { session, local });
-            }
+            self.return_to(&Saved { session, local });
         }
     }
     /// What `restore` goes back to.
@@ -301,27 +307,11 @@ impl Settings {
         self.refresh_all();
     }
 
-    /// Comes before a function changes a setting.
-    pub fn note_call(&mut self) {
-        if self.before_calls.is_none() {
-            self.before_calls = Some(self.save());
+    /// As `restore`, but keeps cached plans valid if no value has changed.
+    pub fn return_to(&mut self, saved: &Saved) {
+        if !(Arc::ptr_eq(&saved.session, &self.session) && Arc::ptr_eq(&saved.local, &self.local)) {
+            self.restore(saved);
         }
-    }
-
-    /// Undoes what functions have set since `keep_calls`, for a statement that starts over and calls them again.
-    pub fn take_back_calls(&mut self) {
-        if let Some(saved) = self.before_calls.take() {
-            self.restore(&saved);
-        }
-    }
-
-    /// Exchanges what `take_back_calls` would go back to. A routine's values must not become its caller's.
-    pub fn replace_calls(&mut self, saved: Option<Saved>) -> Option<Saved> {
-        std::mem::replace(&mut self.before_calls, saved)
-    }
-    /// A statement begins: what functions have set so far stays.
-    pub fn keep_calls(&mut self) {
-        (self.before_calls, self.exported) = (None, None);
     }
 
     /// Reported parameters that changed, with their values; forgets them.
@@ -432,6 +422,7 @@ impl Settings {
                 .and_then(|name| Encoding::named(&name)?.if_converted()),
             bytea_escape: get("bytea_output") == "escape",
             extra_float_digits: i32::try_from(int("extra_float_digits")).unwrap_or(1),
+            default_deferrable: get("default_transaction_deferrable") == "on",
             default_read_only: get("default_transaction_read_only") == "on",
             default_isolation: self
                 .lookup(isolation::DEFAULT)

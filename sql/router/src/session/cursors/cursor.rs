@@ -6,7 +6,7 @@ use crate::session::Session;
 use crate::session::execution::run::{Bound, Mode};
 use crate::session::execution::source::Source;
 use crate::session::plans::prepared::{Choosing, Portal, PortalState, Prepared, Suspended, Verb};
-use crate::session::transactions::isolation::KEPT_BACK_BYTES;
+use crate::session::transactions::isolation::{KEPT_BACK_BYTES, forbid_restart_of};
 use crate::wire::Wire;
 use crate::wire::row::RowWriter;
 use datum::{Datum, SqlType};
@@ -91,6 +91,7 @@ impl Session {
             hold,
             savepoints: Some(self.savepoints_len()),
             caller: None,
+            reads: Some(Arc::new(self.reads.of_parameters(&bound.params).into())),
             _listed: Some(self.shared.cursors.add(row)),
         };
         self.portals.insert(name, portal);
@@ -115,6 +116,9 @@ impl Session {
         self.portals.get(name).map_or(Ok(()), |portal| portal.check_runnable(name))?;
         let mut portal = self.portals.remove(name).ok_or_else(|| no_cursor(name))?;
         let was_ready = matches!(portal.state, PortalState::Ready);
+        if !was_ready && !self.frames.is_nested() {
+            self.forbid_restart();
+        }
         let result = self.fetch_from(wire, catalog, &mut portal, (count, is_move), formats, mode).await;
         if let Err(error) = &result {
             let may_retry = error.retry() != Retry::Never || !self.loading.wanted.lacks.is_empty();
@@ -142,6 +146,7 @@ impl Session {
         mode: Mode,
     ) -> SqlResult<u64> {
         let (compiled, started) = (portal.compiled.clone(), Instant::now());
+        let _recipient = self.track_cursor(portal)?;
         // A simple query names no formats, so DECLARE BINARY decides.
         let formats = if mode.describe { &portal.formats[..] } else { formats };
         let mut writer = RowWriter::new(&compiled.fields, formats);
@@ -175,6 +180,7 @@ impl Session {
                     wire.row(&mut writer, &ctx, row)?;
                 }
                 if wire.out.len() >= crate::wire::OUTPUT_BYTES_FLUSH {
+                    forbid_restart_of(host.as_deref());
                     wire.flush().await?;
                 }
             }
@@ -189,6 +195,15 @@ impl Session {
             portal.state = PortalState::Done;
         }
         Ok(given)
+    }
+
+    /// Counts a cursor's earlier reads for the running statement, and the coming reads for the cursor.
+    fn track_cursor(&mut self, portal: &mut Portal) -> SqlResult<Arc<tables::reads::Recipient>> {
+        self.track_reads(&portal.compiled.plan, &portal.params)?;
+        let reads = portal.reads.get_or_insert_default();
+        let earlier = reads.lock().clone();
+        self.reads.admit(&earlier, &self.shared.catalog())?;
+        Ok(self.reads.send_to(reads))
     }
 
     async fn open_cursor(
@@ -228,36 +243,12 @@ impl Session {
         }))
     }
 
-    /// Opens a cursor at the commit, which is not tried again when a sequence runs out of values.
-    async fn open_to_hold(
-        &mut self,
-        present: &SessionCatalog,
-        portal: &mut Portal,
-    ) -> SqlResult<Box<Suspended>> {
-        self.end_draws().await;
-        let opened = loop {
-            let error = match self.open_cursor(present, portal).await {
-                Ok(rest) => break Ok(rest),
-                Err(error) => error,
-            };
-            let Retry::Sequence(id) = error.retry() else { break Err(error) };
-            self.shared.sequences.lock().give_back();
-            if let Err(error) = self.fetch_block(id).await {
-                break Err(error);
-            }
-        };
-
-        self.end_draws().await;
-        opened
-    }
-
-    /// Reads the first batch of a query, or all its rows if that batch draws from a sequence or takes advisory locks: a statement
-    /// gets more of these by starting over, which it cannot do once the client has rows. Below SERIALIZABLE it may read more: see `isolation`.
+    /// Reads the first batch of a query. Below SERIALIZABLE it may read more: see `isolation`.
     ///
     /// # Errors
     /// For the client, or for a retry.
     pub(crate) async fn first_rows(&mut self, source: &mut Source) -> SqlResult<RowBatch> {
-        // With a host it gets values and locks in place, and must call no routine for rows that nobody wants.
+        // A query with a host must make no calls for rows that nobody fetches.
         let is_lazy = source.host().is_some();
         if self.frames.is_nested() {
             return Ok(self.next_rows(source).await?.unwrap_or_default());
@@ -269,15 +260,13 @@ impl Session {
                 *source = Source::Rows(None);
                 break;
             };
-            let has_drawn = !is_lazy
-                && (self.shared.sequences.lock().has_drawn() || self.shared.locks.lock().counts.has_called());
-            if rows.is_empty() && !has_drawn && !self.keeps_rows_back(0) {
+            if rows.is_empty() && !self.keeps_rows_back(0) {
                 return Ok(batch);
             }
 
             bytes += batch.iter().map(|row| size_of::<Vec<Datum>>() + row_bytes(row)).sum::<usize>();
             rows.extend(batch);
-            if bytes > HELD_BYTES_MAX || !(has_drawn || self.keeps_rows_back(bytes)) {
+            if bytes > HELD_BYTES_MAX || !self.keeps_rows_back(bytes) {
                 break;
             }
         }
@@ -309,12 +298,14 @@ impl Session {
             .filter(|(_, p)| p.hold && !p.is_held())
             .map(|(name, _)| name.clone())
             .collect();
+        self.transaction().forbid_restart();
         for name in names {
             let Some(mut portal) = self.portals.remove(&name) else { continue };
+            let _recipient = self.track_cursor(&mut portal)?;
             if matches!(portal.state, PortalState::Ready) {
                 let how = Choosing { eval: None, ..self.choosing(&portal.prepared) };
                 let (catalog, _) = self.look_up(None, |catalog| portal.catch_up(catalog, &how)).await?;
-                portal.state = PortalState::Suspended(self.open_to_hold(&catalog, &mut portal).await?);
+                portal.state = PortalState::Suspended(self.open_cursor(&catalog, &mut portal).await?);
             }
             portal.view = None;
             if let PortalState::Suspended(rest) = &mut portal.state {

@@ -1,6 +1,7 @@
 //! A cursor or portal reads its transaction's own writes, and below SERIALIZABLE all rows, as they were at DECLARE or Bind.
 
 use crate::session::Session;
+use planner::calls::runs_routines;
 use planner::plan::{Plan, PlanKind};
 use std::sync::Arc;
 use txn::Transaction;
@@ -31,7 +32,7 @@ impl Session {
     /// The handle with which the current statement reads `plan`.
     pub(crate) fn reading_handle(&mut self, txn: Transaction, plan: &Plan) -> Transaction {
         let Some(view) = self.txn.opening.clone() else {
-            if !self.frames.is_nested() && !self.needs_host(plan) {
+            if !self.frames.is_nested() && !runs_routines(plan) {
                 return self.with_snapshot(txn, plan, None);
             }
             // Other statements will run while this one reads.

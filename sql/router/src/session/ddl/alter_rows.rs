@@ -11,6 +11,7 @@ use crate::session::plans::prepared::Prepared;
 use crate::session::shared::SessionShared;
 use crate::wire::Wire;
 use datum::functions::string_any::quote_ident;
+use planner::calls::Calls;
 use planner::parse::Statement;
 use planner::parse::ddl::{AlterTable, ColumnDef, Ddl, ObjectName, TableConstraint};
 use schema::CheckedBy;
@@ -66,13 +67,18 @@ impl Session {
         table: &ObjectName,
         actions: &[AlterTable],
     ) -> SqlResult<bool> {
-        for sql in actions.iter().filter_map(computed_by) {
+        for action in actions {
+            let Some(sql) = computed_by(action) else { continue };
+            // The editor numbers the rows of a new column by itself.
+            let by_editor =
+                if matches!(action, AlterTable::AddColumn { .. }) { Calls::Sequence } else { Calls::None };
+
             // In a query a routine might become a subquery. The action itself says what is wrong with its expression.
             let Ok(probe) = parsed(&format!("DELETE FROM {} WHERE ({sql}\n) IS NULL", in_from(table))) else {
                 continue;
             };
             let (_, plan) = self.look_up(None, |catalog| planning::plan(&probe, &[], &**catalog)).await?;
-            if plan.is_ok_and(|plan| plan.calls.has_routines()) {
+            if plan.is_ok_and(|plan| plan.calls > by_editor) {
                 return Ok(true);
             }
         }

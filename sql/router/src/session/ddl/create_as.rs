@@ -10,12 +10,11 @@ use kv::DomicileId;
 use planner::parse::Statement;
 use planner::parse::ast::{Insert, StatementKind};
 use planner::parse::ddl::{ColumnDef, CreateTable, CreateTableAs, Ddl, ObjectName};
-use planner::plan::Plan;
 use schema::SchemaTransaction;
 use std::sync::Arc;
 use tables::SessionCatalog;
-use tables::compiled::confined;
 use tables::error::{SqlError, SqlResult, SqlState};
+use tables::reads::Fill;
 use txn::Savepoint;
 
 /// The tag where no rows were asked for.
@@ -34,15 +33,18 @@ impl Session {
         bound: &Bound,
         types: &[SqlType],
     ) -> SqlResult<String> {
+        let (source, declared) = self.source_of_rows(catalog, create, bound, types).await?;
+
         // A hold moves the catalog and so asks for another attempt, which must find the tables still held.
         if self.txn.schema.has_changes() && create.with_data {
-            let (source, declared) = self.source_of_rows(catalog, create, bound, types)?;
             let plan = planning::plan(&source.prepared.statement, &declared, &**catalog)?;
             Box::pin(self.hold_altered(&plan, &catalog.snapshot)).await?;
         }
 
         let before = self.mark_steps();
-        let result = self.create_and_fill(wire, catalog, create, bound, types).await;
+        let copy = self.txn.copies.begin_table();
+        let result = self.create_and_fill(wire, catalog, create, bound, (source, declared)).await;
+        self.txn.copies.end(copy, self.txn.txn.as_ref(), &result);
         self.end_steps(before, result)
     }
 
@@ -77,7 +79,7 @@ impl Session {
     }
 
     /// The statement that yields the rows, with the types of its parameters: the query as written, or the one that EXECUTE names.
-    fn source_of_rows(
+    async fn source_of_rows(
         &mut self,
         catalog: &Arc<SessionCatalog>,
         create: &CreateTableAs,
@@ -85,7 +87,7 @@ impl Session {
         types: &[SqlType],
     ) -> SqlResult<(Bound, Vec<Option<SqlType>>)> {
         let declared = |types: &[SqlType]| types.iter().copied().map(Some).collect::<Vec<_>>();
-        if let Some((source, compiled)) = self.named_by_execute(&create.query, catalog)? {
+        if let Some((source, compiled)) = self.named_by_execute(&create.query, catalog).await? {
             return Ok((source, declared(&compiled.plan.parameters)));
         }
 
@@ -99,9 +101,8 @@ impl Session {
         catalog: &Arc<SessionCatalog>,
         create: &CreateTableAs,
         bound: &Bound,
-        types: &[SqlType],
+        (source, declared): (Bound, Vec<Option<SqlType>>),
     ) -> SqlResult<String> {
-        let (source, declared) = self.source_of_rows(catalog, create, bound, types)?;
         let statement = &source.prepared.statement;
         let StatementKind::Query(query) = &statement.kind else {
             return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, "prepared statement is not a SELECT"));
@@ -185,23 +186,22 @@ impl Session {
             params: source.params.clone(),
             formats: Vec::new(),
         };
+        let reads = self.reads.fill_table(self.reads.of_parameters(&source.params));
         let mode = Mode { describe: false, rows_max: 0, autocommit: false, discard: false };
         let tag = self.attempt_inner(wire, &fill, mode).await?.unwrap_or_default();
-        self.warn_of_leak(&plan, &source, &made).await?;
+        self.warn_of_leak(&reads, &made).await?;
         Ok(format!("SELECT {}", tag.rsplit(' ').next().unwrap_or("0")))
     }
 
     /// Warns if the query can have carried rows out of their region into the table `made`.
-    async fn warn_of_leak(&mut self, plan: &Plan, source: &Bound, made: &ObjectName) -> SqlResult<()> {
+    async fn warn_of_leak(&mut self, reads: &Fill, made: &ObjectName) -> SqlResult<()> {
         let (catalog, found) = self.look_up(None, |catalog| catalog.find_relation(made)).await?;
         let table = found?.and_then(|(_, id)| catalog.snapshot.table(id)).map(|table| table.descriptor);
         let database = catalog.snapshot.database_by_id(catalog.database_id);
         let home = table.zip(database).and_then(|(table, d)| d.region_of(DomicileId(table.domicile_id)));
         let Some(region) = home else { return Ok(()) };
 
-        if let Some(leak) =
-            confined::leak_of_copy(plan, &catalog, (&self.eval_context(), &source.params), region)?
-        {
+        if let Some(leak) = reads.leak_into(&catalog, region) {
             let text = format!("table \"{}\" may now store {leak}", made.name);
             let hint =
                 "To keep them at home, drop it, create it with a LOCALITY, and fill it by INSERT ... SELECT.";

@@ -2,10 +2,10 @@
 
 use super::run::{Bound, Mode, failed_block};
 use crate::session::Session;
-use crate::session::admin::distribute;
+use crate::session::admin::{check, split};
 use crate::session::config::identity;
+use crate::session::config::ineffective;
 use crate::session::config::parameter;
-use crate::session::plans::planning;
 use crate::session::plans::prepared::{Named, Prepared, Verb};
 use crate::session::transactions::isolation;
 use crate::session::transactions::read_only;
@@ -59,7 +59,7 @@ pub(crate) fn command_fields(command: &Command) -> Vec<Field> {
             field("detail", TypeId::TEXT),
         ],
         Command::Split(split) => {
-            distribute::split_columns(split).iter().map(|(name, ty)| field(name, *ty)).collect()
+            split::result_columns(split).iter().map(|(name, ty)| field(name, *ty)).collect()
         }
         Command::Citus(call) => vec![field(&call.label, call.function.result_type())],
         Command::ShowCreateTable { .. } => {
@@ -224,7 +224,7 @@ impl Session {
                 Ok(Some(self.rows(wire, &compiled.fields, bound, mode, &[row], "SHOW")?))
             }
             Command::CheckTable { tables } => {
-                let rows = Box::pin(self.check_tables(catalog, tables)).await?;
+                let rows = Box::pin(check::check_tables(&self.admin_context(), catalog, tables)).await?;
                 Ok(Some(self.rows(wire, &compiled.fields, bound, mode, &rows, "CHECK TABLE")?))
             }
             Command::Split(split) => {
@@ -248,7 +248,7 @@ impl Session {
                     ));
                 }
                 let prepared = Prepared::new(Arc::new((**statement).clone()), types.clone());
-                let planned = prepared.plan(catalog)?;
+                let planned = Box::pin(self.planned(&prepared, None, None)).await?.1.planned.compiled.clone();
                 let row = StatementRow {
                     name: name.clone(),
                     statement: bound.prepared.statement.text.clone(),
@@ -262,7 +262,7 @@ impl Session {
             }
             Command::Execute { name, arguments } => {
                 let prepared = self.find_prepared(name)?;
-                let inner = prepared.plan(catalog)?;
+                let inner = Box::pin(self.planned(&prepared, None, None)).await?.1.planned.compiled.clone();
                 self.keep_shape(name, &inner.fields)?;
                 self.count_execution(name);
                 let arguments =
@@ -403,7 +403,7 @@ impl Session {
             None => (self.txn.read_only, self.txn.as_of),
         };
         let level = chain.then(|| self.shared.settings.lock().isolation());
-        let deferrable = chain.then(|| self.shared.settings.lock().get("transaction_deferrable")).flatten();
+        let deferrable = chain.then(|| self.shared.settings.lock().is_deferrable());
         if block != Block::Explicit {
             if chain {
                 let what = if commit { "COMMIT AND CHAIN" } else { "ROLLBACK AND CHAIN" };
@@ -430,9 +430,7 @@ impl Session {
             (self.txn.read_only, self.txn.as_of) = (read_only, as_of);
             let mut settings = self.shared.settings.lock();
             settings.levels.of_block = level;
-            if deferrable.as_deref() == Some("on") {
-                settings.set_checked("transaction_deferrable", deferrable, true);
-            }
+            settings.levels.began_deferrable = deferrable;
         }
         Ok(Some(done.to_owned()))
     }
@@ -466,20 +464,11 @@ impl Session {
         }
         self.shared.set(name, values.as_deref(), local)?;
         self.check_consistency_in_time(name)?;
-        self.warn_of_unknown_setting(name);
+        if let Some(warning) = ineffective::warning(name, &values.unwrap_or_default().join(", ")) {
+            self.notice(warning);
+        }
         self.settled();
         Ok(())
-    }
-    /// Any name with a dot may be set, so a misspelt one of ours would pass unnoticed.
-    pub(crate) fn warn_of_unknown_setting(&mut self, name: &str) {
-        let is_ours = name.split_once('.').is_some_and(|(prefix, _)| prefix.eq_ignore_ascii_case("meridian"));
-        if is_ours && crate::session::config::parameter::find(name).is_none() {
-            let text = format!("\"{name}\" is no parameter of Meridian, and has no effect on it");
-            self.notice(
-                SqlError::warning(SqlState::UNDEFINED_OBJECT, text)
-                    .with_hint("SHOW ALL lists the parameters."),
-            );
-        }
     }
     /// Settings that were changed outside of a block stay.
     fn settled(&mut self) {
@@ -513,9 +502,6 @@ impl Session {
             }
             // A statement outside of a block is a transaction by the defaults.
             "transaction_read_only" => self.shared.settings.lock().get("default_transaction_read_only"),
-            "transaction_deferrable" if !self.in_block() => {
-                self.shared.settings.lock().get("default_transaction_deferrable")
-            }
             _ => self.shared.settings.lock().get(name),
         };
         let value = value.ok_or_else(|| {
@@ -564,7 +550,7 @@ impl Session {
     ///
     /// # Errors
     /// For the client.
-    pub(crate) fn named_by_execute(
+    pub(crate) async fn named_by_execute(
         &mut self,
         statement: &planner::parse::Statement,
         catalog: &Arc<SessionCatalog>,
@@ -572,10 +558,10 @@ impl Session {
         let planner::parse::ast::StatementKind::Session(command) = &statement.kind else { return Ok(None) };
         let Command::Execute { name, arguments } = command.as_ref() else { return Ok(None) };
 
-        let (prepared, ctx) = (self.find_prepared(name)?, self.eval_context());
+        let prepared = self.find_prepared(name)?;
         let generic = prepared.plan(catalog)?;
-        let params: Arc<[Datum]> =
-            planning::execute_arguments(arguments, &generic.plan, name, catalog, &ctx)?.into();
+        let arguments = planner::execute_arguments(arguments, &generic.plan.parameters, name, &**catalog)?;
+        let params: Arc<[Datum]> = self.evaluate_alone(&arguments, &generic.plan).await?.into();
         let compiled =
             prepared.choose(catalog, Some(&params), &self.choosing(&prepared))?.planned.compiled.clone();
         Ok(Some((Bound { prepared, params, formats: Vec::new() }, compiled)))

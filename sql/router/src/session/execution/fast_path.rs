@@ -36,8 +36,9 @@ impl Session {
         let is_query = matches!(compiled.kind, CompiledKind::Query(_));
         self.shared.read_only.store(self.txn.read_only, Ordering::Relaxed);
         self.check_read_only(&compiled.plan)?;
+        self.track_reads(&compiled.plan, &bound.params)?;
 
-        let may_wait = compiled.plan.calls != Calls::None && self.needs_host(&compiled.plan);
+        let may_wait = compiled.plan.calls != Calls::None;
         let (source, eval) = match &shortcut.work {
             Work::Begin => {
                 self.begin_explicit();
@@ -46,7 +47,7 @@ impl Session {
             Work::Commit => {
                 return Ok(self.end(true, false).await?.map_or(Finished::Written, Finished::tag));
             }
-            Work::Row(single) if is_query && mode.rows_max == 0 => {
+            Work::Row(single) if is_query && mode.rows_max == 0 && !may_wait => {
                 return self.select_one(wire, bound, mode, shortcut, single).await;
             }
             Work::Row(single) if !may_wait => {

@@ -1,10 +1,12 @@
 //! Runs one statement: admission, attempts, reads, writes, constraints and triggers.
 
+pub(super) mod attempt;
 pub(super) mod run;
 pub(super) mod admission;
 pub(super) mod interrupt;
 pub(super) mod fast_path;
 pub(super) mod control;
+mod admin_commands;
 pub(super) mod source;
 pub(super) mod subqueries;
 pub(super) mod reading;

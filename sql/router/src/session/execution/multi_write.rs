@@ -28,7 +28,7 @@ use tables::rights::Allowed;
 use txn::Transaction;
 
 /// One attempt at the statement.
-struct Attempt<'a> {
+struct Execution<'a> {
     compiled: &'a Compiled,
     /// With the rows that the steps so far have left.
     plan: Arc<Plan>,
@@ -51,7 +51,7 @@ struct Outcome {
     written: u64,
 }
 
-impl Attempt<'_> {
+impl Execution<'_> {
     /// Counts rows that stay in memory until the statement ends.
     fn hold(&mut self, rows: &[Vec<Datum>]) -> SqlResult<()> {
         self.held_bytes += rows.iter().map(|row| size_of::<Vec<Datum>>() + row_bytes(row)).sum::<usize>();
@@ -86,6 +86,7 @@ impl Session {
     ) -> SqlResult<Finished> {
         let plan = &compiled.plan;
         self.prepare_reading(plan, &query.catalog).await?;
+        self.track_reads(plan, &bound.params)?;
         // A write reads when it is executed, not when its portal was bound.
         self.txn.opening = None;
         let txn = self.begin_reading(plan, &query.catalog);
@@ -95,7 +96,7 @@ impl Session {
             profile.begin(plan);
         }
 
-        let mut attempt = Attempt {
+        let mut attempt = Execution {
             compiled,
             plan: plan.clone(),
             query,
@@ -137,7 +138,7 @@ impl Session {
     }
 
     /// Gives the outcome of the statement's own part, or of all actions of MERGE.
-    async fn all_steps(&mut self, attempt: &mut Attempt<'_>) -> SqlResult<Outcome> {
+    async fn all_steps(&mut self, attempt: &mut Execution<'_>) -> SqlResult<Outcome> {
         let Compiled { plan, kind, steps: kinds, .. } = attempt.compiled;
         let (before, after) = kinds.split_at(plan.steps.before.len());
 
@@ -176,7 +177,7 @@ impl Session {
 
     async fn step(
         &mut self,
-        attempt: &mut Attempt<'_>,
+        attempt: &mut Execution<'_>,
         planned: &PlanKind,
         kind: &CompiledKind,
         own_slots: std::ops::Range<usize>,
@@ -229,7 +230,7 @@ impl Session {
     }
 
     /// Completes the writes so far. ON CONFLICT of a later step must meet their rows.
-    async fn write_moved(&mut self, attempt: &mut Attempt<'_>) -> SqlResult<()> {
+    async fn write_moved(&mut self, attempt: &mut Execution<'_>) -> SqlResult<()> {
         let txn = self.transaction().for_checks();
         attempt.moved.write(&txn).await?;
         txn.see_own_writes();
@@ -238,7 +239,7 @@ impl Session {
 
     async fn write_step(
         &mut self,
-        attempt: &mut Attempt<'_>,
+        attempt: &mut Execution<'_>,
         write: &Write,
         mut source: Source,
         slots: Arc<[Datum]>,

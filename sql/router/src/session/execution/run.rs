@@ -1,5 +1,6 @@
 //! One statement: planned, allowed, and tried until it succeeds or must fail.
 
+use super::attempt::Attempt;
 use super::source::Source;
 use super::write::WriteInput;
 use crate::session::Session;
@@ -8,7 +9,7 @@ use crate::session::transactions::transaction::Block;
 use crate::wire::{Wire, WireError, backend};
 use datum::Datum;
 use futures::future::BoxFuture;
-use planner::parse::ast::{SetExpr, StatementKind};
+use planner::parse::ast::StatementKind;
 use planner::parse::ddl::ObjectName;
 use planner::plan::{Plan, PlanKind};
 use planner::{CatalogView, Relation};
@@ -75,15 +76,6 @@ impl From<WireError> for SqlError {
     }
 }
 
-/// The rows of INSERT ... VALUES; 0 for any other statement.
-fn listed_rows(statement: &StatementKind) -> usize {
-    let StatementKind::Insert(insert) = statement else { return 0 };
-    match insert.source.as_ref().map(|query| &query.body) {
-        Some(SetExpr::Values(rows)) => rows.len(),
-        _ => 0,
-    }
-}
-
 /// A statement with its parameters.
 #[derive(Clone)]
 pub(crate) struct Bound {
@@ -120,13 +112,13 @@ impl Session {
         self.shared.activity.lock().run(&bound.prepared.statement.text, self.statement_micros, block_start);
         let timed_from = self.first_message.take().unwrap_or(started);
         self.log_statement(&bound.prepared.statement);
+        self.reads.begin_statement();
         self.begin_watch(&bound.prepared.statement);
 
         if self.txn.opening.is_none() {
             self.fix_snapshot(); // of a portal that was bound and not executed
         }
-        self.shared.settings.lock().keep_calls();
-        self.shared.notifications.lock().begin_statement();
+        self.shared.settings.lock().exported = None;
         let result = self.run_guarded(wire, bound, mode, timed_from).await;
         self.fix_snapshot();
 
@@ -136,7 +128,6 @@ impl Session {
         self.audit(&bound.prepared.statement, result.as_ref().err());
         self.traces.note_execution(matches!(result, Ok(None)).then_some(self.tagged_rows));
         self.end_draws().await;
-        self.shared.sleeps.lock().end_statement();
         self.settle_locks().await;
         self.await_signals(wire).await;
 
@@ -177,10 +168,11 @@ impl Session {
     ) -> SqlResult<Option<Box<Suspended>>> {
         let is_first = self.txn.statements == 0 && !self.has_savepoints();
         let mut attempts_left = if is_first { ATTEMPTS_MAX } else { 0 };
+        let attempt = Attempt::begin(self);
         loop {
             let result = self
                 .interrupts(wire, Some(&bound.prepared.statement.kind), Some(timed_from))
-                .guard(pin!(self.run_attempts(wire, bound, mode)))
+                .guard(pin!(self.run_attempts(wire, bound, mode, &attempt)))
                 .await;
             if !self.abandon_routines()
                 || !result.as_ref().is_err_and(crate::session::ddl::waits::is_deadlock)
@@ -192,17 +184,18 @@ impl Session {
 
             attempts_left -= 1;
             wire.reset_to_mark();
-            self.forget_notices();
-            self.shared.sleeps.lock().end_statement();
+            attempt.undo(self);
             self.begin_anew(kv::Timestamp::ZERO).await;
         }
     }
 
+    /// `attempts_max` bounds the retries after conflicts, and `Wanted::grow` those after catalog cache misses.
     async fn run_attempts(
         &mut self,
         wire: &mut Wire,
         bound: &Bound,
         mode: Mode,
+        attempt: &Attempt,
     ) -> SqlResult<Option<Box<Suspended>>> {
         wire.set_mark();
         if !self.services.controller.passes() {
@@ -211,11 +204,11 @@ impl Session {
 
         self.loading.wanted.clear();
         self.attempt = 1;
+        let mut has_stopped_deferring = false;
         loop {
             self.loading.is_repeatable = true;
             self.shared.forget_waits();
-            self.shared.notifications.lock().begin_attempt();
-            self.shared.locks.lock().begin_attempt()?;
+            self.shared.locks.lock().check_held()?;
             self.ran = None;
             let attempted = match self.shortcut(&bound.prepared, Some(&bound.params)) {
                 Some((shortcut, choice)) => {
@@ -224,10 +217,13 @@ impl Session {
                 }
                 None => self.attempt_in_full(wire, bound, mode).await,
             };
-            let attempted = self.budget.upheld().map_err(SqlError::from).and(attempted);
+            let mut attempted = self.budget.upheld().map_err(SqlError::from).and(attempted);
+            if attempted.is_ok() && self.attempt < ATTEMPTS_MAX && !wire.sent_since_mark() {
+                attempted = self.check_holder_seen().and(attempted);
+            }
             let attempted = self.end_attempt(attempted).await;
             self.loading.is_confirmed = false;
-            if self.take_back_for_lacks(wire)? {
+            if self.take_back_for_lacks(wire, attempt)? {
                 continue;
             }
 
@@ -252,43 +248,9 @@ impl Session {
             }
             // Another attempt, if the error allows: the client has seen nothing.
             wire.reset_to_mark();
-            self.forget_notices();
-            self.shared.sequences.lock().give_back();
-            self.shared.sleeps.lock().begin_attempt(matches!(error.retry(), Retry::Sleep(_)));
+            attempt.undo(self);
             match error.retry() {
-                Retry::Sequence(id) => {
-                    self.take_back_statement()?;
-                    self.shared.settings.lock().take_back_calls();
-                    self.shared.sequences.lock().expect_rows(listed_rows(&bound.prepared.statement.kind));
-                    self.fetch_block(id).await?;
-                    continue;
-                }
-                Retry::Sleep(micros) => {
-                    self.take_back_statement()?;
-                    tokio::time::sleep(Duration::from_micros(micros)).await;
-                    continue;
-                }
-                Retry::Lock(lock, patience) => {
-                    self.take_back_statement()?;
-                    Box::pin(self.take_advisory(lock, patience)).await?;
-                    continue;
-                }
-                Retry::Report(database_id) => {
-                    self.take_back_statement()?;
-                    Box::pin(self.make_residency_report(database_id)).await?;
-                    continue;
-                }
-                Retry::Snapshot => {
-                    self.take_back_statement()?;
-                    let Err(error) = Box::pin(self.settle_snapshot()).await else { continue };
-                    if self.attempt >= self.attempts_max() {
-                        return Err(error);
-                    }
-                    self.attempt += 1;
-                    Box::pin(self.recover(error, true)).await?;
-                    continue;
-                }
-                Retry::WithLocks => {}
+                Retry::WithLocks if !has_stopped_deferring => has_stopped_deferring = true,
                 _ if self.attempt >= self.attempts_max() => return Err(error),
                 _ => self.attempt += 1,
             }
@@ -308,7 +270,7 @@ impl Session {
     }
 
     /// Takes an attempt back, whatever came of it, if the catalog has not answered all its look-ups. Says whether it did.
-    fn take_back_for_lacks(&mut self, wire: &mut Wire) -> SqlResult<bool> {
+    fn take_back_for_lacks(&mut self, wire: &mut Wire, attempt: &Attempt) -> SqlResult<bool> {
         if !std::mem::take(&mut self.loading.is_repeatable) {
             return Ok(false);
         }
@@ -320,9 +282,7 @@ impl Session {
         }
 
         wire.reset_to_mark();
-        self.forget_notices();
-        self.shared.sequences.lock().give_back();
-        self.shared.sleeps.lock().begin_attempt(false);
+        attempt.undo(self);
         self.take_back_statement()?;
         Ok(true)
     }
@@ -341,7 +301,7 @@ impl Session {
         txn.begin_statement();
     }
 
-    /// Takes back what an attempt wrote that ended for want of something outside of the database.
+    /// Takes back the writes of an attempt whose catalog was incomplete or outdated.
     pub(crate) fn take_back_statement(&mut self) -> SqlResult<()> {
         if let (Some(txn), Some(savepoint)) = (&self.txn.txn, self.txn.statement_start) {
             txn.rollback_to(savepoint)?;
@@ -449,9 +409,7 @@ impl Session {
         let metrics = &self.services.metrics;
         metrics.statements.with_label_values(&[kind(&compiled.plan), road(&compiled)]).inc();
         let compiled = catalog.allow(compiled)?;
-        if let Some(error) = &compiled.plan.failure {
-            return Err(error.clone().into());
-        }
+        compiled.plan.check_constants(&ctx)?;
         if let StatementKind::ExplainResidency(explained) = &bound.prepared.statement.kind {
             self.warn_of_key(&catalog, &explained.table);
         }
@@ -534,13 +492,6 @@ impl Session {
             }
             _ => Err(SqlError::internal("a plan of no kind")),
         }
-    }
-
-    /// For an attempt that is taken back.
-    pub(crate) fn forget_notices(&mut self) {
-        self.notices.clear();
-        self.shared.notices.lock().clear();
-        self.shared.routine_notices.take_back_to(0);
     }
 
     pub(crate) fn take_notices_of_functions(&mut self) {

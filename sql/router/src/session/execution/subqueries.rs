@@ -29,8 +29,11 @@ pub async fn evaluate(
     let reading = Reading { services, compiled, plan: &compiled.plan, query, txn };
     let mut known: Arc<[Datum]> = Arc::default();
     while known.len() < compiled.slots.len() {
-        let others = &compiled.slots[known.len() + 1..];
-        let end = known.len() + 1 + others.iter().take_while(|slot| !slot.uses_slots).count();
+        // A later subquery must not overtake one that waits for a sequence or a lock.
+        let waits = |reader: &Reader| matches!(reader, Reader::Pipeline(rows) if rows.suspends());
+        let pairs = compiled.slots[known.len()..].windows(2);
+        let end =
+            known.len() + 1 + pairs.take_while(|pair| !waits(&pair[0].reader) && !pair[1].uses_slots).count();
         let values = (known.len()..end).map(|at| value(&reading, at, &known));
         let values = try_join_all(values).await?;
         known = known.iter().cloned().chain(values).collect();

@@ -1,6 +1,7 @@
 //! The session's part in triggers (`tables::compiled::triggers`): it runs their functions, and fires what waits for the end of a
 //! statement or of the transaction.
 
+use super::attempt::Attempt;
 use super::run::Mode;
 use crate::session::Session;
 use crate::session::nested::Entry;
@@ -23,6 +24,8 @@ use tables::origin::Origin;
 
 /// Statements that have loaded different parts of one catalog go by different snapshots.
 const SNAPSHOTS_MAX: usize = 4;
+
+const FIRE_DEFERRED: &str = "fire deferred trigger";
 
 /// Ends a trigger's part in `SessionData::within`, also if its statement is dropped midway.
 struct Leaving {
@@ -141,7 +144,11 @@ impl Session {
     /// Fires a statement's AFTER triggers, or leaves them to the transaction if they are deferred.
     async fn fire_queued(&mut self, firing: &Firing, ctx: &EvalContext) -> SqlResult<()> {
         let (mut queue, bytes_max) = (firing.take_queue(), self.query_memory_bytes());
-        self.txn.deferred.take_events(&mut queue, self.shared.catalog().user_id, bytes_max)?;
+        let (catalog, queued) = (self.shared.catalog(), queue.len());
+        self.txn.deferred.take_events(&mut queue, catalog.user_id, bytes_max)?;
+        if queue.len() < queued {
+            catalog.check_unrestricted(FIRE_DEFERRED)?;
+        }
         while let Some(call) = queue.next_call()? {
             self.fire(call, Host::of(ctx)).await?;
         }
@@ -160,7 +167,11 @@ impl Session {
             let catalog = self.load_catalog(None).await?;
             let triggers = self.triggers_of(&catalog);
             match self.txn.deferred.next_call(&mut next, due, &triggers) {
-                Ok(Some(call)) => drop(self.fire(call, None).await?),
+                Ok(Some(call)) => {
+                    // It would run as the role that has queued it, under settings that the restricted code has chosen.
+                    catalog.check_unrestricted(FIRE_DEFERRED)?;
+                    self.fire(call, None).await?;
+                }
                 Ok(None) => return Ok(()),
                 Err(_) if self.loading.wanted.grow(self.database_id)? => {}
                 Err(error) => return Err(error),
@@ -178,15 +189,15 @@ impl Session {
         }
 
         let mut attempts_left = self.attempts_max();
+        let attempt = Attempt::begin(self);
         loop {
-            let notices = self.shared.routine_notices.count();
             self.begin_statement();
             let fired = self.fire_deferred(Due::All).await;
             attempts_left -= 1;
             match self.end_attempt(fired).await {
                 Err(error) if attempts_left > 0 && matches!(error.retry(), Retry::Restart(_)) => {
                     self.recover(error, false).await?;
-                    self.shared.routine_notices.take_back_to(notices);
+                    attempt.undo(self);
                     self.services.metrics.retries.inc();
                 }
                 ended => return ended,

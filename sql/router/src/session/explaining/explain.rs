@@ -33,7 +33,7 @@ impl Session {
         let StatementKind::Explain { statement, .. } = &bound.prepared.statement.kind else {
             return Err(SqlError::internal("EXPLAIN of nothing"));
         };
-        let (inner, planned) = match self.named_by_execute(statement, catalog)? {
+        let (inner, planned) = match self.named_by_execute(statement, catalog).await? {
             Some((inner, compiled)) => {
                 catalog.may_run(&compiled.plan)?;
                 (inner, Some(compiled.plan.clone()))

@@ -15,7 +15,7 @@ use schema::{Locker, Want};
 use std::sync::Arc;
 use std::time::Duration;
 use tables::activity::locks::ShownLock;
-use tables::error::{SqlError, SqlResult, SqlState};
+use tables::error::{Retry, SqlError, SqlResult, SqlState};
 use tokio_util::task::AbortOnDropHandle;
 
 /// How long a statement waits until its locks are given up. After that it goes on in the background.
@@ -42,8 +42,7 @@ impl Locks {
 
     /// # Errors
     /// As `loss`.
-    pub fn begin_attempt(&mut self) -> SqlResult<()> {
-        self.counts.begin_attempt();
+    pub fn check_held(&self) -> SqlResult<()> {
         self.loss().map_or(Ok(()), Err)
     }
 
@@ -95,14 +94,14 @@ impl SessionShared {
 }
 
 impl Session {
-    /// Asks for the lock that has ended an attempt.
+    /// Requests the lock that a suspended expression waits for.
     ///
     /// # Errors
     /// 55P03, 40P01, 53200; 55000 until the upgrade is finished.
     pub(crate) async fn take_advisory(&mut self, named: AdvisoryLock, patience: Patience) -> SqlResult<()> {
         self.shared.catalog().snapshot.cluster_version.require(Feature::AdvisoryLocks)?;
         let lock = self.shared.lock_named(named);
-        self.shared.locks.lock().counts.begin_replay();
+        self.shared.locks.lock().counts.has_asked = true;
         if self.take_lock(lock, Patience::GiveUp).await? {
             return Ok(());
         }
@@ -115,13 +114,25 @@ impl Session {
             return Ok(());
         }
 
-        // The holder may be a migration, which must not have to wait for the tables and rows of this statement.
-        if self.txn.statements == 0 && !self.has_savepoints() {
-            self.begin_anew(kv::Timestamp::ZERO).await;
-        }
         self.take_lock(lock, Patience::Wait).await?;
-        self.read_present().await;
+        let sees_holder = self.read_present().await && self.isolation() != txn::Isolation::RepeatableRead;
+        self.shared.locks.lock().counts.has_missed_holder |= !sees_holder;
         Ok(())
+    }
+
+    /// Call it after a statement that can still run again. If its snapshot predates the commit of a lock holder that it has waited
+    /// for, the transaction would probably fail later, when only the client could retry it.
+    ///
+    /// # Errors
+    /// 40001, which asks for a new transaction. Only the first statement of a transaction gets it.
+    pub(crate) fn check_holder_seen(&self) -> SqlResult<()> {
+        let is_first = self.txn.txn.is_some() && self.txn.statements == 0 && !self.has_savepoints();
+        if !is_first || self.frames.are_used() || !self.shared.locks.lock().counts.has_missed_holder {
+            return Ok(());
+        }
+        let text = "could not serialize access: another transaction has held the lock";
+        Err(SqlError::new(SqlState::SERIALIZATION_FAILURE, text)
+            .with_retry(Retry::Restart(kv::Timestamp::ZERO)))
     }
 
     /// Gets a lock unless the session has it, and says whether it has it now. The caller counts it.
@@ -184,12 +195,16 @@ impl Session {
 
     /// Lets the transaction see what the last holder of a lock has written, unless that has changed what it has read before.
     /// READ COMMITTED sees it anyway in later statements, but the running one may have had its snapshot since Bind.
-    pub(crate) async fn read_present(&self) {
-        if let Some(txn) = self.txn.txn.as_ref().filter(|_| !self.is_long_read()) {
-            txn.renew_unread_snapshot();
-            // If this fails the transaction keeps its snapshot, and is as serializable as before.
-            let _ = Box::pin(txn.refresh("another transaction has held the lock")).await;
+    /// Says whether the transaction has moved to the present.
+    pub(crate) async fn read_present(&self) -> bool {
+        let Some(txn) = &self.txn.txn else { return true };
+        if self.is_long_read() {
+            return false;
         }
+
+        txn.renew_unread_snapshot();
+        // If this fails the transaction keeps its snapshot, and is as serializable as before.
+        Box::pin(txn.refresh("another transaction has held the lock")).await.is_ok()
     }
 
     /// Ends a statement that has called a lock function.
@@ -199,7 +214,7 @@ impl Session {
             let text = format!("you don't own a lock of type {}", mode.name());
             self.notice(SqlError::warning(SqlState::WARNING, text));
         }
-        if self.shared.locks.lock().counts.has_asked() {
+        if self.shared.locks.lock().counts.has_asked {
             self.read_present().await;
         }
     }

@@ -1,13 +1,10 @@
 //! The advisory and table locks that a session has, and for how long. No I/O.
 //!
-//! Evaluation cannot wait. A call that needs a new lock ends the attempt, the session asks for the lock, and the statement runs again.
-//! Each attempt begins with the counts that the statement began with, so only the calls of the last one count. A lock without a count
-//! is given up when the statement ends.
+//! A call that needs a new lock suspends its expression until the session has requested the lock. A retry returns to the counts of
+//! a checkpoint, so only the calls of the last attempt count. A lock without a count is released when the statement ends.
 
 use catalog::locks::{LockMode, LockTag, Modes};
 use datum::functions::advisory::{Patience, Scope};
-use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Locks of one session, together with those that its statement has tried in vain.
@@ -32,15 +29,17 @@ struct Granted {
     number: u64,
 }
 
-/// The locks at the beginning of several statements that may be run again together.
-pub(crate) struct Checkpoint(BTreeMap<Lock, Granted>);
+/// The locks before work that may run again.
+pub(crate) struct Checkpoint {
+    granted: BTreeMap<Lock, Granted>,
+    warnings: usize,
+}
 
 /// What a statement has of the counts while another one runs within it.
 pub(crate) struct Nested {
-    pub counts: Checkpoint,
     has_called: bool,
     has_tried: bool,
-    replay: Option<Box<([u8; 32], StdRng)>>,
+    has_asked: bool,
 }
 
 #[derive(Default)]
@@ -49,7 +48,7 @@ pub(crate) struct LockCounts {
     last_number: u64,
     savepoints: usize,
     may_have_uncounted: bool,
-    /// The counts that this attempt has changed, as they were before it.
+    /// The counts that the client's statement has changed, as they were before it.
     before: BTreeMap<Lock, Count>,
     /// What this statement has tried in vain.
     refused: BTreeSet<Lock>,
@@ -57,8 +56,10 @@ pub(crate) struct LockCounts {
     taken: BTreeSet<Lock>,
     /// The modes of unlocks that have found nothing.
     warnings: Vec<LockMode>,
-    /// Keys may be random, so once a statement has asked for a lock, all its attempts draw the same numbers from this seed.
-    replay: Option<Box<([u8; 32], StdRng)>>,
+    /// The statement has requested an advisory lock that the session did not have.
+    pub has_asked: bool,
+    /// The statement has waited for a lock, and its transaction cannot see what the holder has committed.
+    pub has_missed_holder: bool,
     has_called: bool,
 }
 
@@ -171,42 +172,15 @@ impl LockCounts {
         self.has_called
     }
 
-    /// Whether the statement has asked for an advisory lock that the session did not have.
-    pub fn has_asked(&self) -> bool {
-        self.replay.is_some()
-    }
-
     pub fn take_warnings(&mut self) -> Vec<LockMode> {
         std::mem::take(&mut self.warnings)
-    }
-
-    /// Makes the attempts that follow draw the same random numbers.
-    pub fn begin_replay(&mut self) {
-        self.replay.get_or_insert_with(|| {
-            let seed = rand::random();
-            Box::new((seed, StdRng::from_seed(seed)))
-        });
-    }
-
-    pub fn replayed_random(&mut self) -> Option<u64> {
-        self.replay.as_mut().map(|replay| replay.1.next_u64())
-    }
-
-    /// Takes back the calls of the attempt before.
-    pub fn begin_attempt(&mut self) {
-        while let Some((lock, count)) = self.before.pop_first() {
-            self.granted.entry(lock).and_modify(|granted| granted.count = count);
-        }
-        self.warnings.clear();
-        if let Some((seed, numbers)) = self.replay.as_deref_mut() {
-            *numbers = StdRng::from_seed(*seed);
-        }
     }
 
     /// Forgets the locks without a count, and returns them.
     pub fn end_statement(&mut self) -> Vec<(LockTag, Modes)> {
         if std::mem::take(&mut self.has_called) {
-            (self.refused, self.taken, self.replay) = Default::default();
+            (self.refused, self.taken, self.has_asked, self.has_missed_holder) = Default::default();
+            self.warnings.clear();
         }
         if !std::mem::take(&mut self.may_have_uncounted) {
             return Vec::new();
@@ -236,17 +210,16 @@ impl LockCounts {
 
     pub fn begin_nested(&mut self) -> Nested {
         Nested {
-            counts: self.checkpoint(),
             has_called: std::mem::take(&mut self.has_called),
             has_tried: !self.refused.is_empty(),
-            replay: self.replay.take(),
+            has_asked: std::mem::take(&mut self.has_asked),
         }
     }
 
     /// Forgets and returns the locks that the client's statement has taken and given back. Another attempt needs the others.
     pub fn end_nested(&mut self, outer: Nested) -> Vec<(LockTag, Modes)> {
         let has_called = self.has_called;
-        (self.has_called, self.replay) = (has_called || outer.has_called, outer.replay);
+        (self.has_called, self.has_asked) = (has_called || outer.has_called, outer.has_asked);
         if !has_called {
             return Vec::new();
         }
@@ -264,20 +237,22 @@ impl LockCounts {
     }
 
     pub fn checkpoint(&self) -> Checkpoint {
-        Checkpoint(self.granted.clone())
+        Checkpoint { granted: self.granted.clone(), warnings: self.warnings.len() }
     }
 
     /// Whether no lock of the checkpoint has been given up since.
     pub fn can_return_to(&self, checkpoint: &Checkpoint) -> bool {
         checkpoint
-            .0
+            .granted
             .iter()
             .all(|(lock, then)| self.granted.get(lock).is_some_and(|now| now.number == then.number))
     }
 
     pub fn return_to(&mut self, checkpoint: &Checkpoint) {
+        self.warnings.truncate(checkpoint.warnings);
+        self.has_missed_holder = false;
         for (lock, granted) in &mut self.granted {
-            granted.count = checkpoint.0.get(lock).map(|then| then.count).unwrap_or_default();
+            granted.count = checkpoint.granted.get(lock).map(|then| then.count).unwrap_or_default();
             self.may_have_uncounted = true;
         }
     }
@@ -305,14 +280,16 @@ mod tests {
     #[test]
     fn only_the_last_attempt_counts() {
         let counts = &mut LockCounts::default();
+        let checkpoint = counts.checkpoint();
         take(counts, 1, Scope::Session);
         take(counts, 2, Scope::Session);
-        counts.begin_attempt();
+        counts.return_to(&checkpoint);
         take(counts, 1, Scope::Session);
         assert_eq!(ended(counts), [2]);
 
+        let checkpoint = counts.checkpoint();
         assert!(counts.unlock(lock(1)));
-        counts.begin_attempt();
+        counts.return_to(&checkpoint);
         assert!(counts.unlock(lock(1)) && !counts.unlock(lock(1)));
         assert_eq!(ended(counts), [1]);
     }

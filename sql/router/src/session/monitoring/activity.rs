@@ -1,7 +1,6 @@
-//! What a session does now, for `pg_stat_activity`, and how long its statement has slept.
+//! What a session does now, for `pg_stat_activity`.
 
 use crate::wire::backend::TxnState;
-use datum::{Datum, DatumError};
 use std::sync::Arc;
 
 /// Of a running or the last statement. Times are microseconds since 2000-01-01.
@@ -55,52 +54,9 @@ impl Activity {
     }
 }
 
-/// `pg_sleep` within a statement. Evaluation cannot wait, so the session does: it waits, then evaluates the statement anew,
-/// and the calls that have been waited for return at once.
-#[derive(Debug, Default)]
-pub struct Sleeps {
-    /// Calls that were waited for.
-    slept: u32,
-    /// Calls in this attempt.
-    calls: u32,
-}
-
-impl Sleeps {
-    /// # Errors
-    /// `Sleep`: wait, then evaluate again.
-    pub fn sleep(&mut self, micros: i64) -> Result<Datum, DatumError> {
-        self.calls += 1;
-        if self.calls <= self.slept || micros <= 0 {
-            return Ok(Datum::Void);
-        }
-        Err(DatumError::Sleep(micros.unsigned_abs()))
-    }
-    /// The statement is evaluated again; `waited`: for a call's time.
-    pub fn begin_attempt(&mut self, waited: bool) {
-        self.slept += u32::from(waited);
-        self.calls = 0;
-    }
-    pub fn end_statement(&mut self) {
-        *self = Sleeps::default();
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn each_call_is_waited_for_once() {
-        let mut s = Sleeps::default();
-        assert!(matches!(s.sleep(5), Err(DatumError::Sleep(5))));
-        s.begin_attempt(true);
-        assert!(matches!(s.sleep(5), Ok(Datum::Void)));
-        assert!(matches!(s.sleep(7), Err(DatumError::Sleep(7))));
-        s.begin_attempt(true);
-        assert!(s.sleep(5).is_ok() && s.sleep(7).is_ok() && s.sleep(0).is_ok());
-        s.end_statement();
-        assert!(s.sleep(5).is_err());
-    }
 
     #[test]
     fn a_session_at_rest_shows_its_last_statement() {

@@ -5,7 +5,7 @@
 
 use super::frames::Frames;
 use crate::session::Session;
-use tables::error::{Retry, SqlError, SqlResult};
+use tables::error::{Retry, SqlError, SqlResult, SqlState};
 
 /// So many nested writes of a client's statement check their unique keys at once, and report a violation with its CONTEXT.
 const CHECKED_WRITES_MAX: u64 = 100;
@@ -107,6 +107,14 @@ impl Session {
         let is_due = std::mem::take(&mut self.frames.history().has_open_conditions);
         let Some(txn) = self.txn.txn.clone().filter(|_| is_due) else { return Ok(()) };
         txn.end_statement().await.map_err(|error| self.name_conflict(error.into()))
+    }
+
+    /// Checks the unique keys of nested writes that are about to be rolled back. A duplicate would have ended the routine earlier.
+    pub(super) async fn report_earlier_duplicate(&mut self) -> SqlResult<()> {
+        match self.check_open_conditions().await {
+            Err(error) if error.code() == SqlState::UNIQUE_VIOLATION => Err(error),
+            _ => Ok(()),
+        }
     }
 
     /// Ends an attempt at a client's statement for which `Frames::are_used`. After an error nothing of its routines is left.

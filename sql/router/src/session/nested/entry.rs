@@ -3,6 +3,7 @@
 use super::frames::{Frame, Manner, Outer};
 use super::{programs, reports};
 use crate::session::Session;
+use crate::session::catalog_access::loading::catch_up_for_body;
 use crate::session::config::identity;
 use crate::session::transactions::transaction::Block;
 use datum::function::Volatility;
@@ -38,6 +39,7 @@ impl Session {
             let role = routine.is_security_definer.then_some(routine.owner).or(role);
             invocation.may_commit &= role.is_none() && routine.settings.is_empty();
 
+            catch_up_for_body(&*self.services.catalog, &routine.body).await?;
             let manner = Manner {
                 is_stable: routine.volatility() != Volatility::Volatile,
                 is_trigger: invocation.trigger.is_some(),
@@ -108,7 +110,6 @@ impl Session {
             opening: self.txn.opening.take(),
             locks_first: self.txn.reading.locks_first,
             snapshot: self.txn.txn.as_ref().map(txn::Transaction::set_snapshot_aside),
-            before_calls: settings.replace_calls(None),
             settings_depth: settings.depth(),
             endings: self.frames.history().endings,
         };
@@ -139,13 +140,7 @@ impl Session {
     pub(super) async fn end_frame(&mut self, mut done: SqlResult<Returned>) -> SqlResult<Returned> {
         let is_outermost = self.frames.depth() == 1;
         if is_outermost && done.as_ref().is_err_and(|error| error.retry() == Retry::Never) {
-            // A duplicate key would have come first.
-            let checked = Box::pin(self.check_open_conditions()).await;
-            if let Err(earlier) = checked
-                && earlier.code() == SqlState::UNIQUE_VIOLATION
-            {
-                done = Err(earlier);
-            }
+            done = Box::pin(self.report_earlier_duplicate()).await.and(done);
         }
 
         let done = done.map_err(|error| shown(&self.shared.catalog(), &error));
@@ -160,7 +155,6 @@ impl Session {
         let Some(Frame { outer, .. }) = self.frames.stack.pop() else { return };
         let mut settings = self.shared.settings.lock();
         settings.leave_to(outer.settings_depth);
-        settings.replace_calls(outer.before_calls);
         drop(settings);
 
         self.return_to_catalog(outer.catalog);

@@ -1,7 +1,7 @@
 //! The stack of routines that run in a session.
 
-use crate::session::config::settings::Saved;
 use crate::session::cursors::portal_view::PortalView;
+use crate::session::execution::attempt::Attempt;
 use crate::session::explaining::auto_explain::Watch;
 use crate::session::plans::prepared::Suspended;
 use crate::wire::Wire;
@@ -67,7 +67,6 @@ pub(super) struct Outer {
     pub opening: Option<PortalView>,
     pub locks_first: bool,
     pub snapshot: Option<AsideSnapshot>,
-    pub before_calls: Option<Saved>,
     /// How many routines had settings of their own.
     pub settings_depth: usize,
     /// `History::endings`.
@@ -115,8 +114,7 @@ pub(super) struct Resumption {
     pub machines: Vec<(Box<dyn Machine>, Manner)>,
     /// The level and READ ONLY that AND CHAIN passes on.
     pub chained: Option<(IsolationLevel, bool)>,
-    /// `RoutineNotices::count`.
-    pub notices: u64,
+    pub attempt: Attempt,
 }
 
 impl Frames {

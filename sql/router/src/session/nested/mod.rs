@@ -1,6 +1,7 @@
 //! Runs routines: the host of their machines (`planner::routine`), and the statements within them.
 //!
 //! ```text
+//! notices     notices that wait for a moment, so that a retry can take them back
 //! frames      the routines that run, and what the client's statement has to know of them
 //! programs    parsed bodies
 //! reports     errors on their way through machines
@@ -15,6 +16,7 @@
 //! ```
 //! A nested statement goes through the same `attempt` as a client's, so rights, policies and uses hold alike.
 
+mod notices;
 mod frames;
 mod programs;
 mod reports;
@@ -29,4 +31,5 @@ mod procedure;
 
 pub(crate) use entry::Entry;
 pub(crate) use frames::Frames;
+pub(crate) use notices::RoutineNotices;
 pub(crate) use programs::Programs;

@@ -7,6 +7,7 @@ use super::entry::Entry;
 use super::frames::{Manner, Resumption};
 use super::reports;
 use crate::session::Session;
+use crate::session::execution::attempt::Attempt;
 use crate::session::execution::run::{Bound, Finished, Mode, pause_before};
 use crate::session::execution::source::Source;
 use crate::session::plans::prepared::Verb;
@@ -116,14 +117,12 @@ impl Session {
         given.map_err(|error| if mode.autocommit { error.with_retry(Retry::Never) } else { error })
     }
 
-    /// Whether the present CALL or DO may end the transaction: nothing but others of their kind has begun it.
+    /// Whether the present CALL or DO may end the transaction. It may not after BEGIN, or among several statements of a simple query.
     fn may_lend_commit(&mut self, mode: Mode) -> bool {
         if self.frames.is_nested() {
             return std::mem::take(&mut self.frames.innermost().lends_commit);
         }
-        let is_first_before_sync =
-            !mode.describe && self.txn.block == Block::Implicit && self.txn.statements == 0;
-        mode.autocommit || is_first_before_sync
+        mode.autocommit || !mode.describe && self.txn.block == Block::Implicit
     }
 
     /// COMMIT or ROLLBACK in the innermost routine. The next transaction has begun afterwards.
@@ -136,25 +135,34 @@ impl Session {
         }
         let chained = chain.then(|| (self.shared.settings.lock().isolation(), self.txn.read_only));
 
+        if matches!(verdict, Verdict::RollBack) {
+            self.report_earlier_duplicate().await?;
+        }
+
+        // A failed commit also loses the earlier statements of the client's batch, which a retry would not repeat.
+        self.frames.history().is_final |= self.txn.statements > 0;
         self.frames.history().endings += 1;
         match verdict {
             Verdict::Commit => self.commit().await?,
             Verdict::RollBack => self.rollback().await,
         }
 
+        // The transaction has ended, so an interruption from here on must not run the whole statement again.
+        self.frames.history().is_final = true;
+        self.end_draws().await;
+        self.settle_locks().await;
+
         let copy =
             |frame: &super::frames::Frame| Some((frame.machine.as_ref()?.fork(), frame.manner.clone()));
         let machines = self.frames.stack.iter().filter_map(copy).collect();
-        let notices = self.shared.routine_notices.count();
+        let attempt = Attempt::begin(self);
         let history = self.frames.history();
-        history.resumption = Some(Arc::new(Resumption { machines, chained, notices }));
+        history.resumption = Some(Arc::new(Resumption { machines, chained, attempt }));
         (history.is_final, history.has_open_conditions, history.writes) = (false, false, 0);
         history.writers.clear();
         history.opened_cursors.clear();
 
         self.attempt = 1;
-        self.end_draws().await;
-        self.settle_locks().await;
         self.begin_next(chained);
         self.shield.reopen()
     }
@@ -201,9 +209,8 @@ impl Session {
         self.attempt += 1;
         self.frames.history().endings += 1;
         self.rollback().await;
-        self.shared.routine_notices.take_back_to(resumption.notices);
-        self.shared.sequences.lock().give_back();
-        self.shared.locks.lock().begin_attempt()?;
+        resumption.attempt.undo(self);
+        self.shared.locks.lock().check_held()?;
 
         self.begin_next(resumption.chained);
         match error.retry() {

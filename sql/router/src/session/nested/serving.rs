@@ -2,11 +2,13 @@
 
 use super::entry::Entry;
 use crate::session::Session;
+use crate::session::admin::residency::make_residency_report;
 use crate::session::execution::source::{Apart, Source};
 use crate::session::execution::subqueries::Reading;
 use datum::{Datum, EvalContext};
 use futures::future::{BoxFuture, maybe_done};
-use planner::calls::Calls;
+use planner::calls::{Calls, Wait, runs_routines};
+use planner::plan::RelKind;
 use planner::routine::{Invocation, Returned};
 use planner::{Plan, PlanKind, Rel, Scalar};
 use std::future::poll_fn;
@@ -17,7 +19,7 @@ use std::time::Duration;
 use tables::SessionCatalog;
 use tables::compiled::Reader;
 use tables::compiled::eval::{Env, eval_all_hosted};
-use tables::error::{Retry, SqlError, SqlResult};
+use tables::error::{SqlError, SqlResult, SqlState};
 use tables::host::{Ask, Caller, Host, Request};
 use tables::query::RowBatch;
 use tables::snapshot::Lacks;
@@ -38,11 +40,14 @@ fn changed_indexes(plan: &Plan) -> Vec<(u32, u32)> {
     tables.map(|table| (table.id, table.descriptor.primary.id)).collect()
 }
 
-fn may_call(catalog: &SessionCatalog, scalar: &Scalar) -> SqlResult<()> {
-    if let Scalar::Routine { callee, .. } = scalar {
-        catalog.need(callee.routine.id, catalog::descriptor::privilege::EXECUTE)?;
+/// The number of rows of INSERT ... VALUES; 0 for any other plan.
+fn listed_rows(plan: &Plan) -> usize {
+    let PlanKind::Insert(insert) = &plan.kind else { return 0 };
+    let mut rel = &insert.source;
+    while let RelKind::Project { input, .. } = &rel.kind {
+        rel = input;
     }
-    scalar.children().into_iter().try_for_each(|child| may_call(catalog, child))
+    if let RelKind::Values(rows) = &rel.kind { rows.len() } else { 0 }
 }
 
 fn noting(catalog: &SessionCatalog, lacks: &Lacks) -> Arc<SessionCatalog> {
@@ -50,16 +55,9 @@ fn noting(catalog: &SessionCatalog, lacks: &Lacks) -> Arc<SessionCatalog> {
 }
 
 impl Session {
-    /// A nested statement does not start over for a sequence: the values that it gave back might be those of an enclosing one.
-    pub(crate) fn needs_host(&self, plan: &Plan) -> bool {
-        plan.calls.has_routines()
-            || plan.fires_triggers
-            || plan.calls == Calls::Waiting && self.frames.is_nested()
-    }
-
     /// The context in which a plan runs. Whoever awaits its evaluation must do so by `serving`.
     pub(crate) fn hosted(&mut self, mut ctx: EvalContext, plan: &Arc<Plan>) -> EvalContext {
-        if self.needs_host(plan) {
+        if plan.calls != Calls::None || plan.fires_triggers {
             self.add_host(&mut ctx, plan);
         }
         ctx
@@ -72,8 +70,7 @@ impl Session {
         plan: &Arc<Plan>,
     ) -> SqlResult<Vec<Datum>> {
         let mut ctx = self.eval_context();
-        if Calls::of_all(scalars).has_routines() {
-            scalars.iter().try_for_each(|scalar| may_call(&self.shared.catalog(), scalar))?;
+        if Calls::of_all(scalars) != Calls::None {
             self.add_host(&mut ctx, plan);
         }
         let env = Env { ctx: &ctx, params: &[], slots: &[] };
@@ -82,14 +79,21 @@ impl Session {
 
     pub(crate) fn add_host(&mut self, ctx: &mut EvalContext, plan: &Arc<Plan>) {
         self.statement_micros = ctx.statement_micros;
-        let caller = Caller { plan: plan.clone(), reading: Default::default(), watch: Default::default() };
+        let caller = Caller {
+            plan: plan.clone(),
+            reading: Default::default(),
+            watch: Default::default(),
+            reads: Default::default(),
+        };
         ctx.host = Some(Host::new(Arc::new(caller)));
         ctx.session = Some(self.shared.pinned(self.shared.catalog()));
     }
 
     /// Tells a statement's host, if it has one, with which handle it reads. Call it before its first routine.
     pub(crate) fn show_reading(&self, ctx: &EvalContext, txn: &Transaction) {
-        let Some(Host { caller, .. }) = Host::of(ctx) else { return };
+        let Some(Host { caller, .. }) = Host::of(ctx).filter(|host| runs_routines(&host.caller.plan)) else {
+            return;
+        };
         caller.reading.get_or_init(|| txn.clone());
 
         let indexes = changed_indexes(&caller.plan);
@@ -106,7 +110,13 @@ impl Session {
     ) -> SqlResult<T> {
         let mut work = pin!(maybe_done(work));
         match host {
-            Some(host) => self.serve_until_done(host, work.as_mut()).await?,
+            Some(host) => {
+                // Most rows of a COPY ask for nothing, and need no allocation.
+                host.forget_waker();
+                if poll_fn(|cx| Poll::Ready(work.as_mut().poll(cx).is_pending())).await {
+                    self.serve_until_done(host, work.as_mut()).await?;
+                }
+            }
             None => work.as_mut().await,
         }
         work.take_output().expect("the work has ended")
@@ -153,32 +163,47 @@ impl Session {
 
     async fn answer(&mut self, host: &Host, ask: Ask) -> SqlResult<Returned> {
         match ask {
-            Ask::Call(callee, arguments) => {
+            Ask::Call(mut callee, arguments) => {
+                let _recipient = self.reads.send_to(&host.caller.reads);
+                let role = host.role_id();
+                if let Some(role_id) = role {
+                    callee = self.shared.catalog().allow_call_as(role_id, &callee)?;
+                }
                 let invocation =
                     Invocation { arguments, columns: callee.fields.clone(), ..Invocation::default() };
-                self.run_routine(Entry { callee: &callee, invocation, role: None, caller: Some(host) }).await
+                self.run_routine(Entry { callee: &callee, invocation, role, caller: Some(host) }).await
             }
             Ask::Trigger(call) => self.fire(*call, Some(host)).await,
-            Ask::Wait(cause) => Box::pin(self.wait_for(cause)).await.map(|()| Returned::Value(Datum::Void)),
+            Ask::Wait(wait) => {
+                Box::pin(self.wait_for(wait, &host.caller.plan)).await.map(|()| Returned::Value(Datum::Void))
+            }
         }
     }
 
-    /// Gets what a built-in function lacks.
-    pub(super) async fn wait_for(&mut self, cause: Retry) -> SqlResult<()> {
-        match cause {
-            Retry::Sequence(id) => self.fetch_block(id).await,
-            Retry::Sleep(micros) => {
+    /// Gets what a suspended expression of `plan` waits for.
+    async fn wait_for(&mut self, wait: Wait, plan: &Plan) -> SqlResult<()> {
+        // After a catalog cache miss the function's arguments may be wrong, and the statement runs again anyway.
+        self.loading.wanted.lacks.check()?;
+        match wait {
+            Wait::Sequence(id) => {
+                self.shared.sequences.lock().expect_rows(listed_rows(plan));
+                self.fetch_block(id).await
+            }
+            Wait::Sleep { micros } => {
                 tokio::time::sleep(Duration::from_micros(micros)).await;
                 Ok(())
             }
-            Retry::Lock(lock, patience) => {
-                // With a guard the transaction is not begun anew.
-                self.guard_effects();
-                self.take_advisory(lock, patience).await
+            Wait::Lock(lock, patience) => Box::pin(self.take_advisory(lock, patience)).await,
+            Wait::Snapshot => Box::pin(self.settle_snapshot()).await,
+            // The report would wait for the locks of its own caller.
+            Wait::Report(_) if self.txn.schema.has_changes() => {
+                let text = "cannot make a residency report in a transaction that has changed the schema";
+                Err(SqlError::new(SqlState::ACTIVE_SQL_TRANSACTION, text).with_hint("Commit first."))
             }
-            Retry::Snapshot => Box::pin(self.settle_snapshot()).await,
-            Retry::Report(database_id) => Box::pin(self.make_residency_report(database_id)).await,
-            _ => Err(SqlError::internal(format!("nothing to wait for after {cause:?}"))),
+            Wait::Report(database_id) => {
+                Box::pin(make_residency_report(&self.services, &self.shared, database_id)).await
+            }
+            Wait::Demand => Ok(()),
         }
     }
 

@@ -1,25 +1,25 @@
 //! A statement within a routine: its attempts, and its rows.
 //!
-//! It runs again by itself if its plan is outdated, if it lacks a part of the catalog, or something that a built-in function waits
-//! for. Any other retry is one of the client's statement.
+//! It runs again by itself if its plan is outdated (up to `STALE_PLANS_MAX` times), or if it lacks a part of the catalog (which
+//! `Wanted::grow` bounds). Any other retry is one of the client's statement.
 
 use super::frames::Remaining;
 use crate::session::Session;
 use crate::session::cursors::cursor::row_bytes;
 use crate::session::ddl::held_tables::STALE_PLANS_MAX;
+use crate::session::execution::attempt::Attempt;
 use crate::session::execution::run::{Bound, Finished, Mode};
 use crate::session::locking::lock_counts::Nested as NestedLocks;
-use crate::session::monitoring::activity::Sleeps;
 use crate::session::monitoring::tracking::rows_of;
 use crate::session::plans::prepared::{Prepared, Verb};
 use crate::wire::Wire;
 use datum::record::RowType;
 use parking_lot::Mutex;
-use planner::routine::{Rows, Run, Sql, Wanted};
+use planner::routine::{Answer, Rows, Run, Sql, Wanted};
 use std::sync::{Arc, OnceLock};
 use tables::compiled::Field;
-use tables::error::{Retry, SqlError, SqlResult};
-use tables::query::{QueryError, RowBatch};
+use tables::error::{SqlError, SqlResult};
+use tables::query::QueryError;
 use txn::Savepoint;
 
 /// `give_rows` leaves the source open for it.
@@ -63,10 +63,7 @@ pub(super) struct Enclosing {
     pub output: Wire,
     statement_start: Option<Savepoint>,
     guard: Option<usize>,
-    sleeps: Sleeps,
     locks: NestedLocks,
-    notices: u64,
-    notifications: crate::notifications::pending::Mark,
     endings: u64,
     lasting: u64,
     /// How many plans of the nested statement were outdated.
@@ -110,34 +107,43 @@ impl Started {
 }
 
 impl Session {
-    pub(super) async fn run_for_machine(&mut self, run: Run) -> SqlResult<Rows> {
+    pub(super) async fn run_for_machine(&mut self, run: Run) -> SqlResult<Answer> {
         let kept = Kept::of(&run.sql)?;
         let frame = self.frames.innermost();
         frame.lends_commit = run.may_commit && frame.manner.may_commit;
 
         let bound =
             Bound { prepared: kept.statement.clone(), params: run.params.into(), formats: Vec::new() };
-        let (started, rows, count) = self.run_nested(&bound, Some(run.rows)).await?;
-        let columns = started.fields().map(|fields| kept.columns(fields));
-        Ok(Rows { columns, rows, count: count.max(started.count) })
+        let mut taken = Rows::default();
+        match self.run_nested(&bound, Some(run.rows), &mut taken).await {
+            Ok(started) => {
+                let columns = started.fields().map(|fields| kept.columns(fields));
+                Ok(Answer::Rows(Rows { columns, count: taken.count.max(started.count), ..taken }))
+            }
+            Err(error) if taken.rows.is_empty() => Err(error),
+            Err(error) => Ok(Answer::FailedAfter(taken, self.failure(error))),
+        }
     }
 
-    /// Runs a statement, and takes the rows that are `wanted` of it. Gives these, and the number of those that it has read.
+    /// Runs a statement, and puts the rows that are `wanted` of it into `taken`. If reading fails, `taken` has the rows up to the error.
     pub(super) async fn run_nested(
         &mut self,
         bound: &Bound,
         wanted: Option<Wanted>,
-    ) -> SqlResult<(Started, RowBatch, u64)> {
+        taken: &mut Rows,
+    ) -> SqlResult<Started> {
         let mut enclosing = self.begin_nested();
         let done = async {
             self.admit_nested(&bound.prepared.statement)?;
+            let attempt = Attempt::begin(self);
             loop {
-                let attempted = self.attempt_nested(&mut enclosing.output, bound, wanted).await;
+                *taken = Rows::default();
+                let attempted = self.attempt_nested(&mut enclosing.output, bound, wanted, taken).await;
                 let error = match self.loading.wanted.lacks.check().and(attempted) {
                     Ok(done) => return Ok(done),
                     Err(error) => error,
                 };
-                Box::pin(self.prepare_again(&mut enclosing, error)).await?;
+                Box::pin(self.prepare_again(&mut enclosing, &attempt, error)).await?;
             }
         };
         let done = done.await;
@@ -149,7 +155,8 @@ impl Session {
         output: &mut Wire,
         bound: &Bound,
         wanted: Option<Wanted>,
-    ) -> SqlResult<(Started, RowBatch, u64)> {
+        taken: &mut Rows,
+    ) -> SqlResult<Started> {
         self.loading.is_confirmed = false;
         let finished = match self.shortcut(&bound.prepared, Some(&bound.params)) {
             Some((shortcut, _)) => Box::pin(self.attempt_short(output, bound, NESTED, &shortcut)).await,
@@ -158,20 +165,21 @@ impl Session {
         self.loading.is_confirmed = false;
 
         let mut started = Started::new(finished?, output);
-        let (rows, count) = match wanted {
-            Some(wanted) => self.take_rows(&mut started.rows, wanted).await?,
-            None => (Vec::new(), 0),
-        };
-        Ok((started, rows, count))
+        if let Some(wanted) = wanted {
+            let read = self.take_rows(&mut started.rows, wanted, taken).await;
+            read.inspect_err(|_| taken.columns = started.fields().map(columns_of))?;
+        }
+        Ok(started)
     }
 
-    /// Gives the next rows, and their number. Those that are kept must fit the statement's memory.
+    /// Reads and counts the next rows. Those that are kept must fit the statement's memory.
     pub(super) async fn take_rows(
         &mut self,
         remaining: &mut Remaining,
         wanted: Wanted,
-    ) -> SqlResult<(RowBatch, u64)> {
-        let (mut rows, mut count, mut bytes) = (Vec::new(), 0, 0);
+        Rows { rows, count, .. }: &mut Rows,
+    ) -> SqlResult<()> {
+        let mut bytes = 0;
         let limit_bytes = self.query_memory_bytes();
         while wanted != Wanted::First(rows.len()) {
             let Some(row) = remaining.at_hand.next() else {
@@ -184,7 +192,7 @@ impl Session {
                 continue;
             };
 
-            count += 1;
+            *count += 1;
             if wanted != Wanted::Count {
                 bytes += size_of_val(&row) + row_bytes(&row);
                 rows.push(row);
@@ -193,24 +201,25 @@ impl Session {
                 return Err(QueryError::MemoryExceeded { limit_bytes }.into());
             }
         }
-        Ok((rows, count))
+        Ok(())
     }
 
     /// Takes an attempt back, and gets what it has lacked.
     ///
     /// # Errors
     /// `error`, if another attempt at this statement alone would not help, or would repeat an effect.
-    async fn prepare_again(&mut self, enclosing: &mut Enclosing, mut error: SqlError) -> SqlResult<()> {
+    async fn prepare_again(
+        &mut self,
+        enclosing: &mut Enclosing,
+        attempt: &Attempt,
+        mut error: SqlError,
+    ) -> SqlResult<()> {
         let history = self.frames.history();
         let is_undoable = (history.endings, history.lasting) == (enclosing.endings, enclosing.lasting);
-        let waits = matches!(
-            error.retry(),
-            Retry::Sequence(_) | Retry::Sleep(_) | Retry::Lock(..) | Retry::Snapshot | Retry::Report(_)
-        );
         let is_stale = std::mem::take(&mut error.0.is_stale) && enclosing.stale_plans < STALE_PLANS_MAX;
         enclosing.stale_plans += u32::from(is_stale);
         let has_lacked = is_undoable && (self.loading.wanted.grow(self.database_id)? || is_stale);
-        if !(has_lacked || is_undoable && waits) {
+        if !has_lacked {
             return Err(error);
         }
 
@@ -218,26 +227,23 @@ impl Session {
         self.end_abandoned_jobs().await?;
         self.take_back_statement()?;
         enclosing.output.take_kept();
-        self.shared.routine_notices.take_back_to(enclosing.notices);
-        self.shared.notifications.lock().return_to(enclosing.notifications);
-        self.shared.locks.lock().counts.return_to(&enclosing.locks.counts);
-        self.shared.sleeps.lock().begin_attempt(!has_lacked && matches!(error.retry(), Retry::Sleep(_)));
-        if has_lacked { Ok(()) } else { self.wait_for(error.retry()).await }
+        attempt.undo(self);
+        Ok(())
     }
 
     /// Begins a statement, or a fetch. `end_nested` must follow.
     pub(super) fn begin_nested(&mut self) -> Enclosing {
         self.txn.txn.iter().for_each(|txn| _ = txn.set_snapshot_aside());
+        if self.frames.history().is_final {
+            self.forbid_restart();
+        }
         let history = self.frames.history();
         let (endings, lasting) = (history.endings, history.lasting);
         Enclosing {
             output: self.frames.outputs.pop().unwrap_or_else(Wire::for_routine),
             statement_start: self.txn.statement_start.take(),
             guard: self.txn.guard.take(),
-            sleeps: std::mem::take(&mut *self.shared.sleeps.lock()),
             locks: self.shared.locks.lock().counts.begin_nested(),
-            notices: self.shared.routine_notices.count(),
-            notifications: self.shared.notifications.lock().mark(),
             endings,
             lasting,
             stale_plans: 0,
@@ -257,8 +263,6 @@ impl Session {
             (self.txn.statement_start, self.txn.guard) = (enclosing.statement_start, enclosing.guard);
         }
 
-        *self.shared.sleeps.lock() = enclosing.sleeps;
-        self.shared.sequences.lock().end_nested();
         self.follow_asked_read_only();
         if self.shared.locks.lock().counts.has_called() {
             Box::pin(self.finish_lock_calls()).await;

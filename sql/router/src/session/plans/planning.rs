@@ -1,12 +1,11 @@
 //! The way into the planner.
 
-use datum::{Datum, EvalContext, SqlType};
+use datum::{Datum, SqlType};
 use planner::parse::Statement;
 use planner::parse::ddl::{Ddl, PolicyCode};
 use planner::plan::Plan;
 use planner::{CatalogView, Result};
 use std::borrow::Cow;
-use tables::SessionCatalog;
 use tables::error::{SqlError, SqlResult, SqlState};
 
 /// Parses a text into its statements.
@@ -72,23 +71,4 @@ pub fn with_parameters<'d>(ddl: &'d Ddl, named: u32, params: &[Datum]) -> SqlRes
         source.code = PolicyCode::Bytes(bytes.clone());
     }
     Ok(Cow::Owned(ddl))
-}
-
-/// Values for the parameters of a prepared statement from the arguments of EXECUTE.
-///
-/// # Errors
-/// For the client: their number, or a type that does not fit.
-pub fn execute_arguments(
-    arguments: &[planner::parse::ast::Expr],
-    plan: &Plan,
-    name: &str,
-    catalog: &SessionCatalog,
-    ctx: &EvalContext,
-) -> SqlResult<Vec<Datum>> {
-    let scalars = planner::execute_arguments(arguments, &plan.parameters, name, catalog)?;
-    let values = scalars
-        .iter()
-        .map(|s| planner::eval(s, &[], &[], &[], ctx))
-        .collect::<std::result::Result<Vec<_>, _>>();
-    Ok(values?)
 }

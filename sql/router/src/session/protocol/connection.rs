@@ -11,6 +11,7 @@
 
 use crate::session::Session;
 use crate::session::config::identity;
+use crate::session::execution::attempt::Attempt;
 use crate::session::execution::run::{Bound, Mode, pause_before, timed_out, until};
 use crate::session::monitoring::traceparent;
 use crate::session::monitoring::traces;
@@ -194,7 +195,7 @@ impl Session {
     }
 
     fn report(&mut self, wire: &mut Wire, error: &SqlError) {
-        self.services.metrics.errors.with_label_values(&[error.code().label()]).inc();
+        self.services.metrics.count_error(error);
         self.counters.count_error(error);
         self.traces.note_error(error);
         self.take_notices(wire);
@@ -300,6 +301,7 @@ impl Session {
         let started = self.txn.schema.has_changes().then(tokio::time::Instant::now);
         let interrupts = self.interrupts(wire, None, started);
         let committed = interrupts.guard(pin!(self.commit())).await;
+        self.end_draws().await;
         if self.abandon_routines() {
             committed
         } else {
@@ -338,22 +340,19 @@ impl Session {
             self.consider_deferring(&prepared);
         }
 
-        let (begun, locks) = (wire.mark(), may_repeat.then(|| self.shared.locks.lock().counts.checkpoint()));
+        let (begun, start) = (wire.mark(), may_repeat.then(|| Attempt::begin(self)));
         let mut attempt = 1;
         loop {
             let Err(error) = self.run_all(wire, &prepared).await else { return Ok(()) };
             let wants_repeat =
                 matches!(error.retry(), Retry::Restart(_) | Retry::NewCatalog | Retry::WithLocks);
-            let Some(locks) =
-                locks.as_ref().filter(|locks| self.shared.locks.lock().counts.can_return_to(locks))
-            else {
+            let Some(start) = start.as_ref().filter(|start| start.can_undo(self)) else {
                 return Err(error);
             };
             if !(wants_repeat && attempt < REPEATS_MAX && wire.take_back(begun)) {
                 return Err(error);
             }
-            self.shared.locks.lock().counts.return_to(locks);
-            self.forget_notices();
+            start.undo(self);
             let _span = traces::retry(&error, attempt + 1);
             self.recover(error, true).await?;
             self.services.metrics.retries.inc();

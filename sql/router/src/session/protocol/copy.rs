@@ -4,6 +4,7 @@ use crate::copy::hints::{BadValue, Refusal};
 use crate::copy::recode::{Recoder, encoding_of};
 use crate::copy::{Decoder, Encoder, Record, notices};
 use crate::session::Session;
+use crate::session::execution::attempt::Attempt;
 use crate::session::execution::run::{Bound, Mode};
 use crate::session::execution::source::Source;
 use crate::wire::convert::last_value;
@@ -13,7 +14,7 @@ use datum::{Datum, DatumError, EvalContext, SqlType, TypeId};
 use planner::plan::{CopyFormat, CopyFrom, CopyTo, PlanKind};
 use std::sync::Arc;
 use tables::SessionCatalog;
-use tables::compiled::eval::{Env, eval, eval_all_hosted, passes, passes_hosted};
+use tables::compiled::eval::{Env, eval, eval_hosted, passes, passes_hosted};
 use tables::compiled::foreign_key::{Changes, Scope};
 use tables::compiled::generate::{asks_policies, compute};
 use tables::compiled::modify::{Progress, Write, WriteContext};
@@ -70,6 +71,8 @@ impl Session {
         backend::copy_response(&mut wire.out, true, binary, columns.len());
         wire.flush().await?;
         let mut input = Input::default();
+        self.shared.sequences.lock().expect_stream();
+        let start = Attempt::begin(self);
         let mut attempt = 0;
         let rows = loop {
             attempt += 1;
@@ -80,7 +83,6 @@ impl Session {
             txn.expect_stream();
             let (scope, mut changes) = self.begin_write(catalog, &codec.table, ctx)?;
             changes.firing = self.firing_of(&compiled.plan);
-            let notices = self.shared.routine_notices.count();
             let routed = routed
                 .as_deref()
                 .map(|write| (write, self.write_context(ctx.clone(), Arc::default(), Arc::default(), None)));
@@ -121,7 +123,7 @@ impl Session {
                 Err(e)
                     if attempt < ATTEMPTS_MAX && matches!(e.retry(), Retry::Restart(_)) && input.rewind() =>
                 {
-                    self.shared.routine_notices.take_back_to(notices);
+                    start.undo(self);
                     self.recover(e, true).await?;
                     self.services.metrics.retries.inc();
                 }
@@ -202,6 +204,7 @@ impl Session {
                     Ok(())
                 })?;
                 if wire.out.len() >= OUTPUT_BYTES_FLUSH {
+                    self.forbid_restart();
                     wire.flush().await?;
                 }
             }
@@ -375,6 +378,9 @@ impl CopyJob<'_> {
             encoding.filter(|_| self.plan.options.format != CopyFormat::Binary).map(Recoder::new);
         loop {
             let piece = input.piece(wire).await?;
+            if input.too_large {
+                self.txn.forbid_restart();
+            }
             let mut converted = Ok(());
             if let Some(recoder) = &mut recoder {
                 let text;
@@ -449,23 +455,13 @@ impl CopyJob<'_> {
             self.input.push(value);
         }
 
-        self.session.shared.sequences.lock().begin_row();
-        if self.ctx.host.is_some() {
-            return Box::pin(self.row_beside_routines()).await;
-        }
-
         let mut row = std::mem::take(&mut self.values);
-        loop {
-            match self.evaluate(&mut row) {
-                Ok(()) => break,
-                Err(DatumError::SequenceEmpty(id)) => {
-                    self.session.shared.sequences.lock().give_back();
-                    Box::pin(self.session.fetch_block(id)).await?;
-                }
-                Err(e) => return Err(e.into()),
-            }
-        }
-        if !passes(self.plan.filter.as_ref(), &row, Env { ctx: self.ctx, params: &[], slots: &[] })? {
+        row.clear();
+        let is_kept = match self.ctx.host {
+            Some(_) => self.evaluate_hosted(&mut row).await?,
+            None => self.evaluate(&mut row)?,
+        };
+        if !is_kept {
             self.values = row;
             return Ok(());
         }
@@ -484,19 +480,16 @@ impl CopyJob<'_> {
         Box::pin(self.write_pending()).await
     }
 
-    /// The rest of `row`, for a statement whose expressions or triggers call routines.
-    async fn row_beside_routines(&mut self) -> SqlResult<()> {
+    /// As `evaluate`, for expressions that may wait for the session.
+    async fn evaluate_hosted(&mut self, row: &mut Vec<Datum>) -> SqlResult<bool> {
         let (plan, input, env) = (self.plan, &self.input, Env { ctx: self.ctx, params: &[], slots: &[] });
         let evaluated = async {
-            let row = eval_all_hosted(&plan.values, input, env).await?;
-            let is_kept = passes_hosted(plan.filter.as_ref(), &row, env).await?;
-            Ok::<_, SqlError>(is_kept.then_some(row))
+            for value in &plan.values {
+                row.push(eval_hosted(value, input, env).await?);
+            }
+            passes_hosted(plan.filter.as_ref(), row, env).await
         };
-        let row = self.session.serving(Host::of(env.ctx), evaluated).await?;
-        match row {
-            Some(row) => self.route(row).await,
-            None => Ok(()),
-        }
+        self.session.serving(Host::of(env.ctx), evaluated).await
     }
 
     async fn write_pending(&mut self) -> SqlResult<()> {
@@ -570,20 +563,21 @@ impl CopyJob<'_> {
             None => error,
         })?;
 
-        self.rows += progress.count;
+        // As in PostgreSQL, a row counts even if the view's INSTEAD OF trigger skips it.
+        self.rows += if self.codec.descriptor().is_plain_view() { 1 } else { progress.count };
         match self.scope.filter(|_| self.rows.is_multiple_of(SIFTED_TOGETHER)) {
             Some(scope) => self.changes.sift(scope).await,
             None => Ok(()),
         }
     }
 
-    fn evaluate(&self, row: &mut Vec<Datum>) -> Result<(), DatumError> {
+    /// Computes the row of the last record, and says whether it passes the WHERE clause.
+    fn evaluate(&self, row: &mut Vec<Datum>) -> Result<bool, DatumError> {
         let env = Env { ctx: self.ctx, params: &[], slots: &[] };
-        row.clear();
         for value in &self.plan.values {
             row.push(eval(value, &self.input, env)?);
         }
-        Ok(())
+        passes(self.plan.filter.as_ref(), row, env)
     }
 
     fn name_field(&self, e: SqlError, record: &Record, at: usize, line: u64, column: &str) -> SqlError {

@@ -4,6 +4,7 @@ use crate::session::Session;
 use crate::session::execution::run::{Bound, Finished, Mode};
 use crate::session::execution::source::Source;
 use crate::session::plans::prepared::{Portal, PortalState, Suspended, Verb};
+use crate::session::transactions::isolation::forbid_restart_of;
 use crate::wire::row::RowWriter;
 use crate::wire::{Wire, backend};
 use datum::EvalContext;
@@ -66,13 +67,18 @@ impl Session {
         self.loading.wanted.clear();
         let ctx = self.eval_context();
         self.begin_statement();
+        self.forbid_restart();
         let started = Instant::now();
         let (interrupts, host) = (self.interrupts(wire, None, Some(started)), rest.source.host());
         let giving = async {
             let given = self.serving(host.as_deref(), rest.give(Some(&mut *wire), &ctx, rows_max)).await;
+            self.finish_lock_calls().await;
             self.end_attempt(given).await
         };
         let done = interrupts.guard(pin!(giving)).await;
+        self.fix_snapshot();
+        self.end_draws().await;
+        self.settle_locks().await;
         self.take_notices(wire);
         self.track_portion(&portal.prepared, started.elapsed(), rest, &done);
         match done {
@@ -133,6 +139,7 @@ impl Suspended {
                 if let Some(wire) = &mut wire {
                     wire.row(&mut self.writer, ctx, &row)?;
                     if wire.out.len() >= crate::wire::OUTPUT_BYTES_FLUSH {
+                        forbid_restart_of(self.source.host().as_deref());
                         wire.flush().await?;
                     }
                 }

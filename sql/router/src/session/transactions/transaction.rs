@@ -52,6 +52,7 @@ pub struct TxnContext {
     pub opening: Option<PortalView>,
     pub schema: SchemaTransaction,
     pub may_defer_locks: bool,
+    pub(crate) copies: crate::session::ddl::copies::Copies,
     /// Ids and versions of the drafts whose rows it has copied.
     pub copied_drafts: Vec<(u32, u64)>,
     /// The ids of the temporary tables that go when it commits. Some may be gone.
@@ -87,6 +88,13 @@ impl TxnContext {
         self.txn.is_some() || self.block != Block::None
     }
 
+    /// Spares the commit the validation of snapshots that the transaction has only copied.
+    pub(super) fn end_copies(&self) {
+        if let Some(txn) = self.txn.as_ref().filter(|_| self.schema.has_changes()) {
+            self.copies.before_commit(txn, &self.schema, &self.uses.held());
+        }
+    }
+
     pub fn state(&self) -> TxnState {
         match (self.failed, self.block) {
             (true, _) => TxnState::Failed,
@@ -102,6 +110,7 @@ impl Session {
         if let Some(txn) = &self.txn.txn {
             return txn.clone();
         }
+        (self.txn.reading.is_deferred, self.txn.reading.has_safe_snapshot) = (self.is_deferred(), false);
         let [lock_timeout_ms, statement_timeout_ms] = self.timeouts_ms();
         // Whoever reads the past goes by an old catalog; but whether rows may leave their region is for the policies of now.
         let present = match &self.catalog {
@@ -146,6 +155,7 @@ impl Session {
         let mut settings = self.shared.settings.lock();
         self.txn.read_only = settings.derived().default_read_only;
         settings.levels.of_block = Some(settings.default_isolation());
+        settings.levels.began_deferrable = Some(settings.derived().default_deferrable);
     }
 
     /// Commits. Afterwards there is no transaction, whatever the outcome. The failed commit of an explicit block is final: what
@@ -179,7 +189,7 @@ impl Session {
         let waiter = schema.has_changes().then(|| self.waiter_with(&uses));
         txn.iter().for_each(|txn| uses.bound(txn));
         let locker = self.shared.locks.lock().locker();
-        txn.iter().zip(&locker).for_each(|(txn, locker)| txn.set_commit_below(locker.expiration()));
+        txn.iter().zip(&locker).for_each(|(txn, locker)| locker.bound(txn));
         let mut notifying =
             self.begin_notifying(|| txn.clone().filter(|txn| change.is_some() || txn.has_writes()));
         let interrupt = shield.interrupted().map(drop);
@@ -230,9 +240,13 @@ impl Session {
         if let Some(waiter) = waiter {
             self.catalog = None;
             // It has committed: whatever its jobs say, the statement is not run again.
-            self.settle_locks().await;
             let has_jobs = !schema.jobs().is_empty();
+            // Jobs may need the locks. Otherwise their next holder must find the change in force at its own router.
+            if has_jobs {
+                self.settle_locks().await;
+            }
             let done = Box::pin(self.await_schema_change(schema, committed, waiter)).await;
+            self.settle_locks().await;
             if has_jobs {
                 let is_external = txn.as_ref().is_some_and(Transaction::is_external);
                 Box::pin(self.acknowledge_present(is_external)).await;
@@ -294,6 +308,7 @@ impl Session {
             checked.map_err(|error| if may_repeat { final_in_block(error) } else { no_retry(error) })?;
         }
         self.loading.wanted.lacks.check()?;
+        self.txn.end_copies();
         if self.shared.sequences.lock().has_restarts() {
             Box::pin(self.publish_restarts()).await?;
         }
@@ -304,13 +319,14 @@ impl Session {
             let ids = std::mem::take(&mut self.txn.drop_at_commit);
             Box::pin(self.drop_at_commit(&ids)).await.map_err(no_retry)?;
         }
-        if self.txn.txn.as_ref().is_some_and(|txn| txn.must_flush_before_commit(self.attempt > 1)) {
+        let needs_intents = self.attempt > 1 || self.txn.schema.has_changes();
+        if self.txn.txn.as_ref().is_some_and(|txn| txn.must_flush_before_commit(needs_intents)) {
             Box::pin(self.flush_before_commit()).await?;
         }
         if self.txn.schema.has_changes() { Box::pin(self.prepare_schema_change()).await } else { Ok(None) }
     }
 
-    /// The commit must lie within the catalog's lease as it is when the commit begins, which leaves it only some seconds.
+    /// Sends many writes ahead, so that no fence of a schema change blocks other sessions meanwhile.
     async fn flush_before_commit(&mut self) -> SqlResult<()> {
         self.transaction().flush().await.map_err(|error| {
             let error = self.name_conflict(error.into());
@@ -495,12 +511,7 @@ impl Session {
     pub(crate) async fn recover(&mut self, error: SqlError, first_of_block: bool) -> SqlResult<()> {
         let anew = first_of_block && self.txn.statements == 0 && !self.has_savepoints();
         match error.retry() {
-            Retry::Never
-            | Retry::Sequence(_)
-            | Retry::Sleep(_)
-            | Retry::Lock(..)
-            | Retry::Snapshot
-            | Retry::Report(_) => Err(error),
+            Retry::Never => Err(error),
             Retry::Restart(at) => {
                 if let (Some(txn), Some(e)) = (self.txn.txn.clone(), error.0.txn.clone()) {
                     // The same transaction keeps its locks, and so its place in the queues.

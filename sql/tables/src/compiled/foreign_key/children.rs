@@ -18,6 +18,9 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use txn::Values;
 
+/// How often a search starts again because another transaction has deleted the child that it found. The next child then counts.
+const SEARCHES_MAX: usize = 1_000;
+
 /// A search that gives exactly the children of some keys.
 struct Children<'l> {
     link: &'l Link,
@@ -41,6 +44,16 @@ impl<'l> Children<'l> {
         Ok(Children { link, search, numbers })
     }
 
+    /// The child with the lowest key number in the first page that has any.
+    async fn first(mut self, scope: &Scope) -> SqlResult<Option<(Key, usize)>> {
+        while let Some(page) = self.next(scope).await? {
+            if let Some(first) = page.into_iter().min_by_key(|(_, number)| *number) {
+                return Ok(Some(first));
+            }
+        }
+        Ok(None)
+    }
+
     /// The next children, perhaps none: the entry of each in the primary index, and the number of its key.
     async fn next(&mut self, scope: &Scope) -> SqlResult<Option<Vec<(Key, usize)>>> {
         let Some(rows) = self.search.next(&scope.txn.for_search()).await? else { return Ok(None) };
@@ -49,7 +62,8 @@ impl<'l> Children<'l> {
     }
 }
 
-/// The number of a key that a child in this domicile has.
+/// The number of a key that a child in this domicile has. As in PostgreSQL, the remover of a parent waits for an open deletion of
+/// that child.
 ///
 /// # Errors
 /// As reads of the transaction.
@@ -60,10 +74,11 @@ pub async fn find_in(
     side: Side,
     keys: &[KeyValues],
 ) -> SqlResult<Option<usize>> {
-    let mut children = Children::of(scope, link, domicile, side, keys)?;
-    while let Some(page) = children.next(scope).await? {
-        if let Some(first) = page.iter().map(|(_, number)| *number).min() {
-            return Ok(Some(first));
+    let mut searches = 0;
+    while let Some((row, number)) = Children::of(scope, link, domicile, side, keys)?.first(scope).await? {
+        searches += 1;
+        if side == Side::Child || searches > SEARCHES_MAX || scope.txn.outlasts_deleters(&row).await? {
+            return Ok(Some(number));
         }
     }
     Ok(None)
@@ -104,7 +119,10 @@ pub async fn act_in(
             let Some(value) = stored.value else { continue };
             let mut old = vec![Datum::Null; all.len()];
             codec.primary().decode(row, &value, &all, &mut old)?;
-            let mut new = updates.as_mut().map(|updates| updates.follow(&keys[number], &old)).transpose()?;
+            let mut new = match &mut updates {
+                Some(updates) => Some(updates.follow(&keys[number], &old).await?),
+                None => None,
+            };
 
             if let Some(fired) = fired.as_ref().filter(|_| is_preceded) {
                 moved.write(txn).await?;

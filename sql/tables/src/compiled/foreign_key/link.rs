@@ -9,11 +9,13 @@ use crate::compiled::stored::of_table;
 use crate::compiled::table::{TableCodec, Tables, show};
 use crate::error::{SqlError, SqlResult, SqlState};
 use crate::snapshot::CatalogSnapshot;
-use catalog::ForeignKey;
+use catalog::foreign_key::Action;
+use catalog::{ForeignKey, TableDescriptor};
 use datum::collation::Order;
 use datum::{Datum, EvalContext};
 use parking_lot::Mutex;
 use planner::TableRef;
+use planner::calls::mentions_waiting_function;
 use std::collections::HashMap;
 use std::sync::Arc;
 use txn::Transaction;
@@ -82,8 +84,7 @@ impl Links {
         reach.change(&self.catalog, table);
         let has_triggers = |table: TableRef| {
             let above = |below: &TableRef| self.catalog.table(below.descriptor.parent_id()?);
-            std::iter::successors(Some(table), above)
-                .any(|table| !table.descriptor.triggers.is_empty() || table.descriptor.calls_routines())
+            std::iter::successors(Some(table), above).any(|table| needs_session(&table.descriptor))
         };
         let reaches = reach.written.iter().filter_map(|id| self.catalog.table(*id)).any(has_triggers);
         if self.catalog.check_answered().is_ok() {
@@ -303,4 +304,22 @@ impl Link {
             key.iter().zip(&end.types).map(|(value, ty)| show(value, ty.id, &scope.eval)).collect();
         format!("Key ({})=({})", names.join(", "), values.join(", "))
     }
+}
+
+/// Whether an action on a table's rows may fire a trigger, call a routine, or wait in a check or a default.
+fn needs_session(table: &TableDescriptor) -> bool {
+    let default_waits = |key: &ForeignKey| {
+        let mut columns = table.columns.iter().filter(|column| key.column_ids.contains(&column.id));
+        [key.on_delete(), key.on_update()].contains(&Action::SetDefault)
+            && columns.any(|own| {
+                own.identity != 0 || own.default_sql.as_deref().is_some_and(mentions_waiting_function)
+            })
+    };
+    let mut of_domains =
+        table.enums.iter().flat_map(|used| &used.definition).flat_map(|own| own.expressions());
+    !table.triggers.is_empty()
+        || of_domains.any(|sql| mentions_waiting_function(sql))
+        || table.calls_routines()
+        || table.enforced_checks().any(|check| mentions_waiting_function(&check.check_sql))
+        || table.enforced_foreign_keys().any(default_waits)
 }

@@ -1,6 +1,6 @@
 //! What a table's definition asks of a row that an action writes: defaults, generated columns, NOT NULL and checks.
 
-use crate::compiled::eval::{Env, eval, eval_hosted};
+use crate::compiled::eval::{Env, eval_hosted};
 use crate::compiled::generate::compute_by;
 use crate::compiled::stored::{OneTable, bound_insert};
 use crate::compiled::table::TableCodec;
@@ -38,9 +38,9 @@ impl RowRules {
     ///
     /// # Errors
     /// 23502, 23514.
-    pub fn check_domain(&self, position: usize, value: &Datum, ctx: &EvalContext) -> SqlResult<()> {
+    pub async fn check_domain(&self, position: usize, value: &Datum, ctx: &EvalContext) -> SqlResult<()> {
         for (_, checked) in self.domains.iter().filter(|(at, _)| *at == position) {
-            eval(checked, std::slice::from_ref(value), Env { ctx, params: &[], slots: &[] })?;
+            eval_hosted(checked, std::slice::from_ref(value), Env { ctx, params: &[], slots: &[] }).await?;
         }
         Ok(())
     }
@@ -48,12 +48,10 @@ impl RowRules {
     /// The default of the column at this position of the descriptor.
     ///
     /// # Errors
-    /// What its expression says.
-    pub fn default_of(&self, position: usize, ctx: &EvalContext) -> SqlResult<Datum> {
+    /// The table has no such column.
+    pub fn default_of(&self, position: usize) -> SqlResult<&planner::Scalar> {
         match (&self.insert.source.kind, self.positions.iter().position(|at| *at == position)) {
-            (RelKind::Values(rows), Some(column)) => {
-                Ok(eval(&rows[0][column], &[], Env { ctx, params: &[], slots: &[] })?)
-            }
+            (RelKind::Values(rows), Some(column)) => Ok(&rows[0][column]),
             _ => Err(SqlError::internal(format!(
                 "the defaults of table {} were not bound",
                 self.codec.table.id
@@ -73,7 +71,7 @@ impl RowRules {
 
     /// Whether a check needs `complete_hosted`.
     pub fn calls_routines(&self) -> bool {
-        self.insert.checks.iter().any(|check| planner::calls::has_calls(&check.condition))
+        self.insert.checks.iter().any(|check| planner::calls::suspends(&check.condition))
     }
 
     /// As `complete`, and lets the session run the routines of checks.

@@ -8,6 +8,7 @@ use super::compare;
 use super::fired::Fired;
 use super::link::{Link, Scope};
 use super::rules::RowRules;
+use crate::compiled::eval::{Env, eval, eval_hosted};
 use crate::compiled::levels::{Routed, no_partition};
 use crate::compiled::table::TableCodec;
 use crate::error::{SqlError, SqlResult};
@@ -104,7 +105,7 @@ impl<'a> Updates<'a> {
     ///
     /// # Errors
     /// A value does not fit its column.
-    pub fn follow(&mut self, key: &[Datum], old: &[Datum]) -> SqlResult<Vec<Datum>> {
+    pub async fn follow(&mut self, key: &[Datum], old: &[Datum]) -> SqlResult<Vec<Datum>> {
         let (link, event, scope) = (self.link, self.event, self.scope);
         let listed = &link.key.delete_set_column_ids;
 
@@ -117,20 +118,21 @@ impl<'a> Updates<'a> {
                 let value = compare::cast(&key[link.width() + n], link.parent.types[n].id, ty.id)?;
                 datum::cast::coerce_typmod(value, ty, false)?
             } else if event.action(link) == Action::SetDefault {
-                self.default_of(at)?
+                eval_hosted(self.default_of(at)?, &[], Env { ctx: &scope.eval, params: &[], slots: &[] })
+                    .await?
             } else {
                 Datum::Null
             };
-            self.own.check_domain(at, &new[at], &scope.eval)?;
+            self.own.check_domain(at, &new[at], &scope.eval).await?;
         }
         Ok(new)
     }
 
-    fn default_of(&mut self, position: usize) -> SqlResult<Datum> {
-        let (link, scope, declared) = (self.link, self.scope, self.declared.clone());
+    fn default_of(&mut self, position: usize) -> SqlResult<&planner::Scalar> {
+        let (link, declared) = (self.link, self.declared.clone());
         match declared.descriptor.shared_position(&link.child.codec.descriptor().columns[position]) {
-            Some(at) => self.rules_of(&declared)?.default_of(at, &scope.eval),
-            None => self.own.default_of(position, &scope.eval),
+            Some(at) => self.rules_of(&declared)?.default_of(at),
+            None => self.own.default_of(position),
         }
     }
 
@@ -172,6 +174,6 @@ fn own_value(scope: &Scope, to: &RowRules, position: usize, region: Option<&Datu
     match region.filter(|_| to.codec.primary().region() == Some(position)) {
         Some(region) => Ok(region.clone()),
         None if column.is_leaving() || column.generated_sql.is_some() => Ok(Datum::Null),
-        None => to.default_of(position, &scope.eval),
+        None => Ok(eval(to.default_of(position)?, &[], Env { ctx: &scope.eval, params: &[], slots: &[] })?),
     }
 }

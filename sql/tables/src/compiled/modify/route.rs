@@ -57,12 +57,15 @@ impl Write {
         Ok(self)
     }
 
-    /// The write that takes the rows of COPY if its table is partitioned, or routines run.
+    /// The write that takes the rows of COPY if its table is partitioned, routines run, or a check may wait.
     ///
     /// # Errors
     /// As `routed`.
     pub fn of_copy(plan: &Plan, copy: &CopyFrom, tables: &mut Tables) -> SqlResult<Option<Box<Write>>> {
-        if !copy.table.descriptor.is_partitioned() && !plan.fires_triggers && !plan.calls.has_routines() {
+        let needs_session = plan.fires_triggers
+            || plan.calls.has_routines()
+            || copy.checks.iter().any(|check| planner::calls::suspends(&check.condition));
+        if !copy.table.descriptor.is_partitioned() && !needs_session {
             return Ok(None);
         }
         let insert = Insert {

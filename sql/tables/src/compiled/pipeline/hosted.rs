@@ -1,18 +1,21 @@
-//! Stages that wait for the session: for routines, and beside them for sequences and locks.
+//! Stages that wait for the session: for routines, sequences, locks and sleeps.
 //!
 //! Nobody must notice a call for a row that was not fetched. So volatile routines make batches of one row, and others begin so.
 
 use super::{BATCH_BYTES, Cursor, Entry, Env, Flow, Pipeline, ScanOp, Source, Stage, State};
 use crate::compiled::eval::{eval_all_hosted, passes_hosted};
-use crate::{error::SqlResult, query::RowBatch};
+use crate::{error::SqlResult, host::Host, query::RowBatch};
 use datum::Datum;
 use planner::calls::Calls;
+use planner::rules::effects::observes_each_row;
 
 #[derive(Default)]
 pub(super) struct Progress {
     /// Rows of VALUES that have been computed.
     values: usize,
     given_rows: usize,
+    /// Caches `observes_each_row`.
+    is_observed: Option<bool>,
 }
 
 pub(super) fn calls_of(source: &Source, stages: &[Stage]) -> Calls {
@@ -26,16 +29,28 @@ pub(super) fn calls_of(source: &Source, stages: &[Stage]) -> Calls {
     stages.iter().map(of_stage).fold(own, Calls::max)
 }
 
+impl Pipeline {
+    /// Whether its stages or values may wait for the session.
+    pub fn suspends(&self) -> bool {
+        self.calls != Calls::None
+    }
+}
+
 impl Cursor {
     /// Makes a batch of the waiting rows, or of VALUES.
     pub(super) async fn hosted_rows(&mut self, pipeline: &Pipeline, out: &mut RowBatch) -> SqlResult<()> {
         let (params, slots, ctx) = (self.params.clone(), self.slots.clone(), self.ctx.clone());
         let env = Env { ctx: &ctx, params: &params, slots: &slots };
         let mut progress = self.hosted.take().unwrap_or_default();
+        let is_observed = *progress
+            .is_observed
+            .get_or_insert_with(|| Host::of(&ctx).is_some_and(|host| observes_each_row(&host.caller.plan)));
         let rows_max = match pipeline.calls {
+            _ if is_observed => 1,
+            Calls::Waiting if !self.is_exhaustive => 1,
             Calls::Volatile => 1,
             Calls::Stable => progress.given_rows.max(1),
-            Calls::Waiting | Calls::None => usize::MAX,
+            Calls::Waiting | Calls::Sequence | Calls::None => usize::MAX,
         };
 
         // After an error or a limit none is left.

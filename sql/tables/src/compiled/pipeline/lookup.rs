@@ -87,7 +87,7 @@ impl Lookup {
         ctx: EvalContext,
         txn: Transaction,
     ) -> SqlResult<Option<Lookup>> {
-        let has_calls = scan.filter.iter().any(planner::calls::has_calls);
+        let has_calls = scan.filter.iter().any(planner::calls::suspends);
         let is_plain = scan.others.is_empty() && !scan.is_inverted() && !has_calls;
         if scan.lock.is_some() || scan.ordered || !is_plain || !scan.filter.iter().all(is_compilable) {
             return Ok(None);
