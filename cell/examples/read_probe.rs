@@ -79,7 +79,13 @@ fn measure_scans(store: &dyn StateReader) -> Result<(), Box<dyn Error>> {
     let rows = store.range(Keyspace::Versions, &[], &[], false).count();
     println!("iterator over {rows} versions: {:?}", began.elapsed());
 
-    let at = ReadAt { read_ts: UPDATED, uncertainty_limit: UPDATED, txn: None, newest: false };
+    let at = ReadAt {
+        read_ts: UPDATED,
+        uncertainty_limit: UPDATED,
+        commit_limit: UPDATED,
+        txn: None,
+        newest: false,
+    };
     let locks = ScanLocks { skip: &|_| false, skips_newer: false, held: None, ended: &|_| None };
     let (began, mut rest) = (Instant::now(), Some(Span::new(key(0), key(ROWS))));
     while let Some(span) = rest {

@@ -30,6 +30,9 @@ pub struct Faults {
     merge_without_asking: AtomicBool,
     thaw_without_asking: AtomicBool,
     merge_keeps_trail: AtomicBool,
+    ignore_moved_intents: AtomicBool,
+    ignore_future_writes: AtomicBool,
+    ignore_inherited_writes: AtomicBool,
 }
 
 impl Faults {
@@ -77,7 +80,7 @@ impl Faults {
         self.repeat_without_timestamp.load(Ordering::Relaxed)
     }
 
-    /// A new leaseholder does not read the stored locks of its range.
+    /// A new leaseholder does not read the stored locks of its range, and ignores the locks that are handed over.
     pub fn set_forget_stored_locks(&self, on: bool) {
         self.forget_stored_locks.store(on, Ordering::Relaxed);
     }
@@ -237,6 +240,33 @@ impl Faults {
 
     pub(crate) fn merge_keeps_trail(&self) -> bool {
         self.merge_keeps_trail.load(Ordering::Relaxed)
+    }
+
+    /// A leaseholder narrows uncertainty past intents that have committed above their timestamps.
+    pub fn set_ignore_moved_intents(&self, on: bool) {
+        self.ignore_moved_intents.store(on, Ordering::Relaxed);
+    }
+
+    pub(crate) fn ignore_moved_intents(&self) -> bool {
+        self.ignore_moved_intents.load(Ordering::Relaxed)
+    }
+
+    /// A leaseholder narrows uncertainty past writes that were ahead of its clock.
+    pub fn set_ignore_future_writes(&self, on: bool) {
+        self.ignore_future_writes.store(on, Ordering::Relaxed);
+    }
+
+    pub(crate) fn ignore_future_writes(&self) -> bool {
+        self.ignore_future_writes.load(Ordering::Relaxed)
+    }
+
+    /// A new leaseholder narrows uncertainty past the writes of its predecessors.
+    pub fn set_ignore_inherited_writes(&self, on: bool) {
+        self.ignore_inherited_writes.store(on, Ordering::Relaxed);
+    }
+
+    pub(crate) fn ignore_inherited_writes(&self) -> bool {
+        self.ignore_inherited_writes.load(Ordering::Relaxed)
     }
 
     pub(crate) fn delete_below_presence(&self) -> bool {

@@ -75,6 +75,9 @@ pub struct Options {
     /// For tests only: ranges of more bytes are cut in two
     #[arg(long, value_name = "BYTES", hide = true)]
     split_bytes: Option<u64>,
+    /// For tests only: allows for clocks that differ by so many milliseconds, as a cluster of several machines does
+    #[arg(long, value_name = "MS", hide = true, value_parser = clap::value_parser!(u64).range(..=500))]
+    max_offset_ms: Option<u64>,
 }
 
 /// What the demo remembers beside the stores.
@@ -175,7 +178,12 @@ async fn start(
         .collect();
     println!("starting {} cells in {}", places.len(), options.data_dir.display());
     tables::policy::keep_compiled_in(options.data_dir.join(sql::POLICY_CACHE));
-    let cluster = Arc::new(LocalCluster::start(&options.data_dir, &places, options.split_bytes).await?);
+    let cluster = Arc::new(match options.max_offset_ms {
+        Some(ms) => {
+            LocalCluster::start_with_offset(&options.data_dir, &places, options.split_bytes, ms).await?
+        }
+        None => LocalCluster::start(&options.data_dir, &places, options.split_bytes).await?,
+    });
     let path = options.data_dir.join("demo.json");
     let mut remembered = match std::fs::read(&path) {
         Ok(bytes) => {

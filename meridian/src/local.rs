@@ -75,7 +75,20 @@ impl LocalCluster {
         split_bytes: Option<u64>,
     ) -> anyhow::Result<LocalCluster> {
         // One kernel clock serves all cells: there is no offset between them.
-        let clock = Clock::new(Arc::new(SystemClock), 0);
+        LocalCluster::start_with_offset(dir, places, split_bytes, 0).await
+    }
+
+    /// As `start`, but the cluster allows for clocks that differ by `max_offset_ms`.
+    ///
+    /// # Errors
+    /// As `start`.
+    pub async fn start_with_offset(
+        dir: &Path,
+        places: &[Place],
+        split_bytes: Option<u64>,
+        max_offset_ms: u64,
+    ) -> anyhow::Result<LocalCluster> {
+        let clock = Clock::new(Arc::new(SystemClock), max_offset_ms * 1_000_000);
         let peers = LocalPeers::default();
         let senders: BTreeMap<String, Arc<dyn Sender>> =
             places.iter().map(|p| (p.region.clone(), sender(&peers, &clock, &p.region))).collect();
@@ -249,6 +262,7 @@ impl LocalCluster {
         async move {
             cells.iter().for_each(Cell::allow_sleep);
             cells.iter().for_each(Cell::allow_reshaping);
+            cells.iter().for_each(Cell::allow_lock_handover);
             let users = crate::wiring::Databases::default();
             Remover { cells: &cells, db: &db, users: &users, grace: GRACE }.run().await;
         }

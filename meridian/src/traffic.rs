@@ -74,10 +74,10 @@ impl Counted {
 /// Shows the counters of this process when somebody asks.
 pub struct Meter {
     traffic: Traffic,
-    /// One at a time: what is added is what is missing.
+    /// The vectors of messages and bytes. They hold one series at a time, because they identify a series by its concatenated
+    /// labels, which are the same for both directions between a region and a process without one.
+    vectors: [IntCounterVec; 2],
     collecting: Mutex<()>,
-    messages: IntCounterVec,
-    bytes: IntCounterVec,
 }
 
 impl Meter {
@@ -87,31 +87,52 @@ impl Meter {
         let counter = |name: &str, help: &str| {
             IntCounterVec::new(Opts::new(name, help), &["from_region", "to_region", "class"])
         };
-        Ok(Meter {
-            traffic,
-            collecting: Mutex::default(),
-            messages: counter(
-                "meridian_traffic_messages_total",
-                "messages from region to region, or within one",
-            )?,
-            bytes: counter("meridian_traffic_bytes_total", "their bytes, without TLS and frames")?,
-        })
+        let vectors = [
+            counter("meridian_traffic_messages_total", "messages from region to region, or within one")?,
+            counter("meridian_traffic_bytes_total", "their bytes, without TLS and frames")?,
+        ];
+        Ok(Meter { traffic, vectors, collecting: Mutex::default() })
     }
 }
 
 impl Collector for Meter {
     fn desc(&self) -> Vec<&Desc> {
-        self.messages.desc().into_iter().chain(self.bytes.desc()).collect()
+        self.vectors.iter().flat_map(Collector::desc).collect()
     }
+
+    /// The registry merges the families of one name.
     fn collect(&self) -> Vec<MetricFamily> {
         let _one = self.collecting.lock();
+        let mut families = Vec::new();
         for c in self.traffic.counts() {
-            let labels = [&*c.from, &*c.to, c.class.name()];
-            for (counter, value) in [(&self.messages, c.messages), (&self.bytes, c.bytes)] {
-                let counter = counter.with_label_values(&labels);
-                counter.inc_by(value.saturating_sub(counter.get()));
+            for (vector, value) in self.vectors.iter().zip([c.messages, c.bytes]) {
+                vector.reset();
+                vector.with_label_values(&[&*c.from, &*c.to, c.class.name()]).inc_by(value);
+                families.extend(vector.collect());
             }
         }
-        self.messages.collect().into_iter().chain(self.bytes.collect()).collect()
+        families
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use prometheus::{Registry, TextEncoder};
+    use proto::TrafficClass::Statements;
+
+    #[test]
+    fn a_process_without_a_region_has_a_series_for_each_direction() {
+        let (traffic, registry) = (Traffic::default(), Registry::new());
+        registry.register(Box::new(Meter::new(traffic.clone()).unwrap())).unwrap();
+        let link = traffic.link("", "eu");
+        link.note_request(Statements, &());
+        link.note_request(Statements, &());
+        link.note_answer(Statements, &());
+
+        let text = TextEncoder::new().encode_to_string(&registry.gather()).unwrap();
+        for series in [r#"from_region="",to_region="eu"} 2"#, r#"from_region="eu",to_region=""} 1"#] {
+            assert!(text.contains(series), "{text}");
+        }
     }
 }

@@ -34,7 +34,7 @@ fn whole(index: u32) -> Span {
 }
 
 fn plain(at: u64) -> ReadAt<'static> {
-    ReadAt { read_ts: t(at), uncertainty_limit: t(at), txn: None, newest: false }
+    ReadAt { read_ts: t(at), uncertainty_limit: t(at), commit_limit: t(at), txn: None, newest: false }
 }
 
 fn put(batch: &mut WriteBatch, key: &[u8], at: u64, value: Option<&[u8]>) {

@@ -35,7 +35,7 @@ impl Evaluator<'_> {
     pub(super) fn scan_changed(&mut self, r: &Scan, since: Timestamp) -> Result<Reply, Stop> {
         let window = Window {
             range_id: self.input.header.range_id,
-            to: self.input.read_ts.max(self.input.uncertainty_limit),
+            to: self.input.read_ts.max(self.input.local_limit),
             newest: (self.input.newest)(),
             trail: self.input.trail,
             ended: &|id| self.ended(id),

@@ -65,6 +65,8 @@ pub struct Input<'a> {
     /// At or above `read_ts`; equal in mode Version.
     pub write_ts: Timestamp,
     pub uncertainty_limit: Timestamp,
+    /// Versions and intents above it were written after the transaction began (`execute::local_limit`).
+    pub local_limit: Timestamp,
     pub mode: Mode,
     /// The evaluation may be repeated at a higher `read_ts`.
     pub can_forward: bool,
@@ -128,6 +130,8 @@ pub struct Evaluation {
     pub skipped: Vec<Conflict>,
     /// Where the transaction would commit now.
     pub write_ts: Timestamp,
+    /// The highest timestamp among its writes that the clock may not have reached when the value arrived; zero: none.
+    pub ahead: Timestamp,
     pub locks: Vec<LockChange>,
     /// Whether it adds data that a store at its reserve must refuse.
     pub adds_data: bool,
@@ -298,6 +302,12 @@ pub fn evaluate<'a>(input: &'a Input<'a>, batch: &'a BatchRequest) -> Result<Eva
         evaluator.store_row_locks()?;
     }
     let Evaluator { mut workspace, write_ts, mut out, .. } = evaluator;
+    if !input.faults.ignore_moved_intents() {
+        out.ahead = workspace.moved_to();
+    }
+    if write_ts > input.now && !input.faults.ignore_future_writes() {
+        out.ahead.forward(write_ts);
+    }
     out.blocks = workspace.take_blocks();
     (out.writes, out.bytes_delta) = workspace.into_writes();
     out.write_ts = write_ts;
@@ -374,7 +384,8 @@ impl<'a> Evaluator<'a> {
     fn read_at(&self, newest: bool) -> ReadAt<'a> {
         ReadAt {
             read_ts: self.input.read_ts,
-            uncertainty_limit: self.input.uncertainty_limit,
+            uncertainty_limit: self.input.local_limit,
+            commit_limit: self.input.uncertainty_limit,
             txn: self.input.txn,
             newest,
         }

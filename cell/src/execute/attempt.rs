@@ -64,6 +64,9 @@ impl Executor {
         let range = self.replica.descriptor();
         validate::check_range(&passage.batch, &range)?;
         self.check_collected(passage)?;
+        if let Some(lease) = &lease {
+            self.narrow_uncertainty(passage, lease, &range.span);
+        }
         if let Some(lease) = lease.as_ref().filter(|_| !self.faults.forget_stored_locks()) {
             let read = || stored_locks::of_range(self.replica.reader(), &self.replica.descriptor().span);
             let restored = self.concurrency.locks().restore(lease.sequence, read);
@@ -165,6 +168,7 @@ impl Executor {
             read_ts: passage.read_ts,
             write_ts: passage.write_ts,
             uncertainty_limit: passage.uncertainty_limit,
+            local_limit: passage.local_limit,
             mode: passage.mode,
             can_forward: passage.can_forward && lease.is_some(),
             now: self.clock.now().to_timestamp(),
@@ -243,6 +247,7 @@ impl Executor {
     ) -> Result<Outcome, KvError> {
         if !evaluation.writes.is_empty() || !evaluation.blocks.is_empty() {
             let lease = lease.ok_or_else(|| KvError::bug("a write without a lease"))?;
+            self.ahead.raise(evaluation.ahead);
             return Ok(Outcome::Replicate(Effect { evaluation, lease, guard, tracked }));
         }
 

@@ -12,6 +12,7 @@
 pub mod replica;
 pub mod validate;
 mod invariants;
+mod local_limit;
 mod passage;
 mod timestamps;
 mod stored_locks;
@@ -49,6 +50,7 @@ pub struct Executor {
     clock: Arc<Clock>,
     pusher: Arc<dyn Pusher>,
     faults: Arc<Faults>,
+    ahead: local_limit::Ahead,
     /// Numbers the batches by arrival: their order in the queues of locks.
     arrivals: AtomicU64,
     /// Held while the holders of skipped locks are asked for their fate.
@@ -70,6 +72,7 @@ impl Executor {
             clock,
             pusher,
             faults,
+            ahead: local_limit::Ahead::default(),
             arrivals: AtomicU64::new(1),
             asking_skipped: Arc::default(),
         })

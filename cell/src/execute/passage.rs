@@ -8,6 +8,7 @@ use crate::{
 };
 use kv::{
     BatchReply, BatchRequest, KvError, Lease, Request, Timestamp, mvcc::LockStrength, reply::ReplyUnion,
+    transaction::ObservedTimestamp,
 };
 use std::{sync::atomic::Ordering, time::Duration};
 use tokio::time::Instant;
@@ -20,6 +21,8 @@ pub(super) struct Passage {
     pub read_ts: Timestamp,
     pub write_ts: Timestamp,
     pub uncertainty_limit: Timestamp,
+    /// The uncertainty limit of the present attempt, narrowed as `local_limit` describes.
+    pub local_limit: Timestamp,
     pub mode: Mode,
     pub can_forward: bool,
     pub is_write: bool,
@@ -92,6 +95,7 @@ impl Executor {
             read_ts,
             write_ts,
             uncertainty_limit,
+            local_limit: uncertainty_limit,
             mode,
             can_forward,
             is_write,
@@ -107,6 +111,20 @@ impl Executor {
             passage.read_ts = passage.write_ts;
         }
         Ok(passage)
+    }
+
+    /// Sets the local limit of an attempt that holds its latches. Only this store's clock reading stays in the batch, and returns
+    /// to the sender with the reply.
+    pub(super) fn narrow_uncertainty(&self, passage: &mut Passage, lease: &Lease, span: &kv::Span) {
+        let Some(txn) = passage.batch.header.txn.as_mut().filter(|txn| txn.has_uncertainty()) else { return };
+        txn.observed.retain(|reading| reading.store_id == lease.store_id);
+        if txn.observed.is_empty() {
+            txn.observed
+                .push(ObservedTimestamp { store_id: lease.store_id, at: self.clock.now().to_timestamp() });
+        }
+
+        let local = self.ahead.local_limit(txn.observed[0].at, lease, span, &*self.replica, &self.faults);
+        passage.local_limit = passage.uncertainty_limit.min(local);
     }
 
     pub(super) fn reply(

@@ -69,6 +69,10 @@ impl Executor {
             }
         }
         at = self.above_reads_of_blocks(passage, at);
+        if at > passage.write_ts {
+            // The write must move anyway, so it also leaves the uncertainty of its readers (`local_limit`).
+            at = at.max(self.ahead.latest_reading().next().min(at.add_ns(self.clock.max_offset_ns())));
+        }
         let tracked = self.concurrency.tracker().begin(at, self.replica.closes_soon());
         // Records and resolved intents lie where they lie; only writes of rows are moved above the closed timestamp.
         if !self.faults.write_below_closed() {

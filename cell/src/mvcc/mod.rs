@@ -67,6 +67,8 @@ pub struct ReadAt<'a> {
     pub read_ts: Timestamp,
     /// At or below `read_ts`: there is no uncertainty.
     pub uncertainty_limit: Timestamp,
+    /// An intent within `uncertainty_limit` may have committed above it, before the read began. Such a commit is uncertain up to here.
+    pub commit_limit: Timestamp,
     pub txn: Option<&'a TxnView>,
     /// Fails on anything newer than `read_ts`, and on any lock of another: a read that locks.
     pub newest: bool,
@@ -76,6 +78,10 @@ impl ReadAt<'_> {
     /// Nothing above it matters to the read.
     fn limit(&self) -> Timestamp {
         if self.newest { Timestamp::MAX } else { self.read_ts.max(self.uncertainty_limit) }
+    }
+    /// Whether the read must consider an intent in its way that has committed at `commit_ts`.
+    fn considers_commit(&self, commit_ts: Timestamp) -> bool {
+        commit_ts <= self.limit().max(self.commit_limit)
     }
     fn conflicts(&self, lock: &LockRecord) -> bool {
         self.newest || (lock.strength == LockStrength::Intent as i32 && lock.timestamp <= self.limit())

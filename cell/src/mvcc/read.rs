@@ -130,7 +130,7 @@ pub fn get_concluded(
     at: &ReadAt<'_>,
 ) -> Result<Option<Bytes>, MvccError> {
     let concluded = lock_of(reader, key)?.and_then(|lock| concluded_version(&lock, record));
-    let concluded = concluded.filter(|(ts, _)| *ts <= at.limit());
+    let concluded = concluded.filter(|(ts, _)| at.considers_commit(*ts));
 
     // An index fill writes past intents, so a stored version may be the newer one.
     let versions = version_at(reader, key, at.limit())?.into_iter().chain(concluded);

@@ -67,6 +67,7 @@ pub fn resolve(
 
     let (start, taken) = commit_paged(workspace, span, outcome, &mut versions, left)?;
 
+    let mut lowest = Timestamp::MAX;
     // Says whether the lock is the transaction's.
     let mut take = |key: Key, bytes: Bytes, left: &mut usize| {
         let (len, is_from_page) = (bytes.len(), intent_page::is_from_page(&bytes));
@@ -75,6 +76,7 @@ pub fn resolve(
             return Ok::<_, MvccError>(false);
         }
 
+        lowest = lowest.min(lock.timestamp);
         *left = left.saturating_sub(key.len() + len + if is_from_page { 0 } else { SINGLE_LOCK_BYTES });
         if !(is_from_page && outcome.commits(&lock)) {
             found.push((key, len, Some(Box::new(lock))));
@@ -103,6 +105,9 @@ pub fn resolve(
         }
     }
 
+    if outcome.status != TxnStatus::Aborted {
+        workspace.note_move(lowest, outcome.commit_ts);
+    }
     workspace.put_ascending(versions, outcome.commit_ts);
     for (key, len, lock) in found {
         runtime::background::step();
@@ -136,8 +141,11 @@ fn commit_paged(
     let rest = store.take_paged(span, &mut |intent| {
         runtime::background::step();
         if committed_head.as_deref() != Some(intent.head()) {
-            let commits = LockRecord::decode_from(intent.head()).is_ok_and(|head| outcome.commits(&head));
-            committed_head = commits.then(|| intent.head().to_vec());
+            let head = LockRecord::decode_from(intent.head()).ok().filter(|head| outcome.commits(head));
+            if let Some(head) = &head {
+                workspace.note_move(head.timestamp, outcome.commit_ts);
+            }
+            committed_head = head.map(|_| intent.head().to_vec());
         }
         if committed_head.is_none() || *left == 0 {
             return false;

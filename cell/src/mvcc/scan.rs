@@ -99,7 +99,7 @@ fn left_behind(lock: &LockRecord, record: &TxnReply, at: &ReadAt<'_>) -> Result<
             let value = lock.value_at(u32::MAX, &record.ignored).filter(|_| lock.epoch == record.epoch);
             match value {
                 Some(v) if record.write_ts <= at.read_ts => Ok(Some(Left::Value(v.value.clone()))),
-                Some(_) if record.write_ts <= at.limit() => Err(MvccError::Uncertain(record.write_ts)),
+                Some(_) if at.considers_commit(record.write_ts) => Err(MvccError::Uncertain(record.write_ts)),
                 _ => Ok(Some(Left::Nothing)),
             }
         }
@@ -465,7 +465,8 @@ mod tests {
         let reader = Watched(store, Mutex::default());
         let whole = Span::new(key(0), key(1_000));
         let read_ts = Timestamp::new(2, 0);
-        let at = ReadAt { read_ts, uncertainty_limit: read_ts, txn: None, newest: false };
+        let at =
+            ReadAt { read_ts, uncertainty_limit: read_ts, commit_limit: read_ts, txn: None, newest: false };
         let locks = ScanLocks { skip: &|_| false, skips_newer: false, held: None, ended: &|_| None };
         for (reverse, near) in [(false, Span::new(key(0), key(100))), (true, Span::new(key(900), key(1_000)))]
         {
@@ -502,7 +503,8 @@ mod tests {
         ]);
 
         let read_ts = Timestamp::new(9, 0);
-        let at = ReadAt { read_ts, uncertainty_limit: read_ts, txn: None, newest: false };
+        let at =
+            ReadAt { read_ts, uncertainty_limit: read_ts, commit_limit: read_ts, txn: None, newest: false };
         let locks = ScanLocks { skip: &|_| false, skips_newer: false, held: None, ended: &|_| None };
         let span = Span::new(unique(0), unique(2));
         let page = scan(&reader, &span, false, &at, &mut Limits::new(0, 0), &locks).unwrap();
@@ -533,7 +535,7 @@ mod tests {
             store.write(&[&batch]).unwrap();
 
             let (read_ts, uncertainty_limit) = (Timestamp::new(read_ts, 0), Timestamp::new(read_ts + uncertain, 0));
-            let at = ReadAt { read_ts, uncertainty_limit, txn: None, newest: false };
+            let at = ReadAt { read_ts, uncertainty_limit, commit_limit: uncertainty_limit, txn: None, newest: false };
             let outcome = |held| {
                 let locks = ScanLocks { skip: &|_| false, skips_newer: false, held, ended: &|_| None };
                 let mut limits = Limits::new(keys_max, bytes_max);

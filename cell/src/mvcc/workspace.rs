@@ -19,6 +19,7 @@ pub struct Workspace<'a> {
     batch: WriteBatch,
     blocks: Vec<Block>,
     bytes_delta: i64,
+    moved_to: Timestamp,
     faults: Option<&'a Faults>,
 }
 
@@ -31,6 +32,7 @@ impl<'a> Workspace<'a> {
             batch: WriteBatch::default(),
             blocks: Vec::new(),
             bytes_delta: 0,
+            moved_to: Timestamp::ZERO,
             faults: None,
         }
     }
@@ -82,6 +84,18 @@ impl<'a> Workspace<'a> {
         });
     }
 
+    /// Notes that an intent at `from` is committed or written again at `to`.
+    pub fn note_move(&mut self, from: Timestamp, to: Timestamp) {
+        if to > from {
+            self.moved_to.forward(to);
+        }
+    }
+
+    /// The highest timestamp to which an intent was moved up; zero: none was.
+    pub fn moved_to(&self) -> Timestamp {
+        self.moved_to
+    }
+
     /// Makes room for so many more bytes of writes.
     pub fn reserve(&mut self, bytes: usize) {
         self.batch.reserve(bytes);
@@ -99,6 +113,7 @@ impl<'a> Workspace<'a> {
 
     /// Adds the intents of another workspace, which later requests of the batch do not read.
     pub fn add_intents(&mut self, other: Workspace<'_>) {
+        self.moved_to.forward(other.moved_to);
         let (batch, bytes_delta) = other.into_writes();
         self.batch.append(&batch);
         self.bytes_delta += bytes_delta;

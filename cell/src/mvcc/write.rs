@@ -99,6 +99,7 @@ impl KeyState {
         let Some(record) = ended(lock.txn_id()?) else { return Ok(()) };
 
         if let Some((at, value)) = read::concluded_version(lock, &record) {
+            workspace.note_move(lock.timestamp, at);
             workspace.put(
                 Keyspace::Versions,
                 &mvcc::version_key(&self.key, at),

@@ -98,7 +98,13 @@ impl Inner {
 
         let leader = descriptor.replicas.first().map_or(ReplicaId(0), |r| r.replica());
         let leads = me.replica() == leader;
-        let local = LocalState::new(descriptor, leader, LeaseState::default(), Timestamp::ZERO, 0);
+        let mut local = LocalState::new(descriptor, leader, LeaseState::default(), Timestamp::ZERO, 0);
+        let span = &local.descriptor.span;
+        if self.config.state.first(kv::command::Keyspace::Versions, &span.start, &span.end)?.is_none() {
+            // Otherwise the first lease gives a bound in the future, and no uncertainty can be narrowed until then.
+            local.applied.newest = Some(Timestamp::ZERO);
+        }
+
         let mut rows = WriteBatch::default();
         local.put(&mut rows);
         let state = self.config.state.clone();

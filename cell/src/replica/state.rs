@@ -57,18 +57,15 @@ pub struct AppliedState {
     /// Reads below it are refused: versions that only they could see may be gone. Zero: none are.
     #[prost(message, required, tag = "7")]
     pub collected_below: Timestamp,
-    /// No version of the range lies above it. Absent until the first command that a release from 0.9 on applies.
+    /// No version of the range lies above it. It may be absent until the first command that a release from 0.9 on applies.
     #[prost(message, optional, tag = "900")]
     pub newest: Option<Timestamp>,
 }
 
-/// Versions lie less than this above the end of the range's latest lease, by clock offsets and GLOBAL tables.
-const AHEAD_OF_LEASE_NS: u64 = 30_000_000_000;
-
 impl AppliedState {
     /// `newest`, or else what the range's lease says of it. A range that never had one may have been made with any rows.
     pub fn newest_under(&self, lease: &Lease) -> Option<Timestamp> {
-        self.newest.or((lease.sequence > 0).then(|| lease.expiration.add_ns(AHEAD_OF_LEASE_NS)))
+        self.newest.or((lease.sequence > 0).then(|| lease.writes_below()))
     }
 
     pub fn log_id(&self) -> LogId {

@@ -137,6 +137,7 @@ fn check(ops: Vec<Op>) -> Result<(), TestCaseError> {
                 let reads = ReadAt {
                     read_ts: t.read_ts,
                     uncertainty_limit: t.read_ts,
+                    commit_limit: t.read_ts,
                     txn: Some(&t.view),
                     newest: false,
                 };
@@ -152,14 +153,16 @@ fn check(ops: Vec<Op>) -> Result<(), TestCaseError> {
             Op::Get { txn, key: k, at, newest } => {
                 let at = txn.map_or(seconds(at), |t| txns[t].read_ts);
                 let view = txn.map(|t| &txns[t].view);
-                let reads = ReadAt { read_ts: at, uncertainty_limit: at, txn: view, newest };
+                let reads =
+                    ReadAt { read_ts: at, uncertainty_limit: at, commit_limit: at, txn: view, newest };
                 let got = seen(read::get(&store, &key(k), &reads));
                 prop_assert_eq!(got, model.get(&txns, txn, k, at, newest));
             }
             Op::Scan { txn, start, end, reverse, at, max } => {
                 let at = txn.map_or(seconds(at), |t| txns[t].read_ts);
                 let view = txn.map(|t| &txns[t].view);
-                let reads = ReadAt { read_ts: at, uncertainty_limit: at, txn: view, newest: false };
+                let reads =
+                    ReadAt { read_ts: at, uncertainty_limit: at, commit_limit: at, txn: view, newest: false };
                 let span = Span::new(key(start), key(end));
                 let mut limits = Limits::new(max, 0);
                 let locks = ScanLocks { skip: &|_| false, skips_newer: false, held: None, ended: &|_| None };

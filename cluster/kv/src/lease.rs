@@ -42,6 +42,14 @@ impl Lease {
     pub fn store(&self) -> StoreId {
         StoreId(self.store_id)
     }
+
+    /// A bound for all timestamps that were written under this lease or an earlier one. Clock offsets and GLOBAL tables put writes
+    /// beyond the expiration.
+    pub fn writes_below(&self) -> Timestamp {
+        const AHEAD_OF_LEASE_NS: u64 = 30_000_000_000;
+        self.expiration.add_ns(AHEAD_OF_LEASE_NS)
+    }
+
     /// Whether the holder may serve a request whose greatest timestamp (uncertainty limit included) is `at`,
     /// when clocks may differ by `max_offset_ns`.
     pub fn covers(&self, at: Timestamp, max_offset_ns: u64) -> bool {

@@ -52,9 +52,39 @@ pub struct Txn {
     /// Whether a heartbeat has made a record, so that a missing one means aborted.
     #[prost(bool, tag = "9")]
     pub has_record: bool,
+    /// Readings of cells' clocks that were taken after `uncertainty_limit` was chosen. Each narrows the uncertainty at its own store.
+    /// Releases before 0.10 drop this field, and keep the full limit.
+    #[prost(message, repeated, tag = "10")]
+    pub observed: Vec<ObservedTimestamp>,
+}
+
+/// A reading of one store's clock.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, prost::Message)]
+pub struct ObservedTimestamp {
+    #[prost(uint64, tag = "1")]
+    pub store_id: u64,
+    #[prost(message, required, tag = "2")]
+    pub at: Timestamp,
+}
+
+/// The number of stores whose readings a transaction keeps. Further stores use the full uncertainty limit.
+const OBSERVED_MAX: usize = 16;
+
+/// Adds the readings of the stores that `known` lacks. Any reading is safe, and the first one narrows the uncertainty most.
+pub fn merge_observed(known: &mut Vec<ObservedTimestamp>, readings: &[ObservedTimestamp]) {
+    for reading in readings {
+        if known.len() < OBSERVED_MAX && known.iter().all(|old| old.store_id != reading.store_id) {
+            known.push(*reading);
+        }
+    }
 }
 
 impl Txn {
+    /// Whether any value can be uncertain for its reads.
+    pub fn has_uncertainty(&self) -> bool {
+        self.read_ts < self.uncertainty_limit
+    }
+
     /// # Errors
     /// `DecodeError` if the id is not 16 bytes: the sender is broken.
     pub fn txn_id(&self) -> Result<TxnId, DecodeError> {

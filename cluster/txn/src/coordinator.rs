@@ -2,12 +2,14 @@
 
 use crate::{
     TxnError, TxnOptions,
+    observed_clocks::ObservedClocks,
     reads_count::ReadsTally,
     state::{Phase, State},
 };
 use kv::{
     BatchReply, BatchRequest, Header, KvError, Request, Timestamp, TxnId, TxnStatus,
     request::{SYSTEM_PRINCIPAL, WaitPolicy},
+    transaction::ObservedTimestamp,
 };
 use kv_client::{
     Cost, Sender,
@@ -73,7 +75,14 @@ impl Coordinator {
                 (at, services.clock.uncertainty_limit(now).max(at))
             }
         };
-        let (id, state) = (services.entropy.txn_id(), State::new(read_ts, limit, &options));
+        let (id, mut state) = (services.entropy.txn_id(), State::new(read_ts, limit, &options));
+        if read_ts < limit
+            && let Some(store) = services.clock.store()
+        {
+            // A router within a cell has just read that cell's clock.
+            let own = ObservedTimestamp { store_id: store.0, at: now.to_timestamp() };
+            state.observed = ObservedClocks::new(limit, vec![own]);
+        }
         Coordinator::with_state(services, options, id, now.to_timestamp(), state)
     }
 
@@ -162,13 +171,16 @@ impl Coordinator {
 
     async fn send_and_absorb(
         &self,
-        header: Header,
+        mut header: Header,
         requests: Vec<Request>,
         forwarded: bool,
     ) -> Result<BatchReply, KvError> {
         {
             let state = &mut *self.state.lock();
             state.has_sent = true;
+            if let Some(txn) = &mut header.txn {
+                state.observed.attach(txn);
+            }
             // Without either it holds nothing that an abort could take from it.
             if state.heartbeats || state.footprint.has_intents() {
                 state.footprint.note_needed_records(|| self.services.clock.now().to_timestamp());

@@ -14,12 +14,15 @@
 //!   store_later        such locks of a short transaction, which need no replication
 //!   footprint          where locks may be, and where a record is
 //!   refresh            read spans: moves the read timestamp instead of restarting
+//!   observed_clocks    readings of the cells' clocks, which narrow the uncertainty
 //!   export             settles the timestamp of the reads, so that others can read the same
 //!   deferred           reads of locked rows, which the commit proves
+//!   copy_reads         reads that fill a new table, which the commit need not prove
 //!   weak               READ COMMITTED and REPEATABLE READ: snapshots, and what their commits prove
 //!   task               parts of the transaction that a cell of another region runs
 //!   heartbeat, alive   keep the records and the unreplicated locks alive
 //!   commit             chooses how to commit; two phases, and several domiciles
+//!   deadline           limits of the commit timestamp that rise as leases are renewed
 //!   dated              rows whose keys tell when their transaction has committed
 //!   one_batch          a commit together with all its writes
 //!   release            an end that waits for its clean-up
@@ -40,8 +43,10 @@ mod changes;
 mod changes_reader;
 mod commit;
 mod coordinator;
+mod copy_reads;
 mod dated;
 mod db;
+mod deadline;
 mod deferred;
 mod draw;
 pub mod error;
@@ -56,6 +61,7 @@ mod nested;
 mod nesting;
 mod number;
 mod one_batch;
+mod observed_clocks;
 mod observer;
 mod lock;
 mod packed;
@@ -83,8 +89,10 @@ mod write;
 pub use changes::{ChangesAt, ChangesOptions};
 pub use changes_reader::{Awaited, ChangesReader, ChangesSource, Hindered, Hindrance, ReaderOptions};
 pub use commit::CommitInfo;
+pub use copy_reads::CopyReads;
 pub use dated::DATED_WITHIN_NS;
 pub use db::{Db, DbOptions};
+pub use deadline::Deadline;
 pub use draw::{Counter, Taken};
 pub use error::{TxnError, TxnErrorKind};
 pub use flush::BlockLimits;

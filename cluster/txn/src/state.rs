@@ -3,8 +3,10 @@
 use crate::{
     CommitInfo, TxnError,
     buffer::{BufferedWrite, WriteBuffer},
+    deadline::Deadline,
     footprint::Footprint,
     given_up::GivenUp,
+    observed_clocks::ObservedClocks,
     sequence::{Savepoint, Sequences},
     settle::Decision,
     task::Tasks,
@@ -91,9 +93,12 @@ pub(crate) struct State {
     pub read_ts: Timestamp,
     pub write_ts: Timestamp,
     pub uncertainty_limit: Timestamp,
+    pub observed: ObservedClocks,
     pub commit_below: Timestamp,
     /// The same if nothing was written; zero: no limit.
     pub read_below: Timestamp,
+    /// Further limits of the commit, which may rise. `commit_limit` combines them with `commit_below`.
+    pub commit_deadlines: Vec<Deadline>,
     pub catalog_version: u64,
     pub sequences: Sequences,
     pub buffer: WriteBuffer,
@@ -108,6 +113,9 @@ pub(crate) struct State {
     /// The same for keys of which only their presence was read.
     pub presences: SpanSet,
     pub statement_presences: SpanSet,
+    /// The reads of the running copy, and of earlier ones: see `copy_reads`.
+    pub copy_reads: SpanSet,
+    pub finished_copy_reads: SpanSet,
     /// Keys that were read at a timestamp of their own, the oldest first: see `deferred`.
     pub deferred: Vec<(kv::Key, Timestamp)>,
     /// `None`: the transaction is serializable.
@@ -149,8 +157,10 @@ impl State {
             read_ts,
             write_ts: read_ts,
             uncertainty_limit,
+            observed: ObservedClocks::default(),
             commit_below: Timestamp::ZERO,
             read_below: Timestamp::ZERO,
+            commit_deadlines: Vec::new(),
             catalog_version: options.catalog_version,
             sequences: Sequences::default(),
             buffer: WriteBuffer::default(),
@@ -161,6 +171,8 @@ impl State {
             statement_reads: SpanSet::new(READ_SPANS_BYTES_MAX),
             presences: SpanSet::new(READ_SPANS_BYTES_MAX),
             statement_presences: SpanSet::new(READ_SPANS_BYTES_MAX),
+            copy_reads: SpanSet::new(READ_SPANS_BYTES_MAX),
+            finished_copy_reads: SpanSet::new(READ_SPANS_BYTES_MAX),
             deferred: Vec::new(),
             weak: None,
             scan_parts: 0,
@@ -224,6 +236,7 @@ impl State {
             start_ts,
             uncertainty_limit: self.uncertainty_limit,
             has_record: false,
+            observed: Vec::new(),
         }
     }
     pub fn begin_nested(&mut self) {
@@ -239,6 +252,16 @@ impl State {
         self.statement_start = self.sequences.savepoint();
         self.reads.append(&mut self.statement_reads);
         self.presences.append(&mut self.statement_presences);
+    }
+
+    pub fn has_copy_reads(&self) -> bool {
+        !(self.copy_reads.is_empty() && self.finished_copy_reads.is_empty())
+    }
+
+    /// The timestamp below which a decision that is sent now must commit, if there is a limit.
+    pub fn commit_limit(&self) -> Option<Timestamp> {
+        let fixed = Some(self.commit_below).filter(|limit| !limit.is_zero());
+        self.commit_deadlines.iter().map(Deadline::get).chain(fixed).min()
     }
 
     /// The strength that a range is asked for.
@@ -269,7 +292,8 @@ impl State {
 
     pub fn read_spans(&self) -> Vec<kv::Span> {
         let looked = self.weak.iter().flat_map(|weak| weak.looked.iter());
-        self.reads.iter().chain(self.statement_reads.iter()).chain(looked).collect()
+        let copied = self.copy_reads.iter().chain(self.finished_copy_reads.iter());
+        self.reads.iter().chain(self.statement_reads.iter()).chain(copied).chain(looked).collect()
     }
     pub fn rollback_to(&mut self, savepoint: Savepoint) {
         self.buffer.truncate_after(savepoint.sequence);
@@ -287,12 +311,14 @@ impl State {
         [&self.reads, &self.statement_reads, &self.presences, &self.statement_presences]
             .iter()
             .all(|set| set.is_empty())
+            && !self.has_copy_reads()
             && !self.tasks.have_read()
             && self.weak.as_ref().is_none_or(|weak| weak.looked.is_empty())
     }
     /// Learns from a reply how far the writes were pushed, and the reads moved.
     pub fn absorb(&mut self, reply: &BatchReply, forwarded: bool) {
         if let Some(txn) = &reply.txn {
+            self.observed.absorb(txn);
             self.write_ts.forward(txn.write_ts);
             if forwarded {
                 self.read_ts.forward(txn.read_ts);

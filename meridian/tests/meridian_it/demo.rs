@@ -30,6 +30,10 @@ impl Demo {
     pub fn start_with(options: &[&str]) -> Self {
         Self::start_by(crate::binary::command(), options)
     }
+    /// Starts a demo with the maximum clock offset of production, so that its reads have uncertainty.
+    pub fn with_clock_offset() -> Self {
+        Self::start_with(&["--max-offset-ms", "250"])
+    }
     /// One that a few clients can overload on any machine.
     pub fn with_one_worker() -> Self {
         let mut command = crate::binary::command();

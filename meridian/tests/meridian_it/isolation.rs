@@ -73,7 +73,15 @@ async fn play(sessions: &[(Arc<Client>, String)], name: &str, steps: &'static st
 
 #[tokio::test(flavor = "multi_thread")]
 async fn sessions_that_meet_get_the_answers_of_postgresql() {
-    let demo = Demo::start();
+    play_all_cases(Demo::start()).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_clock_offset_changes_none_of_the_answers() {
+    play_all_cases(Demo::with_clock_offset()).await;
+}
+
+async fn play_all_cases(demo: Demo) {
     let mut sessions = Vec::new();
     for _ in 0..4 {
         let client = connect(&demo.url).await;
@@ -104,7 +112,7 @@ async fn sessions_that_meet_get_the_answers_of_postgresql() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_level_comes_from_the_nearest_who_has_chosen_one() {
-    let demo = Demo::start();
+    let demo = Demo::with_clock_offset();
     let root = connect(&demo.url).await;
     assert_eq!(answer(&root, SHOW).await, "serializable");
     refused(&root, "create database shop with isolation 'snapshot'", "22023", "snapshot").await;
@@ -154,7 +162,7 @@ async fn the_level_comes_from_the_nearest_who_has_chosen_one() {
 async fn read_committed_fails_nobody_and_loses_nothing() {
     const WRITERS: usize = 4;
     const ROUNDS: usize = 12;
-    let demo = Demo::start();
+    let demo = Demo::with_clock_offset();
     let root = connect(&demo.url).await;
     run(&root, "create table t (id int primary key, n int, pad text); create index on t (n)").await;
     run(&root, "insert into t select i, 0, repeat('x', 200) from generate_series(1, 600) i").await;
@@ -196,7 +204,7 @@ async fn after_commit<T>(
 
 #[tokio::test(flavor = "multi_thread")]
 async fn read_committed_goes_on_from_what_it_has_waited_for() {
-    let demo = Demo::start();
+    let demo = Demo::with_clock_offset();
     let (holder, waiter, watcher) =
         (connect(&demo.url).await, connect(&demo.url).await, connect(&demo.url).await);
     let pid = answer(&waiter, "select pg_backend_pid()").await;
@@ -223,7 +231,7 @@ async fn read_committed_goes_on_from_what_it_has_waited_for() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn keys_stay_unique_and_parents_stay_over_regions() {
-    let demo = Demo::start();
+    let demo = Demo::with_clock_offset();
     let create =
         r#"create database shop with isolation 'read committed' primary region "eu-west" regions "us-east""#;
     run(&connect(&demo.url).await, create).await;

@@ -9,7 +9,7 @@ const BEGIN: &str = "begin; set transaction isolation level repeatable read, rea
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_snapshot_outlives_writes_schema_changes_and_its_lease_but_not_a_revoke() {
-    let demo = Demo::start();
+    let demo = Demo::with_clock_offset();
     let (reader, writer) = (connect(&demo.url).await.unwrap(), connect(&demo.url).await.unwrap());
     run(&writer, "create role backup").await;
     for table in ["first", "second", "dropped", "closed"] {

@@ -1,11 +1,14 @@
 //! Counters of one router, for Prometheus.
 
+use kv::KvError;
 use parking_lot::Mutex;
 use prometheus::{
     GaugeVec, Histogram, HistogramOpts, IntCounter, IntCounterVec, IntGauge, Opts, PullingGauge, Registry,
 };
 use schema::cache::CatalogCache;
 use std::sync::{Arc, Weak};
+use tables::error::{Retry, SqlError, SqlState};
+use txn::TxnError;
 
 /// Bounds of the latency buckets, seconds.
 const LATENCY_BUCKETS: [f64; 14] =
@@ -20,6 +23,8 @@ pub struct Metrics {
     pub statements: IntCounterVec,
     /// By SQLSTATE.
     pub errors: IntCounterVec,
+    /// The errors 40001 among them, by `failure_cause`.
+    serialization_failures: IntCounterVec,
     pub statement_seconds: Histogram,
     /// Statements and transactions that were tried again without the client's knowledge.
     pub retries: IntCounter,
@@ -47,6 +52,22 @@ fn made<T>(metric: Result<T, prometheus::Error>) -> T {
     metric.expect("names and labels are constants of the right form")
 }
 
+/// Names the cause of a serialization failure. Ranges report most reasons only as text, so words tell those apart.
+fn failure_cause(error: &SqlError) -> &'static str {
+    let fields = &*error.0;
+    let mentions = |words: &str| {
+        fields.message.contains(words) || fields.detail.as_ref().is_some_and(|detail| detail.contains(words))
+    };
+    match &fields.txn {
+        Some(TxnError::Restart { source: KvError::UncertainRead(_), .. }) => "uncertainty",
+        _ if error.retry() == Retry::NewCatalog || mentions("schema") => "schema_change",
+        _ if mentions("changed hands") => "lost_lock",
+        _ if mentions("was aborted") => "aborted",
+        _ if mentions("concurrent update") => "conflict",
+        _ => "other",
+    }
+}
+
 impl Metrics {
     pub fn new() -> Metrics {
         let counter = |name: &str, help: &str| made(IntCounter::new(name, help));
@@ -61,6 +82,11 @@ impl Metrics {
             ),
             statements: counters("meridian_sql_statements_total", "statements run", &["kind", "road"]),
             errors: counters("meridian_sql_errors_total", "errors sent to clients", &["sqlstate"]),
+            serialization_failures: counters(
+                "meridian_sql_serialization_failures_total",
+                "errors 40001 sent to clients",
+                &["cause"],
+            ),
             statement_seconds: made(Histogram::with_opts(
                 HistogramOpts::new("meridian_sql_statement_seconds", "time of a statement in the router")
                     .buckets(LATENCY_BUCKETS.to_vec()),
@@ -83,6 +109,15 @@ impl Metrics {
             ),
         }
     }
+
+    /// Counts an error that is sent to a client.
+    pub(crate) fn count_error(&self, error: &SqlError) {
+        self.errors.with_label_values(&[error.code().label()]).inc();
+        if error.code() == SqlState::SERIALIZATION_FAILURE {
+            self.serialization_failures.with_label_values(&[failure_cause(error)]).inc();
+        }
+    }
+
     /// # Errors
     /// They are in the registry already.
     pub fn register(&self, registry: &Registry) -> Result<(), prometheus::Error> {
@@ -91,6 +126,7 @@ impl Metrics {
         registry.register(Box::new(self.connections_refused.clone()))?;
         registry.register(Box::new(self.statements.clone()))?;
         registry.register(Box::new(self.errors.clone()))?;
+        registry.register(Box::new(self.serialization_failures.clone()))?;
         registry.register(Box::new(self.statement_seconds.clone()))?;
         registry.register(Box::new(self.retries.clone()))?;
         registry.register(Box::new(self.uncertainty_restarts.clone()))?;

@@ -8,6 +8,8 @@
 //! member     a cell's process, with the product's control plane       boot       founds the cluster, makes the domiciles
 //! regions    another story: cells join and leave, domiciles change, a region dies
 //! external   a third: transactions on distinct keys, whose timestamps must agree with real time
+//! uncertainty  a fourth: reads directly after commits from a fast clock, while leases move
+//! no_aborts  a story without faults, in which no READ COMMITTED transaction may fail while ranges move, split and merge
 //! load       what clients do and how it is judged: `client`, `ledger`, `past`, `family`, `orphans`, `mutex`, `counters`, `sessions`
 //! strain     wrong clocks, tasks that run late, disks that hang       recovery   how soon all answers afterwards
 //! lossy      answers that are lost on live connections                planted    faults that the simulator must find
@@ -53,5 +55,7 @@ pub mod calls;
 pub mod streams;
 pub mod regions;
 pub mod external;
+pub mod no_aborts;
+pub mod uncertainty;
 pub mod scenario;
 pub mod seeds;

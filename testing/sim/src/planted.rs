@@ -38,6 +38,9 @@ pub enum Planted {
     TrustMissingRecords,
     MergeWithoutAsking,
     ThawWithoutAsking,
+    IgnoreMovedIntents,
+    IgnoreFutureWrites,
+    IgnoreInheritedWrites,
 }
 
 impl Planted {
@@ -62,6 +65,9 @@ impl Planted {
             Planted::TrustMissingRecords => faults.set_trust_missing_records(true),
             Planted::MergeWithoutAsking => faults.set_merge_without_asking(true),
             Planted::ThawWithoutAsking => faults.set_thaw_without_asking(true),
+            Planted::IgnoreMovedIntents => faults.set_ignore_moved_intents(true),
+            Planted::IgnoreFutureWrites => faults.set_ignore_future_writes(true),
+            Planted::IgnoreInheritedWrites => faults.set_ignore_inherited_writes(true),
             Planted::UnguardedClocks => cluster.clocks.leave_unguarded(),
             _ => {}
         }

@@ -206,7 +206,13 @@ impl World {
     fn compare(&self, watched: &dyn StateReader, plain: &dyn StateReader, now: u64) -> Option<String> {
         let (span, reverse, from) = (self.span(), self.one_in(2), self.time(now));
         let (from, to) = (t(from), t(from + if self.one_in(2) { 0 } else { self.draw(0..6) }));
-        let at = ReadAt { read_ts: from, uncertainty_limit: to, txn: None, newest: self.one_in(4) };
+        let at = ReadAt {
+            read_ts: from,
+            uncertainty_limit: to,
+            commit_limit: to,
+            txn: None,
+            newest: self.one_in(4),
+        };
         let (kind, keys_max, skips) = (self.draw(0..6), self.draw(0..4), self.one_in(2));
 
         let answer = |reader: &dyn StateReader| match kind {

@@ -173,6 +173,7 @@ impl Gathered {
             (Some(old), Some(new)) => {
                 old.write_ts.forward(new.write_ts);
                 old.read_ts.forward(new.read_ts);
+                kv::transaction::merge_observed(&mut old.observed, &new.observed);
             }
             (old @ None, new) => *old = new,
             (Some(_), None) => {}

@@ -227,6 +227,11 @@ impl Clock {
         self.wrong_cells.lock().contains(&store)
     }
 
+    /// The store whose cell uses this clock, if the process has a cell.
+    pub fn store(&self) -> Option<StoreId> {
+        self.role.lock().store()
+    }
+
     pub fn set_role(&self, role: Role) {
         *self.role.lock() = role;
     }

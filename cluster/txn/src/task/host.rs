@@ -88,6 +88,7 @@ impl TaskHost {
         let id = txn.txn_id().map_err(|e| KvError::invalid(e.to_string()))?;
         let caller = &Caller { id, txn, header };
 
+        let mut answered = txn.clone();
         let done = (Reply::Done(DoneReply::default()), txn.write_ts);
         let (reply, write_ts) = match task.order {
             Some(TaskOrder::Run(run)) => self.run(caller, run).await?,
@@ -102,12 +103,14 @@ impl TaskHost {
                 }
                 done
             }
-            Some(TaskOrder::Read(run)) => (self.reading()?.serve(id, txn, header, run).await?, txn.write_ts),
+            Some(TaskOrder::Read(run)) => {
+                (self.reading()?.serve(id, &mut answered, header, run).await?, txn.write_ts)
+            }
             Some(TaskOrder::Fetch(run)) => (self.reading()?.fetch(id, header, run).await, txn.write_ts),
             None => return Err(KvError::invalid("a task order of an unknown kind")),
         };
 
-        let txn = Some(Txn { write_ts, ..txn.clone() });
+        let txn = Some(Txn { write_ts, ..answered });
         Ok(BatchReply { replies: vec![reply.into()], txn, now: clock.now(), ..Default::default() })
     }
 

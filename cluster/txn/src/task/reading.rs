@@ -13,11 +13,12 @@
 //! The leaf names the coordinator's region as its gateway. Leaseholders therefore ask residency policies about all that it reads,
 //! as if the rows travelled there. A reader that has asked the policy about its findings instead says so (`keep_rows_here`).
 
-use super::root::{request, retry};
+use super::root::request;
 use super::wide::whole_indexes;
 use crate::{
     Db, Transaction, TxnError, TxnOptions,
     coordinator::Coordinator,
+    observed_clocks::ObservedClocks,
     sequence::Sequences,
     state::{Phase, State},
     view::View,
@@ -26,7 +27,7 @@ use crate::{
 use futures::future::BoxFuture;
 use kv::{
     Bytes, DomicileId, Header, KvError, Reply, Span, StoreId, Timestamp, Txn, TxnId,
-    error::{ErrorReply, Message},
+    error::{ErrorReply, Message, UncertainRead},
     request::WaitPolicy,
     task::{RunTask, TaskOrder, TaskReads, TaskReply},
 };
@@ -106,7 +107,7 @@ impl Coordinator {
         let at = reply.reads.read_ts;
         if at > self.state.lock().read_ts {
             drop(gate);
-            let cause = retry(at, "a read in another region has met a newer value");
+            let cause = KvError::UncertainRead(UncertainRead { value_ts: at, local_limit: at });
             if let Err(error) = self.refresh_to(at, cause).await {
                 let limit = self.state.lock().uncertainty_limit;
                 return Err(self.restart_beyond(limit, error).await);
@@ -119,8 +120,7 @@ impl Coordinator {
             if state.read_ts != at {
                 return Ok(None); // another read has moved the transaction further meanwhile
             }
-            let is_current = view.is_of_current_statement(state);
-            let reads = if is_current { &mut state.statement_reads } else { &mut state.reads };
+            let reads = view.read_set(state);
             reply.reads.indexes.into_iter().for_each(|span| reads.insert(span));
             state.footprint.has_intents()
         };
@@ -187,9 +187,17 @@ impl ReadingHost {
         ReadingHost { db, reader, places: Semaphore::new(READING_TASKS_MAX) }
     }
 
+    /// Runs a task, and adds the clock readings that it collects to `txn`.
+    ///
     /// # Errors
     /// `Overloaded`: another cell may have room. `DeadlineExceeded`.
-    pub async fn serve(&self, id: TxnId, txn: &Txn, header: &Header, run: RunTask) -> Result<Reply, KvError> {
+    pub async fn serve(
+        &self,
+        id: TxnId,
+        txn: &mut Txn,
+        header: &Header,
+        run: RunTask,
+    ) -> Result<Reply, KvError> {
         let busy = || Message::new(format!("the cell runs {READING_TASKS_MAX} reading tasks"));
         let _place = self.places.try_acquire().map_err(|_| KvError::Overloaded(busy()))?;
 
@@ -205,13 +213,14 @@ impl ReadingHost {
         Reply::Task(TaskReply { answer: found.unwrap_or_default(), is_complete, ..Default::default() })
     }
 
-    async fn run(&self, id: TxnId, txn: &Txn, header: &Header, run: RunTask) -> TaskReply {
+    async fn run(&self, id: TxnId, txn: &mut Txn, header: &Header, run: RunTask) -> TaskReply {
         let mut read_ts = txn.read_ts;
         for _ in 0..LEAVES_MAX {
             let leaf = self.leaf(id, txn, header, read_ts, run.read_sequence);
             let found = self.reader.read(Transaction::new(leaf.clone()), run.work.clone()).await;
 
             let state = leaf.state.lock();
+            kv::transaction::merge_observed(&mut txn.observed, state.observed.readings());
             if let Phase::Aborted(error) = &state.phase {
                 let aborted = ErrorReply { error: Some(error.clone()), ..Default::default() };
                 return TaskReply { aborted: Some(Box::new(aborted)), ..Default::default() };
@@ -248,6 +257,7 @@ impl ReadingHost {
         };
 
         let mut state = State::new(at, txn.uncertainty_limit.max(at), &options);
+        state.observed = ObservedClocks::new(txn.uncertainty_limit, txn.observed.clone());
         state.sequences = Sequences::after(txn, sequence);
         state.tasks.leaf_of = Some(RunTask::default());
         state.tasks.destination = Some(header.gateway_region.clone());

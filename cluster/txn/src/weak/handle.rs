@@ -116,6 +116,16 @@ impl Transaction {
         snapshot.failure.clone().map_or(Ok(()), Err)
     }
 
+    /// Says that the client's statement cannot run again, for example because rows have been sent. Until `fix_snapshot`, no uncertain
+    /// value asks for a restart.
+    pub fn forbid_restart(&self) {
+        if self.is_weak()
+            && let Some(weak) = &mut self.inner.state.lock().weak
+        {
+            weak.snapshots.is_restart_forbidden = true;
+        }
+    }
+
     /// Fixes the open snapshots when the client's statement has ended, however it has.
     pub fn fix_snapshot(&self) {
         if self.is_weak()

@@ -245,13 +245,9 @@ impl Coordinator {
         };
         if must_move {
             let cause = KvError::UncertainRead(UncertainRead { value_ts: at, local_limit: at });
-            match self.move_snapshot(snapshot, at, cause).await {
-                Ok(()) => {}
-                Err(TxnError::SnapshotTooOld { .. }) => return Ok(None),
-                Err(error) => {
-                    let limit = self.state.lock().snapshot(snapshot).uncertainty_limit;
-                    return Err(self.restart_beyond(limit, error).await);
-                }
+            if let Err(error) = self.move_past_uncertain(snapshot, at, cause).await {
+                let limit = self.state.lock().snapshot(snapshot).uncertainty_limit;
+                return Err(self.restart_beyond(limit, error).await);
             }
         }
 

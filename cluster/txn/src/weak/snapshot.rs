@@ -6,6 +6,9 @@
 //! ```
 //! A fixed snapshot has no uncertainty, so nobody can fail its reads. It may then miss a commit that was acknowledged through
 //! another router just before it was taken, by as much as the clocks really differ.
+//!
+//! Routines take new snapshots even when the client's statement can no longer restart. An uncertain value moves such a snapshot if
+//! it can, and otherwise ends its uncertainty.
 
 use super::Isolation;
 use crate::{
@@ -52,6 +55,11 @@ pub(super) struct Snapshots {
     taken: u64,
     /// The `since` of the last statement.
     since: Timestamp,
+    /// See `Transaction::forbid_restart`.
+    pub is_restart_forbidden: bool,
+    /// The limit of the moment at which uncertainty first restarted the client's statement. It covers every commit from before that
+    /// statement, so the snapshots of its routines keep it. With a new limit for each of them, the restarts might never end.
+    restart_limit: Option<Timestamp>,
 }
 
 impl Snapshots {
@@ -70,6 +78,7 @@ impl Snapshots {
 
     pub fn fix_all(&mut self) {
         self.all.values_mut().for_each(|snapshot| snapshot.is_fixed = true);
+        (self.is_restart_forbidden, self.restart_limit) = (false, None);
     }
 
     /// The newest snapshot, if the last statement must not read it where it is.
@@ -87,6 +96,7 @@ impl Snapshots {
         self.all.retain(|_, snapshot| snapshot.handles > 0);
         self.taken += 1;
         self.newest = self.taken;
+        let uncertainty_limit = self.restart_limit.map_or(uncertainty_limit, |limit| limit.max(at));
         let reads = SpanSet::new(READ_SPANS_BYTES_MAX);
         let snapshot = Snapshot { at, uncertainty_limit, is_fixed: false, failure: None, reads, handles: 0 };
         self.all.insert(self.newest, snapshot);
@@ -210,10 +220,34 @@ impl Coordinator {
         self.services.clock.reach(value_ts).await;
         let limit = self.state.lock().snapshot(view).uncertainty_limit;
         let at = self.services.clock.now().to_timestamp().min(limit).max(value_ts);
-        match self.move_snapshot(view, at, cause).await {
-            Err(TxnError::SnapshotTooOld { .. }) => Ok(()),
-            moved => moved,
+        self.move_past_uncertain(view, at, cause).await
+    }
+
+    /// Moves a snapshot up to `at` because of an uncertain value. If it can neither move nor restart its statement, it stays where
+    /// it is, without uncertainty.
+    ///
+    /// # Errors
+    /// `Restart` with `cause`.
+    pub(super) async fn move_past_uncertain(
+        &self,
+        view: SnapshotView,
+        at: Timestamp,
+        cause: KvError,
+    ) -> Result<(), TxnError> {
+        if self.try_to_move(view, at).await? {
+            return Ok(());
         }
+
+        let mut state = self.state.lock();
+        let snapshots = &mut state.weak.as_mut().expect("only a weak transaction has snapshots").snapshots;
+        let snapshot = snapshots.all.get_mut(&view.number).expect("a handle keeps its snapshot");
+        if snapshot.is_fixed || snapshots.is_restart_forbidden {
+            snapshot.uncertainty_limit = snapshot.at;
+            return Ok(());
+        }
+        let clock = &self.services.clock;
+        snapshots.restart_limit.get_or_insert_with(|| clock.uncertainty_limit(clock.now()));
+        Err(snapshot.failure.insert(TxnError::Restart { retry_at: at, source: cause }).clone())
     }
 
     /// Moves a snapshot above the descriptors that its reader goes by.

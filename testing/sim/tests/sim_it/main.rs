@@ -4,10 +4,12 @@ mod counters;
 mod external;
 mod isolation;
 mod merges;
+mod no_aborts;
 mod pauses;
 mod regions;
 mod stored_locks;
 mod sessions;
+mod uncertainty;
 
 use sim::{
     programs::{self, Scans},

@@ -103,10 +103,14 @@ impl Session {
             }
             self.services.catalog.refresh().await?;
         }
+        if self.is_deferred() && (self.in_block() || !uses.is_empty()) {
+            Box::pin(self.await_safe_snapshot()).await?;
+        }
         if self.is_long_read() {
             return Box::pin(self.keep_catalog(snapshot)).await;
         }
 
+        self.txn.copies.note_uses(&uses, &self.txn.schema, snapshot);
         add_dependencies(&mut uses, snapshot, self.database_id);
         self.wait_for_holders(&uses, snapshot).await?;
         self.enter(&uses, snapshot).await?;
@@ -197,14 +201,6 @@ fn row_locked(plan: &Plan) -> impl Iterator<Item = u32> {
 /// The timestamp from which all these objects can be read.
 pub(crate) fn readable_since(uses: &[Use], snapshot: &CatalogSnapshot) -> kv::Timestamp {
     uses.iter().filter_map(|used| snapshot.loaded(used.id)).map(|entry| entry.since).max().unwrap_or_default()
-}
-
-/// A statement without tables may look at any object in the system views.
-pub(crate) fn may_depend_on(plan: &Plan, ids: &[u32]) -> bool {
-    ids.iter().any(|id| match plan.kind {
-        PlanKind::Session(_) | PlanKind::Ddl(_) | PlanKind::Empty => !plan.columns.is_empty(),
-        _ => plan.versions.is_empty() || plan.versions.iter().any(|(used, _)| used == id),
-    })
 }
 
 /// Adds the database with its regions, the policy modules of tables, and the sequences of written ones.

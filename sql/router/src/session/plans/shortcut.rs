@@ -88,7 +88,7 @@ impl Session {
         let shortcut =
             choice.planned.shortcut(|| self.make_shortcut(prepared, &choice.planned.compiled, catalog))?;
         self.loading.is_confirmed = fenced.is_empty();
-        (!uses::may_depend_on(&shortcut.compiled.plan, &fenced)).then_some((shortcut, choice))
+        (!choice.planned.may_depend_on(&fenced, catalog)).then_some((shortcut, choice))
     }
 
     /// Whether the next statement goes by the router's catalog as it is.
@@ -98,6 +98,7 @@ impl Session {
             && !self.txn.schema.has_changes()
             && !self.txn.deferred.is_pending()
             && !self.is_long_read()
+            && !self.is_deferred()
             && self.loading.wanted.parts().is_empty()
     }
 
@@ -113,7 +114,7 @@ impl Session {
         let needs_more = statement.as_of.is_some()
             || matches!(statement.kind, StatementKind::ExplainResidency(_))
             || statement.kind.open_current_of().is_some()
-            || plan.failure.is_some()
+            || plan.check_constants(&self.eval_context()).is_err()
             || plan.needs_backends
             || plan.calls.has_routines()
             || plan.fires_triggers && planner::triggers::precede_statement(&plan.kind)

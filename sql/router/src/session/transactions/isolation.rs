@@ -13,6 +13,7 @@ use planner::parse::ddl::IsolationLevel;
 use planner::plan::{Plan, PlanKind, Rel, RelKind};
 use schema::Use;
 use tables::error::{SqlError, SqlResult, SqlState};
+use tables::host::Host;
 use txn::{Isolation, Transaction};
 
 /// The names of the two settings.
@@ -28,6 +29,8 @@ pub(crate) struct Levels {
     /// Otherwise every level runs as SERIALIZABLE, and SHOW says so.
     are_distinct: bool,
     pub of_block: Option<IsolationLevel>,
+    /// Whether the open block began as DEFERRABLE, by the default or by its chain.
+    pub began_deferrable: Option<bool>,
 }
 
 /// What a transaction knows about the snapshots of its statements.
@@ -39,6 +42,10 @@ pub(crate) struct Reading {
     pub altered_at: Timestamp,
     /// The running query takes all its locks before it gives out a row.
     pub locks_first: bool,
+    /// It was READ ONLY DEFERRABLE when it began to read.
+    pub is_deferred: bool,
+    /// Such a transaction has waited for the end of its uncertainty.
+    pub has_safe_snapshot: bool,
 }
 
 impl Settings {
@@ -134,6 +141,11 @@ impl Session {
         self.txn.txn.iter().for_each(Transaction::fix_snapshot);
     }
 
+    /// Says that the client's statement cannot run again, so the snapshots of its routines must not ask for that.
+    pub(crate) fn forbid_restart(&self) {
+        self.txn.txn.iter().for_each(Transaction::forbid_restart);
+    }
+
     /// Gives the handle of a statement its snapshot. `declared`: the handle of its cursor or portal.
     pub(crate) fn with_snapshot(
         &mut self,
@@ -170,6 +182,13 @@ impl Session {
     /// One that asks for another attempt.
     pub(crate) fn show_snapshot(&self) -> SqlResult<()> {
         Ok(self.txn.txn.iter().filter(|txn| txn.is_weak()).try_for_each(Transaction::show_snapshot)?)
+    }
+}
+
+/// As `Session::forbid_restart`, while the session is busy serving the routines of `host`.
+pub(crate) fn forbid_restart_of(host: Option<&Host>) {
+    if let Some(txn) = host.and_then(|host| host.caller.reading.get()) {
+        txn.forbid_restart();
     }
 }
 

@@ -4,6 +4,8 @@
 //! its uncertainty. A READ ONLY block that names REPEATABLE READ or SERIALIZABLE keeps the catalog of its first query, and its
 //! LOCK TABLE waits the uncertainty out. From then on it reads like AS OF SYSTEM TIME: old versions by the catalog of their time,
 //! with the privileges of the present, and without need of a lease.
+//!
+//! READ ONLY DEFERRABLE does the same without LOCK TABLE: under SERIALIZABLE, its first query waits the uncertainty out.
 
 use crate::session::Session;
 use planner::parse::ddl::ObjectName;
@@ -12,15 +14,42 @@ use std::sync::Arc;
 use tables::SessionCatalog;
 use tables::error::{SqlError, SqlResult, SqlState};
 use tables::snapshot::{CatalogSnapshot, Entry, Lack};
+use txn::Isolation;
 use virtual_catalog::plain_dump;
 
 impl Session {
     /// Whether the transaction is of this kind.
     pub(crate) fn is_long_read(&self) -> bool {
+        // A long read cannot write temporary tables, which DEFERRABLE alone does not forbid.
         self.txn.read_only
-            && self.txn.wants_snapshot
+            && (self.txn.wants_snapshot || self.is_deferred() && self.temporary_schema.is_none())
             && self.txn.as_of.is_none()
             && !self.txn.schema.has_changes()
+    }
+
+    /// Whether the transaction is READ ONLY DEFERRABLE. That means nothing under READ COMMITTED, or once the transaction has begun to read.
+    pub(crate) fn is_deferred(&self) -> bool {
+        if !self.txn.read_only {
+            return false;
+        }
+        if self.txn.txn.is_some() {
+            return self.txn.reading.is_deferred;
+        }
+        let is_deferrable = self.shared.settings.lock().is_deferrable();
+        is_deferrable && self.isolation() != Isolation::ReadCommitted
+    }
+
+    /// Has a deferred transaction wait until no value can move its read timestamp. REPEATABLE READ fixes its snapshot without a wait.
+    ///
+    /// # Errors
+    /// The transaction has been aborted.
+    pub(crate) async fn await_safe_snapshot(&mut self) -> SqlResult<()> {
+        let txn = self.transaction();
+        if !self.txn.reading.has_safe_snapshot && !txn.is_weak() {
+            txn.settle_reads().await?;
+            self.txn.reading.has_safe_snapshot = true;
+        }
+        Ok(())
     }
 
     /// Keeps the catalog of the first query. Changes in the database wait until the read timestamp cannot move past them.
