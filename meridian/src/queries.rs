@@ -20,7 +20,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 use tables::SqlError;
 use tables::budget::StatementBudget;
-use tables::compiled::confined;
+use tables::compiled::confined::SpillGuard;
 use tables::compiled::eval::Env;
 use tables::compiled::pipeline::lookup::Lookup;
 use tables::query::{QueryContext, QueryError, QueryRunner, RowStream};
@@ -124,8 +124,7 @@ impl QueryRunner for Queries {
         txn: &Transaction,
     ) -> Result<RowStream, QueryError> {
         let (plan, rel) = (plan.clone(), Arc::new(rel.clone()));
-        let client =
-            Client { plan: plan.clone(), rel: rel.clone(), query: ctx.clone(), may_spill: OnceLock::new() };
+        let client = Client { query: ctx.clone(), spills: SpillGuard::new(plan.clone(), rel.clone()) };
         let fragments = crate::fragment_sender::Sender::of(&ctx, txn);
         let source =
             Arc::new(Rows { txn: txn.clone(), client: Some(client), fragments, received: Vec::new() });
@@ -221,11 +220,8 @@ struct Rows {
 
 /// The query as its session has asked for it.
 struct Client {
-    plan: Arc<Plan>,
-    rel: Arc<Rel>,
     query: QueryContext,
-    /// Decided when it first wants to.
-    may_spill: OnceLock<Result<(), SqlError>>,
+    spills: SpillGuard,
 }
 
 #[async_trait]
@@ -281,18 +277,17 @@ impl ScanSource for Rows {
         Ok(tables::draws::take_for_rows(&client.query.catalog, &self.txn, calls, rows).await?)
     }
     async fn answer(&self, wanted: planner::calls::Wanted) -> Result<Datum, BoxError> {
-        let host = self.client.as_ref().and_then(|client| tables::host::Host::of(&client.query.eval));
-        Ok(host
-            .ok_or_else(|| SqlError::internal("a query without a host calls a routine"))?
-            .answer(wanted)
-            .await?)
+        let no_host = || SqlError::internal("a query without a host calls a routine");
+        let Client { query, spills } = self.client.as_ref().ok_or_else(no_host)?;
+        let result = tables::host::Host::of(&query.eval).ok_or_else(no_host)?.answer(wanted).await?;
+        spills.admit_result(query, self.txn.gateway_region())?;
+        Ok(result)
     }
 
     fn may_spill(&self) -> Result<(), BoxError> {
         // A fragment that may not spill has no directory.
-        let Some(Client { plan, rel, query, may_spill }) = &self.client else { return Ok(()) };
-        let check = || confined::check_spill(plan, rel, query, self.txn.gateway_region());
-        Ok(may_spill.get_or_init(check).clone()?)
+        let Some(Client { query, spills }) = &self.client else { return Ok(()) };
+        Ok(spills.admit_file(query, self.txn.gateway_region())?)
     }
 }
 

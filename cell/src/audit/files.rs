@@ -37,6 +37,7 @@ type Stamp = (u64, i64, i64);
 pub struct Auditor {
     directory: PathBuf,
     layout: Layout,
+    is_module: fn(&Path) -> bool,
     /// Temporary files from before this belong to no running query.
     started: SystemTime,
     known: BTreeMap<FileId, (Stamp, Contents)>,
@@ -61,7 +62,18 @@ struct Walk<'a, 'p> {
 impl Auditor {
     /// Call it before the process runs a query.
     pub fn new(directory: PathBuf, layout: Layout) -> Auditor {
-        Auditor { directory, layout, started: SystemTime::now(), known: BTreeMap::new() }
+        Auditor {
+            directory,
+            layout,
+            is_module: |_| false,
+            started: SystemTime::now(),
+            known: BTreeMap::new(),
+        }
+    }
+
+    /// Sets the check of files with the role `Module`, whose format the cell does not know.
+    pub fn with_module_check(self, is_module: fn(&Path) -> bool) -> Auditor {
+        Auditor { is_module, ..self }
     }
 
     /// Adds to what the search of the stores has found. `segments` are the files that the cell's columnar copies had before.
@@ -194,6 +206,7 @@ impl Walk<'_, '_> {
             (_, Reading::Whole) | (FileRole::Bookkeeping, _) | (FileRole::Engine, Reading::Blank) => true,
             (FileRole::Engine | FileRole::Segment(_), Reading::Unreadable) => false,
             (FileRole::Engine | FileRole::Segment(_), _) => rested_for(found) < UNFINISHED_FOR,
+            (FileRole::Module, _) => found.len() == 0 || (self.auditor.is_module)(path),
             _ => is_in_use || found.len() == 0,
         };
         // A file that was removed meanwhile does not read either.

@@ -11,8 +11,10 @@ pub enum FileRole {
     Engine,
     /// The segment with this number.
     Segment(u64),
-    /// Locks, markers, lists of tables, compiled modules: no rows.
+    /// Locks, markers, lists of tables: no rows.
     Bookkeeping,
+    /// A compiled policy module, if the check of `Auditor::with_module_check` accepts its content.
+    Module,
     /// A temporary file of a query.
     Spill,
     /// The cell would not have written it.

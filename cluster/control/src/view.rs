@@ -111,10 +111,13 @@ impl View {
     pub async fn read_ranges(&mut self, db: &Db) -> ControlResult<()> {
         let mut firsts = registry::first_ranges(db).await?;
         let mut split = Vec::new();
-        for id in self.domiciles.keys().copied() {
+        for (&id, domicile) in self.domiciles.iter() {
             match firsts.remove(&id) {
                 Some(only) if only.span == key::domicile_span(id) => self.ranges.push(only),
-                first => split.push((id, first)),
+                first => {
+                    db.sender().follow_restriction(domicile);
+                    split.push((id, first));
+                }
             }
         }
 

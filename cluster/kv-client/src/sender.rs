@@ -55,6 +55,9 @@ pub trait Sender: Send + Sync {
         true
     }
 
+    /// Drops the cached row of a domicile if it hides its keys from other regions than `current` does.
+    fn follow_restriction(&self, _current: &kv::DomicileDescriptor) {}
+
     /// The way to single cells, for what `time` asks of them. A sender that knows no cells has none.
     fn transport(&self) -> Option<&dyn CellTransport> {
         None

@@ -38,16 +38,13 @@ pub struct DiskAttester {
 
 /// What lies below `--store`.
 fn layout(path: &[&str]) -> FileRole {
-    let is_compiled_module = |name: &str| {
-        name.starts_with(".tmp") || name.bytes().all(|byte| byte.is_ascii_hexdigit() || byte == b'-')
-    };
     match path {
         ["state", "columns", rest @ ..] => FileRole::in_segments(rest),
         ["state", rest @ ..] => FileRole::in_state(rest),
         ["log", rest @ ..] => FileRole::in_log(rest),
         [SPILL | FRAGMENT_SPILL | POLICY_CACHE] => FileRole::Folder,
         [SPILL | FRAGMENT_SPILL, query, _] if exec::is_spill_folder(query) => FileRole::Spill,
-        [POLICY_CACHE, name] if is_compiled_module(name) => FileRole::Bookkeeping,
+        [POLICY_CACHE, _] => FileRole::Module,
         // Only root may list it. What it holds counts like any other file.
         ["lost+found"] => FileRole::Bookkeeping,
         _ => FileRole::Foreign,
@@ -63,7 +60,9 @@ impl DiskAttester {
         tls: Arc<TlsFiles>,
         traffic: Traffic,
     ) -> Arc<DiskAttester> {
-        let auditor = Arc::new(Mutex::new(Auditor::new(store.to_owned(), layout)));
+        let auditor =
+            Auditor::new(store.to_owned(), layout).with_module_check(tables::policy::is_cached_module);
+        let auditor = Arc::new(Mutex::new(auditor));
         let (region, reports) = (region.to_owned(), Semaphore::new(REPORTS_MAX));
         Arc::new(DiskAttester { db, region, tls, traffic, auditor, reports })
     }
@@ -176,9 +175,9 @@ mod tests {
             ("state/columns/12.segment", FileRole::Segment(12)),
             ("state/data/3.jnl", FileRole::Engine),
             ("fragments/datafusion-x1/.tmpAb", FileRole::Spill),
-            ("policy-cache/0a1b-00ff", FileRole::Bookkeeping),
+            ("policy-cache/0a1b-00ff", FileRole::Module),
             ("spill/people.csv", FileRole::Foreign),
-            ("policy-cache/people.csv", FileRole::Foreign),
+            ("policy-cache/old/people.csv", FileRole::Foreign),
             ("state.old/data/3.jnl", FileRole::Foreign),
             ("lost+found/#12", FileRole::Foreign),
         ] {

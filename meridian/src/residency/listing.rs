@@ -7,7 +7,9 @@ use catalog::{DatabaseDescriptor, TableDescriptor};
 use control::{registry, view};
 use datum::functions::string_any::quote_ident;
 use evidence::Time;
-use evidence::subject::{Backup, CopyKind, Policy, Premises, Range, RangeCopy, Table, settings_digest};
+use evidence::subject::{
+    Backup, CopyKind, Policy, Premises, Range, RangeCopy, Table, Unverified, settings_digest,
+};
 use futures::future::try_join_all;
 use kv::{DomicileId, RangeDescriptor};
 use std::collections::BTreeMap;
@@ -19,13 +21,12 @@ use txn::Db;
 /// By name. `catalog` has all of the database.
 pub fn tables(catalog: &CatalogSnapshot, database_id: u32, database: &DatabaseDescriptor) -> Vec<Table> {
     let listed = |table: &TableDescriptor| {
-        let schema = catalog.schema_name(table.schema_id).unwrap_or_default();
         let indexes = table.all_indexes().chain(table.other_indexes());
         let mut domiciles: Vec<u32> = indexes.flat_map(|index| index.domiciles()).map(u32::from).collect();
         domiciles.sort_unstable();
         domiciles.dedup();
         Table {
-            name: format!("{}.{}", quote_ident(&schema), quote_ident(&table.name)),
+            name: qualified_name(catalog, table),
             locality: virtual_catalog::locality_in(database, table),
             domiciles,
             policy: policy_of(catalog, table),
@@ -36,6 +37,37 @@ pub fn tables(catalog: &CatalogSnapshot, database_id: u32, database: &DatabaseDe
     let mut all: Vec<Table> = catalog.tables(database_id).map(|(_, table)| listed(table)).collect();
     all.sort_by(|a, b| a.name.cmp(&b.name));
     all
+}
+
+fn qualified_name(catalog: &CatalogSnapshot, table: &TableDescriptor) -> String {
+    let schema = catalog.schema_name(table.schema_id).unwrap_or_default();
+    format!("{}.{}", quote_ident(&schema), quote_ident(&table.name))
+}
+
+/// The copies of earlier releases that may break a rule of the database, if there are any.
+///
+/// # Errors
+/// The system domicile does not answer.
+pub async fn unverified(
+    db: &Db,
+    catalog: &CatalogSnapshot,
+    database_id: u32,
+    database: &DatabaseDescriptor,
+) -> SqlResult<Option<Unverified>> {
+    let has_rules =
+        database.restricted || catalog.tables(database_id).any(|(_, table)| residency::has_policy(table));
+    if !has_rules || !catalog.cluster_version.allows(residency::CHECKED_COPIES) {
+        return Ok(None);
+    }
+
+    let job_errors = schema::jobs_with_unverified_errors(db).await?;
+    let mut views: Vec<String> = catalog
+        .views(database_id)
+        .filter(|(_, view)| database.regions.len() > 1 && residency::has_unknown_sources(catalog, view))
+        .map(|(_, view)| qualified_name(catalog, view))
+        .collect();
+    views.sort();
+    Ok(Some(Unverified { views, job_errors }).filter(|found| *found != Unverified::default()))
 }
 
 fn policy_of(catalog: &CatalogSnapshot, table: &TableDescriptor) -> Option<Policy> {

@@ -74,6 +74,7 @@ impl Reporter {
 
         let (ranges, unlisted_domiciles) = listing::ranges(&self.db, &premises).await?;
         let backups = listing::backups(&self.db, &database).await?;
+        let unverified = listing::unverified(&self.db, catalog, database_id, &database).await?;
         let stored = self.db.get(baseline_key(database_id)).await?;
         let earlier = stored.and_then(|bytes| serde_json::from_slice::<Baseline>(&bytes).ok());
 
@@ -93,6 +94,7 @@ impl Reporter {
             earlier,
             routers,
             silent_routers,
+            unverified,
         })
     }
 

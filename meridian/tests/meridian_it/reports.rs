@@ -223,6 +223,14 @@ async fn stray_files_are_found(client: &Client, dir: &Path, url: &str) {
     assert!(report.summary.verdict == Verdict::Incomplete && !report.to_json().contains("Lovelace"));
     std::fs::remove_file(abroad.join("Ada Lovelace.csv")).unwrap();
 
+    let cache = abroad.join("policy-cache");
+    std::fs::create_dir_all(&cache).unwrap();
+    let disguised = [cache.join("2027-01-01"), cache.join(format!("{:064x}-{:016x}", 1, 2))];
+    disguised.iter().for_each(|path| std::fs::write(path, "Ada Lovelace,DE\n".repeat(9)).unwrap());
+    let findings = report_that(client, |_| true).await.summary.findings;
+    assert!(matches!(findings[..], [Finding::UnexplainedFiles { count: 2, .. }]), "{findings:?}");
+    disguised.iter().for_each(|path| std::fs::remove_file(path).unwrap());
+
     let planted = plant_log_files(&dir.join("data/us-east"), &abroad, "old");
     assert!(!residency(dir, &["report", "--url", url, "--out", "report.json"]).0);
     let genuine = std::fs::read_to_string(dir.join("report.json")).unwrap();

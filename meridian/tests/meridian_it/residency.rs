@@ -8,17 +8,17 @@ use std::sync::mpsc::{Receiver, channel};
 use tokio_postgres::{Client, error::DbError};
 
 /// A session that keeps its warnings.
-struct Hearing(Client, Receiver<String>);
+pub struct Hearing(pub Client, Receiver<String>);
 
 impl Hearing {
-    async fn at(demo: &Demo, region: usize, database: &str) -> Hearing {
+    pub async fn at(demo: &Demo, region: usize, database: &str) -> Hearing {
         let (sender, heard) = channel();
         let hear = move |notice: DbError| drop(sender.send(notice.message().to_owned()));
         let url = demo.urls[region].replace("/app?", &format!("/{database}?"));
         Hearing(workload::postgres::connect_and_hear(&url, hear).await.unwrap(), heard)
     }
 
-    async fn warnings(&self, sql: &str) -> String {
+    pub async fn warnings(&self, sql: &str) -> String {
         run(&self.0, sql).await;
         self.1.try_iter().collect::<Vec<_>>().join("\n")
     }

@@ -1,7 +1,7 @@
 //! The job of BACKUP.
 
 use crate::context::Context;
-use crate::failure::{is_transient, not_now};
+use crate::failure::not_now;
 use crate::moment::{self, DAY_S};
 use crate::order::{Step, Wanted};
 use crate::records::{self, Subject};
@@ -43,7 +43,7 @@ pub async fn run(cx: &Context, worker: &ServiceWorker, mut work: Work) -> SqlRes
     (work.rows, work.bytes) = (taken.rows, taken.bytes);
     records::save(worker, &work).await?;
     let is_present = match Subject::present(&cx.db, &work.database).await {
-        Err(error) if is_transient(&error) => return Err(error),
+        Err(error) if error.is_transient() => return Err(error),
         present => present.is_ok_and(|present| present == subject),
     };
     if is_present {

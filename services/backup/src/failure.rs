@@ -1,7 +1,7 @@
 //! The errors of backups. The row of a job keeps only code and message, so a remedy stands in the message.
 
 use layers::ErrorKind;
-use tables::error::{SqlError, SqlState};
+use tables::error::{MessageSource, SqlError, SqlState};
 use txn::TxnError;
 
 /// Class 08 marks an error after which another attempt may succeed, also on its way from another router.
@@ -16,10 +16,6 @@ pub fn of_bucket(error: layers::Error) -> SqlError {
         (_, ErrorKind::Invalid) => SqlState::PROGRAM_LIMIT_EXCEEDED,
     };
     SqlError::new(code, error.to_string())
-}
-
-pub fn is_transient(error: &SqlError) -> bool {
-    matches!(&error.code().as_str()[..2], "08" | "40" | "53" | "57")
 }
 
 /// Whether old versions were read that are not kept any more. It does not survive the way from another router.
@@ -60,11 +56,12 @@ pub fn with_last_whole(error: &layers::Error, whole: Option<kv::Timestamp>) -> S
 
 /// What a module or an expression says about a row may name its values, and the row of a job lies in all regions.
 pub fn without_values(work: &str, table_id: u32, error: SqlError) -> SqlError {
-    if is_transient(&error) || is_collected(&error) || error.code().as_str().starts_with("XX") {
+    let is_damage = error.0.source == MessageSource::Server && error.code().as_str().starts_with("XX");
+    if error.is_transient() || is_collected(&error) || is_damage {
         return error;
     }
     let text = format!("{work} of restored table {table_id} has failed with SQLSTATE {}", error.code());
-    SqlError::new(error.code(), text)
+    SqlError::new(error.code(), text).with_source(MessageSource::Redacted)
 }
 
 #[cfg(test)]

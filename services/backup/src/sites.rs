@@ -1,7 +1,7 @@
 //! How the worker of a job asks the sites of a location, and tells people what it waits for.
 
 use crate::context::Context;
-use crate::failure::{is_transient, malformed};
+use crate::failure::malformed;
 use crate::order::{Answer, Found, Order, Survey, Task, Wanted};
 use crate::records;
 use catalog::backup::Site;
@@ -109,7 +109,7 @@ impl<'a> Sites<'a> {
                 Ok(answer) => {
                     return Answer::decode(answer).map_err(|error| malformed("the answer of a site", error));
                 }
-                Err(error) if self.asker == Asker::Job && is_transient(&error) => error,
+                Err(error) if self.asker == Asker::Job && error.is_transient() => error,
                 Err(error) => return Err(error),
             };
             if begun.elapsed() > LONG_ATTEMPT && report.rows_done() > rows_before {

@@ -54,6 +54,12 @@ pub enum Finding {
     UnlistedRanges {
         domicile: u32,
     },
+    UnverifiedView {
+        table: String,
+    },
+    UnverifiedJobError {
+        job: u64,
+    },
     /// The keys are of replicas that the placement driver takes away, or has taken away.
     Leaving {
         cell: u64,
@@ -72,6 +78,8 @@ impl Finding {
             | Finding::RegionWithoutCells { .. }
             | Finding::NoCells
             | Finding::UnexplainedFiles { .. }
+            | Finding::UnverifiedView { .. }
+            | Finding::UnverifiedJobError { .. }
             | Finding::UnlistedRanges { .. } => Verdict::Incomplete,
             Finding::Leaving { .. } | Finding::UnplacedRows { .. } => Verdict::Leaving,
         }
@@ -157,6 +165,10 @@ fn gaps(subject: &Subject, attestations: &[Attestation], listed: &Listed) -> Vec
         }
     }
     findings.extend(subject.unlisted_domiciles.iter().map(|id| Finding::UnlistedRanges { domicile: *id }));
+    if let Some(unverified) = &subject.unverified {
+        findings.extend(unverified.views.iter().map(|view| Finding::UnverifiedView { table: view.clone() }));
+        findings.extend(unverified.job_errors.iter().map(|id| Finding::UnverifiedJobError { job: *id }));
+    }
     findings
 }
 

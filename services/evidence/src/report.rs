@@ -9,8 +9,8 @@ use proto::TlsFiles;
 use proto::signature::SignatureError;
 use serde::{Deserialize, Serialize};
 
-/// The form that this release writes and reads.
-pub const FORMAT: u32 = 1;
+/// The newest format, which adds `Subject::unverified`. A report without that field keeps format 1, so release 0.9 can verify it.
+pub const FORMAT: u32 = 2;
 
 /// Why the router has no attestation of a cell.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -44,7 +44,8 @@ impl Report {
     ) -> Result<Report, SignatureError> {
         let summary = judge::summarize(&subject, &attestations);
         let seal = Signature { certificates: Vec::new(), value: String::new() };
-        Report { format: FORMAT, summary, subject, attestations, silences, seal }.sealed_by(tls)
+        let format = if subject.unverified.is_some() { FORMAT } else { 1 };
+        Report { format, summary, subject, attestations, silences, seal }.sealed_by(tls)
     }
 
     pub(crate) fn sealed_by(self, tls: &TlsFiles) -> Result<Report, SignatureError> {
@@ -72,9 +73,9 @@ impl Report {
             format!("it is no residency report: {}", error.to_string().escape_debug())
         };
         match serde_json::from_str::<Head>(text).map_err(malformed)?.format {
-            FORMAT => serde_json::from_str(text).map_err(malformed),
+            1..=FORMAT => serde_json::from_str(text).map_err(malformed),
             other => Err(format!(
-                "the report has format {other}, and this release reads {FORMAT}: use a later one"
+                "the report has format {other}, and this release reads 1 to {FORMAT}: use a later one"
             )),
         }
     }

@@ -84,6 +84,19 @@ pub struct Subject {
     pub routers: Vec<Counters>,
     /// Routers, and cells at which some may listen, that have not answered for `routers`.
     pub silent_routers: u64,
+    /// Present exactly in reports of format 2.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unverified: Option<Unverified>,
+}
+
+/// Places to which a release before 0.10 may have copied values of rows. Cells search for keys, and cannot recognize such copies.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Unverified {
+    /// Materialized views that were filled through functions.
+    pub views: Vec<String>,
+    /// The ids of failed jobs, of any database, whose errors may quote a row.
+    pub job_errors: Vec<u64>,
 }
 
 impl Subject {

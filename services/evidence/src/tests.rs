@@ -103,6 +103,7 @@ fn subject() -> Subject {
         earlier: None,
         routers: Vec::new(),
         silent_routers: 0,
+        unverified: None,
     }
 }
 
@@ -142,7 +143,7 @@ fn a_file_shows_nothing_that_is_not_signed() {
         (r#""nonce""#, r#""note":"all is well","nonce""#, "unknown field"),
         (r#""verdict""#, r#""verdict":"violated","verdict""#, "duplicate field"),
         (r#"Z","database""#, r#"+00:00","database""#, "a time is written"),
-        (r#""format":1"#, r#""format":2"#, "format 2"),
+        (r#""format":1"#, r#""format":3"#, "format 3"),
     ] {
         let said = Report::from_json(&text.replace(old, new)).unwrap_err();
         assert!(said.contains(refusal), "{said}");

@@ -8,7 +8,7 @@ use crate::subject::Premises;
 pub(crate) const NOTHING: &str = "none";
 
 /// What no report proves.
-pub const LIMITS: [&str; 11] = [
+pub const LIMITS: [&str; 12] = [
     "That a region's name is true. A cell stands in the region that it was started with, and on Kubernetes in the one that its node's \
      label names. Nothing here shows where a machine or a bucket is.",
     "That the cells are honest. Whoever holds the key of a cell can sign anything for the cells of its region, and whoever holds the key \
@@ -28,6 +28,8 @@ pub const LIMITS: [&str; 11] = [
      they were written.",
     "What clients have done. A statement may read rows from another region and store them in any table, and a policy may choose the \
      wrong region. The report gives the digest of a policy, and does not ask it about any row.",
+    "What the database itself has copied. Cells search for keys, and not for values. Materialized views and the errors of jobs are \
+     checked when they are stored, and their deleted versions remain until garbage collection.",
     "What the traffic carried. It is counted for the whole cluster, and not for this database alone. What a process has counted since \
      the last report is lost when it ends.",
 ];
@@ -66,6 +68,12 @@ pub fn describe(report: &Report, finding: &Finding) -> String {
         Finding::MisplacedView { table } => {
             format!("The materialized view {table} holds rows that must stay in another region.")
         }
+        Finding::UnverifiedView { table } => format!(
+            "The materialized view {table} was filled through functions before the upgrade to 0.10, and may hold rows of another region. Refresh it."
+        ),
+        Finding::UnverifiedJobError { job } => format!(
+            "The error of job {job} was stored in all regions before the upgrade to 0.10, and may quote a row. Review it in SHOW JOBS."
+        ),
         Finding::UnplacedRows { table } => {
             format!("Not all rows of {table} are known to lie where its policy wants them.")
         }

@@ -101,6 +101,9 @@ pub struct Job {
     /// It may have a hold on old versions, which goes when the job is archived.
     #[prost(bool, tag = "601")]
     pub has_hold: bool,
+    /// `error` is known to quote no row. Releases before 0.10 stored the messages of expressions.
+    #[prost(bool, tag = "1040")]
+    pub is_error_checked: bool,
 }
 
 impl Job {

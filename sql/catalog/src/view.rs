@@ -58,6 +58,20 @@ pub struct ViewDefinition {
     /// The routines that the query calls. Overloads share a name.
     #[prost(message, repeated, tag = "540")]
     pub routines: Vec<NamedType>,
+    /// Absent in a materialized view that was last filled before the upgrade to 0.10 was finished.
+    #[prost(message, optional, boxed, tag = "1040")]
+    pub filled_from: Option<Box<FillSources>>,
+}
+
+/// The relations that were read while a materialized view was filled, also within functions. They are not dependencies, so a table
+/// may have been dropped since.
+#[derive(Clone, PartialEq, Eq, Message)]
+pub struct FillSources {
+    #[prost(uint32, repeated, tag = "1")]
+    pub table_ids: Vec<u32>,
+    /// The system views that show values of rows, such as `pg_stats`.
+    #[prost(string, repeated, tag = "2")]
+    pub system_views: Vec<String>,
 }
 
 /// A composite type of which the query has a literal, with the numbers of the attributes that it had then.
@@ -215,6 +229,7 @@ mod tests {
             collations: Vec::new(),
             row_shapes: Vec::new(),
             routines: Vec::new(),
+            filled_from: None,
             sources: vec![source],
             types: vec![NamedType { oid: 9, qualifier: "q".into(), name: "e".into() }],
             kind: ViewKind::Materialized as i32,

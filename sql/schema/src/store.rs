@@ -202,7 +202,8 @@ impl CatalogStore for KvCatalogStore {
         Box::pin(async move {
             let is_temporary =
                 |schema_id| self.current().is_some_and(|catalog| catalog.is_temporary(schema_id));
-            let cuts = NewCuts::of(&schema.changes(), &schema.cuts, is_temporary);
+            let changes = schema.changes();
+            let cuts = NewCuts::of(&changes, &schema.cuts, is_temporary);
             let cut = cuts.split(&self.db).await;
             schema.jobs.values().filter(|job| !job.is_awaited()).for_each(|job| self.jobs.begin(job.id));
             let finished = self.jobs.finish(&schema.awaited_job_ids(), waiter).await;
@@ -212,10 +213,11 @@ impl CatalogStore for KvCatalogStore {
                 }
             }
             finished?;
-            Ok(match cut {
+            let of_splits = match cut {
                 Ok(()) => self.follow_groups(&cuts).await.err(),
                 Err(warning) => Some(warning),
-            })
+            };
+            Ok(crate::inspect::check_widened_keys(&self.db, &changes).await.or(of_splits))
         })
     }
 
@@ -247,7 +249,7 @@ impl CatalogStore for KvCatalogStore {
         name: &'a str,
     ) -> BoxFuture<'a, SqlResult<Option<(u32, Arc<RoleDescriptor>)>>> {
         Box::pin(async move {
-            // A change of a role is acknowledged only when every router with a lease has it. A new role waits for nobody.
+            // A change of a role is acknowledged only when every router with a lease has it. Release 0.9 did not wait for a new role.
             let snapshot = match self.current().filter(|known| known.role(name).is_some()) {
                 Some(known) => known,
                 None => self.refresh_or_last().await?,

@@ -7,6 +7,7 @@ use crate::change::DescriptorChange;
 use crate::publish::{DeferredLocks, Manner};
 use crate::rows::locks::{self, Lock};
 use catalog::job::Job;
+use catalog::view::FillSources;
 use catalog::{Descriptor, DescriptorKind, Feature, TableDescriptor, reserved};
 use futures::future::BoxFuture;
 use imbl::{OrdMap, OrdSet};
@@ -64,6 +65,11 @@ impl SchemaTransaction {
         self.edits.contains_key(&id)
     }
 
+    /// Whether the transaction has dropped the object, or changed it in a way that its readers would notice.
+    pub fn stops_readers_of(&self, id: u32) -> bool {
+        self.change(id).is_some_and(|change| crate::publish::stops_readers(&change))
+    }
+
     /// The catalog as the transaction sees it: its own descriptors, and all others as in `committed`.
     pub fn view(&mut self, committed: &Arc<CatalogSnapshot>) -> Arc<CatalogSnapshot> {
         let Some(view) = self.view.as_mut().filter(|_| !self.edits.is_empty()) else {
@@ -101,6 +107,18 @@ impl SchemaTransaction {
     pub(crate) fn edit(&mut self, id: u32, descriptor: Option<Descriptor>) {
         self.edits.insert(id, descriptor.map(Arc::new));
         self.only_begins_job = false;
+    }
+
+    /// Records the sources of a materialized view that the transaction has just filled, and therefore has edited and locked.
+    pub fn record_fill(&mut self, id: u32, sources: FillSources) {
+        let (Some(view), Some(Some(own))) = (&mut self.view, self.edits.get_mut(&id)) else { return };
+        if view.edited.cluster_version.allows(tables::residency::CHECKED_COPIES)
+            && let Some(DescriptorKind::Table(table)) = &mut Arc::make_mut(own).kind
+            && let Some(definition) = &mut table.view
+        {
+            definition.filled_from = Some(Box::new(sources));
+            Arc::make_mut(&mut view.edited).put((**own).clone());
+        }
     }
 
     /// How the commit publishes the edits.

@@ -3,12 +3,17 @@
 //! Materialized views, CREATE TABLE AS, statistics and spill files all copy values of rows, and all ask here. What a client copies by
 //! INSERT ... SELECT is its own decision. Views and partitioned tables have no rows, so they are judged by the tables below them.
 
+use crate::error::{SqlError, SqlState};
 use crate::policy::{self, Purpose};
 use crate::snapshot::CatalogSnapshot;
-use catalog::{DatabaseDescriptor, TableDescriptor};
+use catalog::{DatabaseDescriptor, Feature, TableDescriptor};
+use datum::functions::string_any::quote_ident;
 use kv::DomicileId;
 use std::collections::BTreeSet;
 use std::fmt;
+
+/// Materialized views record their sources, jobs mark their errors as checked, and residency reports name those that do not.
+pub const CHECKED_COPIES: Feature = Feature::Of0_10("checked materialized views and job errors");
 
 /// What keeps values out of a region.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -83,6 +88,13 @@ impl Leak {
         Some(Leak { table: None, view, region: region.to_owned(), rule })
     }
 
+    /// 42P16 for the materialized view that would store these values.
+    pub fn refusal(&self, view: &str) -> SqlError {
+        let text = format!("materialized view \"{view}\" would store {self}");
+        let hint = format!("Use a view, which stores nothing, in place of {}.", quote_ident(view));
+        SqlError::new(SqlState::INVALID_TABLE_DEFINITION, text).with_hint(hint)
+    }
+
     pub fn of_table(table: &TableDescriptor, region: &str, rule: Rule) -> Leak {
         Leak { table: Some(table.name.clone()), view: "", region: region.to_owned(), rule }
     }
@@ -99,7 +111,7 @@ impl fmt::Display for Leak {
     }
 }
 
-/// The relations that a materialized view reads, however indirectly.
+/// The relations that a materialized view names, however indirectly, and those that its functions read when it was filled.
 ///
 /// # Errors
 /// Its rows, which lie in the primary region, are or would be a leak.
@@ -111,14 +123,20 @@ pub fn sources_of_view(
     let region = &database.primary_region;
     let read_by = |view: &TableDescriptor| {
         let sources = || view.view.iter().flat_map(|definition| &definition.sources);
-        if let Some(name) =
-            sources().filter(|source| source.is_system).find_map(|source| view_of_values(&source.name))
+        let filled_from = || view.view.iter().flat_map(|definition| &definition.filled_from);
+        let named = sources().filter(|source| source.is_system).map(|source| &source.name);
+        let mut system_views = named.chain(filled_from().flat_map(|read| &read.system_views));
+        if let Some(name) = system_views.find_map(|name| view_of_values(name))
             && let Some(leak) = Leak::of_view(catalog, name, view.database_id, region)
         {
             return Err(leak);
         }
         let relations = sources().filter(|source| !source.is_system && !source.name.is_empty());
-        Ok(relations.map(|source| source.id).collect::<Vec<u32>>())
+        let read = filled_from().flat_map(|read| read.table_ids.iter().copied());
+        // A recorded source may have been dropped, and must not be searched for in other databases.
+        let is_all_loaded = catalog.covers(&crate::snapshot::Lack::Database(view.database_id));
+        let read = read.filter(|id| !is_all_loaded || catalog.loaded(*id).is_some());
+        Ok(relations.map(|source| source.id).chain(read).collect::<Vec<u32>>())
     };
 
     let (mut pending, mut seen) = (read_by(view)?, BTreeSet::new());
@@ -137,7 +155,11 @@ pub fn sources_of_view(
 }
 
 /// As `rule_against`, for all rows wherever a running job may put them.
-fn rule_against_table(database: &DatabaseDescriptor, table: &TableDescriptor, region: &str) -> Option<Rule> {
+pub(crate) fn rule_against_table(
+    database: &DatabaseDescriptor,
+    table: &TableDescriptor,
+    region: &str,
+) -> Option<Rule> {
     let mut domiciles = table.all_indexes().chain(table.other_indexes()).flat_map(|index| index.domiciles());
     let rule = domiciles.find_map(|domicile| rule_against(database, table, domicile, region));
     let is_coming = table.residency_change.as_ref().is_some_and(|change| change.generated_sql.is_some());
@@ -149,4 +171,24 @@ pub fn leak_of_view(catalog: &CatalogSnapshot, view: &TableDescriptor) -> Option
     let has_rows = view.view.as_ref().is_some_and(|view| view.is_populated) && !view.is_plain_view();
     let database = catalog.database_by_id(view.database_id).filter(|d| has_rows && d.regions.len() > 1)?;
     sources_of_view(catalog, database, view).err()
+}
+
+/// Whether a materialized view was filled without a record of its sources, by a query that can read more than it names.
+pub fn has_unknown_sources(catalog: &CatalogSnapshot, view: &TableDescriptor) -> bool {
+    let Some(definition) = view.view.as_ref().filter(|_| !view.is_plain_view()) else { return false };
+    if !definition.is_populated || definition.filled_from.is_some() {
+        return false;
+    }
+
+    let (mut pending, mut seen) = (Vec::from_iter(definition.relation_ids()), BTreeSet::new());
+    while let Some(id) = pending.pop() {
+        let Some(source) = catalog.table(id).filter(|_| seen.insert(id)).map(|table| table.descriptor) else {
+            continue;
+        };
+        if source.view.as_ref().is_some_and(|below| !below.routines.is_empty()) {
+            return true;
+        }
+        pending.extend(source.view.iter().flat_map(|below| below.relation_ids()));
+    }
+    !definition.routines.is_empty()
 }

@@ -5,9 +5,10 @@
 //! a crash or a failing disk leaves.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
-use std::io::{Error, ErrorKind};
+use std::io::{Error, ErrorKind, Read};
 use std::os::unix::fs::{DirBuilderExt, MetadataExt};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use sha2::{Digest, Sha256};
 use wasmtime::Engine;
@@ -17,6 +18,10 @@ use wasmtime::component::Component;
 const FILES_MAX: usize = 256;
 
 const DIGEST_BYTES: usize = 32;
+
+/// A temporary file that is older than this is no longer being written.
+const WRITTEN_WITHIN: Duration = Duration::from_secs(10);
+const READ_BYTES: usize = 64 << 10;
 
 const OWNER_ONLY: u32 = 0o700;
 const WRITABLE_BY_OTHERS: u32 = 0o022;
@@ -83,6 +88,26 @@ impl Cache {
             drop(std::fs::remove_file(path));
         }
     }
+}
+
+/// Whether a file in the cache's directory has the digest that the cache writes, or is being written right now.
+pub fn is_cached_module(path: &Path) -> bool {
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    let check = || -> std::io::Result<bool> {
+        let mut file = std::fs::File::open(path)?;
+        if name.starts_with(".tmp") {
+            return Ok(file.metadata()?.modified()?.elapsed().is_ok_and(|age| age < WRITTEN_WITHIN));
+        }
+
+        let (mut head, mut buffer) = ([0; DIGEST_BYTES], vec![0; READ_BYTES]);
+        file.read_exact(&mut head)?;
+        let mut hasher = Sha256::new().chain_update(name.as_bytes());
+        while let count @ 1.. = file.read(&mut buffer)? {
+            Digest::update(&mut hasher, &buffer[..count]);
+        }
+        Ok(hasher.finalize()[..] == head)
+    };
+    check().unwrap_or(false)
 }
 
 fn digest(name: &str, code: &[u8]) -> [u8; DIGEST_BYTES] {

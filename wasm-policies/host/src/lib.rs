@@ -26,6 +26,7 @@ mod host;
 mod builtin;
 
 pub use builtin::{BUILTINS, builtin};
+pub use cache::is_cached_module;
 pub use component::component_from_core;
 pub use error::{Error, Fault, Kind, Result};
 pub use functions::{Calls, FunctionError, Functions};

@@ -270,6 +270,10 @@ impl Sender for Distributor {
         row.ok().flatten().is_none_or(|row| row.is_hidden_from(region))
     }
 
+    fn follow_restriction(&self, current: &kv::DomicileDescriptor) {
+        self.domiciles.follow_restriction(current);
+    }
+
     fn transport(&self) -> Option<&dyn CellTransport> {
         Some(&*self.transport)
     }

@@ -2,6 +2,7 @@
 
 use kv::{DomicileDescriptor, DomicileId};
 use parking_lot::Mutex;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::{collections::BTreeMap, sync::Arc};
 use tokio::time::{Duration, Instant};
 
@@ -18,6 +19,8 @@ type Row = Option<Arc<DomicileDescriptor>>;
 #[derive(Default)]
 pub(super) struct DomicileCache {
     known: Mutex<BTreeMap<DomicileId, (Row, Instant)>>,
+    /// Counts invalidations. It changes only under the lock of `known`.
+    epoch: AtomicU64,
 }
 
 impl DomicileCache {
@@ -47,9 +50,31 @@ impl DomicileCache {
         }
     }
 
-    pub fn learn(&self, id: DomicileId, row: Row) {
+    /// See `Sender::follow_restriction`.
+    pub fn follow_restriction(&self, current: &DomicileDescriptor) {
+        let mut known = self.known.lock();
+        let Some((Some(cached), until)) = known.get_mut(&current.id()) else {
+            self.epoch.fetch_add(u64::from(current.hides_keys), Relaxed);
+            return;
+        };
+        if cached.hides_keys != current.hides_keys || current.hides_keys && cached.regions != current.regions
+        {
+            *until = Instant::now();
+            self.epoch.fetch_add(1, Relaxed);
+        }
+    }
+
+    pub fn epoch(&self) -> u64 {
+        self.epoch.load(Relaxed)
+    }
+
+    /// Caches a row whose read began at `epoch`, unless an invalidation has overtaken that read.
+    pub fn learn(&self, id: DomicileId, row: Row, epoch: u64) {
         let ttl = if row.is_some() { DOMICILE_TTL_MS } else { ABSENT_TTL_MS };
         let mut known = self.known.lock();
+        if epoch != self.epoch() {
+            return;
+        }
         if known.len() >= DOMICILES_MAX {
             known.clear();
         }

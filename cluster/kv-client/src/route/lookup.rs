@@ -136,10 +136,11 @@ impl Distributor {
             if let Some(known) = self.domiciles.get(id) {
                 return Ok(known);
             }
+            let epoch = self.domiciles.epoch();
             if let Some(row) = Box::pin(self.system_row(call, key::domicile_row(id))).await? {
                 let row = row.map(DomicileDescriptor::decode).transpose();
                 let row = row.map_err(|e| KvError::bug(format!("row of domicile {id}: {e}")))?.map(Arc::new);
-                self.domiciles.learn(id, row.clone());
+                self.domiciles.learn(id, row.clone(), epoch);
                 return Ok(row);
             }
         }

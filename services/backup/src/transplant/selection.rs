@@ -183,6 +183,7 @@ fn without_links(object: &DescriptorKind) -> DescriptorKind {
             (table.foreign_keys, table.referenced_by, table.partition_of) = Default::default();
             (table.used_by_views, table.used_by_row_policies, table.used_by_triggers) = Default::default();
             table.primary.together = None;
+            table.view.iter_mut().for_each(|view| view.filled_from = None);
         }
         DescriptorKind::Sequence(sequence) => sequence.owned_by_table = 0,
         _ => {}

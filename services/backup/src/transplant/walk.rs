@@ -234,6 +234,7 @@ impl Walk<'_> {
         let Some(query) = query else { return };
         self.0.text(&mut query.sql, None);
         self.object(&mut query.rule_oid);
+        self.objects(query.filled_from.iter_mut().flat_map(|sources| &mut sources.table_ids));
         self.objects(
             query.sources.iter_mut().filter(|source| !source.is_system).map(|source| &mut source.id),
         );

@@ -244,6 +244,20 @@ impl CatalogCache {
         )))
     }
 
+    /// Stops this process from looking up the ranges of newly restricted domiciles, before any statement sees the restriction.
+    fn follow_restrictions(&self, next: &CatalogSnapshot) {
+        let Some(previous) = self.current().filter(|previous| previous.version < next.version) else {
+            return;
+        };
+        for (id, database) in next.databases().filter(|(_, database)| !database.regions.is_empty()) {
+            if previous.database_by_id(id).is_some_and(|old| !Arc::ptr_eq(old, database)) {
+                for home in database.homes() {
+                    self.db.sender().follow_restriction(&database.domicile(home, 0));
+                }
+            }
+        }
+    }
+
     /// The caller holds `loads`.
     pub(super) fn set_current(&self, next: CatalogSnapshot) {
         if self.compiling.try_lock().is_ok() {
@@ -256,6 +270,8 @@ impl CatalogCache {
         if next.cluster_version.allows(catalog::Feature::Of0_9("counters in the memory of cells")) {
             self.db.allow_draws();
         }
+
+        self.follow_restrictions(&next);
 
         let version = next.version;
         let _dropped_outside_the_lock = self.current.lock().replace(Arc::new(next));

@@ -30,6 +30,8 @@ use tokio::time::{Instant, sleep};
 
 /// Regions of one database at most: each has a range of its own, and each REGIONAL BY ROW index a part there.
 const REGIONS_MAX: usize = 64;
+/// A warning names at most this many tables.
+const NAMED_TABLES_MAX: usize = 10;
 /// How long copies abroad may take to go: some looks of the placement driver.
 const HOME_WITHIN: Duration = Duration::from_secs(60);
 /// How often somebody looks who waits for that.
@@ -267,6 +269,9 @@ pub async fn alter(
                 }
                 database.regions.push(DatabaseRegion { name: region.clone(), ..Default::default() });
             }
+            if database.restricted && database.primary_region != *region {
+                warn_of_moving_tables(edit, id, &database, region);
+            }
             database.primary_region.clone_from(region);
             make_missing(domiciles, &mut database, premises.voters).await?;
         }
@@ -296,6 +301,30 @@ pub async fn alter(
         announce(edit, id, job, |_| true).await?;
     }
     Ok(())
+}
+
+/// Tables with the default locality follow the primary region, although their rows are restricted.
+fn warn_of_moving_tables(edit: &mut Editor<'_>, id: u32, database: &DatabaseDescriptor, region: &str) {
+    let moves = |table: &TableDescriptor| {
+        !table.is_partitioned() && table.primary.domiciles() == [DomicileId(database.domicile_id)]
+    };
+    let moving = edit.snapshot().tables(id).filter(|(_, table)| moves(table));
+    let mut names: Vec<String> = moving.map(|(_, table)| format!("\"{}\"", table.name)).collect();
+    if names.is_empty() {
+        return;
+    }
+
+    names.sort();
+    let unnamed = names.len().saturating_sub(NAMED_TABLES_MAX);
+    names.truncate(NAMED_TABLES_MAX);
+    names.extend((unnamed > 0).then(|| format!("and {unnamed} more")));
+    let (old, names) = (&database.primary_region, names.join(", "));
+    edit.warn(
+        format!("restricted tables move from region \"{old}\" to region \"{region}\": {names}"),
+        &format!(
+            "Give LOCALITY REGIONAL BY TABLE IN \"{old}\" to tables that must not follow the primary region."
+        ),
+    );
 }
 
 /// Only cells of their own region serve restricted rows, wherever the replicas lie.

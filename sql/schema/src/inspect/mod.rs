@@ -8,6 +8,7 @@
 //! measure    how large a table is, and where its rows would go
 //! task       runs these in the region where the rows live
 //! check      CHECK TABLE: adds the parts up, and compares unique keys between regions
+//! widened_keys  the same comparison after PLACEMENT DEFAULT
 //! ```
 //! Only counts leave the region of the rows.
 
@@ -18,8 +19,10 @@ mod part;
 mod measure;
 mod task;
 mod check;
+mod widened_keys;
 
 pub use check::check_tables;
 pub use finding::Finding;
 pub use measure::{Measure, Measures};
 pub use task::{Inspector, check_here, serve};
+pub use widened_keys::check_widened_keys;

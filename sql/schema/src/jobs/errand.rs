@@ -93,7 +93,7 @@ pub async fn run(
         match worked.as_ref().filter(|_| !errand.recalled) {
             None => (errand.done, errand.recalled) = (true, true),
             Some(Ok(())) => errand.done = true,
-            Some(Err(error)) if failure::is_transient(error) => {
+            Some(Err(error)) if error.is_transient() => {
                 (errand.claim_expiration, errand.error) = (retry_at, failure::without_values(error));
             }
             Some(Err(error)) => {

@@ -13,7 +13,7 @@ use futures::future::try_join_all;
 use kv::{DomicileDescriptor, DomicileId, Key, Timestamp};
 use std::collections::BTreeSet;
 use std::time::Duration;
-use tables::error::{SqlError, SqlResult, SqlState};
+use tables::error::{MessageSource, SqlError, SqlResult, SqlState};
 use tokio::time::{Instant, sleep, timeout};
 
 /// A shorter pass writes nothing into the job's row: the next worker would simply do it again.
@@ -106,9 +106,12 @@ async fn work_here(
     domicile: DomicileDescriptor,
 ) -> SqlResult<()> {
     if let Err(mut error) = kind.work_in(&worker.cx, &part).await {
-        // The client learns nothing of what rows of another region hold.
+        // The client learns nothing of rows that must stay in another region.
         if domicile.home().is_some_and(|home| home != worker.cx.options.region) {
-            (error.0.message, error.0.detail) = (failure::without_values(&error), None);
+            error.0.detail = None;
+            if may_confine(worker, part.domicile) {
+                error = failure::redacted(error);
+            }
         }
         return Err(error);
     }
@@ -125,6 +128,13 @@ async fn work_here(
     Ok(())
 }
 
+/// See `residency::may_confine`.
+fn may_confine(worker: &Worker, domicile: DomicileId) -> bool {
+    let Some(catalog) = worker.cx.cache.current() else { return true };
+    let owner = catalog.databases().find(|(_, database)| database.domiciles().contains(&domicile));
+    owner.is_none_or(|(id, _)| tables::residency::may_confine(&catalog, id))
+}
+
 /// Asks the routers of other regions, and waits until all are done.
 async fn await_errands(worker: &Worker, asked: &[Elsewhere], read_at: Timestamp) -> SqlResult<()> {
     let (db, begun) = (&worker.cx.db, Instant::now());
@@ -134,7 +144,9 @@ async fn await_errands(worker: &Worker, asked: &[Elsewhere], read_at: Timestamp)
         for (one, errand) in asked.iter().zip(&errands) {
             *one.meter.lock() = Count { done: errand.rows_done, left: errand.rows_left };
             if errand.done && !errand.error_code.is_empty() {
-                return Err(failure::recorded(&errand.error_code, &errand.error));
+                return Err(
+                    failure::recorded(&errand.error_code, &errand.error).with_source(MessageSource::Redacted)
+                );
             }
         }
         if begun.elapsed() > PATIENCE {

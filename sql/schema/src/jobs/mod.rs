@@ -44,7 +44,7 @@ pub use commands::Wish;
 pub use in_cell::CellPasses;
 pub use kind::RowWork;
 pub use kinds::kind_of;
-pub use record::{jobs_of, new_job};
+pub use record::{jobs_of, jobs_with_unverified_errors, new_job};
 pub use service::Jobs;
 pub use service_jobs::ServiceJobs;
 pub use service_worker::{JobService, Report, ServiceWorker};

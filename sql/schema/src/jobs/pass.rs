@@ -103,7 +103,7 @@ pub async fn run_in(
         never = estimate_rows(&cx.db, &part.meter, unread.clone()) => match never {},
         worked = span.run(Box::pin(run_pages(cx, stride, part, unread, work))) => worked,
     };
-    if worked.as_ref().is_err_and(failure::is_transient) {
+    if worked.as_ref().is_err_and(tables::SqlError::is_transient) {
         return worked;
     }
 

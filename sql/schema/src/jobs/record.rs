@@ -9,6 +9,7 @@ use super::failure;
 use catalog::TableDescriptor;
 use catalog::job::{Job, JobDetails, JobState};
 use catalog::reserved::{self, JobIndex};
+use futures::future::BoxFuture;
 use kv::{Span, Timestamp};
 use prost::Message;
 use std::collections::{BTreeMap, BTreeSet};
@@ -94,6 +95,7 @@ pub fn fail(job: &mut Job, error: &SqlError) {
         let text =
             if job.service().is_some() { failure::of_service(error) } else { failure::without_values(error) };
         (job.error, job.error_code) = (text, error.code().to_string());
+        job.is_error_checked = true;
     }
 }
 
@@ -173,6 +175,13 @@ pub async fn all(db: &Db) -> SqlResult<Vec<Job>> {
     let (recent, archived) = (recent(db).await?, scan(db, JobIndex::Ended.span()).await?);
     let by_id: BTreeMap<u64, Job> = recent.into_iter().chain(archived).map(|job| (job.id, job)).collect();
     Ok(by_id.into_values().collect())
+}
+
+/// The ids of the jobs whose stored errors may quote a row.
+pub fn jobs_with_unverified_errors(db: &Db) -> BoxFuture<'_, SqlResult<Vec<u64>>> {
+    Box::pin(async move {
+        Ok(all(db).await?.into_iter().filter(failure::may_quote_row).map(|job| job.id).collect())
+    })
 }
 
 async fn scan(db: &Db, span: Span) -> SqlResult<Vec<Job>> {

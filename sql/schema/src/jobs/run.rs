@@ -21,6 +21,7 @@ use kv::{DomicileId, Timestamp};
 use std::sync::Arc;
 use std::time::Duration;
 use tables::error::{SqlError, SqlResult, SqlState};
+use tables::residency::CHECKED_COPIES;
 
 /// Transient errors after which a worker gives up: a detached job is left to any router, and an attached one fails.
 const SETBACKS_MAX: u32 = 8;
@@ -209,8 +210,15 @@ impl Run {
         // A client's transaction does not wait without end, and only its own end can resolve a deadlock.
         let ends_client = job.client.is_some()
             && (self.setbacks > SETBACKS_MAX || error.code() == SqlState::DEADLOCK_DETECTED);
-        if job.state() == JobState::Running && (ends_client || !failure::is_transient(&error)) {
-            claim.update(|job| record::fail(job, &error)).await?;
+        if job.state() == JobState::Running && (ends_client || !error.is_transient()) {
+            // Until the upgrade is finished, the text may come from a router of 0.9 in another region.
+            let catalog = self.worker.cx.cache.current();
+            let is_checked = catalog.is_some_and(|catalog| catalog.cluster_version.allows(CHECKED_COPIES));
+            let fail = |job: &mut Job| {
+                record::fail(job, &error);
+                job.is_error_checked &= is_checked;
+            };
+            claim.update(fail).await?;
             (self.failure, self.setbacks) = (Some(error), 0);
             return Ok(());
         }
@@ -228,6 +236,7 @@ impl Run {
     /// job rests until its claim lapses, and SHOW JOBS says why.
     fn judge_outage(&mut self, error: SqlError) -> SqlError {
         if error.code() != SqlState::CANNOT_CONNECT_NOW
+            || !error.is_transient()
             || !kv_client::route::names_missing_region(&error.0.message)
         {
             return error;

@@ -261,7 +261,7 @@ impl ServiceWorker {
                     }
                 }
                 // The errand goes on meanwhile, and an error would recall it.
-                Err(error) if failure::is_transient(&error) => {}
+                Err(error) if error.is_transient() => {}
                 Err(error) => return Err(error),
             }
             sleep(pause).await;

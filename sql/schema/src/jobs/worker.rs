@@ -3,8 +3,8 @@
 use super::claim::Claim;
 use super::context::Context;
 use super::progress::Progress;
+use super::record;
 use super::step::{self, Descriptors, Step};
-use super::{failure, record};
 use crate::change::DescriptorChange;
 use crate::lease::Waiter;
 use crate::publish::{Manner, Users};
@@ -146,9 +146,7 @@ impl Worker {
     /// Only transient ones.
     pub async fn outwait_other(&self, id: u64) -> SqlResult<()> {
         match self.finish_other(id).await {
-            Err(error) if failure::is_transient(&error) && error.code() != SqlState::QUERY_CANCELED => {
-                Err(error)
-            }
+            Err(error) if error.is_transient() && error.code() != SqlState::QUERY_CANCELED => Err(error),
             _ => Ok(()),
         }
     }

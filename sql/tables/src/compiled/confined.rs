@@ -1,30 +1,69 @@
-//! Whether a query may put its rows on the disks of a region.
+//! The domiciles that a plan reads, and whether a query may put its rows on the disks of a region.
 //!
-//! Under PLACEMENT RESTRICTED a client's statement may take rows out of their region, but no disk elsewhere may hold them. What
-//! an operator spills, or a new table gets, may come from any scan of the plan, so one scan that can reach such rows decides.
+//! Under PLACEMENT RESTRICTED a client's statement may take rows out of their region, but no disk elsewhere may hold them. A spilled
+//! value may come from any scan, parameter or function of the query, so one of these that can reach such rows decides.
 
 use super::eval::Env;
 use super::span;
 use crate::error::{SqlError, SqlResult, SqlState};
+use crate::host::Host;
 use crate::query::{MEMORY_SETTING, QueryContext};
+use crate::reads::Reads;
 use crate::residency::{self, Leak, Rule};
 use crate::session_catalog::SessionCatalog;
-use catalog::TableDescriptor;
 use catalog::row::IndexCodec;
-use datum::{Datum, EvalContext};
 use kv::DomicileId;
 use planner::Scalar;
 use planner::plan::{ColumnConstraint, IndexSpan, Plan, PlanKind, Rel, RelKind, Scan};
+use std::sync::{Arc, OnceLock};
 
-/// Looks at `rel`, which is run in `region`, and at the slots and common table expressions of its plan.
-///
-/// # Errors
-/// 53200, which is how the query ends if it needs the disk.
-pub fn check_spill(plan: &Plan, rel: &Rel, query: &QueryContext, region: &str) -> SqlResult<()> {
+/// Decides whether one query may spill at its gateway.
+pub struct SpillGuard {
+    plan: Arc<Plan>,
+    /// The part of the plan that runs.
+    rel: Arc<Rel>,
+    /// The verdict on scans and parameters, from the first time that the query wants the disk.
+    verdict: OnceLock<SqlResult<()>>,
+}
+
+impl SpillGuard {
+    pub fn new(plan: Arc<Plan>, rel: Arc<Rel>) -> SpillGuard {
+        SpillGuard { plan, rel, verdict: OnceLock::new() }
+    }
+
+    /// Call it before the query creates a file in `region`.
+    ///
+    /// # Errors
+    /// 53200, which is how the query ends if it needs the disk.
+    pub fn admit_file(&self, query: &QueryContext, region: &str) -> SqlResult<()> {
+        // The lock keeps a function from reading between the check and the verdict.
+        let of_routines = Host::of(&query.eval).map(|host| host.caller.reads.lock());
+        of_routines.iter().try_for_each(|reads| check_spill(reads, query, region))?;
+
+        let decide = || {
+            let env = Env { ctx: &query.eval, params: &query.params, slots: &[] };
+            check_spill(&reads_of(&self.plan, Some(&self.rel), &query.catalog, env), query, region)?;
+            check_spill(&query.parameter_reads, query, region)
+        };
+        self.verdict.get_or_init(decide).clone()
+    }
+
+    /// Call it before the query gets the result of a routine, since it may have open files already.
+    ///
+    /// # Errors
+    /// As `admit_file`.
+    pub fn admit_result(&self, query: &QueryContext, region: &str) -> SqlResult<()> {
+        if matches!(self.verdict.get(), Some(Ok(()))) { self.admit_file(query, region) } else { Ok(()) }
+    }
+}
+
+fn check_spill(reads: &Reads, query: &QueryContext, region: &str) -> SqlResult<()> {
     // Rows under a policy have come here only if it let them.
-    let target = Target { catalog: &query.catalog, region, rules: &[Rule::Placement] };
-    let env = Env { ctx: &query.eval, params: &query.params, slots: &[] };
-    let Some(Leak { table: Some(table), .. }) = target.leak_of_plan(plan, rel, env)? else { return Ok(()) };
+    let Some(Leak { table: Some(table), .. }) =
+        reads.leak_of_rows(&query.catalog, region, &[Rule::Placement])
+    else {
+        return Ok(());
+    };
 
     let message = format!(
         "query needs more than its {} bytes of memory, and rows of table \"{table}\" must not be written to a disk in region \"{region}\"",
@@ -34,73 +73,32 @@ pub fn check_spill(plan: &Plan, rel: &Rel, query: &QueryContext, region: &str) -
     Err(SqlError::new(SqlState::OUT_OF_MEMORY, message).with_hint(hint))
 }
 
-/// What a table in `region` would hold against the rules, if it were filled with the rows of a query.
-///
-/// # Errors
-/// A bound of a scan cannot be computed.
-pub fn leak_of_copy(
-    plan: &Plan,
-    catalog: &SessionCatalog,
-    (eval, params): (&EvalContext, &[Datum]),
-    region: &str,
-) -> SqlResult<Option<Leak>> {
-    let has_regions =
-        catalog.snapshot.database_by_id(catalog.database_id).is_some_and(|d| d.regions.len() > 1);
-    let (PlanKind::Query(rel), true) = (&plan.kind, has_regions) else { return Ok(None) };
+/// The reads of `rel` and of the slots and common table expressions of its plan, without those of routines.
+pub fn reads_of(plan: &Plan, rel: Option<&Rel>, catalog: &SessionCatalog, env: Env<'_>) -> Reads {
+    let mut reads = Reads::default();
+    reads
+        .system_views
+        .extend(plan.lookups.views.iter().filter_map(|(_, name)| residency::view_of_values(name)));
 
-    let view = plan.lookups.views.iter().find_map(|(_, name)| residency::view_of_values(name));
-    let of_view = view
-        .filter(|_| region != &*catalog.gateway_region)
-        .and_then(|view| Leak::of_view(&catalog.snapshot, view, catalog.database_id, region));
-
-    let target = Target { catalog, region, rules: &[Rule::Placement, Rule::Policy] };
-    Ok(target.leak_of_plan(plan, rel, Env { ctx: eval, params, slots: &[] })?.or(of_view))
-}
-
-/// Where rows are to be stored.
-struct Target<'a> {
-    catalog: &'a SessionCatalog,
-    region: &'a str,
-    /// Those that count.
-    rules: &'a [Rule],
-}
-
-impl Target<'_> {
-    fn leak_of_plan(&self, plan: &Plan, rel: &Rel, env: Env<'_>) -> SqlResult<Option<Leak>> {
-        // The rows that steps leave to one another may come from any part of any table of the statement.
-        let used = plan.versions.iter().filter(|_| !plan.steps.is_empty());
-        let mut tables = used.filter_map(|(id, _)| Some(self.catalog.snapshot.table(*id)?.descriptor));
-        if let Some(leak) = tables.find_map(|table| self.leak(&table, table.domiciles())) {
-            return Ok(Some(leak));
+    // The rows that steps leave to one another, and those that ON CONFLICT returns, may come from any part of a table.
+    let is_upsert = matches!(&plan.kind, PlanKind::Insert(insert) if insert.on_conflict.is_some());
+    if !plan.steps.is_empty() || is_upsert && !plan.columns.is_empty() {
+        let used = plan.versions.iter().filter_map(|(id, _)| catalog.snapshot.table(*id));
+        for table in used.filter(|table| !table.descriptor.is_plain_view()) {
+            reads.add(&table, table.descriptor.domiciles());
         }
-
-        let mut rels = vec![rel];
-        rels.extend(plan.slots.iter().map(|slot| &slot.rel).chain(plan.ctes.iter().map(|cte| &cte.rel)));
-        while let Some(rel) = rels.pop() {
-            rels.extend(rel.inputs());
-            let RelKind::Scan(scan) = &rel.kind else { continue };
-            let table = &scan.table.descriptor;
-            if self.leak(table, table.domiciles()).is_some()
-                && let Some(leak) = self.leak(table, reached_domiciles(scan, env)?)
-            {
-                return Ok(Some(leak));
-            }
-        }
-        Ok(None)
     }
 
-    fn leak(&self, table: &TableDescriptor, domiciles: impl IntoIterator<Item = DomicileId>) -> Option<Leak> {
-        if table.is_plain_view() {
-            return None;
-        }
-        let Some(database) = self.catalog.snapshot.database_by_id(table.database_id) else {
-            return Some(Leak::of_table(table, self.region, Rule::Placement));
-        };
-
-        let against = |domicile| residency::rule_against(database, table, domicile, self.region);
-        let rule = domiciles.into_iter().filter_map(against).find(|rule| self.rules.contains(rule))?;
-        Some(Leak::of_table(table, self.region, rule))
+    let mut rels = Vec::from_iter(rel);
+    rels.extend(plan.slots.iter().map(|slot| &slot.rel).chain(plan.ctes.iter().map(|cte| &cte.rel)));
+    while let Some(rel) = rels.pop() {
+        rels.extend(rel.inputs());
+        let RelKind::Scan(scan) = &rel.kind else { continue };
+        // The scan itself reports a bound that cannot be computed.
+        let all = scan.table.descriptor.domiciles();
+        reads.add(&scan.table, if all.len() > 1 { reached_domiciles(scan, env).unwrap_or(all) } else { all });
     }
+    reads
 }
 
 fn reached_domiciles(scan: &Scan, env: Env<'_>) -> SqlResult<Vec<DomicileId>> {
@@ -114,9 +112,11 @@ fn reached_domiciles(scan: &Scan, env: Env<'_>) -> SqlResult<Vec<DomicileId>> {
 }
 
 fn domiciles_of_spans(codec: &IndexCodec, spans: &[IndexSpan], env: Env<'_>) -> SqlResult<Vec<DomicileId>> {
-    // Constraints by other rows and by subqueries may have any value.
+    // Constraints by other rows, subqueries and routines may have any value.
     let is_known = |constraint: &&ColumnConstraint| {
-        let varies = |s: &Scalar| s.any(&mut |s| matches!(s, Scalar::Outer { .. } | Scalar::Slot { .. }));
+        let varies = |s: &Scalar| {
+            s.any(&mut |s| matches!(s, Scalar::Outer { .. } | Scalar::Slot { .. } | Scalar::Routine { .. }))
+        };
         !constraint.scalars().into_iter().any(varies)
     };
     let widened = spans.iter().map(|span| IndexSpan {

@@ -28,10 +28,11 @@ pub use functions::load_function;
 pub use modules::{PolicyModule, PolicyModules, Reader, keep_compiled_in, load, shard_key_module};
 pub use monitor::{Monitor, WRITTEN, Watch};
 pub use planner::policy::{Purpose, Use, all_uses, call_sql, shard_key, uses, watched};
+pub use policies::is_cached_module;
 pub use summaries::{needs_summary, summarise};
 pub use travel::{TravelPolicies, named_columns};
 
-use crate::error::{SqlError, SqlState};
+use crate::error::{MessageSource, SqlError, SqlState};
 use datum::DatumError;
 use policies::{Error, Kind};
 
@@ -48,7 +49,7 @@ impl From<Error> for SqlError {
             (_, Kind::Refused) => SqlState::CHECK_VIOLATION,
             (_, Kind::Failed) => SqlState::EXTERNAL_ROUTINE_EXCEPTION,
         };
-        SqlError::new(state, e.to_string())
+        SqlError::new(state, e.to_string()).with_source(MessageSource::Expression)
     }
 }
 

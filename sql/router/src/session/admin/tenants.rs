@@ -1,9 +1,8 @@
 //! `isolate_tenant_to_new_shard`, `meridian_place_tenant` and `meridian_release_tenant`. Like SPLIT AT, they act at once.
 
-use super::distribute::{check_residency, relation_name};
+use super::context::AdminContext;
+use super::distribute::{Arguments, check_residency, relation_name};
 use super::rebalance::check_transfer_mode;
-use crate::session::Session;
-use crate::session::execution::run::read_only;
 use catalog::rights::{Need, Object};
 use catalog::row::IndexCodec;
 use catalog::{DatabaseDescriptor, Feature, TableDescriptor};
@@ -14,8 +13,6 @@ use planner::parse::distribute::TenantFunction;
 use schema::tenants::{self, Change, Outcome, TenantValue, Verb};
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use tables::compiled::Compiled;
-use tables::snapshot::Lack;
 use tables::{SessionCatalog, SqlError, SqlResult, SqlState};
 
 /// One row of arguments, checked.
@@ -33,143 +30,134 @@ fn name_of(function: TenantFunction) -> &'static str {
     }
 }
 
-impl Session {
-    /// Gives a result for each row of arguments, which is NULL if its table or tenant is. All rows are checked before the first acts.
-    ///
-    /// # Errors
-    /// For the client.
-    pub(crate) async fn change_tenants(
-        &mut self,
-        function: TenantFunction,
-        query: &Compiled,
-        rows: &[Vec<Datum>],
-    ) -> SqlResult<Vec<Datum>> {
-        if self.txn.read_only || self.txn.as_of.is_some() {
-            return Err(read_only(name_of(function)));
-        }
-        let (catalog, ()) =
-            self.look_up(None, |catalog| catalog.snapshot.need(Lack::Database(catalog.database_id))).await?;
-        catalog.snapshot.cluster_version.require(Feature::TENANTS)?;
-        let database = catalog.snapshot.database_by_id(catalog.database_id).cloned();
-        let database = database.ok_or_else(|| SqlError::internal("the session's database is gone"))?;
+/// Gives a result for each row of arguments, which is NULL if its table or tenant is. All rows are checked before the first acts.
+///
+/// # Errors
+/// For the client.
+pub(crate) async fn change_tenants(
+    admin: &AdminContext<'_>,
+    catalog: &Arc<SessionCatalog>,
+    function: TenantFunction,
+    Arguments { query, rows }: &Arguments,
+) -> SqlResult<Vec<Datum>> {
+    admin.require_read_write(name_of(function))?;
+    catalog.snapshot.cluster_version.require(Feature::TENANTS)?;
+    let database = catalog.snapshot.database_by_id(catalog.database_id).cloned();
+    let database = database.ok_or_else(|| SqlError::internal("the session's database is gone"))?;
 
-        let tenant_type = query.fields.get(1).map_or(TypeId::TEXT, |field| field.ty.id);
-        let mut calls: Vec<(usize, Call)> = Vec::new();
-        for (at, row) in rows.iter().enumerate().filter(|(_, row)| !row.iter().take(2).any(Datum::is_null)) {
-            calls.push((
-                at,
-                self.checked_call((&catalog, &database), function, (row, tenant_type), &query.plan)?,
-            ));
-        }
-        self.loading.wanted.lacks.check()?;
+    let tenant_type = query.fields.get(1).map_or(TypeId::TEXT, |field| field.ty.id);
+    let mut calls: Vec<(usize, Call)> = Vec::new();
+    for (at, row) in rows.iter().enumerate().filter(|(_, row)| !row.iter().take(2).any(Datum::is_null)) {
+        calls.push((
+            at,
+            checked_call(admin, (catalog, &database), function, (row, tenant_type), &query.plan)?,
+        ));
+    }
+    catalog.snapshot.check_answered()?;
 
-        let mut by_domicile: BTreeMap<DomicileId, Vec<usize>> = BTreeMap::new();
-        for (position, (_, call)) in calls.iter().enumerate() {
-            call.domiciles
-                .iter()
-                .for_each(|domicile| by_domicile.entry(*domicile).or_default().push(position));
-        }
-        let mut outcomes: Vec<Vec<Outcome>> = vec![Vec::new(); calls.len()];
-        for (domicile, positions) in by_domicile {
-            let changes = positions.iter().map(|position| calls[*position].1.change.clone()).collect();
-            let answers = tenants::change(&self.services.db, &database, domicile, changes).await?;
-            positions
-                .into_iter()
-                .zip(answers)
-                .for_each(|(position, outcome)| outcomes[position].push(outcome));
-        }
-
-        let mut results = vec![Datum::Null; rows.len()];
-        for ((at, call), outcomes) in calls.iter().zip(&outcomes) {
-            results[*at] = result_of(call, outcomes)?;
-        }
-        Ok(results)
+    let mut by_domicile: BTreeMap<DomicileId, Vec<usize>> = BTreeMap::new();
+    for (position, (_, call)) in calls.iter().enumerate() {
+        call.domiciles.iter().for_each(|domicile| by_domicile.entry(*domicile).or_default().push(position));
+    }
+    let mut outcomes: Vec<Vec<Outcome>> = vec![Vec::new(); calls.len()];
+    for (domicile, positions) in by_domicile {
+        let changes = positions.iter().map(|position| calls[*position].1.change.clone()).collect();
+        let answers = tenants::change(&admin.services.db, &database, domicile, changes).await?;
+        positions.into_iter().zip(answers).for_each(|(position, outcome)| outcomes[position].push(outcome));
     }
 
-    fn checked_call(
-        &self,
-        (catalog, database): (&Arc<SessionCatalog>, &Arc<DatabaseDescriptor>),
-        function: TenantFunction,
-        (row, tenant_type): (&Vec<Datum>, TypeId),
-        plan: &Plan,
-    ) -> SqlResult<Call> {
-        let text = |at: usize| row.get(at).and_then(Datum::as_str);
-        let name = relation_name(text(0).unwrap_or_default())?;
-        let found = catalog.find_relation(&name)?.and_then(|(_, id)| catalog.snapshot.table(id));
-        let found = found.ok_or_else(|| {
-            SqlError::new(SqlState::WRONG_OBJECT_TYPE, format!("\"{name}\" is not a table"))
-        })?;
-        let (id, table) = (found.id, found.descriptor);
-
-        let members = self.owned_group(catalog, &table)?;
-        let is_superuser = catalog.may(Need::Superuser).is_ok();
-        let (verb, class, voters) = match function {
-            TenantFunction::Isolate => {
-                check_transfer_mode(text(3))?;
-                if members > 1 && !text(2).is_some_and(|option| option.eq_ignore_ascii_case("cascade")) {
-                    let text =
-                        format!("cannot isolate tenant because \"{}\" has colocated tables", table.name);
-                    return Err(SqlError::unsupported(text)
-                        .with_hint("Give 'CASCADE' as the third argument, to isolate it in all of them."));
-                }
-                (Verb::Isolate, String::new(), 0)
-            }
-            TenantFunction::Place if is_superuser => (
-                Verb::Place,
-                schema::checked_class(text(2))?,
-                schema::checked_copies(row.get(3).and_then(Datum::as_i64))?,
-            ),
-            TenantFunction::Place => {
-                return Err(needs_superuser("choose the cells or the number of copies of a tenant"));
-            }
-            TenantFunction::Release => {
-                (if is_superuser { Verb::Release } else { Verb::ReleaseUnlessPlaced }, String::new(), 0)
-            }
-        };
-
-        check_residency(catalog, plan, &table.primary, name_of(function))?;
-        let codec = IndexCodec::new(id, &table, &table.primary)?;
-        if codec.key_columns.first().is_none_or(|column| column.position >= table.columns.len()) {
-            return Err(SqlError::unsupported(format!(
-                "cannot isolate tenant because the key of \"{}\" begins with a computed value",
-                table.name
-            )));
-        }
-        let value = TenantValue::new(&codec, &(row[1].clone(), tenant_type), &self.eval_context())?;
-        let change = Change { verb: verb as i32, table_id: id, value, class, voters };
-        Ok(Call { change, domiciles: domiciles_of(database, &table, &self.services.options.region)?, table })
+    let mut results = vec![Datum::Null; rows.len()];
+    for ((at, call), outcomes) in calls.iter().zip(&outcomes) {
+        results[*at] = result_of(call, outcomes)?;
     }
+    Ok(results)
+}
 
-    /// The number of tables in the group of one.
-    ///
-    /// # Errors
-    /// It has no tenants, or one of them is not the role's or not committed.
-    fn owned_group(&self, catalog: &SessionCatalog, table: &TableDescriptor) -> SqlResult<usize> {
-        catalog.may(Need::Own(Object::table(table)))?;
-        schema::cuts::must_last(&catalog.snapshot, table, "an isolated tenant")?;
-        let Some(group) = table.group().filter(|_| table.shared_columns().len() == 1) else {
+fn checked_call(
+    admin: &AdminContext<'_>,
+    (catalog, database): (&Arc<SessionCatalog>, &Arc<DatabaseDescriptor>),
+    function: TenantFunction,
+    (row, tenant_type): (&Vec<Datum>, TypeId),
+    plan: &Plan,
+) -> SqlResult<Call> {
+    let text = |at: usize| row.get(at).and_then(Datum::as_str);
+    let name = relation_name(text(0).unwrap_or_default())?;
+    let found = catalog.find_relation(&name)?.and_then(|(_, id)| catalog.snapshot.table(id));
+    let found = found
+        .ok_or_else(|| SqlError::new(SqlState::WRONG_OBJECT_TYPE, format!("\"{name}\" is not a table")))?;
+    let (id, table) = (found.id, found.descriptor);
+
+    let members = owned_group(admin, catalog, &table)?;
+    let is_superuser = catalog.may(Need::Superuser).is_ok();
+    let (verb, class, voters) = match function {
+        TenantFunction::Isolate => {
+            check_transfer_mode(text(3))?;
+            if members > 1 && !text(2).is_some_and(|option| option.eq_ignore_ascii_case("cascade")) {
+                let text = format!("cannot isolate tenant because \"{}\" has colocated tables", table.name);
+                return Err(SqlError::unsupported(text)
+                    .with_hint("Give 'CASCADE' as the third argument, to isolate it in all of them."));
+            }
+            (Verb::Isolate, String::new(), 0)
+        }
+        TenantFunction::Place if is_superuser => (
+            Verb::Place,
+            schema::checked_class(text(2))?,
+            schema::checked_copies(row.get(3).and_then(Datum::as_i64))?,
+        ),
+        TenantFunction::Place => {
+            return Err(needs_superuser("choose the cells or the number of copies of a tenant"));
+        }
+        TenantFunction::Release => {
+            (if is_superuser { Verb::Release } else { Verb::ReleaseUnlessPlaced }, String::new(), 0)
+        }
+    };
+
+    check_residency(catalog, plan, &table.primary, name_of(function))?;
+    let codec = IndexCodec::new(id, &table, &table.primary)?;
+    if codec.key_columns.first().is_none_or(|column| column.position >= table.columns.len()) {
+        return Err(SqlError::unsupported(format!(
+            "cannot isolate tenant because the key of \"{}\" begins with a computed value",
+            table.name
+        )));
+    }
+    let value = TenantValue::new(&codec, &(row[1].clone(), tenant_type), &admin.eval)?;
+    let change = Change { verb: verb as i32, table_id: id, value, class, voters };
+    let domiciles = domiciles_of(database, &table, &admin.services.options.region)?;
+    admin.check_trigger_write(&table.name, &domiciles)?;
+    Ok(Call { change, domiciles, table })
+}
+
+/// The number of tables in the group of one.
+///
+/// # Errors
+/// It has no tenants, or one of them is not the role's or not committed.
+fn owned_group(
+    admin: &AdminContext<'_>,
+    catalog: &SessionCatalog,
+    table: &TableDescriptor,
+) -> SqlResult<usize> {
+    catalog.may(Need::Own(Object::table(table)))?;
+    schema::cuts::must_last(&catalog.snapshot, table, "an isolated tenant")?;
+    let Some(group) = table.group().filter(|_| table.shared_columns().len() == 1) else {
+        let text =
+            format!("cannot isolate tenant because \"{}\" is not distributed by one column", table.name);
+        return Err(SqlError::unsupported(text)
+            .with_hint("Call create_distributed_table first, or cut its ranges by SPLIT AT."));
+    };
+
+    let mut count = 0;
+    for (id, member) in
+        catalog.snapshot.tables(table.database_id).filter(|(_, other)| other.group().as_ref() == Some(&group))
+    {
+        catalog.may(Need::Own(Object::table(member)))?;
+        if admin.txn.schema.has_changed(id) {
             let text =
-                format!("cannot isolate tenant because \"{}\" is not distributed by one column", table.name);
-            return Err(SqlError::unsupported(text)
-                .with_hint("Call create_distributed_table first, or cut its ranges by SPLIT AT."));
-        };
-
-        let mut count = 0;
-        for (id, member) in catalog
-            .snapshot
-            .tables(table.database_id)
-            .filter(|(_, other)| other.group().as_ref() == Some(&group))
-        {
-            catalog.may(Need::Own(Object::table(member)))?;
-            if self.txn.schema.has_changed(id) {
-                let text =
-                    format!("cannot isolate tenant because this transaction has changed \"{}\"", member.name);
-                return Err(SqlError::unsupported(text).with_hint("Commit first."));
-            }
-            count += 1;
+                format!("cannot isolate tenant because this transaction has changed \"{}\"", member.name);
+            return Err(SqlError::unsupported(text).with_hint("Commit first."));
         }
-        Ok(count)
+        count += 1;
     }
+    Ok(count)
 }
 
 /// A restricted region must not learn of another one's tenants. So of a table in several, only the router's own part is meant.

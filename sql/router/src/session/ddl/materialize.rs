@@ -79,7 +79,9 @@ impl Session {
         }
 
         let before = self.mark_steps();
+        let copy = self.txn.copies.begin_view();
         let result = self.change_and_fill(wire, catalog, statement, bound).await;
+        self.txn.copies.end(copy, self.txn.txn.as_ref(), &result);
         self.end_steps(before, result)
     }
 
@@ -100,14 +102,17 @@ impl Session {
         let view = id?.and_then(|id| catalog.snapshot.table(id));
         let view = view.ok_or_else(|| SqlError::internal("a materialized view is gone after its change"))?;
         let (id, _as_owner) = (view.id, AsOwner::begin(&self.shared, view.descriptor.owner));
+        let reads = self.reads.fill_view(&view.descriptor.name);
         let ViewStatement::Refresh { with_data, concurrently, .. } = statement else {
             let inserted = self.refill(wire, bound, id, Refill::Load).await?;
+            self.txn.schema.record_fill(id, reads.sources(id)?);
             return Ok(format!("SELECT {}", inserted.rsplit(' ').next().unwrap_or("0")));
         };
         self.refill(wire, bound, id, Refill::Clear).await?;
         if *with_data {
             let loaded = self.refill(wire, bound, id, Refill::Load).await;
             loaded.map_err(|error| if *concurrently { error } else { as_if_rebuilt(error) })?;
+            self.txn.schema.record_fill(id, reads.sources(id)?);
         }
         Ok(tag)
     }

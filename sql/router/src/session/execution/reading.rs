@@ -4,17 +4,28 @@ use super::run::Bound;
 use super::source::Source;
 use super::subqueries;
 use crate::session::Session;
+use crate::session::admin::layouts::read_shown_layouts;
 use datum::{Datum, EvalContext};
 use planner::plan::{Plan, PlanKind, Rel};
 use std::sync::Arc;
 use tables::SessionCatalog;
 use tables::compiled::pipeline::Cursor;
-use tables::compiled::{Compiled, Reader};
+use tables::compiled::{Compiled, Reader, confined, eval::Env};
 use tables::error::SqlResult;
 use tables::host::Host;
 use tables::query::QueryContext;
 use tables::rights::Allowed;
 use tokio_util::sync::CancellationToken;
+
+/// The spans of all tables that a plan uses.
+fn table_spans(plan: &Plan, catalog: &SessionCatalog) -> Vec<kv::Span> {
+    let mut spans = Vec::new();
+    for table in plan.versions.iter().filter_map(|(id, _)| catalog.snapshot.table(*id)) {
+        let domiciles = table.descriptor.domiciles().into_iter();
+        spans.extend(domiciles.map(|domicile| kv::key::table_span(domicile, table.id)));
+    }
+    spans
+}
 
 impl Session {
     /// Opens the rows of a query or of a write's source: begins the statement in the transaction, evaluates slots.
@@ -30,11 +41,16 @@ impl Session {
     ) -> SqlResult<Source> {
         crate::session::catalog_access::loading::look_ahead_with(&compiled.plan, catalog, &bound.params)?;
         self.prepare_reading(&compiled.plan, catalog).await?;
+        self.track_reads(&compiled.plan, &bound.params)?;
         let txn = self.begin_reading(&compiled.plan, catalog);
         self.show_reading(ctx, &txn);
         let query = self.query_context(bound, catalog, ctx, token);
         if let Some(profile) = &query.profile {
             profile.begin(&compiled.plan);
+        }
+        if self.frames.is_nested() && bound.prepared.is_of_cursor() && matches!(reader, Reader::Runner) {
+            // The runner starts at OPEN. A CLOSE must not cancel it during a flush, which would fail the transaction.
+            Box::pin(txn.flush_for(&table_spans(&compiled.plan, catalog))).await?;
         }
         if ctx.host.is_some() || self.frames.is_nested() {
             return Box::pin(self.open_beside_routines(compiled, (rel, reader), &query, &txn)).await;
@@ -111,9 +127,27 @@ impl Session {
         if !plan.lookups.views.is_empty() || plan.lookups.sizes {
             Box::pin(self.read_shown_statistics(plan, catalog)).await?;
             Box::pin(self.read_shown_prepared(plan)).await?;
-            Box::pin(self.read_shown_layouts(plan)).await?;
+            Box::pin(read_shown_layouts(&self.services, &self.shared, plan)).await?;
         }
         Ok(())
+    }
+
+    /// Reports the scans of a plan to the `ReadTracker`, unless their values reach only the client.
+    ///
+    /// # Errors
+    /// As `ReadTracker::admit`.
+    pub(crate) fn track_reads(&mut self, plan: &Plan, params: &[Datum]) -> SqlResult<()> {
+        let is_filling = self.reads.is_filling();
+        if !(is_filling || self.frames.is_nested() || plan.calls.has_routines() || plan.fires_triggers) {
+            return Ok(());
+        }
+        let catalog = self.shared.catalog();
+        if !is_filling && !tables::residency::may_confine(&catalog.snapshot, catalog.database_id) {
+            return Ok(());
+        }
+
+        let env = Env { ctx: &self.eval_context(), params, slots: &[] };
+        self.reads.admit(&confined::reads_of(plan, plan.kind.source(), &catalog, env), &catalog)
     }
 
     pub(crate) fn query_context(
@@ -125,6 +159,7 @@ impl Session {
     ) -> QueryContext {
         QueryContext {
             params: bound.params.clone(),
+            parameter_reads: self.reads.of_parameters(&bound.params),
             eval: ctx.clone(),
             catalog: catalog.clone(),
             cancel: token.clone(),
@@ -151,6 +186,7 @@ impl Session {
             txn.await_release_at_end(); // it may lock rows that nothing will write
         }
         self.begin_statement();
-        self.reading_handle(txn, plan)
+        let reading = self.reading_handle(txn, plan);
+        self.txn.copies.mark(reading)
     }
 }

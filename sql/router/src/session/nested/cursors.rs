@@ -3,6 +3,7 @@
 use super::frames::Loop;
 use super::statement::{Kept, NESTED, Started, columns_of};
 use crate::session::Session;
+use crate::session::config::identity;
 use crate::session::cursors::position::Place;
 use crate::session::execution::run::Bound;
 use crate::session::execution::source::Source;
@@ -41,7 +42,7 @@ impl Session {
         };
         let bound = Bound { prepared: prepared.clone(), params: params.into(), formats: Vec::new() };
         self.frames.innermost().lends_commit = false;
-        let (started, ..) = self.run_nested(&bound, None).await?;
+        let started = self.run_nested(&bound, None, &mut Rows::default()).await?;
         let columns = kept.columns(started.fields().ok_or_else(|| no_rows(&bound))?);
 
         if is_for_loop {
@@ -110,7 +111,22 @@ impl Session {
             ..Default::default()
         });
         let compiled = rest.compiled.clone();
-        let portal = self.portal(bound, compiled, PortalState::Suspended(rest));
+        // Its subqueries may have called their routines already.
+        let reads = if compiled.plan.calls.has_routines() {
+            self.reads.so_far()
+        } else {
+            self.reads.of_parameters(&bound.params)
+        };
+        let mut portal = self.portal(bound, compiled, PortalState::Suspended(rest));
+        portal.reads = Some(Arc::new(reads.into()));
+
+        // The cursor may outlive a borrowed identity. A query that asks for the role starts again at the first FETCH.
+        let plan = portal.compiled.plan.clone();
+        let is_repeatable = !plan.volatile && portal.compiled.steps.is_empty();
+        let is_lent = identity::is_lent(&self.shared.settings.lock());
+        if is_lent && is_repeatable && planner::needs::reads_current_role(&plan) {
+            (portal.state, portal.view) = (PortalState::Ready, self.portal_view(&plan));
+        }
         self.portals
             .insert(name.to_string(), Portal { place: Place::new(scroll), _listed: Some(listed), ..portal });
         self.frames.history().opened_cursors.insert(name.clone());
@@ -134,12 +150,13 @@ impl Session {
 
         let mut remaining = std::mem::take(&mut self.frames.innermost().loops[at].rows);
         let enclosing = self.begin_nested();
-        let taken = self.take_rows(&mut remaining, wanted).await;
+        let mut rows = Rows::default();
+        let taken = self.take_rows(&mut remaining, wanted, &mut rows).await;
         let taken = self.end_nested(enclosing, self.loading.wanted.lacks.check().and(taken)).await;
 
         let own = &mut self.frames.innermost().loops[at];
         own.rows = remaining;
-        taken.map(|(rows, count)| Rows { columns: Some(own.columns.clone()), rows, count })
+        taken.map(|()| Rows { columns: Some(own.columns.clone()), ..rows })
     }
 
     async fn fetch_portal(&mut self, name: &str, count: FetchCount, is_move: bool) -> SqlResult<Rows> {

@@ -186,6 +186,7 @@ impl Session {
         let Bound { prepared, params, formats } = bound;
         let (catalog, savepoints) = (self.shared.catalog(), Some(self.savepoints_len()));
         Portal {
+            reads: None,
             prepared,
             catalog,
             compiled,

@@ -69,7 +69,7 @@ pub fn check_options(edit: &Editor<'_>, id: u32) -> SqlResult<()> {
 
 /// It writes the descriptor even if nothing changes: the lock makes two refreshes take turns.
 pub async fn set_populated(edit: &mut Editor<'_>, id: u32, is_populated: bool) -> SqlResult<()> {
-    change(edit, id, |view| view.is_populated = is_populated).await
+    change(edit, id, |view| (view.is_populated, view.filled_from) = (is_populated, None)).await
 }
 
 /// No refresh keeps readers out here, but scripts that work here are to work in PostgreSQL.

@@ -6,11 +6,12 @@
 use super::dependents::views_of;
 use crate::editor::Editor;
 use crate::rows::locks::{Fact, Lock};
+use catalog::TableDescriptor;
 use datum::functions::string_any::quote_ident;
-use planner::parse::ddl::Ddl;
+use planner::parse::ddl::{AlterTable, Ddl};
 use planner::parse::view::ViewStatement;
 use std::collections::BTreeSet;
-use tables::error::{SqlError, SqlResult, SqlState};
+use tables::error::SqlResult;
 use tables::residency;
 use tables::snapshot::Object;
 
@@ -27,7 +28,14 @@ pub fn check_copies(edit: &mut Editor<'_>, ddl: &Ddl) -> SqlResult<()> {
             Object::Database(_) if with_regions(entry.id).is_some() => {
                 pending.extend(catalog.views(entry.id).map(|(id, _)| id));
             }
-            Object::Table(table) if with_regions(table.database_id).is_some() => pending.push(entry.id),
+            Object::Table(table) if with_regions(table.database_id).is_some() => {
+                pending.push(entry.id);
+                if moves_rows(ddl) {
+                    let views = catalog.views(table.database_id);
+                    pending
+                        .extend(views.filter(|(_, view)| was_filled_from(view, entry.id)).map(|(id, _)| id));
+                }
+            }
             _ => {}
         }
     }
@@ -58,11 +66,7 @@ pub fn check_copies(edit: &mut Editor<'_>, ddl: &Ddl) -> SqlResult<()> {
                     format!("Drop it, or run REFRESH MATERIALIZED VIEW {} WITH NO DATA.", quote_ident(name));
                 warnings.push((format!("materialized view \"{name}\" stores {leak}"), hint));
             }
-            Err(leak) => {
-                let text = format!("materialized view \"{name}\" would store {leak}");
-                let hint = format!("Use a view, which stores nothing, in place of {}.", quote_ident(name));
-                return Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, text).with_hint(hint));
-            }
+            Err(leak) => return Err(leak.refusal(name)),
         }
     }
 
@@ -70,6 +74,22 @@ pub fn check_copies(edit: &mut Editor<'_>, ddl: &Ddl) -> SqlResult<()> {
     locks.into_iter().for_each(|lock| edit.require(lock));
     warnings.into_iter().for_each(|(text, hint)| edit.warn(text, &hint));
     Ok(())
+}
+
+/// These statements have loaded their whole database.
+fn moves_rows(ddl: &Ddl) -> bool {
+    let moves = |action: &AlterTable| {
+        matches!(
+            action,
+            AlterTable::SetLocality(_) | AlterTable::Distribute(_) | AlterTable::SetResidency { .. }
+        )
+    };
+    matches!(ddl, Ddl::AlterTable { actions, .. } if actions.iter().any(moves))
+}
+
+/// A table does not list the views that have read it only within a function.
+fn was_filled_from(view: &TableDescriptor, table_id: u32) -> bool {
+    view.view.iter().flat_map(|view| &view.filled_from).any(|sources| sources.table_ids.contains(&table_id))
 }
 
 /// Whether the view broke the rule in this region before the transaction began. A new primary region would get its rows too.

@@ -152,7 +152,7 @@ pub async fn ask_everywhere(
 /// It is to be tried again.
 pub async fn move_back(worker: &Worker, kind: &dyn JobKind, domiciles: Vec<DomicileId>) -> SqlResult<bool> {
     match everywhere(worker, kind, domiciles).await {
-        Err(error) if !failure::is_transient(&error) => {
+        Err(error) if !error.is_transient() => {
             tracing::warn!(
                 job = worker.job.id,
                 error = failure::without_values(&error),

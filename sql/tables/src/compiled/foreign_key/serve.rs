@@ -38,7 +38,7 @@ impl TaskRunner for ForeignKeyTasks {
         Box::pin(async move {
             let answer = match Order::decode(work) {
                 Ok(order) => self.serve(txn, &order).await.map_err(|error| match order.is_confined {
-                    true => Failure::of(error).without_values(txn.gateway_region()),
+                    true => Failure::without_values(error, txn.gateway_region()),
                     false => Failure::of(error),
                 }),
                 Err(error) => Err(Failure::of(malformed(error))),

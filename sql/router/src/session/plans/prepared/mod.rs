@@ -93,6 +93,8 @@ pub struct Portal {
     pub savepoints: Option<usize>,
     /// The application's span that its statement names.
     pub caller: Option<Caller>,
+    /// The reads behind its parameters and the results of its routines. A portal of Bind has none until a FETCH.
+    pub reads: Option<tables::reads::SharedReads>,
     /// The unnamed portal is not listed.
     pub _listed: Option<Listed<CursorRow>>,
 }

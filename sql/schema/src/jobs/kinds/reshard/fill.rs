@@ -59,10 +59,9 @@ impl Shapes {
 
         let rows: Vec<&[Datum]> = rows.iter().map(Vec::as_slice).collect();
         self.other.convert(&rows).map_err(|said| {
-            // What a module says of a row may name values, and a detail is never recorded.
             let text =
                 format!("the policy module has no shard key for a stored row of table \"{}\"", table.name);
-            SqlError::new(said.code(), text).with_detail(said.0.message)
+            crate::jobs::failure::about_row(text, said)
         })
     }
 }

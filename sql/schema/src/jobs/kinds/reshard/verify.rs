@@ -23,7 +23,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use tables::compiled::row_entries::{Parts, RowEntries};
-use tables::error::{SqlError, SqlResult, SqlState};
+use tables::error::{MessageSource, SqlError, SqlResult, SqlState};
 use txn::Db;
 
 /// Stands for a set of entries, whatever their order.
@@ -188,7 +188,7 @@ fn difference(table: &TableRef, index: Option<&str>, expected: Digest, found: Di
         "the two shapes of table \"{}\" differ in {what}: the checksum of the {} in force is not that of the {} in the other",
         table.descriptor.name, expected.entries, found.entries
     );
-    SqlError::new(SqlState::DATA_CORRUPTED, text).with_hint(
+    SqlError::new(SqlState::DATA_CORRUPTED, text).with_source(MessageSource::Redacted).with_hint(
         "Nothing was switched, and CHECK TABLE examines the shape in force. RESHARD CANCEL before the switch, or RESHARD COMPLETE after it, gives up the other.",
     )
 }

@@ -49,20 +49,25 @@ impl Failure {
     }
 
     /// Leaves out whatever may show a value of a row that lives in `region`.
-    pub fn without_values(mut self, region: &str) -> Failure {
-        self.detail = None;
-        if CLASSES_WITHOUT_VALUES.iter().any(|class| self.code.starts_with(class)) && !self.needs_new_catalog
-        {
-            return self;
+    pub fn without_values(error: SqlError, region: &str) -> Failure {
+        let is_value_free = error.is_value_free();
+        let mut failure = Failure { detail: None, ..Failure::of(error) };
+        let is_of_cluster = CLASSES_WITHOUT_VALUES.iter().any(|class| failure.code.starts_with(class));
+        if is_value_free && is_of_cluster && !failure.needs_new_catalog {
+            return failure;
         }
 
-        // The message of a violated constraint holds only names.
-        if self.table.is_none() {
-            self.message = format!("a foreign key cannot be enforced on a row in region \"{region}\"");
+        // RAISE can put a value into any field.
+        if !is_value_free {
+            (failure.table, failure.column, failure.constraint) = (None, None, None);
         }
-        self.hint =
+        // The message of a violated constraint holds only names.
+        if failure.table.is_none() {
+            failure.message = format!("a foreign key cannot be enforced on a row in region \"{region}\"");
+        }
+        failure.hint =
             Some(format!("The row's values stay in {region}. Run the statement through a router there."));
-        self
+        failure
     }
 
     pub fn into_error(self, txn: &Transaction) -> SqlError {
