@@ -25,9 +25,14 @@ use kv::{
 };
 use kv_client::resolve::Ended;
 use std::sync::Arc;
+use tokio::time::{Duration, Instant};
 
 /// A transaction that is older makes sure of its records before it decides.
 const UNRECORDED_AGE_MAX_MS: u64 = HEARTBEAT_EXPIRY_MS / 2;
+
+/// Decisions that readers may overtake before a weakly isolated commit moves ahead of them, and how far it moves at most.
+const OVERTAKEN_DECISIONS_MAX: usize = 3;
+const LEAD_MAX: Duration = Duration::from_secs(1);
 
 /// How a transaction committed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -192,8 +197,12 @@ impl Coordinator {
         delegated: &[DomicileId],
     ) -> Result<CommitInfo, TxnError> {
         self.ensure_records().await?;
-        for _ in 0..REFRESHES_MAX {
+        let began = Instant::now();
+        for round in 0..REFRESHES_MAX {
             if self.state.lock().weak.is_some() {
+                if round >= OVERTAKEN_DECISIONS_MAX {
+                    self.move_ahead_of_readers(began.elapsed());
+                }
                 Box::pin(self.prove_before_decision()).await?;
             } else {
                 self.refresh_to_write_ts().await?;
@@ -202,6 +211,7 @@ impl Coordinator {
                 Box::pin(self.date_anew()).await?;
                 continue;
             }
+            self.await_deadline_extensions().await;
             match self.decide(delegated).await {
                 Ok(info) => return Ok(info),
                 Err(error) => {
@@ -215,6 +225,27 @@ impl Coordinator {
         }
         Err(self.too_many_refreshes())
     }
+
+    /// Gives an overloaded process time to renew the leases that have expired before the commit timestamp.
+    async fn await_deadline_extensions(&self) {
+        let (overdue, commit_ts) = {
+            let state = self.state.lock();
+            let overdue = state.commit_deadlines.iter().filter(|deadline| deadline.get() <= state.write_ts);
+            (overdue.cloned().collect::<Vec<_>>(), state.write_ts)
+        };
+        for deadline in overdue {
+            Box::pin(deadline.await_extension(commit_ts)).await;
+        }
+    }
+
+    /// Readers that meet an intent push its record above their uncertainty limit, and a steady stream of them does so between every
+    /// proof and its decision. A commit that is ahead by more than a round is not overtaken. Its acknowledgement waits for that time.
+    fn move_ahead_of_readers(&self, lead: Duration) {
+        let clock = &self.services.clock;
+        let ahead = clock.uncertainty_limit(clock.now()).add_ns(lead.min(LEAD_MAX).as_nanos() as u64);
+        self.state.lock().write_ts.forward(ahead);
+    }
+
     pub async fn refresh_to_write_ts(&self) -> Result<(), TxnError> {
         let write_ts = self.state.lock().write_ts;
         let reason = "the writes were pushed above the reads".to_owned();
@@ -301,7 +332,7 @@ impl Coordinator {
             let request = EndTxn {
                 record_key: key::txn_record(domicile, self.id),
                 status: status as i32,
-                commit_below: state.commit_below,
+                commit_below: state.commit_limit().unwrap_or_default(),
                 lock_spans: locks.unwrap_or_default(),
                 domiciles: domiciles.to_vec(),
                 one_phase: false,

@@ -93,6 +93,13 @@ impl Coordinator {
             let mut reply = match answer {
                 Ok(reply) => reply,
                 Err(error) => {
+                    // The batch may have waited for a lock beyond its limit. Two phases read the deadlines after such waits.
+                    if matches!(error, KvError::CommitTooLate(_))
+                        && !self.state.lock().commit_deadlines.is_empty()
+                    {
+                        self.undecided(&error);
+                        break;
+                    }
                     self.learn_from_failure(&mut batch, error, reads_sent).await?;
                     continue;
                 }
@@ -228,10 +235,7 @@ impl Coordinator {
         // known again, may have been collected. By then the range takes no write below this bound.
         let sent_at = self.services.clock.now().to_timestamp();
         let remembered_until = sent_at.add_ns(MISSING_PROVES_NS);
-        let commit_below = match state.commit_below.is_zero() {
-            true => remembered_until,
-            false => state.commit_below.min(remembered_until),
-        };
+        let commit_below = state.commit_limit().unwrap_or(Timestamp::MAX).min(remembered_until);
 
         let locks_here = batch.domicile.and_then(|domicile| batch.other_locks.get(&domicile));
         let end = EndTxn {

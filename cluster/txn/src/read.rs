@@ -326,6 +326,9 @@ impl Coordinator {
         }
         if locking {
             self.await_unlocking().await;
+            if wait != WaitPolicy::Block {
+                Box::pin(self.await_earlier_releases(&requests)).await;
+            }
             if self.allows_fast_writes() {
                 self.state.lock().defer_reads();
             }
@@ -444,13 +447,11 @@ impl Coordinator {
             return state.track_check(requests, reply, view.basis);
         }
 
-        let reads =
-            if view.is_of_current_statement(state) { &mut state.statement_reads } else { &mut state.reads };
         if wait == WaitPolicy::Skip {
             // Others are about to change the rows that were left out, so the answer promises nothing about them.
             let locked =
                 locked_keys(requests, reply).into_iter().filter(|(_, lock)| *lock != LockStrength::None);
-            return locked.for_each(|(key, _)| reads.insert(Span::point(key)));
+            return locked.for_each(|(key, _)| view.read_set(state).insert(Span::point(key)));
         }
 
         for (request, reply) in requests.iter().zip(&reply.replies) {
@@ -459,7 +460,7 @@ impl Coordinator {
                 (Request::Presence(_), Some(Reply::Get(got))) if got.value.is_some() => {
                     state.statement_presences.insert(span);
                 }
-                _ => reads.insert(span),
+                _ => view.read_set(state).insert(span),
             }
         }
     }

@@ -112,7 +112,7 @@ impl Coordinator {
         let state = &mut *self.state.lock();
         state.usable()?;
 
-        let mut commit_below = if state.commit_below.is_zero() { Timestamp::MAX } else { state.commit_below };
+        let mut commit_below = state.commit_limit().unwrap_or(Timestamp::MAX);
         if reads_only(state, &keys) {
             // The intents keep what was read, wherever they lie. Above the reads, the commit's versions refuse a late copy.
             state.write_ts.forward(state.read_ts.next());
@@ -178,6 +178,7 @@ impl Coordinator {
 fn reads_only(state: &State, keys: &[Key]) -> bool {
     let is_among = |span: Span| span.is_point() && keys.binary_search(&span.start).is_ok();
     !state.tasks.have_read()
+        && !state.has_copy_reads()
         && state.presences.is_empty()
         && state.statement_presences.is_empty()
         && state.reads.iter().chain(state.statement_reads.iter()).all(is_among)

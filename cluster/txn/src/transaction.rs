@@ -382,7 +382,7 @@ impl Transaction {
         self.inner.flush().await
     }
 
-    /// Whether many writes should be sent before `set_commit_below`, because they may take longer than that limit allows. Those that
+    /// Whether many writes should be sent before the commit, because they may take longer than its deadlines allow. Those that
     /// one batch can commit stay, unless the transaction `is_repeated`: then they may have come too late before.
     pub fn must_flush_before_commit(&self, is_repeated: bool) -> bool {
         self.inner.must_flush_before_commit(is_repeated)
@@ -503,6 +503,7 @@ impl Transaction {
                 state.tasks.forget_statement();
                 state.rollback_to(start);
                 state.statement_reads.clear();
+                state.copy_reads.clear();
                 state.statement_presences.clear();
                 if let Some(weak) = &mut state.weak {
                     weak.forget_statements(state.statement);
@@ -634,6 +635,7 @@ impl Transaction {
         for set in [
             &mut state.reads,
             &mut state.statement_reads,
+            &mut state.finished_copy_reads,
             &mut state.presences,
             &mut state.statement_presences,
         ] {
@@ -649,7 +651,12 @@ impl Transaction {
         self.inner.state.lock().write_ts.forward(at);
     }
 
-    /// The commit must lie below `at`: the earliest expiry of the descriptor leases used. The lowest of all calls counts.
+    /// The commit must lie below the value that `deadline` has when the decision is sent.
+    pub fn add_commit_deadline(&self, deadline: crate::Deadline) {
+        self.inner.state.lock().commit_deadlines.push(deadline);
+    }
+
+    /// The commit must lie below `at`. The lowest of all calls counts.
     pub fn set_commit_below(&self, at: Timestamp) {
         let mut state = self.inner.state.lock();
         if state.commit_below.is_zero() || at < state.commit_below {

@@ -4,6 +4,7 @@
 //! forget its reads, and their deadlines do not concern it.
 
 use crate::{coordinator::Coordinator, state::State, weak::Basis};
+use kv_client::spans::SpanSet;
 use std::sync::Arc;
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -21,6 +22,8 @@ pub(crate) enum Owner {
     Current,
     Statement(u64),
     Nobody,
+    /// The current statement, which copies the rows (see `copy_reads`).
+    Copy,
 }
 
 impl View {
@@ -39,9 +42,18 @@ impl View {
         *self.sequence.insert(sequence)
     }
 
+    /// The set that tracks the serializable reads of this view.
+    pub fn read_set(self, state: &mut State) -> &mut SpanSet {
+        match self.owner {
+            Owner::Copy => &mut state.copy_reads,
+            _ if self.is_of_current_statement(state) => &mut state.statement_reads,
+            _ => &mut state.reads,
+        }
+    }
+
     pub fn is_of_current_statement(self, state: &State) -> bool {
         match self.owner {
-            Owner::Current => true,
+            Owner::Current | Owner::Copy => true,
             Owner::Statement(number) => number == state.statement,
             Owner::Nobody => false,
         }

@@ -161,6 +161,7 @@ pub enum Ddl {
     DropDatabase {
         name: String,
         if_exists: bool,
+        force: bool,
     },
     RenameDatabase {
         name: String,

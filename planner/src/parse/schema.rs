@@ -428,8 +428,10 @@ impl Parser<'_> {
         if self.eat("database") {
             let if_exists = self.eat_if_exists();
             let name = self.name()?;
+            self.eat("with");
+            let force = self.eat_punct('(') && self.eat("force");
             self.skip_to_end();
-            return Ok(Ddl::DropDatabase { name, if_exists });
+            return Ok(Ddl::DropDatabase { name, if_exists, force });
         }
         if self.is_any(&["role", "user", "group"]) && !(self.is("user") && self.is_at(1, "mapping")) {
             self.pos += 1;

@@ -89,7 +89,7 @@ pub const EDGES: &[(&str, &[&str])] = &[
 pub const TEST_EDGES: &[(&str, &[&str])] = &[
     ("txn", &["cell"]),
     ("cell", &["txn"]),
-    ("schema", &["cell", "control", "sim", "virtual-catalog", "router"]),
+    ("schema", &["cell", "control", "sim", "virtual-catalog", "router", "routines"]),
 ];
 
 /// How many modules of a crate lie in circles; a crate that is not listed has none. A count may only fall.

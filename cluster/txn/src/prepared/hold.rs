@@ -342,6 +342,6 @@ impl Coordinator {
             counter: state.counter.clone().unwrap_or_default(),
             counter_sequence: state.sequences.last() + 1,
         };
-        Ok((entry, state.local_domiciles(), state.commit_below))
+        Ok((entry, state.local_domiciles(), state.commit_limit().unwrap_or_default()))
     }
 }

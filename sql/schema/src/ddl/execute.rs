@@ -105,7 +105,7 @@ fn edits<'a>(
         Ddl::RenameDatabase { name, to } => tagged("ALTER DATABASE", database::rename(edit, name, to)),
         Ddl::RecordScript { database, name, sha256 } =>
             tagged("ALTER DATABASE", database::record_script(edit, database, name, sha256)),
-        Ddl::DropDatabase { name, if_exists } => tagged("DROP DATABASE", database::drop_one(edit, name, *if_exists)),
+        Ddl::DropDatabase { name, if_exists, .. } => tagged("DROP DATABASE", database::drop_one(edit, name, *if_exists)),
 
         Ddl::CreateSchema { name, if_not_exists, owner } =>
             tagged("CREATE SCHEMA", schema::create(edit, name, *if_not_exists, owner.as_deref())),

@@ -111,6 +111,14 @@ pub async fn all(lease: &Lease, question: &Question, own: u64) -> SqlResult<Roun
     Ok(round)
 }
 
+/// Asks the routers that have answered an earlier round, and says whether all have answered again.
+pub async fn again(lease: &Lease, question: &Question, asked: &[Member]) -> SqlResult<bool> {
+    here(lease, question).await;
+    let mut round = Round { asked: vec![lease.me], ..Default::default() };
+    round.ask(lease, question, asked.to_vec()).await?;
+    Ok(asked.iter().all(|member| round.asked.contains(member)))
+}
+
 /// Tells this router only.
 pub async fn here(lease: &Lease, question: &Question) {
     lease.answer(question, 0).await;

@@ -16,11 +16,11 @@ use runtime::beat;
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 use tables::activity::{Backend, Survey};
-use tables::error::SqlResult;
+use tables::error::{SqlError, SqlResult, SqlState};
 use tables::snapshot::CatalogSnapshot;
 use tokio::sync::{Mutex as AsyncMutex, MutexGuard, Notify};
 use tokio::time::{Duration, Instant, sleep, timeout, timeout_at};
-use txn::Db;
+use txn::{Db, Deadline};
 
 /// How long a lease holds, and so how long a dead router delays schema changes.
 const LEASE_NS: u64 = 10_000_000_000;
@@ -29,6 +29,8 @@ const RENEW_BEFORE_NS: u64 = 5_000_000_000;
 const RENEW_LOCKS_BEFORE_NS: u64 = 9_000_000_000;
 /// No statement begins under a lease that ends sooner.
 const GOOD_NS: u64 = 1_000_000_000;
+/// How often a statement tries to get a lease that has not already run out when it is granted.
+pub(super) const RENEWALS_MAX: usize = 8;
 /// How long an answer waits for the catalog that its question names. Other questions queue behind it.
 const CATCH_UP_WAIT: Duration = Duration::from_millis(20);
 /// Under promises nobody announces a change, and one often follows another: for so long a router polls more often.
@@ -55,12 +57,12 @@ pub trait Routers: Send + Sync {
 pub(super) struct Term {
     /// The version of a promise.
     promised: Option<u64>,
-    expiration: Mutex<Timestamp>,
+    pub deadline: Deadline,
 }
 
 impl Term {
     pub fn expiration(&self) -> Timestamp {
-        *self.expiration.lock()
+        self.deadline.get()
     }
 }
 
@@ -89,6 +91,7 @@ pub(super) struct State {
 impl State {
     fn replace_term(&mut self, term: Option<Arc<Term>>) {
         let old = std::mem::replace(&mut self.term, term);
+        old.iter().for_each(|old| old.deadline.make_final());
         self.retired.extend(old.filter(|old| old.promised.is_some()));
     }
 }
@@ -111,6 +114,12 @@ pub struct Lease {
 /// The version to promise for a catalog; `None` once routers join the roster instead.
 fn to_promise(catalog: &CatalogSnapshot) -> Option<u64> {
     (!catalog.cluster_version.allows(Feature::IndependentChanges)).then_some(catalog.version)
+}
+
+pub(super) fn renewals_too_slow() -> SqlError {
+    let text = format!("the router's catalog lease has expired during each of {RENEWALS_MAX} renewals");
+    SqlError::new(SqlState::CANNOT_CONNECT_NOW, text)
+        .with_hint("Check the load and the clock of this router, or connect to another one.")
 }
 
 impl Lease {
@@ -153,12 +162,13 @@ impl Lease {
     /// The system domicile cannot be reached.
     pub async fn refresh(&self) -> SqlResult<Arc<CatalogSnapshot>> {
         self.cache.refresh().await?;
-        loop {
+        for _ in 0..RENEWALS_MAX {
             match self.current() {
                 Some(catalog) => return Ok(catalog),
                 None => self.renew(&self.writing.lock().await).await?,
             }
         }
+        self.current().ok_or_else(renewals_too_slow)
     }
 
     /// As `refresh`. While the system domicile stands still it gives the last catalog instead, without a lease, and the time up to
@@ -266,10 +276,10 @@ impl Lease {
         }
         let newest = to_promise(&*self.cache.refresh().await?);
 
-        let new = Arc::new(Term { promised, expiration: Mutex::new(expiration) });
+        let new = Arc::new(Term { promised, deadline: Deadline::new(expiration) });
         self.state.lock().was_standing_still = false;
         match term {
-            Some(term) if newest == promised => *term.expiration.lock() = expiration,
+            Some(term) if newest == promised => term.deadline.extend(expiration),
             _ if newest.is_some() == promised.is_some() => self.state.lock().replace_term(Some(new)),
             // The upgrade was finished meanwhile.
             _ => self.state.lock().retired.push(new),

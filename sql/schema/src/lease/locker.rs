@@ -5,7 +5,7 @@
 //! each other.
 
 use super::ask;
-use super::holder::{Lease, Term};
+use super::holder::{Lease, RENEWALS_MAX, Term, renewals_too_slow};
 use super::lock_rows::{self, Changed, Write};
 use super::message::Question;
 use super::queue::{Claim, Owner, Queue};
@@ -70,7 +70,7 @@ impl Locker {
     /// The system domicile cannot be reached.
     pub fn open(lease: &Arc<Lease>, pid: i32) -> BoxFuture<'_, SqlResult<Arc<Locker>>> {
         Box::pin(async move {
-            loop {
+            for _ in 0..RENEWALS_MAX {
                 let served = Arc::new(Notify::new());
                 if let Some((term, number)) = lease.current().and_then(|_| lease.add_locker(&served)) {
                     return Ok(Arc::new(Locker {
@@ -85,12 +85,18 @@ impl Locker {
                 }
                 lease.refresh().await?;
             }
+            Err(renewals_too_slow())
         })
     }
 
     /// Others may take the locks after this time, unless the lease is prolonged. The session must commit below it.
     pub fn expiration(&self) -> Timestamp {
         self.term.expiration()
+    }
+
+    /// Keeps the commit of `txn` below `expiration`.
+    pub fn bound(&self, txn: &txn::Transaction) {
+        txn.add_commit_deadline(self.term.deadline.clone());
     }
 
     /// The error that ends the session, once the lease has run out.

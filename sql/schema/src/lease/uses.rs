@@ -31,8 +31,8 @@ struct Registered {
     lease: Arc<Lease>,
     term: Arc<Term>,
     number: u64,
-    /// A commit below this has been sent, and its outcome is not known.
-    in_doubt_below: Option<Timestamp>,
+    /// A commit has been sent, and its outcome is not known.
+    is_in_doubt: bool,
 }
 
 impl Uses {
@@ -53,7 +53,7 @@ impl Uses {
             lease: lease.clone(),
             term: term.clone(),
             number: registry.begin(pid),
-            in_doubt_below: None,
+            is_in_doubt: false,
         };
         let number = self.0.get_or_insert_with(register).number;
         if registry.is_fenced(number, uses) {
@@ -139,19 +139,22 @@ impl Uses {
         }
     }
 
-    /// Keeps the commit below the end of the lease. Unless `decided` follows, the uses count until then.
+    /// Keeps the commit below the end of the lease, which may be renewed meanwhile. Unless `decided` follows, the uses count until then.
     pub fn bound(&mut self, txn: &Transaction) {
         let Some(registered) = &mut self.0 else { return };
         let expiration = registered.term.expiration();
-        txn.set_commit_below(expiration);
         txn.set_read_below(expiration);
-        registered.in_doubt_below = txn.has_writes().then_some(expiration);
+        registered.is_in_doubt = txn.has_writes();
+        match registered.is_in_doubt {
+            true => txn.add_commit_deadline(registered.term.deadline.clone()),
+            false => txn.set_commit_below(expiration),
+        }
     }
 
     /// The transaction has committed, or never will.
     pub fn decided(&mut self) {
         if let Some(registered) = &mut self.0 {
-            registered.in_doubt_below = None;
+            registered.is_in_doubt = false;
         }
     }
 
@@ -165,9 +168,10 @@ impl Uses {
 impl Drop for Registered {
     fn drop(&mut self) {
         let registry = &mut self.lease.state.lock().registry;
-        match self.in_doubt_below {
-            Some(limit) => registry.leave_in_doubt(self.number, limit),
-            None => registry.end(self.number, || self.lease.now()),
+        match self.is_in_doubt {
+            // The lease only grows, so no decision has carried a later limit.
+            true => registry.leave_in_doubt(self.number, self.term.expiration()),
+            false => registry.end(self.number, || self.lease.now()),
         }
     }
 }

@@ -16,9 +16,13 @@ pub struct Impact {
     pub uses: Vec<Use>,
     /// No fence puts one of them in force, so every router must have it before the client hears of the commit.
     pub needs_answers: bool,
+    /// They create an object that other sessions can name. It has no users yet, but it may hide another object in a search path or
+    /// among overloads, and no lookup would fail at a router that lacks it. So every router must have this change too.
+    pub creates_objects: bool,
 }
 
 impl Impact {
+    /// Whether no existing object changes for other sessions.
     pub fn is_unseen(&self) -> bool {
         self.uses.is_empty() && !self.needs_answers
     }
@@ -32,16 +36,24 @@ enum Conflict {
 }
 
 pub fn impact(changes: &[DescriptorChange], catalog: &CatalogSnapshot) -> Impact {
+    let new_temporary_schemas: Vec<u32> = changes
+        .iter()
+        .filter_map(|change| change.after.as_ref())
+        .filter(|after| matches!(&after.kind, Some(Kind::Schema(schema)) if schema.temporary.is_some()))
+        .map(|after| after.id)
+        .collect();
     let is_temporary = |schema_id| {
         let schema = catalog.loaded(schema_id).map(|entry| &entry.object);
         matches!(schema, Some(Object::Schema(schema)) if schema.temporary.is_some())
+            || new_temporary_schemas.contains(&schema_id)
     };
 
-    let (mut uses, mut needs_answers) = (BTreeSet::new(), false);
+    let (mut uses, mut needs_answers, mut creates_objects) = (BTreeSet::new(), false, false);
     for change in changes {
-        let Some(before) = change.before.as_ref().and_then(|d| d.kind.as_ref()) else { continue };
+        let before = change.before.as_ref().and_then(|d| d.kind.as_ref());
         let after = change.after.as_ref().and_then(|d| d.kind.as_ref());
-        let (is_unseen, database_id) = match before {
+        let Some(object) = before.or(after) else { continue };
+        let (is_unseen, database_id) = match object {
             Kind::Table(d) => (d.dropped || is_temporary(d.schema_id), d.database_id),
             Kind::Sequence(d) => (d.dropped || is_temporary(d.schema_id), d.database_id),
             Kind::Routine(d) => (is_temporary(d.schema_id), d.database_id),
@@ -53,6 +65,10 @@ pub fn impact(changes: &[DescriptorChange], catalog: &CatalogSnapshot) -> Impact
         if is_unseen {
             continue;
         }
+        let Some(before) = before else {
+            creates_objects = true;
+            continue;
+        };
 
         match conflict(before, after) {
             Conflict::None => needs_answers = true,
@@ -68,14 +84,22 @@ pub fn impact(changes: &[DescriptorChange], catalog: &CatalogSnapshot) -> Impact
         }
         needs_answers |= !is_fence_enough(before, after);
     }
-    Impact { uses: uses.into_iter().collect(), needs_answers }
+    Impact { uses: uses.into_iter().collect(), needs_answers, creates_objects }
+}
+
+pub fn stops_readers(change: &DescriptorChange) -> bool {
+    let [before, after] = [&change.before, &change.after].map(|side| side.as_ref()?.kind.as_ref());
+    before.is_some_and(|before| conflict(before, after) == Conflict::All)
 }
 
 /// Whether every statement that the change concerns meets its fence. Rights are asked earlier, and `nextval` may compute its argument.
+/// A new name concerns statements that have found another object, and a row type those that use a routine or type built on it.
 fn is_fence_enough(before: &Kind, after: Option<&Kind>) -> bool {
     match (before, after) {
         (Kind::Table(old), Some(Kind::Table(new))) => {
             Acl::of(rights::Object::table(old)) == Acl::of(rights::Object::table(new))
+                && (new.dropped || (old.schema_id, &old.name) == (new.schema_id, &new.name))
+                && (!old.lends_row_type || old.columns == new.columns)
         }
         (Kind::Sequence(_), Some(Kind::Sequence(new))) => new.dropped,
         _ => false,

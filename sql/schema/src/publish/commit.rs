@@ -46,7 +46,11 @@ impl Prepared {
     ) -> Result<Committed, TxnError> {
         let Prepared { lease, appended, mut fence, made_empty, afterwards } = self;
         fence.iter_mut().for_each(|fence| fence.may_have_committed = true);
-        let result = txn.commit_unless(interrupt).await;
+        let committing = Box::pin(txn.commit_unless(interrupt));
+        let result = match &fence {
+            Some(fence) => fence.keep_during(committing).await,
+            None => committing.await,
+        };
         let may_have_committed = matches!(result, Ok(_) | Err(TxnError::Ambiguous { .. }));
         fence.iter_mut().for_each(|fence| fence.may_have_committed = may_have_committed);
 

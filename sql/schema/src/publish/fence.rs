@@ -4,19 +4,26 @@ use crate::lease::{self, Lease, Question, Use, ask, roster::Member};
 use kv::Timestamp;
 use std::sync::Arc;
 use tokio::time::{Duration, sleep, timeout};
+use txn::Deadline;
 
 /// How long a fence stands after its last question, if its router dies.
 const FENCE_NS: u64 = 5_000_000_000;
 /// A commit is not begun with less time left: it may be moved into the future by a GLOBAL table.
 const COMMIT_NS: u64 = 2_500_000_000;
-const RENEW_EVERY: Duration = Duration::from_secs(1);
+/// A fence is renewed when it has this much time left.
+const RENEW_BEFORE_NS: u64 = 4_000_000_000;
+/// How long a fence is renewed for work that may wait for locks. Their holder may itself be waiting behind the fence.
+const KEEP_MAX: Duration = Duration::from_secs(30);
 
 /// Dropping it lifts it.
 pub struct Fence {
     lease: Arc<Lease>,
     uses: Vec<Use>,
     id: u64,
-    deadline: Timestamp,
+    /// The fence stands until then at all of `routers`.
+    pub deadline: Deadline,
+    /// The routers that have raised it.
+    pub routers: Vec<Member>,
     pub may_have_committed: bool,
 }
 
@@ -27,7 +34,8 @@ impl Fence {
             lease: lease.clone(),
             uses: uses.to_vec(),
             id,
-            deadline: Timestamp::ZERO,
+            deadline: Deadline::new(Timestamp::ZERO),
+            routers: Vec::new(),
             may_have_committed: false,
         }
     }
@@ -36,19 +44,20 @@ impl Fence {
         self.id
     }
 
-    /// That of the last question.
-    pub fn deadline(&self) -> Timestamp {
-        self.deadline
-    }
-
     pub fn leaves_time_to_commit(&self) -> bool {
-        self.lease.now().add_ns(COMMIT_NS) < self.deadline
+        self.lease.now().add_ns(COMMIT_NS) < self.deadline.get()
     }
 
     /// Raises it with a new deadline, and asks for the users.
     pub fn question(&mut self) -> Question {
-        self.deadline = self.lease.now().add_ns(FENCE_NS);
-        self.question_until(self.deadline)
+        self.deadline = Deadline::new(self.lease.now().add_ns(FENCE_NS));
+        self.question_until(self.deadline.get())
+    }
+
+    /// Repeats an earlier question with the present deadline, for routers that have not been asked yet.
+    pub fn repeat(&self, earlier: &Question) -> Question {
+        let fence = earlier.fence.map(|fence| lease::Fence { deadline: self.deadline.get(), ..fence });
+        Question { fence, ..earlier.clone() }
     }
 
     fn question_until(&self, deadline: Timestamp) -> Question {
@@ -56,24 +65,33 @@ impl Fence {
         Question { uses: self.uses.clone(), fence: Some(fence), ..Default::default() }
     }
 
-    /// Keeps it standing at all `members`. Returns only when one of them may have dropped it.
-    pub async fn keep(&mut self, members: &[Member], own: u64) {
+    /// Keeps it standing at its routers. Returns only when one of them may have dropped it.
+    pub async fn keep(&self) {
         loop {
-            sleep(RENEW_EVERY).await;
+            let due = self.deadline.get().saturating_sub_ns(RENEW_BEFORE_NS);
+            sleep(Duration::from_nanos(due.wall_ns.saturating_sub(self.lease.now().wall_ns))).await;
             let deadline = self.lease.now().add_ns(FENCE_NS);
             let question = self.question_until(deadline);
-            let asking = async {
-                let mut round = ask::known(&self.lease, &question, own).await?;
-                round.complete(&self.lease, &question, members.to_vec()).await
-            };
+            let asking = Box::pin(ask::again(&self.lease, &question, &self.routers));
 
             // The answers move this clock, and a router drops a fence only when its own clock has passed the deadline.
             let answered = timeout(Duration::from_nanos(FENCE_NS), asking).await;
-            if !matches!(answered, Ok(Ok(()))) || self.lease.now() >= self.deadline {
+            if !matches!(answered, Ok(Ok(true))) || self.lease.now() >= self.deadline.get() {
                 return;
             }
-            self.deadline = deadline;
+            self.deadline.extend(deadline);
         }
+    }
+
+    /// Runs `work` to its end, and keeps the fence standing for up to `KEEP_MAX` of that time.
+    pub async fn keep_during<T>(&self, work: impl Future<Output = T>) -> T {
+        let mut work = std::pin::pin!(work);
+        tokio::select! {
+            biased;
+            done = &mut work => return done,
+            _ = timeout(KEEP_MAX, self.keep()) => self.deadline.make_final(),
+        }
+        work.await
     }
 
     /// As `question`, but only routers without users raise it.

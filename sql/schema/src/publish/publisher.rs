@@ -134,10 +134,12 @@ impl Publisher {
         rows::garbage::note(txn, changes).await?;
         let appended = cache::append(txn, changes, version).await?;
 
+        let awaits_creation = impact.creates_objects && is_upgraded(&catalog);
         let afterwards = match manner {
+            _ if impact.is_unseen() && awaits_creation => Afterwards::Answers(Vec::new()),
             _ if impact.is_unseen() => Afterwards::Nothing,
             _ if !is_pushed => Afterwards::Promises,
-            Manner::Switch if !impact.needs_answers => Afterwards::Nothing,
+            Manner::Switch if !(impact.needs_answers || awaits_creation) => Afterwards::Nothing,
             Manner::Switch | Manner::Announce => Afterwards::Answers(Vec::new()),
             Manner::Step => Afterwards::Answers(impact.uses),
         };

@@ -14,10 +14,11 @@ use crate::lease::ask::{self, Round};
 use crate::lease::{Lease, Question, Use, Wait, roster};
 use crate::rows;
 use catalog::{ClusterVersion, DescriptorKind};
-use futures::{FutureExt, future::try_join};
+use futures::FutureExt;
+use futures::future::{Either, select};
 use kv::{Span, mvcc::LockStrength, request::WaitPolicy};
 use std::sync::Arc;
-use tables::error::SqlResult;
+use tables::error::{SqlError, SqlResult, SqlState};
 use tokio::time::{Duration, Instant, timeout};
 use txn::{Transaction, Values};
 
@@ -27,6 +28,8 @@ const ROUND_PATIENCE: Duration = Duration::from_millis(400);
 const HOLD_MIN: Duration = Duration::from_millis(150);
 const HOLD_GROWTH: u32 = 3;
 const HOLD_MAX: Duration = Duration::from_secs(30);
+/// How often a switch raises its fence before it gives up.
+const ATTEMPTS_MAX: usize = 64;
 
 pub struct Switch<'a> {
     pub lease: &'a Arc<Lease>,
@@ -57,7 +60,7 @@ impl Switch<'_> {
 
     async fn wait_and_try(&self) -> SqlResult<Fence> {
         let mut hold = HOLD_MIN;
-        loop {
+        for _ in 0..ATTEMPTS_MAX {
             let round_time =
                 self.wait.during(drain::present_users(self.lease, self.uses, &self.wait)).await?;
 
@@ -71,6 +74,12 @@ impl Switch<'_> {
             }
             hold = (hold * HOLD_GROWTH).min(HOLD_MAX);
         }
+
+        let text = format!(
+            "the schema change could not get exclusive use of its objects in {ATTEMPTS_MAX} attempts"
+        );
+        Err(SqlError::new(SqlState::LOCK_NOT_AVAILABLE, text)
+            .with_hint("Pause the long transactions that use them, or lower the load, and try again."))
     }
 
     /// Gives the first round in which no router has a user.
@@ -102,6 +111,23 @@ impl Switch<'_> {
         Ok(members)
     }
 
+    /// Runs `write` and `asking` concurrently. Writing many descriptors can outlast the fence, so it is renewed meanwhile.
+    async fn write_beside(
+        &self,
+        fence: &mut Fence,
+        asking: impl Future<Output = SqlResult<Option<Round>>>,
+    ) -> SqlResult<(Vec<roster::Member>, Option<Round>)> {
+        // The request for the locks takes longer than the questions, so it leaves first.
+        match select(self.write().boxed(), Box::pin(asking)).await {
+            Either::Left((members, asking)) => Ok((members?, asking.await?)),
+            Either::Right((round, writing)) => {
+                let Some(round) = round? else { return Ok((writing.await?, None)) };
+                fence.routers.clone_from(&round.asked);
+                Ok((fence.keep_during(writing).await?, Some(round)))
+            }
+        }
+    }
+
     /// Writes beside `asking`, and then fences the routers that have just joined. `None`: all of it is undone.
     async fn write_under(
         &self,
@@ -113,22 +139,22 @@ impl Switch<'_> {
         txn.begin_statement();
         let savepoint = txn.savepoint();
 
-        // The request for the locks takes longer than the questions, so it leaves first.
-        let (members, round) = try_join(self.write(), asking).await?;
+        let (members, round) = self.write_beside(&mut fence, asking).await?;
         if let Some(mut round) = round {
-            let roster = members.clone();
+            fence.routers = members.iter().copied().filter(|member| *member != roster::PREPARED).collect();
+            let question = &fence.repeat(question);
             let completing =
-                async move { round.ask_roster(self.lease, question, roster).await.map(|()| round) };
+                async move { round.ask_roster(self.lease, question, members).await.map(|()| round) };
             let mut round = unused(completing).await?;
             if let Some(round) = &mut round {
-                round.add_prepared(self.lease, question).await?;
+                fence.keep_during(round.add_prepared(self.lease, question)).await?;
             }
 
             if let Some(round) = round.filter(|round| round.users.is_empty())
-                && self.prove_reads(&mut fence, &round, &members).boxed().await?
+                && self.prove_reads(&fence, &round).boxed().await?
             {
                 txn.set_commit_from(self.lease.now());
-                txn.set_commit_below(fence.deadline());
+                txn.add_commit_deadline(fence.deadline.clone());
                 return Ok(Some(fence));
             }
         }
@@ -143,12 +169,7 @@ impl Switch<'_> {
 
     /// Proves what the transaction has read in the fenced tables, however long that takes. The commit then need not do so while it
     /// holds the catalog's counter. Says whether the fence has stood, and leaves time to commit.
-    async fn prove_reads(
-        &self,
-        fence: &mut Fence,
-        round: &Round,
-        members: &[roster::Member],
-    ) -> SqlResult<bool> {
+    async fn prove_reads(&self, fence: &Fence, round: &Round) -> SqlResult<bool> {
         // The lock on the roster has moved the read timestamp above its last change. Jobs and other schema changes write without a
         // use, but deferred locks show that no change has come between, and their statements read only tables that are empty.
         let is_unwritten = self.deferred.is_some() && round.has_no_write_since(self.txn.read_ts());
@@ -165,7 +186,7 @@ impl Switch<'_> {
             tokio::select! {
                 biased;
                 proved = self.txn.refresh("another transaction has written what this one read before its schema change") => proved?,
-                () = fence.keep(members, self.wait.waiter.own) => return Ok(false),
+                () = fence.keep() => return Ok(false),
             }
         }
 

@@ -22,6 +22,8 @@ mod check_table;
 mod deferrable;
 mod two_changes;
 mod leases;
+mod names;
+mod long_commits;
 mod in_transaction;
 mod jobs;
 mod cache;

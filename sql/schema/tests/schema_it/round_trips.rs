@@ -187,6 +187,39 @@ fn steps_of_blocks_and_of_sessions_stay_within_their_round_trips() {
 }
 
 #[test]
+fn a_search_path_costs_no_round_trip_while_other_routers_change_the_schema() {
+    in_peace(THREE_REGIONS, async |world| {
+        let changer = far_apart(world).await;
+        let read = "SELECT v FROM everywhere WHERE id = 1";
+        let steady = format!("{read}; EXECUTE kept");
+
+        // At most one of the two routers stands beside the catalog's leaseholder.
+        for router in 0..HOME {
+            let user = world.connect(router, "user").await;
+            user.lines(&format!("SET search_path = tenant{router}, public; PREPARE kept AS {read}")).await;
+            assert_eq!(settled(0, async || count(user.lines(&steady)).await).await, 0);
+
+            let changes = async {
+                for sql in ["CREATE SCHEMA #", "CREATE TABLE #.t ()", "ALTER TABLE #.t ADD v int"] {
+                    changer.lines(&sql.replace('#', &format!("tenant{router}"))).await;
+                }
+            };
+            let reads = async {
+                loop {
+                    assert_eq!(count(user.lines(&steady)).await, 0);
+                    sleep(ROUND_TRIP / 4).await;
+                }
+            };
+            tokio::select! {
+                biased;
+                () = changes => {}
+                () = reads => {}
+            }
+        }
+    });
+}
+
+#[test]
 fn a_log_in_near_by_takes_no_old_password() {
     in_peace(THREE_REGIONS, async |world| {
         let changer = world.connect(0, "changer").await;

@@ -1,7 +1,8 @@
 //! Recognises questions to the system views that the catalog at hand answers as the newest would.
 //!
-//! A change of a table is acknowledged only when every router has it or its fence. A new object waits for nobody, so any question that
-//! might find one needs the newest catalog. One for the columns of known tables, or for built-in types, cannot.
+//! A change of a table is acknowledged only when every router has it or its fence. A temporary object waits for no router, and neither
+//! does a commit whose answer was lost. So any question that might find a new object needs the newest catalog.
+//! One for the columns of known tables, or for built-in types, cannot.
 
 use datum::types::FIRST_CATALOG_TYPE;
 use datum::{Datum, EvalContext};

@@ -14,7 +14,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tables::SessionCatalog;
 use tables::error::SqlResult;
-use tables::snapshot::{CatalogSnapshot, Lack, Wanted};
+use tables::snapshot::{CatalogSnapshot, Lack, Object, Wanted};
 use virtual_catalog::{Source, need_searched, source_of};
 
 /// A session that creates more tables is a migration. It loads its database, which spares it a read for each new name.
@@ -132,11 +132,35 @@ impl Session {
     }
 }
 
+/// Catches up before a routine runs whose body may name a fenced table. Declarations such as `t%ROWTYPE` are bound without a plan, so
+/// nothing else would notice the fence.
+///
+/// # Errors
+/// The system domicile cannot be read.
+pub(crate) async fn catch_up_for_body(store: &dyn schema::CatalogStore, body: &str) -> SqlResult<()> {
+    let fenced = store.lease().map(|lease| lease.fenced_ids()).unwrap_or_default();
+    if fenced.is_empty() {
+        return Ok(());
+    }
+
+    let (catalog, body) = (store.current(), body.replace("\"\"", "\"").to_lowercase());
+    let may_name = |id: &u32| match catalog.as_ref().and_then(|catalog| catalog.loaded(*id)) {
+        Some(entry) => {
+            matches!(&entry.object, Object::Table(table) if body.contains(&table.name.to_lowercase()))
+        }
+        None => true,
+    };
+    if fenced.iter().any(may_name) {
+        store.refresh().await?;
+    }
+    Ok(())
+}
+
 fn source(plan: &Plan) -> Source {
     plan.lookups.views.iter().map(|(schema, name)| source_of(schema, name)).max().unwrap_or(Source::Nothing)
 }
 
-fn relation_named(catalog: &SessionCatalog, name: &str) -> Option<u32> {
+pub(crate) fn relation_named(catalog: &SessionCatalog, name: &str) -> Option<u32> {
     catalog.virtuals.reg_in(catalog, TypeId::REGCLASS.0, name).ok().flatten()
 }
 

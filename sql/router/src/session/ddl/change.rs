@@ -1,9 +1,12 @@
 //! An attempt at a statement that changes the schema.
 
+use super::force_drop::Eviction;
 use super::materialize;
 use crate::session::Session;
+use crate::session::cursors::in_use::check_truncate;
 use crate::session::execution::run::{Bound, Mode, read_only};
 use crate::session::plans::planning;
+use crate::statistics::Retyped;
 use crate::wire::Wire;
 use datum::SqlType;
 use planner::Plan;
@@ -45,18 +48,27 @@ impl Session {
         }
 
         self.check_read_only_change(ddl)?;
+        let _eviction = Box::pin(Eviction::begin(&self.services, catalog, ddl)).await?;
 
         let emptied = Box::pin(self.use_ddl(ddl, catalog)).await?;
+        check_truncate(&self.portals, catalog, ddl, &emptied)?;
         let truncated = self.truncated_with_triggers(catalog, ddl, &emptied)?;
         let mut fired = None;
         if !truncated.is_empty() {
             fired = Some(Box::pin(self.before_truncate(&truncated, plan)).await?);
         }
+        let retyped = Retyped::of(ddl, catalog);
         let tag = self.carry_out(wire, catalog, ddl, (bound, &plan.parameters)).await?;
         if self.frames.is_nested() {
             Box::pin(self.refuse_changed_targets(catalog, &tag)).await?;
         }
         emptied.into_iter().for_each(|id| self.update_at_commit(id, None));
+        if let Some(retyped) = retyped {
+            let (_, after) = Box::pin(self.look_up(None, |after| retyped.tables_in(after))).await?;
+            let (pending, region) = (&self.txn.statistics.updates, &self.services.options.region);
+            let kept = Box::pin(retyped.kept(&after, &*self.shared, pending, region)).await;
+            kept.into_iter().for_each(|(id, analysis)| self.update_at_commit(id, Some(analysis)));
+        }
         if let Some((firing, ctx)) = fired {
             Box::pin(self.after_truncate(&truncated, &firing, &ctx)).await?;
         }
@@ -78,16 +90,15 @@ impl Session {
             Ddl::Analyze(statement) => Box::pin(self.analyze_tables(catalog, statement)).await,
             Ddl::SetAutovacuum { is_on } => {
                 catalog.allow_change(ddl)?;
-                Box::pin(self.switch_autovacuum(*is_on)).await
+                self.stand_alone("ALTER SYSTEM")?;
+                Box::pin(schema::statistics::turn::set_switch(&self.services.db, *is_on)).await?;
+                Ok("ALTER SYSTEM".to_owned())
             }
             Ddl::CreateSchemaWith { name, owner, elements } => {
                 let schema = (name.as_str(), owner.as_deref());
                 Box::pin(self.create_schema_with(wire, catalog, schema, elements, text)).await
             }
             Ddl::AlterRoleSet { .. } | Ddl::AlterDatabaseSet { .. } | Ddl::Routine(_) => {
-                if let Ddl::AlterRoleSet { variable, .. } | Ddl::AlterDatabaseSet { variable, .. } = ddl {
-                    self.warn_of_unknown_setting(variable);
-                }
                 let ddl = self.with_checked_setting(ddl)?;
                 Ok(Box::pin(self.ddl(catalog, text, &ddl)).await?.0)
             }

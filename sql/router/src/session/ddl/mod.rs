@@ -1,5 +1,7 @@
 //! The session's part in schema changes. `schema` edits the descriptors and runs the jobs.
 
+pub(super) mod copies;
+mod force_drop;
 pub(super) mod change;
 pub(super) mod deferred_locks;
 pub(super) mod waits;

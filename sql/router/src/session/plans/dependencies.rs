@@ -8,7 +8,7 @@ use datum::{DatumError, EnumTypes, TypeId};
 use planner::distribute::Summary;
 use planner::{CatalogView, Relation, RoutineRef, TableRef};
 use std::cell::RefCell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use tables::SessionCatalog;
 
@@ -18,11 +18,15 @@ type Check = Box<dyn Fn(&SessionCatalog) -> bool + Send + Sync>;
 /// A method of `CatalogView` with its arguments. The binder may ask the same for each of many rows.
 type Question = (&'static str, Option<String>, String);
 
-pub struct Dependencies(Vec<Check>);
+pub struct Dependencies {
+    checks: Vec<Check>,
+    /// The relations that the binder has found, including those of which the plan uses only the row type.
+    pub relation_ids: BTreeSet<u32>,
+}
 
 impl Dependencies {
     pub fn hold_in(&self, catalog: &SessionCatalog) -> bool {
-        self.0.iter().all(|check| check(catalog))
+        self.checks.iter().all(|check| check(catalog))
     }
 }
 
@@ -30,15 +34,17 @@ impl Dependencies {
 pub struct Recorder<'a> {
     catalog: &'a SessionCatalog,
     checks: RefCell<BTreeMap<Question, Check>>,
+    relation_ids: RefCell<BTreeSet<u32>>,
 }
 
 impl Recorder<'_> {
     pub fn new(catalog: &SessionCatalog) -> Recorder<'_> {
-        Recorder { catalog, checks: RefCell::default() }
+        Recorder { catalog, checks: RefCell::default(), relation_ids: RefCell::default() }
     }
 
     pub fn finish(self) -> Dependencies {
-        Dependencies(self.checks.into_inner().into_values().collect())
+        let checks = self.checks.into_inner().into_values().collect();
+        Dependencies { checks, relation_ids: self.relation_ids.into_inner() }
     }
 
     fn ask<T: Clone + Send + Sync + 'static>(
@@ -142,13 +148,39 @@ impl CatalogView for Recorder<'_> {
         self.ask(("use_schema", None, name), |c, _, name| c.use_schema(name), is_same_result)
     }
 
+    fn use_schema_as(&self, role_id: u32, name: &str) -> Result<(), DatumError> {
+        let role = role_id.to_string();
+        self.ask(
+            ("use_schema_as", Some(&role), name),
+            move |c, _, name| c.use_schema_as(role_id, name),
+            is_same_result,
+        )
+    }
+
+    fn unfiltered_search_path(&self) -> Vec<String> {
+        self.ask(("unfiltered_search_path", None, ""), |c, _, _| c.unfiltered_search_path(), PartialEq::eq)
+    }
+
+    fn role_name(&self, role_id: u32) -> Option<String> {
+        self.ask(
+            ("role_name", None, &role_id.to_string()),
+            move |c, _, _| c.role_name(role_id),
+            PartialEq::eq,
+        )
+    }
+
     fn relation(&self, schema: Option<&str>, name: &str) -> Option<Relation> {
-        self.ask(("relation", schema, name), SessionCatalog::relation, is_same_relation)
+        let found = self.ask(("relation", schema, name), SessionCatalog::relation, is_same_relation);
+        if let Some(Relation::Table(table) | Relation::View(table)) = &found {
+            self.relation_ids.borrow_mut().insert(table.id);
+        }
+        found
     }
 
     fn table_by_id(&self, id: u32) -> Option<TableRef> {
         let question = ("table_by_id", None, &*id.to_string());
         self.ask(question, move |c, _, _| c.table_by_id(id).map(Relation::Table), is_same_relation);
+        self.relation_ids.borrow_mut().insert(id);
         self.catalog.table_by_id(id)
     }
 

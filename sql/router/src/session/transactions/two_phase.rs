@@ -89,6 +89,7 @@ impl Session {
             Box::pin(self.check_deferred()).await?;
         }
         self.loading.wanted.lacks.check()?;
+        self.txn.end_copies();
 
         let lease = self
             .services
@@ -160,7 +161,7 @@ impl Session {
         (details.locks, details.change) = (locks.keys().copied().collect(), self.txn.schema.to_prepared());
         self.txn.uses.bound(&txn);
         let locker = self.shared.locks.lock().locker();
-        locker.iter().for_each(|locker| txn.set_commit_below(locker.expiration()));
+        locker.iter().for_each(|locker| locker.bound(&txn));
 
         // It commits only if it has an entry, which has its uses.
         let entered = txn.enter(name, details.to_bytes()).await;

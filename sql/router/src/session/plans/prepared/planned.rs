@@ -1,11 +1,12 @@
 //! One plan of a statement, with what it depends on and what is kept for its executions.
 
-use crate::session::catalog_access::loading::look_ahead;
+use crate::session::catalog_access::loading::{look_ahead, relation_named};
 use crate::session::monitoring::tracking::Tracked;
 use crate::session::plans::dependencies::{Dependencies, Recorder};
 use crate::session::plans::shortcut::Shortcut;
 use parking_lot::Mutex;
 use planner::CatalogView;
+use planner::parse::ddl::Ddl;
 use planner::plan::{Column, Plan, PlanKind};
 use std::sync::{Arc, Weak};
 use tables::SessionCatalog;
@@ -68,6 +69,17 @@ impl Planned {
         Ok((Arc::new(planned), besides))
     }
 
+    /// Whether a change of one of these objects may change the plan or its result.
+    pub fn may_depend_on(&self, ids: &[u32], catalog: &SessionCatalog) -> bool {
+        let plan = &self.compiled.plan;
+        ids.iter().any(|id| {
+            may_use_any_object(plan)
+                || plan.versions.iter().any(|(used, _)| used == id)
+                || self.dependencies.relation_ids.contains(id)
+                || plan.lookups.names.iter().any(|name| relation_named(catalog, name) == Some(*id))
+        })
+    }
+
     /// Whether `confirm` has passed for this very catalog.
     pub fn is_confirmed(&self, catalog: &Arc<SessionCatalog>) -> bool {
         self.checked.lock().catalog.as_ptr() == Arc::as_ptr(catalog)
@@ -93,6 +105,15 @@ impl Planned {
     /// Calls `make` once for each catalog that the plan is confirmed for.
     pub(crate) fn shortcut(&self, make: impl FnOnce() -> Option<Arc<Shortcut>>) -> Option<Arc<Shortcut>> {
         self.checked.lock().shortcut.get_or_insert_with(make).clone()
+    }
+}
+
+/// Whether the statement finds objects only when it runs: in the system views, by names in its rows, or in a query that it binds then.
+fn may_use_any_object(plan: &Plan) -> bool {
+    match &plan.kind {
+        PlanKind::Ddl(ddl) if matches!(**ddl, Ddl::CreateTableAs(_)) => true,
+        PlanKind::Session(_) | PlanKind::Ddl(_) | PlanKind::Empty => !plan.columns.is_empty(),
+        _ => plan.versions.is_empty() || plan.lookups.by_rows,
     }
 }
 

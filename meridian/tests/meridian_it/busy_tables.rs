@@ -1,0 +1,113 @@
+//! Statements that copy or drop tables end although other sessions keep using these tables.
+
+use crate::backends::session;
+use crate::demo::Demo;
+use crate::scene::Scene;
+use crate::sql::{refused, rows, run};
+use std::cell::Cell;
+
+const TABLES: &str =
+    "create table t (id int primary key, n int); insert into t select g, 0 from generate_series(1, 400) g;
+    create table log (n bigint);
+    create function total() returns bigint language plpgsql as 'begin return (select sum(n) from t); end';
+    create materialized view plain as select sum(n) as n from t; create unique index on plain (n);
+    create materialized view called as select total() as n;
+    create materialized view stacked as select n + (select sum(n) from t) as n from plain";
+/// It keeps the sum at zero, and writes two ranges.
+const TRANSFER: &str = "update t set n = n + case id when 1 then 1 else -1 end where id in (1, 400)";
+
+/// Statements, and the relation that they fill. `#` stands for a new name.
+const COPIES: [(&str, &str); 10] = [
+    ("refresh materialized view plain", "plain"),
+    ("refresh materialized view concurrently plain", "plain"),
+    ("refresh materialized view called", "called"),
+    (
+        "refresh materialized view plain; refresh materialized view stacked; insert into log table stacked",
+        "stacked",
+    ),
+    ("do 'begin refresh materialized view plain; end'", "plain"),
+    ("create materialized view # as table t", "#"),
+    ("create table # as table t", "#"),
+    ("select total() as n into temp #", "#"),
+    ("create table # as table t; insert into log values (0)", "#"),
+    (
+        "create table # as table t; create index on # (n); alter table # add primary key (id); analyze #; table #",
+        "#",
+    ),
+];
+
+#[tokio::test(flavor = "multi_thread")]
+async fn statements_on_busy_tables_end() {
+    let demo = Demo::with_clock_offset();
+    let scene = Scene::new(&demo, "busy", "", TABLES).await;
+    run(&scene.one, "alter table t split at values (200)").await;
+
+    a_copy_commits_although_its_source_has_changed(&scene).await;
+    a_copy_reads_one_snapshot_beside_a_writer_and_a_reader(&scene).await;
+    other_writes_stay_serializable(&scene).await;
+    a_forced_drop_ends_the_sessions_of_all_routers(&demo, &scene).await;
+}
+
+async fn a_copy_commits_although_its_source_has_changed(scene: &Scene) {
+    for (number, (sql, _)) in COPIES.iter().enumerate() {
+        run(&scene.one, "begin").await;
+        for statement in sql.replace('#', &format!("in_block{number}")).split_inclusive("table t;") {
+            run(&scene.one, statement).await;
+            run(&scene.two, TRANSFER).await;
+        }
+        run(&scene.one, &format!("commit -- {sql}")).await;
+    }
+}
+
+async fn a_copy_reads_one_snapshot_beside_a_writer_and_a_reader(scene: &Scene) {
+    let is_done = Cell::new(false);
+    let copy = async {
+        for (number, (sql, filled)) in COPIES.iter().enumerate() {
+            let name = format!("alone{number}");
+            run(&scene.one, &sql.replace('#', &name)).await;
+            let sum = format!("select sum(n) from {}", filled.replace('#', &name));
+            assert_eq!(rows(&scene.one, &sum).await, "0", "{sql}");
+        }
+        is_done.set(true);
+    };
+    let repeat = async |client, sql| {
+        while !is_done.get() {
+            run(client, sql).await;
+        }
+    };
+    tokio::join!(copy, repeat(&scene.two, TRANSFER), repeat(&scene.watcher, "table plain"));
+}
+
+async fn other_writes_stay_serializable(scene: &Scene) {
+    for sql in [
+        "create temp table old as table t; insert into log select n from old where id = 1",
+        "create table old as with w as (insert into log select n from t where id = 1) table t",
+        "create table old as table t; insert into t values (0, 0)",
+        "create table new as table t; drop table t cascade",
+        "insert into log select n from t where id = 1; refresh materialized view plain",
+        "do 'begin insert into log select n from t where id = 1; refresh materialized view plain; end'",
+    ] {
+        run(&scene.one, &format!("begin; {sql}")).await;
+        run(&scene.two, TRANSFER).await;
+        refused(&scene.one, &format!("commit -- {sql}"), "40001", "").await;
+    }
+}
+
+async fn a_forced_drop_ends_the_sessions_of_all_routers(demo: &Demo, scene: &Scene) {
+    let (admin, drop) = (session(demo, 0, "app").await.0, "drop database busy with (force)");
+    run(&scene.one, "begin; insert into log values (1); prepare transaction 'p'").await;
+    refused(&admin, drop, "55006", "prepared transactions").await;
+    run(&scene.one, "rollback prepared 'p'").await;
+    refused(&scene.one, drop, "55006", "currently open").await;
+    run(&admin, "create role stranger; set role stranger").await;
+    refused(&admin, drop, "42501", "must be owner").await;
+    run(&admin, "reset role").await;
+
+    run(&scene.one, &format!("begin; {TRANSFER}")).await;
+    run(&scene.two, "begin; create table pending (i int)").await;
+    run(&admin, drop).await;
+    for client in [&scene.one, &scene.two, &scene.watcher] {
+        assert!(client.simple_query("commit").await.is_err());
+    }
+    run(&admin, "drop database if exists busy (force)").await;
+}
