@@ -80,7 +80,13 @@ large_statements() { # CHANGER NAME
 }
 
 # Statements whose results an earlier release would misread. Whatever this release adds to the catalog belongs into the first list.
-after_0_9=()
+after_0_9=(
+  "create table patterns (name text check (textregexeq(name, '^a')))"
+  "create operator ~~~ (leftarg = text, rightarg = text, function = textlike)"
+  "create function doubled(x xml) returns xml return xmlconcat2(x, x)"
+  "create extension if not exists citext; create view found as select public.strpos('A'::citext, 'a')"
+  "alter role keeper set temp_file_limit = '1GB'"
+)
 after_0_8=(
   "create function one() returns int return 1"
   "create table portals (name refcursor)"

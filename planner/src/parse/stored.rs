@@ -82,6 +82,10 @@ pub fn expression_features(kind: &DescriptorKind, before: Option<&DescriptorKind
     used.extend((anywhere(is_unknown_to_0_7) || in_queries(names_ctid)).then_some(Feature::ExpressionsOf0_8));
     let is_of_0_9 = anywhere(|node| super::since::of_node(node) == Release::V0_9);
     used.extend(is_of_0_9.then_some(Feature::Of0_9("this expression in a definition")));
+    let is_of_0_10 = anywhere(|node| super::since::of_node(node) == Release::V0_10)
+        || super::release_0_9::has_unknown_call(kind)
+            && !before.is_some_and(super::release_0_9::has_unknown_call);
+    used.extend(is_of_0_10.then_some(Feature::Of0_10("this expression in a definition")));
     used
 }
 

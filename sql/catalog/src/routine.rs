@@ -308,10 +308,15 @@ impl RoutineDescriptor {
 
     /// The routines from which an aggregate, an operator or a cast is built.
     pub fn support_ids(&self) -> impl Iterator<Item = u32> {
+        self.supports().filter_map(Support::routine_id)
+    }
+
+    /// All functions from which an aggregate, an operator or a cast is built, including built-in ones.
+    pub fn supports(&self) -> impl Iterator<Item = &Support> {
         let of_aggregate = self.aggregate.iter().flat_map(|own| own.functions());
         let of_operator = self.operator.iter().map(|own| &own.function);
         let of_cast = self.cast.iter().flat_map(|own| &own.function);
-        of_aggregate.chain(of_operator).chain(of_cast).filter_map(Support::routine_id)
+        of_aggregate.chain(of_operator).chain(of_cast)
     }
 
     /// The defaults of its parameters, and what the names of its body mean.

@@ -139,6 +139,15 @@ impl Feature {
     pub const PLANS_OF_MOVES: Feature = Feature::Of0_9("plans of moves");
     pub const BACKUPS: Feature = Feature::Of0_9("backups");
 
+    /// The feature that gates a built-in of `release`, with the name by which a refusal calls it.
+    pub fn of_release(release: Release, name: &'static str) -> Option<Feature> {
+        match release {
+            Release::Earlier => None,
+            Release::V0_9 => Some(Feature::Of0_9(name)),
+            Release::V0_10 => Some(Feature::Of0_10(name)),
+        }
+    }
+
     /// The version that introduced the feature, and its name in "cannot use ...".
     fn definition(self) -> (ClusterVersion, &'static str) {
         match self {
@@ -224,11 +233,8 @@ pub fn descriptor_features(kind: &DescriptorKind) -> Vec<Feature> {
             (!database.collations.is_empty() || database.locale.is_some()).then_some(Feature::Collations),
         );
         used.extend((!database.search_objects.is_empty()).then_some(Feature::Of0_9("text search")));
-        let mut extensions =
-            database.extensions.iter().filter_map(|own| datum::extensions::by_name(&own.name));
-        used.extend(
-            extensions.any(|own| own.since == Release::V0_9).then_some(Feature::Of0_9("this extension")),
-        );
+        let extensions = database.extensions.iter().filter_map(|own| datum::extensions::by_name(&own.name));
+        used.extend(extensions.filter_map(|own| Feature::of_release(own.since, "this extension")));
         used.extend((!database.default_privileges.is_empty()).then_some(Feature::DefaultPrivileges));
         if database.survival_goal() == kv::SurvivalGoal::ZoneAndNode {
             used.push(Feature::Of0_9("SURVIVE ZONE AND NODE FAILURE"));
@@ -253,7 +259,7 @@ pub fn descriptor_features(kind: &DescriptorKind) -> Vec<Feature> {
     used.extend(names_isolation.then_some(Feature::WeakIsolation));
     used.extend(rights::predefined::are_named_in(kind).then_some(Feature::PredefinedRoles));
     used.extend(rights_features(kind));
-    used.extend((newest_type(kind) == Release::V0_9).then_some(Feature::Of0_9("this type")));
+    used.extend(Feature::of_release(newest_type(kind), "this type"));
     used
 }
 
@@ -313,6 +319,9 @@ fn table_features(table: &TableDescriptor) -> Vec<Feature> {
         used.push(Feature::ForeignKeys);
     }
     used.extend((!table.triggers.is_empty()).then_some(Feature::Of0_9("triggers")));
+    if table.has_unresolved_routines() {
+        used.push(Feature::Of0_10("a function that names a missing object in a key or a generated column"));
+    }
     used.extend(table.has_columnar_copy().then_some(Feature::COLUMNAR_COPIES));
     used.extend(table.cell_class().map(|_| Feature::Of0_9("classes of cells")));
     if table.voter_wish().copies > 0 || table.all_indexes().any(|index| index.wish.is_some()) {

@@ -14,6 +14,7 @@ pub enum Release {
     /// 0.8 or before. The parser has lists of what these releases know.
     Earlier,
     V0_9,
+    V0_10,
 }
 
 /// Gives a row of a table of built-ins the method `since`.

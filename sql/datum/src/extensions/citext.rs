@@ -123,3 +123,19 @@ pub static SEARCHES: &[Function] = &[
         eval!(|s: &str, a: &str, b: &str| translate(s, a, b)),
     ),
 ];
+
+/// The position of the flags among the arguments of a regular-expression function that citext overloads.
+pub fn flags_position(function: &str) -> Option<usize> {
+    match function {
+        "regexp_match" | "regexp_matches" | "regexp_split_to_array" | "regexp_split_to_table" => Some(2),
+        "regexp_replace" => Some(3),
+        _ => None,
+    }
+}
+
+/// Whether the extension's schema has an overload of the `pg_catalog` function with this name.
+pub fn overloads(function: &str) -> bool {
+    matches!(function, "min" | "max")
+        || flags_position(function).is_some()
+        || SEARCHES.iter().any(|search| search.name == function)
+}

@@ -26,7 +26,7 @@ pub mod math_numeric;
 pub mod money;
 pub mod network;
 pub mod normalize;
-mod of_operators;
+pub mod of_operators;
 pub(crate) mod output;
 pub mod partitions;
 pub mod pattern;
@@ -125,6 +125,7 @@ static CHAPTERS: &[&[Function]] = &[
     lsn::FUNCTIONS,
     crate::packed::snapshot::FUNCTIONS,
     crate::packed::point::FUNCTIONS,
+    crate::packed::xml::FUNCTIONS,
     network::FUNCTIONS,
     search::values::FUNCTIONS,
     search::texts::FUNCTIONS,

@@ -5,8 +5,9 @@
 //!
 //! Source: Extensible Markup Language 1.0, fifth edition.
 
-use crate::function::EvalFn;
-use crate::{Datum, DatumError, EvalContext, TypeId as T};
+use crate::function::{EvalFn, Function};
+use crate::functions::n;
+use crate::{Datum, DatumError, EvalContext, Release, TypeId as T};
 use std::collections::BTreeSet;
 use xmlparser::{ElementEnd, Reference, Stream, Token, Tokenizer};
 
@@ -56,22 +57,53 @@ pub(crate) fn write(out: &mut String, bytes: &[u8]) {
     let text = String::from_utf8_lossy(bytes);
     let (declaration, rest) = split_declaration(&text).unwrap_or((None, &*text));
 
-    match declaration.filter(|own| own.version != "1.0" || own.standalone.is_some()) {
-        Some(Declaration { version, standalone }) => {
-            let standalone = match standalone {
-                Some(true) => " standalone=\"yes\"",
-                Some(false) => " standalone=\"no\"",
-                None => "",
-            };
-            out.extend(["<?xml version=\"", version.as_str(), "\"", standalone, "?>", rest]);
-        }
+    match declaration.filter(Declaration::is_informative) {
+        Some(declaration) => out.extend([declaration.text().as_str(), rest]),
         None => out.push_str(rest.strip_prefix('\n').unwrap_or(rest)),
     }
+}
+
+pub(crate) static FUNCTIONS: &[Function] =
+    &[n(2900, "xmlconcat2", &[T::XML, T::XML], T::XML, concatenate).since(Release::V0_10)];
+
+/// Concatenates two values, and skips a NULL. The result declares a version or `standalone` only if both values do.
+fn concatenate(_: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
+    let [Datum::Packed(_, left), Datum::Packed(_, right)] = args else {
+        return Ok(args.iter().find(|arg| !arg.is_null()).cloned().unwrap_or(Datum::Null));
+    };
+    crate::budget::reserve_value(left.len() + right.len())?;
+    let (left, right) = (String::from_utf8_lossy(left), String::from_utf8_lossy(right));
+    let (first, left) = split_declaration(&left).unwrap_or((None, &*left));
+    let (second, right) = split_declaration(&right).unwrap_or((None, &*right));
+
+    let common = first.zip(second).map(|(first, second)| Declaration {
+        standalone: first.standalone.zip(second.standalone).map(|(first, second)| first && second),
+        version: if first.version == second.version { first.version } else { "1.0".to_owned() },
+    });
+    let mut text = common.filter(Declaration::is_informative).map(|own| own.text()).unwrap_or_default();
+    text.extend([left, right]);
+    Ok(Datum::Packed(T::XML, text.as_bytes().into()))
 }
 
 struct Declaration {
     version: String,
     standalone: Option<bool>,
+}
+
+impl Declaration {
+    /// Whether it differs from what a value without a declaration implies.
+    fn is_informative(&self) -> bool {
+        self.version != "1.0" || self.standalone.is_some()
+    }
+
+    fn text(&self) -> String {
+        let standalone = match self.standalone {
+            Some(true) => " standalone=\"yes\"",
+            Some(false) => " standalone=\"no\"",
+            None => "",
+        };
+        format!("<?xml version=\"{}\"{standalone}?>", self.version)
+    }
 }
 
 /// The `<?xml ...?>` in front, if there is one, and the text behind it.

@@ -95,7 +95,7 @@ pub(crate) type Room = fn(usize) -> Result<(), DatumError>;
 /// The text form of a value that a statement has computed; of NULL the empty string (callers send NULL otherwise).
 ///
 /// # Errors
-/// As `budget::grow_value`.
+/// As `budget::grow_value`. `FeatureNotSupported`: the text would name an object, and there is no session to look it up.
 pub fn try_output(datum: &Datum, ty: TypeId, ctx: &EvalContext) -> Result<String, DatumError> {
     let mut out = String::new();
     try_output_into(&mut out, datum, ty, ctx)?;
@@ -112,7 +112,30 @@ pub fn try_output_into(
     ty: TypeId,
     ctx: &EvalContext,
 ) -> Result<(), DatumError> {
+    if ctx.session.is_none() && names_object(datum, ty) {
+        let text = "a schema change cannot convert a reg* value to text; fill the column with UPDATE instead";
+        return Err(DatumError::FeatureNotSupported(text.to_owned()));
+    }
     output_within(out, datum, ty, ctx, budget::grow_value)
+}
+
+/// Whether the text of a value contains a name that only the catalog knows.
+fn names_object(datum: &Datum, ty: TypeId) -> bool {
+    match datum {
+        Datum::Oid(0) => false,
+        Datum::Oid(oid) if ty == TypeId::REGTYPE => {
+            TypeId(*oid).info().is_none() || TypeId(*oid).is_of_citext()
+        }
+        Datum::Oid(_) => ty.is_reg(),
+        Datum::Array(array) => {
+            let element = ty.element().unwrap_or(array.element);
+            array.values.iter().any(|value| names_object(value, element))
+        }
+        Datum::Record(row) => {
+            row.iter().enumerate().any(|(at, field)| names_object(field, row.field_type(at).id))
+        }
+        _ => false,
+    }
 }
 
 fn output_within(
