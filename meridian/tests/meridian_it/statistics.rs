@@ -59,7 +59,15 @@ async fn analyze_finds_what_postgresql_finds_and_forgets_it_with_the_rows() {
     run(&client, "alter table t drop column kind; alter table t add column kind int").await;
     assert_eq!(stats(&client, "t", "attname").await, "id\nj\nm\nn");
     run(&client, "alter table t alter n type text").await;
-    assert!(!stats(&client, "t", "attname").await.contains('n'));
+    assert_eq!(stats(&client, "t", "attname, most_common_vals").await, "id|NULL\nj|NULL\nm|{glad,sad}");
+    run(&client, "begin; alter table t alter m type text; rollback").await;
+    run(
+        &client,
+        "begin; alter table t alter id type int using -id; alter table t alter j type jsonb; commit",
+    )
+    .await;
+    assert_eq!(stats(&client, "t", "attname, most_common_vals").await, "m|{glad,sad}");
+    assert_eq!(rows(&client, counted).await, "60|3|t|NULL|1");
 
     run(&client, "analyze; begin; truncate t; rollback; vacuum (analyze false) t").await;
     assert_eq!(tuples(&client, "t").await, "60");
