@@ -341,6 +341,8 @@ pub enum Answer {
     Opened(Arc<str>),
     /// The machine adds its lines of CONTEXT, and runs a handler or fails.
     Failed(Failure),
+    /// As `Failed`, for a statement that had already produced these rows.
+    FailedAfter(Rows, Failure),
 }
 
 #[derive(Clone, Debug, Default)]

@@ -286,6 +286,12 @@ impl Runner<'_> {
         if let Some(target) = whole
             && let Some(row_type) = &layout.shapes[target.variable].row
         {
+            if row.is_none() {
+                // Nothing is assigned to the fields, so their domains do not check these NULLs.
+                let nulls = Record::typed(row_type.clone(), vec![Datum::Null; row_type.types.len()]);
+                self.state.values[target.variable] = Datum::Record(nulls);
+                return Ok(());
+            }
             self.check_counts(columns.types.len(), row_type.types.len())?;
             return self.set(target.variable, Value::new(self.row_of(row_type, &values)?, row_type.id));
         }

@@ -4,6 +4,7 @@ use super::runner::Runner;
 use super::state::{Flow, Stop, Value, fail};
 use super::values::fields_of;
 use crate::bind::Shape;
+use crate::code::{Op, Purpose};
 use crate::error::{DATATYPE_MISMATCH, Error, INVALID_FUNCTION_DEFINITION, Result, SYNTAX_ERROR};
 use datum::record::RowType;
 use datum::{CastContext, Datum, Record, SqlType, TypeId};
@@ -156,6 +157,18 @@ impl Runner<'_> {
             self.state.operands.push(Value { datum, ty });
         }
         Ok(())
+    }
+
+    /// Keeps the rows that RETURN QUERY produced before it failed. They are part of the result if a handler catches the error.
+    pub fn return_partial_rows(&mut self, rows: &Rows) {
+        let is_return_query =
+            matches!(self.code.instructions[self.state.current].op, Op::Run(_, Purpose::AllRows));
+        if is_return_query
+            && self.is_guarded()
+            && let Ok(values) = self.values_of_rows(rows)
+        {
+            self.state.set.extend(values);
+        }
     }
 
     fn values_of_rows(&self, result: &Rows) -> Flow<Vec<Datum>> {

@@ -100,6 +100,10 @@ impl Runner<'_> {
             Answer::Rows(rows) => self.state.received = Some(rows),
             Answer::Opened(name) => self.state.opened = Some(name),
             Answer::Failed(failure) => pending = Some(Stop::Error(self.refused(failure))),
+            Answer::FailedAfter(rows, failure) => {
+                self.return_partial_rows(&rows);
+                pending = Some(Stop::Error(self.refused(failure)));
+            }
         }
         self.state.awaited = Awaited::Other;
 

@@ -29,7 +29,7 @@ impl Session {
             let is_quiet =
                 matches!(want, Want::Pause | Want::Notice(_) | Want::Checkpoint | Want::Close { .. });
             let mut served = self.serve_want(want).await;
-            if served.is_ok() && !is_quiet {
+            if !is_quiet && !matches!(served, Err(_) | Ok(Answer::FailedAfter(..))) {
                 match self.surroundings().await {
                     Ok(present) => around = present,
                     Err(error) => served = Err(error),
@@ -70,7 +70,7 @@ impl Session {
         }
 
         match want {
-            Want::Run(run) => return Box::pin(self.run_for_machine(run)).await.map(Answer::Rows),
+            Want::Run(run) => return Box::pin(self.run_for_machine(run)).await,
             Want::Open(open) => return Box::pin(self.open_for_machine(open)).await.map(Answer::Opened),
             Want::Fetch { cursor, count, is_move } => {
                 return Box::pin(self.fetch_for_machine(&cursor, count, is_move)).await.map(Answer::Rows);
