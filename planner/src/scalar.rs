@@ -378,6 +378,18 @@ pub enum SubqueryKind {
 }
 
 impl Scalar {
+    /// The type of an operand before the binder replaced it with its sort key.
+    pub(crate) fn unkeyed_type(&self) -> SqlType {
+        match self {
+            Scalar::Call { function, args, .. }
+                if std::ptr::eq(*function, &datum::collation::functions::SORT_KEY) =>
+            {
+                args[0].ty()
+            }
+            _ => self.ty(),
+        }
+    }
+
     pub fn null(ty: impl Into<SqlType>) -> Scalar {
         Scalar::Const { value: Datum::Null, ty: ty.into() }
     }

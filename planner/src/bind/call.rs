@@ -8,6 +8,10 @@ use crate::plan::{SetCall, SetFunction};
 use crate::scalar::Scalar;
 use datum::{CastContext, SqlType, TypeId};
 
+/// The functions that compare the elements of an array.
+const COMPARING_ELEMENTS: [&str; 5] =
+    ["array_position", "array_positions", "array_remove", "array_replace", "width_bucket"];
+
 /// Whether a call is of a hypothetical-set aggregate.
 fn is_hypothetical(name: &str, call: &Call) -> bool {
     !call.within_group.is_empty() && ["rank", "dense_rank", "percent_rank", "cume_dist"].contains(&name)
@@ -90,13 +94,22 @@ impl Binder<'_> {
             [name] => Ok(name.clone()),
             [schema, name] if schema == "pg_catalog" => Ok(name.clone()),
             [schema, name] if schema == "information_schema" && name.starts_with("_pg_") => Ok(name.clone()),
-            [schema, _] if self.lacks_schema(schema) => {
+            [schema, name] if !self.may_name_citext_overload(schema, name) && self.lacks_schema(schema) => {
                 error(PlanErrorKind::InvalidSchemaName(schema.clone()), at)
             }
             parts => {
                 let type_of = |arg: &Argument| self.expr(&arg.expr).map(|arg| arg.ty().id);
                 let actual = call.args.iter().map(type_of).collect::<Result<Vec<_>>>()?;
-                Err(no_function(&parts.join("."), &actual, false, at))
+                match parts {
+                    [schema, name] if self.names_citext_overload(schema, name, &actual) => {
+                        self.use_schema(
+                            Some(schema.as_str()).filter(|_| !self.is_stored && !self.views.is_inside()),
+                            at,
+                        )?;
+                        Ok(name.clone())
+                    }
+                    _ => Err(no_function(&parts.join("."), &actual, false, at)),
+                }
             }
         }
     }
@@ -148,6 +161,9 @@ impl Binder<'_> {
                     .enumerate()
                     .map(|(i, (a, ty))| self.coerce(a, ty.plain(), CastContext::Implicit, arg_at(i)))
                     .collect::<Result<Vec<_>>>()?;
+                if COMPARING_ELEMENTS.contains(&name) {
+                    signature.args.iter().try_for_each(|ty| self.check_comparable_elements(*ty))?;
+                }
                 super::reg_names::for_function(name, &mut args);
                 self.open_query_argument(function.oid, &mut args, at)?;
                 self.check_hashed_table(name, &args)?;
@@ -156,7 +172,11 @@ impl Binder<'_> {
                 if function.args.first() == Some(&TypeId::ANYENUM) {
                     return self.enum_call(function, args, ty);
                 }
-                let value = self.collated(Scalar::Call { function, args, spread, ty }, at)?;
+                let value = match datum::functions::of_operators::string_operator(function) {
+                    Some(operator) => Scalar::Operator { operator, args, ty },
+                    None => Scalar::Call { function, args, spread, ty },
+                };
+                let value = self.collated(value, at)?;
                 self.in_domain_of_operands(value)
             }
             Err(ambiguous) => {

@@ -93,17 +93,6 @@ impl Binder<'_> {
         }
     }
 
-    /// `OPERATOR(schema.name)`, if the operator of this expression is an extension's and the search path does not find it.
-    pub(super) fn qualified_operator(&self, expr: &crate::Scalar) -> Option<String> {
-        let (crate::Scalar::Operator { operator, .. } | crate::Scalar::Quantified { operator, .. }) = expr
-        else {
-            return None;
-        };
-        let home = self.view.extension_schema(extensions::of_operator(operator.oid)?.name)?;
-        let schema = datum::functions::string_any::quote_ident(&home);
-        (!self.view.search_path().contains(&home)).then(|| format!("OPERATOR({schema}.{})", operator.name))
-    }
-
     /// The schema of an extension's function, unless the search path finds the function.
     pub(super) fn qualifier_of_function(&self, name: &str) -> Option<String> {
         let home = self.view.extension_schema(extensions::of_function(name)?.name)?;

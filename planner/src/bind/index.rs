@@ -159,6 +159,23 @@ pub fn copy_routines(
     Ok(())
 }
 
+/// Renews the copies of a key with unresolved routines, unless the new ones are not immutable or would change stored values.
+pub fn resolve_routines(
+    view: &dyn CatalogView,
+    table: &TableDescriptor,
+    key: &mut IndexExpression,
+    ctx: &EvalContext,
+) {
+    if key.routines.as_ref().is_none_or(|copies| copies.unresolved_ids().is_empty()) {
+        return;
+    }
+    let routines = Binder::copier_of_key(view, table, key, ctx).finish();
+    let mut renewed = IndexExpression { routines, ..key.clone() };
+    if !is_outdated(view, table, key, ctx) && check(view, table, &mut renewed, Place::Key).is_ok() {
+        key.routines = renewed.routines;
+    }
+}
+
 /// Whether the routines of today would give a stored expression other values than its copies do.
 pub fn is_outdated(
     view: &dyn CatalogView,
@@ -166,8 +183,11 @@ pub fn is_outdated(
     expression: &IndexExpression,
     ctx: &EvalContext,
 ) -> bool {
+    // An unresolved routine has never given a value.
+    let unresolved = expression.routines.as_ref().map_or_else(Vec::new, |copies| copies.unresolved_ids());
+    let copies = Binder::copier_of_key(view, table, expression, ctx).finish();
     let today = IndexExpression {
-        routines: Binder::copier_of_key(view, table, expression, ctx).finish(),
+        routines: copies.map(|copies| Box::new(copies.with_unresolved(&unresolved))),
         ..expression.clone()
     };
     match [expression, &today].map(|own| bind_kept(view, table, own, Place::Key)) {
@@ -251,15 +271,20 @@ pub fn shown(
 
 /// A key as it stands in the list of CREATE INDEX, where only a column or a call needs no parentheses.
 pub fn shown_key(view: &dyn CatalogView, table: &TableDescriptor, key: &IndexColumn, style: Style) -> String {
-    use ExprKind as K;
     let key = &key.declared();
     let Some(expression) = &key.expression else {
         return table.column(key.column_id).map_or_else(String::new, |column| quote_ident(&column.name));
     };
 
-    let text = shown(view, table, expression, style);
-    let is_call = |e: Expr| matches!(e.kind, K::Call(_) | K::Coalesce(_) | K::NullIf(..) | K::MinMax { .. });
-    let is_bare = !text.starts_with('(') && text.ends_with(')') && parse_expr(&text).is_ok_and(is_call);
+    as_key(shown(view, table, expression, style))
+}
+
+/// Encloses a printed expression in parentheses, unless it is a call.
+pub fn as_key(text: String) -> String {
+    use ExprKind as K;
+    let is_call = |e: &Expr| matches!(e.kind, K::Call(_) | K::Coalesce(_) | K::NullIf(..) | K::MinMax { .. });
+    let is_bare =
+        text.ends_with(')') && parse_expr(&text).is_ok_and(|e| is_call(&e) && (e.is_enclosed || e.at == 1));
     if is_bare { text } else { format!("({text})") }
 }
 

@@ -13,9 +13,11 @@ use datum::functions::string_any::quote_ident;
 use datum::{CastContext, EvalContext, SqlType, TypeId};
 
 /// The text of the default of a column of type `ty`; `None` if it is to be shown as written.
-pub fn shown_default(sql: &str, ty: TypeId, view: &dyn CatalogView) -> Option<String> {
-    let expr = crate::parse::parse_expr(sql).ok().filter(|_| !ty.is_nested_array())?;
-    Printer { binder: Binder::keeping_calls(view) }.print(&expr, ty.plain())
+pub fn shown_default(sql: &str, ty: SqlType, view: &dyn CatalogView) -> Option<String> {
+    let expr = crate::parse::parse_expr(sql).ok().filter(|_| !ty.id.is_nested_array())?;
+    // Only the modifier of an interval changes how a literal is read.
+    let typmod = if ty.id.innermost() == TypeId::INTERVAL { ty.typmod } else { -1 };
+    Printer { binder: Binder::keeping_calls(view) }.print(&expr, SqlType::new(ty.id, typmod))
 }
 
 struct Printer<'a> {
@@ -39,7 +41,9 @@ impl Printer<'_> {
                 Some(literal(&value_text(&bound, text), bound.ty()))
             }
             (ExprKind::String(text), bound) => {
-                let typed = self.binder.coerce(bound, wanted, CastContext::Explicit, 0).ok()?;
+                let is_interval = wanted.id.innermost() == TypeId::INTERVAL;
+                let context = if is_interval { CastContext::Assignment } else { CastContext::Explicit };
+                let typed = self.binder.coerce(bound, wanted, context, 0).ok()?;
                 Some(literal(&value_text(&typed, text), wanted))
             }
             (ExprKind::ValueFunction { name, precision }, _) => {
@@ -51,7 +55,12 @@ impl Printer<'_> {
                 if operator.name == op.name =>
             {
                 let [l, r] = &args[..] else { return None };
-                Some(format!("({} {} {})", self.cast(left, l.ty())?, op.name, self.cast(right, r.ty())?))
+                Some(format!(
+                    "({} {} {})",
+                    self.cast(left, l.unkeyed_type())?,
+                    op.name,
+                    self.cast(right, r.unkeyed_type())?
+                ))
             }
             (ExprKind::Call(call), Scalar::Call { function, args, spread: false, .. }) => {
                 self.call(call, function.name, &args)
@@ -90,7 +99,7 @@ impl Printer<'_> {
         if call.name.last()? != name || call.variadic || !is_positional {
             return None;
         }
-        let args = call.args.iter().zip(bound).map(|(arg, bound)| self.cast(&arg.expr, bound.ty()));
+        let args = call.args.iter().zip(bound).map(|(arg, bound)| self.cast(&arg.expr, bound.unkeyed_type()));
         let args: Vec<String> = args.collect::<Option<_>>()?;
 
         match (name, &call.args[..]) {

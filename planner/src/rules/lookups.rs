@@ -29,6 +29,7 @@ const FUNCTIONS: &[&str] = &[
     "pg_get_function_sqlbody",
     "pg_get_functiondef",
     "pg_get_indexdef",
+    "pg_get_replica_identity_index",
     "pg_get_serial_sequence",
     "pg_get_viewdef",
     "pg_get_ruledef",

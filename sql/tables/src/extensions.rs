@@ -25,6 +25,11 @@ impl SessionCatalog {
         }
     }
 
+    /// The schema of a type's comparison operators, if an extension provides them.
+    pub fn schema_of_operators(&self, ty: datum::TypeId) -> Option<String> {
+        self.extension_schema(citext::NAME).filter(|_| ty == datum::TypeId::CITEXT)
+    }
+
     /// The schema of an extension's function, unless the search path finds the function.
     pub fn qualifier_of_function(&self, name: &str) -> Option<String> {
         let schema = self.extension_schema(datum::extensions::of_function(name)?.name)?;

@@ -69,9 +69,9 @@ pub fn pg_shdescription(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     add(rows, catalog, catalog.snapshot.roles().map(|(id, _)| id));
 }
 
-/// `obj_description`. `listed_in`: the name of the object's catalog, if it is given.
-pub fn of_object(catalog: &SessionCatalog, oid: u32, listed_in: Option<&str>) -> Option<String> {
-    if listed_in == Some("pg_policy") {
+/// `obj_description`. `listed_in`: the name of the object's catalog.
+pub fn of_object(catalog: &SessionCatalog, oid: u32, listed_in: &str) -> Option<String> {
+    if listed_in == "pg_policy" {
         return row_security::all(&Selection::of_part(catalog, oid), catalog)
             .find(|(.., policy)| policy.oid == oid)?
             .2
@@ -80,7 +80,7 @@ pub fn of_object(catalog: &SessionCatalog, oid: u32, listed_in: Option<&str>) ->
     }
     let (_, own, text) =
         of_entry(catalog.snapshot.entry(oid).filter(|entry| entry.database_id().is_some())?)?;
-    listed_in.is_none_or(|name| name == own).then(|| text.to_owned())
+    (listed_in == own).then(|| text.to_owned())
 }
 
 /// `shobj_description`.

@@ -22,6 +22,43 @@ fn text(value: Option<String>) -> Datum {
     value.map_or(Datum::Null, Datum::text)
 }
 
+/// The catalogs that `obj_description` searches if the call names none. `own_routines` answers for routines.
+const DESCRIBED_CLASSES: [&str; 11] = [
+    "pg_class",
+    "pg_namespace",
+    "pg_type",
+    "pg_constraint",
+    "pg_trigger",
+    "pg_policy",
+    "pg_collation",
+    "pg_extension",
+    "pg_statistic_ext",
+    "pg_ts_config",
+    "pg_ts_dict",
+];
+
+fn is_table_or_index(catalog: &SessionCatalog, oid: u32) -> bool {
+    let has_index = |table: planner::TableRef| table.descriptor.all_indexes().any(|index| index.oid == oid);
+    catalog.snapshot.table(oid).is_some() || catalog.snapshot.table_of_element(oid).is_some_and(has_index)
+}
+
+/// The comment on an object of the catalog `class`.
+fn description(catalog: &SessionCatalog, oid: u32, class: &str) -> Datum {
+    let of_object = || super::comments::of_object(catalog, oid, class);
+    text(match class {
+        "pg_class" if catalog.snapshot.table(oid).is_some() => return comment(catalog, oid, 0),
+        "pg_class" => relations::element_comment(catalog, relations::PG_CLASS, oid).or_else(of_object),
+        "pg_collation" => catalog.collation_by_oid(oid).and_then(|own| own.comment),
+        "pg_statistic_ext" => super::statistics_objects::comment(catalog, oid),
+        "pg_trigger" => super::triggers::by_oid(catalog, oid).and_then(|(.., own)| own.comment.clone()),
+        "pg_extension" => super::extensions::comment(catalog, oid),
+        "pg_constraint" => super::comments::of_part(catalog, relations::PG_CONSTRAINT, oid, 0)
+            .or_else(|| relations::element_comment(catalog, relations::PG_CONSTRAINT, oid)),
+        _ if class.starts_with("pg_ts_") => super::text_search::comment(catalog, class, oid),
+        _ => of_object(),
+    })
+}
+
 /// `VirtualCatalog::function`.
 ///
 /// # Errors
@@ -109,27 +146,13 @@ pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Result<
         // Classes and families are in pg_catalog only, which every search path has.
         "pg_opclass_is_visible" | "pg_opfamily_is_visible" => Datum::Bool(true),
         "obj_description" => match args.get(1).and_then(Datum::as_str) {
-            None | Some("pg_class") if catalog.snapshot.table(first).is_some() => comment(catalog, first, 0),
-            None | Some("pg_class") => {
-                text(relations::element_comment(catalog, relations::PG_CLASS, first).or_else(|| {
-                    super::comments::of_object(catalog, first, args.get(1).and_then(Datum::as_str))
-                }))
+            Some(class) => description(catalog, first, class),
+            // An index shares its stored number with its constraint, whose comment is not the index's.
+            None if is_table_or_index(catalog, first) => description(catalog, first, "pg_class"),
+            None => {
+                let mut comments = DESCRIBED_CLASSES.iter().map(|class| description(catalog, first, class));
+                comments.find(|comment| !comment.is_null()).unwrap_or(Datum::Null)
             }
-            Some("pg_collation") => text(catalog.collation_by_oid(first).and_then(|own| own.comment)),
-            Some(own) if own.starts_with("pg_ts_") => text(super::text_search::comment(catalog, own, first)),
-            Some("pg_statistic_ext") => text(super::statistics_objects::comment(catalog, first)),
-            Some("pg_trigger") => {
-                text(super::triggers::by_oid(catalog, first).and_then(|(.., own)| own.comment.clone()))
-            }
-            Some("pg_extension") => text(super::extensions::comment(catalog, first)),
-            Some("pg_constraint") => {
-                let of_domain = super::comments::of_part(catalog, relations::PG_CONSTRAINT, first, 0);
-                text(
-                    of_domain
-                        .or_else(|| relations::element_comment(catalog, relations::PG_CONSTRAINT, first)),
-                )
-            }
-            other => text(super::comments::of_object(catalog, first, other)),
         },
         "shobj_description" => text(super::comments::of_shared(catalog, first, arg_text(args, 1))),
         "col_description" => comment(catalog, first, arg_oid(args, 1)),
@@ -143,8 +166,13 @@ pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Result<
         "pg_get_triggerdef" => {
             text(super::triggers::definition(catalog, first, views::asked_parentheses(args)))
         }
+        "pg_get_replica_identity_index" => {
+            let table = catalog.snapshot.table(first);
+            table
+                .and_then(|table| super::storage::identity_index(&table.descriptor))
+                .map_or(Datum::Null, Datum::Oid)
+        }
         "pg_get_function_sqlbody"
-        | "pg_get_replica_identity_index"
         | "pg_relation_filepath"
         | "pg_relation_filenode"
         | "pg_sequence_last_value"
@@ -248,7 +276,7 @@ fn constraint_definition(catalog: &SessionCatalog, oid: u32, pretty: bool) -> Op
         let of_trigger = super::triggers::constraint_definition(&table, oid);
         return of_trigger.or_else(|| foreign_keys::definition_by_oid(catalog, oid));
     };
-    Some(catalog.qualify_functions(&catalog.name_types(&print::check_constraint(check, pretty))))
+    Some(print::table_check(catalog, &table, check, Style::of(pretty)))
 }
 fn serial_sequence(catalog: &SessionCatalog, table: &str, column: &str) -> Result<Datum, DatumError> {
     let missing = || DatumError::UndefinedTable(table.to_owned());

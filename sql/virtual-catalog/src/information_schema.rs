@@ -295,7 +295,7 @@ pub fn table_constraints(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 pub fn check_constraints(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for (schema, t) in seen_tables(rows, catalog) {
         let checks = t.declared_checks().map(|c| {
-            let text = catalog.qualify_functions(&catalog.name_types(&print::check_constraint(c, false)));
+            let text = print::table_check(catalog, t, c, planner::bind::Style::Plain);
             let clause = text.trim_start_matches("CHECK ").trim_end_matches(" NOT VALID").to_owned();
             (c.name.clone(), clause)
         });

@@ -5,13 +5,14 @@
 use super::collations;
 use super::definition::{Rows, attnum, count, int2_vector, oid_vector, row};
 use super::print;
+use super::print::{shown, shown_key};
 use catalog::partitioning::{LEVELS_MAX, Strategy};
 use catalog::{IndexColumn, TableDescriptor};
 use datum::functions::partitions::SATISFIES_HASH;
 use datum::operator_class::OperatorClass;
 use datum::{Datum, DatumError, EvalContext, TypeId, partition_hash};
+use planner::bind::Style;
 use planner::bind::resolve::is_binary_coercible;
-use planner::bind::{Style, index::shown, index::shown_key};
 use planner::partitions::sql::{Printer, Reader};
 use tables::SessionCatalog;
 

@@ -2,14 +2,16 @@
 
 use catalog::descriptor::{Grant, privilege};
 use catalog::foreign_key::Timing;
+use catalog::index::IndexExpression;
 use catalog::rights::{self, Acl};
-use catalog::{ColumnDescriptor, ConstraintDescriptor, IndexDescriptor, TableDescriptor};
+use catalog::{ColumnDescriptor, ConstraintDescriptor, IndexColumn, IndexDescriptor, TableDescriptor};
 use datum::Datum;
 use datum::functions::string_any::quote_ident;
 use datum::operator_class::OperatorClass;
 use datum::operator_class::gist::INVERTING_CLASSES;
 use planner::bind::Style;
-use planner::bind::index::{shown, shown_key};
+use planner::bind::index;
+use planner::bind::views::{StoredIn, print_stored};
 use planner::parse::ast::ExprKind;
 use tables::SessionCatalog;
 pub use tables::names::qualified;
@@ -34,6 +36,32 @@ pub const PRIVILEGES: [(u32, char, &str); 12] = [
 pub fn column_name(table: &TableDescriptor, id: u32) -> String {
     table.column(id).map_or_else(String::new, |c| quote_ident(&c.name))
 }
+
+/// An expression of an index, a partition key or a statistics object, in the form that a dump needs.
+pub fn shown(
+    catalog: &SessionCatalog,
+    table: &TableDescriptor,
+    expression: &IndexExpression,
+    style: Style,
+) -> String {
+    print_stored(catalog, &index::with_names(table, expression), StoredIn::Table(table), style)
+        .unwrap_or_else(|| index::shown(catalog, table, expression, style))
+}
+
+/// As `shown`, for a key in a list of keys.
+pub fn shown_key(
+    catalog: &SessionCatalog,
+    table: &TableDescriptor,
+    key: &IndexColumn,
+    style: Style,
+) -> String {
+    let key = key.declared();
+    match &key.expression {
+        Some(expression) => index::as_key(shown(catalog, table, expression, style)),
+        None => column_name(table, key.column_id),
+    }
+}
+
 /// The columns of an index that order its keys, with what differs from ascending order with NULLs last.
 pub fn key_columns(
     catalog: &SessionCatalog,
@@ -131,8 +159,13 @@ pub fn key_constraint(
         Timing::InitiallyDeferred => " DEFERRABLE INITIALLY DEFERRED",
     };
     if index.is_exclusion {
-        let with = |(text, key): (String, &catalog::IndexColumn)| {
-            format!("{text} WITH {}", key.comparison().operator())
+        let with = |(text, key): (String, &IndexColumn)| {
+            let symbol = key.comparison().operator();
+            let home = catalog.schema_of_operators(key.declared().sql_type(table).id);
+            match home.filter(|home| !catalog.schemas(true).contains(home)) {
+                Some(home) => format!("{text} WITH OPERATOR({}.{symbol})", quote_ident(&home)),
+                None => format!("{text} WITH {symbol}"),
+            }
         };
         let keys: Vec<String> =
             key_columns(catalog, table, index, style).into_iter().zip(&index.columns).map(with).collect();
@@ -154,6 +187,24 @@ pub fn key_constraint(
 /// The expression of a generated column.
 pub fn generation(column: &ColumnDescriptor) -> Option<String> {
     whole_expression(column.generated_sql.as_ref()?)
+}
+
+/// A stored expression over the rows of a table, in the form that a dump needs.
+pub fn row_expression(catalog: &SessionCatalog, table: &TableDescriptor, sql: &str) -> Option<String> {
+    print_stored(catalog, sql, StoredIn::Table(table), Style::Plain).or_else(|| whole_expression(sql))
+}
+
+/// `pg_get_constraintdef` of a table's check, with the names by which this session finds its types, functions and operators.
+pub fn table_check(
+    catalog: &SessionCatalog,
+    table: &TableDescriptor,
+    check: &ConstraintDescriptor,
+    style: Style,
+) -> String {
+    let printed = print_stored(catalog, &check.check_sql, StoredIn::Table(table), style);
+    let printed = printed.map(|check_sql| ConstraintDescriptor { check_sql, ..check.clone() });
+    let text = check_constraint(printed.as_ref().unwrap_or(check), style == Style::Pretty);
+    catalog.qualify_functions(&catalog.name_types(&text))
 }
 
 /// An expression that is an operator's stands in parentheses, as PostgreSQL prints it. `None`: the text is no expression.

@@ -1,6 +1,7 @@
 //! pg_class and what hangs on it: columns, indexes, constraints, defaults, sequences, dependencies, comments.
 
 use super::definition::{Rows, attnum, count, int2_vector, int2s, oid_vector, row};
+use super::print::shown;
 use super::statistics::Shown;
 use super::{defaults, hash_classes, key_oids, names, partitions, print, storage, types, views};
 use catalog::descriptor::ElementState;
@@ -10,7 +11,8 @@ use catalog::storage::{COMPRESSIONS, ColumnStorage, STRATEGIES, letter};
 use catalog::{ColumnDescriptor, IndexDescriptor, SequenceDescriptor, TableDescriptor, reserved};
 use datum::operator_class::OperatorClass;
 use datum::{Datum, SqlType, TypeId as T};
-use planner::bind::{Style, index::shown};
+use planner::bind::Style;
+use planner::bind::views::{StoredIn, print_stored};
 use std::collections::BTreeSet;
 use tables::SessionCatalog;
 use tables::snapshot::default_oid;
@@ -142,11 +144,21 @@ fn has_default(column: &ColumnDescriptor) -> bool {
 
 pub fn shown_default(catalog: &SessionCatalog, column: &ColumnDescriptor) -> Option<String> {
     let written = defaults::shown(catalog, column).filter(|_| has_default(column))?;
-    Some(planner::bind::shown_default(&written, column.sql_type().id, catalog).unwrap_or(written))
+    let printed = print_stored(catalog, &written, StoredIn::Default, Style::Plain);
+    Some(
+        printed
+            .or_else(|| planner::bind::shown_default(&written, column.sql_type(), catalog))
+            .unwrap_or(written),
+    )
 }
 /// `pg_attrdef.adbin`: of a default, or of a generated column.
-fn shown_expression(catalog: &SessionCatalog, column: &ColumnDescriptor) -> Option<String> {
-    shown_default(catalog, column).or_else(|| print::generation(column))
+fn shown_expression(
+    catalog: &SessionCatalog,
+    table: &TableDescriptor,
+    column: &ColumnDescriptor,
+) -> Option<String> {
+    shown_default(catalog, column)
+        .or_else(|| print::row_expression(catalog, table, column.generated_sql.as_ref()?))
 }
 
 pub fn pg_attribute(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
@@ -375,7 +387,7 @@ pub fn pg_constraint(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 pub fn pg_attrdef(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for (id, t) in rows.selected.tables_and_views(catalog) {
         for c in t.visible_columns() {
-            if let Some(sql) = shown_expression(catalog, c) {
+            if let Some(sql) = shown_expression(catalog, t, c) {
                 row!(rows, { oid: default_oid(id, c.id), adrelid: id, adnum: attnum(c.id), adbin: sql });
             }
         }

@@ -1,7 +1,7 @@
 //! Row-security policies: their rows in `pg_policy`, `pg_policies` and `pg_depend`, and their SQL text.
 
 use super::definition::{Rows, attnum, oids, row};
-use super::relations::PG_CLASS;
+use super::relations::{PG_CLASS, PG_CONSTRAINT};
 use super::selection::Selection;
 use super::{names, views};
 use catalog::TableDescriptor;
@@ -90,6 +90,7 @@ pub fn pg_depend(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
         for expression in policy.expressions() {
             let used = views::used_columns(expression).into_iter().filter(|used| *used != (id, 0));
             used.for_each(|(relation, column)| depend(PG_CLASS, relation, column, b'n'));
+            views::grouping_keys(catalog, expression).for_each(|key| depend(PG_CONSTRAINT, key, 0, b'n'));
             expression.enum_ids().for_each(|ty| depend(PG_TYPE, ty, 0, b'n'));
         }
     }

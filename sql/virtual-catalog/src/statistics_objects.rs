@@ -2,13 +2,13 @@
 
 use super::definition::{Rows, attnum, int2_vector, row};
 use super::names;
+use super::print::shown_key;
 use super::selection::Selection;
 use catalog::statistics_object::{KINDS, StatisticsObject};
 use catalog::{IndexColumn, TableDescriptor};
 use datum::functions::string_any::quote_ident;
 use datum::{Datum, TypeId};
 use planner::bind::Style;
-use planner::bind::index::shown_key;
 use planner::parse::ddl::ObjectName;
 use tables::SessionCatalog;
 

@@ -3,6 +3,7 @@
 use super::definition::texts;
 use super::{print, relations, views};
 use catalog::descriptor::VoterWish;
+use catalog::foreign_key::Timing;
 use catalog::storage::ReplicaIdentity;
 use catalog::{IndexDescriptor, TableDescriptor};
 use datum::Datum;
@@ -27,6 +28,16 @@ pub fn replica_identity(table: &TableDescriptor) -> u8 {
         Some(ReplicaIdentity::Nothing) => b'n',
         Some(ReplicaIdentity::Index) => b'i',
     }
+}
+
+/// `pg_get_replica_identity_index`. A deferrable primary key does not identify rows.
+pub fn identity_index(table: &TableDescriptor) -> Option<u32> {
+    let identifies = |index: &&IndexDescriptor| match replica_identity(table) {
+        b'd' => table.is_primary_key(index) && index.timing() == Timing::NotDeferrable,
+        b'i' => is_identity(table, index),
+        _ => false,
+    };
+    relations::shown_indexes(table).filter(|index| index.is_public()).find(identifies).map(|index| index.oid)
 }
 
 pub fn is_clustered(table: &TableDescriptor, index: &IndexDescriptor) -> bool {

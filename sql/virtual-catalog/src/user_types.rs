@@ -10,6 +10,7 @@ use catalog::{ColumnDescriptor, ConstraintDescriptor, EnumDescriptor};
 use datum::{Datum, SqlType, TypeId as T, TypeKind};
 use planner::bind::Style;
 use planner::bind::domains::shown_domain_check;
+use planner::bind::views::{StoredIn, print_stored};
 use tables::SessionCatalog;
 
 const PG_TYPE: u32 = 1247;
@@ -73,7 +74,9 @@ fn shown_check(
     check: &ConstraintDescriptor,
     style: Style,
 ) -> String {
-    let text = match shown_domain_check(catalog, value.sql_type(), &check.check_sql, style) {
+    let (base, sql) = (value.sql_type(), &check.check_sql);
+    let printed = print_stored(catalog, sql, StoredIn::Domain(base), style);
+    let text = match printed.or_else(|| shown_domain_check(catalog, base, sql, style)) {
         Some(bound) => format!("CHECK ({bound}){}", if check.not_valid { " NOT VALID" } else { "" }),
         None => print::check_constraint(check, style == Style::Pretty),
     };

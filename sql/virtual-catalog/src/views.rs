@@ -237,11 +237,16 @@ pub fn pg_depend(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             .into_iter()
             .for_each(|(relation, column)| depend(PG_CLASS, relation, column, b'n'));
         view.enum_ids().for_each(|ty| depend(PG_TYPE, ty, 0, b'n'));
-        let grouped = view.sources.iter().filter(|source| source.needs_primary_key);
-        for table in grouped.filter_map(|source| catalog.snapshot.table(source.id)) {
-            depend(PG_CONSTRAINT, super::key_oids::of_index(table.descriptor.primary.oid), 0, b'n');
-        }
+        grouping_keys(catalog, view).for_each(|key| depend(PG_CONSTRAINT, key, 0, b'n'));
     }
+}
+
+/// The OIDs of the primary keys on which a query relies to select columns that it does not group by.
+pub fn grouping_keys(catalog: &SessionCatalog, query: &ViewDefinition) -> impl Iterator<Item = u32> {
+    query.sources.iter().filter(|source| source.needs_primary_key).filter_map(|source| {
+        let table = catalog.snapshot.table(source.id)?;
+        Some(super::key_oids::of_index(table.descriptor.primary_key()?.oid))
+    })
 }
 
 fn owns(catalog: &SessionCatalog, table: &TableDescriptor) -> bool {

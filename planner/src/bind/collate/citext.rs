@@ -9,7 +9,7 @@ use crate::error::Result;
 use crate::parse::ast::{OperatorName, TypeName};
 use crate::scalar::Scalar;
 use datum::extensions::{self, citext};
-use datum::{CastContext, Datum, Operator, TypeId};
+use datum::{CastContext, Datum, Function, Operator, TypeId};
 
 pub(super) fn is_pattern_order(operator: &str) -> bool {
     matches!(operator, "~<~" | "~<=~" | "~>~" | "~>=~")
@@ -20,7 +20,46 @@ fn are_citext(types: &[TypeId]) -> bool {
     types.contains(&TypeId::CITEXT) && types.iter().all(|ty| matches!(*ty, TypeId::CITEXT | TypeId::UNKNOWN))
 }
 
+fn search_function(
+    name: &str,
+    types: impl ExactSizeIterator<Item = TypeId> + Clone,
+) -> Option<&'static Function> {
+    let function = citext::SEARCHES.iter().find(|own| own.name == name && own.args.len() == types.len())?;
+    let fits = types.clone().any(|ty| ty == TypeId::CITEXT)
+        && types.zip(function.args).all(|(from, to)| can_coerce(from, *to, CastContext::Implicit));
+    fits.then_some(function)
+}
+
+/// The parameter types of the citext overload that a call with these argument types means, if it means one.
+pub(in crate::bind) fn overload_types(name: &str, types: &[TypeId]) -> Option<Vec<TypeId>> {
+    if let ("min" | "max", [TypeId::CITEXT]) = (name, types) {
+        return Some(types.to_vec());
+    }
+    let Some(place) = citext::flags_position(name) else {
+        return search_function(name, types.iter().copied()).map(|function| function.args.to_vec());
+    };
+
+    let has_flags = types.len() == place + 1 && can_coerce(types[place], TypeId::TEXT, CastContext::Implicit);
+    let fits = (types.len() == place || has_flags) && are_citext(&types[..2]);
+    fits.then(|| [TypeId::CITEXT, TypeId::CITEXT, TypeId::TEXT, TypeId::TEXT][..types.len()].to_vec())
+}
+
 impl Binder<'_> {
+    /// Whether a qualifier means the extension's schema. A definition keeps the name that the schema had when it was written.
+    fn is_citext_schema(&self, schema: &str) -> bool {
+        (self.is_stored || self.views.is_inside()) && schema != "pg_catalog"
+            || self.view.extension_schema(citext::NAME).is_some_and(|home| home == schema)
+    }
+
+    pub(in crate::bind) fn may_name_citext_overload(&self, schema: &str, name: &str) -> bool {
+        citext::overloads(name) && self.is_citext_schema(schema)
+    }
+
+    /// Whether a qualified call means a citext overload, as `public.strpos(mail, '@')` does in a dump.
+    pub(in crate::bind) fn names_citext_overload(&self, schema: &str, name: &str, types: &[TypeId]) -> bool {
+        self.is_citext_schema(schema) && overload_types(name, types).is_some()
+    }
+
     /// The type, if a name means citext or its arrays.
     pub(in crate::bind) fn citext_named(&self, name: &TypeName) -> Result<Option<TypeId>> {
         let info = citext::TYPES.iter().find(|info| info.name == name.name && name.modifiers.is_empty());
@@ -56,7 +95,8 @@ impl Binder<'_> {
         // The operators of `pg_catalog` are those of text.
         let is_found = |schema: &str| {
             self.views.is_inside()
-                || self.view.extension_schema(citext::NAME).is_none_or(|home| home == schema)
+                || self.is_citext_schema(schema)
+                || self.view.extension_schema(citext::NAME).is_none()
         };
         if name.schema.as_deref().is_some_and(|schema| !is_found(schema)) {
             return Ok(None);
@@ -79,14 +119,7 @@ impl Binder<'_> {
             return self.coerce(value.clone(), TypeId::CITEXT.plain(), CastContext::Explicit, at).map(Some);
         }
 
-        if !args.iter().any(|arg| arg.ty().id == TypeId::CITEXT) {
-            return Ok(None);
-        }
-        let fits = |types: &[TypeId]| {
-            types.len() == args.len()
-                && args.iter().zip(types).all(|(arg, ty)| can_coerce(arg.ty().id, *ty, CastContext::Implicit))
-        };
-        let Some(function) = citext::SEARCHES.iter().find(|own| own.name == name && fits(own.args)) else {
+        let Some(function) = search_function(name, args.iter().map(|arg| arg.ty().id)) else {
             return Ok(None);
         };
         let args = args
@@ -103,15 +136,9 @@ impl Binder<'_> {
         args: &mut Vec<Scalar>,
         at: usize,
     ) -> Result<()> {
-        let place = match name {
-            "regexp_match" | "regexp_matches" | "regexp_split_to_array" | "regexp_split_to_table" => 2,
-            "regexp_replace" => 3,
-            _ => return Ok(()),
-        };
+        let Some(place) = citext::flags_position(name) else { return Ok(()) };
         let types: Vec<TypeId> = args.iter().map(|arg| arg.ty().id).collect();
-        let has_flags =
-            types.len() == place + 1 && can_coerce(types[place], TypeId::TEXT, CastContext::Implicit);
-        if types.len() != place && !has_flags || !are_citext(&types[..2]) {
+        if overload_types(name, &types).is_none() {
             return Ok(());
         }
 

@@ -16,7 +16,7 @@ mod names;
 mod operations;
 mod groups;
 mod sets;
-mod citext;
+pub(super) mod citext;
 pub mod index;
 
 pub use names::{column_collations, find_collation};

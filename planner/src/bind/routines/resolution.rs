@@ -224,7 +224,9 @@ impl Binder<'_> {
 
         // `name(x)` may still be a cast or a field.
         let is_of_functions = calling == Calling::Function && !notation.has_names();
-        let may_be_other = is_of_functions && (has_built_ins || schema.is_none() && values.len() == 1);
+        let is_of_citext = schema.is_some_and(|schema| self.may_name_citext_overload(schema, name));
+        let may_be_other =
+            is_of_functions && (has_built_ins || is_of_citext || schema.is_none() && values.len() == 1);
         let chosen = match choose(candidates, &actual) {
             Ok(chosen) => chosen,
             Err(NoChoice::Missing) if may_be_other => return Ok(Resolved::BuiltIn(Some(values))),

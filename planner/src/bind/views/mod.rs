@@ -28,7 +28,8 @@ pub use lock::locked_below;
 pub use names::{Described, check_query, describe_policy, describe_view, view_holds};
 pub(super) use opened_rows::forget_dropped;
 pub use print::{
-    Parentheses, print_body, print_condition, print_default, print_policy, print_view, spelled_out_body,
+    Parentheses, StoredIn, print_body, print_condition, print_default, print_policy, print_stored,
+    print_view, spelled_out_body,
 };
 pub use routine::{check_definitions, describe_body};
 pub use row_policy::policy_query;
@@ -55,6 +56,8 @@ pub(super) struct Views {
     frames: Vec<Frame>,
     /// The first frame is no view, but says what the names in the body of a routine mean.
     has_body: bool,
+    /// The number of frames around the query that a function runs, with its caller's privileges even within a view.
+    invoker_depth: Option<usize>,
     expanded: usize,
     /// Only names and types are wanted, so views in FROM stay closed.
     is_describing: bool,
@@ -97,7 +100,7 @@ impl Views {
 
     /// As `role_of`, for the query at hand.
     pub fn role(&self) -> Option<u32> {
-        role_of(&self.frames.last()?.view)
+        role_of(&self.frames.last()?.view).filter(|_| self.invoker_depth != Some(self.frames.len()))
     }
 
     fn definition(&self) -> Option<&ViewDefinition> {
@@ -131,6 +134,14 @@ impl Binder<'_> {
         }
         let what = format!("access to non-system view \"{}\" is restricted", view.descriptor.name);
         Err(datum::DatumError::ObjectNotInPrerequisiteState(what).into())
+    }
+
+    /// Binds a query that reads with the current role's privileges, whichever view contains it.
+    pub(super) fn with_invoker_privileges<T>(&mut self, bind: impl FnOnce(&mut Self) -> T) -> T {
+        let outer = self.views.invoker_depth.replace(self.views.frames.len());
+        let bound = bind(self);
+        self.views.invoker_depth = outer;
+        bound
     }
 
     /// Binds a part of a view's query, which sees no name of the statement around it.

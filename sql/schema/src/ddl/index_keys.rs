@@ -50,7 +50,10 @@ pub fn of_statement(
         check_type(table, &key, create.method)?;
         gist::settle_class(edit, table, &mut key, create.method)?;
         if let Some(operator) = &column.operator {
-            key.comparison = gist::comparison(table, &key, create.method, operator)? as i32;
+            // A dump names the operators of citext by the extension's schema.
+            let (mut operator, home) = (operator.clone(), edit.catalog.schema_of_operators(ty));
+            operator.schema.take_if(|schema| home.as_ref() == Some(&*schema));
+            key.comparison = gist::comparison(table, &key, create.method, &operator)? as i32;
         }
         keys.push(key);
     }

@@ -7,7 +7,7 @@ use crate::definition::{Rows, attnum, count, oid_vector, oids, row, texts};
 use crate::relations::{PG_ATTRDEF, PG_CLASS, PG_CONSTRAINT, shown_indexes};
 use crate::row_security::{self, PG_POLICY};
 use crate::usage_grants::{LANGUAGE_PLPGSQL, access_list, language_oid};
-use crate::views::{PG_REWRITE, used_columns};
+use crate::views::{PG_REWRITE, grouping_keys, used_columns};
 use catalog::descriptor::privilege::EXECUTE;
 use catalog::rights::{Acl, Object};
 use catalog::routine::{BodyForm, DeclaredVolatility, Language, Mode, Parallel, Parameter, RoutineKind};
@@ -124,6 +124,7 @@ fn pg_depend(rows: &mut Rows<'_>, catalog: &SessionCatalog, routine: &RoutineRef
         needed.extend(
             used_columns(definition).into_iter().map(|(relation, column)| (PG_CLASS, relation, column)),
         );
+        needed.extend(grouping_keys(catalog, definition).map(|key| (PG_CONSTRAINT, key, 0)));
         needed.extend(definition.routine_ids().map(|id| (class_by_id(catalog, id), id, 0)));
         let collations = definition.collations.iter().map(|collation| collation.oid);
         needed.extend(

@@ -7,8 +7,30 @@ use crate::error::Result;
 use crate::parse::ast::{Bound, Call, Expr, ExprKind, OrderItem, Over, WindowSpec};
 use crate::plan::{FrameExclude, FrameUnits};
 use crate::scalar::Scalar;
+use catalog::routine_copies::mark;
 use datum::TypeId;
+use datum::extensions::citext;
 use datum::functions::string_any::quote_ident;
+
+/// The functions that SQL also spells with key words.
+const KEY_WORD_FUNCTIONS: [&str; 11] = [
+    "btrim",
+    "extract",
+    "is_normalized",
+    "ltrim",
+    "normalize",
+    "overlaps",
+    "overlay",
+    "position",
+    "rtrim",
+    "substring",
+    "timezone",
+];
+
+/// Whether a call was written with key words. The parser qualifies such calls with `pg_catalog`.
+pub(super) fn has_key_words(call: &Call) -> bool {
+    matches!(&call.name[..], [schema, name] if schema == "pg_catalog" && KEY_WORD_FUNCTIONS.contains(&name.as_str()))
+}
 
 /// What follows a sort key, where it differs from ascending order with NULLs last.
 pub(super) fn direction(item: &OrderItem) -> &'static str {
@@ -74,9 +96,18 @@ impl Printer<'_> {
             Some((routine, types)) => (Some(routine), types.iter().map(|ty| ty.id).collect()),
             None => (None, self.argument_types(e, call)?),
         };
+        let overload = if routine.is_none() { self.citext_overload(call)? } else { None };
+        let (is_of_citext, types) = (overload.is_some(), overload.unwrap_or(types));
         let mut args = Vec::new();
         for (at, arg) in call.args.iter().enumerate() {
-            args.push(self.typed(&arg.expr, types.get(at).copied())?);
+            // Between key words PostgreSQL does not show the implicit cast of a string to text.
+            let ty = types.get(at).copied();
+            let hides_cast = ty == Some(TypeId::TEXT) && has_key_words(call);
+            args.push(if hides_cast {
+                self.literal_or_expr(&arg.expr, ty)?
+            } else {
+                self.typed(&arg.expr, ty)?
+            });
         }
 
         if let Some(sql) = with_key_words(call, &args, &types) {
@@ -118,7 +149,12 @@ impl Printer<'_> {
             return Ok(Text::closed(format!("{ty}({})", list.join(", "))));
         }
         let home = match &routine {
+            // A stored expression keeps the routine's mark, which the catalog replaces with the name.
+            Some(routine) if self.binder.is_stored => {
+                return Ok(Text::closed(format!("{}({})", mark(routine.id), list.join(", "))));
+            }
             Some(routine) => self.binder.qualifier_of_routine(routine),
+            None if is_of_citext => self.extension_qualifier(citext::NAME),
             None => self.binder.qualifier_of_function(name),
         };
         let schema = match home {
@@ -163,7 +199,7 @@ impl Printer<'_> {
         let is_positional = call.args.iter().all(|arg| arg.name.is_none());
         let args =
             args.filter(|args| is_positional && args.len() == call.args.len() + call.within_group.len());
-        Ok(args.into_iter().flatten().map(|arg| arg.ty().id).collect())
+        Ok(args.into_iter().flatten().map(|arg| arg.unkeyed_type().id).collect())
     }
 
     /// What follows the arguments.

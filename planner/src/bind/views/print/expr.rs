@@ -66,6 +66,7 @@ impl Printer<'_> {
     pub(super) fn expr(&mut self, e: &Expr) -> Result<Text> {
         let (parentheses, closed) = (self.parentheses, |sql: String| Ok(Text::closed(sql)));
         match &e.kind {
+            ExprKind::Column(_) if self.is_domain_check => closed("VALUE".into()),
             ExprKind::Column(parts) if parts.last().is_some_and(|name| name == "tableoid") => {
                 self.table_oid(e, parts)
             }
@@ -98,6 +99,7 @@ impl Printer<'_> {
                     Some(comparisons) => self.expr(&comparisons),
                     None => {
                         let symbol = self.symbol(op, &[left, right], false)?;
+                        let symbol = self.qualified_symbol(e, &symbol)?;
                         self.binary(e, &symbol, left, right)
                     }
                 }
@@ -139,13 +141,13 @@ impl Printer<'_> {
                     right = format!("{right}::{}", self.binder.expr(array)?.ty());
                 }
                 let quantifier = if *all { "ALL" } else { "ANY" };
-                let qualified = self.binder.expr(e).map(|bound| self.binder.qualified_operator(&bound))?;
-                let op = qualified.map_or_else(|| self.symbol(op, &[expr, array], true), Ok)?;
+                let symbol = self.symbol(op, &[expr, array], true)?;
+                let op = self.qualified_symbol(e, &symbol)?;
                 Ok(parentheses.around(format!("{left} {op} {quantifier} ({right})"), Shape::Quantified))
             }
 
             ExprKind::QuantifiedQuery { expr, op, all, query, negated } => {
-                let test = match (op.name.as_str(), all) {
+                let test = match (self.qualified_symbol(e, &op.name)?.as_str(), all) {
                     ("=", false) => "IN".to_owned(),
                     (op, false) => format!("{op} ANY"),
                     (op, true) => format!("{op} ALL"),
@@ -257,6 +259,9 @@ impl Printer<'_> {
     /// The types to which an operator brings its two sides.
     fn operand_types(&mut self, e: &Expr) -> Result<[Option<TypeId>; 2]> {
         let bound = self.binder.expr(e)?;
+        if let Some(types) = self.citext_pattern_types(e, &bound)? {
+            return Ok(types);
+        }
         let is_binary = matches!(
             bound,
             Scalar::Operator { .. }
@@ -266,14 +271,12 @@ impl Printer<'_> {
                 | Scalar::Quantified { .. }
         );
         Ok(match bound.children()[..] {
-            [left, right] if is_binary => [Some(left.ty().id), Some(right.ty().id)],
+            [left, right] if is_binary => [Some(left.unkeyed_type().id), Some(right.unkeyed_type().id)],
             _ => [None, None],
         })
     }
 
     fn binary(&mut self, e: &Expr, op: &str, left: &Expr, right: &Expr) -> Result<Text> {
-        let qualified = self.binder.expr(e).map(|bound| self.binder.qualified_operator(&bound))?;
-        let op = qualified.as_deref().unwrap_or(op);
         let (shape, right_shape) = match op {
             "*" | "/" | "%" => (Shape::Product, Shape::Closed),
             "+" | "-" => (Shape::Sum, Shape::Product),
@@ -307,15 +310,16 @@ impl Printer<'_> {
         }
 
         let bound = self.binder.expr(e)?;
-        let types: Vec<TypeId> = bound.children().iter().map(|child| child.ty().id).collect();
+        let types: Vec<TypeId> = bound.children().iter().map(|child| child.unkeyed_type().id).collect();
         let sql = match (&bound, &types[..], types.get(1).and_then(|item| item.array())) {
             (Scalar::InList { .. }, [left, item, ..], Some(array)) if is_concrete(*item) => {
                 // The items get their common type first, and then the array gets that of the operator.
                 let common = common_type(&own_types).filter(|ty| *ty == TypeId::VARCHAR).unwrap_or(*item);
                 let items = Text::closed(format!("ARRAY[{}]", self.list(list, Some(common))?));
                 let items = if common == *item { items } else { self.parentheses.cast(items, array.plain()) };
-                let test = if negated { "<> ALL" } else { "= ANY" };
-                format!("{} {test} ({})", self.typed(arg, Some(*left))?.operand(), items.sql)
+                let (symbol, quantifier) = if negated { ("<>", "ALL") } else { ("=", "ANY") };
+                let symbol = self.qualified_symbol(e, symbol)?;
+                format!("{} {symbol} {quantifier} ({})", self.typed(arg, Some(*left))?.operand(), items.sql)
             }
             _ => {
                 format!("{} {}IN ({})", self.expr(arg)?.operand(), negation(negated), self.list(list, None)?)

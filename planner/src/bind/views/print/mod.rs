@@ -6,6 +6,7 @@
 //! Types of the catalog are printed as marks, and `regclass` literals hold OIDs: the caller puts names there.
 
 mod text;
+mod extensions;
 mod call;
 mod spelled_out;
 mod expr;
@@ -15,8 +16,10 @@ mod from;
 mod query;
 mod write;
 mod routine;
+mod stored;
 
 pub use routine::{print_body, print_default, spelled_out_body};
+pub use stored::{StoredIn, print_stored};
 pub use text::Parentheses;
 
 use super::{definition, row_policy, trigger};
@@ -104,11 +107,18 @@ struct Printer<'a> {
     has_captured_name: Cell<bool>,
     /// What the text calls each parameter of a routine: where no table is in sight, and elsewhere.
     variables: Vec<[String; 2]>,
+    /// The text so far has an operator or an overload of an extension.
+    uses_extension: bool,
+    /// The only column is the `VALUE` of a domain.
+    is_domain_check: bool,
 }
 
 impl<'a> Printer<'a> {
     fn new(view: &TableRef, catalog: &'a dyn CatalogView, parentheses: Parentheses) -> Printer<'a> {
-        let binder = Binder::describing(view, catalog);
+        Printer::with_binder(Binder::describing(view, catalog), parentheses)
+    }
+
+    fn with_binder(binder: Binder<'a>, parentheses: Parentheses) -> Printer<'a> {
         Printer {
             binder,
             parentheses,
@@ -119,6 +129,8 @@ impl<'a> Printer<'a> {
             labels_using: false,
             has_captured_name: Cell::new(false),
             variables: Vec::new(),
+            uses_extension: false,
+            is_domain_check: false,
         }
     }
 

@@ -1,0 +1,62 @@
+//! Prints the expressions of tables, indexes and domains that need both their syntax and their types.
+//!
+//! The stored text lacks the schema of an extension's operator, and the bound form has forgotten that `btrim(s)` was written as
+//! `TRIM(s)`. The printer of views sees both.
+
+use super::{Label, Parentheses, Printer};
+use crate::bind::Binder;
+use crate::bind::deparse::Style;
+use crate::bind::literals::Site;
+use crate::parse::ast::ExprKind;
+use crate::parse::parse_expr;
+use crate::view::CatalogView;
+use catalog::ColumnDescriptor;
+use datum::extensions::{citext, pg_trgm};
+
+/// The names that a stored expression can use.
+#[derive(Clone, Copy)]
+pub enum StoredIn<'a> {
+    Table(&'a catalog::TableDescriptor),
+    /// A check of a domain over this type.
+    Domain(datum::SqlType),
+    Default,
+}
+
+/// Prints a stored expression as PostgreSQL does. `None`: it has neither an extension's operator or overload, nor a call with key
+/// words, or it cannot be printed. The caller then shows it in its usual way.
+pub fn print_stored(view: &dyn CatalogView, sql: &str, place: StoredIn<'_>, style: Style) -> Option<String> {
+    let expr = parse_expr(sql).ok()?;
+    let mut has_key_words = false;
+    expr.walk(&mut |part| {
+        has_key_words |= matches!(&part.kind, ExprKind::Call(call) if super::call::has_key_words(call));
+    });
+    if !has_key_words
+        && [citext::NAME, pg_trgm::NAME].iter().all(|name| view.extension_schema(name).is_none())
+    {
+        return None;
+    }
+
+    let (table, columns) = match place {
+        StoredIn::Table(table) => (
+            table.name.as_str(),
+            table.columns.iter().filter(|column| !column.is_leaving()).cloned().collect(),
+        ),
+        StoredIn::Domain(base) => ("", vec![ColumnDescriptor::of_type(1, "value", base)]),
+        StoredIn::Default => ("", Vec::new()),
+    };
+    let site = Site::Row { table, columns: &columns, ty: None };
+    let mut binder = Binder::keeping_calls(view);
+    let (_, ids) = binder.bind_at(sql, site).ok()??;
+    binder.selects.push(Default::default());
+
+    let parentheses = if style == Style::Plain { Parentheses::Always } else { Parentheses::WhereNeeded };
+    let mut printer = Printer::with_binder(binder, parentheses);
+    printer
+        .labels
+        .extend(ids.into_iter().zip(columns.iter().map(|column| Label::new("", column.name.clone()))));
+    printer.is_domain_check = matches!(place, StoredIn::Domain(_));
+    let text = printer.expr(&expr).ok()?.sql;
+
+    let is_needed = has_key_words || printer.uses_extension;
+    (is_needed && Binder::keeping_calls(view).bind_at(&text, site).is_ok()).then_some(text)
+}
