@@ -571,8 +571,33 @@ pub struct Plan {
     pub road: Road,
     /// The error of a constant expression (`1 / 0`). Executing the statement raises it, even if there are no rows.
     pub failure: Option<datum::DatumError>,
+    pub open_literals: Vec<OpenLiteral>,
     /// Of the query of a cursor: the last of `columns`.
     pub cursor_keys: crate::cursor::CursorKeys,
+}
+
+/// A string constant that only a session can read, because its value depends on settings, the clock or the search path.
+#[derive(Clone)]
+pub struct OpenLiteral {
+    pub text: Arc<str>,
+    pub ty: SqlType,
+    /// Its position in the statement.
+    pub at: Option<usize>,
+}
+
+impl Plan {
+    /// Checks the constants of the statement before it runs.
+    ///
+    /// # Errors
+    /// A literal is invalid in this session, or a constant expression fails.
+    pub fn check_constants(&self, session: &datum::EvalContext) -> crate::error::Result<()> {
+        for OpenLiteral { text, ty, at } in &self.open_literals {
+            if let Err(error) = datum::text_format::input(*ty, text, session) {
+                return Err(crate::error::PlanError::from(error).at(at.unwrap_or(0)));
+            }
+        }
+        self.failure.clone().map_or(Ok(()), |failure| Err(failure.into()))
+    }
 }
 
 #[derive(Clone)]

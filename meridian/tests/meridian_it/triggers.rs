@@ -71,6 +71,12 @@ async fn copy_fires_all_kinds(client: &Client) {
     assert_eq!(copy(client, "shown", "7\tseven\n".into()).await.unwrap(), 1);
     let totals = "plain|900000\nparted|900000\nplain|14";
     assert_eq!(rows(client, "select what, n from totals order by id").await, totals);
+
+    // A row that an INSTEAD OF trigger skips still counts, and an overlong default that no row uses is harmless.
+    run(client, "create trigger skip instead of insert on shown for each row execute function shape()").await;
+    assert_eq!(copy(client, "shown", "9\tnine\n10\tten\n".into()).await.unwrap(), 2);
+    run(client, "create table codes (code varchar(1) default 'ab')").await;
+    assert_eq!(copy(client, "codes", "a\n".into()).await.unwrap(), 1);
 }
 
 async fn prepared_statements_notice_a_new_trigger(here: &Client, there: &Client) {

@@ -202,6 +202,9 @@ impl Binder<'_> {
         let actual: Vec<TypeId> = args.iter().map(|a| a.ty().id).collect();
         let (i, s) =
             choose_overload(&overloads, &actual, false).map_err(|amb| no_function(name, &actual, amb, at))?;
+        if matches!(name, "min" | "max") {
+            actual.iter().try_for_each(|ty| self.check_comparable_elements(*ty))?;
+        }
         if matches!(name, "min" | "max") && actual == [TypeId::CITEXT] {
             return Ok((all[i], args, TypeId::CITEXT.plain()));
         }

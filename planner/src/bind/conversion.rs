@@ -1,17 +1,19 @@
 //! Binds the expressions of ALTER COLUMN TYPE: what converts a row, and the default under the new type.
 
 use super::Binder;
+use super::deparse::type_name;
 use super::generated::NamedColumn;
 use super::resolve::can_coerce;
 use crate::error::{PlanError, PlanErrorKind, Result};
 use crate::parse::ast::{Expr, ExprKind};
+use crate::parse::literals::quoted;
 use crate::parse::parse_expr;
 use crate::rules::number_scalar;
 use crate::scalar::Scalar;
 use crate::view::CatalogView;
 use catalog::ColumnDescriptor;
 use catalog::rewrite::Assignment;
-use datum::{CastContext, SqlType, TypeId};
+use datum::{CastContext, Datum, EvalContext, SqlType, TypeId, text_format};
 
 /// Binds the value of an assignment over a row of `inputs`, cast to the column's type.
 ///
@@ -39,9 +41,7 @@ pub fn assigned_value(
     }
 
     let mut value = binder.coerce(bound, column.sql_type(), CastContext::Assignment, 0)?;
-    let mut of_routines =
-        binder.access.iter().filter(|access| matches!(access.object, crate::plan::AccessObject::Routine(_)));
-    of_routines.try_for_each(|access| view.check_access(access))?;
+    binder.check_calls()?;
 
     number_scalar(&mut value, &ids)?;
     Ok(value)
@@ -79,8 +79,18 @@ pub fn converted_default(
     if !can_coerce(from, to.id, CastContext::Assignment) {
         return Err(no_cast("default for column", &column.name, to));
     }
-    let needs_type = is_literal && from != to.id && from.category() != 'S';
-    Ok(Some(if needs_type { format!("{sql}::{from}") } else { sql.clone() }))
+    if let Some(text) = bound.as_const().and_then(Datum::as_str).filter(|_| is_literal)
+        && from.innermost() == TypeId::INTERVAL
+    {
+        // The fields of the old type decide what the numbers mean: `'1'` is a day as an `interval day`.
+        let ctx = EvalContext::default();
+        let value = text_format::input(column.sql_type(), text, &ctx)?;
+        return Ok(Some(format!("{}::{from}", quoted(&text_format::output(&value, from, &ctx)))));
+    }
+
+    // Other strings read alike, but a cast from `character` drops trailing spaces.
+    let needs_type = is_literal && from != to.id && (from.category() != 'S' || from == TypeId::BPCHAR);
+    Ok(Some(if needs_type { format!("{sql}::{}", type_name(from.plain())) } else { sql.clone() }))
 }
 
 /// 42804 for a value that ALTER COLUMN TYPE cannot assign. `what` ends with the word "column".

@@ -15,6 +15,7 @@ use super::Binder;
 use crate::error::{PlanError, Result};
 use crate::parse::literals::{StringLiteral, quoted, replaced, string_literals, with_elements};
 use crate::parse::parse_expr;
+use crate::plan::OpenLiteral;
 use crate::scalar::Scalar;
 use crate::view::CatalogView;
 use catalog::ColumnDescriptor;
@@ -90,6 +91,21 @@ impl Binder<'_> {
             typed.is_open = true;
         }
         Scalar::CastViaText { arg: Box::new(Scalar::constant(Datum::Text(text), TypeId::UNKNOWN)), ty }
+    }
+
+    /// Lists an open literal of the statement in its plan, so that an invalid one fails even if no row reaches it.
+    ///
+    /// Names that may mean a built-in object are exempt: tools mention catalogs, types and functions that only PostgreSQL has.
+    pub(super) fn check_before_execution(&mut self, text: &Arc<str>, ty: SqlType, at: usize) {
+        let may_be_built_in = match ty.id.innermost() {
+            TypeId::REGCLASS | TypeId::REGNAMESPACE | TypeId::REGROLE => text.contains("pg_"),
+            other => other.is_reg(),
+        };
+        if !may_be_built_in && !self.is_stored && !self.views.binds_definition() {
+            // The parser makes up reg* literals for SHOW, and these have no position in the client's text.
+            let at = (!ty.id.innermost().is_reg()).then_some(at);
+            self.open_literals.push(OpenLiteral { text: text.clone(), ty, at });
+        }
     }
 
     /// Whether a literal of a definition is written as `Settler` writes its value, or is wrong under all settings.

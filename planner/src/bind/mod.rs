@@ -125,6 +125,7 @@ pub struct Binder<'a> {
     is_stored: bool,
     /// Kept while a text is bound only to learn the types of its literals.
     literal_notes: Option<literals::Notes>,
+    pub(crate) open_literals: Vec<crate::plan::OpenLiteral>,
     /// Kept while a template is bound.
     pub(crate) strings: Option<strings::Strings>,
 }
@@ -173,6 +174,7 @@ impl<'a> Binder<'a> {
             declared: steps::Declared::default(),
             is_stored: false,
             literal_notes: None,
+            open_literals: Vec::new(),
             strings: None,
         }
     }

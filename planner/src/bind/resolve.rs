@@ -496,6 +496,7 @@ impl Binder<'_> {
                     && (depends_on_interval_style(to, &text)
                         || !self.views.binds_definition() && depends_on_xml_option(to, &text))
                 {
+                    self.check_before_execution(&text, to, at);
                     return Ok(self.open_literal(text, to));
                 }
                 let meant = self.views.literal(to.id, &text);
@@ -527,6 +528,7 @@ impl Binder<'_> {
                 {
                     return Ok(value);
                 }
+                self.check_before_execution(&text, input_ty, at);
                 Ok(typmod(self.open_literal(text, input_ty)))
             }
             Scalar::Param { index, .. } => {
@@ -660,7 +662,12 @@ impl Binder<'_> {
         };
         match select_candidate(&types, &actual) {
             Ok(i) => {
-                concrete(candidates[i], &actual).ok_or_else(undefined).inspect(|(o, _)| self.note_operator(o))
+                let (operator, signature) = concrete(candidates[i], &actual).ok_or_else(undefined)?;
+                if operator.left == Some(TypeId::ANYARRAY) && operator.result == TypeId::BOOL {
+                    self.check_comparable_elements(signature.args[0])?;
+                }
+                self.note_operator(operator);
+                Ok((operator, signature))
             }
             Err(true) => Err(PlanError::new(PlanErrorKind::AmbiguousFunction(format!(
                 "operator is not unique: {spelled}"
@@ -672,6 +679,18 @@ impl Binder<'_> {
             Err(false) => Err(undefined()),
         }
     }
+
+    /// Refuses to compare arrays whose elements have no equality, such as `json[]`. Releases before 0.10 compared their bytes, and
+    /// the definitions that they stored keep doing so.
+    pub(super) fn check_comparable_elements(&self, ty: TypeId) -> Result<()> {
+        let is_stored_already = self.views.is_inside() || self.is_stored && !self.lowering.takes_names;
+        if ty.element().is_none() || ty.has_order() || is_stored_already {
+            return Ok(());
+        }
+        let what = format!("could not identify an equality operator for type {}", ty.innermost());
+        Err(PlanError::new(PlanErrorKind::UndefinedFunction(what)).with_hint("Cast the arrays to text[]."))
+    }
+
     /// Applies an operator to bound operands.
     pub fn operator(
         &mut self,

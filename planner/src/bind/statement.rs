@@ -129,7 +129,8 @@ pub fn execute_arguments(
                 .with_hint("You will need to rewrite or cast the expression.")
                 .at(e.at));
             }
-            b.coerce(s, *ty, CastContext::Assignment, e.at)
+            let value = b.coerce(s, *ty, CastContext::Assignment, e.at)?;
+            b.check_calls().map(|()| value)
         })
         .collect()
 }
@@ -139,7 +140,9 @@ pub fn execute_arguments(
 /// # Errors
 /// It names a column or a parameter, or is wrong in itself.
 pub fn constant(expr: &Expr, place: &'static str, view: &dyn CatalogView) -> Result<Scalar> {
-    let scalar = Binder::new(view, vec![]).plain_expr(expr, place)?;
+    let mut binder = Binder::new(view, vec![]);
+    let scalar = binder.plain_expr(expr, place)?;
+    binder.check_calls()?;
     if scalar.any(&mut |s| matches!(s, Scalar::Subquery(_))) {
         let what = format!("cannot use subquery in {place}");
         return Err(PlanError::new(PlanErrorKind::FeatureNotSupported(what)).at(expr.at));
@@ -378,7 +381,13 @@ impl Binder<'_> {
 
         // A literal that stands alone gets its type only here.
         let before = std::mem::replace(&mut self.is_stored, true);
-        let fitted = self.coerce(bound, ty, CastContext::Assignment, 0);
+        let has_length = from == TypeId::UNKNOWN && ty.typmod >= 0 && ty.id.innermost() != TypeId::INTERVAL;
+        let literal = has_length.then(|| bound.clone());
+        let fitted = self.coerce(bound, ty, CastContext::Assignment, 0).or_else(|error| {
+            // A literal that is merely too long for the column fails only the writes that use it.
+            let value = self.coerce(literal.ok_or(error)?, ty.id.plain(), CastContext::Assignment, 0)?;
+            self.coerce(value, ty, CastContext::Assignment, 0)
+        });
         self.is_stored = before;
         fitted.map_err(|mut e| {
             e.0.position = None;

@@ -124,6 +124,7 @@ impl Fragment {
             versions: Vec::new(),
             road: Road::DataFusion,
             failure: None,
+            open_literals: Vec::new(),
             calls: Default::default(),
             cursor_keys: Default::default(),
         }

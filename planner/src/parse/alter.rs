@@ -195,7 +195,8 @@ impl Parser<'_> {
             }
             self.eat("column");
             let if_not_exists = self.eat_if_not_exists();
-            let (column, constraints) = self.column_def(table)?;
+            let (column, mut constraints) = self.column_def(table)?;
+            super::redundant_keys::merge(&mut constraints);
             return Ok(AlterTable::AddColumn { column, if_not_exists, constraints });
         }
         if let Some(action) = self.row_security_action() {

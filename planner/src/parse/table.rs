@@ -104,6 +104,7 @@ impl Parser<'_> {
         if !is_partition {
             self.trailing_primary_key(&mut table)?;
         }
+        super::redundant_keys::merge(&mut table.constraints);
         table.partitioning.by = self.partition_by()?;
         if self.is("inherits") {
             return Err(PlanError::not_supported("CREATE TABLE ... INHERITS").at(self.at()));

@@ -13,7 +13,7 @@ use crate::distribute::{Summary, summarised_scans};
 use crate::plan::{Rel, RelKind};
 use crate::program::is_portable;
 use crate::scalar::Scalar;
-use datum::{Datum, TypeId};
+use datum::{Datum, SqlType, TypeId};
 use std::collections::HashSet;
 
 impl Rules<'_, '_> {
@@ -33,7 +33,8 @@ impl Rules<'_, '_> {
     fn fence_within(&self, rel: &mut Rel, pruned: &Rel) -> bool {
         if self.is_summary(pruned) {
             let input = Box::new(std::mem::replace(rel, Rel::one_row()));
-            let (columns, offset) = (input.columns.clone(), Scalar::constant(Datum::Int8(0), TypeId::INT8));
+            let (columns, offset) =
+                (input.columns.clone(), Scalar::Const { value: Datum::Int8(0), ty: fence_type() });
             let fence = RelKind::Limit { input, limit: None, offset: Some(offset), ties: Vec::new() };
             *rel = Rel::new(fence, columns);
             return true;
@@ -62,9 +63,13 @@ fn may_have_summary(rel: &Rel) -> bool {
     summarised_scans(rel).is_some() || rel.inputs().into_iter().any(may_have_summary)
 }
 
+/// The type of a fence's offset. SQL cannot give `bigint` a modifier, so a client's own `OFFSET 0` is never taken for a fence.
+fn fence_type() -> SqlType {
+    SqlType::new(TypeId::INT8, 0)
+}
+
 pub(super) fn is_fence(rel: &Rel) -> bool {
-    let RelKind::Limit { input, limit: None, offset: Some(offset), .. } = &rel.kind else { return false };
-    matches!(offset.as_const(), Some(Datum::Int8(0))) && summarised_scans(input).is_some()
+    matches!(&rel.kind, RelKind::Limit { limit: None, offset: Some(offset), .. } if offset.ty() == fence_type())
 }
 
 /// Gives each summary those of the conditions at its fence that its regions can test. Runs when conditions have been pushed down.

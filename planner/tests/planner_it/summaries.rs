@@ -96,3 +96,12 @@ fn a_condition_on_groups_and_constants_narrows_a_summary_as_it_does_any_aggregat
     assert!(text.contains("policy_region(501::oid, 'FR'::text)"), "{text}");
     assert_eq!(text, planner::explain(&unfenced).join("\n"));
 }
+
+#[test]
+fn a_clients_offset_0_stays_a_fence_beside_a_summary() {
+    let sql = format!(
+        "select total from {GROUPS}, (select v, count(*) from r group by v offset 0) own where v = 'FR'"
+    );
+    let text = planner::explain(&plan(&sql)).join("\n");
+    assert_eq!(text.matches("Limit").count(), 1, "{text}");
+}

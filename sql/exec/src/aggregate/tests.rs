@@ -51,6 +51,7 @@ fn scope(params: &[Datum], memory_limit_bytes: usize, disk: DiskManagerMode) -> 
         versions: Vec::new(),
         road: Road::Router,
         failure: None,
+        open_literals: Vec::new(),
         calls: Default::default(),
         cursor_keys: Default::default(),
     };

@@ -49,7 +49,7 @@ impl Session {
     ///
     /// # Errors
     /// As SET.
-    pub(crate) fn with_checked_setting(&self, ddl: &Ddl) -> SqlResult<Ddl> {
+    pub(crate) fn with_checked_setting(&mut self, ddl: &Ddl) -> SqlResult<Ddl> {
         let mut checked = ddl.clone();
         match &mut checked {
             Ddl::AlterRoleSet { variable, value, .. } | Ddl::AlterDatabaseSet { variable, value, .. } => {
@@ -66,7 +66,7 @@ impl Session {
         Ok(checked)
     }
 
-    fn check_setting(&self, variable: &mut String, value: &mut Option<SetValue>) -> SqlResult<()> {
+    fn check_setting(&mut self, variable: &mut String, value: &mut Option<SetValue>) -> SqlResult<()> {
         if value.is_none() && *variable == "all" {
             return Ok(());
         }
@@ -84,6 +84,14 @@ impl Session {
             // A router of 0.8 would take it for a placeholder, and promise nothing.
             let version = self.shared.catalog().snapshot.cluster_version;
             version.require(catalog::Feature::Of0_9("a stored meridian.consistency"))?;
+        }
+        if *variable == "temp_file_limit" && text.is_some() {
+            // A router of 0.9 does not know the parameter, and could not call a routine that sets it.
+            let version = self.shared.catalog().snapshot.cluster_version;
+            version.require(catalog::Feature::Of0_10("a stored temp_file_limit"))?;
+        }
+        if let Some(warning) = super::ineffective::warning(variable, text.as_deref().unwrap_or_default()) {
+            self.notice(warning);
         }
         *value = Some(text.map_or(SetValue::Default, |text| SetValue::Values(vec![text])));
         Ok(())

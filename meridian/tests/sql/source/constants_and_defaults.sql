@@ -1,0 +1,66 @@
+-- An invalid literal fails although no row reaches it, with a plan of its own, a cached one or a shared one.
+CREATE TABLE days (id int PRIMARY KEY, day date)
+SELECT id FROM days WHERE id = 0 AND day = 'never'
+SELECT id FROM days WHERE id = 0 AND day = 'never'
+INSERT INTO days VALUES (1, '2025-01-01') ON CONFLICT (id) DO UPDATE SET day = '2025-01-01'
+INSERT INTO days VALUES (1, '2025-01-01') ON CONFLICT (id) DO UPDATE SET day = '2025-01-02'
+INSERT INTO days VALUES (1, '2025-01-01') ON CONFLICT (id) DO UPDATE SET day = '2025-01-03'
+INSERT INTO days VALUES (2, '2025-01-01') ON CONFLICT (id) DO UPDATE SET day = 'never'
+INSERT INTO days VALUES (2, '2025-01-01') ON CONFLICT (id) DO UPDATE SET day = 'never'
+INSERT INTO days VALUES (2, '2025-01-01') ON CONFLICT (id) DO UPDATE SET day = '13/01/2025'
+SELECT * FROM days
+SELECT CASE WHEN false THEN '{never}'::timestamptz[] END
+SELECT CASE WHEN false THEN '(1,never)'::days END
+SELECT id FROM days WHERE id = 0 AND id::regclass = 'missing'::regclass
+EXPLAIN SELECT id FROM days WHERE day = 'never'
+DO $$ BEGIN DELETE FROM days WHERE id = 0 AND day = 'never'; END $$
+CREATE TABLE none AS SELECT id FROM days WHERE id = 0 AND day = 'never'
+-- A default that is too long fails only the writes that use it.
+CREATE DOMAIN code AS varchar(2) DEFAULT 'abc'
+CREATE TABLE long (id int, a varchar(3) DEFAULT 'abcdef', n numeric(2) DEFAULT '123', b bit(2) DEFAULT '101', l varchar(1)[] DEFAULT '{ab}', c code)
+INSERT INTO long VALUES (1, 'a', 1, '10', '{a}', 'a')
+INSERT INTO long VALUES (2, DEFAULT, 1, '10', '{a}', 'a')
+UPDATE long SET n = DEFAULT
+UPDATE long SET b = DEFAULT
+UPDATE long SET l = DEFAULT
+UPDATE long SET c = DEFAULT
+ALTER TABLE long ALTER a SET DEFAULT 'uvwxyz', ADD CHECK (id > 0), ALTER id TYPE bigint
+ALTER TABLE long ADD z varchar(1) DEFAULT 'ab'
+CREATE TABLE invalid (n numeric(2) DEFAULT 'x')
+SELECT pg_get_expr(adbin, adrelid) FROM pg_attrdef WHERE adrelid = 'long'::regclass
+-- A default keeps its value under another type.
+CREATE TABLE retyped (b bit(3) DEFAULT '101', l bit(2)[] DEFAULT '{10}', i interval day DEFAULT '1', h interval hour DEFAULT '2', c char(3) DEFAULT 'a ', cs char(3)[] DEFAULT '{abc}', n numeric(4, 1) DEFAULT '1.26', v varchar(3) DEFAULT 'abcdef')
+SELECT pg_get_expr(adbin, adrelid) FROM pg_attrdef WHERE adrelid = 'retyped'::regclass
+ALTER TABLE retyped ALTER b TYPE varbit(5), ALTER l TYPE varbit[], ALTER i TYPE interval, ALTER h TYPE text, ALTER c TYPE text, ALTER cs TYPE text[], ALTER n TYPE numeric, ALTER v TYPE text
+INSERT INTO retyped DEFAULT VALUES RETURNING *, length(c)
+-- The NULLs that stand for no row are not checked against the fields' domains.
+CREATE DOMAIN required AS text NOT NULL
+CREATE TABLE named (id int, name required)
+CREATE FUNCTION nobody() RETURNS text LANGUAGE plpgsql AS $$ DECLARE r named%ROWTYPE; c CURSOR FOR TABLE named; BEGIN SELECT * INTO r FROM named; EXECUTE 'TABLE named' INTO r; FOR r IN TABLE named LOOP END LOOP; OPEN c; FETCH c INTO r; r.id := 1; RETURN r::text || FOUND; END $$
+SELECT nobody()
+CREATE FUNCTION look_up() RETURNS named LANGUAGE plpgsql AS $$ DECLARE r named; BEGIN SELECT * INTO r FROM named; RETURN r; END $$
+SELECT look_up()
+DO $$ DECLARE r named; BEGIN SELECT 1 INTO r; END $$
+-- RETURN QUERY keeps the rows before an error.
+CREATE FUNCTION partly() RETURNS SETOF int LANGUAGE plpgsql AS $$ BEGIN RETURN QUERY SELECT 6 / (3 - i) FROM generate_series(1, 4) i; EXCEPTION WHEN division_by_zero THEN RETURN NEXT -1; END $$
+SELECT * FROM partly()
+INSERT INTO days VALUES (2), (3), (4)
+CREATE FUNCTION partly_of(query text) RETURNS TABLE (a int, b int) LANGUAGE plpgsql AS $$ BEGIN RETURN QUERY EXECUTE query; EXCEPTION WHEN division_by_zero THEN END $$
+SELECT * FROM partly_of('SELECT id, 6 / (3 - id) FROM days')
+-- Arrays compare only if their elements do.
+SELECT ARRAY['1'::json] = ARRAY['1'::json]
+SELECT ARRAY[point(1, 2)] < ARRAY[point(1, 3)]
+SELECT ARRAY['<a/>'::xml] @> ARRAY['<a/>'::xml]
+SELECT ARRAY['1'::json] IS DISTINCT FROM '{1}'
+SELECT ARRAY['1'::json] ORDER BY 1
+SELECT array_position(ARRAY['1'::json], '1')
+SELECT array_remove(ARRAY['1'::json], NULL)
+SELECT max(ARRAY[to_json(id)]) FROM days
+SELECT ARRAY['1'::json] || '2'::json, ARRAY['1'::jsonb] = '{1}'
+-- The functions behind operators.
+SELECT textregexeq('a', 'a'), texticlike('A', 'a'), text_lt('a', 'B'), text_lt('a' COLLATE "de-x-icu", 'B'), bpcharle('a ', 'a'), nameregexne('a', 'b')
+CREATE OPERATOR ~~~ (LEFTARG = text, RIGHTARG = text, FUNCTION = textregexeq)
+SELECT 'abc' ~~~ '^a', 'abc' ~~~ ANY (ARRAY['x', 'y'])
+SELECT xmlconcat2('<a/>', '<b/>'), xmlconcat2(NULL, '<b/>'), xmlconcat2(NULL, NULL), xmlconcat2('<?xml version="1.1" standalone="yes"?><a/>', '<?xml version="1.1" standalone="no"?><b/>'), xmlconcat2('<?xml version="1.1"?><a/>', 'b')
+CREATE FUNCTION file_limit() RETURNS text SET temp_file_limit = '1024kB' RETURN current_setting('temp_file_limit')
+SELECT file_limit()

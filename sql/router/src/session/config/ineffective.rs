@@ -1,0 +1,40 @@
+//! Warns about settings that are accepted but do not do what their name suggests.
+//!
+//! Any name with a dot may be set, because applications keep their own values so. A misspelt parameter of Meridian would thus pass
+//! unnoticed, and the parameter of a security extension would make a safeguard seem to be on.
+
+use super::parameter;
+use tables::{SqlError, SqlState};
+
+/// PostgreSQL extensions that audit or restrict sessions, and that settings alone configure.
+const SAFEGUARD_EXTENSIONS: [&str; 7] =
+    ["auth_delay", "credcheck", "passwordcheck", "pgaudit", "pgauditlogtofile", "safeupdate", "sepgsql"];
+
+/// Returns the warning for setting `name` to `value`, if it deserves one.
+pub(crate) fn warning(name: &str, value: &str) -> Option<SqlError> {
+    let prefix = name.split_once('.').map_or("", |(prefix, _)| prefix);
+    if prefix.eq_ignore_ascii_case("meridian") && parameter::find(name).is_none() {
+        let text = format!("\"{name}\" is no parameter of Meridian, and has no effect on it");
+        return Some(
+            SqlError::warning(SqlState::UNDEFINED_OBJECT, text).with_hint("SHOW ALL lists the parameters."),
+        );
+    }
+
+    if name.eq_ignore_ascii_case("temp_file_limit") && !matches!(value, "" | "-1") {
+        let text =
+            "\"temp_file_limit\" has no effect, because the temporary files of a query have a fixed limit";
+        return Some(
+            SqlError::warning(SqlState::WARNING, text)
+                .with_hint("Use statement_timeout to stop large queries."),
+        );
+    }
+
+    let is_named = |extension: &&str| prefix.eq_ignore_ascii_case(extension);
+    let extension = SAFEGUARD_EXTENSIONS.into_iter().find(is_named).filter(|_| !value.is_empty())?;
+    let hint = match extension.starts_with("pgaudit") {
+        true => "Use log_statement to record statements.",
+        false => "Remove the setting, and do not rely on this safeguard.",
+    };
+    let text = format!("\"{name}\" has no effect, because Meridian does not have the extension {extension}");
+    Some(SqlError::warning(SqlState::WARNING, text).with_hint(hint))
+}
