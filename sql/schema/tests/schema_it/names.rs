@@ -2,6 +2,7 @@
 
 use crate::client::Client;
 use crate::world::{ONE_REGION, World, in_peace_with};
+use planner::routine::{Cause, Failure};
 use std::time::Duration;
 
 /// Far longer than a statement takes, and shorter than the wait before the mailbox is used.
@@ -96,7 +97,8 @@ const CASES: &[(&[&str], &[&str], &str, &str)] = &[
 
 /// A session at a router whose messages to other routers are late, and one at another router.
 async fn changer_and_user(world: &World) -> (Client, Client) {
-    let describe = |error| panic!("a routine has failed: {error:?}");
+    let describe =
+        |error| Failure { report: Box::default(), cause: Cause::Planner(error), is_catchable: true };
     planner::routine::install(Box::new(routines::Interpreter { describe }));
 
     world.tuning.lock().question_delay = Some(ANNOUNCEMENT_DELAY);
