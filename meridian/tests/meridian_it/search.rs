@@ -186,6 +186,9 @@ async fn a_configuration_changes_for_all_sessions_unless_an_index_needs_it() {
 
     refused(&client, &change.replace("own", "simple"), "0A000", "predefined").await;
     refused(&client, "create text search dictionary d (template = ispell)", "0A000", "reads files").await;
+    // Dictionaries map a long text in pieces.
+    let long = "select ts_lexize('english_stem', repeat('Éss', 40000) || 'ing') = array[repeat('éss', 40000) || 'ing']";
+    assert_eq!(rows(&client, long).await, "t");
     refused(&client, "select * from ts_stat(current_user)", "0A000", "string constant").await;
     run(&client, "create role guest; set role guest").await;
     refused(&client, change, "42501", "must be owner of text search configuration own").await;

@@ -36,7 +36,8 @@ impl Configuration {
         host: &dyn Host,
         mut each: impl FnMut(Reading<'a>) -> Result<()>,
     ) -> Result<()> {
-        for token in tokens(text) {
+        for token in tokens(text, host) {
+            let token = token?;
             host.spend(TOKEN_STEPS + token.text.len())?;
             if token.text.len() > LEXEME_BYTES_MAX {
                 host.notice(Notice::WordTooLong);

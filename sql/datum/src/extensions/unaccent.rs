@@ -4,15 +4,15 @@ use crate::function::Function;
 use crate::functions::args::{Oid, eval};
 use crate::functions::search::UNACCENT_DICTIONARY;
 use crate::functions::search::rows::fs;
-use crate::{DatumError, EvalContext, TypeId as T, budget};
+use crate::functions::search::texts::apply_dictionary;
+use crate::{DatumError, EvalContext, TypeId as T};
 use text_search::Outcome;
 
 pub const NAME: &str = "unaccent";
 
 fn unaccent(ctx: &EvalContext, dictionary: u32, text: &str) -> Result<String, DatumError> {
-    budget::reserve_value(text.len())?;
-    match ctx.enums.dictionary(dictionary)?.lexize(text) {
-        Outcome::Filtered(plain) | Outcome::Lexeme(plain) => budget::limit_value(plain.len()).map(|()| plain),
+    match apply_dictionary(ctx.enums.dictionary(dictionary)?, text)? {
+        Outcome::Filtered(plain) | Outcome::Lexeme(plain) => Ok(plain),
         Outcome::Unknown | Outcome::StopWord => Ok(text.to_owned()),
     }
 }

@@ -6,10 +6,11 @@ use crate::functions::args::get;
 use crate::functions::search::texts::{lexize, split_configuration};
 use crate::functions::search::values::rows_of_statement;
 use crate::functions::search::{PARSER, TokenType};
+use crate::packed::search::Caller;
 use crate::{Datum, DatumError, EvalContext, Release, TypeId as T, budget};
+use text_search::Vector;
 use text_search::parser::{Token, tokens};
 use text_search::vector::{Entry, Position};
-use text_search::{Outcome, Vector};
 
 type Opened = Result<Box<dyn Rows>, DatumError>;
 
@@ -55,28 +56,34 @@ fn token_types(_: &EvalContext, args: &[Datum]) -> Opened {
 
 fn parse(_: &EvalContext, args: &[Datum]) -> Opened {
     check_parser(get(args, 0)?)?;
-    rows(tokens(get(args, 1)?).map(|token| Ok(vec![Datum::Int4(token.kind as i32), Datum::text(token.text)])))
+    let row = |token: Token<'_>| vec![Datum::Int4(token.kind as i32), Datum::text(token.text)];
+    rows(tokens(get(args, 1)?, &Caller(None)).map(|token| Ok(row(token?))))
 }
 
 /// As in PostgreSQL it shows the first dictionary that answers, also if that is a filter.
 fn debug(ctx: &EvalContext, args: &[Datum]) -> Opened {
     let (oid, args) = split_configuration(ctx, args)?;
     let mappings = &ctx.enums.configuration(oid)?.mappings;
-    let row = |Token { kind, text }| {
+    let row = |Token { kind, text }: Token<'_>| -> Result<Vec<Datum>, DatumError> {
         let oids = || mappings.iter().filter(|(own, _)| *own == kind).map(|(_, oid)| *oid);
-        let knows =
-            |oid: &u32| ctx.enums.dictionary(*oid).is_ok_and(|own| own.lexize(text) != Outcome::Unknown);
-        let answering = oids().find(knows);
+        let (mut answering, mut lexemes) = (Datum::Null, Datum::Null);
+        for oid in oids() {
+            lexemes = lexize(ctx.enums.dictionary(oid)?, text)?;
+            if !lexemes.is_null() {
+                answering = Datum::Oid(oid);
+                break;
+            }
+        }
         Ok(vec![
             Datum::text(kind.alias()),
             Datum::text(kind.description()),
             Datum::text(text),
             Datum::array(T::REGDICTIONARY, oids().map(Datum::Oid).collect()),
-            answering.map_or(Datum::Null, Datum::Oid),
-            answering.map_or(Ok(Datum::Null), |oid| lexize(ctx.enums.dictionary(oid)?, text))?,
+            answering,
+            lexemes,
         ])
     };
-    rows(tokens(get(args, 0)?).map(row))
+    rows(tokens(get(args, 0)?, &Caller(None)).map(|token| row(token?)))
 }
 
 /// The binder has put a query that counts in the place of the text. Each of its rows has a lexeme and two numbers, all as text.

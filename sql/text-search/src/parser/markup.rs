@@ -55,6 +55,8 @@ fn attributes(text: Text<'_>, from: usize) -> Option<usize> {
     let (mut chars, mut quote) = (text.0[from..].char_indices(), None);
     while let Some((at, c)) = chars.next() {
         match (quote, c) {
+            // A backslash also consumes the next character.
+            _ if !text.may_read(from + at, 1 + size_of::<char>()) => return None,
             (Some(_), '\\') => _ = chars.next(),
             (Some(open), _) => quote = Some(open).filter(|open| *open != c),
             (None, '>') => return Some(from + at + 1),

@@ -11,9 +11,11 @@ mod addresses;
 pub use kind::Kind;
 
 use crate::characters::is_alphanumeric;
+use crate::error::{Error, Host, Result};
 use addresses::{Addresses, Path};
 use markup::Markup;
-use text::Text;
+use std::cell::Cell;
+use text::{Meter, Text};
 use words::Script;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,40 +25,49 @@ pub struct Token<'a> {
 }
 
 /// What the previous token says about the next one.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Default)]
 enum Expected {
+    #[default]
     Anything,
     PartOfCompound,
-    HostOfUrl { end: usize, url_end: usize },
-    PathOfUrl { end: usize },
+    HostOfUrl {
+        end: usize,
+        url_end: usize,
+    },
+    PathOfUrl {
+        end: usize,
+    },
 }
 
-pub struct Tokens<'a> {
-    text: Text<'a>,
+#[derive(Default)]
+struct Parser {
     at: usize,
     expected: Expected,
     markup: Markup,
     addresses: Addresses,
 }
 
-pub fn tokens(text: &str) -> Tokens<'_> {
-    Tokens {
-        text: Text(text),
-        at: 0,
-        expected: Expected::Anything,
-        markup: Markup::default(),
-        addresses: Addresses::default(),
-    }
+/// The tokens of a text. If the host interrupts the work, the last item is `Interrupted`.
+pub fn tokens<'a>(text: &'a str, host: &dyn Host) -> impl Iterator<Item = Result<Token<'a>>> {
+    let (mut parser, meter) = (Parser::default(), Meter { host, is_interrupted: Cell::new(false) });
+    std::iter::from_fn(move || {
+        let start = parser.at;
+        let (kind, end) = parser.token(Text(text, &meter))?;
+        if meter.is_interrupted.get() {
+            parser.at = text.len();
+            return Some(Err(Error::Interrupted));
+        }
+        Some(Ok(Token { kind, text: &text[start..end] }))
+    })
 }
 
-impl<'a> Iterator for Tokens<'a> {
-    type Item = Token<'a>;
-
-    fn next(&mut self) -> Option<Token<'a>> {
-        let (start, first) = (self.at, self.text.char(self.at)?);
-        let (kind, end) = match std::mem::replace(&mut self.expected, Expected::Anything) {
-            Expected::Anything => self.any(first),
-            Expected::PartOfCompound => self.part().unwrap_or_else(|| self.any(first)),
+impl Parser {
+    /// The kind and the end of the next token.
+    fn token(&mut self, text: Text<'_>) -> Option<(Kind, usize)> {
+        let first = text.char(self.at)?;
+        let (kind, end) = match std::mem::take(&mut self.expected) {
+            Expected::Anything => self.any(text, first),
+            Expected::PartOfCompound => self.part(text).unwrap_or_else(|| self.any(text, first)),
             Expected::HostOfUrl { end, url_end } => {
                 self.expected = Expected::PathOfUrl { end: url_end };
                 (Kind::Host, end)
@@ -69,13 +80,11 @@ impl<'a> Iterator for Tokens<'a> {
             _ if kind.is_repeated_in_parts() => self.expected = Expected::PartOfCompound,
             _ => self.at = end,
         }
-        Some(Token { kind, text: &self.text.0[start..end] })
+        Some((kind, end))
     }
-}
 
-impl Tokens<'_> {
-    fn part(&mut self) -> Option<(Kind, usize)> {
-        let (text, start) = (self.text, self.at);
+    fn part(&mut self, text: Text<'_>) -> Option<(Kind, usize)> {
+        let start = self.at;
         let found = match text.after(start, b'-') {
             Some(end) => text.has(end, words::is_in_word).then_some((Kind::Blank, end))?,
             None => words::part(text, start).map(|(script, end)| (script.part(), end))?,
@@ -84,8 +93,8 @@ impl Tokens<'_> {
         Some(found)
     }
 
-    fn any(&mut self, first: char) -> (Kind, usize) {
-        let (text, start) = (self.text, self.at);
+    fn any(&mut self, text: Text<'_>, first: char) -> (Kind, usize) {
+        let start = self.at;
         let mut file = |state| self.addresses.file(text, start + 1, state).map(|end| (Kind::File, end));
         let found = match first {
             '<' => self.markup.tag(text, start).map(|end| (Kind::Tag, end)),
@@ -95,7 +104,9 @@ impl Tokens<'_> {
             '~' => file(Path::Tilde),
             '/' => file(Path::Slash),
             '.' => file(Path::LeadingDot),
-            _ if is_alphanumeric(first) => Some(self.address().unwrap_or_else(|| self.word_or_number())),
+            _ if is_alphanumeric(first) => {
+                Some(self.address(text).unwrap_or_else(|| self.word_or_number(text)))
+            }
             _ => None,
         };
 
@@ -104,8 +115,8 @@ impl Tokens<'_> {
         found.unwrap_or_else(|| (Kind::Blank, text.skip(start + first.len_utf8(), is_blank)))
     }
 
-    fn address(&mut self) -> Option<(Kind, usize)> {
-        let (text, start) = (self.text, self.at);
+    fn address(&mut self, text: Text<'_>) -> Option<(Kind, usize)> {
+        let start = self.at;
         let (kind, end) = self.addresses.address(text, start)?;
 
         if let Some(url_end) = addresses::url_path(text, end).filter(|_| kind == Kind::Host) {
@@ -115,8 +126,8 @@ impl Tokens<'_> {
         Some((kind, end))
     }
 
-    fn word_or_number(&mut self) -> (Kind, usize) {
-        let (text, start) = (self.text, self.at);
+    fn word_or_number(&mut self, text: Text<'_>) -> (Kind, usize) {
+        let start = self.at;
         let digits_end = text.digits(start);
         if let Some(number) = digits_end.and_then(|end| words::number(text, end)) {
             return number;

@@ -39,7 +39,9 @@ pub fn answer(name: &str, args: &[&str]) -> Result<String> {
 
     Ok(match name {
         "tokens" => {
-            let tokens = parser::tokens(args[0]).map(|token| format!("{}={}", token.kind as u8, token.text));
+            let tokens = parser::tokens(args[0], &HOST)
+                .map(|token| token.unwrap())
+                .map(|token| format!("{}={}", token.kind as u8, token.text));
             tokens.collect::<Vec<_>>().join("|")
         }
         "vector" => shown_vector(&vector(0)?),

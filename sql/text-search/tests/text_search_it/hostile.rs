@@ -31,8 +31,11 @@ fn tokens_cover_their_text() {
         let text = random.text(ALPHABET, 24);
         let is_whole =
             |kind| matches!(kind, Kind::Url | Kind::Compound | Kind::AsciiCompound | Kind::NumCompound);
-        let parts: String =
-            tokens(&text).filter(|token| !is_whole(token.kind)).map(|token| token.text).collect();
+        let parts: String = tokens(&text, &Unlimited)
+            .map(Result::unwrap)
+            .filter(|token| !is_whole(token.kind))
+            .map(|token| token.text)
+            .collect();
         assert_eq!(parts, text);
     }
 }
@@ -103,7 +106,7 @@ fn no_stemmer_panics_on_any_script() {
 #[test]
 fn the_parser_takes_linear_time() {
     for piece in ["a_", "1-", "/.", "~/", "<!--", "a@", "a.bc@", "<a '", "1_1.", "é1/./"] {
-        assert!(tokens(&piece.repeat(200_000)).count() > 0);
+        assert!(tokens(&piece.repeat(200_000), &Unlimited).count() > 0);
     }
 }
 
@@ -133,6 +136,17 @@ impl Host for Impatient {
     }
 
     fn notice(&self, _: Notice) {}
+}
+
+#[test]
+fn the_host_can_interrupt_one_long_token() {
+    let plain = ["a", "é", "a-", "é-", "1", "1.", "a.", "/a", " "].map(|piece| ("", piece));
+    for (start, piece) in
+        plain.into_iter().chain([("<a ", "b "), ("<a '", "\\x"), ("&", "a"), ("a.bc/", "d")])
+    {
+        let (text, host) = (start.to_owned() + &piece.repeat(200_000), Impatient(Cell::new(50_000)));
+        assert!(tokens(&text, &host).eq([Err(Error::Interrupted)]), "{start}{piece}");
+    }
 }
 
 #[test]

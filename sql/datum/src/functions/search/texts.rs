@@ -102,10 +102,38 @@ fn text_matches(ctx: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> 
     matches(get(&both, 0)?, &get(&both, 1)?).map(Datum::Bool)
 }
 
+/// Applies a dictionary to a text of any length, within the statement's budget.
+///
+/// A long text is neither stemmed nor a stop word, so every dictionary maps it character by character, and can do so in pieces.
+pub(crate) fn apply_dictionary(dictionary: &Dictionary, text: &str) -> Result<Outcome, DatumError> {
+    const PIECE_BYTES: usize = 1 << 14;
+    budget::reserve_value(text.len())?;
+    if text.len() < 2 * PIECE_BYTES {
+        return Ok(dictionary.lexize(text));
+    }
+
+    let (mut rest, mut mapped, mut is_known) = (text, String::with_capacity(text.len()), false);
+    while !rest.is_empty() {
+        // The last piece must be long too.
+        let mut ends = PIECE_BYTES..rest.len().saturating_sub(PIECE_BYTES);
+        let (piece, after) = ends.find_map(|end| rest.split_at_checked(end)).unwrap_or((rest, ""));
+        match dictionary.lexize(piece) {
+            Outcome::Lexeme(own) | Outcome::Filtered(own) => {
+                is_known = true;
+                mapped.push_str(&own);
+            }
+            Outcome::Unknown | Outcome::StopWord => mapped.push_str(piece),
+        }
+        budget::spend(piece.len())?;
+        budget::grow_value(mapped.len())?;
+        rest = after;
+    }
+    Ok(if is_known { Outcome::Lexeme(mapped) } else { Outcome::Unknown })
+}
+
 /// NULL if the dictionary does not know the token, and an empty array for a stop word.
 pub(crate) fn lexize(dictionary: &Dictionary, token: &str) -> Result<Datum, DatumError> {
-    budget::reserve_value(token.len())?;
-    Ok(match dictionary.lexize(token) {
+    Ok(match apply_dictionary(dictionary, token)? {
         Outcome::Unknown => Datum::Null,
         Outcome::StopWord => Datum::array(T::TEXT, Vec::new()),
         Outcome::Lexeme(lexeme) | Outcome::Filtered(lexeme) => {
