@@ -24,10 +24,14 @@ use crate::parse::triggers::TriggerAction;
 use crate::parse::type_statements::TypeStatement;
 use crate::parse::view::ViewStatement;
 use crate::plan::{Access, Plan, PlanKind};
+use crate::pure::Reads;
+use crate::rules::{for_each_rel_mut, node_scalars_mut};
+use crate::scalar::Scalar;
 use Requirement::*;
 use Target::*;
 use catalog::locks::LockMode;
 use catalog::rights::Dependents;
+use catalog::routine::Language;
 
 /// An object as a statement names it.
 #[derive(Clone, Copy, Debug)]
@@ -67,6 +71,8 @@ pub enum Requirement<'a> {
         parent: &'a ObjectName,
         created: Option<&'a ObjectName>,
     },
+    /// USAGE on the language.
+    UseLanguage(Language),
     /// Any privilege. The role's grant options decide how much it gives or takes.
     GrantOn(&'a GrantObject),
     /// To be the role that GRANTED BY names for privileges.
@@ -147,6 +153,26 @@ pub fn of_plan(plan: &Plan) -> Vec<Requirement<'_>> {
     }
 }
 
+/// Whether the rows of a query may depend on the role that fetches them.
+pub fn reads_current_role(plan: &Plan) -> bool {
+    let PlanKind::Query(query) = &plan.kind else { return false };
+    let mut is_of_role = |part: &Scalar| {
+        let asks =
+            |name: &str| name == "current_user" || name == "pg_has_role" || name.ends_with("_privilege");
+        matches!(part, Scalar::Call { function, .. } if asks(function.name))
+            || matches!(part, Scalar::Pure { routine, .. } if routine.reads > Reads::Arguments)
+    };
+
+    let mut is_found = false;
+    let held = plan.slots.iter().map(|slot| &slot.rel).chain(plan.ctes.iter().map(|cte| &cte.rel));
+    for rel in held.chain([&**query]) {
+        for_each_rel_mut(&mut rel.clone(), &mut |node| {
+            is_found |= node_scalars_mut(node).into_iter().any(|scalar| scalar.any(&mut is_of_role));
+        });
+    }
+    is_found
+}
+
 fn of_command(command: &Session) -> Vec<Requirement<'_>> {
     match command {
         Session::LockTable { tables, mode, .. } => tables.iter().map(|name| Lock(name, *mode)).collect(),
@@ -162,7 +188,13 @@ fn of_command(command: &Session) -> Vec<Requirement<'_>> {
         | Session::Execute { .. }
         | Session::DeclareCursor { .. }
         | Session::Fetch { .. } => vec![],
-        // Each statement of a block has a proof of its own, and CALL becomes a plan of another kind.
+        // Each statement of the block has a proof of its own.
+        Session::Do { language, .. }
+            if language.as_deref().is_none_or(|name| name == Language::Plpgsql.name()) =>
+        {
+            vec![UseLanguage(Language::Plpgsql)]
+        }
+        // No other language has blocks, and CALL becomes a plan of another kind.
         Session::Do { .. } | Session::Call(..) => vec![],
         // Only the stored transaction knows its owner, so the router asks when it has read it.
         Session::CommitPrepared { .. } | Session::RollbackPrepared { .. } => vec![],

@@ -128,6 +128,8 @@ pub struct Enclosing {
     pub bodies: Cell<usize>,
     /// The routines, operators and casts that the innermost has used, at any depth.
     pub used: RefCell<Vec<RoutineRef>>,
+    /// Set if a routine that the innermost calls names an object that does not exist. The text says which.
+    pub missing: Cell<Option<String>>,
 }
 
 /// The catalog as one session sees it. Names are as stored (already folded to lower case).
@@ -143,6 +145,20 @@ pub trait CatalogView {
     /// `InsufficientPrivilege`.
     fn use_schema(&self, _name: &str) -> Result<(), datum::DatumError> {
         Ok(())
+    }
+    /// As `use_schema`, for any role.
+    ///
+    /// # Errors
+    /// `InsufficientPrivilege`.
+    fn use_schema_as(&self, _role_id: u32, _name: &str) -> Result<(), datum::DatumError> {
+        Ok(())
+    }
+    /// As `search_path`, including the schemas that do not exist or that the current role may not use.
+    fn unfiltered_search_path(&self) -> Vec<String> {
+        self.search_path()
+    }
+    fn role_name(&self, _role_id: u32) -> Option<String> {
+        None
     }
     /// The relation of that name; without a schema the search path decides.
     fn relation(&self, schema: Option<&str>, name: &str) -> Option<Relation>;
@@ -243,7 +259,7 @@ pub trait CatalogView {
         RowRights::ByPolicies(Vec::new())
     }
 
-    /// Checks privileges that a plan would need. The binder asks only to choose among the errors of a statement that it refuses.
+    /// Checks privileges that a plan would need. The binder asks for expressions that are evaluated outside of a plan.
     ///
     /// # Errors
     /// `InsufficientPrivilege`.

@@ -16,6 +16,7 @@ async fn pure_routines_need_no_session() {
     inlined_bodies_reach_indexes(&here).await;
     an_index_keeps_its_body_until_it_is_built_again(&here, &there).await;
     only_what_is_immutable_is_stored(&here).await;
+    refusals_name_the_function_at_fault(&here, &there).await;
     keys_do_not_depend_on_their_writer(&here).await;
     every_form_needs_execute(&here).await;
     modules_compute_values(&here).await;
@@ -115,6 +116,32 @@ async fn only_what_is_immutable_is_stored(client: &Client) {
     )
     .await;
     refused(client, "select noisily(n) from days", "0A000", "aggregate noisily").await;
+}
+
+async fn refusals_name_the_function_at_fault(here: &Client, there: &Client) {
+    let assert_detail = async |sql: &str, expected: &str| {
+        let error = here.batch_execute(sql).await.expect_err(sql);
+        let detail = error.as_db_error().and_then(|error| error.detail()).unwrap_or_default();
+        assert!(detail.contains(expected), "{sql}: {error:?}");
+    };
+    let blamed =
+        "create table blamed (n int default noisy(1, 2), c bigint generated always as (counted(n)) stored)";
+    assert_detail(blamed, "Function counted").await;
+
+    // A missing callee must turn out to be pure, whichever router creates it.
+    run(
+        here,
+        "create function early(int) returns int language plpgsql immutable as 'begin return late($1); end';
+         create table waiting (n int, k int generated always as (early(n)) stored)",
+    )
+    .await;
+    let insert = "insert into waiting values (1) returning k";
+    assert_detail(insert, "function late(integer) does not exist").await;
+    run(there, "create function late(int) returns int language sql immutable as 'select max(id) from bills'")
+        .await;
+    assert_detail(insert, "can only run in a session").await;
+    run(there, "create or replace function late(int) returns int language sql immutable return $1 + 1").await;
+    assert_eq!(rows(here, insert).await, "2");
 }
 
 async fn keys_do_not_depend_on_their_writer(client: &Client) {

@@ -8,7 +8,7 @@ use crate::error::{PlanError, PlanErrorKind, Result};
 use crate::parse::ast::{Expr, ExprKind};
 use crate::parse::ddl::{ColumnDef, Generation};
 use crate::parse::like::{Included, Like};
-use crate::plan::{AccessObject, Column, Generated};
+use crate::plan::{Column, Generated};
 use crate::rules::{is_immutable, number_scalar};
 use crate::scalar::Scalar;
 use crate::view::{Relation, TableRef};
@@ -125,7 +125,9 @@ impl Binder<'_> {
         }
         let (scope, _) = self.definition_scope(table, columns);
         self.scopes.push(scope);
+        self.lowering.allows_unresolved = true;
         let bound = self.stored_expr(expr, PLACE);
+        self.lowering.allows_unresolved = false;
         self.scopes.pop();
         let mut bound = bound?;
         if self.is_region(def.ty) {
@@ -145,8 +147,7 @@ impl Binder<'_> {
         }
 
         // Writers will call the table's copies, whatever their own rights are.
-        let mut calls = self.access.iter().filter(|access| matches!(access.object, AccessObject::Routine(_)));
-        Ok(calls.try_for_each(|access| self.view.check_access(access))?)
+        self.check_calls()
     }
 
     /// What the generated columns of a row laid out as `columns` hold.

@@ -152,7 +152,9 @@ pub fn bound_value(
         let what = format!("specified value cannot be cast to type {} for column \"{column}\"", ty.id);
         return Err(PlanError::new(PlanErrorKind::DatatypeMismatch(what)).at(expr.location()));
     }
-    let value = Binder::new(view, Vec::new()).coerce(value, ty, CastContext::Assignment, expr.location())?;
+    let mut binder = Binder::new(view, Vec::new());
+    let value = binder.coerce(value, ty, CastContext::Assignment, expr.location())?;
+    binder.check_calls()?;
     Ok(crate::eval::eval(&value, &[], &[], &[], ctx)?)
 }
 

@@ -54,7 +54,10 @@ impl Binder<'_> {
             error.at(at)
         };
 
-        let columns = parse_query(sql).and_then(|query| self.query(&query)).map_err(moved)?.columns;
+        let columns = parse_query(sql)
+            .and_then(|query| self.with_invoker_privileges(|binder| binder.query(&query)))
+            .map_err(moved)?
+            .columns;
         let types: Vec<TypeId> = columns.iter().map(|column| column.ty.id).collect();
         let rows = match (place, &types[..]) {
             (0, [TypeId::TSVECTOR]) => counts(sql, args.get(1))?,
@@ -64,8 +67,9 @@ impl Binder<'_> {
             (0, _) => return Err(invalid("ts_stat query must return one tsvector column")),
             _ => return Err(invalid("ts_rewrite query must return two tsquery columns")),
         };
-        args[place] =
-            parse_expr(&format!("ARRAY({rows})")).and_then(|array| self.expr(&array)).map_err(moved)?;
+        args[place] = parse_expr(&format!("ARRAY({rows})"))
+            .and_then(|array| self.with_invoker_privileges(|binder| binder.expr(&array)))
+            .map_err(moved)?;
         Ok(())
     }
 }

@@ -152,11 +152,13 @@ pub fn conversion(from: SqlType, to: SqlType, view: &dyn CatalogView) -> Result<
     bounded(|| {
         let mut binder = Binder::new(view, vec![Some(from)]);
         let value = Scalar::Param { index: 0, ty: from };
-        if can_coerce(from.id, to.id, CastContext::Assignment) {
-            return binder.coerce(value, to, CastContext::Assignment, 0);
-        }
-        binder.load_row_type(to.id);
-        binder.checked(Scalar::CastViaText { arg: Box::new(value), ty: to.base() }, to)
+        let converted = if can_coerce(from.id, to.id, CastContext::Assignment) {
+            binder.coerce(value, to, CastContext::Assignment, 0)?
+        } else {
+            binder.load_row_type(to.id);
+            binder.checked(Scalar::CastViaText { arg: Box::new(value), ty: to.base() }, to)?
+        };
+        binder.check_calls().map(|()| converted)
     })
 }
 
@@ -203,6 +205,7 @@ pub fn part_assignment(
         let wanted = binder.type_of_part(binder.below_domains(whole)?, Some(&part));
         let new = Scalar::Param { index: binder.parameters.len(), ty: wanted };
         binder.parameters.push(Some(wanted));
-        Ok((binder.with_part(Scalar::Param { index: 0, ty: whole }, &part, (new, 0), name)?, wanted))
+        let changed = binder.with_part(Scalar::Param { index: 0, ty: whole }, &part, (new, 0), name)?;
+        binder.check_calls().map(|()| (changed, wanted))
     })
 }

@@ -38,6 +38,11 @@ impl TableDescriptor {
         self.row_expressions().chain(of_domains).any(|sql| marked(sql).next().is_some())
     }
 
+    /// Whether a function of a key or a generated column names an object that does not exist yet.
+    pub fn has_unresolved_routines(&self) -> bool {
+        self.all_routine_copies().flat_map(|copies| &copies.routines).any(|copy| copy.is_unresolved)
+    }
+
     /// Its own copies of routines, and those of its keys.
     pub fn all_routine_copies(&self) -> impl Iterator<Item = &RoutineCopies> {
         let of_indexes = self.indexes.iter().flat_map(|index| index.expressions());

@@ -5,6 +5,9 @@
 //!
 //! An index keeps its copies until it is built again, because a writer must compute the entries that earlier writers have stored. A
 //! table's own copies follow the routines.
+//!
+//! A dump may define a table before an object that one of these bodies names. The routine's copy is then *unresolved*: every call
+//! fails, so no stored value depends on it, and the statement that creates the missing object completes the copies.
 
 use crate::collation_rules::Rules;
 use crate::routine::RoutineDescriptor;
@@ -48,6 +51,9 @@ pub struct RoutineCopy {
     pub schema: String,
     #[prost(message, required, tag = "3")]
     pub routine: RoutineDescriptor,
+    /// A key or a generated column calls it, and its body names an object that does not exist yet.
+    #[prost(bool, tag = "4")]
+    pub is_unresolved: bool,
 }
 
 /// The part of a catalog that some expressions need for their calls. A `qualifier` in it is the name of a schema.
@@ -84,6 +90,16 @@ impl RoutineCopies {
         self.routines.iter().map(|copy| copy.id)
     }
 
+    pub fn unresolved_ids(&self) -> Vec<u32> {
+        self.routines.iter().filter(|copy| copy.is_unresolved).map(|copy| copy.id).collect()
+    }
+
+    /// Marks exactly these routines as unresolved.
+    pub fn with_unresolved(mut self, ids: &[u32]) -> RoutineCopies {
+        self.routines.iter_mut().for_each(|copy| copy.is_unresolved = ids.contains(&copy.id));
+        self
+    }
+
     /// The types of the catalog that the routines need. One may come several times.
     pub fn named_types(&self) -> impl Iterator<Item = TypeId> {
         let of_bodies = self.types.iter().filter_map(|named| TypeId(named.oid).catalog_type());
@@ -99,6 +115,7 @@ impl RoutineCopies {
                 id,
                 schema: schema.to_owned(),
                 routine: routine.without_rights(),
+                is_unresolved: false,
             }),
         }
     }

@@ -38,6 +38,10 @@ pub trait SessionInfo: Send + Sync {
     /// The value of a run-time parameter; `None`: unknown.
     fn setting(&self, name: &str) -> Option<String>;
     fn current_user(&self) -> String;
+    /// The same session with another role as `current_user`. `None`: it knows no roles.
+    fn as_role(&self, _role_id: u32) -> Option<Arc<dyn SessionInfo>> {
+        None
+    }
     fn session_user(&self) -> String;
     fn current_database(&self) -> String;
     /// Existing schemas of the search path, in order; with `implicit`, pg_catalog too.

@@ -78,6 +78,16 @@ impl SessionCatalog {
         named.find(|own| own.descriptor.schema_id == schema_id && own.descriptor.signature() == signature)
     }
 
+    /// Whether a routine or an extension in the schema already has this name with these types of inputs.
+    pub fn is_signature_taken(&self, schema_id: u32, name: &str, signature: &[TypeId]) -> bool {
+        let is_here = |name| self.extension(name).is_some_and(|installed| installed.schema_id == schema_id);
+        let extensions = datum::extensions::EXTENSIONS.iter().filter(|extension| is_here(extension.name));
+        extensions
+            .flat_map(|extension| extension.signatures())
+            .any(|(own, types)| own == name && types == signature)
+            || self.routine_in(schema_id, name, signature).is_some()
+    }
+
     /// The routine whose place a CREATE would take.
     pub fn replaced_routine(&self, name: &ObjectName, parameters: &[WrittenParameter]) -> Option<RoutineRef> {
         let (schema_id, _) = self.creation_schema(name).ok()?;

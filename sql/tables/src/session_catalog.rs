@@ -294,10 +294,21 @@ impl CatalogView for SessionCatalog {
     fn schema_exists(&self, name: &str) -> bool {
         VIRTUAL_SCHEMAS.contains(&name) || self.snapshot.schema(self.database_id, name).is_some()
     }
+    fn unfiltered_search_path(&self) -> Vec<String> {
+        let built_in = Some("pg_catalog").filter(|own| !self.search_path.iter().any(|name| name == own));
+        let named = self.search_path.iter().map(|name| self.real_schema(name));
+        self.implicit_temporary().into_iter().chain(built_in).chain(named).map(str::to_owned).collect()
+    }
+    fn role_name(&self, role_id: u32) -> Option<String> {
+        self.snapshot.role_by_id(role_id).map(|role| role.name.clone())
+    }
     fn use_schema(&self, name: &str) -> Result<(), DatumError> {
+        self.use_schema_as(self.user_id, name)
+    }
+    fn use_schema_as(&self, role_id: u32, name: &str) -> Result<(), DatumError> {
         match self.snapshot.schema(self.database_id, name) {
             Some((_, schema)) if self.temporary_schema.as_deref() != Some(name) => {
-                Ok(self.may(Need::All(rights::Object::schema(schema), privilege::USAGE))?)
+                Ok(self.snapshot.may(role_id, Need::All(rights::Object::schema(schema), privilege::USAGE))?)
             }
             _ => Ok(()),
         }
@@ -328,10 +339,12 @@ impl CatalogView for SessionCatalog {
         }
     }
     fn routines(&self, schema: Option<&str>, name: &str) -> Vec<planner::RoutineRef> {
-        self.routines_in_sight(schema, name)
+        self.snapshot.superseded.named(self.routines_in_sight(schema, name))
     }
     fn routine_by_id(&self, id: u32) -> Option<planner::RoutineRef> {
-        self.snapshot.routine(id).filter(|routine| routine.descriptor.database_id == self.database_id)
+        let own =
+            self.snapshot.routine(id).filter(|routine| routine.descriptor.database_id == self.database_id);
+        own.map(|routine| self.snapshot.superseded.called(routine))
     }
     fn has_operators(&self) -> bool {
         self.snapshot.has_operators(self.database_id)
@@ -339,7 +352,7 @@ impl CatalogView for SessionCatalog {
     fn casts(&self) -> Vec<planner::RoutineRef> {
         let mut named = self.snapshot.routines_named(self.database_id, catalog::built_routines::CAST_NAME);
         named.retain(|routine| routine.descriptor.cast.is_some());
-        named
+        self.snapshot.superseded.named(named)
     }
     fn sequence_of_default(&self, column: &catalog::ColumnDescriptor, name: &str) -> Option<u32> {
         defaults::sequence(self, column, name)

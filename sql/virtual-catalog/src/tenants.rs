@@ -3,6 +3,7 @@
 use super::audience;
 use super::definition::{Rows, row};
 use super::together::GroupIds;
+use catalog::rights::Need;
 use datum::Datum;
 use std::collections::BTreeMap;
 use tables::SessionCatalog;
@@ -10,6 +11,14 @@ use tables::activity::tenants::TenantLoad;
 
 /// A tenant that has just begun has no rate yet.
 const COUNTED_MICROS_MIN: u64 = 1_000_000;
+
+/// A tenant is a value of its table, so only the table's owner and the roles that may read all of it see the value.
+fn shown_tenant<'l>(catalog: &SessionCatalog, load: &'l TenantLoad) -> Option<&'l String> {
+    let table = catalog.snapshot.table(load.table_id)?.descriptor;
+    let may_read = catalog.may(Need::Inherit(table.owner)).is_ok()
+        || catalog.snapshot.shows_values(catalog.user_id, &table, 0);
+    load.tenant.as_ref().filter(|_| may_read && audience::sees_tenants_of(catalog, load.database_id))
+}
 
 /// A row for each router and each of its tenants in this database, the busiest first.
 pub(super) fn citus_stat_tenants(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
@@ -29,7 +38,7 @@ pub(super) fn citus_stat_tenants(rows: &mut Rows<'_>, catalog: &SessionCatalog) 
         let (this, last) = (load.this_period, load.last_period);
         row!(rows, {
             nodeid: count(load.router_id & u64::from(i32::MAX.unsigned_abs())), colocation_id: group.cast_signed(),
-            tenant_attribute: load.tenant.as_ref(), read_count_in_this_period: count(this.reads),
+            tenant_attribute: shown_tenant(catalog, load), read_count_in_this_period: count(this.reads),
             read_count_in_last_period: count(last.reads), query_count_in_this_period: count(this.statements),
             query_count_in_last_period: count(last.statements), cpu_usage_in_this_period: seconds(this.busy_micros),
             cpu_usage_in_last_period: seconds(last.busy_micros),
@@ -55,7 +64,7 @@ pub(super) fn hot_tenants(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 
         let (all, seconds) =
             (load.this_period + load.last_period, load.counted_micros.max(COUNTED_MICROS_MIN) as f64 / 1e6);
-        let tenant = load.tenant.as_ref().filter(|_| audience::sees_tenants_of(catalog, load.database_id));
+        let tenant = shown_tenant(catalog, load);
         let apart = if tenant.is_some() { 0 } else { position };
         let rates = sums.entry((group, tenant, &load.router_region, apart)).or_default();
         for (rate, count) in rates.iter_mut().zip([all.statements, all.reads, all.rows, all.busy_micros]) {

@@ -5,6 +5,7 @@ use super::lower::{Lowered, lower};
 use super::names::Copied;
 use super::purity::Purity;
 use super::sql::Bound;
+use super::unresolved::placeholder;
 use crate::bind::Binder;
 use crate::callee::Callee;
 use crate::error::{PlanError, Result};
@@ -14,7 +15,7 @@ use crate::scalar::Scalar;
 use crate::view::{CatalogView, RoutineRef};
 use catalog::descriptor::privilege::EXECUTE;
 use catalog::routine::RoutineKind;
-use catalog::routine_copies::RoutineCopies;
+use catalog::routine_copies::{RoutineCopies, add_once};
 use datum::function::Volatility;
 use datum::{Datum, DatumError, EvalContext, SqlType};
 use std::sync::Arc;
@@ -26,6 +27,10 @@ pub struct Lowering {
     keeps_calls: bool,
     /// The stored expression at hand is new, so it names routines and operators as any statement does.
     pub takes_names: bool,
+    /// The expression at hand is that of a new generated column, whose functions may name objects that do not exist yet.
+    pub allows_unresolved: bool,
+    /// The immutable functions that name such objects.
+    pub(super) unresolved_ids: Vec<u32>,
     /// Those of the index or the generated column at hand.
     copies: Option<Arc<RoutineCopies>>,
     /// By the routine's id and its types.
@@ -38,13 +43,13 @@ pub struct Lowering {
     pub has_operators: Option<bool>,
     /// A routine is called in FROM.
     pub has_sets: bool,
-    /// Why the first call that runs in the session does so.
-    reason: Option<String>,
+    /// The ids of the routines that run in the session, each with the reason.
+    reasons: Vec<(u32, String)>,
 }
 
 impl Lowering {
     pub(super) fn has_hosted_calls(&self) -> bool {
-        self.reason.is_some() || self.has_sets
+        !self.reasons.is_empty() || self.has_sets
     }
 
     /// For the binder of a domain's constraint.
@@ -126,7 +131,8 @@ impl<'a> Binder<'a> {
         let mut purity = Purity::OF_ARGUMENTS;
         if let (Err(why), false) = (values.iter().try_for_each(|value| purity.add(value)), keeps_calls) {
             let refusal = PlanError::not_supported(format!("{what}, whose function needs the session,"));
-            return Err(refusal.with_detail(binder.lowering.reason.unwrap_or(why)));
+            return Err(refusal
+                .with_detail(binder.lowering.reasons.into_iter().next().map_or(why, |(_, reason)| reason)));
         }
         for access in binder.access {
             self.need_as(role, access.object, access.privileges);
@@ -154,15 +160,28 @@ impl<'a> Binder<'a> {
 
         self.note_used(&callee.routine);
         let lowered = self.lower_once(&callee)?;
+        let (id, name) = (callee.routine.id, &callee.descriptor().name);
+        let reason = lowered.missing.clone().or_else(|| {
+            let why = lowered.pure.as_ref().err()?;
+            Some(format!("Function {name} can only run in a session. {why}"))
+        });
+
+        let is_unresolved =
+            lowered.missing.is_some() && callee.descriptor().volatility() == Volatility::Immutable;
+        self.lowering.unresolved_ids.extend(is_unresolved.then_some(id));
+        let copies = self.lowering.copies.as_deref().or_else(|| self.view.routine_copies());
+        if is_unresolved && self.lowering.allows_unresolved
+            || copies.is_some_and(|copies| copies.unresolved_ids().contains(&id))
+        {
+            return Ok(Scalar::Pure { routine: placeholder(&callee, reason), args, ty });
+        }
+
         let simple = lowered.simple.as_ref().and_then(|body| inlined(callee.descriptor(), body, &args));
         let value = match (simple, &lowered.pure) {
             (Some(value), _) => value.relabeled(ty),
             (None, Ok(routine)) => Scalar::Pure { routine: self.as_stored(routine), args, ty },
-            (None, Err(why)) => {
-                let name = &callee.descriptor().name;
-                self.lowering
-                    .reason
-                    .get_or_insert_with(|| format!("Function {name} can only run in a session. {why}"));
+            (None, Err(_)) => {
+                add_once(&mut self.lowering.reasons, (id, reason.unwrap_or_default()));
                 return Ok(Scalar::Routine { callee, args, ty });
             }
         };
@@ -175,6 +194,12 @@ impl<'a> Binder<'a> {
             }
         }
         Ok(value)
+    }
+
+    /// Checks EXECUTE on the routines that were bound so far, for an expression that is evaluated outside of a plan.
+    pub(in crate::bind) fn check_calls(&self) -> Result<()> {
+        let mut calls = self.access.iter().filter(|access| matches!(access.object, AccessObject::Routine(_)));
+        Ok(calls.try_for_each(|access| self.view.check_access(access))?)
     }
 
     pub(in crate::bind) fn note_used(&self, routine: &RoutineRef) {
@@ -223,7 +248,8 @@ impl<'a> Binder<'a> {
                 Scalar::Routine { callee, .. }
                     if callee.descriptor().volatility() == Volatility::Immutable =>
                 {
-                    self.lowering.reason.clone()
+                    let own = self.lowering.reasons.iter().find(|(id, _)| *id == callee.routine.id);
+                    own.map(|(_, reason)| reason.clone())
                 }
                 Scalar::Pure { routine, .. } if routine.reads > Reads::Arguments => {
                     Some(format!("Function {} reads the session, the time or random numbers.", routine.name))

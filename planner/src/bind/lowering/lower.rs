@@ -3,7 +3,7 @@
 use super::inline;
 use super::machine::MachineBody;
 use super::names::Copying;
-use super::purity::{Impure, Purity};
+use super::purity::{Impure, Purity, names_missing_object};
 use super::sql::Bound;
 use crate::callee::Callee;
 use crate::error::Result;
@@ -28,6 +28,8 @@ pub struct Lowered {
     pub pure: Result<Arc<Pure>, Impure>,
     /// The routines, operators and casts that it uses, at any depth.
     pub used: Vec<RoutineRef>,
+    /// Set if its body, or one that it calls, names an object that does not exist. The text says which.
+    pub missing: Option<String>,
 }
 
 /// `view` has the names of the body. `outer`: of the body in which the call stands.
@@ -39,15 +41,18 @@ pub fn lower(callee: &Callee, view: &dyn CatalogView, outer: Option<&Enclosing>)
     if routine.language() == Language::Wasm {
         let purity = Purity { reads: Reads::Arguments, calls_wasm: true };
         let pure = pure(callee, load_wasm(callee)?, purity, &Copying::new(view, &[], Enclosing::default()));
-        return Ok(Lowered { simple: None, pure: Ok(pure), used: Vec::new() });
+        return Ok(Lowered { simple: None, pure: Ok(pure), used: Vec::new(), missing: None });
     }
 
-    let prepared = enclosing(callee.routine.id, outer).and_then(|own| Ok((own, search_path(routine, view)?)));
+    let definer = routine.is_security_definer.then(|| view.role_name(routine.owner)).flatten();
+    let prepared = enclosing(callee.routine.id, outer)
+        .and_then(|own| Ok((own, search_path(routine, definer.as_deref(), view)?)));
     let (enclosing, path) = match prepared {
         Ok(prepared) => prepared,
-        Err(why) => return Ok(Lowered { simple: None, pure: Err(why), used: Vec::new() }),
+        Err(why) => return Ok(Lowered { simple: None, pure: Err(why), used: Vec::new(), missing: None }),
     };
-    let inner = Copying::new(view, &path, enclosing);
+    let mut inner = Copying::new(view, &path, enclosing);
+    (inner.definer_id, inner.set_path) = (definer.map(|_| routine.owner), set_path(routine));
 
     let mut simple = None;
     let body = match routine.language() {
@@ -62,7 +67,13 @@ pub fn lower(callee: &Callee, view: &dyn CatalogView, outer: Option<&Enclosing>)
         _ => MachineBody::of(callee, signature(callee, view), &inner)
             .map(|(body, purity)| (Box::new(body) as Box<dyn Body>, purity)),
     };
+    let missing = body.as_ref().err().and_then(|why| {
+        let own =
+            || names_missing_object(why).then(|| format!("Function {} cannot run. {why}", routine.name));
+        inner.enclosing.missing.take().or_else(own)
+    });
     if let Some(outer) = outer {
+        outer.missing.set(outer.missing.take().or_else(|| missing.clone()));
         outer.bodies.set(inner.enclosing.bodies.get());
     }
 
@@ -76,7 +87,7 @@ pub fn lower(callee: &Callee, view: &dyn CatalogView, outer: Option<&Enclosing>)
         }
         Ok(pure(callee, body, purity, &inner))
     });
-    Ok(Lowered { simple, pure, used: inner.enclosing.used.take() })
+    Ok(Lowered { simple, pure, used: inner.enclosing.used.take(), missing })
 }
 
 /// # Errors
@@ -97,22 +108,47 @@ fn enclosing(id: u32, outer: Option<&Enclosing>) -> Result<Enclosing, Impure> {
         return Err("It is reached through too many other routines.".to_owned());
     }
     routine_ids.push(id);
-    Ok(Enclosing { routine_ids, bodies: Cell::new(bodies), used: Default::default() })
+    Ok(Enclosing { routine_ids, bodies: Cell::new(bodies), ..Enclosing::default() })
 }
 
-/// That of its SET clause, which is the only one that a pure routine may have, or else the caller's.
-fn search_path(routine: &RoutineDescriptor, view: &dyn CatalogView) -> Result<Vec<String>, Impure> {
+/// The schemas of a routine's `SET search_path`.
+fn set_path(routine: &RoutineDescriptor) -> Option<Vec<String>> {
+    routine.settings.last().map(|setting| crate::parse::calls::split_idents(&setting.value))
+}
+
+/// The schemas in which a body finds names: those of its SET clause, which is the only one that a pure routine may have, or else
+/// the caller's. `definer` is the name of the routine's owner, if the body runs as that role.
+fn search_path(
+    routine: &RoutineDescriptor,
+    definer: Option<&str>,
+    view: &dyn CatalogView,
+) -> Result<Vec<String>, Impure> {
     if let Some(other) = routine.settings.iter().find(|setting| setting.name != "search_path") {
         return Err(format!("It sets {}.", other.name));
     }
-    let Some(setting) = routine.settings.last() else { return Ok(view.search_path()) };
+    let mut path = match (set_path(routine), definer) {
+        (Some(path), _) => path,
+        (None, Some(_)) => view.unfiltered_search_path(),
+        (None, None) => return Ok(view.search_path()),
+    };
 
-    let mut path = crate::parse::calls::split_idents(&setting.value);
-    let user = view.current_user();
-    if path.iter().any(|schema| schema == "$user") && !user.is_empty() && view.schema_exists(user) {
+    // The session has replaced `$user` in its own path by the caller's name, which looks like any other schema.
+    let (caller, is_inherited) = (view.current_user(), routine.settings.is_empty());
+    let user = definer.unwrap_or(caller);
+    let has_schema = |role: &str| !role.is_empty() && view.schema_exists(role);
+    let depends_on_role = |schema: &String| match schema.as_str() {
+        "$user" => has_schema(user),
+        name => is_inherited && name == caller && user != caller && (has_schema(user) || has_schema(caller)),
+    };
+    if path.iter().any(depends_on_role) {
         return Err("Its search path depends on the role.".to_owned());
     }
-    path.retain(|schema| view.schema_exists(schema) && view.use_schema(schema).is_ok());
+
+    let usage = |schema: &str| match definer {
+        Some(_) => view.use_schema_as(routine.owner, schema),
+        None => view.use_schema(schema),
+    };
+    path.retain(|schema| view.schema_exists(schema) && usage(schema).is_ok());
     if !path.iter().any(|schema| schema == "pg_catalog") {
         path.insert(0, "pg_catalog".to_owned());
     }

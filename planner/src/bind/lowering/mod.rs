@@ -16,7 +16,8 @@
 //! machine   a body in PL/pgSQL
 //! inline    puts a body in the place of a call
 //! lower     chooses among the forms
-//! calls     does so for the calls of a statement
+//! unresolved  stands in for a body that names a missing object
+//! calls     gives the calls of a statement their forms
 //! queries   makes subqueries of the functions that read tables
 //! stored    calls in the expressions of tables and domains
 //! ```
@@ -28,6 +29,7 @@ mod sql;
 mod machine;
 mod inline;
 mod lower;
+mod unresolved;
 mod calls;
 mod queries;
 mod stored;

@@ -19,12 +19,24 @@ pub struct Copying<'a> {
     pub enclosing: Enclosing,
     /// The copies are made for whoever writes the table, so the rights of the role at hand do not count.
     pub is_for_table: bool,
+    /// The owner of a SECURITY DEFINER routine, whose privileges on schemas count instead of the caller's.
+    pub definer_id: Option<u32>,
+    /// The schemas of the routine's SET clause.
+    pub set_path: Option<Vec<String>>,
     copies: RefCell<RoutineCopies>,
 }
 
 impl<'a> Copying<'a> {
     pub fn new(inner: &'a dyn CatalogView, search_path: &'a [String], enclosing: Enclosing) -> Copying<'a> {
-        Copying { inner, search_path, enclosing, is_for_table: false, copies: RefCell::default() }
+        Copying {
+            inner,
+            search_path,
+            enclosing,
+            is_for_table: false,
+            definer_id: None,
+            set_path: None,
+            copies: RefCell::default(),
+        }
     }
 
     pub fn copies(&self) -> RoutineCopies {
@@ -72,7 +84,21 @@ impl CatalogView for Copying<'_> {
         self.inner.schema_exists(name)
     }
     fn use_schema(&self, name: &str) -> Result<(), DatumError> {
-        if self.is_for_table { Ok(()) } else { self.inner.use_schema(name) }
+        match self.definer_id {
+            _ if self.is_for_table => Ok(()),
+            Some(role_id) => self.inner.use_schema_as(role_id, name),
+            None => self.inner.use_schema(name),
+        }
+    }
+    fn use_schema_as(&self, role_id: u32, name: &str) -> Result<(), DatumError> {
+        self.inner.use_schema_as(role_id, name)
+    }
+    fn unfiltered_search_path(&self) -> Vec<String> {
+        self.set_path.clone().unwrap_or_else(|| self.inner.unfiltered_search_path())
+    }
+    /// A table's copies do not record the owners of routines, so its bodies must bind alike without them.
+    fn role_name(&self, role_id: u32) -> Option<String> {
+        if self.is_for_table { None } else { self.inner.role_name(role_id) }
     }
     fn relation(&self, _: Option<&str>, _: &str) -> Option<Relation> {
         None
@@ -136,14 +162,21 @@ impl CatalogView for Copying<'_> {
                 self.search_path.iter().map(|schema| format!("{}.{name}", quote_ident(schema))).collect()
             }
         };
-        Ok(names.iter().find_map(|name| {
-            let oid = self.inner.kept_name(ty, name).ok()??;
+        let found = names.iter().find_map(|name| {
+            let oid = match self.inner.kept_name(ty, name) {
+                // This look-up has the caller's privileges, so the session must decide what the owner finds.
+                Err(denied @ DatumError::InsufficientPrivilege(_)) if self.definer_id.is_some() => {
+                    return Some(Err(denied));
+                }
+                answer => answer.ok()??,
+            };
             add_once(
                 &mut self.copies.borrow_mut().search_objects,
                 named(oid.parse().ok()?, &ty.to_string(), name),
             );
-            Some(oid)
-        }))
+            Some(Ok(oid))
+        });
+        found.transpose()
     }
     fn extension_schema(&self, extension: &str) -> Option<String> {
         let schema = self.inner.extension_schema(extension)?;

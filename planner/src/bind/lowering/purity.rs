@@ -16,6 +16,12 @@ pub struct Purity {
 /// Why a body needs the session, as a sentence about "it".
 pub type Impure = String;
 
+/// Whether creating an object could make the body pure. The reason quotes the binder's error, whose wording is PostgreSQL's.
+pub fn names_missing_object(why: &str) -> bool {
+    let kinds = [": function ", ": operator ", ": type ", ": schema ", ": collation ", ": text search "];
+    why.contains(" does not exist") && kinds.iter().any(|kind| why.contains(kind))
+}
+
 impl Purity {
     pub const OF_ARGUMENTS: Purity = Purity { reads: Reads::Arguments, calls_wasm: false };
 

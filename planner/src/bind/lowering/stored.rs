@@ -14,6 +14,7 @@ use crate::scalar::Scalar;
 use crate::view::{CatalogView, Enclosing, RoutineRef};
 use catalog::descriptor::privilege::EXECUTE;
 use catalog::index::IndexExpression;
+use catalog::partitioning::is_bound_check;
 use catalog::rewrite::Assignment;
 use catalog::routine::RoutineKind;
 use catalog::routine_copies::{RoutineCopies, add_once, from_mark, mark, marked};
@@ -33,7 +34,7 @@ impl<'a> Binder<'a> {
         let columns: Vec<ColumnDescriptor> = table.columns.iter().map(named).collect();
 
         let mut copier = Copier::new(view, table, key.routines.as_deref(), ctx);
-        copier.add(&key.sql, Site::Row { table: &table.name, columns: &columns, ty: None });
+        copier.add_computed(&key.sql, Site::Row { table: &table.name, columns: &columns, ty: None });
         copier
     }
 
@@ -76,6 +77,9 @@ pub struct Copier<'a> {
     view: &'a dyn CatalogView,
     copies: RoutineCopies,
     called_ids: Vec<u32>,
+    unresolved_ids: Vec<u32>,
+    /// Stored values may depend on these routines of the earlier copies, so they never become unresolved.
+    resolved_ids: Vec<u32>,
 }
 
 impl<'a> Copier<'a> {
@@ -96,23 +100,39 @@ impl<'a> Copier<'a> {
         {
             add_once(&mut search_path, schema);
         }
+        let resolved =
+            earlier.iter().flat_map(|earlier| &earlier.routines).filter(|copy| !copy.is_unresolved);
         Copier {
             view,
             copies: RoutineCopies { search_path, time_zone, ..Default::default() },
             called_ids: Vec::new(),
+            unresolved_ids: Vec::new(),
+            resolved_ids: resolved.map(|copy| copy.id).collect(),
         }
     }
 
     pub fn add(&mut self, sql: &str, site: Site<'_>) {
+        self.copy(sql, site);
+    }
+
+    /// As `add`, for a key or a generated column.
+    fn add_computed(&mut self, sql: &str, site: Site<'_>) {
+        let unresolved = self.copy(sql, site);
+        self.unresolved_ids.extend(unresolved.into_iter().filter(|id| !self.resolved_ids.contains(id)));
+    }
+
+    /// Returns the ids of the immutable functions that name a missing object.
+    fn copy(&mut self, sql: &str, site: Site<'_>) -> Vec<u32> {
         if marked(sql).next().is_none() {
-            return;
+            return Vec::new();
         }
         let path = self.copies.search_path.clone();
         let mut copying = Copying::new(self.view, &path, Enclosing::default());
         copying.is_for_table = true;
 
         // A text that does not bind now does not bind by the copies either, and whoever uses it says why.
-        Binder::new(&copying, Vec::new()).bind_at(sql, site).ok();
+        let mut binder = Binder::new(&copying, Vec::new());
+        binder.bind_at(sql, site).ok();
         marked(sql).for_each(|id| drop(copying.routine_by_id(id)));
         self.copies.merge(&copying.copies());
         self.called_ids.extend(
@@ -124,6 +144,7 @@ impl<'a> Copier<'a> {
                 .filter(|used| used.descriptor.kind() == RoutineKind::Function)
                 .map(|used| used.id),
         );
+        binder.lowering.unresolved_ids
     }
 
     /// Adds all that the writers of a table evaluate, other than keys.
@@ -148,9 +169,13 @@ impl<'a> Copier<'a> {
         for column in columns {
             column.default_sql.iter().for_each(|sql| self.add(sql, Site::Default(column)));
             let site = Site::Row { table, columns, ty: Some(column.sql_type()) };
-            column.generated_sql.iter().for_each(|sql| self.add(sql, site));
+            column.generated_sql.iter().for_each(|sql| self.add_computed(sql, site));
         }
-        checks.iter().for_each(|check| self.add(&check.check_sql, Site::Row { table, columns, ty: None }));
+        for check in checks {
+            // The bound of a partition repeats its parent's key.
+            let add = if is_bound_check(&check.name) { Self::add_computed } else { Self::add };
+            add(self, &check.check_sql, Site::Row { table, columns, ty: None });
+        }
     }
 
     /// # Errors
@@ -167,7 +192,8 @@ impl<'a> Copier<'a> {
 
     /// `None`: no routine is called.
     pub fn finish(self) -> Option<Box<RoutineCopies>> {
-        (!self.copies.routines.is_empty()).then(|| Box::new(self.copies))
+        (!self.copies.routines.is_empty())
+            .then(|| Box::new(self.copies.with_unresolved(&self.unresolved_ids)))
     }
 }
 
@@ -193,13 +219,14 @@ pub fn is_steady(
     generated(view, table, column, copies).is_some_and(|value| is_immutable(&value))
 }
 
-/// Whether a generated column gets the same values by both.
+/// Whether a generated column gets the same values by the old copies and the new ones, wherever the old ones give a value.
 pub fn is_computed_alike(
     view: &dyn CatalogView,
     table: &TableDescriptor,
     column: &ColumnDescriptor,
-    copies: [&RoutineCopies; 2],
+    [old, new]: [&RoutineCopies; 2],
 ) -> bool {
-    let [old, new] = copies.map(|copies| generated(view, table, column, copies));
+    let new = new.clone().with_unresolved(&old.unresolved_ids());
+    let [old, new] = [old, &new].map(|copies| generated(view, table, column, copies));
     old.zip(new).is_some_and(|(old, new)| same(&old, &new))
 }

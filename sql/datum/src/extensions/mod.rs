@@ -12,7 +12,7 @@ pub mod unaccent;
 pub(crate) mod uuid_ossp;
 
 use crate::table_functions::TableFunction;
-use crate::{Function, Operator, Release};
+use crate::{Function, Operator, Release, TypeId};
 
 /// What CREATE EXTENSION can name.
 pub struct Extension {
@@ -23,7 +23,7 @@ pub struct Extension {
     pub home: Home,
     pub functions: &'static [Function],
     pub table_functions: &'static [TableFunction],
-    /// Functions of `pg_catalog` that may be called by the extension's schema too.
+    /// Functions of `pg_catalog`, without arguments, that may be called by the extension's schema too.
     pub aliases: &'static [&'static str],
     pub operators: &'static [Operator],
     pub since: Release,
@@ -34,6 +34,16 @@ impl Extension {
     pub fn routines(&self) -> impl Iterator<Item = (u32, &'static str)> {
         let sets = self.table_functions.iter().map(|function| (function.oid, function.name));
         self.functions.iter().map(|function| (function.oid, function.name)).chain(sets)
+    }
+
+    /// The names and argument types of its functions and operators. No routine in its schema may have the same.
+    pub fn signatures(&self) -> impl Iterator<Item = (&'static str, Vec<TypeId>)> {
+        let functions = self.functions.iter().map(|own| (own.name, own.args.to_vec()));
+        let sets = self.table_functions.iter().map(|own| (own.name, own.args.to_vec()));
+        let aliases = self.aliases.iter().map(|name| (*name, Vec::new()));
+        let operators =
+            self.operators.iter().map(|own| (own.name, own.left.into_iter().chain([own.right]).collect()));
+        functions.chain(sets).chain(aliases).chain(operators)
     }
 }
 

@@ -90,10 +90,20 @@ fn schema_for(edit: &Editor<'_>, extension: &Extension, named: Option<&str>) -> 
             })?;
             match schema.temporary {
                 Some(_) => Err(SqlError::unsupported("an extension in a temporary schema is not supported")),
-                None => Ok(id),
+                None => check_names_free(edit, extension, id).map(|()| id),
             }
         }
     }
+}
+
+/// A routine with the signature of one of the extension's functions would make every call of that function ambiguous.
+fn check_names_free(edit: &Editor<'_>, extension: &Extension, schema_id: u32) -> SqlResult<()> {
+    let taken = extension
+        .signatures()
+        .find(|(name, types)| edit.catalog.routine_in(schema_id, name, types).is_some());
+    let Some((name, _)) = taken else { return Ok(()) };
+    let text = format!("function \"{name}\" already exists with same argument types");
+    Err(SqlError::new(SqlState::DUPLICATE_FUNCTION, text))
 }
 
 /// The extension of this name, and its place in the database's list.

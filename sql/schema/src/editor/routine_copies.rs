@@ -33,7 +33,7 @@ impl Editor<'_> {
     }
 
     /// A generated column keeps its copies where those of today would break it, as when a routine that they call was dropped.
-    pub(super) fn used_routines(&self, table: &TableDescriptor) -> Option<Box<RoutineCopies>> {
+    pub fn used_routines(&self, table: &TableDescriptor) -> Option<Box<RoutineCopies>> {
         let new = self.copies_of_today(table);
         let Some(mut kept) = table.routines.clone().filter(|_| new.check(self, table).is_err()) else {
             return new.0;

@@ -22,6 +22,7 @@ impl SessionCatalog {
     pub(crate) fn need_access(&self, access: &Access) -> SqlResult<()> {
         let (AccessObject::Table(id) | AccessObject::Sequence(id) | AccessObject::Routine(id)) =
             access.object;
+        self.check_superseded_view(id)?;
         let role = access.role.unwrap_or(self.user_id);
         let listed = access.columns.iter().fold(0, |all, (privilege, _)| all | privilege);
         self.need_as(role, id, access.privileges & !listed)?;

@@ -1,10 +1,13 @@
 //! What functions and settings require. Each call asks, since its arguments may be computed.
 
 use crate::SessionCatalog;
+use crate::error::SqlResult;
 use crate::snapshot::{CatalogSnapshot, Entry};
-use catalog::descriptor::privilege::{CONNECT, SELECT, USAGE};
+use catalog::descriptor::privilege::{CONNECT, EXECUTE, SELECT, USAGE};
 use catalog::rights::{Need, Object};
 use datum::{Datum, DatumError};
+use planner::callee::Callee;
+use std::sync::Arc;
 
 /// PostgreSQL reserves more parameters, which have no effect here.
 pub const SUPERUSER_PARAMETERS: [&str; 17] = [
@@ -79,6 +82,17 @@ impl SessionCatalog {
             ("pg_database_size", Some(database)) => self.may_measure(database),
             _ => Ok(()),
         }
+    }
+
+    /// Allows a call from the action of a foreign key, and returns the routine to run. The action binds checks by the table's
+    /// copies of routines, which have neither an owner nor grants.
+    ///
+    /// # Errors
+    /// 42501.
+    pub fn allow_call_as(&self, role_id: u32, callee: &Callee) -> SqlResult<Arc<Callee>> {
+        self.need_as(role_id, callee.routine.id, EXECUTE)?;
+        let routine = self.snapshot.routine(callee.routine.id).unwrap_or_else(|| callee.routine.clone());
+        Ok(Arc::new(Callee { routine, ..callee.clone() }))
     }
 
     fn may_measure(&self, database: &Datum) -> Result<(), DatumError> {

@@ -6,6 +6,7 @@ mod columns;
 mod function;
 mod past;
 mod requirement;
+mod restricted;
 pub mod row_details;
 mod sequence;
 mod statement;
@@ -13,6 +14,7 @@ mod target;
 
 pub use change::Change;
 pub use function::SUPERUSER_PARAMETERS;
+pub use restricted::RESTRICTED_OPERATION;
 pub use sequence::SequenceId;
 
 /// Something that the current role may use.

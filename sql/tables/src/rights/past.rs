@@ -1,9 +1,14 @@
 //! The rights by which the past is read: those of the present.
 
-use crate::snapshot::{CatalogSnapshot, Entry, Object};
-use catalog::rights::Acl;
+use crate::SessionCatalog;
+use crate::error::SqlResult;
+use crate::snapshot::{CatalogSnapshot, Entry, Object, Superseded};
+use catalog::descriptor::privilege::SELECT;
+use catalog::rights::{Acl, Need};
 use catalog::view::ViewDefinition;
-use catalog::{Descriptor, DescriptorKind, TableDescriptor};
+use catalog::{Descriptor, DescriptorKind, RoutineDescriptor, TableDescriptor};
+use std::collections::HashMap;
+use std::sync::Arc;
 
 impl CatalogSnapshot {
     /// Who was allowed to read then may not be now: roles, and the owners, grants and row-level security of what is still
@@ -48,14 +53,43 @@ impl CatalogSnapshot {
     /// Leaves tables and sequences that are gone to their owners. The catalog does not keep what was revoked before the drop.
     ///
     /// A view that has been redefined counts as gone: its present grants were given for its present query and options.
+    /// Calls of routines run their present definitions, for the same reason.
     pub fn close_dropped(&mut self, present: &CatalogSnapshot) {
         let is_gone =
             |old: &Entry| present.entry(old.id).is_none_or(|now| plain_view(now) != plain_view(old));
         let gone = self.all_loaded().filter(|e| e.schema_id().is_some() && is_gone(e));
         let owners: Vec<_> = gone.filter_map(|e| Some((e.id, self.guarded(e.id)?.owner))).collect();
+        let views =
+            owners.iter().map(|(id, _)| *id).filter(|id| self.loaded(*id).and_then(plain_view).is_some());
+        self.superseded =
+            Arc::new(Superseded { view_ids: views.collect(), ..self.changed_routines(present) });
+
         for (id, owner) in owners {
             self.set_acl(id, Acl::initial(owner, 0));
         }
+    }
+
+    fn changed_routines(&self, present: &CatalogSnapshot) -> Superseded {
+        let name_of = |own: &RoutineDescriptor| (own.schema_id, own.name.clone(), own.signature());
+        let named = present.all_loaded().filter_map(routine).filter(|(_, now)| now.cast.is_none());
+        let by_name: HashMap<_, _> = named.map(|(id, now)| (name_of(now), (id, now))).collect();
+
+        let mut changed = Superseded::default();
+        for (id, old) in self.all_loaded().filter_map(routine) {
+            // A routine that its owner has dropped and created again counts as replaced.
+            let namesake = by_name.get(&name_of(old)).copied();
+            let recreated = namesake.filter(|(_, new)| new.owner == old.owner && new.result == old.result);
+            let successor = present.loaded(id).and_then(routine).or(recreated);
+
+            if successor.is_none_or(|(own_id, _)| namesake.is_some_and(|(other_id, _)| other_id != own_id)) {
+                changed.unnamed_routine_ids.insert(id);
+            }
+            if let Some((_, now)) = successor.filter(|(_, now)| *now != old) {
+                let (name, schema_id) = (old.name.clone(), old.schema_id);
+                changed.routines.insert(id, Arc::new(RoutineDescriptor { name, schema_id, ..now.clone() }));
+            }
+        }
+        changed
     }
 
     fn set_acl(&mut self, id: u32, acl: Acl) {
@@ -63,6 +97,22 @@ impl CatalogSnapshot {
             self.put(Descriptor { version, ..Descriptor::new(id, kind) });
         }
     }
+}
+
+impl SessionCatalog {
+    /// Keeps a role from reading the old query of a view through another view or a SECURITY DEFINER function of its owner.
+    pub(super) fn check_superseded_view(&self, id: u32) -> SqlResult<()> {
+        if !self.snapshot.superseded.view_ids.contains(&id) {
+            return Ok(());
+        }
+        let (session_user, _) = self.role_named(&self.session_user)?;
+        let is_borrowed = self.snapshot.may(session_user, Need::Become(self.user_id)).is_err();
+        self.need_as(if is_borrowed { session_user } else { self.user_id }, id, SELECT)
+    }
+}
+
+fn routine(entry: &Entry) -> Option<(u32, &RoutineDescriptor)> {
+    if let Object::Routine(routine) = &entry.object { Some((entry.id, routine)) } else { None }
 }
 
 fn plain_view(entry: &Entry) -> Option<&ViewDefinition> {

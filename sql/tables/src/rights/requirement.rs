@@ -5,7 +5,7 @@ use super::target::{self, Found};
 use crate::SessionCatalog;
 use crate::error::{SqlError, SqlResult, SqlState};
 use catalog::descriptor::privilege::{
-    CREATE, DELETE, INSERT, REFERENCES, SELECT, TEMPORARY, TRIGGER, TRUNCATE, UPDATE,
+    CREATE, DELETE, INSERT, REFERENCES, SELECT, TEMPORARY, TRIGGER, TRUNCATE, UPDATE, USAGE,
 };
 use catalog::locks::LockMode;
 use catalog::rights::{ANY_COLUMN, Acl, Dependents, Need, Object};
@@ -57,6 +57,10 @@ impl<'a> Asking<'a> {
             R::RestartIdentity(name, children) => self.restart_identity(name, children),
             R::Refer { parent, created } => target::parent(catalog, parent, created)?
                 .map_or(Ok(()), |id| catalog.need_on_columns(id, REFERENCES, &[ANY_COLUMN])),
+            R::UseLanguage(language) => match catalog.snapshot.database_by_id(catalog.database_id) {
+                Some(database) => Ok(catalog.may(Need::All(Object::language(database, language), USAGE))?),
+                None => Ok(()),
+            },
             R::GrantOn(objects) => self.grant_on(objects),
             R::GrantAs(name) | R::GrantRoleAs(name) if role(name)? == catalog.user_id => Ok(()),
             R::GrantAs(_) => Err(SqlError::unsupported("grantor must be current user")),
@@ -338,6 +342,7 @@ impl<'a> Asking<'a> {
     }
 
     fn create_temporary(&mut self) -> SqlResult<()> {
+        self.catalog.check_unrestricted("create temporary table")?;
         let database = &self.catalog.database;
         self.catalog.need(self.catalog.database_id, TEMPORARY).map_err(|_| {
             denied(format!("permission denied to create temporary tables in database \"{database}\""))

@@ -30,6 +30,8 @@ pub(super) enum Subject {
     InQuery(u32),
     /// Some part of a table or a view calls this routine.
     Calls(u32),
+    /// A function of a table's key or generated column names an object that does not exist yet.
+    Unresolved,
     /// A default, a check or a statistics object names a relation so. `schema` is empty if it names none.
     InExpression { schema: String, name: String },
     /// A sequence belongs to a column of this table.
@@ -88,6 +90,7 @@ impl Mention {
         );
         let copied = table.all_routine_copies().flat_map(RoutineCopies::routine_ids);
         subjects.extend(table.called_routine_ids().into_iter().chain(copied).map(Subject::Calls));
+        subjects.extend(table.has_unresolved_routines().then_some(Subject::Unresolved));
 
         for sql in table.columns.iter().filter_map(|column| column.default_sql.as_ref()) {
             subjects.extend(Subject::in_expression(sql));
@@ -125,6 +128,7 @@ impl Mention {
             Subject::OwningTable(table) => (3, *table, Vec::new()),
             Subject::Constraint { schema, name } => (4, *schema, vec![name]),
             Subject::Calls(routine) => (5, *routine, Vec::new()),
+            Subject::Unresolved => (6, 0, Vec::new()),
         };
 
         let mut out = key::index_prefix(DomicileId::SYSTEM, TABLE_NAMES, INDEX_MENTIONS);

@@ -23,6 +23,7 @@ mod list;
 mod partitions;
 mod routines;
 mod search;
+mod superseded;
 
 #[cfg(test)]
 mod tests;
@@ -32,6 +33,7 @@ pub use index::default_oid;
 pub use lack::{Lack, Lacks, Wanted};
 pub use mention::Mention;
 pub use search::Name;
+pub(crate) use superseded::Superseded;
 
 use catalog::{ClusterVersion, Descriptor, DescriptorKind, rights};
 use coverage::Coverage;
@@ -53,6 +55,8 @@ pub struct CatalogSnapshot {
     pub uncommitted: bool,
     /// The version of the newer catalog whose roles, owners and grants it has taken over.
     pub privileges_version: Option<u64>,
+    /// Empty, except in a catalog of the past.
+    pub(crate) superseded: Arc<Superseded>,
     /// Says which features may be used: see `catalog::version`.
     pub cluster_version: ClusterVersion,
     by_id: OrdMap<u32, Entry>,

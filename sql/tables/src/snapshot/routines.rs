@@ -43,6 +43,14 @@ impl CatalogSnapshot {
         self.filed(Key::RoutineNeeds(id)).filter_map(as_routine).collect()
     }
 
+    /// The ids of the tables whose copies of routines wait for a missing object.
+    pub fn tables_with_unresolved_routines(&self, database_id: u32) -> Vec<u32> {
+        if self.cluster_version < catalog::ClusterVersion::V0_10 {
+            return Vec::new();
+        }
+        self.mentioning(database_id, Subject::Unresolved)
+    }
+
     /// The tables and views of which some part calls a routine.
     pub fn tables_calling(&self, id: u32) -> Vec<TableRef> {
         let Some(routine) = self.routine(id) else { return Vec::new() };

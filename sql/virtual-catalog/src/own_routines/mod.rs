@@ -29,6 +29,8 @@ pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Option<
         return None;
     }
     let routine = catalog.routine_by_id(u32::try_from(args.first()?.as_i64()?).ok()?)?;
+    // A read of the past shows the definition of that time, although a call runs the present one.
+    let routine = catalog.snapshot.routine(routine.id)?;
     let own = &*routine.descriptor;
     let class = if of_operator { "pg_operator" } else { "pg_proc" };
     let class = if is_comment { args.get(1).map(|of| of.as_str().unwrap_or_default()) } else { Some(class) };

@@ -9,7 +9,7 @@ use catalog::descriptor::StoredSetting;
 use catalog::rights::Need;
 use std::sync::Arc;
 use tables::error::{SqlError, SqlResult, SqlState};
-use tables::rights::SUPERUSER_PARAMETERS;
+use tables::rights::{RESTRICTED_OPERATION, SUPERUSER_PARAMETERS};
 use tables::snapshot::CatalogSnapshot;
 
 const SESSION_AUTHORIZATION: &str = "session_authorization";
@@ -21,19 +21,20 @@ const NO_ROLE: &str = "none";
 const LOG_IN_ID: &str = "id of the log-in role";
 const SESSION_USER_ID: &str = "id of the session user";
 const CURRENT_USER_ID: &str = "id of the current user";
-/// Its value says where the session is, for a message.
+/// Set while a routine runs as another role than its caller.
 const IS_LENT: &str = "acts as an owner";
 
 /// The settings that make up the identity. RESET ALL leaves them alone.
 pub const KEYS: [&str; 5] = [SESSION_AUTHORIZATION, ROLE, IS_SUPERUSER, SESSION_USER_ID, CURRENT_USER_ID];
 
 /// What RESET ALL keeps.
-pub const KEPT: [&str; 6] = [KEYS[0], KEYS[1], KEYS[2], KEYS[3], KEYS[4], IS_LENT];
+pub const KEPT: [&str; 7] = [KEYS[0], KEYS[1], KEYS[2], KEYS[3], KEYS[4], IS_LENT, RESTRICTED_OPERATION];
 
 /// New values of settings, by their keys.
 type Values = Vec<(&'static str, String)>;
 
-/// While this lives, the session runs what another role has written, with the rights of that role. No setting outlasts it.
+/// While this lives, the session runs what another role has written, as that role and as a security-restricted operation. No
+/// setting outlasts it.
 pub(crate) struct AsOwner {
     shared: Arc<SessionShared>,
     before: Saved,
@@ -44,7 +45,7 @@ impl AsOwner {
         let mut settings = shared.settings.lock();
         let before = settings.save();
         settings.set_checked(CURRENT_USER_ID, Some(owner.to_string()), true);
-        settings.set_checked(IS_LENT, Some("security-restricted operation".into()), true);
+        settings.set_checked(RESTRICTED_OPERATION, Some("on".into()), true);
         AsOwner { shared: shared.clone(), before }
     }
 }
@@ -58,7 +59,7 @@ impl Drop for AsOwner {
 /// The settings of a routine that runs as `role`, if that is given, and has these SET clauses.
 ///
 /// # Errors
-/// As `resolve`.
+/// As `resolve`; 42501 for a parameter that the routine's role may not set.
 pub(crate) fn of_routine(
     shared: &SessionShared,
     role: Option<u32>,
@@ -67,10 +68,14 @@ pub(crate) fn of_routine(
     let mut values = Vec::new();
     if let Some(role) = role {
         values.push((CURRENT_USER_ID.to_owned(), role.to_string()));
-        values.push((IS_LENT.to_owned(), DEFINER.to_owned()));
+        values.push((IS_LENT.to_owned(), "on".to_owned()));
     }
 
     for StoredSetting { name, value, .. } in clauses {
+        if SUPERUSER_PARAMETERS.iter().any(|reserved| reserved.eq_ignore_ascii_case(name)) {
+            let setter = role.unwrap_or_else(|| id(&shared.settings.lock(), CURRENT_USER_ID));
+            shared.catalog().snapshot.may_set(setter, name)?;
+        }
         if !is_parameter(name) {
             values.push((name.to_ascii_lowercase(), value.clone()));
         } else if role.is_some() {
@@ -87,6 +92,11 @@ pub(crate) fn of_routine(
     values.sort_by(|a, b| a.0.cmp(&b.0));
     values.dedup_by(|a, b| a.0 == b.0);
     Ok(values)
+}
+
+/// Whether a running routine has given the session another identity, as SECURITY DEFINER does.
+pub(crate) fn is_lent(settings: &Settings) -> bool {
+    settings.get(IS_LENT).is_some()
 }
 
 fn lent(parameter: &str, place: &str) -> SqlError {
@@ -129,8 +139,11 @@ pub fn resolve(
     parameter: &str,
     values: Option<&[String]>,
 ) -> SqlResult<Values> {
-    if let Some(place) = settings.get(IS_LENT) {
-        return Err(lent(parameter, &place));
+    if is_lent(settings) {
+        return Err(lent(parameter, DEFINER));
+    }
+    if settings.get(RESTRICTED_OPERATION).is_some() {
+        return Err(lent(parameter, RESTRICTED_OPERATION));
     }
     let name = match values {
         None => None,

@@ -2,6 +2,7 @@
 
 use crate::session::Session;
 use crate::session::catalog_access::uses;
+use crate::session::cursors::in_use::in_use;
 use crate::session::execution::constraints::reshaped;
 use crate::session::execution::run;
 use crate::session::plans::prepared::PortalState;
@@ -33,12 +34,6 @@ fn command_of(statement: &Statement) -> String {
     }
 }
 
-fn in_use(command: &str, table: &str) -> SqlError {
-    let text =
-        format!("cannot {command} \"{table}\" because it is being used by active queries in this session");
-    SqlError::new(SqlState::OBJECT_IN_USE, text)
-}
-
 impl Session {
     /// Call it before a nested statement is planned.
     pub(super) fn admit_nested(&mut self, statement: &Statement) -> SqlResult<()> {
@@ -58,6 +53,7 @@ impl Session {
             }
             _ => return Ok(()),
         };
+        self.shared.catalog().check_nested_command(command)?;
         match command {
             Command::Begin(_)
             | Command::Commit { .. }

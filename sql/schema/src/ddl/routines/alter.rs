@@ -42,7 +42,7 @@ pub async fn alter(edit: &mut Editor<'_>, name: &RoutineName, action: &AlterRout
 
 fn check_free(edit: &Editor<'_>, routine: &RoutineDescriptor) -> SqlResult<()> {
     let (name, signature) = (&routine.name, routine.signature());
-    if edit.catalog.routine_in(routine.schema_id, name, &signature).is_none() {
+    if !edit.catalog.is_signature_taken(routine.schema_id, name, &signature) {
         return Ok(());
     }
     let types = edit.catalog.type_list(&signature, ", ");

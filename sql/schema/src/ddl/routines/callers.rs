@@ -7,18 +7,19 @@ use catalog::routine_copies::{add_once, marked};
 use catalog::{ColumnDescriptor, TableDescriptor};
 use datum::TypeId;
 use planner::TableRef;
-use planner::bind::index::{Place, check, is_outdated};
+use planner::bind::index::{Place, check, is_outdated, resolve_routines};
 use planner::bind::lowering::is_steady;
 use tables::SessionCatalog;
 use tables::error::{SqlError, SqlResult};
-use tables::snapshot::Object;
+use tables::snapshot::{Entry, Object};
 
 /// Gives the tables new copies of the routines that the statement has redefined. `before`: the catalog when it began.
 ///
 /// # Errors
 /// 0A000, 42P17: stored rows rest on the earlier definition. 55000: a table is being rewritten.
 pub async fn follow(edit: &mut Editor<'_>, before: &SessionCatalog) -> SqlResult<()> {
-    for id in edit.touched.clone() {
+    let touched = edit.touched.clone();
+    for id in touched.iter().copied() {
         let [old, new] =
             [&*before.snapshot, edit.snapshot()].map(|own| own.loaded(id).map(|entry| entry.object.clone()));
         match (old, new) {
@@ -36,6 +37,33 @@ pub async fn follow(edit: &mut Editor<'_>, before: &SessionCatalog) -> SqlResult
                 ));
             }
             _ => {}
+        }
+    }
+
+    // The database lists extensions, collations and the objects of text search.
+    let may_be_named = |entry: &Entry| {
+        matches!(entry.object, Object::Routine(_) | Object::Enum(_)) || entry.id == before.database_id
+    };
+    if touched.iter().filter_map(|id| edit.snapshot().loaded(*id)).any(may_be_named) {
+        resolve_copies(edit).await?;
+    }
+    Ok(())
+}
+
+/// Completes the copies that have been waiting for an object, which the statement may have created.
+async fn resolve_copies(edit: &mut Editor<'_>) -> SqlResult<()> {
+    for id in edit.snapshot().tables_with_unresolved_routines(edit.session.database_id) {
+        let old = edit.table_to_edit(id)?;
+        let mut table = TableDescriptor { routines: edit.used_routines(&old), ..old.clone() };
+
+        let of_partitions =
+            table.partitioning.iter_mut().flat_map(|by| &mut by.keys).flat_map(|key| &mut key.expression);
+        for key in table.indexes.iter_mut().flat_map(|index| index.expressions_mut()).chain(of_partitions) {
+            resolve_routines(&edit.catalog, &old, key, &edit.session.eval);
+        }
+        if table != old {
+            rewrite_must_rest(&old)?;
+            edit.put_table(id, table).await?;
         }
     }
     Ok(())

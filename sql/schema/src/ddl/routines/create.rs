@@ -62,6 +62,8 @@ pub async fn store(
     mut routine: RoutineDescriptor,
     or_replace: bool,
 ) -> SqlResult<u32> {
+    // As in PostgreSQL, a superuser's OR REPLACE may name the function of an extension.
+    let may_override = or_replace && edit.catalog.may(Need::Superuser).is_ok();
     let (id, acl) = match edit.catalog.routine_in(routine.schema_id, &routine.name, &routine.signature()) {
         Some(old) if or_replace => {
             edit.catalog.may(Need::Own(Object::routine(&old.descriptor)))?;
@@ -69,11 +71,13 @@ pub async fn store(
             routine.comment.clone_from(&old.descriptor.comment);
             (old.id, Acl::of(Object::routine(&old.descriptor)))
         }
-        Some(_) => {
+        _ if !may_override
+            && edit.catalog.is_signature_taken(routine.schema_id, &routine.name, &routine.signature()) =>
+        {
             let text = format!("function \"{}\" already exists with same argument types", routine.name);
             return Err(SqlError::new(SqlState::DUPLICATE_FUNCTION, text));
         }
-        None => (edit.new_id().await?, Acl::initial(edit.session.role_id, EXECUTE)),
+        _ => (edit.new_id().await?, Acl::initial(edit.session.role_id, EXECUTE)),
     };
     let (owner, grants) = acl.into_parts();
     let routine = RoutineDescriptor { owner, grants, ..routine };

@@ -61,7 +61,7 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateOperator) -> SqlResult
     }
 
     let mut routine = create::built(edit, RoutineKind::Operator, Some(&create.name)).await?;
-    if edit.catalog.routine_in(routine.schema_id, &routine.name, &operands).is_some() {
+    if edit.catalog.is_signature_taken(routine.schema_id, &routine.name, &operands) {
         return Err(SqlError::new(
             SqlState::DUPLICATE_FUNCTION,
             format!("operator {} already exists", routine.name),

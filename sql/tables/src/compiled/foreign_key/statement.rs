@@ -17,6 +17,7 @@ use super::verify::{Written, refuse_children, verify};
 use crate::compiled::exclusion::Commit;
 use crate::compiled::triggers::Firing;
 use crate::error::{SqlError, SqlResult};
+use crate::host::Host;
 use catalog::foreign_key::Action;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, VecDeque};
@@ -195,6 +196,13 @@ async fn act(
     let mut effects = Effects { changes, arrivals: Some(Arrivals::default()), fired: None };
     for lists in children.into_values() {
         let (link, keys) = (&lists[0].link, joined(&lists)?);
+
+        // As in PostgreSQL, the child's BEFORE triggers, defaults and checks run as the owner of the table that declares the key.
+        let owner = scope.links.catalog.declaration(&link.child.codec.table, link.key.oid).0.descriptor.owner;
+        let _acting = Host::of(&scope.eval).map(|host| host.act_as(owner));
+        let of_owner = evaluating_as(scope, owner);
+        let scope = of_owner.as_ref().unwrap_or(scope);
+
         effects.changes.turn_to(&link.child.codec.table)?;
         effects.fired =
             firing.clone().map(|(firing, watch)| Fired::new(firing.clone(), watch, scope, link, event));
@@ -216,6 +224,14 @@ async fn act(
         arrivals.write(&scope.txn).await?;
     }
     Ok(effects.changes)
+}
+
+/// The scope with another role as `current_user`, if that makes a difference.
+fn evaluating_as(scope: &Scope, role_id: u32) -> Option<Scope> {
+    let session = scope.eval.session.as_ref().filter(|_| role_id != scope.role_id)?.as_role(role_id)?;
+    let mut scope = scope.clone();
+    scope.eval.session = Some(session);
+    Some(scope)
 }
 
 /// The keys that all partitions of a parent have given up, so that a child is searched once.

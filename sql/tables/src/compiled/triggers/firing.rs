@@ -6,13 +6,13 @@ use super::queue::{Event, Pass, Queue};
 use crate::compiled::eval::{Env, eval, passes_hosted};
 use crate::compiled::table::TableCodec;
 use crate::error::{SqlError, SqlResult};
-use crate::host::{Ask, Host};
+use crate::host::{Ask, Host, TriggerCall};
 use crate::origin::Origin;
 use crate::session_catalog::SessionCatalog;
 use catalog::trigger::{BuiltIn, Enabled, Level, Moment, Operation, Trigger};
 use datum::{Datum, EvalContext};
 use parking_lot::Mutex;
-use planner::plan::Check;
+use planner::plan::{Access, Check};
 use planner::routine::Returned;
 use planner::{CatalogView, TableRef};
 use std::sync::Arc;
@@ -137,7 +137,10 @@ impl Firing {
         ctx: &EvalContext,
     ) -> SqlResult<bool> {
         let Some(condition) = &trigger.condition else { return Ok(true) };
-        condition.access.iter().try_for_each(|access| self.catalog.check_access(access))?;
+        for access in &condition.access {
+            let role = Host::of(ctx).and_then(Host::role_id).or(access.role);
+            self.catalog.check_access(&Access { role, ..access.clone() })?;
+        }
 
         let mut both = old.map_or_else(Vec::new, <[Datum]>::to_vec);
         both.resize(table.table.descriptor.columns.len(), Datum::Null);
@@ -338,8 +341,8 @@ impl Firing {
 }
 
 async fn call(event: &Event, rows: [Datum; 2], ctx: &EvalContext) -> SqlResult<Datum> {
-    let call = event.call(rows, Vec::new())?;
     let host = Host::of(ctx).ok_or_else(|| SqlError::internal("a trigger fires outside of a session"))?;
+    let call = TriggerCall { role_id: host.role_id(), ..event.call(rows, Vec::new())? };
     match host.ask(Ask::Trigger(Box::new(call))).await? {
         Returned::Value(row) => Ok(row),
         Returned::Set(_) => Err(SqlError::internal("a trigger has returned a set")),

@@ -88,6 +88,10 @@ impl Pass {
 }
 
 impl Queue {
+    pub fn len(&self) -> usize {
+        self.events.len()
+    }
+
     pub fn is_empty(&self) -> bool {
         self.events.is_empty()
     }

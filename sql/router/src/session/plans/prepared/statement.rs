@@ -81,6 +81,10 @@ impl Prepared {
         Arc::new(Prepared::of(statement, declared, BindAs::Cursor))
     }
 
+    pub fn is_of_cursor(&self) -> bool {
+        matches!(self.bind_as, BindAs::Cursor)
+    }
+
     pub fn of_template(statement: Statement, types: Vec<Option<SqlType>>) -> Arc<Prepared> {
         Arc::new(Prepared::of(Arc::new(statement), types, BindAs::Template))
     }
