@@ -107,6 +107,14 @@ impl LockRuns {
         holders
     }
 
+    /// The holder of each run, and the keys that it still holds there.
+    pub fn iter(&self) -> impl Iterator<Item = (&Holder, impl Iterator<Item = &[u8]>)> {
+        self.0.iter().map(|run| {
+            let keys = run.keys.iter().zip(&run.is_held).filter_map(|(key, is_held)| is_held.then_some(key));
+            (&run.holder, keys)
+        })
+    }
+
     pub fn release_all(&mut self, txn: TxnId) {
         self.0.retain(|run| run.holder.txn_id != txn);
     }

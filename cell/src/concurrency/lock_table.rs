@@ -16,6 +16,7 @@ use super::lock_entry::{Entry, Waiter};
 use super::lock_runs::{LockRuns, SortedKeys};
 use super::stored_locks::StoredLocks;
 use crate::mvcc::{Conflict, Holder, MvccError};
+use kv::lock_handover::HeldLocks;
 use kv::stored_lock::StoredLock;
 use kv::{Key, KvError, Span, Timestamp, TxnId, TxnStatus, error::Message, reply::TxnReply};
 use parking_lot::Mutex;
@@ -37,6 +38,8 @@ pub const WAITERS_MAX: usize = 10_000;
 pub const UNREPLICATED_MAX: usize = 100_000;
 /// Entries that `has_others` looks at.
 const SURVEYED_MAX: usize = 256;
+/// Bytes of locked keys that a lease command carries. The range serves nothing while that command is replicated.
+const HANDOVER_BYTES_MAX: usize = 2 << 20;
 
 #[derive(Default)]
 struct State {
@@ -361,6 +364,62 @@ impl LockTable {
     /// Requests that wait, or run and keep their place.
     pub fn waiters(&self) -> usize {
         self.state.lock().counts.waiters
+    }
+}
+
+/// The handover to the next leaseholder (`kv::lock_handover`).
+impl LockTable {
+    /// Copies the in-memory locks of open transactions. Returns `None` beyond [`HANDOVER_BYTES_MAX`].
+    pub(super) fn export(&self) -> Option<Vec<HeldLocks>> {
+        let no_keys = |holder: &Holder| HeldLocks {
+            txn_id: kv::Bytes::copy_from_slice(&holder.txn_id.0),
+            txn_start: holder.start_ts,
+            strength: holder.strength as i32,
+            ..Default::default()
+        };
+        let (state, mut bytes_left) = (self.state.lock(), HANDOVER_BYTES_MAX);
+
+        let mut by_holder = BTreeMap::new();
+        for (key, entry) in &state.entries {
+            for holder in entry.locks.iter().filter(|holder| !state.finished.has(holder.txn_id)) {
+                bytes_left = bytes_left.checked_sub(key.len())?;
+                let held =
+                    by_holder.entry((holder.txn_id, holder.strength)).or_insert_with(|| no_keys(holder));
+                held.keys.push(key.clone());
+            }
+        }
+
+        let mut locks: Vec<HeldLocks> = by_holder.into_values().collect();
+        for (holder, keys) in state.runs.iter() {
+            let keys: Vec<Key> = keys.map(Key::copy_from_slice).collect();
+            bytes_left = bytes_left.checked_sub(keys.iter().map(Key::len).sum())?;
+            locks.push(HeldLocks { keys, is_run: true, ..no_keys(holder) });
+        }
+        Some(locks)
+    }
+
+    /// Adds the exported locks within `range`. Single keys may exceed [`UNREPLICATED_MAX`], because no deferred lock may be dropped.
+    pub(super) fn import(&self, locks: Vec<HeldLocks>, range: &Span) -> Result<(), kv::DecodeError> {
+        for mut held in locks {
+            let holder = Holder {
+                txn_id: TxnId::from_slice(&held.txn_id)?,
+                start_ts: held.txn_start,
+                timestamp: Timestamp::ZERO,
+                strength: held.strength(),
+                replicated: false,
+                vote_key: None,
+            };
+            held.keys.retain(|key| range.contains(key));
+
+            if held.is_run && !held.keys.is_empty() {
+                self.acquired_run(SortedKeys::new(held.keys.iter()).into(), holder);
+                continue;
+            }
+            for key in &held.keys {
+                self.with(|state| state.change_or_add(key, |entry| entry.lock(holder.clone())));
+            }
+        }
+        Ok(())
     }
 }
 

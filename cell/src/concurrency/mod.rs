@@ -2,6 +2,7 @@
 
 pub mod latches;
 mod finished;
+mod former_leases;
 mod lock_entry;
 pub mod lock_runs;
 pub mod stored_locks;
@@ -12,7 +13,13 @@ pub mod timestamp_cache;
 pub mod tracker;
 pub mod waits;
 
-use kv::{Timestamp, command::Split, transaction::LOCK_AGAIN_INTERVAL_MS};
+use former_leases::FormerLeases;
+use kv::{
+    Span, Timestamp,
+    command::Split,
+    lock_handover::{FormerLease, LockHandover},
+    transaction::LOCK_AGAIN_INTERVAL_MS,
+};
 use latches::Latches;
 use lock_table::LockTable;
 use parking_lot::Mutex;
@@ -24,8 +31,8 @@ use tokio::time::Instant;
 use tracker::Tracker;
 use waits::Waits;
 
-/// Unreplicated locks go with the leaseholder. For so long the next one grants them only to who had them: coordinators say so
-/// at every interval, and several such messages may be lost or late.
+/// The grace period after a failover has lost the in-memory locks. The new leaseholder grants locks only to their former holders,
+/// whose coordinators ask at every interval. Several of these requests may be lost or late.
 pub(crate) const FORMER_LOCKS: Duration = Duration::from_millis(5 * LOCK_AGAIN_INTERVAL_MS);
 
 /// The concurrency state of one range on one store. Shared by the range's executor and its replica, which tells it what
@@ -41,6 +48,7 @@ pub struct Concurrency {
     tracker: Arc<Tracker>,
     /// Before, locks are granted only to who had them from a former leaseholder.
     locks_from: Mutex<Option<Instant>>,
+    former_leases: Mutex<FormerLeases>,
 }
 
 impl Concurrency {
@@ -55,6 +63,7 @@ impl Concurrency {
             presences: Mutex::new(TimestampCache::new(Timestamp::ZERO)),
             tracker: Arc::new(Tracker::default()),
             locks_from: Mutex::default(),
+            former_leases: Mutex::default(),
         })
     }
     /// A lease of this replica begins (a new one, not an extension): before `check_lease` first grants it. No write will go
@@ -64,11 +73,39 @@ impl Concurrency {
         self.timestamps.lock().reset(closed);
         self.presences.lock().reset(closed);
         self.tracker.restore(closed);
+        *self.former_leases.lock() = FormerLeases::default();
     }
     /// Another replica held the lease until just now: its transactions may still hold locks that are known nowhere.
     pub fn on_locks_lost(&self) {
         *self.locks_from.lock() = Some(Instant::now() + FORMER_LOCKS);
     }
+
+    /// Copies the in-memory locks for the successor of a lease that serves no more requests. Returns `None` if they are too many.
+    pub fn hand_over_locks(&self, ending: &FormerLease) -> Option<LockHandover> {
+        let grace = self.locks_from().map_or(Duration::ZERO, |at| at - Instant::now());
+        let locks = self.locks.export()?;
+        let leases = self.former_leases.lock().followed_by(ending);
+        Some(LockHandover { locks, leases, grace_ns: grace.as_nanos() as u64 })
+    }
+
+    /// Replaces the in-memory locks by those of the former leaseholder. Call it after `on_lease_start`, before the lease is used.
+    pub fn take_over_locks(&self, handover: LockHandover, range: &Span) {
+        self.locks.clear();
+        if let Err(error) = self.locks.import(handover.locks, range) {
+            tracing::warn!(%error, "the locks of the former leaseholder are malformed");
+            return self.on_locks_lost();
+        }
+
+        let grace = Duration::from_nanos(handover.grace_ns).min(FORMER_LOCKS);
+        *self.locks_from.lock() = Some(Instant::now() + grace);
+        *self.former_leases.lock() = FormerLeases::within(handover.leases, range);
+    }
+
+    /// Whether the locks that an earlier lease has granted in `span` were handed over at every change of the lease since.
+    pub fn has_locks_of(&self, lease_sequence: u64, span: &Span) -> bool {
+        self.former_leases.lock().covers(lease_sequence, span)
+    }
+
     /// Until when nobody gets a lock that it did not have before.
     pub(crate) fn locks_from(&self) -> Option<Instant> {
         let mut from = self.locks_from.lock();
@@ -98,6 +135,7 @@ impl Concurrency {
         self.locks.split_off(&split.right.span.start, &right.locks);
         self.reserves.split_off(&split.right.span.start, &right.reserves);
         *right.locks_from.lock() = self.locks_from();
+        *right.former_leases.lock() = self.former_leases.lock().clone();
         right
     }
     /// What a lease transfer or a split carries: at least as high as every read that was or may still be served under

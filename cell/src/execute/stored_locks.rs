@@ -19,7 +19,8 @@ use kv::{
 impl Executor {
     /// The promise under which the locks of a batch stay in memory; `None`: they are stored if the batch asks for that.
     ///
-    /// A successor grants no new lock for `FORMER_LOCKS`, or begins when this lease has expired. Its clock may be behind this one.
+    /// A successor takes the locks over, grants no new lock for `FORMER_LOCKS`, or begins when this lease has expired. Its clock may
+    /// be behind this one.
     pub(super) fn deferral(&self, passage: &Passage, lease: Option<&Lease>) -> Option<Deferral> {
         let lease = lease.filter(|_| passage.batch.header.may_defer_locks)?;
         let is_of_one_key = |request: &Request| matches!(request, Request::Get(_) | Request::Presence(_));
@@ -32,7 +33,8 @@ impl Executor {
         Some(Deferral { lease_sequence: lease.sequence, safe_below })
     }
 
-    /// For a batch that stores deferred locks. Within one lease the lock table loses none, and the next lease grants none at first.
+    /// Checks a batch that stores deferred locks. No lock is lost within a lease or in a handover, and after a failover the next
+    /// lease grants none at first.
     ///
     /// # Errors
     /// A rival may have had one of them meanwhile.
@@ -40,6 +42,7 @@ impl Executor {
         let under = passage.batch.header.deferred_under;
         let is_unbroken = under == 0
             || lease.sequence == under
+            || passage.batch.iter().all(|request| self.concurrency.has_locks_of(under, &request.span()))
             || Some(lease.sequence) == under.checked_add(1) && self.concurrency.locks_from().is_some();
         if is_unbroken || self.faults.forget_stored_locks() {
             return Ok(());

@@ -34,6 +34,11 @@ impl Cell {
         self.inner.may_reshape.store(true, Ordering::Relaxed);
     }
 
+    /// Lets lease transfers and merges carry the in-memory locks from now on. Every cell of the cluster must be of release 0.10.
+    pub fn allow_lock_handover(&self) {
+        self.inner.shared.may_hand_over_locks.store(true, Ordering::Relaxed);
+    }
+
     /// `None`: reshaping is not allowed yet.
     pub fn merge_limits(&self) -> Option<MergeLimits> {
         let config = &self.inner.config;

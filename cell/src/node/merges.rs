@@ -118,7 +118,9 @@ impl Inner {
         let right = right.filter(|right| right.descriptor.frozen == Some(pair.left));
         let right = right.ok_or_else(|| KvError::unavailable("the right range is not frozen any more"))?;
         left.acquire_lease(Timestamp::ZERO).await?;
-        left.absorb(seen, &right).await
+        let locks =
+            self.slot(right.range_id()).and_then(|slot| slot.replica.locks_frozen_under(&right.lease.lease));
+        left.absorb(seen, &right, locks).await
     }
 
     /// Waits until every store of `left` has both ranges of the pair durably at their generations.

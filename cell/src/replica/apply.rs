@@ -18,6 +18,7 @@ use kv::{
         COMMAND_VERSION, Change, Command, Freeze, Keyspace, LeaseChange, Merge, Split, WriteBatch, WriteIter,
     },
     descriptor::Frozen,
+    lock_handover::LockHandover,
 };
 use prost::Message;
 use std::sync::Arc;
@@ -63,8 +64,8 @@ pub fn may_follow(current: &Lease, range: &RangeDescriptor, change: &LeaseChange
 #[derive(Debug)]
 pub enum Effect {
     Decided(Place, Fate),
-    /// A new lease, an extended one, or a given one; with the summary that came with it.
-    Lease(LeaseState),
+    /// A new lease, an extended one, or a given one; with the summary and the locks that came with it.
+    Lease(LeaseState, Option<LockHandover>),
     Descriptor(Arc<RangeDescriptor>),
     /// A right half is to be born.
     Split(Box<(Split, LocalState)>),
@@ -228,7 +229,7 @@ impl Applying {
         self.lease = LeaseState { lease: change.lease, read_summary };
         self.note_newest(Timestamp::ZERO);
         state::put_lease(&mut run.local, self.descriptor.id(), &self.lease);
-        run.effects.push(Effect::Lease(self.lease.clone()));
+        run.effects.push(Effect::Lease(self.lease.clone(), change.locks));
     }
     fn describe(&mut self, descriptor: RangeDescriptor, run: &mut Run) {
         state::put_descriptor(&mut run.local, &descriptor);
@@ -394,14 +395,14 @@ mod tests {
         Ok(a.finish(run))
     }
     fn change(lease: Lease, transfer: bool) -> Option<Change> {
-        Some(Change::Lease(LeaseChange { lease, read_summary: None, transfer }))
+        Some(Change::Lease(LeaseChange { lease, transfer, ..Default::default() }))
     }
 
     #[test]
     fn a_lease_follows_only_what_has_ended_or_was_given() {
         let (range, held) = (range(), lease(3, 11, 100, 200));
         let ok = |new: Lease, transfer| {
-            may_follow(&held, &range, &LeaseChange { lease: new, read_summary: None, transfer })
+            may_follow(&held, &range, &LeaseChange { lease: new, transfer, ..Default::default() })
         };
         assert!(ok(lease(3, 11, 100, 300), false), "extension");
         assert!(!ok(lease(3, 11, 100, 150), false), "shortened");
@@ -415,7 +416,7 @@ mod tests {
         assert!(may_follow(
             &Lease::default(),
             &range,
-            &LeaseChange { lease: lease(1, 12, 5, 10), read_summary: None, transfer: false }
+            &LeaseChange { lease: lease(1, 12, 5, 10), ..Default::default() }
         ));
     }
 
@@ -459,7 +460,7 @@ mod tests {
     }
 
     fn given(lease: Lease) -> LeaseChange {
-        LeaseChange { read_summary: Some(lease.start), lease, transfer: true }
+        LeaseChange { read_summary: Some(lease.start), lease, transfer: true, locks: None }
     }
 
     #[test]
@@ -506,7 +507,7 @@ mod tests {
         assert!(give(&mut a, 12, merge_at(0)).unwrap().1.is_empty());
 
         let (_, effects) = give(&mut a, 13, merge_at(1)).unwrap();
-        assert!(matches!(effects[..], [Effect::Merge(_), Effect::Descriptor(_), Effect::Lease(_)]));
+        assert!(matches!(effects[..], [Effect::Merge(_), Effect::Descriptor(_), Effect::Lease(..)]));
         assert_eq!((&a.descriptor.span, a.descriptor.generation), (&Span::new("a", "zz"), 6));
         assert_eq!((a.applied.bytes, a.applied.collected_below), (1_024, t(3)));
         assert_eq!(a.applied.newest, Some(Timestamp::MAX));

@@ -52,6 +52,10 @@ pub(super) fn before_propose(
         Some(Change::Freeze(freeze)) => {
             keeps_closed(&freeze.lease, applied).and(lease_change(&freeze.lease, lease))
         }
+        // The descriptor has changed while the merge waited for commands in flight, and apply will drop it.
+        Some(Change::Merge(proposed)) if proposed.right.frozen != Some(kv::descriptor::Frozen::of(range)) => {
+            Ok(())
+        }
         Some(Change::Merge(proposed)) => {
             keeps_closed(&proposed.lease, applied).and(merge(proposed, range, lease))
         }
@@ -248,6 +252,7 @@ mod tests {
                 lease,
                 read_summary: Some(Timestamp::new(summary, 0)),
                 transfer: true,
+                locks: None,
             })
         };
         assert!(may_propose(transfer(50)) && !may_propose(transfer(49)));

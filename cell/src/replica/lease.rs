@@ -15,6 +15,7 @@ use kv::{
     DomicileId, KvError, Lease, ReplicaDescriptor, StoreId, Timestamp,
     command::{COMMAND_VERSION, Change, Command, LeaseChange},
     error::Message,
+    lock_handover::LockHandover,
 };
 use runtime::clock::ClockFault;
 use std::{
@@ -206,8 +207,7 @@ impl Replica {
                 kind: 0,
             }
         };
-        let heard =
-            self.ask(&lease, LeaseChange { lease: change, read_summary: None, transfer: false }).await?;
+        let heard = self.ask(&lease, LeaseChange { lease: change, ..Default::default() }).await?;
         match self.look_at_lease(at) {
             Ok(lease) => Ok(Step::Held(lease)),
             Err(_) if heard => Ok(Step::Wait(RETRY)),
@@ -302,7 +302,7 @@ impl Replica {
         let (expiration, began) =
             (now.add_ns(length.as_nanos() as u64).max(lease.expiration), Instant::now());
         let longer = Lease { expiration, ..(*lease).clone() };
-        drop(self.ask(&lease, LeaseChange { lease: longer, read_summary: None, transfer: false }).await);
+        drop(self.ask(&lease, LeaseChange { lease: longer, ..Default::default() }).await);
         self.tenure.lock().note_extension(began.elapsed());
     }
 
@@ -353,18 +353,18 @@ impl Replica {
     }
     /// Replaces the lease that is held here by one of `to`, or by one that has ended.
     async fn pass_lease(&self, to: Option<&ReplicaDescriptor>) -> Result<(), KvError> {
-        self.replace_lease(|lease: &Lease, summary: Timestamp| {
-            Change::Lease(self.passed(lease, summary, to))
+        self.replace_lease(|lease: &Lease, summary: Timestamp, locks: Option<LockHandover>| {
+            Change::Lease(LeaseChange { locks, ..self.passed(lease, summary, to) })
         })
         .await?;
         self.shared.counters.leases_transferred.fetch_add(1, Ordering::Relaxed);
         Ok(())
     }
 
-    /// Ends the use of the lease that is held here, and proposes what `command` makes of it and of the summary of its reads.
+    /// Ends the use of the lease that is held here, and proposes what `command` makes of it, its read summary and its locks.
     pub(super) async fn replace_lease(
         &self,
-        command: impl FnOnce(&Lease, Timestamp) -> Change,
+        command: impl FnOnce(&Lease, Timestamp, Option<LockHandover>) -> Change,
     ) -> Result<(), KvError> {
         let _one = self.acquiring.lock().await;
         let lease = self.look_at_lease(Timestamp::ZERO)?;
@@ -375,8 +375,16 @@ impl Replica {
             self.concurrency.read_summary()
         };
 
-        self.ask_for(&lease, command(&lease, summary)).await?;
-        if self.lease().sequence <= lease.sequence {
+        let locks = self.locks_to_hand_over(&lease).await;
+        let change = command(&lease, summary, locks);
+
+        // A new leader refuses commands until a quorum has answered it. Apply drops a duplicate by its lease sequence.
+        let until = Instant::now() + COMMAND_WAIT;
+        let is_current = || self.lease().sequence <= lease.sequence;
+        while is_current() && !self.ask_for(&lease, change.clone()).await? && Instant::now() < until {
+            tokio::time::sleep(RETRY).await;
+        }
+        if is_current() {
             // Undecided: the lease stays blocked until it has expired, for the transfer may still be applied.
             return Err(KvError::unavailable(format!(
                 "the lease of range {} was not given over in time",
@@ -406,7 +414,7 @@ impl Replica {
             },
             kind: 0,
         };
-        LeaseChange { lease: given, read_summary: Some(summary), transfer: true }
+        LeaseChange { lease: given, read_summary: Some(summary), transfer: true, locks: None }
     }
 
     /// Whether a lease has certainly begun after this process did.

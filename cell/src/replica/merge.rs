@@ -7,9 +7,10 @@
 use super::{Replica, quorum::has_ordered_voters, state::LocalState};
 use kv::{
     KvError, Lease, RangeDescriptor, Timestamp,
-    command::{Change, Freeze, Merge},
+    command::{Change, Freeze, LeaseChange, Merge},
     descriptor::Frozen,
     error::RangeMismatch,
+    lock_handover::LockHandover,
 };
 use std::time::Duration;
 use tokio::time::Instant;
@@ -50,8 +51,8 @@ impl Replica {
         let _one = self.describing.lock().await;
         self.check_at_rest(seen)?;
 
-        let command = |lease: &Lease, summary: Timestamp| {
-            let lease = self.passed(lease, summary, None);
+        let command = |lease: &Lease, summary: Timestamp, locks: Option<LockHandover>| {
+            let lease = LeaseChange { locks, ..self.passed(lease, summary, None) };
             Change::Freeze(Box::new(Freeze { generation: seen.generation, frozen, lease }))
         };
         self.replace_lease(command).await
@@ -61,14 +62,20 @@ impl Replica {
     ///
     /// # Errors
     /// It has not absorbed it now, and may yet.
-    pub(crate) async fn absorb(&self, seen: &RangeDescriptor, right: &LocalState) -> Result<(), KvError> {
+    pub(crate) async fn absorb(
+        &self,
+        seen: &RangeDescriptor,
+        right: &LocalState,
+        right_locks: Option<LockHandover>,
+    ) -> Result<(), KvError> {
         let _one = self.describing.lock().await;
         self.check_at_rest(seen)?;
 
         let (ended, own) = (&right.lease.lease, seen.replica_on(self.shared.store_id));
-        let command = |lease: &Lease, summary: Timestamp| {
+        let command = |lease: &Lease, summary: Timestamp, locks: Option<LockHandover>| {
             let summary = summary.max(ended.expiration);
             let mut lease = self.passed(lease, summary, own);
+            lease.locks = locks.zip(right_locks).map(|(left, right)| left.merged_with(right));
             lease.lease.sequence = lease.lease.sequence.max(ended.sequence) + SEQUENCE_LEAP;
             lease.lease.expiration.forward(summary.next());
             Change::Merge(Box::new(Merge {

@@ -13,6 +13,7 @@ mod blocks;
 mod closed;
 pub mod control;
 mod fault;
+mod handover;
 pub mod install;
 pub mod invariants;
 mod large_runs;
@@ -93,6 +94,8 @@ pub struct Shared {
     pub backlog: RwLock<Option<String>>,
     /// The cell gives its leases away and takes none.
     pub leaving: AtomicBool,
+    /// See `Cell::allow_lock_handover`.
+    pub(crate) may_hand_over_locks: AtomicBool,
     /// Set when the cell stops.
     pub stopping: watch::Sender<bool>,
     /// Snapshots are sent one at a time.
@@ -242,6 +245,7 @@ impl Shared {
             full: RwLock::default(),
             backlog: RwLock::default(),
             leaving: AtomicBool::new(false),
+            may_hand_over_locks: AtomicBool::new(false),
             stopping: watch::Sender::new(false),
             sending: tokio::sync::Mutex::default(),
             snapshot_bytes_per_second: snapshot::BYTES_PER_SECOND,
@@ -361,6 +365,7 @@ pub struct Replica {
     pub(crate) load: Meter,
     /// The generation of the last freeze that the maintenance has seen, and when it first did.
     frozen_since: Mutex<Option<(u64, tokio::time::Instant)>>,
+    frozen_locks: Mutex<Option<handover::FrozenLocks>>,
 }
 
 impl Replica {
@@ -447,6 +452,7 @@ impl Replica {
             measured: Mutex::default(),
             load: Meter::default(),
             frozen_since: Mutex::default(),
+            frozen_locks: Mutex::default(),
             shared,
         }))
     }

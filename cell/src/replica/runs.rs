@@ -17,7 +17,7 @@ use crate::{
     raft::{Entry, LogId, RaftEntry, StoredMembership, log::io_error, machine::Apply},
 };
 use futures::future::BoxFuture;
-use kv::{command::Split, timestamp::CLOSED_LAG_NS};
+use kv::{command::Split, lock_handover::LockHandover, timestamp::CLOSED_LAG_NS};
 use runtime::background::{self, Class};
 use std::{
     io,
@@ -135,14 +135,14 @@ impl Replica {
                 }
                 self.proposals.decide(place, fate);
             }
-            Effect::Lease(lease) => self.lease_applied(lease, now.applied.lease_index),
+            Effect::Lease(lease, locks) => self.lease_applied(lease, locks, now.applied.lease_index),
             Effect::Descriptor(descriptor) => {
                 self.shown.write().descriptor = descriptor;
                 self.publish();
             }
             Effect::Split(split) => self.split_applied(split.0, split.1).await?,
             Effect::Merge(_) => {
-                // The trail lacks the neighbour's versions, and its locks in memory were its leaseholder's.
+                // The trail lacks the neighbour's versions. Its locks are lost unless the lease that follows carries them.
                 if !self.shared.faults.get().is_some_and(|faults| faults.merge_keeps_trail()) {
                     self.trail.reset(now.applied.newest_under(&now.lease.lease));
                 }
@@ -160,7 +160,7 @@ impl Replica {
             host.publish(self.range_id);
         }
     }
-    fn lease_applied(&self, state: LeaseState, lease_index: u64) {
+    fn lease_applied(&self, state: LeaseState, locks: Option<LockHandover>, lease_index: u64) {
         let LeaseState { lease, read_summary } = state;
         let before = self.lease();
         let new = lease.sequence != before.sequence;
@@ -168,6 +168,7 @@ impl Replica {
             self.shown.write().lease = Arc::new(lease);
             return;
         }
+        let locks = self.locks_for_lease(&lease, locks);
         let mine = lease.replica_id == self.replica_id.0;
         let asked = {
             let mut asked = self.asked.lock();
@@ -188,7 +189,9 @@ impl Replica {
             // The lease with which a range has slept leaves no locks. One since its waking may.
             let has_slept = self.has_just_woken() && before.sequence == *self.sleep.woke_under.lock();
             let just_now = lease.start < before.expiration.add_ns(LEASE.as_nanos() as u64) && !has_slept;
-            if before.sequence > 0 && !held && just_now {
+            if let Some(locks) = locks {
+                self.concurrency.take_over_locks(locks, &self.descriptor().span);
+            } else if before.sequence > 0 && !held && just_now {
                 self.concurrency.on_locks_lost();
                 let is_taken_over = asked && before.store_id != lease.store_id;
                 self.shared.counters.leases_taken_over.fetch_add(u64::from(is_taken_over), Ordering::Relaxed);

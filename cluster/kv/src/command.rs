@@ -295,6 +295,9 @@ pub struct LeaseChange {
     /// The holder gave it over by itself (otherwise the previous one must have expired).
     #[prost(bool, tag = "3")]
     pub transfer: bool,
+    /// The former holder's in-memory locks. Without them, the new lease starts with a grace period. Since release 0.10.
+    #[prost(message, optional, tag = "4")]
+    pub locks: Option<crate::lock_handover::LockHandover>,
 }
 
 /// Cuts a range in two. The right half's replicas are born on the same stores, by apply.

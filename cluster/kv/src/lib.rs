@@ -18,6 +18,7 @@ pub mod ids;
 pub mod key;
 pub mod lease;
 pub mod mvcc;
+pub mod lock_handover;
 pub mod outline;
 pub mod draw;
 pub mod figures;

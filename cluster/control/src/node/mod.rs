@@ -279,7 +279,7 @@ impl Node {
     }
 
     /// Once the cluster's version allows it, lets idle ranges sleep and merge, and removes those that no database has used for `grace`.
-    /// Never ends.
+    /// Also enables the handover of locks in merges and lease transfers. Never ends.
     pub fn tend_idle_ranges<'a>(&'a self, cell: &'a Cell, grace: Duration) -> BoxFuture<'a, ()> {
         Box::pin(async move {
             self.until_allowed(Feature::IdleRanges).await;
@@ -288,6 +288,8 @@ impl Node {
             let reshape = async {
                 self.until_allowed(Feature::Of0_9("merges and cuts by load")).await;
                 cell.allow_reshaping();
+                self.until_allowed(Feature::Of0_10("the handover of locks")).await;
+                cell.allow_lock_handover();
             };
             let users = self.catalog.domicile_users();
             let remover = Remover { cells: std::slice::from_ref(cell), db: &self.db, users, grace };

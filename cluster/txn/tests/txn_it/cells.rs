@@ -122,6 +122,9 @@ impl Cells {
         }
         cells
     }
+    pub fn allow_lock_handover(&self) {
+        self.cells.iter().for_each(Cell::allow_lock_handover);
+    }
     pub fn db(&self) -> Db {
         self.db_over(self.transport())
     }
@@ -187,6 +190,15 @@ fn first_range(domicile: u32, range_id: u64) -> RangeDescriptor {
         frozen: None,
     }
 }
+/// Keeps the leaseholder of `key` from narrowing the uncertainty of the next transactions, by an aborted write in the future.
+pub async fn widen_uncertainty(db: &Db, key: Key) {
+    let not_before = db.clock().now().to_timestamp().add_ns(2 * db.clock().max_offset_ns());
+    let txn = db.begin(txn::TxnOptions { not_before, ..Default::default() });
+    txn.delete(key).await.unwrap();
+    txn.flush().await.unwrap();
+    txn.rollback().await;
+}
+
 pub async fn split(db: &Db, at: Key) {
     db.send(vec![Request::AdminSplit(AdminSplit { key: at })], 10_000).await.unwrap();
 }

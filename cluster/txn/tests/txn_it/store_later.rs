@@ -156,3 +156,53 @@ async fn a_holder_does_not_commit_after_a_rival_has_had_its_lock_and_left_no_tra
         assert_eq!(db.get(row(17, 1)).await.unwrap(), None);
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn lease_transfers_hand_a_lock_over_without_its_holder() {
+    let (cells, db) = with_parent().await;
+    cells.allow_lock_handover();
+    let (txn, faults) = silenced_holder(&cells, Duration::ZERO).await;
+    txn.put(row(17, 1), bytes(1)).await.unwrap();
+
+    for _ in 0..3 {
+        move_lease_once(&db).await;
+        assert!(is_locked(&db).await);
+    }
+    *faults.filter.lock() = None;
+    txn.await_release_at_end();
+    txn.commit().await.unwrap();
+    assert!(!is_locked(&db).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_lease_transfer_hands_over_the_locks_of_a_long_scan() {
+    let (cells, db) = with_parent().await;
+    cells.allow_lock_handover();
+    let writer = begin(&db);
+    for n in 100..500 {
+        writer.put(row(16, n), bytes(0)).await.unwrap();
+    }
+    writer.commit().await.unwrap();
+
+    let rows = kv::Span::new(row(16, 100), row(16, 500));
+    let locking =
+        txn::ScanOptions { lock: LockStrength::Exclusive, wait: WaitPolicy::Skip, ..Default::default() };
+    let (txn, rival) = (begin(&db), begin(&db));
+    assert_eq!(txn.scan(rows.clone(), locking.clone()).await.unwrap().rows.len(), 400);
+    move_lease_once(&db).await;
+    assert_eq!(rival.scan(rows, locking).await.unwrap().rows.len(), 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_handover_does_not_vouch_for_a_lock_that_was_lost_before_it() {
+    let (cells, db) = with_parent().await;
+    let (txn, faults) = silenced_holder(&cells, Duration::ZERO).await;
+    txn.put(row(17, 1), bytes(1)).await.unwrap();
+    move_lease_once(&db).await;
+    assert!(!is_locked(&db).await, "the lock is lost");
+
+    cells.allow_lock_handover();
+    move_lease_once(&db).await;
+    *faults.filter.lock() = None;
+    assert_eq!(txn.commit().await.unwrap_err().kind(), TxnErrorKind::Restart);
+}
