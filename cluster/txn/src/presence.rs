@@ -7,13 +7,14 @@
 //! So timestamps alone prevent orphans. A KEY SHARE lock only turns the restart into a wait, and may be lost.
 
 use crate::{
-    TxnError,
+    Transaction, TxnError,
     coordinator::Coordinator,
     read::{BatchLimits, READS_MAX},
     state::{Requirement, State},
     view::View,
     weak::Basis,
 };
+use futures::future::BoxFuture;
 use kv::{
     Key, KvError, Reply, Request,
     request::{Presence, PresenceKind, WaitPolicy},
@@ -68,6 +69,25 @@ impl State {
             }
         }
         Ok(open)
+    }
+}
+
+impl Transaction {
+    /// Waits for an open deletion of a row that a check has found, and says whether the row still exists. If it is gone, later
+    /// checks see the deletion.
+    ///
+    /// # Errors
+    /// The row is gone, and the level does not let the statement go on: `Restart`, or `SnapshotTooOld` under REPEATABLE READ.
+    pub fn outlasts_deleters<'a>(&'a self, key: &'a Key) -> BoxFuture<'a, Result<bool, TxnError>> {
+        Box::pin(async move {
+            // The search that has found the row must not keep the read timestamp below the deletion.
+            self.look_at_present().await?;
+            let keys = std::slice::from_ref(key);
+            if self.hold_present(keys, Hold::Lock).await? == [true] {
+                return Ok(true);
+            }
+            self.require_seen(keys).await.map(|()| false)
+        })
     }
 }
 

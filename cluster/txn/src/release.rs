@@ -1,8 +1,10 @@
 //! Lets the end of a transaction return only when its locks are free, for a caller that asks.
 //!
 //! A lock that no write of the commit has ended stays until the clean-up reaches it. NOWAIT and SKIP LOCKED would meet it meanwhile.
+//! Waiting for the locks of foreign keys would cost most commits a round trip, so these reads wait for the process's clean-ups instead.
 
 use crate::{Transaction, coordinator::Coordinator};
+use kv::{DomicileId, Request, Span, key};
 use kv_client::resolve::Ended;
 use tokio::{
     task::JoinHandle,
@@ -40,6 +42,16 @@ impl Coordinator {
     pub async fn clean_up(&self, ended: Ended) {
         if let Some(ended) = self.begin_release(ended) {
             self.services.resolver.submit(ended).await;
+        }
+    }
+
+    /// Waits until the transactions that have ended in this process have released their locks among the rows of `requests`.
+    pub async fn await_earlier_releases(&self, requests: &[Request]) {
+        let is_of_rows = |span: &Span| key::domicile_of(&span.start).is_ok_and(|id| id != DomicileId::SYSTEM);
+        let spans = || requests.iter().map(Request::span).filter(is_of_rows);
+        let (start, end) = (spans().map(|span| span.start).min(), spans().map(|span| span.end_key()).max());
+        if let Some((start, end)) = start.zip(end) {
+            self.services.resolver.await_releases(&Span::new(start, end), RELEASE_WAIT_MAX).await;
         }
     }
 

@@ -21,7 +21,7 @@ use crate::{
 };
 use futures::future::join_all;
 use kv::{
-    BatchRequest, Key, KvError, Reply, Timestamp,
+    BatchRequest, Key, KvError, Timestamp,
     error::{ErrorKind, TxnRetry},
     mvcc::LockStrength,
     request::WaitPolicy,
@@ -134,13 +134,17 @@ impl Coordinator {
     }
 
     /// No statement's deadline bounds it: it must go on until it meets the next leaseholder.
+    ///
+    /// The batch waits for whatever is in its way, because the range decides by its leases whether a lock was lost. A conflict proves
+    /// no loss. It can be an intent of this transaction's refused parallel commit, or the remains of the row's previous holder.
     fn storing_batch(
         &self,
         state: &State,
         lease_sequence: u64,
         locks: &[(Key, LockStrength)],
     ) -> BatchRequest {
-        let mut header = self.header_without_deadline(state, state.sequences.last(), WaitPolicy::Skip);
+        let mut header = self.header_without_deadline(state, state.sequences.last(), WaitPolicy::Block);
+        header.lock_timeout_ms = 0;
         (header.locks_again, header.deferred_under) = (true, lease_sequence);
         header.lock_generation = state.stored.generation();
         if let (Some(weak), Some(txn)) = (&state.weak, &mut header.txn) {
@@ -154,9 +158,7 @@ impl Coordinator {
 
     async fn store_under(&self, batch: BatchRequest, locks: Vec<(Key, LockStrength)>) -> Result<(), KvError> {
         let is_lost = match self.services.sender.send(batch).await {
-            Ok(reply) => {
-                reply.replies.iter().any(|union| matches!(&union.reply, Some(Reply::Get(got)) if got.skipped))
-            }
+            Ok(_) => false,
             Err(error) if error.kind() == ErrorKind::RestartTxn => true,
             // Nothing has been decided, so a lost answer must not look like that of a commit.
             Err(KvError::Ambiguous(lost)) => return Err(KvError::Unavailable(lost)),

@@ -4,12 +4,14 @@
 //! the queue is full, whoever decides cleans up by itself. What is not done because the process ends is done by whoever
 //! meets the intents (`recover`).
 
+mod backlog;
 mod intents;
 
 pub use intents::resolve_intents;
 pub use intents::system_header;
 
 use crate::Sender;
+use backlog::{Backlog, Listed};
 use intents::{Haste, RESOLVE_TIMEOUT_MS, Unawaited, resolve_with};
 use kv::{
     BatchRequest, DomicileId, Header, Key, KvError, Reply, Request, Span, Timestamp, TxnId, TxnStatus,
@@ -125,7 +127,7 @@ struct Cleaner {
 
 impl Cleaner {
     /// Resolves the intents of several transactions in one message, and so one command, for each range.
-    async fn clean_up(&self, lot: Vec<Ended>, haste: Haste<'_>) {
+    async fn clean_up(&self, lot: Vec<Listed<Ended>>, haste: Haste<'_>) {
         for ended in &lot {
             drop(ended.heartbeat.lock().await); // none is sent after the end
         }
@@ -136,18 +138,18 @@ impl Cleaner {
         }
         let removable = || lot.iter().filter(|e| !e.keep_records);
         let records = [
-            removable().flat_map(Ended::records).collect::<Vec<_>>(),
+            removable().flat_map(|ended| ended.records()).collect::<Vec<_>>(),
             removable().filter_map(|e| e.deciding.clone()).collect(),
         ];
         if records.iter().any(|r| !r.is_empty()) && self.records.try_send(records).is_err() {
             tracing::debug!("too many records to remove; some are left to the pass that collects old ones");
         }
     }
-    async fn resolve(&self, lot: &[Ended], haste: Haste<'_>) -> Result<(), KvError> {
+    async fn resolve(&self, lot: &[Listed<Ended>], haste: Haste<'_>) -> Result<(), KvError> {
         for ended in lot.iter().filter(|e| e.status == TxnStatus::Aborted && e.may_have_records()) {
             abort_records(&*self.sender, ended).await?;
         }
-        resolve_with(&*self.sender, lot.iter().flat_map(Ended::resolve).collect(), haste).await
+        resolve_with(&*self.sender, lot.iter().flat_map(|ended| ended.resolve()).collect(), haste).await
     }
 }
 
@@ -173,14 +175,15 @@ async fn remove_later(sender: Arc<dyn Sender>, mut queue: mpsc::Receiver<Records
 }
 
 pub struct Resolver {
-    queue: mpsc::Sender<Ended>,
+    queue: mpsc::Sender<Listed<Ended>>,
+    backlog: Arc<Backlog<Ended>>,
     cleaner: Cleaner,
 }
 
 impl Resolver {
     /// Must be called within a tokio runtime; the tasks end when the last clone is gone.
     pub fn start(sender: Arc<dyn Sender>) -> Resolver {
-        let (queue, mut ended) = mpsc::channel::<Ended>(RESOLVE_QUEUE_MAX);
+        let (queue, mut ended) = mpsc::channel::<Listed<Ended>>(RESOLVE_QUEUE_MAX);
         let (records, removed) = mpsc::channel(RESOLVE_QUEUE_MAX);
         runtime::watch::spawn("remove records", remove_later(sender.clone(), removed));
         let cleaner = Cleaner { sender, records };
@@ -207,23 +210,31 @@ impl Resolver {
                 let _ = tokio::time::timeout(Duration::from_millis(RESOLVE_LOT_WAIT_MS), cleaning).await;
             }
         });
-        Resolver { queue, cleaner }
+        Resolver { queue, backlog: Backlog::new(), cleaner }
     }
     /// Queues, or cleans up before it returns if the queue is full.
     pub async fn submit(&self, ended: Ended) {
-        if let Err(refused) = self.queue.try_send(ended) {
+        if let Err(refused) = self.queue.try_send(self.backlog.add(ended)) {
             self.cleaner.clean_up(vec![refused.into_inner()], Haste::Awaited).await;
         }
     }
     /// Cleans up in a task of its own, for which the caller can wait.
     pub fn spawn(&self, ended: Ended) -> tokio::task::JoinHandle<()> {
         let cleaner = self.cleaner.clone();
-        tokio::spawn(async move { cleaner.clean_up(vec![ended], Haste::Awaited).await })
+        tokio::spawn(async move { cleaner.clean_up(vec![Listed::nowhere(ended)], Haste::Awaited).await })
+    }
+
+    /// Waits for the queued clean-ups that release locks in `span`, but for none beyond `age_max` after its transaction's end.
+    pub async fn await_releases(&self, span: &Span, age_max: Duration) {
+        let has_lock = |ended: &Ended| {
+            ended.domiciles.iter().any(|(_, locks, _)| locks.iter().any(|lock| lock.overlaps(span)))
+        };
+        self.backlog.wait_for(has_lock, age_max).await;
     }
 
     /// Queues; if the queue is full, whoever meets the intents cleans up. For drops, which cannot wait.
     pub fn submit_or_leave(&self, ended: Ended) {
-        if self.queue.try_send(ended).is_err() {
+        if self.queue.try_send(self.backlog.add(ended)).is_err() {
             tracing::warn!(
                 "the queue of {RESOLVE_QUEUE_MAX} ended transactions is full; leaving one to be recovered"
             );
