@@ -22,6 +22,12 @@ const PAUSE_MS: std::ops::Range<u64> = 20..300;
 const CRASH_MS: std::ops::Range<u64> = 0..40;
 const CRASH_ONE_IN: u32 = 4;
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Crashes {
+    Sometimes,
+    Never,
+}
+
 pub struct Merger<'a> {
     pub cluster: &'a Cluster,
     pub db: &'a Db,
@@ -30,12 +36,21 @@ pub struct Merger<'a> {
 impl Merger<'_> {
     /// Never ends. `draw_key` gives a place for a cut.
     pub async fn work(&self, draw_key: impl Fn(&mut StdRng) -> Key) {
+        self.work_beside(draw_key, Crashes::Sometimes).await;
+    }
+
+    /// As `work`, for a run without faults.
+    pub async fn work_without_crashes(&self, draw_key: impl Fn(&mut StdRng) -> Key) {
+        self.work_beside(draw_key, Crashes::Never).await;
+    }
+
+    async fn work_beside(&self, draw_key: impl Fn(&mut StdRng) -> Key, crashes: Crashes) {
         loop {
             self.order(self.cluster.draw(&draw_key), Order::Cut(Timestamp::ZERO)).await;
             sleep(Duration::from_millis(self.cluster.draw(|r| r.random_range(PAUSE_MS)))).await;
 
             if let Some((left, right)) = self.draw_pair() {
-                self.merge(&left, &right).await;
+                self.merge(&left, &right, crashes).await;
             }
             sleep(Duration::from_millis(self.cluster.draw(|r| r.random_range(PAUSE_MS)))).await;
         }
@@ -59,7 +74,7 @@ impl Merger<'_> {
         Some((pair[0].clone(), pair[1].clone()))
     }
 
-    async fn merge(&self, left: &RangeDescriptor, right: &RangeDescriptor) {
+    async fn merge(&self, left: &RangeDescriptor, right: &RangeDescriptor, crashes: Crashes) {
         let border = right.span.start.clone();
         if right.kept_until().is_none() {
             let release = Release { within: Span::point(border.clone()), bytes_min: 0 };
@@ -69,16 +84,16 @@ impl Merger<'_> {
         self.cluster.trace.event(format_args!("{} is to absorb {}", left.id(), right.id()));
         let absorb = Order::Absorb(Absorb { generation: left.generation, right_id: right.range_id });
         let (is_merged, ()) =
-            futures::join!(self.order(left.span.start.clone(), absorb), self.may_crash(right));
+            futures::join!(self.order(left.span.start.clone(), absorb), self.may_crash(right, crashes));
         if is_merged {
             self.cluster.tally.count(MERGES);
         }
     }
 
     /// The conductor starts the cell again.
-    async fn may_crash(&self, right: &RangeDescriptor) {
+    async fn may_crash(&self, right: &RangeDescriptor, crashes: Crashes) {
         let cluster = self.cluster;
-        if !cluster.draw(|r| r.random_ratio(1, CRASH_ONE_IN)) {
+        if crashes == Crashes::Never || !cluster.draw(|r| r.random_ratio(1, CRASH_ONE_IN)) {
             return;
         }
 
