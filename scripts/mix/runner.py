@@ -335,11 +335,17 @@ class Runner:
         names = (self.retried(self.built_columnar_copies) or "").split()
         metric = "meridian_cell_columnar_rows_read_total"
         before = self.servers.cluster.counter(metric)
-        for table, columns in stored_tables(self.postgres).items():
-            if table in names:
+        tables = {table: columns for table, columns in stored_tables(self.postgres).items() if table in names}
+        filled = sum(len(ask(self.postgres, f"select 1 from {table} limit 1").rows) for table in tables)
+        # Soon after a restart, every read may fall back.
+        for attempt in range(ATTEMPTS_MAX):
+            for table, columns in tables.items():
                 self.unit(["/*meridian: set meridian.read_from = 'columns'*/", listed(columns, table)])
-                self.counts[COLUMNAR_TABLES] += len(ask(self.postgres, f"select 1 from {table} limit 1").rows)
-        self.counts[COLUMNAR_ROWS] += self.servers.cluster.counter(metric) - before
+            if (rows := self.servers.cluster.counter(metric) - before) or not filled:
+                break
+            time.sleep(ATTEMPT_PAUSE_S * attempt)
+        self.counts[COLUMNAR_TABLES] += filled
+        self.counts[COLUMNAR_ROWS] += rows
 
     def run_job(self, statement: str, purpose: str) -> None:
         """By its label, a statement that is repeated finds its job again."""
