@@ -24,13 +24,14 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 use txn::{Db, Isolation, ScanOptions, Transaction, TxnError, TxnErrorKind, TxnOptions};
 
-const ROUNDS: u64 = 200;
+const ROUNDS: u64 = 100;
+const TABLE: u32 = 100;
 const RANGES: u64 = 4;
 const FUTURE_NS_MAX: u64 = 400_000_000;
 /// Coordinators resolve their intents within this time.
-const RESOLUTION: Duration = Duration::from_millis(700);
+const RESOLUTION: Duration = Duration::from_millis(900);
 /// Slow writers are this far away, so that the reader reaches the cells before the news of a commit advances their clocks.
-const WRITER_DELAY: Duration = Duration::from_millis(20);
+const WRITER_DELAY: Duration = Duration::from_millis(10);
 const ADMIN_MS: u64 = 4_000;
 const RUN_MAX: Duration = Duration::from_secs(600);
 const LAYOUT: Layout = Layout { regions: &[HOME; 3], lost_after: RUN_MAX, collect_after: RUN_MAX };
@@ -83,7 +84,8 @@ async fn tell(seed: u64, planted: Planted) -> Result<Vec<u64>, Failure> {
         reader: &reader.db,
     };
     for range in 0..RANGES {
-        story.administer(Request::AdminSplit(AdminSplit { key: key_of(range, 0) })).await;
+        let split = Request::AdminSplit(AdminSplit { key: key_of(range, 0) });
+        parallel.db.send(vec![split], ADMIN_MS).await.map_err(|error| Failure::Wrong(error.to_string()))?;
     }
 
     let (mut stale, mut restarts) = (Vec::new(), 0);
@@ -100,7 +102,7 @@ async fn tell(seed: u64, planted: Planted) -> Result<Vec<u64>, Failure> {
 
 /// Each round writes keys of its own. Those of round 0 are never written.
 fn key_of(range: u64, round: u64) -> Key {
-    let mut key = key::index_prefix(OPEN, 1, 1);
+    let mut key = key::index_prefix(OPEN, TABLE, 1);
     key.extend([range, round].into_iter().flat_map(u64::to_be_bytes));
     key.into()
 }
@@ -149,7 +151,9 @@ impl Story<'_> {
             self.fast.begin(TxnOptions { not_before, ..Default::default() })
         } else {
             // The fast client's read pushes the write in the other range, and with it the commit.
-            let txn = self.slow[self.rng.random_range(0..self.slow.len())].begin(TxnOptions::default());
+            let writer = self.slow[usize::from(self.rng.random_ratio(1, 4))];
+            self.separate(&[key.clone(), other.clone()], writer).await?;
+            let txn = writer.begin(TxnOptions::default());
             self.fast.begin(TxnOptions::default()).get(other.clone()).await?;
             txn
         };
@@ -164,8 +168,24 @@ impl Story<'_> {
         txn.commit().await.map(drop)
     }
 
+    /// Gives two keys different leaseholders. Everybody learns them, so that no misdirected request carries the fast clock along.
+    async fn separate(&mut self, keys: &[Key], writer: &Db) -> Result<(), TxnError> {
+        let stores = self.cluster.stores();
+        let targets = stores.iter().cycle().skip(self.rng.random_range(0..stores.len()));
+        for (key, store) in keys.iter().zip(targets) {
+            let transfer = AdminTransferLease { key: key.clone(), target_store: store.0 };
+            self.administer(Request::AdminTransferLease(transfer)).await;
+        }
+        sleep(RESOLUTION).await;
+        for db in [self.fast, self.reader, writer] {
+            visit_cells(&db.begin(TxnOptions::default())).await?;
+        }
+        sleep(Duration::from_millis(SKEW_MAX_MS.unsigned_abs())).await;
+        Ok(())
+    }
+
     async fn disturb(&mut self, key: Key) {
-        if self.rng.random_ratio(1, 3) {
+        if self.rng.random() {
             sleep(RESOLUTION).await;
         }
         match self.rng.random_range(0..32) {

@@ -190,6 +190,7 @@ fn first_range(domicile: u32, range_id: u64) -> RangeDescriptor {
         frozen: None,
     }
 }
+
 /// Keeps the leaseholder of `key` from narrowing the uncertainty of the next transactions, by an aborted write in the future.
 pub async fn widen_uncertainty(db: &Db, key: Key) {
     let not_before = db.clock().now().to_timestamp().add_ns(2 * db.clock().max_offset_ns());

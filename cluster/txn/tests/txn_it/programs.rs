@@ -2,7 +2,7 @@
 
 use crate::{
     bytes,
-    cells::split,
+    cells::{split, widen_uncertainty},
     near::until,
     number, row,
     summing::{D, FIRST_PAGE_ROWS, Fixture, POISON, ROWS, Total, program, sum, summing, table, with},
@@ -370,6 +370,9 @@ async fn parts_cover_the_span_and_are_scanned_together_at_one_timestamp() {
     assert_eq!(reader.parts(Span::point(row(D, 1))).await.unwrap(), [Span::point(row(D, 1))]);
 
     // One transaction empties a row of each part, within the uncertainty of the reader.
+    for n in [41, 52, 191] {
+        widen_uncertainty(&f.db, row(D, n)).await;
+    }
     let writer = f.begin();
     for n in [40, 51, 190] {
         writer.put(row(D, n), bytes(-1)).await.unwrap();
@@ -385,6 +388,7 @@ async fn a_part_does_not_wait_for_another_and_a_refresh_waits_for_all() {
     let f = Fixture::start_with(OFFSET_NS, |_| {}).await;
     split(&f.db, row(D, 100)).await;
     sum(&f.begin(), table(), summing()).await.unwrap();
+    widen_uncertainty(&f.db, row(D, 150)).await;
     let reader = f.begin();
     let [left, right] = reader.parts(table()).await.unwrap().try_into().unwrap();
 

@@ -1,6 +1,10 @@
 //! Reading tasks: a cell of another region reads for a transaction.
 
-use crate::{bytes, cells::Cells, row, wait_for};
+use crate::{
+    bytes,
+    cells::{Cells, widen_uncertainty},
+    row, wait_for,
+};
 use async_trait::async_trait;
 use futures::future::BoxFuture;
 use kv::{
@@ -248,6 +252,8 @@ async fn a_restart_after_a_task_leaves_the_uncertainty_behind() {
     assert_eq!(count(&txn).await, Some(1));
     let limit_ns = txn.start_ts().wall_ns + max_offset.as_nanos() as u64;
     regions.home.put(row(FAR, 2), bytes(0)).await.unwrap();
+    assert_eq!(count(&txn).await, Some(1), "the first task has brought the leaseholder's clock reading");
+    widen_uncertainty(&regions.home, row(FAR, 3)).await;
 
     let Err(TxnError::Restart { retry_at, .. }) = run(&txn, "count").await else { panic!("no restart") };
     assert!(retry_at.wall_ns >= limit_ns, "{retry_at:?}");

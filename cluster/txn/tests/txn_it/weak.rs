@@ -2,7 +2,7 @@
 
 use crate::{
     bytes,
-    cells::Cells,
+    cells::{Cells, widen_uncertainty},
     faults::Faults,
     presence::{begin, parent, with_parent},
     row,
@@ -40,6 +40,7 @@ async fn an_uncertain_value_restarts_an_open_snapshot_and_is_unseen_by_a_fixed_o
         }
     };
     set_both(0).await;
+    widen_uncertainty(&db, row(16, 3)).await;
 
     let txn = begin(&db).with_isolation(Isolation::ReadCommitted);
     let query = statement(&txn);
