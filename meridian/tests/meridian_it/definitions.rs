@@ -1,11 +1,11 @@
 //! What a table is: its definition makes it again, its generated columns follow its rows, its defaults know the cluster.
 
 use super::demo::Demo;
-use super::sql::{rows, run, table};
+use super::sql::{refused, rows, run, table};
 use futures::{SinkExt, StreamExt};
 use std::pin::pin;
 use tokio_postgres::{Client, error::SqlState};
-use workload::postgres::connect;
+use workload::postgres::{connect, connect_and_hear};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_table_is_what_its_definition_says() {
@@ -17,6 +17,63 @@ async fn a_table_is_what_its_definition_says() {
     copy_leaves_generated_columns_out(&client).await;
     defaults_know_where_they_are_evaluated(&demo).await;
     what_earlier_releases_accepted_is_accepted(&client).await;
+    safeguards_without_effect_warn(&demo).await;
+    truncate_is_refused_beside_an_open_cursor(&client).await;
+}
+
+async fn safeguards_without_effect_warn(demo: &Demo) {
+    let (hear, heard) = std::sync::mpsc::channel();
+    let hear = move |notice: tokio_postgres::error::DbError| drop(hear.send(notice.to_string()));
+    let client = connect_and_hear(&demo.url, hear).await.expect("a connection");
+    run(&client, "create role audited").await;
+
+    for (sql, subject) in [
+        ("create table expiring (a int) with (ttl_expire_after = '1 day')", "ttl_expire_after"),
+        ("alter table expiring set (ttl_expire_after = '2 days')", "ttl_expire_after"),
+        ("vacuum full expiring", "VACUUM FULL"),
+        ("vacuum (full true) expiring", "VACUUM FULL"),
+        ("set pgaudit.log = 'all'", "pgaudit"),
+        ("select set_config('PGAudit.role', 'audited', false)", "pgaudit"),
+        ("alter role audited set pgaudit.log = 'read'", "pgaudit"),
+        ("alter role audited set safeupdate.enabled = on", "safeupdate"),
+        ("create function audited() returns int set pgaudit.log = 'all' return 1", "pgaudit"),
+    ] {
+        run(&client, sql).await;
+        let notices: Vec<String> = heard.try_iter().collect();
+        assert!(
+            matches!(&notices[..], [one] if one.starts_with("WARNING") && one.contains(subject)),
+            "{sql}: {notices:?}"
+        );
+    }
+
+    for sql in ["vacuum (full false) expiring", "reset pgaudit.log", "set app.tenant = 'pgaudit'"] {
+        run(&client, sql).await;
+        assert_eq!(heard.try_recv().ok(), None, "{sql}");
+    }
+}
+
+async fn truncate_is_refused_beside_an_open_cursor(client: &Client) {
+    run(
+        client,
+        "create table shelf (id int primary key); create table box (shelf int references shelf) partition by list (shelf);
+         create table boxes partition of box default; create view packed as table box;
+         insert into shelf values (1); insert into box values (1), (1)",
+    )
+    .await;
+    for statements in [
+        "truncate box",
+        "fetch c; truncate boxes",
+        "truncate shelf cascade",
+        "do $$ begin truncate box; end $$",
+    ] {
+        run(client, "begin; declare c cursor for table packed").await;
+        refused(client, statements, "55006", "being used by active queries").await;
+        run(client, "rollback").await;
+    }
+
+    run(client, "declare held cursor with hold for table box").await;
+    run(client, "begin; declare c cursor for table box; close c; truncate box; commit").await;
+    assert_eq!(rows(client, "fetch all held").await, "1\n1");
 }
 
 async fn what_earlier_releases_accepted_is_accepted(client: &Client) {

@@ -4,7 +4,7 @@ use super::demo::Demo;
 use super::sql::{refused, rows, run, table};
 use std::time::Duration;
 use tokio_postgres::Client;
-use workload::postgres::{connect, connect_and_hear};
+use workload::postgres::connect;
 
 /// Until ranges have split by size.
 const WAIT: Duration = Duration::from_secs(90);
@@ -79,25 +79,30 @@ async fn ranges_begin_where_split_at_says() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_split_of_a_partitioned_table_warns_that_it_misses_the_partitions() {
-    let demo = Demo::start();
-    let (hear, heard) = std::sync::mpsc::channel();
-    let hear = move |notice: tokio_postgres::error::DbError| drop(hear.send(notice.message().to_owned()));
-    let client = connect_and_hear(&demo.url, hear).await.expect("a connection");
+async fn a_split_of_a_partitioned_table_reaches_its_partitions() {
+    let (_demo, client) = start(&[]).await;
     run(
         &client,
-        "create table p (a int primary key) partition by range (a); create table rest partition of p default",
+        "create table p (a int8 primary key, b int) partition by range (a); create index by_b on p (b);
+         create table low partition of p for values from (0) to (10) partition by hash (a);
+         create table leaf partition of low for values with (modulus 1, remainder 0);
+         create table rest partition of p default",
     )
     .await;
 
-    for sql in ["table rest split at values (1)", "table p split at values (2)", "index p_pkey unsplit all"] {
-        run(&client, &format!("alter {sql}")).await;
-    }
-    has_ranges(&client, "rest_pkey", 2).await;
-    let warnings =
-        ["SPLIT AT", "UNSPLIT"].map(|verb| format!("{verb} has no effect on the partitions of \"p\""));
-    assert_eq!(heard.try_iter().collect::<Vec<_>>(), warnings);
+    // A split point with the partition key goes to one partition, and any other to all.
+    assert_eq!(table(&client, "alter table p split at values (5), (20), (30)").await.len(), 3);
+    has_ranges(&client, "leaf_pkey", 2).await;
+    has_ranges(&client, "rest_pkey", 3).await;
+    let split = table(&client, "alter index by_b split at values (7)").await;
+    has_ranges(&client, "leaf_b_idx", 2).await;
+    has_ranges(&client, "rest_b_idx", 2).await;
 
+    let released = table(&client, "alter index by_b unsplit at values (7)").await;
+    assert_eq!(released, [&split[0][..2], &split[1][..2]]);
+    run(&client, "alter table p unsplit all").await;
+
+    refused(&client, "alter index by_b split at select generate_series(1, 600)", "54000", "1024").await;
     refused(&client, "begin read only; alter table rest unsplit all", "25006", "UNSPLIT").await;
 }
 

@@ -43,7 +43,7 @@ impl Parser<'_> {
 
     /// After VACUUM. Its other options have no effect, and are not checked.
     pub(super) fn vacuum_statement(&mut self) -> Result<Ddl> {
-        let (mut gathers, mut verbose) = (false, false);
+        let (mut gathers, mut verbose, mut is_full) = (false, false, false);
         let is_listed = self.eat_punct('(');
         while match is_listed {
             true => !self.eat_punct(')'),
@@ -53,9 +53,14 @@ impl Parser<'_> {
                 Tok::End => return self.unexpected(),
                 Tok::Ident { name, .. } if name == "analyze" || name == "analyse" => &mut gathers,
                 Tok::Ident { name, .. } if name == "verbose" => &mut verbose,
+                Tok::Ident { name, .. } if name == "full" => &mut is_full,
                 _ => continue,
             };
             *option = !is_listed || self.option_value().and_then(|value| boolean(&value)) != Some(false);
+        }
+        if is_full {
+            let text = "VACUUM FULL has no effect: deleted rows stay on disk until garbage collection and compaction remove them";
+            self.warnings.push(text.to_owned());
         }
         Ok(Ddl::Analyze(Analyze { is_vacuum: true, gathers, verbose, tables: self.analyzed_tables()? }))
     }

@@ -101,7 +101,7 @@ pub const MODULES_IN_CIRCLES: &[(&str, usize)] = &[
     ("meridian-policy", 2),
     ("operator", 2),
     ("planner", 74),
-    ("router", 29),
+    ("router", 28),
     ("schema", 39),
     ("tables", 17),
     ("txn", 25),

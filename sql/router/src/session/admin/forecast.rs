@@ -1,56 +1,50 @@
 //! EXPLAIN of a schema change: its work on rows, what it would move, and the sessions and jobs that it would wait for.
 
+use super::context::AdminContext;
+use super::layouts;
 use crate::backends::{Survey, ask};
-use crate::session::Session;
 use catalog::moves::MovePlan;
 use planner::parse::ddl::Ddl;
-use schema::{ONLY_THE_CATALOG, Obstacle};
-use std::sync::Arc;
-use tables::{SessionCatalog, SqlResult};
+use schema::{DdlSession, ONLY_THE_CATALOG, Obstacle};
+use tables::SqlResult;
+use txn::Transaction;
 
-impl Session {
-    /// The lines, and for a statement that says where rows lie also its plan.
-    ///
-    /// # Errors
-    /// Those of the statement that do not depend on rows.
-    pub(crate) async fn forecast(
-        &mut self,
-        catalog: &Arc<SessionCatalog>,
-        text: &Arc<str>,
-        ddl: &Ddl,
-    ) -> SqlResult<(Vec<String>, Option<MovePlan>)> {
-        self.refuse_pending(catalog, ddl)?;
-        let (txn, session) = (self.transaction(), self.ddl_session(catalog, text));
-        let forecast = self.services.catalog.explain_ddl(&txn, &self.txn.schema, &session, ddl).await?;
+/// The lines, and for a statement that says where rows lie also its plan.
+///
+/// # Errors
+/// Those of the statement that do not depend on rows.
+pub(crate) async fn forecast(
+    admin: &AdminContext<'_>,
+    txn: &Transaction,
+    session: &DdlSession,
+    ddl: &Ddl,
+) -> SqlResult<(Vec<String>, Option<MovePlan>)> {
+    let forecast = admin.services.catalog.explain_ddl(txn, &admin.txn.schema, session, ddl).await?;
 
-        let survey = match forecast.obstacles.first() {
-            Some(Obstacle::Change(_)) => Some(ask::survey(&self.services).await),
-            _ => None,
-        };
-        let plan = match &forecast.proposal {
-            Some(proposal) => Box::pin(self.plan_of(proposal)).await?,
-            None => None,
-        };
+    let survey = match forecast.obstacles.first() {
+        Some(Obstacle::Change(_)) => Some(ask::survey(admin.services).await),
+        _ => None,
+    };
+    let plan = match &forecast.proposal {
+        Some(proposal) => Box::pin(layouts::plan_of(admin, proposal)).await?,
+        None => None,
+    };
 
-        let mut lines = forecast.work;
-        if let Some(plan) = &plan {
-            if !plan.refusals.is_empty() {
-                return Ok((plan.lines(), Some(plan.clone())));
-            }
-            lines.retain(|line| !plan.moves_data() || line != ONLY_THE_CATALOG);
-            lines.extend(plan.lines());
+    let mut lines = forecast.work;
+    if let Some(plan) = &plan {
+        if !plan.refusals.is_empty() {
+            return Ok((plan.lines(), Some(plan.clone())));
         }
-        lines.extend(
-            forecast
-                .obstacles
-                .iter()
-                .map(|obstacle| format!("Waits for {}", name(obstacle, survey.as_ref()))),
-        );
-        if forecast.obstacles.is_empty() {
-            lines.push("Waits for nobody".to_owned());
-        }
-        Ok((lines, plan))
+        lines.retain(|line| !plan.moves_data() || line != ONLY_THE_CATALOG);
+        lines.extend(plan.lines());
     }
+    lines.extend(
+        forecast.obstacles.iter().map(|obstacle| format!("Waits for {}", name(obstacle, survey.as_ref()))),
+    );
+    if forecast.obstacles.is_empty() {
+        lines.push("Waits for nobody".to_owned());
+    }
+    Ok((lines, plan))
 }
 
 fn name(obstacle: &Obstacle, survey: Option<&Survey>) -> String {

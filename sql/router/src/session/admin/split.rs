@@ -95,21 +95,22 @@ fn prepare(
     split: &Split,
     arguments: Option<&Arguments>,
 ) -> SqlResult<(Vec<IndexSplit>, Vec<Vec<Datum>>)> {
-    let points = arguments.map(typed_rows).transpose()?.unwrap_or_default();
+    let points = arguments.map(typed_rows).unwrap_or_default();
     let named = Target::named(catalog, split, &points)?;
     cuts::must_last(&catalog.snapshot, &named.table.descriptor, command_name(split))?;
     let targets = named.leaves(catalog, &admin.eval, &mut admin.notices)?;
-    if targets.iter().map(|target| target.points.len()).sum::<usize>() > CUTS_MAX {
-        let hint =
-            "A row without the partition key counts once for each partition. Split one partition at a time.";
-        return Err(cuts::too_many_cuts().with_hint(hint));
-    }
+    let point_count = points.len().max(targets.iter().map(|target| target.points.len()).sum());
 
     let (mut indexes, mut rows) = (Vec::new(), Vec::new());
     for Target { table, index, points } in targets {
         if let Some(arguments) = arguments {
             check_residency(catalog, &arguments.query.plan, &index, command_name(split))?;
             admin.check_trigger_write(&table.descriptor.name, &index.domiciles())?;
+        }
+        if point_count > CUTS_MAX {
+            let error = cuts::too_many_cuts();
+            let hint = "A row without the partition key counts once for each partition. Split one partition at a time.";
+            return Err(if table.descriptor.is_in_partition_tree() { error.with_hint(hint) } else { error });
         }
 
         let (codec, mut keys) = (IndexCodec::new(table.id, &table.descriptor, &index)?, BTreeSet::new());
@@ -135,12 +136,9 @@ fn prepare(
     Ok((indexes, rows))
 }
 
-fn typed_rows(arguments: &Arguments) -> SqlResult<Vec<SplitPoint>> {
-    if arguments.rows.len() > CUTS_MAX {
-        return Err(cuts::too_many_cuts());
-    }
+fn typed_rows(arguments: &Arguments) -> Vec<SplitPoint> {
     let types = arguments.query.fields.iter().map(|field| field.ty.id);
-    Ok(arguments.rows.iter().map(|row| row.iter().cloned().zip(types.clone()).collect()).collect())
+    arguments.rows.iter().map(|row| row.iter().cloned().zip(types.clone()).collect()).collect()
 }
 
 /// Releases the `named` split points of an index, or else all but those between its buckets. This includes those that await the commit.

@@ -1,6 +1,6 @@
 //! ANALYZE, and VACUUM, which does nothing else here. It reads beside the session's transaction, and so takes no lease and never restarts.
 
-use crate::session::Session;
+use super::context::AdminContext;
 use crate::statistics::exchange;
 use catalog::rights::{Need, Object};
 use catalog::{DatabaseDescriptor, TableDescriptor};
@@ -8,7 +8,7 @@ use futures::{StreamExt, stream};
 use planner::parse::ddl::{Analyze, ObjectName};
 use planner::{CatalogView, Relation, TableRef};
 use schema::statistics::store::{self, BATCH_TABLES_MAX, Updates};
-use schema::statistics::{Analyst, Request, Trigger, turn};
+use schema::statistics::{Analyst, Request, Trigger};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tables::error::Severity;
@@ -28,199 +28,173 @@ fn skipping(name: &str, why: &str) -> SqlError {
     SqlError::warning(SqlState::WARNING, format!("skipping \"{name}\" --- {why}"))
 }
 
-impl Session {
-    /// Gives the tag. A table that cannot be read is skipped with a warning.
-    ///
-    /// # Errors
-    /// 42P01, 42703, 25006; the statistics cannot be stored.
-    pub(crate) async fn analyze_tables(
-        &mut self,
-        catalog: &SessionCatalog,
-        statement: &Analyze,
-    ) -> SqlResult<String> {
-        if statement.is_vacuum && self.frames.is_nested() {
-            self.stand_alone("VACUUM")?;
-        }
-        if self.has_old_catalog() {
-            let text = "cannot execute ANALYZE in a transaction that reads by the catalog of an earlier time";
-            return Err(SqlError::new(SqlState::READ_ONLY_SQL_TRANSACTION, text)
-                .with_hint("Run it in a new transaction."));
-        }
-        let database = catalog.snapshot.database_by_id(self.database_id);
-        let database = database.ok_or_else(|| SqlError::internal("a session without its database"))?;
-        let mut targets = self.targets(catalog, database, statement)?;
-        catalog.snapshot.check_answered()?;
+/// Returns the statistics that must wait for the commit. A table that cannot be read is skipped with a warning.
+///
+/// # Errors
+/// 42P01, 42703, 25006; the statistics cannot be stored.
+pub(crate) async fn analyze_tables(
+    admin: &mut AdminContext<'_>,
+    catalog: &SessionCatalog,
+    statement: &Analyze,
+) -> SqlResult<Updates> {
+    if has_old_catalog(admin) {
+        let text = "cannot execute ANALYZE in a transaction that reads by the catalog of an earlier time";
+        return Err(SqlError::new(SqlState::READ_ONLY_SQL_TRANSACTION, text)
+            .with_hint("Run it in a new transaction."));
+    }
+    let database = catalog.snapshot.database_by_id(catalog.database_id);
+    let database = database.ok_or_else(|| SqlError::internal("a session without its database"))?;
+    let mut targets = targets(admin, catalog, database, statement)?;
+    catalog.snapshot.check_answered()?;
 
-        if statement.gathers {
-            self.add_analysed_columns(&mut targets).await?;
-            for batch in targets.chunks(BATCH_TABLES_MAX) {
-                let (at, found) = (self.now(), self.gather(database, batch).await?);
-                let mut updates = Updates::new();
-                for (Target { table, .. }, analysis) in batch.iter().zip(found) {
-                    match analysis {
-                        Ok(analysis) => {
-                            self.notices
-                                .extend(report(catalog, table, &analysis).filter(|_| statement.verbose));
-                            updates.insert(table.id, Some(Arc::new(analysis)));
-                        }
-                        Err(error) => self.notice(skipping(&table.descriptor.name, &error.0.message)),
+    let mut at_commit = Updates::new();
+    if statement.gathers {
+        add_analysed_columns(admin, &mut targets).await?;
+        for batch in targets.chunks(BATCH_TABLES_MAX) {
+            let (at, found) = (admin.now(), gather(admin, database, batch).await?);
+            let mut updates = Updates::new();
+            for (Target { table, .. }, analysis) in batch.iter().zip(found) {
+                match analysis {
+                    Ok(analysis) => {
+                        admin.notices.extend(report(catalog, table, &analysis).filter(|_| statement.verbose));
+                        updates.insert(table.id, Some(Arc::new(analysis)));
                     }
-                }
-
-                // What has not been committed must not show in the statistics of others.
-                if self.has_uncommitted_work() {
-                    updates.into_iter().for_each(|(id, analysis)| self.update_at_commit(id, analysis));
-                } else {
-                    exchange::publish(&self.services, self.database_id, at, updates).await?;
+                    Err(error) => admin.notices.push(skipping(&table.descriptor.name, &error.0.message)),
                 }
             }
-        }
-        Ok(if statement.is_vacuum { "VACUUM" } else { "ANALYZE" }.to_owned())
-    }
 
-    fn has_uncommitted_work(&self) -> bool {
-        self.txn.schema.has_changes()
-            || !self.txn.statistics.updates.is_empty()
-            || self.txn.txn.as_ref().is_some_and(|txn| txn.has_writes())
-    }
-
-    /// Whether the session goes by an old catalog, which could let values travel that must stay at home now.
-    fn has_old_catalog(&self) -> bool {
-        let newest = || self.services.catalog.current().map(|newest| newest.version);
-        self.txn.as_of.is_some()
-            || self.txn.kept_catalog.as_ref().is_some_and(|kept| Some(kept.version) != newest())
-    }
-
-    /// The tables that the statement means and that the role may analyse.
-    fn targets(
-        &mut self,
-        catalog: &SessionCatalog,
-        database: &DatabaseDescriptor,
-        statement: &Analyze,
-    ) -> SqlResult<Vec<Target>> {
-        let verb = if statement.is_vacuum { "vacuum" } else { "analyze" };
-        let mut named = Vec::new();
-        for (name, columns) in &statement.tables {
-            catalog.use_schema_of(name)?;
-            match catalog.relation(name.schema.as_deref(), &name.name) {
-                Some(Relation::Table(table)) => {
-                    let partitions = planner::partitions::below(&table, catalog);
-                    named.extend([table].into_iter().chain(partitions).map(|table| (table, &columns[..])));
-                }
-                Some(Relation::Virtual(_)) => {}
-                None if catalog.find_index(name)?.is_none() => return Err(undefined(name)),
-                _ => self.notice(skipping(
-                    &name.name,
-                    &format!("cannot {verb} non-tables or special system tables"),
-                )),
+            // What has not been committed must not show in the statistics of others.
+            if admin.has_changes() || !admin.txn.statistics.updates.is_empty() {
+                at_commit.extend(updates);
+            } else {
+                exchange::publish(admin.services, catalog.database_id, at, updates).await?;
             }
         }
-        if statement.tables.is_empty() {
-            let all =
-                catalog.snapshot.tables(self.database_id).filter_map(|(id, _)| catalog.snapshot.table(id));
-            named.extend(all.map(|table| (table, &[][..])));
+    }
+    Ok(at_commit)
+}
+
+/// Whether the session goes by an old catalog, which could let values travel that must stay at home now.
+fn has_old_catalog(admin: &AdminContext<'_>) -> bool {
+    let newest = || admin.services.catalog.current().map(|newest| newest.version);
+    admin.txn.as_of.is_some()
+        || admin.txn.kept_catalog.as_ref().is_some_and(|kept| Some(kept.version) != newest())
+}
+
+/// The tables that the statement means and that the role may analyse.
+fn targets(
+    admin: &mut AdminContext<'_>,
+    catalog: &SessionCatalog,
+    database: &DatabaseDescriptor,
+    statement: &Analyze,
+) -> SqlResult<Vec<Target>> {
+    let verb = if statement.is_vacuum { "vacuum" } else { "analyze" };
+    let mut named = Vec::new();
+    for (name, columns) in &statement.tables {
+        catalog.use_schema_of(name)?;
+        match catalog.relation(name.schema.as_deref(), &name.name) {
+            Some(Relation::Table(table)) => {
+                let partitions = planner::partitions::below(&table, catalog);
+                named.extend([table].into_iter().chain(partitions).map(|table| (table, &columns[..])));
+            }
+            Some(Relation::Virtual(_)) => {}
+            None if catalog.find_index(name)?.is_none() => return Err(undefined(name)),
+            _ => admin
+                .notices
+                .push(skipping(&name.name, &format!("cannot {verb} non-tables or special system tables"))),
         }
-
-        let owns = |object| catalog.may(Need::Own(object)).is_ok();
-        let mut targets: BTreeMap<u32, Target> = BTreeMap::new();
-        for (table, columns) in named {
-            let descriptor = table.descriptor.clone();
-            if is_temporary_of_another(catalog, &descriptor) {
-                continue;
-            }
-            if !owns(Object::database(database))
-                && catalog.may(Need::Own(Object::table(&descriptor))).is_err()
-            {
-                self.notice(skipping(
-                    &descriptor.name,
-                    &format!("only table or database owner can {verb} it"),
-                ));
-                continue;
-            }
-
-            let ids = columns
-                .iter()
-                .map(|name| Ok(descriptor.columns[schema::column_position(&descriptor, name)?].id));
-            let ids = ids.collect::<SqlResult<Vec<u32>>>()?;
-            let target = targets.entry(table.id).or_insert(Target { table, column_ids: Some(Vec::new()) });
-            match &mut target.column_ids {
-                Some(wanted) if !ids.is_empty() => wanted.extend(ids),
-                all => *all = None,
-            }
-        }
-
-        // The rows of a draft have not been converted yet.
-        Ok(targets.into_values().filter(|target| !target.table.descriptor.is_draft()).collect())
+    }
+    if statement.tables.is_empty() {
+        let all =
+            catalog.snapshot.tables(catalog.database_id).filter_map(|(id, _)| catalog.snapshot.table(id));
+        named.extend(all.map(|table| (table, &[][..])));
     }
 
-    /// The statistics of a table are replaced as a whole, so a list of columns also renews those that have some.
-    async fn add_analysed_columns(&self, targets: &mut [Target]) -> SqlResult<()> {
-        let ids: Vec<u32> = targets.iter().filter(|t| t.column_ids.is_some()).map(|t| t.table.id).collect();
-        if ids.is_empty() {
-            return Ok(());
+    let owns = |object| catalog.may(Need::Own(object)).is_ok();
+    let mut targets: BTreeMap<u32, Target> = BTreeMap::new();
+    for (table, columns) in named {
+        let descriptor = table.descriptor.clone();
+        if is_temporary_of_another(catalog, &descriptor) {
+            continue;
+        }
+        if !owns(Object::database(database)) && catalog.may(Need::Own(Object::table(&descriptor))).is_err() {
+            admin
+                .notices
+                .push(skipping(&descriptor.name, &format!("only table or database owner can {verb} it")));
+            continue;
         }
 
-        let stored = store::read_counts(&self.services.db, &ids).await?;
-        for Target { table, column_ids } in targets {
-            let own = self.txn.statistics.updates.iter().filter(|(id, _)| *id == table.id);
-            let earlier = own.filter_map(|(_, own)| Some(&own.as_ref()?.counts)).chain(stored.get(&table.id));
-            if let Some(ids) = column_ids {
-                ids.extend(earlier.flat_map(|counts| &counts.columns).map(|column| column.id));
-            }
+        let ids =
+            columns.iter().map(|name| Ok(descriptor.columns[schema::column_position(&descriptor, name)?].id));
+        let ids = ids.collect::<SqlResult<Vec<u32>>>()?;
+        let target = targets.entry(table.id).or_insert(Target { table, column_ids: Some(Vec::new()) });
+        match &mut target.column_ids {
+            Some(wanted) if !ids.is_empty() => wanted.extend(ids),
+            all => *all = None,
         }
-        Ok(())
     }
 
-    /// # Errors
-    /// The session's own writes cannot be sent.
-    async fn gather(
-        &self,
-        database: &DatabaseDescriptor,
-        targets: &[Target],
-    ) -> SqlResult<Vec<SqlResult<Analysis>>> {
-        let is_written = |table: &TableRef| {
-            let domiciles = table.descriptor.primary.domiciles();
-            let mut spans = domiciles.iter().map(|domicile| kv::key::table_span(*domicile, table.id));
-            self.txn.txn.as_ref().is_some_and(|txn| spans.any(|span| txn.may_have_written(&span)))
-        };
-        let writer = match &self.txn.txn {
-            Some(txn) if txn.has_writes() && targets.iter().any(|target| is_written(&target.table)) => {
-                Some(txn.share_writes().await?)
-            }
-            _ => None,
-        };
+    // The rows of a draft have not been converted yet.
+    Ok(targets.into_values().filter(|target| !target.table.descriptor.is_draft()).collect())
+}
 
-        let services = &self.services;
-        let analyst = Analyst {
-            db: &services.db,
-            database,
-            region: &services.options.region,
-            at: self.now(),
-            trigger: Trigger::Manual,
-            long_passes: Default::default(),
-        };
-        let mut passes = Vec::new();
-        for Target { table, column_ids } in targets {
-            let (column_ids, writer) = (column_ids.clone(), writer.clone().filter(|_| is_written(table)));
-            passes.push(analyst.analyze(Request {
-                table_id: table.id,
-                table: &table.descriptor,
-                column_ids,
-                writer,
-            }));
+/// The statistics of a table are replaced as a whole, so a list of columns also renews those that have some.
+async fn add_analysed_columns(admin: &AdminContext<'_>, targets: &mut [Target]) -> SqlResult<()> {
+    let ids: Vec<u32> = targets.iter().filter(|t| t.column_ids.is_some()).map(|t| t.table.id).collect();
+    if ids.is_empty() {
+        return Ok(());
+    }
+
+    let stored = store::read_counts(&admin.services.db, &ids).await?;
+    for Target { table, column_ids } in targets {
+        let own = admin.txn.statistics.updates.iter().filter(|(id, _)| *id == table.id);
+        let earlier = own.filter_map(|(_, own)| Some(&own.as_ref()?.counts)).chain(stored.get(&table.id));
+        if let Some(ids) = column_ids {
+            ids.extend(earlier.flat_map(|counts| &counts.columns).map(|column| column.id));
         }
-        Ok(stream::iter(passes).buffered(TABLES_AT_ONCE).collect().await)
     }
+    Ok(())
+}
 
-    /// ALTER SYSTEM SET autovacuum. The caller has asked for the right.
-    ///
-    /// # Errors
-    /// 25001 in a block, since no rollback would undo it.
-    pub(crate) async fn switch_autovacuum(&self, is_on: bool) -> SqlResult<String> {
-        self.stand_alone("ALTER SYSTEM")?;
-        turn::set_switch(&self.services.db, is_on).await?;
-        Ok("ALTER SYSTEM".to_owned())
+/// # Errors
+/// The session's own writes cannot be sent.
+async fn gather(
+    admin: &AdminContext<'_>,
+    database: &DatabaseDescriptor,
+    targets: &[Target],
+) -> SqlResult<Vec<SqlResult<Analysis>>> {
+    let is_written = |table: &TableRef| {
+        let domiciles = table.descriptor.primary.domiciles();
+        let mut spans = domiciles.iter().map(|domicile| kv::key::table_span(*domicile, table.id));
+        admin.txn.txn.as_ref().is_some_and(|txn| spans.any(|span| txn.may_have_written(&span)))
+    };
+    let writer = match &admin.txn.txn {
+        Some(txn) if txn.has_writes() && targets.iter().any(|target| is_written(&target.table)) => {
+            Some(txn.share_writes().await?)
+        }
+        _ => None,
+    };
+
+    let services = admin.services;
+    let analyst = Analyst {
+        db: &services.db,
+        database,
+        region: &services.options.region,
+        at: admin.now(),
+        trigger: Trigger::Manual,
+        long_passes: Default::default(),
+    };
+    let mut passes = Vec::new();
+    for Target { table, column_ids } in targets {
+        let (column_ids, writer) = (column_ids.clone(), writer.clone().filter(|_| is_written(table)));
+        passes.push(analyst.analyze(Request {
+            table_id: table.id,
+            table: &table.descriptor,
+            column_ids,
+            writer,
+        }));
     }
+    Ok(stream::iter(passes).buffered(TABLES_AT_ONCE).collect().await)
 }
 
 fn undefined(name: &ObjectName) -> SqlError {

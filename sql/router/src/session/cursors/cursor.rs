@@ -1,7 +1,7 @@
 //! SQL cursors: DECLARE, FETCH, MOVE, CLOSE. A cursor is a portal with a name that statements use.
 //! One WITH HOLD keeps the rest of its rows in memory when its transaction commits.
 
-use super::position::Place;
+use super::position::{HELD_BYTES_MAX, Place, row_bytes};
 use crate::session::Session;
 use crate::session::execution::run::{Bound, Mode};
 use crate::session::execution::source::Source;
@@ -23,17 +23,8 @@ use tables::query::RowBatch;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-/// Memory that the rows of a cursor WITH HOLD may take after its transaction, the rows that are read ahead, and those that
-/// a SCROLL cursor has read.
-pub(crate) const HELD_BYTES_MAX: usize = 256 << 20;
-
 pub(crate) fn no_cursor(name: &str) -> SqlError {
     SqlError::new(SqlState::INVALID_CURSOR_NAME, format!("cursor \"{name}\" does not exist"))
-}
-
-/// Memory of a row, an estimate.
-pub(crate) fn row_bytes(row: &[Datum]) -> usize {
-    datum::value::Extent::of(row).memory_bytes()
 }
 
 impl Session {
@@ -198,7 +189,7 @@ impl Session {
     }
 
     /// Counts a cursor's earlier reads for the running statement, and the coming reads for the cursor.
-    fn track_cursor(&mut self, portal: &mut Portal) -> SqlResult<Arc<tables::reads::Recipient>> {
+    fn track_cursor(&mut self, portal: &mut Portal) -> SqlResult<Arc<tables::read_tracker::Recipient>> {
         self.track_reads(&portal.compiled.plan, &portal.params)?;
         let reads = portal.reads.get_or_insert_default();
         let earlier = reads.lock().clone();

@@ -4,3 +4,4 @@ pub(super) mod cursor;
 pub(super) mod position;
 pub(super) mod portal_view;
 pub(super) mod current_of;
+pub(super) mod in_use;

@@ -2,7 +2,6 @@
 //!
 //! The query runs once and only forward. A cursor that can go back keeps the rows that it has read; any other keeps only the last.
 
-use super::cursor::{HELD_BYTES_MAX, row_bytes};
 use crate::session::plans::prepared::Suspended;
 use datum::Datum;
 use planner::parse::cursor::Scroll;
@@ -12,6 +11,15 @@ use tables::error::{SqlError, SqlResult, SqlState};
 
 /// A cursor that does not say SCROLL forgets its rows once they take more memory than this.
 const SMALL_BYTES_MAX: usize = 16 << 20;
+
+/// Memory that the rows of a cursor WITH HOLD may take after its transaction, the rows that are read ahead, and those that
+/// a SCROLL cursor has read.
+pub(crate) const HELD_BYTES_MAX: usize = 256 << 20;
+
+/// Memory of a row, an estimate.
+pub(crate) fn row_bytes(row: &[Datum]) -> usize {
+    datum::value::Extent::of(row).memory_bytes()
+}
 
 #[derive(Default)]
 pub struct Place {

@@ -7,7 +7,7 @@ use super::run::{Bound, Finished, Mode};
 use super::source::Source;
 use super::subqueries;
 use crate::session::Session;
-use crate::session::cursors::cursor::row_bytes;
+use crate::session::cursors::position::row_bytes;
 use crate::session::plans::prepared::Verb;
 use crate::wire::Wire;
 use datum::Datum;

@@ -5,7 +5,7 @@
 
 use super::frames::Remaining;
 use crate::session::Session;
-use crate::session::cursors::cursor::row_bytes;
+use crate::session::cursors::position::row_bytes;
 use crate::session::ddl::held_tables::STALE_PLANS_MAX;
 use crate::session::execution::attempt::Attempt;
 use crate::session::execution::run::{Bound, Finished, Mode};
