@@ -6,6 +6,7 @@
 use super::{
     Rules, for_each_rel_mut, ids, is_declared_volatile, node_scalars_mut, push_down_filter, used_by, wrap,
 };
+use crate::bind::same::same;
 use crate::calls::{has_calls, suspends};
 use crate::error::{PlanError, Result};
 use crate::plan::*;
@@ -298,20 +299,7 @@ impl Rules<'_, '_> {
                 self.compute_sides(join);
                 widen(rel);
             }
-            RelKind::Aggregate(aggregate) => {
-                let calls =
-                    aggregate.calls.iter_mut().map(|AggregateCall { filter, args, order_by, .. }| {
-                        (
-                            filter,
-                            args.iter_mut().chain(order_by.iter_mut().map(|key| &mut key.expr)).collect(),
-                        )
-                    });
-                self.compute_below(
-                    &mut aggregate.input,
-                    aggregate.groups.iter_mut().collect(),
-                    calls.collect(),
-                );
-            }
+            RelKind::Aggregate(aggregate) => self.compute_aggregated(aggregate),
             RelKind::Window(window) => {
                 let keys =
                     window.partition.iter_mut().chain(window.order.iter_mut().map(|key| &mut key.expr));
@@ -338,6 +326,27 @@ impl Rules<'_, '_> {
             *rel = Rel { rows, ..take(rel).project(columns, Vec::new()) };
         }
         Ok(())
+    }
+
+    /// A sort key that repeats an argument shares its column, so that WITHIN GROUP sorts by the values that it aggregates.
+    fn compute_aggregated(&mut self, aggregate: &mut AggregateRel) {
+        let (mut calls, mut shared) = (Vec::new(), Vec::new());
+        for (call, AggregateCall { filter, args, order_by, .. }) in aggregate.calls.iter_mut().enumerate() {
+            let mut own_keys = Vec::new();
+            for (key, SortKey { expr, .. }) in order_by.iter_mut().enumerate() {
+                match args.iter().rposition(|arg| suspends(arg) && same(arg, expr)) {
+                    Some(arg) => shared.push((call, key, arg)),
+                    None => own_keys.push(expr),
+                }
+            }
+            calls.push((filter, args.iter_mut().chain(own_keys).collect()));
+        }
+        self.compute_below(&mut aggregate.input, aggregate.groups.iter_mut().collect(), calls);
+
+        for (call, key, arg) in shared {
+            let call = &mut aggregate.calls[call];
+            call.order_by[key].expr = call.args[arg].clone();
+        }
     }
 
     fn compute_sides(&mut self, join: &mut Join) {
