@@ -130,6 +130,18 @@ async fn a_retry_leaves_no_trace_in_the_session() {
         });
         assert_eq!(retried + &state(&client, &mut received).await, undisturbed, "{statement}");
     }
+
+    // A repeated `setval` would hand out the holder's value again.
+    run(&client, RESET).await;
+    run(&holder, "select pg_advisory_lock(1)").await;
+    let (retried, ()) =
+        tokio::join!(rows(&client, "select setval('s', nextval('s') + 9) || conflict()"), async {
+            until_blocked(&holder, &pid, &[&holder_pid]).await;
+            run(&holder, "update watched set v = nextval('s')").await;
+            run(&holder, "select pg_advisory_unlock(1)").await;
+        });
+    assert_eq!(retried, "20 saw 21");
+    assert_eq!(rows(&client, "select nextval('s')").await, "22");
 }
 
 #[tokio::test(flavor = "multi_thread")]

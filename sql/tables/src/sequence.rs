@@ -90,6 +90,7 @@ pub struct Mark {
     last: Option<u32>,
     /// The statement had already taken values, which remain in use.
     had_taken: bool,
+    reached_sets: usize,
 }
 
 /// A session's blocks, and the values it has seen.
@@ -124,6 +125,10 @@ pub struct Sequences {
     to_set: Option<(u32, i64, bool)>,
     /// The calls of `setval` that have been carried out, and whose expressions have not resumed yet.
     set: HashSet<(u32, i64, bool)>,
+    /// The statement's calls of `setval`, in order. Repeating one in a retry would rewind the counter below other sessions' values.
+    completed_sets: Vec<(u32, i64, bool)>,
+    /// How many of these the present attempt has reached.
+    reached_sets: usize,
 }
 
 impl Sequences {
@@ -183,11 +188,18 @@ impl Sequences {
         called: bool,
     ) -> Result<i64, DatumError> {
         let id = sequence.id;
-        if !self.set.remove(&(id, value, called)) {
-            self.blocks.remove(&id);
-            self.to_set = Some((id, value, called));
-            return Err(DatumError::SequenceEmpty(id));
+        let call = (id, value, called);
+        if self.completed_sets.get(self.reached_sets) != Some(&call) {
+            self.completed_sets.truncate(self.reached_sets);
+            if !self.set.remove(&call) {
+                self.blocks.remove(&id);
+                self.to_set = Some(call);
+                return Err(DatumError::SequenceEmpty(id));
+            }
+            self.completed_sets.push(call);
         }
+
+        self.reached_sets += 1;
         if called {
             Arc::make_mut(&mut self.current).insert(id, value);
             self.last = Some(id);
@@ -206,7 +218,12 @@ impl Sequences {
     }
 
     pub fn mark(&self) -> Mark {
-        Mark { current: self.current.clone(), last: self.last, had_taken: !self.taken.is_empty() }
+        Mark {
+            current: self.current.clone(),
+            last: self.last,
+            had_taken: !self.taken.is_empty(),
+            reached_sets: self.reached_sets,
+        }
     }
 
     /// Restores `currval` and `lastval`.
@@ -221,6 +238,7 @@ impl Sequences {
         if mark.had_taken {
             return;
         }
+        self.reached_sets = self.reached_sets.min(mark.reached_sets);
         for (id, taken) in std::mem::take(&mut self.taken) {
             let blocks = self.blocks.entry(id).or_default();
             taken.into_iter().rev().for_each(|block| blocks.push_front(block));
@@ -260,6 +278,7 @@ impl Sequences {
         }
 
         self.taken.clear();
+        (self.completed_sets, self.reached_sets) = (Vec::new(), 0);
         self.wanted.clear();
         (self.rows, self.is_stream) = (0, false);
         self.set.clear();

@@ -10,7 +10,7 @@
 //! Every retry loop calls `Attempt::begin` before its first try, and `undo` before each further one. New state that an expression
 //! can change belongs here. State that only a routine's statements can change follows a savepoint (`nested::checkpoint`).
 //!
-//! Sleeps, signals and `setval` cannot be taken back, and a retry repeats them.
+//! Sleeps and signals cannot be taken back, and a retry repeats them. It skips the calls of `setval` that its statement has completed.
 
 use crate::notifications::pending;
 use crate::session::Session;
