@@ -15,6 +15,19 @@ async fn routines_bypass_no_privilege() {
     the_past_is_read_with_present_routines(&admin, &reader).await;
     a_refresh_leaves_no_type_and_fires_no_pending_trigger(&admin).await;
     tenants_are_shown_to_readers_of_their_table(&admin, &reader).await;
+    a_refresh_leaves_no_view_that_is_temporary_by_its_source(&admin).await;
+}
+
+async fn a_refresh_leaves_no_view_that_is_temporary_by_its_source(admin: &Client) {
+    run(
+        admin,
+        "create temp table scratch (a int);
+         create function shadow() returns int language plpgsql as $$ begin
+             create view report as select 1 where 'scratch'::regclass is not null; return 1; end $$;
+         create materialized view shadowing as select shadow() with no data",
+    )
+    .await;
+    refused(admin, "refresh materialized view shadowing", "42501", "security-restricted").await;
 }
 
 async fn the_past_is_read_with_present_routines(admin: &Client, reader: &Client) {

@@ -130,6 +130,7 @@ async fn schema_for(edit: &mut Editor<'_>, create: &CreateView, named: &BTreeSet
         return Err(SqlError::unsupported("materialized views must not use temporary tables or views"));
     }
     if !temporary.is_empty() && name.schema.is_none() {
+        edit.catalog.check_unrestricted("create temporary table")?;
         edit.notice(format!("view \"{}\" will be a temporary view", name.name));
         name.schema = Some(TEMPORARY_SCHEMA.into());
     }
