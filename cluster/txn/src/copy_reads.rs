@@ -9,7 +9,6 @@ use crate::{Transaction, view::Owner};
 /// How long the reads of a finished copy must stay valid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CopyReads {
-    Forget,
     /// They count until `Transaction::forget_copies`.
     KeepApart,
     /// They become ordinary reads of the current statement.
@@ -28,7 +27,6 @@ impl Transaction {
     pub fn end_copy(&self, reads: CopyReads) {
         let state = &mut *self.inner.state.lock();
         match reads {
-            CopyReads::Forget => state.copy_reads.clear(),
             CopyReads::KeepApart => state.finished_copy_reads.append(&mut state.copy_reads),
             CopyReads::Keep => state.statement_reads.append(&mut state.copy_reads),
         }

@@ -9,6 +9,7 @@ use std::cell::Cell;
 const TABLES: &str =
     "create table t (id int primary key, n int); insert into t select g, 0 from generate_series(1, 400) g;
     create table log (n bigint);
+    create function mirror() returns trigger language plpgsql as 'begin return null; end';
     create function total() returns bigint language plpgsql as 'begin return (select sum(n) from t); end';
     create materialized view plain as select sum(n) as n from t; create unique index on plain (n);
     create materialized view called as select total() as n;
@@ -22,7 +23,7 @@ const COPIES: [(&str, &str); 10] = [
     ("refresh materialized view concurrently plain", "plain"),
     ("refresh materialized view called", "called"),
     (
-        "refresh materialized view plain; refresh materialized view stacked; insert into log table stacked",
+        "refresh materialized view plain; refresh materialized view stacked; insert into log values (0)",
         "stacked",
     ),
     ("do 'begin refresh materialized view plain; end'", "plain"),
@@ -83,6 +84,9 @@ async fn other_writes_stay_serializable(scene: &Scene) {
         "create temp table old as table t; insert into log select n from old where id = 1",
         "create table old as with w as (insert into log select n from t where id = 1) table t",
         "create table old as table t; insert into t values (0, 0)",
+        "refresh materialized view plain; insert into log table plain",
+        "set transaction isolation level serializable; create table old as table t; insert into log values (0)",
+        "create trigger mirror after insert on t execute function mirror(); create table new as table t",
         "create table new as table t; drop table t cascade",
         "insert into log select n from t where id = 1; refresh materialized view plain",
         "do 'begin insert into log select n from t where id = 1; refresh materialized view plain; end'",

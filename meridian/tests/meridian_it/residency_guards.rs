@@ -26,19 +26,22 @@ const SCHEMA: &str = r#"
     create function dynamic(q text) returns text language plpgsql as $$ declare x text; begin execute q into x; return x; end $$;
     create function caught() returns text language plpgsql as $$
         begin raise exception '%', point(1); exception when others then return sqlerrm; end $$;
+    create function caught_upsert() returns text language plpgsql as $$ begin
+        insert into far values (1) on conflict (id) do update set id = far.v::int; exception when others then return sqlerrm; end $$;
     create function fetched(c refcursor) returns text language plpgsql as $$ declare x text; begin fetch c into x; return x; end $$;
     create function opened(c refcursor) returns void language plpgsql as $$ declare x text := point(1);
         begin open c for select x from generate_series(1, 9); end $$;
     create view wrapped as select by_key(1)"#;
 
 /// Each of these reads `far`. They need the cursors of `CURSORS`.
-const QUERIES: [&str; 13] = [
+const QUERIES: [&str; 14] = [
     "select * from inlined()",
     "select * from changing()",
     "select * from parsed()",
     "select * from wrapped",
     "select point(1)",
     "select caught()",
+    "select caught_upsert()",
     "select dynamic('select by_key(1)')",
     "select dynamic('update far set v = v returning v')",
     "select dynamic('insert into far values (1) on conflict (id) do update set v = far.v returning v')",

@@ -65,9 +65,9 @@ impl SchemaTransaction {
         self.edits.contains_key(&id)
     }
 
-    /// Whether the transaction has dropped the object, or changed it in a way that its readers would notice.
-    pub fn stops_readers_of(&self, id: u32) -> bool {
-        self.change(id).is_some_and(|change| crate::publish::stops_readers(&change))
+    /// Whether the transaction has dropped the object, or changed it in a way that its writers would notice.
+    pub fn stops_writers_of(&self, id: u32) -> bool {
+        self.change(id).is_some_and(|change| crate::publish::stops_writers(&change))
     }
 
     /// The catalog as the transaction sees it: its own descriptors, and all others as in `committed`.

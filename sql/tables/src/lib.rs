@@ -12,7 +12,8 @@
 //! session_catalog  the catalog as one session sees it; `lookup` and `defaults` find names in it
 //! rights           proofs that a right was asked for
 //! draws            takes the values of sequences for a batch of rows
-//! reads            the domiciles that a statement and its functions have read
+//! reads            sets of tables and domiciles from which values may come
+//! read_tracker     the domiciles that a statement and its functions have read
 //! host             how a statement asks its session to run a routine
 //! query            the seam to the executor of other queries
 //! budget           what a statement may take of memory and of its thread
@@ -38,6 +39,7 @@ pub mod defaults;
 pub mod rights;
 pub mod draws;
 pub mod reads;
+pub mod read_tracker;
 pub mod host;
 pub mod query;
 pub mod budget;

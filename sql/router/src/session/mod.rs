@@ -104,7 +104,7 @@ pub struct Session {
     catalogs_made: u64,
     frames: nested::Frames,
     programs: nested::Programs,
-    reads: tables::reads::ReadTracker,
+    reads: tables::read_tracker::ReadTracker,
     loading: loading::Loading,
     /// Alive while EXPLAIN ANALYZE runs its statement, or `auto_explain` analyses one.
     profile: std::sync::Weak<planner::explain::Profile>,

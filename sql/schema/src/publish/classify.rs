@@ -87,9 +87,9 @@ pub fn impact(changes: &[DescriptorChange], catalog: &CatalogSnapshot) -> Impact
     Impact { uses: uses.into_iter().collect(), needs_answers, creates_objects }
 }
 
-pub fn stops_readers(change: &DescriptorChange) -> bool {
+pub fn stops_writers(change: &DescriptorChange) -> bool {
     let [before, after] = [&change.before, &change.after].map(|side| side.as_ref()?.kind.as_ref());
-    before.is_some_and(|before| conflict(before, after) == Conflict::All)
+    before.is_some_and(|before| conflict(before, after) != Conflict::None)
 }
 
 /// Whether every statement that the change concerns meets its fence. Rights are asked earlier, and `nextval` may compute its argument.

@@ -20,7 +20,7 @@ mod commit;
 mod publisher;
 mod two_phase;
 
-pub(crate) use classify::stops_readers;
+pub(crate) use classify::stops_writers;
 pub use commit::{Committed, Prepared};
 pub use deferred::DeferredLocks;
 pub use publisher::{Manner, Publisher, Users};

@@ -80,9 +80,9 @@ pub fn reads_of(plan: &Plan, rel: Option<&Rel>, catalog: &SessionCatalog, env: E
         .system_views
         .extend(plan.lookups.views.iter().filter_map(|(_, name)| residency::view_of_values(name)));
 
-    // The rows that steps leave to one another, and those that ON CONFLICT returns, may come from any part of a table.
+    // The rows that steps leave to one another, and those that ON CONFLICT finds, may come from any part of a table.
     let is_upsert = matches!(&plan.kind, PlanKind::Insert(insert) if insert.on_conflict.is_some());
-    if !plan.steps.is_empty() || is_upsert && !plan.columns.is_empty() {
+    if !plan.steps.is_empty() || is_upsert {
         let used = plan.versions.iter().filter_map(|(id, _)| catalog.snapshot.table(*id));
         for table in used.filter(|table| !table.descriptor.is_plain_view()) {
             reads.add(&table, table.descriptor.domiciles());

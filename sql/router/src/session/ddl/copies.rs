@@ -1,7 +1,7 @@
 //! Decides which reads of CREATE TABLE AS and of materialized views a serializable transaction validates.
 //!
-//! Both statements copy one snapshot, and must commit however busy their sources are. A materialized view is out of date by
-//! definition, so its reads are dropped as soon as it is filled. A table, however, can carry old values into later writes:
+//! Both statements copy one snapshot, and must commit however busy their sources are. But a copy can carry old values
+//! into later writes, or take the place of its source:
 //!
 //! ```text
 //! CREATE TEMP TABLE old AS SELECT * FROM accounts;  INSERT INTO payouts SELECT * FROM old;
@@ -31,24 +31,15 @@ pub(crate) struct Copies {
 /// A running copy. A copy within another one counts as a part of it.
 pub(crate) struct RunningCopy {
     outermost: Option<Arc<()>>,
-    on_success: CopyReads,
 }
 
 impl Copies {
-    pub fn begin_table(&mut self) -> RunningCopy {
-        self.begin(CopyReads::KeepApart)
-    }
-
-    pub fn begin_view(&mut self) -> RunningCopy {
-        self.begin(CopyReads::Forget)
-    }
-
-    fn begin(&mut self, on_success: CopyReads) -> RunningCopy {
+    pub fn begin(&mut self) -> RunningCopy {
         let outermost = (!self.is_running()).then(Arc::default);
         if let Some(token) = &outermost {
             (self.running, self.has_side_effects) = (Arc::downgrade(token), false);
         }
-        RunningCopy { outermost, on_success }
+        RunningCopy { outermost }
     }
 
     fn is_running(&self) -> bool {
@@ -82,15 +73,21 @@ impl Copies {
     pub fn end<T, E>(&self, copy: RunningCopy, txn: Option<&Transaction>, outcome: &Result<T, E>) {
         if let (Some(_), Some(txn)) = (copy.outermost, txn) {
             let is_pure = outcome.is_ok() && !self.has_side_effects;
-            txn.end_copy(if is_pure { copy.on_success } else { CopyReads::Keep });
+            txn.end_copy(if is_pure { CopyReads::KeepApart } else { CopyReads::Keep });
         }
+    }
+
+    /// Makes every write of an existing table depend on the copies. A transaction that names its isolation level needs this, because
+    /// a concurrent one can read such a table and write a source. Other transactions may record a migration's version freely.
+    pub fn assume_dependents(&mut self) {
+        self.has_dependents = true;
     }
 
     /// Drops the reads on which no existing table depends. Call it after the transaction's last statement.
     pub fn before_commit(&self, txn: &Transaction, schema: &SchemaTransaction, uses: &[Use]) {
         let is_existing = |id: &u32| !schema.has_made(*id) && !self.target_ids.contains(id);
         let feeds_writes = self.has_dependents && written_ids(uses).any(|id| is_existing(&id));
-        let changes_source = self.source_ids.iter().any(|id| is_existing(id) && schema.stops_readers_of(*id));
+        let changes_source = self.source_ids.iter().any(|id| is_existing(id) && schema.stops_writers_of(*id));
         if !(feeds_writes || changes_source) {
             txn.forget_copies();
         }

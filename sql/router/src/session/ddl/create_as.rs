@@ -14,7 +14,7 @@ use schema::SchemaTransaction;
 use std::sync::Arc;
 use tables::SessionCatalog;
 use tables::error::{SqlError, SqlResult, SqlState};
-use tables::reads::Fill;
+use tables::read_tracker::Fill;
 use txn::Savepoint;
 
 /// The tag where no rows were asked for.
@@ -42,7 +42,7 @@ impl Session {
         }
 
         let before = self.mark_steps();
-        let copy = self.txn.copies.begin_table();
+        let copy = self.txn.copies.begin();
         let result = self.create_and_fill(wire, catalog, create, bound, (source, declared)).await;
         self.txn.copies.end(copy, self.txn.txn.as_ref(), &result);
         self.end_steps(before, result)

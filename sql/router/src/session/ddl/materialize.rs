@@ -79,7 +79,7 @@ impl Session {
         }
 
         let before = self.mark_steps();
-        let copy = self.txn.copies.begin_view();
+        let copy = self.txn.copies.begin();
         let result = self.change_and_fill(wire, catalog, statement, bound).await;
         self.txn.copies.end(copy, self.txn.txn.as_ref(), &result);
         self.end_steps(before, result)

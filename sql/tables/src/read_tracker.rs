@@ -1,0 +1,169 @@
+//! Tracks the domiciles that a statement reads, including the statements within its functions.
+//!
+//! A definition cannot tell what a function reads: its body can be replaced, or use EXECUTE. So each statement reports its scans to
+//! the session's `ReadTracker` before it reads a row, and the tracker passes them on to everything that may receive the values:
+//!
+//! ```text
+//! the client's statement   its variables may become parameters of later nested statements
+//! a waiting query          it must not spill the result of its function abroad
+//! a cursor                 a later statement may fetch its rows
+//! a fill                   CREATE TABLE AS warns, and a materialized view refuses the read
+//! ```
+//! `residency` has the rules. Reads are never taken back, because variables keep their values when a handler undoes a statement.
+
+use crate::error::{SqlError, SqlResult};
+use crate::reads::{Reads, SharedReads};
+use crate::residency::{self, Leak, Rule};
+use crate::session_catalog::SessionCatalog;
+use catalog::view::FillSources;
+use parking_lot::Mutex;
+use std::sync::{Arc, OnceLock, Weak};
+
+impl Reads {
+    /// The rows that one of `rules` keeps off the disks of `region`.
+    pub(crate) fn leak_of_rows(
+        &self,
+        catalog: &SessionCatalog,
+        region: &str,
+        rules: &[Rule],
+    ) -> Option<Leak> {
+        self.tables.iter().find_map(|((_, domicile), table)| {
+            let rule = match catalog.snapshot.database_by_id(table.database_id) {
+                Some(database) => residency::rule_against(database, table, *domicile, region)?,
+                None => Rule::Placement,
+            };
+            rules.contains(&rule).then(|| Leak::of_table(table, region, rule))
+        })
+    }
+
+    fn leak_of_system_views(&self, catalog: &SessionCatalog, region: &str) -> Option<Leak> {
+        Leak::of_view(&catalog.snapshot, self.system_views.first()?, catalog.database_id, region)
+    }
+
+    /// A materialized view is judged by whole tables and for any gateway, as in `residency::sources_of_view`.
+    fn leak_into_view(&self, catalog: &SessionCatalog) -> Option<Leak> {
+        let database =
+            catalog.snapshot.database_by_id(catalog.database_id).filter(|d| d.regions.len() > 1)?;
+        let region = &database.primary_region;
+        let of_rows = self.tables.values().find_map(|table| {
+            Some(Leak::of_table(table, region, residency::rule_against_table(database, table, region)?))
+        });
+        of_rows.or_else(|| self.leak_of_system_views(catalog, region))
+    }
+}
+
+/// Collects the reads that fill a new table or a materialized view, until it is dropped.
+pub struct Fill {
+    /// The name of the materialized view; `None` for a table.
+    view: Option<String>,
+    reads: Mutex<Reads>,
+    refusal: OnceLock<SqlError>,
+}
+
+impl Fill {
+    /// The values that the filled table, which is stored in `region`, may hold against the rules.
+    pub fn leak_into(&self, catalog: &SessionCatalog, region: &str) -> Option<Leak> {
+        catalog.snapshot.database_by_id(catalog.database_id).filter(|database| database.regions.len() > 1)?;
+        let reads = self.reads.lock();
+        match reads.leak_of_rows(catalog, region, &[Rule::Placement, Rule::Policy]) {
+            None if region != &*catalog.gateway_region => reads.leak_of_system_views(catalog, region),
+            leak => leak,
+        }
+    }
+
+    /// The sources of the filled materialized view, for its descriptor.
+    ///
+    /// # Errors
+    /// 42P16: a read was refused, and a function has caught that error.
+    pub fn sources(&self, view_id: u32) -> SqlResult<FillSources> {
+        if let Some(refusal) = self.refusal.get() {
+            return Err(refusal.clone());
+        }
+        let reads = self.reads.lock();
+        let mut table_ids: Vec<u32> =
+            reads.tables.keys().map(|(id, _)| *id).filter(|id| *id != view_id).collect();
+        table_ids.dedup();
+        Ok(FillSources {
+            table_ids,
+            system_views: reads.system_views.iter().map(ToString::to_string).collect(),
+        })
+    }
+}
+
+/// Adds all reads to the set of a query or a cursor, until it is dropped.
+pub struct Recipient(SharedReads);
+
+/// See the module. Both lists are stacks, and are bounded by the depth of nested routines.
+#[derive(Default)]
+pub struct ReadTracker {
+    statement: Reads,
+    recipients: Vec<Weak<Recipient>>,
+    fills: Vec<Weak<Fill>>,
+}
+
+fn push<T>(stack: &mut Vec<Weak<T>>, entry: T) -> Arc<T> {
+    while stack.pop_if(|top| top.strong_count() == 0).is_some() {}
+    let entry = Arc::new(entry);
+    stack.push(Arc::downgrade(&entry));
+    entry
+}
+
+impl ReadTracker {
+    /// Call it when a statement of the client begins.
+    pub fn begin_statement(&mut self) {
+        self.statement = Reads::default();
+    }
+
+    /// `parameters` are the sources of the parameters of the table's query.
+    pub fn fill_table(&mut self, parameters: Reads) -> Arc<Fill> {
+        push(&mut self.fills, Fill { view: None, reads: Mutex::new(parameters), refusal: OnceLock::new() })
+    }
+
+    pub fn fill_view(&mut self, name: &str) -> Arc<Fill> {
+        push(
+            &mut self.fills,
+            Fill { view: Some(name.to_owned()), reads: Mutex::default(), refusal: OnceLock::new() },
+        )
+    }
+
+    pub fn is_filling(&self) -> bool {
+        self.fills.iter().any(|fill| fill.strong_count() > 0)
+    }
+
+    pub fn send_to(&mut self, reads: &SharedReads) -> Arc<Recipient> {
+        push(&mut self.recipients, Recipient(reads.clone()))
+    }
+
+    /// The sources of the variables of the running routines. The query of a fill cannot see the variables around it.
+    pub fn so_far(&self) -> Reads {
+        let innermost = self.fills.iter().rev().find_map(Weak::upgrade);
+        innermost.map_or_else(|| self.statement.clone(), |fill| fill.reads.lock().clone())
+    }
+
+    /// The sources of the parameters of a statement that begins now.
+    pub fn of_parameters(&self, parameters: &[datum::Datum]) -> Reads {
+        if parameters.is_empty() { Reads::default() } else { self.so_far() }
+    }
+
+    /// Call it before the rows are read.
+    ///
+    /// # Errors
+    /// 42P16: a materialized view is being filled that must not store them.
+    pub fn admit(&mut self, reads: &Reads, catalog: &SessionCatalog) -> SqlResult<()> {
+        for fill in self.fills.iter().filter_map(Weak::upgrade) {
+            if let Some(view) = &fill.view
+                && let Some(leak) = reads.leak_into_view(catalog)
+            {
+                return Err(fill.refusal.get_or_init(|| leak.refusal(view)).clone());
+            }
+            fill.reads.lock().merge(reads);
+        }
+
+        self.statement.merge(reads);
+        self.recipients
+            .iter()
+            .filter_map(Weak::upgrade)
+            .for_each(|recipient| recipient.0.lock().merge(reads));
+        Ok(())
+    }
+}
