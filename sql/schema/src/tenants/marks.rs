@@ -64,7 +64,9 @@ impl<'a> Marker<'a> {
 
     async fn due(&self, domicile: DomicileId) -> SqlResult<Vec<Span>> {
         let ranges = published(self.db, domicile).await?;
-        Ok(ranges.into_iter().filter(|range| self.step(range).is_some()).map(|range| range.span).collect())
+        let mut due = gaps(ranges.iter().map(|range| &range.span).collect());
+        due.extend(ranges.into_iter().filter(|range| self.step(range).is_some()).map(|range| range.span));
+        Ok(due)
     }
 
     fn step(&self, range: &RangeDescriptor) -> Option<Step<'a>> {
@@ -116,6 +118,19 @@ impl<'a> Marker<'a> {
     }
 }
 
+/// The spans between published ranges. After a split, the right half can replace the old addressing row before the left half has one.
+fn gaps(mut spans: Vec<&Span>) -> Vec<Span> {
+    spans.sort_by(|a, b| a.start.cmp(&b.start));
+    let (mut gaps, mut covered_until) = (Vec::new(), None::<&Key>);
+    for span in spans {
+        if let Some(end) = covered_until.filter(|end| **end < span.start) {
+            gaps.push(Span::new(end.clone(), span.start.clone()));
+        }
+        covered_until = covered_until.max(Some(&span.end));
+    }
+    gaps
+}
+
 /// The ranges of a domicile by its addressing rows. The caller must stand where their keys may be known.
 pub async fn published(db: &Db, domicile: DomicileId) -> SqlResult<Vec<RangeDescriptor>> {
     let page = db.scan(key::index_span(domicile, key::TABLE_META, 1), ScanOptions::default()).await?;
@@ -131,5 +146,16 @@ pub async fn range_at(db: &Db, key: Key) -> SqlResult<RangeDescriptor> {
     match reply.replies.into_iter().next().and_then(|reply| reply.reply) {
         Some(Reply::RangeInfo(info)) if info.range.contains(&key) => Ok(info.range),
         _ => Err(SqlError::internal("a range did not say what it is")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_unpublished_range_is_a_gap_and_a_stale_row_is_none() {
+        let spans = [Span::new("b", "c"), Span::new("a", "d"), Span::new("d", "e"), Span::new("g", "h")];
+        assert_eq!(gaps(spans.iter().collect()), [Span::new("e", "g")]);
     }
 }
