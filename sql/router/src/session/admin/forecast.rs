@@ -12,7 +12,7 @@ use txn::Transaction;
 /// The lines, and for a statement that says where rows lie also its plan.
 ///
 /// # Errors
-/// Those of the statement that do not depend on rows.
+/// The statement's own errors, except those that depend on rows.
 pub(crate) async fn forecast(
     admin: &AdminContext<'_>,
     txn: &Transaction,

@@ -207,7 +207,7 @@ fn is_temporary_of_another(catalog: &SessionCatalog, table: &TableDescriptor) ->
     schema.is_some_and(|s| s.temporary.is_some() && catalog.temporary_schema.as_deref() != Some(&s.name))
 }
 
-/// What VERBOSE says of a table.
+/// The messages of ANALYZE VERBOSE for one table.
 fn report(catalog: &SessionCatalog, table: &TableRef, analysis: &Analysis) -> impl Iterator<Item = SqlError> {
     let (name, counts) = (&table.descriptor.name, &analysis.counts);
     let schema = catalog.snapshot.schema_name(table.descriptor.schema_id).unwrap_or_default();

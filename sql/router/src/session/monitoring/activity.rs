@@ -1,4 +1,4 @@
-//! What a session does now, for `pg_stat_activity`.
+//! A session's current activity, for `pg_stat_activity`.
 
 use crate::wire::backend::TxnState;
 use std::sync::Arc;
