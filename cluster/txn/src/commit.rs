@@ -34,6 +34,9 @@ const UNRECORDED_AGE_MAX_MS: u64 = HEARTBEAT_EXPIRY_MS / 2;
 const OVERTAKEN_DECISIONS_MAX: usize = 3;
 const LEAD_MAX: Duration = Duration::from_secs(1);
 
+/// A refresh that takes longer is likely to be overtaken each time, so the commit locks its scans if it may.
+const SLOW_REFRESH: Duration = Duration::from_secs(1);
+
 /// How a transaction committed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CommitInfo {
@@ -206,6 +209,9 @@ impl Coordinator {
                 Box::pin(self.prove_before_decision()).await?;
             } else {
                 self.refresh_to_write_ts().await?;
+                if round == 0 && delegated.is_empty() && began.elapsed() > SLOW_REFRESH {
+                    Box::pin(self.hold_scans()).await?;
+                }
             }
             if self.is_outdated() {
                 Box::pin(self.date_anew()).await?;
@@ -249,11 +255,7 @@ impl Coordinator {
     pub async fn refresh_to_write_ts(&self) -> Result<(), TxnError> {
         let write_ts = self.state.lock().write_ts;
         let reason = "the writes were pushed above the reads".to_owned();
-        self.refresh_to(
-            write_ts,
-            KvError::TxnRetry(TxnRetry { retry_at: write_ts, reason, key: Default::default() }),
-        )
-        .await
+        self.refresh_to(write_ts, KvError::TxnRetry(TxnRetry::new(write_ts, reason))).await
     }
     /// A young transaction may decide without a record; of an older one a recoverer may have thought that it is dead, so
     /// it must have a live record first.
@@ -290,7 +292,7 @@ impl Coordinator {
         if late {
             let retry_at = self.state.lock().write_ts;
             let reason = "a local record was pushed".to_owned();
-            return Err(KvError::TxnRetry(TxnRetry { retry_at, reason, key: Default::default() }));
+            return Err(KvError::TxnRetry(TxnRetry::new(retry_at, reason)));
         }
 
         let sent_at = self.services.clock.now().to_timestamp();

@@ -37,6 +37,8 @@ pub(crate) struct DeferredLock {
 pub(crate) struct Stored {
     /// See `Transaction::store_locks`.
     pub is_wanted: bool,
+    /// See `Transaction::allow_held_scans`.
+    pub may_hold_scans: bool,
     /// Rollbacks to savepoints so far.
     pub rollbacks: u32,
     /// The locks of the running statement.

@@ -50,6 +50,12 @@ type Read = (Span, bool);
 pub type MayHold = fn(&Span) -> bool;
 
 impl Transaction {
+    /// Lets a serializable commit lock the spans that it has scanned, if refreshing them is slow. The transaction must write in the
+    /// system domicile, so that these locks cannot move its deciding record. All cells must be of release 0.6 or later.
+    pub fn allow_held_scans(&self) {
+        self.inner.state.lock().stored.may_hold_scans = true;
+    }
+
     /// The first step to a prepared transaction, which may wait for locks and may be dropped. Only `enter` or `rollback` may follow.
     /// All cells must be of release 0.6 or later.
     ///
@@ -192,6 +198,30 @@ impl Coordinator {
         Err(self.too_many_refreshes().into())
     }
 
+    /// Locks the scanned spans of a committing transaction, and refreshes them for the last time. Otherwise readers could push the
+    /// commit during every refresh. No local record may be delegated yet, because it has to list these locks.
+    pub(crate) async fn hold_scans(self: &Arc<Self>) -> Result<(), TxnError> {
+        let mut scans = {
+            let state = self.state.lock();
+            if state.stored.may_hold_scans { state.read_spans() } else { Vec::new() }
+        };
+        scans.retain(|span| !span.is_point() && !is_of_system(span));
+        if scans.is_empty() {
+            return Ok(());
+        }
+
+        for batch in scans.chunks(REFRESH_SPANS_MAX) {
+            let reads: Vec<Read> = batch.iter().map(|span| (span.clone(), false)).collect();
+            self.hold_lot(&reads).await?;
+        }
+        self.state.lock().footprint.decide_stored_locks();
+        self.ensure_records().await?;
+
+        self.refresh_to_write_ts().await?;
+        Transaction::new(self.clone()).forget_reads(scans);
+        Ok(())
+    }
+
     /// Stores the locks that only leaseholders remember, for nobody will take them again.
     async fn store_remembered_locks(self: &Arc<Self>) -> Result<(), TxnError> {
         let (header, requests) = {
@@ -262,7 +292,7 @@ impl Coordinator {
         match self.refresh_lot(&header, lot.iter().map(hold).collect()).await {
             Err(KvError::LockConflict(conflict)) if conflict.waited_ms == 0 => {
                 let reason = "another transaction is writing what this one has read".to_owned();
-                Err(KvError::TxnRetry(TxnRetry { retry_at: from, reason, key: Key::new() }).into())
+                Err(KvError::TxnRetry(TxnRetry::new(from, reason)).into())
             }
             done => Ok(done?),
         }

@@ -101,7 +101,7 @@ pub struct Lease {
     pub(crate) db: Db,
     pub(crate) cache: Arc<CatalogCache>,
     pub(super) me: Member,
-    pub(super) routers: OnceLock<Arc<dyn Routers>>,
+    pub(crate) routers: OnceLock<Arc<dyn Routers>>,
     pub(super) state: Mutex<State>,
     /// A fence may have ended.
     pub(super) lifted: Notify,

@@ -48,7 +48,7 @@ impl Prepared {
         fence.iter_mut().for_each(|fence| fence.may_have_committed = true);
         let committing = Box::pin(txn.commit_unless(interrupt));
         let result = match &fence {
-            Some(fence) => fence.keep_during(committing).await,
+            Some(fence) => fence.keep_during(txn, committing).await,
             None => committing.await,
         };
         let may_have_committed = matches!(result, Ok(_) | Err(TxnError::Ambiguous { .. }));

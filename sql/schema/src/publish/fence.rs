@@ -1,10 +1,11 @@
 //! Keeps new users from objects at all routers while a switch commits.
 
 use crate::lease::{self, Lease, Question, Use, ask, roster::Member};
+use catalog::reserved::TABLE_CATALOG_VERSION;
 use kv::Timestamp;
 use std::sync::Arc;
 use tokio::time::{Duration, sleep, timeout};
-use txn::Deadline;
+use txn::{Deadline, Transaction};
 
 /// How long a fence stands after its last question, if its router dies.
 const FENCE_NS: u64 = 5_000_000_000;
@@ -12,8 +13,8 @@ const FENCE_NS: u64 = 5_000_000_000;
 const COMMIT_NS: u64 = 2_500_000_000;
 /// A fence is renewed when it has this much time left.
 const RENEW_BEFORE_NS: u64 = 4_000_000_000;
-/// How long a fence is renewed for work that may wait for locks. Their holder may itself be waiting behind the fence.
-const KEEP_MAX: Duration = Duration::from_secs(30);
+/// How often long work under a fence checks whether it waits for a lock, whose holder may itself be waiting behind the fence.
+const LOCK_CHECK_EVERY: Duration = Duration::from_secs(30);
 
 /// Dropping it lifts it.
 pub struct Fence {
@@ -83,15 +84,31 @@ impl Fence {
         }
     }
 
-    /// Runs `work` to its end, and keeps the fence standing for up to `KEEP_MAX` of that time.
-    pub async fn keep_during<T>(&self, work: impl Future<Output = T>) -> T {
+    /// Runs `work` to its end, and keeps the fence standing unless it may have deadlocked `txn`.
+    pub async fn keep_during<T>(&self, txn: &Transaction, work: impl Future<Output = T>) -> T {
         let mut work = std::pin::pin!(work);
         tokio::select! {
             biased;
             done = &mut work => return done,
-            _ = timeout(KEEP_MAX, self.keep()) => self.deadline.make_final(),
+            () = self.keep() => {}
+            () = self.until_blocked(txn) => {}
         }
+        self.deadline.make_final();
         work.await
+    }
+
+    /// Returns once a check cannot rule out that `txn` waits for a lock. The catalog's counter does not count, because its holder is
+    /// committing, and needs no further objects.
+    async fn until_blocked(&self, txn: &Transaction) {
+        loop {
+            sleep(LOCK_CHECK_EVERY).await;
+            let Some(routers) = self.lease.routers.get() else { return };
+            let survey = routers.survey().await;
+            let waits = survey.waits_of_txn(&txn.id().0);
+            if !survey.silent.is_empty() || waits.iter().any(|wait| wait.table_id != TABLE_CATALOG_VERSION) {
+                return;
+            }
+        }
     }
 
     /// As `question`, but only routers without users raise it.

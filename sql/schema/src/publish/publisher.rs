@@ -133,6 +133,9 @@ impl Publisher {
         };
         rows::garbage::note(txn, changes).await?;
         let appended = cache::append(txn, changes, version).await?;
+        if version.allows(Feature::ReplicatedLocks) {
+            txn.allow_held_scans();
+        }
 
         let awaits_creation = impact.creates_objects && is_upgraded(&catalog);
         let afterwards = match manner {
@@ -162,7 +165,7 @@ impl Publisher {
         // Whoever finishes the upgrade needs the counter too.
         let locked = self.cache().reach(rows::locked_version(txn).await?).await?;
         match is_upgraded(&locked) {
-            true => Err(txn.retry("the upgrade has been finished").into()),
+            true => Err(txn.retry("the upgrade has been finished").by_schema_change().into()),
             false => Ok(locked),
         }
     }

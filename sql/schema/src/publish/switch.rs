@@ -123,7 +123,7 @@ impl Switch<'_> {
             Either::Right((round, writing)) => {
                 let Some(round) = round? else { return Ok((writing.await?, None)) };
                 fence.routers.clone_from(&round.asked);
-                Ok((fence.keep_during(writing).await?, Some(round)))
+                Ok((fence.keep_during(self.txn, writing).await?, Some(round)))
             }
         }
     }
@@ -147,7 +147,7 @@ impl Switch<'_> {
                 async move { round.ask_roster(self.lease, question, members).await.map(|()| round) };
             let mut round = unused(completing).await?;
             if let Some(round) = &mut round {
-                fence.keep_during(round.add_prepared(self.lease, question)).await?;
+                fence.keep_during(txn, round.add_prepared(self.lease, question)).await?;
             }
 
             if let Some(round) = round.filter(|round| round.users.is_empty())
@@ -163,7 +163,8 @@ impl Switch<'_> {
         drop(fence);
         txn.rollback_to(savepoint)?;
         txn.release(savepoint);
-        txn.restart_statement(txn.retry("the objects of a schema change are in use")).await?;
+        txn.restart_statement(txn.retry("the objects of a schema change are in use").by_schema_change())
+            .await?;
         Ok(None)
     }
 
@@ -185,7 +186,9 @@ impl Switch<'_> {
         if !is_unwritten {
             tokio::select! {
                 biased;
-                proved = self.txn.refresh("another transaction has written what this one read before its schema change") => proved?,
+                proved = self.txn.refresh("another transaction has written what this one read before its schema change") => {
+                    proved.map_err(txn::TxnError::by_schema_change)?;
+                }
                 () = fence.keep() => return Ok(false),
             }
         }

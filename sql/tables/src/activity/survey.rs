@@ -66,7 +66,12 @@ impl Survey {
     }
 
     fn waits_of(&self, backend: &Backend) -> &[LockWait] {
-        self.waits_by_txn.get(&backend.txn_id).map_or(&[], Vec::as_slice)
+        self.waits_of_txn(&backend.txn_id)
+    }
+
+    /// The key-value locks for which a transaction waits, whether it has a session or not.
+    pub fn waits_of_txn(&self, txn_id: &[u8]) -> &[LockWait] {
+        self.waits_by_txn.get(txn_id).map_or(&[], Vec::as_slice)
     }
 
     /// The lock for which a session has waited longest.
