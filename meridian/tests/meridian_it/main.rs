@@ -48,6 +48,7 @@ mod large_statements;
 mod leaks;
 mod long_read;
 mod memory;
+mod migrations;
 mod monitoring;
 mod moves;
 mod nested;

@@ -128,7 +128,15 @@ async fn meet(edit: &mut Editor<'_>, fit: FitRows, effects: Effects) -> SqlResul
     if is_private(edit, id) {
         let is_empty = edit.schema.has_made(id) && !has_written(edit, id);
         let work = crate::jobs::kind_of(&catalog::job::JobDetails::FitRows(fit.clone())).row_work();
-        return if is_empty || edit.skips(id, work) { Ok(()) } else { in_place::fit(edit, &fit, None).await };
+        if is_empty || edit.skips(id, work) {
+            return Ok(());
+        }
+
+        // The parents' writers do not know a new foreign key yet, so their deletes would fail the commit.
+        if edit.txn.isolation() == txn::Isolation::ReadCommitted && is_allowed(edit) && !is_lone(edit) {
+            attach::hold(edit, &Vec::from_iter(tables)).boxed().await?;
+        }
+        return in_place::fit(edit, &fit, None).await;
     }
 
     // A writer that interferes makes the commit fail, and the next attempt leaves the rows to a job.

@@ -79,7 +79,7 @@ impl Session {
     }
 
     /// Says whether the transaction has got the lock.
-    async fn lock_table(
+    pub(crate) async fn lock_table(
         &mut self,
         catalog: &SessionCatalog,
         table_id: u32,

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use tables::compiled::foreign_key::Deferred;
 use tables::error::{Retry, SqlError, SqlResult, SqlState};
 use tables::snapshot::CatalogSnapshot;
-use txn::{Savepoint, Transaction, TxnError, TxnOptions};
+use txn::{ReadsMark, Savepoint, Transaction, TxnError, TxnOptions};
 
 /// Whose block it is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
@@ -29,6 +29,7 @@ pub enum Block {
 struct NamedSavepoint {
     name: String,
     writes: Savepoint,
+    reads: ReadsMark,
     schema: SchemaTransaction,
     drops_at_commit: usize,
     statistics_updates: usize,
@@ -136,7 +137,7 @@ impl Session {
         if txn.is_external() {
             self.tell_of_assumed_error();
         }
-        let txn = txn.with_isolation(self.isolation());
+        let txn = txn.with_isolation(self.coordinator_isolation());
         if self.frames.is_nested() {
             txn.set_nesting(self.frames.depth());
         }
@@ -424,9 +425,11 @@ impl Session {
     }
 
     pub(crate) fn push_savepoint(&mut self, name: String, writes: Savepoint) {
+        let reads = self.transaction().mark_reads();
         self.txn.savepoints.push(NamedSavepoint {
             name,
             writes,
+            reads,
             schema: self.txn.schema.clone(),
             drops_at_commit: self.txn.drop_at_commit.len(),
             statistics_updates: self.txn.statistics.updates.len(),
@@ -496,6 +499,7 @@ impl Session {
         self.forget_savepoints(at + 1);
         self.txn.deferred.rollback_to_savepoint(at);
         self.roll_back_locks(at + 1);
+        self.transaction().forget_reads_since(&self.txn.savepoints[at].reads);
         self.shared.settings.lock().rollback_to_savepoint(at);
         self.txn.failed = false;
         self.txn.read_only = read_only;

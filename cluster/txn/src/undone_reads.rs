@@ -1,0 +1,43 @@
+//! Drops the reads of schema changes that a weakly isolated transaction has rolled back.
+//!
+//! Schema changes and TRUNCATE read serializably at every level, under locks that keep their reads valid. A rollback to a savepoint
+//! releases these locks. If the reads stayed, the next writer of those rows would fail the commit.
+
+use crate::Transaction;
+use kv_client::spans::SpanSet;
+
+/// The serializable reads that a weakly isolated transaction had at a savepoint.
+pub struct ReadsMark(SpanSet);
+
+impl Transaction {
+    /// Notes the reads so far, for `forget_reads_since`.
+    pub fn mark_reads(&self) -> ReadsMark {
+        let mut earlier = SpanSet::new(usize::MAX);
+        if self.is_weak() {
+            let state = self.inner.state.lock();
+            for set in [&state.reads, &state.statement_reads, &state.presences, &state.statement_presences] {
+                set.iter().for_each(|span| earlier.insert(span));
+            }
+        }
+        ReadsMark(earlier)
+    }
+
+    /// The caller must have undone all work since `mark`. A serializable transaction keeps its reads, since its client has seen them.
+    pub fn forget_reads_since(&self, mark: &ReadsMark) {
+        if !self.is_weak() {
+            return;
+        }
+
+        let state = &mut *self.inner.state.lock();
+        for set in [
+            &mut state.reads,
+            &mut state.statement_reads,
+            &mut state.presences,
+            &mut state.statement_presences,
+        ] {
+            let mut later = set.clone();
+            later.subtract(&mark.0);
+            set.subtract(&later);
+        }
+    }
+}

@@ -1,0 +1,95 @@
+//! At READ COMMITTED, schema changes and TRUNCATE wait or succeed beside other sessions, and get no 40001.
+
+use crate::backends::session;
+use crate::demo::Demo;
+use crate::scene::Scene;
+use crate::sql::{refused, rows, run};
+
+const TABLES: &str = "create table t (id serial primary key, n int); create index on t (n);
+    create table child (id int references t); create table log (n int);
+    create table tree (id int) partition by list (id); create table leaf partition of tree default";
+
+#[tokio::test(flavor = "multi_thread")]
+async fn read_committed_migrations_wait_instead_of_failing() {
+    let demo = Demo::with_clock_offset();
+    let scene = Scene::new(&demo, "migrated", "with isolation 'read committed'", TABLES).await;
+
+    writers_wait_for_truncate(&scene).await;
+    truncate_waits_for_writers(&scene).await;
+    undone_changes_do_not_fail_the_commit(&scene).await;
+    changes_commit_beside_other_sessions(&scene).await;
+    a_new_foreign_key_keeps_its_parents(&scene).await;
+
+    run(&session(&demo, 0, "app").await.0, "drop database migrated").await;
+    refused(&scene.two, "table t", "3D000", "does not exist").await;
+}
+
+/// Runs `first` in a block, and commits it once `second` waits at another router.
+async fn in_turn(scene: &Scene, first: &str, second: &str) {
+    run(&scene.one, &format!("begin; {first}")).await;
+    tokio::join!(run(&scene.two, second), scene.commit_when_waited_for());
+}
+
+async fn writers_wait_for_truncate(scene: &Scene) {
+    for (truncate, table, expected) in [
+        ("truncate t, child restart identity; insert into t values (1)", "t", "2"),
+        ("do 'begin truncate t cascade; end'", "t", "1"),
+        ("truncate tree", "leaf", "1"),
+        ("truncate leaf", "tree", "1"),
+    ] {
+        in_turn(scene, truncate, &format!("insert into {table} values (7)")).await;
+        assert_eq!(rows(&scene.one, &format!("select count(*) from {table}")).await, expected, "{truncate}");
+    }
+}
+
+async fn truncate_waits_for_writers(scene: &Scene) {
+    for first in ["insert into log values (1)", "truncate log; insert into log values (1)"] {
+        in_turn(scene, first, "begin; truncate log; insert into log values (2); commit").await;
+        assert_eq!(rows(&scene.one, "table log").await, "2", "{first}");
+    }
+
+    // The first attempt has scanned `log` when it waits for the row, so only a second one can commit.
+    in_turn(scene, "insert into log values (3); delete from leaf", "truncate log, leaf").await;
+    assert_eq!(rows(&scene.one, "select count(*) from log").await, "0");
+}
+
+async fn undone_changes_do_not_fail_the_commit(scene: &Scene) {
+    for (undone, other) in [
+        ("savepoint s; truncate log; rollback to s", "insert into log values (1)"),
+        (
+            "do 'begin truncate log; perform 1 / 0; exception when others then end'",
+            "insert into log values (1)",
+        ),
+        ("savepoint s; alter table log add id serial; rollback to s", "insert into log values (1)"),
+        (
+            "savepoint s; create table other (id int references t); rollback to s",
+            "comment on table t is 'new'",
+        ),
+    ] {
+        run(&scene.one, &format!("begin; {undone}")).await;
+        run(&scene.two, other).await;
+        run(&scene.one, &format!("comment on table leaf is 'done'; commit -- {undone}")).await;
+    }
+}
+
+async fn changes_commit_beside_other_sessions(scene: &Scene) {
+    for (change, other) in [
+        ("table log; alter table log add a int; create index on log (n)", "update log set n = 5"),
+        ("grant select on log to public", "delete from log"),
+        ("create table x (); alter table log add b int", "create table y (); alter table t add b int"),
+    ] {
+        run(&scene.one, &format!("begin; {change}")).await;
+        run(&scene.two, other).await;
+        run(&scene.one, &format!("commit -- {change}")).await;
+    }
+    in_turn(scene, "alter table log add c int", "begin; table x; alter table log add d int; commit").await;
+}
+
+async fn a_new_foreign_key_keeps_its_parents(scene: &Scene) {
+    run(
+        &scene.one,
+        "begin; create table copy as table t; alter table copy add foreign key (id) references t",
+    )
+    .await;
+    tokio::join!(refused(&scene.two, "delete from t", "23503", "copy"), scene.commit_when_waited_for());
+}
