@@ -182,10 +182,55 @@ async fn a_migration_does_not_wait_for_the_next_one_which_then_sees_its_work() {
         for sql in ["create index concurrently on t (id)", "alter table t add v int", "update t set v = 5"] {
             run(&a, sql).await;
         }
+
+        // The first change has interrupted the waiter, which has not taken the table again.
+        until_blocked(&a, &b_pid, &[&a_pid]).await;
+        run(&a, "begin; lock table t nowait; commit").await;
         run(&a, "select pg_advisory_unlock(1)").await;
     };
     tokio::join!(run(&b, "begin; select pg_advisory_xact_lock(id) from t"), migrate);
     assert_eq!(rows(&b, "update t set v = v + 1 returning v; commit").await, "6");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_first_statement_sees_the_holder_that_commits_between_its_read_and_its_lock() {
+    // A row lock in `gate` pauses this query after it has read `t`.
+    const LOCK: &str =
+        "select pg_advisory_xact_lock(id) from gate where id = (select min(id) from t) for update";
+    let demo = Demo::start();
+    let ((a, a_pid), (b, b_pid)) = (session(&demo, 0, "app").await, session(&demo, 1, "app").await);
+    let (gate, gate_pid) = session(&demo, 0, "app").await;
+    run(&a, "create table t (id int primary key, v int); insert into t values (1, 0)").await;
+    run(&a, "create table gate (id int primary key); insert into gate values (1)").await;
+    run(&a, &format!("create function take() returns void language sql as '{LOCK}'")).await;
+
+    let (tried, block) = (LOCK.replace("pg_", "pg_try_"), "do 'begin perform take(); end'");
+    for (level, statement, waits) in [
+        ("serializable", LOCK, false),
+        ("serializable", tried.as_str(), false),
+        ("serializable", "select take()", false),
+        ("serializable", "select take()", true),
+        ("serializable", block, false),
+        ("repeatable read", block, true),
+        ("read committed", LOCK, false),
+    ] {
+        run(&a, "select pg_advisory_lock(1); update t set v = 0").await;
+        run(&gate, "begin; select from gate for update").await;
+        let holder = async {
+            until_blocked(&a, &b_pid, &[&gate_pid]).await;
+            run(&a, "update t set v = 5").await;
+            if waits {
+                run(&gate, "rollback").await;
+                until_blocked(&a, &b_pid, &[&a_pid]).await;
+            }
+            run(&a, "select pg_advisory_unlock(1)").await;
+            run(&gate, "rollback").await;
+        };
+
+        let begin = format!("begin isolation level {level}; {statement}");
+        tokio::join!(run(&b, &begin), holder);
+        assert_eq!(rows(&b, &format!("update t set v = v + 1 returning v; commit -- {begin}")).await, "6");
+    }
 }
 
 /// Reads and writes in separate transactions, so that only the lock keeps two sessions from writing the same number.

@@ -202,6 +202,7 @@ impl Session {
             Box::pin(self.await_admission(bound)).await?;
         }
 
+        self.resume_lock_wait().await?;
         self.loading.wanted.clear();
         self.attempt = 1;
         let mut has_stopped_deferring = false;
@@ -218,8 +219,12 @@ impl Session {
                 None => self.attempt_in_full(wire, bound, mode).await,
             };
             let mut attempted = self.budget.upheld().map_err(SqlError::from).and(attempted);
-            if attempted.is_ok() && self.attempt < ATTEMPTS_MAX && !wire.sent_since_mark() {
-                attempted = self.check_holder_seen().and(attempted);
+            let has_lock_calls = self.shared.locks.lock().counts.has_called();
+            if attempted.is_ok() && has_lock_calls {
+                Box::pin(self.finish_lock_calls()).await;
+                if !wire.sent_since_mark() {
+                    attempted = self.check_holder_seen().and(attempted);
+                }
             }
             let attempted = self.end_attempt(attempted).await;
             self.loading.is_confirmed = false;
@@ -227,8 +232,7 @@ impl Session {
                 continue;
             }
 
-            if attempted.is_ok() && self.shared.locks.lock().counts.has_called() {
-                Box::pin(self.finish_lock_calls()).await;
+            if attempted.is_ok() && has_lock_calls {
                 self.take_notices(wire);
             }
             let error = match attempted {
@@ -481,11 +485,8 @@ impl Session {
                 let (source, slots) = opened.await.map_err(|e| self.name_conflict(e))?;
                 let queries = write.asks_queries().then(|| {
                     let txn = self.before_statement(&ctx);
-                    self.check_queries(
-                        compiled.plan.clone(),
-                        self.query_context(bound, &catalog, &ctx, token),
-                        txn,
-                    )
+                    let query = self.query_context(bound, &catalog, &ctx, token);
+                    self.check_queries(compiled.plan.clone(), query, txn)
                 });
                 let input = WriteInput { write, source, slots, eval: ctx, queries };
                 self.write_rows(wire, &compiled, bound, mode, input).await
@@ -531,12 +532,6 @@ pub(crate) fn failed_block() -> SqlError {
     SqlError::new(
         SqlState::IN_FAILED_SQL_TRANSACTION,
         "current transaction is aborted, commands ignored until end of transaction block",
-    )
-}
-pub(crate) fn read_only(what: &str) -> SqlError {
-    SqlError::new(
-        SqlState::READ_ONLY_SQL_TRANSACTION,
-        format!("cannot execute {} in a read-only transaction", what.to_uppercase()),
     )
 }
 

@@ -17,11 +17,14 @@ use std::time::Duration;
 use tables::activity::locks::ShownLock;
 use tables::error::{Retry, SqlError, SqlResult, SqlState};
 use tokio_util::task::AbortOnDropHandle;
+use txn::Isolation;
 
 /// How long a statement waits until its locks are given up. After that it goes on in the background.
 const RELEASE_WAIT_MAX: Duration = Duration::from_secs(5);
 /// A statement that has tried so many locks in vain looks for a free one, so it reads all that are taken at once.
 const REFUSALS_BEFORE_SURVEY: usize = 3;
+/// Each attempt on a busy table may lock new keys, so only so many attempts try to see the previous holders' commits.
+const ATTEMPTS_FOR_HOLDERS_MAX: u32 = 8;
 
 #[derive(Default)]
 pub(crate) struct Locks {
@@ -103,6 +106,11 @@ impl Session {
         let lock = self.shared.lock_named(named);
         self.shared.locks.lock().counts.has_asked = true;
         if self.take_lock(lock, Patience::GiveUp).await? {
+            // The previous holder may have left since the statement's reads. A fixed snapshot restarts only after a wait, since it
+            // cannot tell by a refresh whether it has missed anything.
+            if self.isolation() == Isolation::Serializable && !self.is_long_read() {
+                self.note_grant();
+            }
             return Ok(());
         }
         if patience == Patience::GiveUp {
@@ -114,20 +122,53 @@ impl Session {
             return Ok(());
         }
 
-        self.take_lock(lock, Patience::Wait).await?;
-        let sees_holder = self.read_present().await && self.isolation() != txn::Isolation::RepeatableRead;
-        self.shared.locks.lock().counts.has_missed_holder |= !sees_holder;
+        self.wait_for_advisory(lock).await
+    }
+
+    async fn wait_for_advisory(&self, lock: Lock) -> SqlResult<()> {
+        self.shared.locks.lock().counts.awaited = Some(lock);
+        let granted = self.take_lock(lock, Patience::Wait).await;
+        self.shared.locks.lock().counts.awaited = None;
+        granted?;
+
+        self.note_grant();
+        self.read_present().await;
         Ok(())
     }
 
-    /// Call it after a statement that can still run again. If its snapshot predates the commit of a lock holder that it has waited
-    /// for, the transaction would probably fail later, when only the client could retry it.
+    fn note_grant(&self) {
+        self.shared.locks.lock().counts.granted_at = self.services.db.clock().now().to_timestamp();
+    }
+
+    /// Resumes the wait of a statement that the lock holder's schema change has interrupted. The statement holds no table now,
+    /// whereas a new attempt would block the holder's next change too.
+    ///
+    /// # Errors
+    /// 55P03, 40P01.
+    pub(crate) async fn resume_lock_wait(&self) -> SqlResult<()> {
+        let Some(lock) = self.shared.locks.lock().counts.awaited else { return Ok(()) };
+        Box::pin(self.wait_for_advisory(lock)).await
+    }
+
+    /// Call it after `finish_lock_calls`, if the client has seen nothing of the statement. A transaction that cannot see the commits
+    /// of a lock's previous holder would probably fail later, when only the client could retry it.
     ///
     /// # Errors
     /// 40001, which asks for a new transaction. Only the first statement of a transaction gets it.
     pub(crate) fn check_holder_seen(&self) -> SqlResult<()> {
-        let is_first = self.txn.txn.is_some() && self.txn.statements == 0 && !self.has_savepoints();
-        if !is_first || self.frames.are_used() || !self.shared.locks.lock().counts.has_missed_holder {
+        let Some(txn) = self.txn.txn.as_ref().filter(|txn| !txn.reads_the_past()) else { return Ok(()) };
+        let seen_until = match txn.isolation() {
+            Isolation::Serializable => txn.read_ts(),
+            Isolation::RepeatableRead => txn.start_ts(),
+            Isolation::ReadCommitted => return Ok(()),
+        };
+
+        let client_savepoints = self.txn.guard.unwrap_or(self.savepoints_len());
+        let may_restart = self.txn.statements == 0
+            && client_savepoints == 0
+            && self.frames.can_be_undone()
+            && self.attempt < ATTEMPTS_FOR_HOLDERS_MAX;
+        if !may_restart || seen_until >= self.shared.locks.lock().counts.granted_at {
             return Ok(());
         }
         let text = "could not serialize access: another transaction has held the lock";
@@ -195,16 +236,12 @@ impl Session {
 
     /// Lets the transaction see what the last holder of a lock has written, unless that has changed what it has read before.
     /// READ COMMITTED sees it anyway in later statements, but the running one may have had its snapshot since Bind.
-    /// Says whether the transaction has moved to the present.
-    pub(crate) async fn read_present(&self) -> bool {
-        let Some(txn) = &self.txn.txn else { return true };
-        if self.is_long_read() {
-            return false;
+    pub(crate) async fn read_present(&self) {
+        if let Some(txn) = self.txn.txn.as_ref().filter(|_| !self.is_long_read()) {
+            txn.renew_unread_snapshot();
+            // If this fails the transaction keeps its snapshot, and is as serializable as before.
+            let _ = Box::pin(txn.refresh("another transaction has held the lock")).await;
         }
-
-        txn.renew_unread_snapshot();
-        // If this fails the transaction keeps its snapshot, and is as serializable as before.
-        Box::pin(txn.refresh("another transaction has held the lock")).await.is_ok()
     }
 
     /// Ends a statement that has called a lock function.

@@ -58,8 +58,10 @@ pub(crate) struct LockCounts {
     warnings: Vec<LockMode>,
     /// The statement has requested an advisory lock that the session did not have.
     pub has_asked: bool,
-    /// The statement has waited for a lock, and its transaction cannot see what the holder has committed.
-    pub has_missed_holder: bool,
+    /// When the statement last got an advisory lock whose previous holder's commits it should see. A retry keeps the lock and this time.
+    pub granted_at: kv::Timestamp,
+    /// The advisory lock for which the statement waits, or was waiting when it was interrupted.
+    pub awaited: Option<Lock>,
     has_called: bool,
 }
 
@@ -178,8 +180,9 @@ impl LockCounts {
 
     /// Forgets the locks without a count, and returns them.
     pub fn end_statement(&mut self) -> Vec<(LockTag, Modes)> {
+        (self.granted_at, self.awaited) = Default::default();
         if std::mem::take(&mut self.has_called) {
-            (self.refused, self.taken, self.has_asked, self.has_missed_holder) = Default::default();
+            (self.refused, self.taken, self.has_asked) = Default::default();
             self.warnings.clear();
         }
         if !std::mem::take(&mut self.may_have_uncounted) {
@@ -250,7 +253,6 @@ impl LockCounts {
 
     pub fn return_to(&mut self, checkpoint: &Checkpoint) {
         self.warnings.truncate(checkpoint.warnings);
-        self.has_missed_holder = false;
         for (lock, granted) in &mut self.granted {
             granted.count = checkpoint.granted.get(lock).map(|then| then.count).unwrap_or_default();
             self.may_have_uncounted = true;

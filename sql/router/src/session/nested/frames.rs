@@ -123,6 +123,11 @@ impl Frames {
         !self.stack.is_empty()
     }
 
+    /// Whether the running statement, or one around it, has a text that a routine has computed.
+    pub fn run_computed_text(&self) -> bool {
+        self.stack.iter().flat_map(|frame| &frame.machine).any(|machine| machine.runs_computed_text())
+    }
+
     pub fn depth(&self) -> usize {
         self.stack.len()
     }
@@ -130,6 +135,11 @@ impl Frames {
     /// Whether the client's statement must end by `end_attempt` or `abandon_routines`.
     pub fn are_used(&self) -> bool {
         self.history.is_some()
+    }
+
+    /// Whether the routines of the client's statement have done nothing that forbids another attempt from its beginning.
+    pub fn can_be_undone(&self) -> bool {
+        self.history.as_ref().is_none_or(|history| !history.is_final && history.endings == 0)
     }
 
     pub(super) fn history(&mut self) -> &mut History {
