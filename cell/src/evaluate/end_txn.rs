@@ -21,7 +21,7 @@ use super::{
 };
 use crate::mvcc::read;
 use kv::{
-    BatchRequest, Bytes, KvError, Reply, Request, Timestamp, TxnId, TxnStatus,
+    BatchRequest, KvError, Reply, Request, Timestamp, TxnId, TxnStatus,
     command::Keyspace,
     error::{Message, TxnRetry},
     mvcc,
@@ -96,7 +96,7 @@ impl Evaluator<'_> {
     fn check_commit(&self, commit_ts: Timestamp, r: &EndTxn) -> Result<(), Stop> {
         if commit_ts != self.input.read_ts && !self.input.can_forward {
             let reason = "its writes were pushed above its reads".to_owned();
-            return Err(KvError::TxnRetry(TxnRetry { retry_at: commit_ts, reason, key: Bytes::new() }).into());
+            return Err(KvError::TxnRetry(TxnRetry::new(commit_ts, reason)).into());
         }
         if !r.commit_below.is_zero() && commit_ts >= r.commit_below {
             let text = format!("commit at {commit_ts} is not below {}", r.commit_below);

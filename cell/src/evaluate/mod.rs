@@ -417,12 +417,9 @@ impl<'a> Evaluator<'a> {
                 KvError::UncertainRead(UncertainRead { value_ts, local_limit: input.now }).into()
             }
             MvccError::TooOld { key, actual } => KvError::WriteTooOld(WriteTooOld { actual, key }).into(),
-            MvccError::StaleEpoch { .. } => KvError::TxnRetry(TxnRetry {
-                retry_at: self.write_ts,
-                reason: error.to_string(),
-                key: Key::new(),
-            })
-            .into(),
+            MvccError::StaleEpoch { .. } => {
+                KvError::TxnRetry(TxnRetry::new(self.write_ts, error.to_string())).into()
+            }
             MvccError::OwnIntent => Stop::NotOnePhase(self.write_ts),
             MvccError::SequenceOrder { .. } => KvError::bug(error.to_string()).into(),
             MvccError::Store(e) => Self::bad_row(e),

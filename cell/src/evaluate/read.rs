@@ -192,7 +192,7 @@ impl<'a> Evaluator<'a> {
         let conflict = old.map(|lock| Conflict::with_intent(&key, &lock)).transpose()?;
 
         let reason = format!("what it has read was written at {at}");
-        let error = KvError::TxnRetry(TxnRetry { retry_at: self.input.read_ts.max(at), reason, key });
+        let error = KvError::TxnRetry(TxnRetry { key, ..TxnRetry::new(self.input.read_ts.max(at), reason) });
         Ok(match conflict {
             Some(conflict) => {
                 Stop::FailedUnlessEnded { conflict: Box::new(conflict), error: Box::new(error) }

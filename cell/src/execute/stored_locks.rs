@@ -49,7 +49,7 @@ impl Executor {
         }
 
         let reason = "its range has changed hands before a lock was stored".to_owned();
-        Err(KvError::TxnRetry(TxnRetry { retry_at: passage.write_ts, reason, key: Key::new() }))
+        Err(KvError::TxnRetry(TxnRetry::new(passage.write_ts, reason)))
     }
 
     /// Notes the reads behind the locks that an evaluation deletes for committed transactions.

@@ -156,7 +156,34 @@ pub struct TxnRetry {
     /// The span whose refresh failed, if that is why.
     #[prost(bytes = "bytes", tag = "3")]
     pub key: Key,
+    /// Only metrics depend on it. Releases before 0.10 drop it.
+    #[prost(enumeration = "RetryCause", tag = "4")]
+    pub cause: i32,
 }
+
+impl TxnRetry {
+    /// A retry after a conflict, without a key.
+    pub fn new(retry_at: Timestamp, reason: impl Into<String>) -> TxnRetry {
+        TxnRetry { retry_at, reason: reason.into(), ..Default::default() }
+    }
+
+    #[must_use]
+    pub fn with_cause(self, cause: RetryCause) -> TxnRetry {
+        TxnRetry { cause: cause.into(), ..self }
+    }
+}
+
+/// Why a transaction must run again.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, prost::Enumeration)]
+#[repr(i32)]
+pub enum RetryCause {
+    Conflict = 0,
+    Uncertainty = 1,
+    SchemaChange = 2,
+    LostLock = 3,
+    Aborted = 4,
+}
+
 /// NOWAIT met a lock, or the lock timeout passed.
 #[derive(Clone, PartialEq, Eq, Hash, prost::Message)]
 pub struct LockConflict {

@@ -83,12 +83,7 @@ impl Coordinator {
             // A delegated record takes no further intents into its list, and whoever recovers the transaction goes by that.
             if state.footprint.end_sent && state.footprint.written().count() > 1 {
                 let reason = "its commit has taken too long".to_owned();
-                return Err(KvError::TxnRetry(TxnRetry {
-                    retry_at: state.write_ts,
-                    reason,
-                    key: Key::new(),
-                })
-                .into());
+                return Err(KvError::TxnRetry(TxnRetry::new(state.write_ts, reason)).into());
             }
             state.dated.as_ref().map(|dated| self.dated_writes(dated)).unwrap_or_default()
         };

@@ -2,7 +2,7 @@
 
 use kv::{
     Key, KvError, Timestamp, TxnId,
-    error::{ErrorKind, TravelRefused},
+    error::{ErrorKind, RetryCause, TravelRefused},
     key::Redacted,
 };
 
@@ -110,6 +110,30 @@ impl TxnError {
             TxnError::FlushIncomplete | TxnError::Ended | TxnError::Bug { .. } => TxnErrorKind::Bug,
         }
     }
+
+    /// Why the transaction must run again, if this is a serialization failure.
+    pub fn retry_cause(&self) -> Option<RetryCause> {
+        match self {
+            TxnError::Restart { source, .. } | TxnError::SnapshotTooOld { source } => Some(match source {
+                KvError::UncertainRead(_) => RetryCause::Uncertainty,
+                KvError::TxnRetry(retry) => retry.cause(),
+                _ => RetryCause::Conflict,
+            }),
+            TxnError::CommitTooLate { .. } => Some(RetryCause::SchemaChange),
+            TxnError::Aborted { .. } => Some(RetryCause::Aborted),
+            _ => None,
+        }
+    }
+
+    /// Attributes a restart from `Transaction::retry` or `refresh` to a schema change.
+    #[must_use]
+    pub fn by_schema_change(mut self) -> TxnError {
+        if let TxnError::Restart { source: KvError::TxnRetry(retry), .. } = &mut self {
+            retry.set_cause(RetryCause::SchemaChange);
+        }
+        self
+    }
+
     /// Where a new attempt should read at least, if this error says so (`TxnOptions::not_before`).
     pub fn retry_at(&self) -> Timestamp {
         match self {
@@ -205,7 +229,7 @@ mod tests {
     #[test]
     fn a_failed_refresh_is_not_tried_again() {
         let at = Timestamp::new(9, 0);
-        let push = TxnRetry { retry_at: at, reason: String::new(), key: Key::new() };
+        let push = TxnRetry::new(at, String::new());
         assert_eq!(KvError::TxnRetry(push.clone()).refresh_target(), Some(at));
         let failed = TxnRetry { key: Key::from_static(b"k"), ..push };
         assert_eq!(KvError::TxnRetry(failed).refresh_target(), None);

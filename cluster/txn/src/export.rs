@@ -2,7 +2,10 @@
 
 use crate::{Isolation, Transaction, TxnError};
 use futures::future::BoxFuture;
-use kv::{Key, KvError, Timestamp, error::TxnRetry};
+use kv::{
+    KvError, Timestamp,
+    error::{RetryCause, TxnRetry},
+};
 
 impl Transaction {
     /// Waits until the uncertainty has passed, and returns the timestamp of this handle's reads. No value moves it afterwards, but a
@@ -29,7 +32,7 @@ impl Transaction {
             self.inner.services.clock.reach(limit).await;
             let reason =
                 "what the transaction has read has changed before its snapshot was exported".to_owned();
-            let cause = KvError::TxnRetry(TxnRetry { retry_at: limit, reason, key: Key::new() });
+            let cause = KvError::TxnRetry(TxnRetry::new(limit, reason).with_cause(RetryCause::Uncertainty));
             self.inner.refresh_to(limit, cause).await?;
             Ok(self.read_ts())
         })

@@ -22,7 +22,7 @@ use crate::{
 use futures::future::join_all;
 use kv::{
     BatchRequest, Key, KvError, Timestamp,
-    error::{ErrorKind, TxnRetry},
+    error::{ErrorKind, RetryCause, TxnRetry},
     mvcc::LockStrength,
     request::WaitPolicy,
 };
@@ -126,9 +126,10 @@ impl Coordinator {
         if state.stored.has_lost_one {
             let reason =
                 "a range has changed hands before the transaction's lock there was stored".to_owned();
-            return Err(
-                KvError::TxnRetry(TxnRetry { retry_at: state.write_ts, reason, key: Key::new() }).into()
-            );
+            return Err(KvError::TxnRetry(
+                TxnRetry::new(state.write_ts, reason).with_cause(RetryCause::LostLock),
+            )
+            .into());
         }
         Ok(stored?)
     }

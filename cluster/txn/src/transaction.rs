@@ -543,7 +543,7 @@ impl Transaction {
                 };
             }
             let at = self.inner.services.clock.now().to_timestamp();
-            let cause = TxnRetry { retry_at: at, reason: reason.to_owned(), key: Key::new() };
+            let cause = TxnRetry::new(at, reason);
             self.inner.refresh_to(at, KvError::TxnRetry(cause)).await
         })
     }
@@ -746,7 +746,7 @@ impl Transaction {
     /// The error by which an attempt asks for another one, as `Db::run` understands it.
     pub fn retry(&self, reason: impl Into<String>) -> TxnError {
         let retry_at = self.inner.state.lock().write_ts;
-        let source = KvError::TxnRetry(TxnRetry { retry_at, reason: reason.into(), key: Key::new() });
+        let source = KvError::TxnRetry(TxnRetry::new(retry_at, reason));
         let error = TxnError::Restart { retry_at, source };
         debug_assert_eq!(error.kind(), TxnErrorKind::Restart);
         error

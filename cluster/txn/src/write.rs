@@ -254,7 +254,7 @@ impl Coordinator {
     pub fn too_many_refreshes(&self) -> TxnError {
         let retry_at = self.state.lock().write_ts;
         let reason = format!("others wrote first, {REFRESHES_MAX} times in a row");
-        let source = KvError::TxnRetry(kv::error::TxnRetry { retry_at, reason, key: Key::new() });
+        let source = KvError::TxnRetry(kv::error::TxnRetry::new(retry_at, reason));
         TxnError::Restart { retry_at, source }
     }
 }

@@ -1,14 +1,13 @@
 //! Counters of one router, for Prometheus.
 
-use kv::KvError;
+use kv::error::RetryCause;
 use parking_lot::Mutex;
 use prometheus::{
     GaugeVec, Histogram, HistogramOpts, IntCounter, IntCounterVec, IntGauge, Opts, PullingGauge, Registry,
 };
 use schema::cache::CatalogCache;
 use std::sync::{Arc, Weak};
-use tables::error::{Retry, SqlError, SqlState};
-use txn::TxnError;
+use tables::error::{SqlError, SqlState};
 
 /// Bounds of the latency buckets, seconds.
 const LATENCY_BUCKETS: [f64; 14] =
@@ -52,19 +51,15 @@ fn made<T>(metric: Result<T, prometheus::Error>) -> T {
     metric.expect("names and labels are constants of the right form")
 }
 
-/// Names the cause of a serialization failure. Ranges report most reasons only as text, so words tell those apart.
+/// The label for the cause of a serialization failure.
 fn failure_cause(error: &SqlError) -> &'static str {
-    let fields = &*error.0;
-    let mentions = |words: &str| {
-        fields.message.contains(words) || fields.detail.as_ref().is_some_and(|detail| detail.contains(words))
-    };
-    match &fields.txn {
-        Some(TxnError::Restart { source: KvError::UncertainRead(_), .. }) => "uncertainty",
-        _ if error.retry() == Retry::NewCatalog || mentions("schema") => "schema_change",
-        _ if mentions("changed hands") => "lost_lock",
-        _ if mentions("was aborted") => "aborted",
-        _ if mentions("concurrent update") => "conflict",
-        _ => "other",
+    match error.0.cause {
+        Some(RetryCause::Conflict) => "conflict",
+        Some(RetryCause::Uncertainty) => "uncertainty",
+        Some(RetryCause::SchemaChange) => "schema_change",
+        Some(RetryCause::LostLock) => "lost_lock",
+        Some(RetryCause::Aborted) => "aborted",
+        None => "other",
     }
 }
 

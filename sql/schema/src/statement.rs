@@ -121,7 +121,7 @@ impl Statement<'_> {
                 break;
             }
         }
-        Err(self.txn.retry("the schema has changed meanwhile").into())
+        Err(self.txn.retry("the schema has changed meanwhile").by_schema_change().into())
     }
 
     /// Gives up the locks of the statement, which the jobs need for their steps, and waits for the jobs.

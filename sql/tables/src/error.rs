@@ -4,6 +4,7 @@
 use datum::DatumError;
 use datum::json::error::Condition;
 use kv::DomicileId;
+use kv::error::RetryCause;
 use planner::REGION_COLUMN;
 use std::fmt;
 
@@ -278,6 +279,8 @@ pub struct SqlErrorFields {
     pub constraint: Option<String>,
     /// What the server may do before it tells the client.
     pub retry: Retry,
+    /// The cause of a serialization failure, for metrics.
+    pub cause: Option<RetryCause>,
     /// The statement was planned by an outdated catalog. A statement within another one may run again by itself.
     pub is_stale: bool,
     /// What the transaction said, for `Transaction::restart_statement`.
@@ -325,6 +328,7 @@ impl SqlError {
             data_type: None,
             constraint: None,
             retry: Retry::Never,
+            cause: None,
             is_stale: false,
             txn: None,
         }))
@@ -344,6 +348,21 @@ impl SqlError {
     pub fn unsupported(message: impl Into<String>) -> SqlError {
         SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message)
     }
+
+    /// The refusal of a command in a read-only transaction.
+    #[must_use]
+    pub fn read_only(command: &str) -> SqlError {
+        let text = format!("cannot execute {} in a read-only transaction", command.to_uppercase());
+        SqlError::new(SqlState::READ_ONLY_SQL_TRANSACTION, text)
+    }
+
+    /// A serialization failure that a schema change has caused.
+    pub fn schema_conflict(message: impl Into<String>) -> SqlError {
+        let mut error = SqlError::new(SqlState::SERIALIZATION_FAILURE, message);
+        error.0.cause = Some(RetryCause::SchemaChange);
+        error
+    }
+
     /// A broken invariant of this program.
     pub fn internal(message: impl fmt::Display) -> SqlError {
         SqlError::new(SqlState::INTERNAL_ERROR, format!("internal error: {message}"))
@@ -382,6 +401,9 @@ impl SqlError {
         self
     }
     pub fn with_retry(mut self, retry: Retry) -> SqlError {
+        if matches!(retry, Retry::NewCatalog | Retry::WithLocks) {
+            self.0.cause = Some(RetryCause::SchemaChange);
+        }
         self.0.retry = retry;
         self
     }
@@ -746,10 +768,11 @@ impl From<txn::TxnError> for SqlError {
     fn from(e: txn::TxnError) -> SqlError {
         use txn::TxnError as E;
         let text = e.to_string();
+        let cause = e.retry_cause();
         let serialization = |message: &str| {
-            SqlError::new(SqlState::SERIALIZATION_FAILURE, message)
-                .with_detail(text.clone())
-                .with_hint(RETRY_HINT)
+            let mut error = SqlError::new(SqlState::SERIALIZATION_FAILURE, message);
+            error.0.cause = cause;
+            error.with_detail(text.clone()).with_hint(RETRY_HINT)
         };
         match &e {
             E::Restart { retry_at, .. } => {

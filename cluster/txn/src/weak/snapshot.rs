@@ -16,7 +16,11 @@ use crate::{
     coordinator::Coordinator,
     state::{READ_SPANS_BYTES_MAX, State},
 };
-use kv::{Header, Key, KvError, Timestamp, error::TxnRetry, request::Refresh};
+use kv::{
+    Header, KvError, Timestamp,
+    error::{RetryCause, TxnRetry},
+    request::Refresh,
+};
 use kv_client::spans::SpanSet;
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -257,7 +261,7 @@ impl Coordinator {
         }
 
         let reason = "the schema has changed since the snapshot was taken".to_owned();
-        let cause = KvError::TxnRetry(TxnRetry { retry_at: view.since, reason, key: Key::new() });
+        let cause = KvError::TxnRetry(TxnRetry::new(view.since, reason).with_cause(RetryCause::SchemaChange));
         Box::pin(self.move_snapshot(view, view.since, cause)).await
     }
 

@@ -350,12 +350,7 @@ impl Eval<'_> {
         let pushed = old.as_ref().map_or(Timestamp::ZERO, |o| o.write_ts);
         if status == TxnStatus::Committed {
             if pushed > txn.write_ts {
-                return Err(KvError::TxnRetry(error::TxnRetry {
-                    retry_at: pushed,
-                    reason: "pushed".into(),
-                    key: Key::new(),
-                })
-                .into());
+                return Err(KvError::TxnRetry(error::TxnRetry::new(pushed, "pushed")).into());
             }
             if !r.commit_below.is_zero() && txn.write_ts >= r.commit_below {
                 return Err(KvError::CommitTooLate(Message::new("lease")).into());
@@ -433,9 +428,8 @@ impl Eval<'_> {
                 let keys = r.span.start.clone()..r.span.end_key();
                 let fails = |key: &Key| {
                     KvError::TxnRetry(error::TxnRetry {
-                        retry_at: self.at,
-                        reason: "refresh".into(),
                         key: key.clone(),
+                        ..error::TxnRetry::new(self.at, "refresh")
                     })
                 };
                 for (key, versions) in self.world.data.versions.range(keys.clone()) {

@@ -7,7 +7,7 @@ use catalog::job::{FitRows, Job, JobDetails};
 use catalog::scaffold::Scaffold;
 use catalog::{Feature, TableDescriptor};
 use futures::FutureExt;
-use tables::error::{SqlError, SqlResult, SqlState};
+use tables::error::{SqlError, SqlResult};
 
 /// Whether all routers know scaffolds, and a commit switches descriptors at once.
 pub fn is_allowed(edit: &Editor<'_>) -> bool {
@@ -66,7 +66,7 @@ pub async fn run(
         for (id, known) in &known {
             if stored.table(*id).is_some_and(|table| next_ids(table) != *known) {
                 let text = format!("another schema change has changed object {id}");
-                return Err(SqlError::new(SqlState::SERIALIZATION_FAILURE, text));
+                return Err(SqlError::schema_conflict(text));
             }
         }
         scaffold(stored)
@@ -85,7 +85,8 @@ pub async fn run(
     Ok(edit
         .txn
         .refresh("another transaction has written what this one read before its schema change")
-        .await?)
+        .await
+        .map_err(txn::TxnError::by_schema_change)?)
 }
 
 /// A statement that was undone may have used the ids that a job is about to fill. The store has not given them out yet, so what it has

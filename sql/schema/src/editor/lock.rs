@@ -33,7 +33,7 @@ impl Editor<'_> {
         acquired?;
 
         if self.is_stale() {
-            return Err(self.txn.retry("the schema has changed meanwhile").into());
+            return Err(self.txn.retry("the schema has changed meanwhile").by_schema_change().into());
         }
         Ok(())
     }
@@ -101,7 +101,7 @@ impl Editor<'_> {
         if self.run.is_dry || self.run.jobs_ahead.is_empty() {
             return Ok(());
         }
-        Err(self.txn.retry("a job changes the table").into())
+        Err(self.txn.retry("a job changes the table").by_schema_change().into())
     }
 
     /// As `lock`, before a job moves the catalog: that is no reason to run the statement again.
@@ -114,7 +114,7 @@ impl Editor<'_> {
             self.catch_up().await?;
             self.run.jobs_ahead = self.jobs_ahead(&unconfirmed, ids);
             if self.is_stale() {
-                return Err(self.txn.retry("the schema has changed meanwhile").into());
+                return Err(self.txn.retry("the schema has changed meanwhile").by_schema_change().into());
             }
         }
 

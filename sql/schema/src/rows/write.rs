@@ -61,7 +61,10 @@ fn require_unchanged(txn: &Transaction, changes: &[DescriptorChange], found: Vec
     for (before, row) in changes.iter().filter_map(|change| change.before.as_ref()).zip(found) {
         let stored = row.value.map(|bytes| Descriptor::decode_checked(before.id, &bytes)).transpose()?;
         if stored.is_none_or(|stored| stored.version != before.version) {
-            return Err(txn.retry(format!("another schema change has changed object {}", before.id)).into());
+            return Err(txn
+                .retry(format!("another schema change has changed object {}", before.id))
+                .by_schema_change()
+                .into());
         }
     }
     Ok(())

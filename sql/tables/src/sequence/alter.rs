@@ -226,6 +226,7 @@ pub async fn publish(
         if own.derived_from.is_some() && own.derived_from != shared {
             return Err(txn
                 .retry(format!("sequence \"{}\" was used while it was altered", sequence.name))
+                .by_schema_change()
                 .into());
         }
         txn.put(key(id, sequence), own.stand.row()).await?;

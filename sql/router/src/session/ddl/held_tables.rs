@@ -76,7 +76,7 @@ pub(crate) const STALE_PLANS_MAX: u32 = 20;
 
 /// Asks for another attempt, by a newer catalog. Holding a table makes one, too.
 pub(crate) fn stale(txn: &txn::Transaction) -> SqlError {
-    let mut error = SqlError::from(txn.retry("the schema has changed"));
+    let mut error = SqlError::from(txn.retry("the schema has changed").by_schema_change());
     error.0.is_stale = true;
     error
 }

@@ -13,7 +13,7 @@ use std::time::Duration;
 use tables::compiled::rewrite::conversion::Conversion;
 use tables::compiled::rewrite::draft::{copy_rows, not_before_commit};
 use tables::compiled::rewrite::references::{Reach, endangered, foreign_keys_of};
-use tables::error::{SqlError, SqlResult, SqlState};
+use tables::error::{SqlError, SqlResult};
 use tables::snapshot::CatalogSnapshot;
 
 /// Rows of a draft that a transaction copies at most. It holds up other schema changes meanwhile.
@@ -89,9 +89,7 @@ impl Session {
                 "the foreign keys of table \"{}\" are being checked for its new types",
                 table.descriptor.name
             );
-            return Err(
-                SqlError::new(SqlState::SERIALIZATION_FAILURE, text).with_hint("Run the transaction again.")
-            );
+            return Err(SqlError::schema_conflict(text).with_hint("Run the transaction again."));
         }
         while self.newest_snapshot().await?.table(table.id).is_some_and(|now| now.version == table.version) {
             tokio::time::sleep(SWITCH_POLL).await;
@@ -118,6 +116,7 @@ impl Session {
         Err(self
             .transaction()
             .retry(format!("table \"{}\" has been rewritten", table.descriptor.name))
+            .by_schema_change()
             .into())
     }
 

@@ -9,7 +9,7 @@ use super::verify::{Written, verify};
 use crate::compiled::exclusion::Commit;
 use crate::compiled::triggers::{self, Queue as EventQueue, Triggers};
 use crate::compiled::unsettled::{EntryList, Unsettled, Waiting, WaitingMark};
-use crate::error::{SqlError, SqlResult, SqlState};
+use crate::error::{SqlError, SqlResult};
 use crate::host::TriggerCall;
 use catalog::ForeignKey;
 use catalog::foreign_key::Timing;
@@ -289,5 +289,5 @@ fn retyped(key: &ForeignKey) -> SqlError {
         "a column of foreign key constraint \"{}\" got another type during the transaction",
         key.name
     );
-    SqlError::new(SqlState::SERIALIZATION_FAILURE, text).with_hint("Run the transaction again.")
+    SqlError::schema_conflict(text).with_hint("Run the transaction again.")
 }

@@ -26,7 +26,7 @@ pub struct Failure {
     constraint: Option<String>,
     /// Another attempt of the statement must read at or above this.
     #[prost(message, optional, tag = "9")]
-    restart_at: Option<kv::Timestamp>,
+    pub(super) restart_at: Option<kv::Timestamp>,
     #[prost(bool, tag = "10")]
     needs_new_catalog: bool,
 }
@@ -73,8 +73,7 @@ impl Failure {
     pub fn into_error(self, txn: &Transaction) -> SqlError {
         if let Some(retry_at) = self.restart_at {
             let reason = "it has met another transaction in another region".to_owned();
-            let restart =
-                kv::KvError::TxnRetry(kv::error::TxnRetry { retry_at, reason, key: kv::Key::new() });
+            let restart = kv::KvError::TxnRetry(kv::error::TxnRetry::new(retry_at, reason));
             return match txn.check() {
                 Err(aborted @ txn::TxnError::Aborted { .. }) => aborted.into(),
                 _ => txn::TxnError::from(restart).into(),
