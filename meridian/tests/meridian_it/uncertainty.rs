@@ -94,6 +94,15 @@ async fn failures_are_counted_by_cause() {
     run(&reader, "rollback").await;
     assert_eq!(failures(&demo, "schema_change"), 1);
 
+    run(&reader, &format!("begin isolation level repeatable read; {FIRST}")).await;
+    run(&writer, &format!("{UPDATE}; alter table later add b int")).await;
+    refused(&reader, "select * from later", "40001", "").await;
+    run(&reader, "rollback").await;
+    assert_eq!(failures(&demo, "schema_change"), 2);
+
+    refused(&reader, "do $$ begin raise 'schema' using errcode = '40001'; end $$", "40001", "schema").await;
+    assert_eq!(failures(&demo, "other"), 1);
+
     let restarts = metric(&demo, "meridian_sql_uncertainty_restarts_total");
     let until_one_fails = async {
         for _ in 0..TRIES_MAX {
@@ -143,8 +152,37 @@ async fn read_only_deferrable_outlasts_writes_and_schema_changes() {
     };
     with_full_uncertainty(&demo, spellings).await;
 
-    run(&reader, "create temporary table own (v int)").await;
-    run(&reader, &format!("begin read only deferrable; insert into own {FIRST}; commit")).await;
+    deferrable_beside_temporary_tables(&reader, &writer).await;
+}
+
+async fn deferrable_beside_temporary_tables(reader: &Client, writer: &Client) {
+    run(reader, "create temp table own (v int); create temp table emptied (v int) on commit delete rows")
+        .await;
+    run(reader, &format!("begin read only deferrable; insert into own {FIRST}; commit")).await;
+    for (number, write) in [
+        "select",
+        "update own set v = (select v from s where k = 2)",
+        "do 'begin insert into own select v from s where k = 2; end'; notify done",
+        "insert into emptied select v from s",
+    ]
+    .into_iter()
+    .enumerate()
+    {
+        let (value, altered) = (rows(writer, FIRST).await, rows(writer, "table altered").await);
+        assert_eq!(rows(reader, &format!("begin read only deferrable; {FIRST}")).await, value, "{write}");
+        run(writer, UPDATE).await;
+        run(writer, &format!("alter table altered add t{number} int default 1")).await;
+        run(writer, &format!("alter database app set app.round = {number}")).await;
+
+        run(reader, write).await;
+        assert_eq!(rows(reader, "table altered").await, altered, "{write}");
+        assert_eq!(rows(reader, SECOND).await, value, "{write}");
+        assert_eq!(rows(reader, "show transaction_isolation").await, "serializable");
+        run(reader, &format!("commit -- {write}")).await;
+    }
+    let behind = format!("select ({FIRST}) - v from own order by 1; table emptied");
+    assert_eq!(rows(reader, &behind).await, "2\n3");
+    refused(reader, &format!("begin read only deferrable; {UPDATE}"), "25006", "read-only").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -139,6 +139,12 @@ impl Registry {
         }
     }
 
+    pub fn release(&mut self, number: u64, used: Use) {
+        if let Some(transaction) = self.transactions.get_mut(&number) {
+            transaction.held.retain(|(held, _)| *held != used);
+        }
+    }
+
     pub fn note_only_locked(&mut self, number: u64, uses: &[Use]) {
         let all =
             self.transactions.get_mut(&number).into_iter().flat_map(|transaction| &mut transaction.held);

@@ -132,6 +132,13 @@ impl Uses {
         }
     }
 
+    /// Ends one use before the transaction ends.
+    pub fn release(&self, used: Use) {
+        if let Some(Registered { lease, number, .. }) = &self.0 {
+            lease.state.lock().registry.release(*number, used);
+        }
+    }
+
     /// The transaction writes nothing and never reads above `limit`, so changes need not wait for it after that time.
     pub fn end_at(&self, limit: Timestamp) {
         if let Some(Registered { lease, number, .. }) = &self.0 {

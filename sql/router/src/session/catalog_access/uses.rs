@@ -103,11 +103,8 @@ impl Session {
             }
             self.services.catalog.refresh().await?;
         }
-        if self.is_deferred() && (self.in_block() || !uses.is_empty()) {
-            Box::pin(self.await_safe_snapshot()).await?;
-        }
         if self.is_long_read() {
-            return Box::pin(self.keep_catalog(snapshot)).await;
+            return Box::pin(self.use_in_long_read(uses, snapshot)).await;
         }
 
         self.txn.copies.note_uses(&uses, &self.txn.schema, snapshot);
@@ -160,7 +157,9 @@ impl Session {
         txn.set_catalog_version(snapshot.version);
         if txn.read_ts() < since {
             self.services.db.clock().reach(since).await;
-            Box::pin(txn.refresh("the schema has changed since the transaction began")).await?;
+            Box::pin(txn.refresh("the schema has changed since the transaction began"))
+                .await
+                .map_err(txn::TxnError::by_schema_change)?;
         }
         self.txn.catalog_version = snapshot.version;
         Ok(())

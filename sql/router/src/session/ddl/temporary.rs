@@ -100,6 +100,8 @@ impl Session {
 
     /// ON COMMIT DELETE ROWS.
     pub(crate) async fn empty_at_commit(&mut self) -> SqlResult<()> {
+        // This also makes a long read use the present catalog. After an error the transaction is rolled back.
+        let read_only = std::mem::take(&mut self.txn.read_only);
         let ids = self.emptied_at_commit.clone();
         let (catalog, ddl) = self
             .statement_on(&ids, |names| Ddl::Truncate { names, restart_identity: false, cascade: false })
@@ -109,7 +111,6 @@ impl Session {
         let txn = self.transaction();
         txn.end_statement().await.map_err(|e| self.name_conflict(e.into()))?;
 
-        let read_only = std::mem::take(&mut self.txn.read_only);
         let emptied = self.ddl(&catalog, &Arc::from("ON COMMIT DELETE ROWS"), &ddl).await;
         self.txn.read_only = read_only;
         emptied.map(drop)

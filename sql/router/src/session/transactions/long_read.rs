@@ -6,10 +6,14 @@
 //! with the privileges of the present, and without need of a lease.
 //!
 //! READ ONLY DEFERRABLE does the same without LOCK TABLE: under SERIALIZABLE, its first query waits the uncertainty out.
+//! If it names no level it may write temporary tables, and a serializable commit of these writes would have to refresh its reads.
+//! It then runs under snapshot isolation, which is just as serializable because no other session sees these writes.
 
 use crate::session::Session;
+use catalog::Feature;
 use planner::parse::ddl::ObjectName;
 use planner::{CatalogView, Relation};
+use schema::Use;
 use std::sync::Arc;
 use tables::SessionCatalog;
 use tables::error::{SqlError, SqlResult, SqlState};
@@ -20,9 +24,8 @@ use virtual_catalog::plain_dump;
 impl Session {
     /// Whether the transaction is of this kind.
     pub(crate) fn is_long_read(&self) -> bool {
-        // A long read cannot write temporary tables, which DEFERRABLE alone does not forbid.
         self.txn.read_only
-            && (self.txn.wants_snapshot || self.is_deferred() && self.temporary_schema.is_none())
+            && (self.txn.wants_snapshot || self.is_deferred())
             && self.txn.as_of.is_none()
             && !self.txn.schema.has_changes()
     }
@@ -36,34 +39,73 @@ impl Session {
             return self.txn.reading.is_deferred;
         }
         let is_deferrable = self.shared.settings.lock().is_deferrable();
-        is_deferrable && self.isolation() != Isolation::ReadCommitted
+        let has_snapshots = || self.shared.catalog().snapshot.cluster_version.allows(Feature::WeakIsolation);
+        is_deferrable
+            && self.isolation() != Isolation::ReadCommitted
+            && (self.writes_nothing() || has_snapshots())
     }
 
-    /// Has a deferred transaction wait until no value can move its read timestamp. REPEATABLE READ fixes its snapshot without a wait.
+    /// The level at which the coordinator runs a new transaction.
+    pub(super) fn coordinator_isolation(&self) -> Isolation {
+        if self.txn.reading.is_deferred && !self.writes_nothing() {
+            Isolation::RepeatableRead
+        } else {
+            self.isolation()
+        }
+    }
+
+    /// As `use_objects`, for a long read.
     ///
     /// # Errors
-    /// The transaction has been aborted.
-    pub(crate) async fn await_safe_snapshot(&mut self) -> SqlResult<()> {
+    /// 40001 in the first query, which asks for another attempt.
+    pub(crate) async fn use_in_long_read(
+        &mut self,
+        mut uses: Vec<Use>,
+        snapshot: &Arc<CatalogSnapshot>,
+    ) -> SqlResult<()> {
+        if !self.is_deferred() || !self.in_block() && uses.is_empty() {
+            return self.keep_catalog(snapshot).await;
+        }
+
         let txn = self.transaction();
-        if !self.txn.reading.has_safe_snapshot && !txn.is_weak() {
-            txn.settle_reads().await?;
+        if txn.is_read_only() {
+            // REPEATABLE READ fixes its snapshot without a wait.
+            if !self.txn.reading.has_safe_snapshot && !txn.is_weak() {
+                txn.settle_reads().await?;
+                self.txn.reading.has_safe_snapshot = true;
+            }
+            return self.keep_catalog(snapshot).await;
+        }
+
+        self.keep_catalog(snapshot).await?;
+        if !self.txn.reading.has_safe_snapshot {
+            txn.at_snapshot(self.txn.reading.since).settle_reads().await?;
+            self.txn.uses.release(Use::read_all(self.database_id));
             self.txn.reading.has_safe_snapshot = true;
         }
-        Ok(())
+
+        // Writes to temporary tables commit in the present, so their uses last until then.
+        uses.retain(|used| *used == Use::write(used.id));
+        if uses.is_empty() {
+            return Ok(());
+        }
+        let reads: Vec<Use> = uses.iter().map(|used| Use::read(used.id)).collect();
+        self.enter(&[reads, uses].concat(), snapshot).await
     }
 
     /// Keeps the catalog of the first query. Changes in the database wait until the read timestamp cannot move past them.
-    pub(crate) async fn keep_catalog(&mut self, snapshot: &Arc<CatalogSnapshot>) -> SqlResult<()> {
+    async fn keep_catalog(&mut self, snapshot: &Arc<CatalogSnapshot>) -> SqlResult<()> {
         if self.txn.kept_catalog.is_some() {
             return Ok(());
         }
-        self.enter(&[schema::Use::read_all(self.database_id)], snapshot).await?;
+        self.enter(&[Use::read_all(self.database_id)], snapshot).await?;
         let marked = self
             .services
             .catalog
             .lease()
             .map_or(Some(Vec::new()), |lease| lease.marked_against_readers(snapshot.version));
-        let marked = marked.ok_or_else(|| self.transaction().retry("the schema has changed"))?;
+        let marked =
+            marked.ok_or_else(|| self.transaction().retry("the schema has changed").by_schema_change())?;
         self.read_from(snapshot.loaded_at, snapshot).await?;
         Box::pin(self.precede_prepared(marked, snapshot)).await?;
         self.txn.kept_catalog = Some(snapshot.clone());
@@ -94,7 +136,7 @@ impl Session {
         // The timestamp of one that may have written cannot be fixed, so it waits for the locks.
         let txn = self.transaction();
         if !txn.is_read_only() {
-            let uses: Vec<_> = marked.into_iter().map(schema::Use::read).collect();
+            let uses: Vec<_> = marked.into_iter().map(Use::read).collect();
             return self.enter(&uses, snapshot).await;
         }
         drop(txn.clone().at_snapshot(snapshot.loaded_at));
@@ -105,7 +147,7 @@ impl Session {
         let has_changed =
             |id: &u32| version_in(snapshot, *id).is_none_or(|kept| version_in(&newest, *id) != Some(kept));
         if newest.version > snapshot.version && marked.iter().any(has_changed) {
-            return Err(txn.retry("the schema has changed").into());
+            return Err(txn.retry("the schema has changed").by_schema_change().into());
         }
         Ok(())
     }

@@ -2,7 +2,7 @@
 
 use crate::session::Session;
 use crate::session::config::parameter;
-use crate::session::execution::run::{kind, read_only};
+use crate::session::execution::run::kind;
 use crate::session::shared::SessionShared;
 use catalog::descriptor::privilege::{DELETE, INSERT, UPDATE};
 use planner::parse::ddl::Ddl;
@@ -77,7 +77,7 @@ impl Session {
         }
     }
 
-    /// Whether the transaction may not even write temporary tables. One that keeps a snapshot notes no uses that a write would need.
+    /// Whether the transaction may not even write temporary tables. One that names its level notes no uses that a write would need.
     pub(crate) fn writes_nothing(&self) -> bool {
         self.txn.read_only
             && (self.temporary_schema.is_none() || self.txn.wants_snapshot || self.txn.as_of.is_some())
@@ -110,7 +110,7 @@ impl Session {
             return Ok(());
         }
 
-        Err(read_only(match plan.kind {
+        Err(SqlError::read_only(match plan.kind {
             PlanKind::Query(_) if plan.parts().count() == 1 => "SELECT FOR UPDATE",
             PlanKind::CopyFrom(_) => "COPY FROM",
             _ => kind(plan),
@@ -125,7 +125,7 @@ impl Session {
         if !self.txn.read_only {
             return Ok(());
         }
-        Err(read_only(match ddl {
+        Err(SqlError::read_only(match ddl {
             Ddl::CreateTable(_) => "CREATE TABLE",
             Ddl::CreateTableAs(_) => "CREATE TABLE AS",
             Ddl::AlterTable { .. } | Ddl::AlterPartition(_) | Ddl::Reshard(_) => "ALTER TABLE",
