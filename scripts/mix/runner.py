@@ -175,7 +175,7 @@ class Runner:
     def statement(self, server: Server, line: str) -> str:
         text = text_for(server, line)
         for home, marker in self.markers.items():
-            text = text.replace(f"<{home}>", marker)
+            text = text.replace(f"<{home}>", marker).replace(f"<{home} reversed>", marker[::-1])
         return COPY.sub(r"copy \1 from stdin \2", text)
 
     def copied(self, line: str) -> bytes | None:

@@ -7,7 +7,7 @@ from .datatypes import draw_type
 from .draw import Draw, Features, need
 from .model import Table
 from .queries import query, search, searchable
-from .script import GUEST, NO_CONFLICT, PLAIN, ROLE, SEVERAL_ROWS, WRAPPED, Unit, busy, listed
+from .script import GUEST, HOMES, NO_CONFLICT, PLAIN, ROLE, SEVERAL_ROWS, WRAPPED, Unit, busy, listed, marker
 from .sessions import another_router, atomic, session
 from .tables import if_placement_allows
 from .wrappers import Expression, Wrapping, as_lines, wrap_expression, wrap_query, wrap_write
@@ -25,6 +25,7 @@ def new_wrapping(draw: Draw) -> Wrapping:
 
 def around(draw: Draw, table: Table, wrapping: Wrapping, *transactions: list[str]) -> list[Unit]:
     """Defines the wrappers, runs the transactions, and drops the wrappers."""
+    assert not any(marker(home) in line for home in HOMES for line in wrapping.definitions), "the catalog would hold a marker"
     return [
         [another_router(draw), *atomic(wrapping.definitions)],
         *([*session(draw), busy(table.name, table.recent_ids), *lines] for lines in transactions),

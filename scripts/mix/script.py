@@ -12,6 +12,7 @@ statement on each line. Comments say what is not the same for both servers:
     /*plain*/             Meridian must give this statement and the next one with /*wrapped*/ the same rows, error and warnings
     /*busy t1 5 9*/       other clients read and write the rows of this table with the ids 5 to 9
     <us-east>             the marker of this region, which is new in each database
+    <us-east reversed>    the same marker, spelled backwards
 
 The commands are `\database CLAUSES`, `\backup`, `\restore`, `\dump`, `\columns`, `\markers`, and those of `faults.py` and
 `clients.py`. A transaction may begin with `\at CELL`, which chooses its router, and hold `\copy TARGET (OPTIONS) from QUERY`, whose
@@ -71,6 +72,13 @@ def busy_rows(lines: list[str]) -> tuple[str, range] | None:
 
 def marker(region: str) -> str:
     return f"'<{region}>'"
+
+
+def with_computed_markers(statement: str) -> str:
+    """Prepares a statement for a routine's body. The catalog is stored in every region, so only rows may spell out a marker."""
+    for home in HOMES:
+        statement = statement.replace(marker(home), f"reverse('<{home} reversed>')")
+    return statement
 
 
 def listed(columns: list[str], source: str) -> str:

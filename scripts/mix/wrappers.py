@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from typing import Literal
 
 from .draw import Draw, Features, need
-from .script import is_listed
+from .script import is_listed, with_computed_markers
 
 DEPTHS = [1, 1, 2, 3]
 
@@ -83,6 +83,7 @@ def wrap_query(draw: Draw, wrapping: Wrapping, query: str) -> str:
 
 
 def wrap_write(draw: Draw, wrapping: Wrapping, statement: str) -> str:
+    statement = with_computed_markers(statement)
     for _ in range(draw.one(DEPTHS)):
         statement = write_wrapper.draw(draw, wrapping, statement)
     return statement
