@@ -369,6 +369,24 @@ impl LockTable {
 
 /// The handover to the next leaseholder (`kv::lock_handover`).
 impl LockTable {
+    /// Whether the transactions that began after `since` hold more than half of what a handover carries. The other half is left for
+    /// the locks that are granted before the lease ends.
+    pub fn may_exceed_handover(&self, since: Timestamp) -> bool {
+        let state = self.state.lock();
+        let counts = |holder: &Holder| holder.start_ts > since && !state.finished.has(holder.txn_id);
+
+        let single = state
+            .entries
+            .iter()
+            .map(|(key, entry)| key.len() * entry.locks.iter().filter(|h| counts(h)).count());
+        let packed = state
+            .runs
+            .iter()
+            .filter(|(holder, _)| counts(holder))
+            .flat_map(|(_, keys)| keys.map(<[u8]>::len));
+        single.chain(packed).try_fold(HANDOVER_BYTES_MAX / 2, usize::checked_sub).is_none()
+    }
+
     /// Copies the in-memory locks of open transactions. Returns `None` beyond [`HANDOVER_BYTES_MAX`].
     pub(super) fn export(&self) -> Option<Vec<HeldLocks>> {
         let no_keys = |holder: &Holder| HeldLocks {

@@ -100,6 +100,7 @@ pub fn gone_between(
 }
 
 /// The timestamp of the tombstone or of the foreign intent by which `key` may lose by `to` the value that it had at `from`.
+/// An open deletion above `to` gives `from`, so that the caller asks whether its transaction has ended.
 fn deletion(
     reader: &dyn StateReader,
     key: &Key,
@@ -109,9 +110,15 @@ fn deletion(
 ) -> Result<Option<Timestamp>, MvccError> {
     if let Some(lock) = deleting_intent(reader, key, own)?
         && has_value(reader, key, from)?
-        && let Some(at) = intrusion(key, &lock, own, (from, to), ended)?
     {
-        return Ok(Some(at));
+        // An open deleter may have searched for references already, and readers may have pushed its intent since. A reference that
+        // committed below the intent would fail the deleter's commit, even at READ COMMITTED.
+        if lock.timestamp > to && lock.vote_key.is_none() && ended(lock.txn_id()?).is_none() {
+            return Ok(Some(from));
+        }
+        if let Some(at) = intrusion(key, &lock, own, (from, to), ended)? {
+            return Ok(Some(at));
+        }
     }
 
     match read::version_at(reader, key, to)? {

@@ -65,6 +65,7 @@ impl Inner {
         let neighbour =
             neighbour.ok_or_else(|| KvError::invalid("the ranges have changed since the order"))?;
         self.check_pair(left, &neighbour).map_err(KvError::invalid)?;
+        left.check_locks_fit_handover()?;
 
         let right = neighbour.descriptor();
         let pair = Pair { left: Frozen::of(&seen), right_id: right_id.0, right_generation: right.generation };
@@ -198,6 +199,7 @@ impl Inner {
         if right.load.cold_for() < self.config.merge_after {
             return Err(KvError::invalid("the right range is in use"));
         }
+        right.check_locks_fit_handover()?;
 
         right.freeze(&seen, order.frozen).await?;
         if right.descriptor().frozen != Some(order.frozen) {

@@ -11,13 +11,15 @@
 use super::Replica;
 use crate::concurrency::latches::Access;
 use kv::{
-    Lease,
+    KvError, Lease,
     lock_handover::{FormerLease, LockHandover},
 };
 use std::{sync::atomic::Ordering, time::Duration};
 
 /// How long a handover waits for the commands in flight.
 const DRAIN_WAIT_MAX: Duration = Duration::from_millis(500);
+/// The age up to which a transaction postpones a handover. A dead router's locks stay in memory until another request meets them.
+const POSTPONING_AGE_MAX_NS: u64 = 15 * 60 * 1_000_000_000;
 
 /// The locks of a frozen range.
 pub(super) struct FrozenLocks {
@@ -27,6 +29,21 @@ pub(super) struct FrozenLocks {
 }
 
 impl Replica {
+    /// Refuses a lease transfer or a merge that would lose locks. The placement driver orders it again later.
+    pub(crate) fn check_locks_fit_handover(&self) -> Result<(), KvError> {
+        let since =
+            kv::Timestamp::new(self.shared.clock.now().wall_ns.saturating_sub(POSTPONING_AGE_MAX_NS), 0);
+        if self.shared.may_hand_over_locks.load(Ordering::Relaxed)
+            && self.concurrency.locks().may_exceed_handover(since)
+        {
+            return Err(KvError::invalid(format!(
+                "range {} has too many row locks to hand over; try again when their transactions have ended",
+                self.range_id
+            )));
+        }
+        Ok(())
+    }
+
     /// Collects the locks of a lease that has stopped serving. A request checks the lease again after it has changed the lock table,
     /// so every acknowledged lock is included.
     pub(super) async fn locks_to_hand_over(&self, lease: &Lease) -> Option<LockHandover> {

@@ -345,6 +345,7 @@ impl Replica {
         if !self.has_sound_clock(&to) {
             return Err(KvError::unavailable(format!("the clock of {target} is out of bounds")));
         }
+        self.check_locks_fit_handover()?;
         self.pass_lease(Some(&to)).await?;
         if let Some(raft) = self.raft() {
             drop(raft.trigger().transfer_leader(to.replica_id).await);
