@@ -31,6 +31,8 @@ pub enum Hold {
     Lock,
     /// By timestamps alone: the deleter or this transaction restarts. The nearest replica of a GLOBAL domicile answers.
     Prove,
+    /// As `Prove`, after waiting for a deleter that has come first. The deleter then never has to restart.
+    Await,
 }
 
 impl From<Hold> for PresenceKind {
@@ -38,6 +40,7 @@ impl From<Hold> for PresenceKind {
         match hold {
             Hold::Lock => PresenceKind::Lock,
             Hold::Prove => PresenceKind::Plain,
+            Hold::Await => PresenceKind::Await,
         }
     }
 }

@@ -1,7 +1,7 @@
 //! The cell's side of remote tasks: runs each in a leaf of its transaction, and remembers what the leaf has read.
 
 use super::reading::{ReadingHost, TaskReader};
-use super::root::retry;
+use super::root::reads_changed;
 use super::wide::whole_indexes;
 use crate::{
     Db, Transaction, TxnError, TxnOptions,
@@ -9,7 +9,7 @@ use crate::{
     sequence::Sequences,
     state::{Phase, State},
 };
-use futures::future::BoxFuture;
+use futures::future::{BoxFuture, try_join};
 use futures::{StreamExt, TryStreamExt, stream};
 use kv::{
     BatchReply, Bytes, Header, KvError, Reply, Timestamp, Txn, TxnId,
@@ -94,8 +94,10 @@ impl TaskHost {
             Some(TaskOrder::Run(run)) => self.run(caller, run).await?,
             Some(TaskOrder::Refresh(tasks)) => {
                 let refreshes = stream::iter(tasks.reads).map(|reads| self.refresh(caller, reads));
-                refreshes.buffer_unordered(REFRESHES_PARALLEL_MAX).try_collect::<()>().await?;
-                done
+                let changed: Vec<bool> =
+                    refreshes.buffer_unordered(REFRESHES_PARALLEL_MAX).try_collect().await?;
+                let count = changed.into_iter().map(u64::from).sum();
+                (Reply::Done(DoneReply { count, resume: None }), txn.write_ts)
             }
             Some(TaskOrder::Cancel(task_id)) => {
                 if let Some(task) = self.running.lock().remove(&(id, task_id)) {
@@ -141,13 +143,15 @@ impl TaskHost {
 
         let state = &mut *leaf.state.lock();
         let reply = finish(state, key.1, answer);
+        let searches_bytes = state.tasks.searches.finish(state.read_ts);
         let sets = [&state.reads, &state.statement_reads, &state.presences, &state.statement_presences];
-        let bytes = LEAF_BYTES + sets.iter().map(|set| set.bytes()).sum::<usize>();
+        let bytes = LEAF_BYTES + searches_bytes + sets.iter().map(|set| set.bytes()).sum::<usize>();
         self.finished.lock().keep(key, leaf.clone(), bytes);
         Ok((Reply::Task(reply), state.write_ts))
     }
 
-    async fn refresh(&self, caller: &Caller<'_>, reads: TaskReads) -> Result<(), KvError> {
+    /// Proves the reads of a task, and returns whether its separate searches need a recheck.
+    async fn refresh(&self, caller: &Caller<'_>, reads: TaskReads) -> Result<bool, KvError> {
         let kept = self.finished.lock().leaves.get(&(caller.id, reads.id)).cloned();
         let leaf = kept.unwrap_or_else(|| {
             let leaf = self.leaf(caller, reads.read_ts, RunTask::default());
@@ -156,12 +160,14 @@ impl TaskHost {
         });
 
         let at = caller.txn.read_ts;
-        let changed = retry(at, "rows that it has read in another region have changed");
-        leaf.refresh_to(at, changed.clone()).await.map_err(|error| match error {
+        let searches = leaf.state.lock().tasks.searches.refreshes();
+        let proofs = try_join(leaf.refresh_to(at, reads_changed(at)), leaf.are_unchanged(&searches, at));
+        let ((), are_unchanged) = proofs.await.map_err(|error| match error {
             TxnError::Unavailable { source } | TxnError::StatementTimeout { source } => source,
             // Other errors may name a key.
-            _ => changed,
-        })
+            _ => reads_changed(at),
+        })?;
+        Ok(!are_unchanged || leaf.state.lock().tasks.needs_recheck)
     }
 
     fn leaf(&self, caller: &Caller<'_>, read_ts: Timestamp, run: RunTask) -> Arc<Coordinator> {

@@ -13,6 +13,7 @@
 //! A task whose rows may go to the coordinator, and which writes nothing, takes a simpler way (`reading`).
 
 mod wide;
+mod searches;
 mod root;
 mod reading;
 mod cells;
@@ -25,4 +26,5 @@ pub use parked::Ticket;
 pub use reading::{Findings, NoFindings, READING_TASKS_MAX, ReadingTask, TaskReader};
 pub use root::RemoteTask;
 pub(crate) use root::Tasks;
+pub(crate) use searches::Searches;
 pub(crate) use wide::whole_indexes;

@@ -1,5 +1,6 @@
 //! The coordinator's side of remote tasks.
 
+use super::searches::Searches;
 use crate::{
     TxnError,
     coordinator::Coordinator,
@@ -44,6 +45,10 @@ pub(crate) struct Tasks {
     pub(super) leaf_of: Option<RunTask>,
     /// In the leaf of a reading task: the region to which its findings go.
     pub destination: Option<String>,
+    /// In a leaf: its own searches.
+    pub searches: Searches,
+    /// A refresh has found changes where a task has searched, and no recheck has run since.
+    pub needs_recheck: bool,
 }
 
 impl Tasks {
@@ -248,8 +253,18 @@ impl Coordinator {
 
         let requests =
             behind.into_iter().map(|(domicile, tasks)| request(domicile, TaskOrder::Refresh(tasks)));
-        try_join_all(requests.map(|request| self.send(header.clone(), vec![request]))).await?;
-        for (_, reads) in &mut self.state.lock().tasks.reads {
+        let replies = try_join_all(requests.map(|request| self.send(header.clone(), vec![request]))).await?;
+
+        let state = &mut *self.state.lock();
+        let mut replies = replies.iter().flat_map(|batch| &batch.replies);
+        if replies.any(|union| matches!(&union.reply, Some(Reply::Done(done)) if done.count > 0)) {
+            // A finished leaf passes the report on to its own coordinator.
+            if !(state.has_rechecks() || matches!(state.tasks.searches, Searches::Finished(..))) {
+                return Err(reads_changed(at).into());
+            }
+            state.tasks.needs_recheck = true;
+        }
+        for (_, reads) in &mut state.tasks.reads {
             reads.read_ts.forward(at);
         }
         Ok(())
@@ -260,8 +275,12 @@ pub(super) fn request(domicile: DomicileId, order: TaskOrder) -> Request {
     Request::Task(Task { domicile_id: domicile.0, order: Some(order) })
 }
 
+pub(super) fn reads_changed(at: Timestamp) -> KvError {
+    retry(at, "rows that it has read in another region have changed")
+}
+
 pub(super) fn retry(retry_at: Timestamp, reason: &str) -> KvError {
-    KvError::TxnRetry(TxnRetry { retry_at, reason: reason.to_owned(), key: Key::new() })
+    KvError::TxnRetry(TxnRetry::new(retry_at, reason))
 }
 
 /// Gives a task up when the wait for it ends without an answer, by an error or by being dropped.

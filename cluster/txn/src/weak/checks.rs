@@ -11,6 +11,7 @@ use crate::{
     coordinator::Coordinator,
     read::{READS_MAX, read_span},
     state::State,
+    task::Searches,
     view::View,
 };
 use kv::{
@@ -33,8 +34,18 @@ impl State {
         View { basis, ..View::at(sequence) }
     }
 
+    pub(crate) fn has_rechecks(&self) -> bool {
+        self.weak.as_ref().is_some_and(|weak| weak.proofs.has_rechecks())
+    }
+
     /// Notes what a check has read at the read timestamp.
     pub(crate) fn track_check(&mut self, requests: &[Request], reply: &BatchReply, basis: Basis) {
+        if let Searches::Running(spans) = &mut self.tasks.searches {
+            requests
+                .iter()
+                .zip(&reply.replies)
+                .for_each(|(request, reply)| spans.insert(read_span(request, reply)));
+        }
         self.note_locks(requests, reply, self.read_ts);
         let Some(weak) = &mut self.weak else { return };
 
@@ -46,6 +57,8 @@ impl State {
                 (Request::Presence(_), Some(kv::Reply::Get(got))) if got.value.is_none() => {
                     weak.looked.insert(request.span());
                 }
+                (Request::Get(get), Some(kv::Reply::Get(got)))
+                    if get.lock().covers(LockStrength::Share) && !got.skipped => {}
                 (Request::Get(get), _) if weak.proofs.has_value_of(&get.key) => {}
                 (Request::Get(_) | Request::Scan(_), _) => {
                     let span = read_span(request, reply);
@@ -135,9 +148,7 @@ impl Coordinator {
 
         let retry_at = self.state.lock().read_ts;
         let reason = "a row that the statement has met is newer than the snapshot".to_owned();
-        Err(TxnError::SnapshotTooOld {
-            source: KvError::TxnRetry(TxnRetry { retry_at, reason, key: Key::new() }),
-        })
+        Err(TxnError::SnapshotTooOld { source: KvError::TxnRetry(TxnRetry::new(retry_at, reason)) })
     }
 
     async fn are_seen(&self, keys: &[Key]) -> Result<bool, TxnError> {

@@ -8,7 +8,7 @@
 
 use super::{
     Basis,
-    proofs::{Kind, Proofs, groups},
+    proofs::{Kind, Proofs, groups, overlapping},
 };
 use crate::{
     Transaction, TxnError,
@@ -77,7 +77,11 @@ impl super::WeakState {
     }
 
     pub(crate) fn all_proofs(&self) -> Vec<Refresh> {
-        self.proofs.of_keys().chain(KINDS.iter().flat_map(|kind| self.proofs.of_spans(*kind))).collect()
+        self.proofs
+            .of_keys()
+            .chain(self.proofs.of_blocks())
+            .chain(KINDS.iter().flat_map(|kind| self.proofs.of_spans(*kind)))
+            .collect()
     }
 }
 
@@ -182,10 +186,15 @@ impl Coordinator {
             (keys, spans, proofs.of_spans(Kind::Search).collect::<Vec<_>>())
         };
 
-        if !(self.are_keys_unchanged(&keys, at).await? && self.are_unchanged(&spans, at).await?) {
+        if !(self.are_keys_unchanged(&keys, at).await?
+            && self.are_packed_keys_unchanged(at).await?
+            && self.are_unchanged(&spans, at).await?)
+        {
             return Err(failure(at, "a row has changed whose lock the transaction has lost"));
         }
-        if !(self.are_unchanged(&searched, at).await? || self.recheck().await) {
+        let has_remote_changes = std::mem::take(&mut self.state.lock().tasks.needs_recheck);
+        let needs_recheck = has_remote_changes || !self.are_unchanged(&searched, at).await?;
+        if needs_recheck && !self.recheck().await {
             return Err(failure(
                 at,
                 "another transaction may have written a row that a constraint forbids beside those of this one",
@@ -205,6 +214,23 @@ impl Coordinator {
         for (all, group) in groups {
             if !(self.are_unchanged(&[all], at).await? || self.are_unchanged(group, at).await?) {
                 return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    /// Unpacks one block at a time, and only if something has changed around its keys.
+    async fn are_packed_keys_unchanged(&self, at: Timestamp) -> Result<bool, TxnError> {
+        let blocks: Vec<Refresh> = self.state.lock().proofs().of_blocks().collect();
+        for (all, numbers) in overlapping(blocks) {
+            if self.are_unchanged(&[all], at).await? {
+                continue;
+            }
+            for number in numbers {
+                let keys = self.state.lock().proofs().of_keys_in_block(number);
+                if !self.are_unchanged(&keys, at).await? {
+                    return Ok(false);
+                }
             }
         }
         Ok(true)
@@ -251,5 +277,5 @@ impl Coordinator {
 }
 
 fn failure(retry_at: Timestamp, reason: &str) -> TxnError {
-    KvError::TxnRetry(TxnRetry { retry_at, reason: reason.to_owned(), key: Key::new() }).into()
+    KvError::TxnRetry(TxnRetry::new(retry_at, reason)).into()
 }

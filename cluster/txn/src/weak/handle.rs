@@ -1,9 +1,10 @@
 //! What a `Transaction` offers for the weaker levels. Under SERIALIZABLE none of it has any effect.
 
 use super::{AsideSnapshot, Basis, Isolation, KeptSnapshot, Recheck, SnapshotView, WeakState};
-use crate::{Transaction, TxnError};
+use crate::{Transaction, TxnError, state::READ_SPANS_BYTES_MAX, task::Searches};
 use futures::future::BoxFuture;
 use kv::{Key, Timestamp};
+use kv_client::spans::SpanSet;
 use std::sync::Arc;
 
 impl Transaction {
@@ -162,7 +163,20 @@ impl Transaction {
     /// From `for_checks`, the handle that searches for the children of removed parents. If others write there before the commit,
     /// the rechecks decide: a transaction that adds one must add one for each such search.
     pub fn for_search(&self) -> Transaction {
-        if self.view.basis == Basis::Check { self.clone().on(Basis::Search) } else { self.clone() }
+        let is_separate =
+            self.view.basis == Basis::Check || self.inner.state.lock().tasks.searches.are_running();
+        if is_separate { self.clone().on(Basis::Search) } else { self.clone() }
+    }
+
+    /// Whether rechecks decide about the searches of this handle.
+    pub fn has_rechecks(&self) -> bool {
+        let state = self.inner.state.lock();
+        self.view.basis == Basis::Check && state.has_rechecks() || state.tasks.searches.are_running()
+    }
+
+    /// Tells the leaf of a remote task, before it reads, that its sender `has_rechecks`.
+    pub fn separate_searches(&self) {
+        self.inner.state.lock().tasks.searches = Searches::Running(SpanSet::new(READ_SPANS_BYTES_MAX));
     }
 
     /// See `for_search`. `bytes`: the memory that it holds.

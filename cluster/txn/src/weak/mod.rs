@@ -13,6 +13,7 @@
 //!
 //! Source: Berenson et al., "A Critique of ANSI SQL Isolation Levels", SIGMOD 1995. See also docs/adr.
 
+mod key_block;
 mod proofs;
 mod snapshot;
 mod reading;

@@ -2,6 +2,7 @@
 //!
 //! Locked keys are kept exactly. A span around them would also cover rows that others are free to write.
 
+use super::key_block::KeyBlock;
 use crate::Transaction;
 use futures::future::BoxFuture;
 use kv::{
@@ -13,8 +14,12 @@ use kv::{
 use kv_client::spans::SpanSet;
 use std::{collections::BTreeMap, sync::Arc};
 
-/// Memory for exact keys. Further ones are kept as spans, in which a write to another row fails the commit.
+/// Memory for keys that can be looked up. Further ones are packed into blocks.
 const KEYS_BYTES_MAX: usize = 64 << 20;
+/// Memory for these blocks. Further keys are kept as spans, in which a write to another row fails the commit.
+const BLOCKS_BYTES_MAX: usize = 128 << 20;
+/// The newest blocks that a key may join. A statement can lock keys of several indexes in turn.
+const OPEN_BLOCKS_MAX: usize = 8;
 /// What a key costs besides its bytes, about.
 const KEY_OVERHEAD_BYTES: usize = 96;
 /// Keys that one span proves together, if nothing between them has changed.
@@ -55,6 +60,12 @@ struct Lot {
     spans: SpanSet,
 }
 
+struct Block {
+    kind: Kind,
+    origin: Origin,
+    keys: KeyBlock,
+}
+
 #[derive(Clone, Copy)]
 struct Locked {
     origin: Origin,
@@ -67,6 +78,8 @@ pub(super) struct Proofs {
     values: BTreeMap<Key, Locked>,
     presences: BTreeMap<Key, Locked>,
     keys_bytes: usize,
+    blocks: Vec<Block>,
+    blocks_bytes: usize,
     lots: Vec<Lot>,
     /// Each with its statement.
     rechecks: Vec<(u64, Arc<dyn Recheck>)>,
@@ -80,13 +93,13 @@ pub(super) struct Proofs {
 
 impl Proofs {
     pub fn is_empty(&self) -> bool {
-        self.values.is_empty() && self.presences.is_empty() && self.lots.is_empty()
+        self.values.is_empty() && self.presences.is_empty() && self.blocks.is_empty() && self.lots.is_empty()
     }
 
     /// Whether ordinary read spans of `bytes` can take all of it over.
     pub fn fit_into(&self, bytes: usize) -> bool {
         let lots_bytes: usize = self.lots.iter().map(|lot| lot.spans.bytes()).sum();
-        self.rechecks_bytes == 0 && self.keys_bytes + lots_bytes <= bytes
+        self.rechecks_bytes == 0 && self.blocks.is_empty() && self.keys_bytes + lots_bytes <= bytes
     }
 
     pub fn has_value_of(&self, key: &Key) -> bool {
@@ -138,12 +151,31 @@ impl Proofs {
 
         // The key may be a slice of a whole page of rows.
         let key = Key::copy_from_slice(key);
-        if self.keys_bytes >= KEYS_BYTES_MAX {
-            return self.add_span(kind, Span::point(key), origin);
-        }
         self.newest_statement = origin.statement;
+        if self.keys_bytes >= KEYS_BYTES_MAX {
+            return self.pack_key(kind, key, origin);
+        }
         self.keys_bytes += key.len() + KEY_OVERHEAD_BYTES;
         keys.insert(key, Locked { origin, written: 0 });
+    }
+
+    fn pack_key(&mut self, kind: Kind, key: Key, origin: Origin) {
+        if self.blocks_bytes >= BLOCKS_BYTES_MAX {
+            return self.add_span(kind, Span::point(key), origin);
+        }
+
+        let mut open = self.blocks.iter_mut().rev().take(OPEN_BLOCKS_MAX);
+        if let Some(block) =
+            open.find(|block| block.kind == kind && block.origin == origin && block.keys.accepts(&key))
+        {
+            self.blocks_bytes -= block.keys.bytes();
+            block.keys.push(key);
+            self.blocks_bytes += block.keys.bytes();
+        } else {
+            let keys = KeyBlock::new(key);
+            self.blocks_bytes += keys.bytes();
+            self.blocks.push(Block { kind, origin, keys });
+        }
     }
 
     pub fn add_span(&mut self, kind: Kind, span: Span, origin: Origin) {
@@ -170,9 +202,13 @@ impl Proofs {
         }
     }
 
+    pub fn has_rechecks(&self) -> bool {
+        !self.rechecks.is_empty()
+    }
+
     /// `None`: they do not cover all searches.
     pub fn rechecks(&self) -> Option<Vec<Arc<dyn Recheck>>> {
-        let are_complete = !self.rechecks.is_empty() && self.rechecks_bytes <= RECHECKS_BYTES_MAX;
+        let are_complete = self.has_rechecks() && self.rechecks_bytes <= RECHECKS_BYTES_MAX;
         are_complete.then(|| self.rechecks.iter().map(|(_, recheck)| recheck.clone()).collect())
     }
 
@@ -183,6 +219,7 @@ impl Proofs {
         }
 
         self.retain_keys(|_, origin| origin.statement < first);
+        self.retain_blocks(|block| block.origin.statement < first);
         self.lots.retain(|lot| lot.origin.statement < first);
         self.rechecks.retain(|(statement, _)| *statement < first);
         if self.rechecks.is_empty() && self.lots.is_empty() {
@@ -192,7 +229,13 @@ impl Proofs {
 
     pub fn subtract(&mut self, exclusive: &SpanSet) {
         self.retain_keys(|key, _| !exclusive.covers(&Span::point(key.clone())));
+        self.retain_blocks(|block| !exclusive.covers(&block.keys.span()));
         self.lots.iter_mut().for_each(|lot| lot.spans.subtract(exclusive));
+    }
+
+    fn retain_blocks(&mut self, is_kept: impl Fn(&Block) -> bool) {
+        self.blocks.retain(is_kept);
+        self.blocks_bytes = self.blocks.iter().map(|block| block.keys.bytes()).sum();
     }
 
     fn retain_keys(&mut self, is_kept: impl Fn(&Key, Origin) -> bool) {
@@ -216,6 +259,16 @@ impl Proofs {
         )
     }
 
+    /// For each block, one proof that implies those of all its keys.
+    pub fn of_blocks(&self) -> impl Iterator<Item = Refresh> + '_ {
+        self.blocks.iter().map(|block| self.refresh(block.kind, block.keys.span(), block.origin))
+    }
+
+    pub fn of_keys_in_block(&self, number: usize) -> Vec<Refresh> {
+        let Block { kind, origin, keys } = &self.blocks[number];
+        keys.keys().map(|key| self.refresh(*kind, Span::point(key), *origin)).collect()
+    }
+
     /// The proofs of the spans of one kind.
     pub fn of_spans(&self, kind: Kind) -> impl Iterator<Item = Refresh> + '_ {
         let lots = self.lots.iter().filter(move |lot| lot.kind == kind);
@@ -235,6 +288,26 @@ pub(super) fn groups(keys: &[Refresh]) -> impl Iterator<Item = (Refresh, &[Refre
         let span = Span::new(first.span.start.clone(), last.span.end_key());
         (Refresh { span, from, presence_only: first.presence_only }, group)
     })
+}
+
+/// Joins proofs whose spans overlap, so that no span is read twice. Each result implies the proofs whose numbers come with it.
+pub(super) fn overlapping(proofs: Vec<Refresh>) -> Vec<(Refresh, Vec<usize>)> {
+    let mut proofs: Vec<_> = proofs.into_iter().enumerate().collect();
+    proofs.sort_by(|(_, a), (_, b)| a.span.start.cmp(&b.span.start));
+
+    let mut joined: Vec<(Refresh, Vec<usize>)> = Vec::new();
+    for (number, proof) in proofs {
+        match joined.last_mut().filter(|(all, _)| all.span.overlaps(&proof.span)) {
+            Some((all, numbers)) => {
+                all.span.end = all.span.end_key().max(proof.span.end_key());
+                all.from = all.from.min(proof.from);
+                all.presence_only &= proof.presence_only;
+                numbers.push(number);
+            }
+            None => joined.push((proof, vec![number])),
+        }
+    }
+    joined
 }
 
 #[cfg(test)]

@@ -206,3 +206,52 @@ async fn a_handover_does_not_vouch_for_a_lock_that_was_lost_before_it() {
     *faults.filter.lock() = None;
     assert_eq!(txn.commit().await.unwrap_err().kind(), TxnErrorKind::Restart);
 }
+
+fn long_key(n: u16) -> Key {
+    [&row(16, 2)[..], &[7; 30_000], &n.to_be_bytes()].concat().into()
+}
+
+/// Locks the long keys with even numbers below `end`, in memory.
+async fn lock_long_keys(db: &Db, end: u16) -> Transaction {
+    let txn = begin(db).with_isolation(Isolation::ReadCommitted).for_checks();
+    let keys: Vec<Key> = (0..end).step_by(2).map(long_key).collect();
+    for keys in keys.chunks(100) {
+        txn.are_there(keys, true).await.unwrap();
+    }
+    txn
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_lease_stays_while_its_locks_are_too_many_to_hand_over() {
+    let (cells, db) = with_parent().await;
+    cells.allow_lock_handover();
+    let txn = lock_long_keys(&db, 200).await;
+
+    let target_store = range_info(&db).await.lease.unwrap().store_id % 3 + 1;
+    let transfer = Request::AdminTransferLease(AdminTransferLease { key: parent(), target_store });
+    let refusal = db.send(vec![transfer], 30_000).await.unwrap_err();
+    assert!(refusal.to_string().contains("too many row locks"), "{refusal}");
+
+    txn.await_release_at_end();
+    txn.commit().await.unwrap();
+    move_lease_once(&db).await;
+}
+
+/// The last hundred keys exceed the 64 MiB that are kept unpacked.
+#[tokio::test(start_paused = true)]
+async fn packed_keys_are_proved_exactly() {
+    for (written, is_locked) in [(4_601, false), (4_602, true)] {
+        let (_cells, db) = with_parent().await;
+        let txn = lock_long_keys(&db, 4_660).await;
+        if is_locked {
+            // Without a handover the locks are lost.
+            move_lease_once(&db).await;
+        }
+        db.put(long_key(written), bytes(1)).await.unwrap();
+
+        txn.look_at_present().await.unwrap();
+        txn.put(parent(), bytes(1)).await.unwrap();
+        let failure = txn.commit().await.err().map(|error| error.kind());
+        assert_eq!(failure, is_locked.then_some(TxnErrorKind::Restart));
+    }
+}
