@@ -43,6 +43,7 @@ async fn no_two_rows_conflict_whoever_writes_them() {
     for (number, level) in LEVELS.into_iter().enumerate() {
         at_most_one_of_racing_writers_wins(&writers, level, number * ROUNDS).await;
     }
+    read_committed_blocks_wait_for_simultaneous_rivals(&writers).await;
     the_error_names_both_rows(&writers).await;
     a_constraint_that_is_added_beside_writers_holds(&writers).await;
     restricted_tables_compare_within_regions(&demo, &root).await;
@@ -80,6 +81,30 @@ async fn at_most_one_of_racing_writers_wins(writers: &[Client], level: &str, fir
             "{level}"
         );
     }
+}
+
+async fn read_committed_blocks_wait_for_simultaneous_rivals(writers: &[Client]) {
+    run(&writers[0], "create table slots (id int primary key, during int4range, exclude using gist (during with &&) deferrable)").await;
+    for round in 0..ROUNDS {
+        let mode = ["immediate", "deferred"][round % 2];
+        let write = async |(number, client): (usize, &Client)| {
+            let (start, end) = (round * 10 + number, round * 10 + 9);
+            run(client, &format!("begin isolation level read committed; set constraints all {mode}")).await;
+            let insert = format!("insert into slots values ({start}, '[{start},{end})'); commit");
+            if let Err(error) = client.batch_execute(&insert).await {
+                assert!(["23P01", "40P01"].contains(&error.code().unwrap().code()), "{mode}: {error:?}");
+                run(client, "rollback").await;
+            }
+        };
+        join_all(writers[..3].iter().enumerate().map(write)).await;
+        assert_eq!(answer(&writers[0], "select count(*) from slots").await, (round + 1).to_string());
+    }
+
+    // The entries are sent in the middle of the search, and that can fail too.
+    let duplicate =
+        "begin isolation level read committed; insert into slots values (-1, '[-9,-8)'), (-1, '[-5,-4)')";
+    refused(&writers[0], duplicate, "23505", "slots_pkey").await;
+    run(&writers[0], "rollback").await;
 }
 
 async fn the_error_names_both_rows(writers: &[Client]) {

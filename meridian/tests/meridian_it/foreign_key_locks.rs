@@ -15,6 +15,20 @@ const TABLES: &str = r#"create table p (id int primary key); create table c (id 
     create table plans (id int primary key) locality global;
     create table far (id int primary key, p int references plans) locality regional by table in "eu-west";
     insert into p values (1); insert into u values (1, 0)"#;
+/// The referencing columns have no index, so a search for children reads the whole table.
+const REMOTE_TABLES: &str = r#"create table kinds (id int primary key) locality global;
+    create table items (id int primary key, n int, plain int references kinds,
+        late int references kinds deferrable initially deferred,
+        follows int unique references kinds on delete cascade on update cascade,
+        cleared int references kinds on delete set null on update cascade) locality regional by table in "eu-west";
+    create table parts (id int primary key, n int, item int references items (follows) on delete cascade on update cascade)
+        locality regional by table in "eu-west";
+    insert into kinds select generate_series(1, 6);
+    insert into items values (0, 0, null, null, null, null), (1, 0, null, null, 1, null), (2, 0, null, null, 2, 1),
+        (3, 0, null, 3, null, 2);
+    insert into parts values (0, 0, null), (1, 0, 1), (2, 0, 2)"#;
+const UNRELATED_WRITES: &str =
+    "update items set n = n + 1 where id = 0; update parts set n = n + 1 where id = 0";
 
 #[tokio::test(flavor = "multi_thread")]
 async fn foreign_keys_cause_no_false_errors() {
@@ -26,6 +40,11 @@ async fn foreign_keys_cause_no_false_errors() {
     commit_over_two_ranges_beside_a_reader(&scene).await;
     lock_a_parent_right_after_the_commit_of_its_child(&scene).await;
     delete_a_parent_beside_the_deletion_of_its_child(&scene).await;
+    refer_to_a_parent_whose_deletion_is_open(&scene).await;
+
+    run(&scene.one, REMOTE_TABLES).await;
+    remove_parents_beside_unrelated_writes_in_another_region(&scene).await;
+    delete_a_global_parent_of_a_busy_table(&scene).await;
 }
 
 /// The reader makes one range refuse the parallel commit, whose intent in the other range must not pass for a rival's.
@@ -78,4 +97,72 @@ async fn delete_a_parent_beside_the_deletion_of_its_child(scene: &Scene) {
         tokio::join!(deleting, scene.commit_when_waited_for());
         assert_eq!(rows(&scene.two, &format!("select count(*) from {parent} where id = 2")).await, "0");
     }
+}
+
+/// A serializable transaction takes no lock for these references, so it must be the one that fails.
+async fn refer_to_a_parent_whose_deletion_is_open(scene: &Scene) {
+    for (parent, child, is_child_first) in
+        [("p", "late", false), ("plans", "far", false), ("plans", "far", true)]
+    {
+        let insert = format!("begin isolation level serializable; insert into {child} values (-1, 2)");
+        run(&scene.two, &format!("insert into {parent} values (2)")).await;
+        if is_child_first {
+            run(&scene.two, &insert).await;
+        }
+        run(&scene.one, &format!("{BEGIN}; delete from {parent} where id = 2")).await;
+        push_writers_of(scene, parent).await;
+
+        if is_child_first {
+            refused(&scene.two, "commit", "40001", "").await;
+            run(&scene.one, "commit").await;
+        } else {
+            let all = format!("{insert}; commit");
+            let (inserted, ()) = tokio::join!(scene.two.batch_execute(&all), scene.commit_when_waited_for());
+            let error = inserted.unwrap_err();
+            assert!(["23503", "40001"].contains(&error.code().unwrap().code()), "{error:?}");
+            run(&scene.two, "rollback").await;
+        }
+        assert_eq!(rows(&scene.two, &format!("select count(*) from {child}")).await, "0");
+    }
+}
+
+/// Reads a table at a future timestamp, which a write of a GLOBAL table provides. Open writers must then commit above it.
+async fn push_writers_of(scene: &Scene, table: &str) {
+    let read = format!(
+        "{BEGIN}; insert into plans values (-1); delete from plans where id = -1; select count(*) from {table}; rollback"
+    );
+    run(&scene.watcher, &read).await;
+}
+
+async fn remove_parents_beside_unrelated_writes_in_another_region(scene: &Scene) {
+    run(
+        &scene.two,
+        &format!("{BEGIN}; delete from kinds where id = 1; update kinds set id = 20 where id = 2"),
+    )
+    .await;
+    run(&scene.one, &format!("{BEGIN}; {UNRELATED_WRITES}; commit")).await;
+    push_writers_of(scene, "kinds").await;
+    run(&scene.two, "commit").await;
+    let left = "select i.id, follows, cleared is null from items i join parts on item = follows";
+    assert_eq!(rows(&scene.one, left).await, "2|20|t");
+
+    // The deferred check waits for the deletion of the last child.
+    run(&scene.two, &format!("{BEGIN}; delete from kinds where id = 3")).await;
+    run(&scene.one, &format!("{BEGIN}; delete from items where id = 3")).await;
+    tokio::join!(run(&scene.two, "commit"), scene.commit_when_waited_for());
+}
+
+async fn delete_a_global_parent_of_a_busy_table(scene: &Scene) {
+    let is_done = Cell::new(false);
+    let writing = async {
+        while !is_done.get() {
+            run(&scene.one, &format!("{BEGIN}; {UNRELATED_WRITES}; commit")).await;
+        }
+    };
+    let deleting = async {
+        run(&scene.two, "set default_transaction_isolation = 'read committed'").await;
+        run(&scene.two, "delete from kinds where id = 4").await;
+        is_done.set(true);
+    };
+    tokio::join!(writing, deleting);
 }

@@ -98,7 +98,9 @@ impl Session {
     }
 
     async fn commit_with_references(&mut self, scope: &Scope, changes: Changes) -> SqlResult<()> {
-        let required = foreign_key::end_transaction(scope, changes).await?;
+        // Without rechecks, a busy child table could fail every attempt. And once a function has added one, all searches need one.
+        let commit = if self.attempt > 1 || scope.txn.has_rechecks() { Commit::Later } else { Commit::Next };
+        let required = foreign_key::end_transaction(scope, changes, commit).await?;
         self.commit().await.map_err(|error| match &error.0.txn {
             Some(TxnError::ConditionFailed { tag, .. }) => required.violation(scope, *tag).unwrap_or(error),
             _ => error,
@@ -145,7 +147,7 @@ impl Session {
             }
         };
         self.txn.deferred.set_all(ConstraintMode::Immediate);
-        self.txn.deferred.check_due(&scope, Hold::Prove).await
+        self.txn.deferred.check_due(&scope, Hold::Await).await
     }
 
     /// SET CONSTRAINTS; without names ALL.

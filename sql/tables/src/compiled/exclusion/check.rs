@@ -1,14 +1,15 @@
 //! What a writer does for its new entries in the index of an exclusion constraint: it searches for rivals, and waits for their fate.
 //!
-//! A transaction that goes on then sends its entries as intents, so that later rivals wait for it in turn. It does that only after
-//! the search, so two writers of single rows never wait for each other. If both search before either has sent, the second commit fails.
+//! A transaction that goes on sends its entries as intents, so that later rivals wait for it in turn. Under SERIALIZABLE it does that
+//! after the search, and if two writers search before either has sent, the second commit fails. The weaker levels send before they
+//! look for uncommitted rivals, as PostgreSQL does. At least one of the two writers then waits, and if both do, it is a deadlock.
 
 use super::rule::{Entry, Others, Own, Rule};
 use super::search::{Rivals, Search};
 use crate::compiled::table::IndexEntry;
 use crate::error::SqlResult;
 use datum::EvalContext;
-use futures::future::{BoxFuture, join_all};
+use futures::future::BoxFuture;
 use kv::Key;
 use kv::mvcc::LockStrength;
 use kv::request::WaitPolicy;
@@ -120,10 +121,13 @@ impl<'a> Checker<'a> {
         Box::pin(async move {
             let reader = self.txn.with_own_writes();
             let reader = if proof == Proof::Recheck { reader.for_search() } else { reader };
-            let search = self.search(&reader, Own::Written, others);
+            let mut search = self.search(&reader, Own::Written, others);
+            if proof == Proof::Recheck && self.txn.is_weak() {
+                search.rivals = Rivals::AlsoSimultaneous;
+            }
 
-            for lot in keys.chunks(SEARCHED_TOGETHER) {
-                let entries = written_entries(&search, lot).await?;
+            for lot in still_written(&reader, keys).await?.chunks(SEARCHED_TOGETHER) {
+                let entries: Vec<Entry> = lot.iter().filter_map(|key| self.rule.entry(key)).collect();
                 if proof == Proof::Recheck && keys.len() == 1 {
                     self.take_turn(&entries).await?;
                 }
@@ -150,7 +154,17 @@ impl<'a> Checker<'a> {
         Box::pin(async move {
             for _ in 0..ROUNDS_MAX {
                 self.txn.look_at_present().await?;
-                let Some((own, rival)) = first_rival(search, entries).await? else { return Ok(None) };
+                let found = match first_rival(search, entries).await {
+                    // A neighbour has committed during the search. A deferred check has no statement that could restart.
+                    Err(TxnError::Restart { retry_at, .. })
+                        if search.rivals == Rivals::AlsoSimultaneous && self.txn.check().is_ok() =>
+                    {
+                        self.txn.set_commit_from(retry_at);
+                        continue;
+                    }
+                    found => found?,
+                };
+                let Some((own, rival)) = found else { return Ok(None) };
 
                 // The wait may move the read timestamp, which the search must not hold back.
                 self.txn.look_at_present().await?;
@@ -171,15 +185,18 @@ impl<'a> Checker<'a> {
     }
 }
 
-/// The entries at those of the keys that the transaction has not deleted since.
-async fn written_entries(search: &Search<'_>, keys: &[Key]) -> Result<Vec<Entry>, TxnError> {
-    let there = keys.iter().zip(search.txn.are_there(keys, false).await?).filter(|(_, is_there)| *is_there);
-    Ok(there.filter_map(|(key, _)| search.rule.entry(key)).collect())
+/// The keys that the transaction has not deleted since it wrote them.
+async fn still_written<'k>(txn: &Transaction, keys: &'k [Key]) -> Result<Vec<&'k Key>, TxnError> {
+    let mut written = Vec::with_capacity(keys.len());
+    for lot in keys.chunks(SEARCHED_TOGETHER) {
+        let there = txn.are_there(lot, false).await?;
+        written.extend(lot.iter().zip(there).filter_map(|(key, is_there)| is_there.then_some(key)));
+    }
+    Ok(written)
 }
 
 async fn first_rival(search: &Search<'_>, entries: &[Entry]) -> Result<Option<(Key, Key)>, TxnError> {
-    let rivals = join_all(entries.iter().map(|entry| search.rival_of(entry))).await;
-    let rivals = rivals.into_iter().collect::<Result<Vec<_>, _>>()?;
+    let rivals = search.rivals_of(entries).await?;
 
     // As in PostgreSQL, of two rows of one statement the later one is at fault.
     let found: Vec<_> =
@@ -206,8 +223,9 @@ impl Searched {
         let search =
             Search { rule: &rule, txn, own: Own::Written, others: Others::Checked, rivals: Rivals::Visible };
 
-        for lot in self.keys.chunks(SEARCHED_TOGETHER) {
-            if first_rival(&search, &written_entries(&search, lot).await?).await?.is_some() {
+        for lot in still_written(txn, &self.keys).await?.chunks(SEARCHED_TOGETHER) {
+            let entries: Vec<Entry> = lot.iter().filter_map(|key| rule.entry(key)).collect();
+            if first_rival(&search, &entries).await?.is_some() {
                 return Ok(true);
             }
         }

@@ -5,7 +5,7 @@
 //! the key of an intent instead of waiting for it. That key tells whether the writer is a rival, so nobody waits for one who is not.
 
 use super::rule::{Entry, Others, Own, Place, Rule};
-use futures::future::join_all;
+use futures::future::{TryFutureExt, join_all};
 use kv::mvcc::LockStrength;
 use kv::request::WaitPolicy;
 use kv::{Key, Span, key::next};
@@ -20,6 +20,8 @@ const INTENTS_PASSED_MAX: usize = 16;
 pub(super) enum Rivals {
     Visible,
     AlsoUncommitted,
+    /// Also writers that search at the same moment. The own entries are sent before the look into gaps.
+    AlsoSimultaneous,
 }
 
 pub(super) struct Search<'a> {
@@ -30,20 +32,56 @@ pub(super) struct Search<'a> {
     pub rivals: Rivals,
 }
 
+/// The result of scanning one place.
+enum Scanned {
+    Rival(Key),
+    /// No rival is visible. These gaps are looked into once the own entries are sent.
+    Gaps(Vec<Span>),
+}
+
 impl Search<'_> {
-    /// The key of a rival.
-    pub async fn rival_of(&self, entry: &Entry) -> Result<Option<Key>, TxnError> {
-        let places = self.rule.places(entry, self.own, self.others);
+    /// For each entry, the key of a rival. If some entry has one, those of others may be missing.
+    pub async fn rivals_of(&self, entries: &[Entry]) -> Result<Vec<Option<Key>>, TxnError> {
+        let mut scans = Vec::new();
+        for (number, entry) in entries.iter().enumerate() {
+            for place in self.rule.places(entry, self.own, self.others) {
+                scans.push(self.look_in(entry, place).map_ok(move |scanned| (number, scanned)));
+            }
+        }
+
         // None is dropped half way, for a scan may be sending the transaction's writes.
-        let found = join_all(places.into_iter().map(|place| self.look_in(entry, place))).await;
-        found.into_iter().find_map(Result::transpose).transpose()
+        let (mut rivals, mut looks) = (vec![None::<Key>; entries.len()], Vec::new());
+        for (number, scanned) in all_or_cause(join_all(scans).await)? {
+            match scanned {
+                Scanned::Rival(key) => rivals[number] = rivals[number].take().or(Some(key)),
+                Scanned::Gaps(spans) => {
+                    looks.push(self.look_into_gaps(&entries[number], spans).map_ok(move |key| (number, key)))
+                }
+            }
+        }
+
+        if self.rivals == Rivals::AlsoSimultaneous && rivals.iter().all(Option::is_none) {
+            self.send_entries().await?;
+            for (number, key) in all_or_cause(join_all(looks).await)? {
+                rivals[number] = rivals[number].take().or(key);
+            }
+        }
+        Ok(rivals)
+    }
+
+    /// Lays the intents above the writers that the plain scans have pushed, whose serializable commits would otherwise meet them.
+    /// The gaps are then read above the intents, so that a writer who comes later cannot commit below these.
+    async fn send_entries(&self) -> Result<(), TxnError> {
+        self.txn.look_at_present().await?;
+        self.txn.flush().await?;
+        self.txn.look_at_present().await
     }
 
     fn is_rival(&self, entry: &Entry, key: &Key) -> bool {
         self.rule.entry(key).is_some_and(|other| self.rule.conflict(entry, &other))
     }
 
-    async fn look_in(&self, entry: &Entry, place: Place) -> Result<Option<Key>, TxnError> {
+    async fn look_in(&self, entry: &Entry, place: Place) -> Result<Scanned, TxnError> {
         let (span, reverse, keys_max) = match place {
             Place::Anywhere(span) => (span, false, PAGE_KEYS),
             Place::Last(span) => (span, true, 1),
@@ -55,7 +93,7 @@ impl Search<'_> {
             let page = self.txn.scan(span.clone(), options).await?;
             let keys = || page.rows.iter().map(|row| &row.key);
             if let Some(rival) = keys().find(|key| self.is_rival(entry, key)) {
-                return Ok(Some(rival.clone()));
+                return Ok(Scanned::Rival(rival.clone()));
             }
 
             let read = match (reverse, keys().next(), &page.resume) {
@@ -64,14 +102,22 @@ impl Search<'_> {
                 (false, _, Some(rest)) => Span::new(span.start, rest.start.clone()),
                 (_, _, None) => span,
             };
-            if self.rivals == Rivals::AlsoUncommitted
+            unread = page.resume.clone().filter(|_| !reverse || page.rows.is_empty());
+
+            if self.rivals == Rivals::AlsoSimultaneous {
+                // Only the gaps of the last page wait, which bounds their memory.
+                if unread.is_none() {
+                    return Ok(Scanned::Gaps(gaps(read, keys())));
+                }
+                self.txn.flush().await?;
+            }
+            if self.rivals != Rivals::Visible
                 && let Some(rival) = self.look_into_gaps(entry, gaps(read, keys())).await?
             {
-                return Ok(Some(rival));
+                return Ok(Scanned::Rival(rival));
             }
-            unread = page.resume.filter(|_| !reverse || page.rows.is_empty());
         }
-        Ok(None)
+        Ok(Scanned::Gaps(Vec::new()))
     }
 
     async fn look_into_gaps(&self, entry: &Entry, mut spans: Vec<Span>) -> Result<Option<Key>, TxnError> {
@@ -93,6 +139,15 @@ impl Search<'_> {
             }
         }
         Ok(None)
+    }
+}
+
+/// Collects the results of concurrent searches. If a flush has failed in one of them, the others only report that it is incomplete.
+fn all_or_cause<T>(results: Vec<Result<T, TxnError>>) -> Result<Vec<T>, TxnError> {
+    let mut errors = results.iter().filter_map(|result| result.as_ref().err());
+    match errors.find(|error| !matches!(error, TxnError::FlushIncomplete)) {
+        Some(cause) => Err(cause.clone()),
+        None => results.into_iter().collect(),
     }
 }
 

@@ -25,6 +25,8 @@ pub struct Batch {
 
 impl Batch {
     pub fn new(link: &Arc<Link>, side: Side, mut keys: Vec<KeyValues>) -> Batch {
+        // The keys of a cascading update are followed by their new values.
+        keys.iter_mut().for_each(|key| key.truncate(link.width()));
         if keys.len() > 1 {
             let mut seen = HashSet::new();
             keys.retain(|key| seen.insert(link.identity(side, key)));
@@ -134,6 +136,7 @@ fn identities(batches: &[Batch], numbers: &[usize], parts: &[Batch]) -> HashSet<
 async fn retain_missing_in_tables(scope: &Scope, batches: &mut [Batch], hold: Hold) -> SqlResult<()> {
     let entries = batches.iter().map(|batch| batch.entries(scope)).collect::<SqlResult<Vec<_>>>()?;
 
+    let without_lock = if hold == Hold::Lock { Hold::Await } else { hold };
     let mut present = HashSet::new();
     for (skipped, taken) in [(0, 1), (1, usize::MAX)] {
         let (mut held, mut global) = (Vec::new(), Vec::new());
@@ -146,7 +149,7 @@ async fn retain_missing_in_tables(scope: &Scope, batches: &mut [Batch], hold: Ho
             }
         }
         let (held, global) =
-            tokio::try_join!(ask(&scope.txn, held, hold), ask(&scope.txn, global, Hold::Prove))?;
+            tokio::try_join!(ask(&scope.txn, held, hold), ask(&scope.txn, global, without_lock))?;
         present.extend(held.into_iter().chain(global));
     }
 

@@ -53,6 +53,10 @@ impl TaskRunner for ForeignKeyTasks {
 
 impl ForeignKeyTasks {
     async fn serve(&self, txn: &Transaction, order: &Order) -> SqlResult<Answer> {
+        if order.is_rechecked {
+            txn.separate_searches();
+        }
+
         let catalog = CatalogSnapshot::new(0, order.descriptors.clone());
         self.modules.provide(&catalog, Reader::Transaction(txn)).await?;
         if self.modules.count() > MODULES_MAX {
@@ -113,7 +117,7 @@ impl Serving<'_> {
             Work::Verify => {
                 let mut suspects = Suspects::new(link, side);
                 keys().await?.parked.iter().try_for_each(|key| suspects.keys.push(key))?;
-                verify(scope, &[suspects], Written::MayHaveGone, Hold::Prove).await?;
+                verify(scope, &[suspects], Written::MayHaveGone, Hold::Await).await?;
             }
             Work::VerifyAll => verify_part(scope, link, domicile).await?,
             Work::VerifyDetach => detach::verify_in(scope, link, domicile).await?,

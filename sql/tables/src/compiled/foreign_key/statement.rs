@@ -58,11 +58,12 @@ pub async fn check_statement(
 }
 
 /// Ends a statement whose transaction commits next. A few parents are left to the commit, which saves a round trip.
+/// With `Commit::Later`, its searches for children get rechecks, as in a transaction block.
 ///
 /// # Errors
 /// As `end_statement`.
-pub async fn end_transaction(scope: &Scope, changes: Changes) -> SqlResult<Required> {
-    let Acted { suspects, written } = run_actions(scope, changes, Commit::Next).await?;
+pub async fn end_transaction(scope: &Scope, changes: Changes, commit: Commit) -> SqlResult<Required> {
+    let Acted { suspects, written } = run_actions(scope, changes, commit).await?;
 
     let (mut required, mut rest) = (Required::default(), Vec::new());
     for list in suspects {
@@ -70,7 +71,7 @@ pub async fn end_transaction(scope: &Scope, changes: Changes) -> SqlResult<Requi
             rest.push(list);
         }
     }
-    verify(scope, &rest, written, Hold::Prove).await?;
+    verify(scope, &rest, written, Hold::Await).await?;
     Ok(required)
 }
 

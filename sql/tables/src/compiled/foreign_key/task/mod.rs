@@ -17,7 +17,10 @@ use kv::DomicileId;
 use prost::Message;
 use session::TaskSession;
 use std::collections::BTreeSet;
-use txn::RemoteTask;
+use txn::{Isolation, RemoteTask};
+
+/// How often a check is sent again because rows have changed while it ran.
+const REPEATS_MAX: usize = 100;
 
 /// What a task does. Keys that were sent concern the task's domicile; keys that are parked there concern all domiciles.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, prost::Enumeration)]
@@ -66,6 +69,9 @@ pub struct Order {
     /// The partition of the parent that stands in its place; 0: none.
     #[prost(uint32, tag = "120")]
     pub partition_id: u32,
+    /// The commit can repeat the task's searches for children. Cells before 0.10 ignore this, and fail the commit on any change there.
+    #[prost(bool, tag = "121")]
+    pub is_rechecked: bool,
 }
 
 #[derive(Clone, Message)]
@@ -132,12 +138,25 @@ impl Task<'_> {
             descriptors: descriptors(&scope.links.catalog, &self.table_ids(&scope.links.catalog)),
             session: TaskSession::of(&scope.eval, &child.descriptor),
             partition_id: if link.parent_id() == link.key.parent_id { 0 } else { link.parent_id() },
+            is_rechecked: scope.txn.has_rechecks(),
         };
 
         let writes = self.acts().then(|| kv::key::table_span(domicile, child.id));
         let task = RemoteTask { domicile, work: order.encode_to_vec().into(), writes };
-        let mut answer = Answer::decode(Box::pin(scope.txn.run_task(task)).await?).map_err(malformed)?;
-        answer.failure.take().map_or(Ok(answer), |failure| Err(failure.into_error(&scope.txn)))
+
+        // A check that has waited for another transaction runs again here, because a COMMIT cannot restart as a statement can.
+        let may_repeat =
+            order.is_rechecked && !self.acts() && scope.txn.isolation() == Isolation::ReadCommitted;
+        let mut repeats_left = if may_repeat { REPEATS_MAX } else { 0 };
+        loop {
+            let mut answer = Answer::decode(scope.txn.run_task(task.clone()).await?).map_err(malformed)?;
+            let Some(failure) = answer.failure.take() else { return Ok(answer) };
+            match failure.restart_at {
+                Some(at) if repeats_left > 0 && scope.txn.check().is_ok() => scope.txn.set_commit_from(at),
+                _ => return Err(failure.into_error(&scope.txn)),
+            }
+            repeats_left -= 1;
+        }
     }
 
     fn acts(&self) -> bool {
