@@ -80,6 +80,7 @@ def run_short_tier(words: list[str]) -> bool:
     provide_binary()
     print_step("ok", time.monotonic() - started, "build")
 
+    tests = [test for test in tests if words or str(test) not in tiers.LONG_TESTS]
     for test in tests:
         if str(test) in tiers.SHORT_SEEDS and "SEEDS" not in os.environ:
             test.environment = test.environment | {"SEEDS": str(tiers.SHORT_SEEDS[str(test)])}

@@ -31,12 +31,38 @@ SHORT_SEEDS = {
     "sim_it sessions::staged_commits_keep_every_promise_wherever_their_coordinators_stop": 3,
     "sim_it stored_locks::a_locked_row_has_one_holder_at_a_time": 2,
     "sim_it stored_locks::prepared_transactions_commit_and_stay_serializable": 3,
+    "sim_it seeds_with_programs_count_every_row_once": 2,
+    "sim_it counters::values_come_once_and_in_order": 1,
+    "sim_it merges::seeds_with_merges_keep_every_promise": 2,
+    "sim_it regions::seeds_of_the_control_plane_lose_no_row": 1,
+    "sim_it regions::seeds_of_six_voters_lose_no_row_with_a_zone_and_a_cell": 1,
+    "streams_it seeds": 1,
     "schema_it seeds::schema_changes_are_whole_under_faults": 2,
+    "schema_it changes_read::changes_add_up_to_the_rows_under_crashes_splits_merges_and_large_transactions": 2,
+    "schema_it listening_faults::a_queue_on_skip_locked_and_listen_loses_and_doubles_no_job": 2,
+    "schema_it listening_faults::all_listeners_hear_each_commit_once_and_in_one_order": 2,
+    "schema_it reshard_faults::reshards_lose_no_write_under_faults": 1,
+}
+
+# These tests of meridian_it run for minutes under load. `make test` has shorter tests of the same features.
+STRESS = [
+    "online::a_generated_column_is_filled_while_others_write",
+    "pauses::jobs_go_on_whenever_they_are_paused",
+    "triggers::a_counting_trigger_stays_right_while_cells_and_routers_die",
+]
+
+# `make test` leaves these Rust tests to the parts `simulations` and `stress`.
+LONG_TESTS = {
+    "sim_it pauses::seeds_with_long_pauses_keep_every_promise",
+    "sim_it a_seed_with_programs_repeats",
+    "schema_it seeds::a_seed_repeats",
+    *(f"meridian_it {name}" for name in STRESS),
 }
 
 # `make test-all` runs these after `make test`, one at a time.
 LONG = {
     "simulations": 'scripts/test.sh --only sim,schema -- "$@"',
+    "stress": f"scripts/test.sh --only meridian -- {' '.join(STRESS)}",
     "planted-faults": f'{CARGO_TEST} --no-fail-fast --test sim_it --test schema_it -- --ignored "$@"',
     "sim": f"SEEDS=${{SEEDS:-100}} {CARGO_TEST} --test sim_it seeds -- --nocapture",
     "sim-schema": f"SEEDS=${{SEEDS:-100}} {CARGO_TEST} --test schema_it are_whole_under_faults -- --nocapture",
