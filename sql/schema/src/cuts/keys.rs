@@ -35,10 +35,7 @@ pub fn cuts_at(codec: &IndexCodec, given: &[(Datum, TypeId)], ctx: &EvalContext)
 
     let (mut columns, mut shown, mut region) = (Vec::new(), String::new(), None);
     for (column, (value, ty)) in codec.key_columns.iter().zip(given) {
-        let value = match value.is_null() || *ty == column.ty {
-            true => value.clone(),
-            false => text_format::input(column.ty.plain(), &text_format::output(value, *ty, ctx), ctx)?,
-        };
+        let value = convert_key_value(value, *ty, column.ty, ctx)?;
         column.encode(&mut columns, &value);
         shown += &pretty(&value, column.ty, ctx);
         if codec.region() == Some(column.position) {
@@ -62,6 +59,17 @@ pub fn cuts_at(codec: &IndexCodec, given: &[(Datum, TypeId)], ctx: &EvalContext)
         cuts.push(Cut { key: key.into(), pretty: place.unwrap_or_default() + &shown });
     }
     Ok(cuts)
+}
+
+/// Converts a value of a split point to the type of its column, by way of its text.
+///
+/// # Errors
+/// The text is no valid input for that type.
+pub fn convert_key_value(value: &Datum, from: TypeId, to: TypeId, ctx: &EvalContext) -> SqlResult<Datum> {
+    if value.is_null() || from == to {
+        return Ok(value.clone());
+    }
+    Ok(text_format::input(to.plain(), &text_format::output(value, from, ctx), ctx)?)
 }
 
 /// As CockroachDB prints a column of a key.

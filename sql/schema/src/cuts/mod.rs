@@ -23,7 +23,7 @@ mod committed;
 pub use align::{Member, align, members, until_cold};
 pub use by_size::GroupSplits;
 pub(crate) use committed::NewCuts;
-pub use keys::{CUTS_MAX, Cut, cuts_at, too_many_cuts};
+pub use keys::{CUTS_MAX, Cut, convert_key_value, cuts_at, too_many_cuts};
 pub use lasting::must_last;
 pub use release::{release, release_within};
 pub use send::{split, split_until};

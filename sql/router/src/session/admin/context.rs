@@ -6,7 +6,7 @@ use crate::session::transactions::transaction::TxnContext;
 use datum::EvalContext;
 use kv::Timestamp;
 use std::sync::Arc;
-use tables::{SqlError, SqlResult, SqlState};
+use tables::{SqlError, SqlResult};
 
 pub(crate) struct AdminContext<'a> {
     pub services: &'a Arc<Services>,
@@ -40,8 +40,7 @@ impl AdminContext<'_> {
     /// 25006 in a transaction that is read-only or reads the past.
     pub fn require_read_write(&self, command: &str) -> SqlResult<()> {
         if self.txn.read_only || self.txn.as_of.is_some() {
-            let text = format!("cannot execute {} in a read-only transaction", command.to_uppercase());
-            return Err(SqlError::new(SqlState::READ_ONLY_SQL_TRANSACTION, text));
+            return Err(SqlError::read_only(command));
         }
         Ok(())
     }

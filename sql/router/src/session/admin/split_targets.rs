@@ -5,10 +5,11 @@
 
 use catalog::IndexDescriptor;
 use catalog::rights::{Need, Object};
-use datum::{Datum, EvalContext, TypeId, text_format};
+use datum::{Datum, EvalContext, TypeId};
 use planner::parse::distribute::Split;
 use planner::partitions::Bounds;
 use planner::{CatalogView, Relation, TableRef};
+use schema::cuts::convert_key_value;
 use tables::error::Severity;
 use tables::{SessionCatalog, SqlError, SqlResult, SqlState};
 
@@ -119,10 +120,7 @@ impl<'p> Target<'p> {
                 self.index.columns.iter().zip(point).find(|(own, _)| own.column_id == column.column_id);
             let is_plain = column.expression.is_none() && table.partition_order(at).is_none();
             let Some((_, (value, given_type))) = given.filter(|_| is_plain) else { return Ok(None) };
-            key.push(match value.is_null() || *given_type == ty {
-                true => value.clone(),
-                false => text_format::input(ty.plain(), &text_format::output(value, *given_type, ctx), ctx)?,
-            });
+            key.push(convert_key_value(value, *given_type, ty, ctx)?);
         }
         Ok(Some(key))
     }

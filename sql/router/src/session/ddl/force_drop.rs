@@ -10,46 +10,36 @@ use std::sync::Arc;
 use std::time::Duration;
 use tables::SessionCatalog;
 use tables::error::{SqlError, SqlResult, SqlState};
-use tokio::task::JoinHandle;
+use tokio_util::task::AbortOnDropHandle;
 use txn::Progress;
 
 /// The pause between two searches for sessions. Connection pools reconnect while the statement runs.
 const SEARCH_EVERY: Duration = Duration::from_millis(250);
 
-/// Terminates new sessions of a database until it is dropped.
-pub(crate) struct Eviction(JoinHandle<()>);
+/// Terminates the database's sessions if the statement asks for that, and new ones until the returned handle is dropped.
+/// The statement itself refuses a missing or current database.
+///
+/// # Errors
+/// 42501: the role does not own the database. 55006: it has a prepared transaction.
+pub(crate) async fn evict_sessions(
+    services: &Arc<Services>,
+    catalog: &Arc<SessionCatalog>,
+    ddl: &Ddl,
+) -> SqlResult<Option<AbortOnDropHandle<()>>> {
+    let Ddl::DropDatabase { name, force: true, .. } = ddl else { return Ok(None) };
+    let found = catalog.snapshot.database(name).map(|(id, _)| id);
+    let Some(database_id) = found.filter(|id| *id != catalog.database_id) else { return Ok(None) };
+    catalog.allow_change(ddl)?;
+    refuse_prepared(&services.db, database_id, name).await?;
 
-impl Eviction {
-    /// Terminates the present sessions, if the statement asks for that. The statement itself refuses a missing or current database.
-    ///
-    /// # Errors
-    /// 42501: the role does not own the database. 55006: it has a prepared transaction.
-    pub async fn begin(
-        services: &Arc<Services>,
-        catalog: &Arc<SessionCatalog>,
-        ddl: &Ddl,
-    ) -> SqlResult<Option<Eviction>> {
-        let Ddl::DropDatabase { name, force: true, .. } = ddl else { return Ok(None) };
-        let found = catalog.snapshot.database(name).map(|(id, _)| id);
-        let Some(database_id) = found.filter(|id| *id != catalog.database_id) else { return Ok(None) };
-        catalog.allow_change(ddl)?;
-        refuse_prepared(&services.db, database_id, name).await?;
-
-        terminate_sessions(services, catalog, database_id).await;
-        let (services, catalog) = (services.clone(), catalog.clone());
-        Ok(Some(Eviction(tokio::spawn(async move {
-            loop {
-                tokio::time::sleep(SEARCH_EVERY).await;
-                terminate_sessions(&services, &catalog, database_id).await;
-            }
-        }))))
-    }
-}
-
-impl Drop for Eviction {
-    fn drop(&mut self) {
-        self.0.abort();
-    }
+    terminate_sessions(services, catalog, database_id).await;
+    let (services, catalog) = (services.clone(), catalog.clone());
+    Ok(Some(AbortOnDropHandle::new(tokio::spawn(async move {
+        loop {
+            tokio::time::sleep(SEARCH_EVERY).await;
+            terminate_sessions(&services, &catalog, database_id).await;
+        }
+    }))))
 }
 
 async fn refuse_prepared(db: &txn::Db, database_id: u32, name: &str) -> SqlResult<()> {
