@@ -6,8 +6,13 @@ use crate::demo::Demo;
 use crate::sql::{refused, rows, run};
 use futures::SinkExt;
 use std::future::poll_fn;
+use std::process::Stdio;
+use std::time::{Duration, Instant};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use tokio_postgres::{AsyncMessage, Client};
+
+/// The router holds a routine's notice back for so long. A slower attempt sends it, even if it is retried.
+const NOTICE_DELAY: Duration = Duration::from_secs(1);
 
 /// Reads and changes each kind of session state. A first attempt would notify with another payload than a second.
 const EFFECTS: &str = "concat_ws(' ', currval('s'), lastval(), nextval('s'), nextval('s'), random(),
@@ -53,6 +58,18 @@ const STATEMENTS: [&str; 17] = [
     // Releasing lock 3 for good would forbid the retry.
     "select currval('s'), setval('s', 20), pg_advisory_lock(3); select EFFECTS; select conflict()",
     "copy copied (id) from stdin",
+];
+
+/// Each schema change is followed by statements that show its result and remove it.
+const SCHEMA_CHANGES: [(&str, &str); 5] = [
+    ("create table made as select WORK", "table made; drop table made"),
+    ("create materialized view made as select WORK", "table made; drop materialized view made"),
+    ("alter table t add made text default work()", "table t; alter table t drop made"),
+    ("alter table t add constraint made check (work() <> '')", "alter table t drop constraint made"),
+    (
+        "do $$ begin create table made (v text); insert into made values (WORK); end $$",
+        "table made; drop table made",
+    ),
 ];
 
 const RESET: &str =
@@ -113,22 +130,30 @@ async fn a_retry_leaves_no_trace_in_the_session() {
     let pid = rows(&client, "select pg_backend_pid()").await;
     run(&client, &expand(OBJECTS)).await;
 
-    for statement in STATEMENTS {
+    for (statement, afterwards) in STATEMENTS.map(|sql| (sql, "")).into_iter().chain(SCHEMA_CHANGES) {
         let sql = expand(statement);
+        let outcome = async || execute(&client, &sql).await + &rows(&client, afterwards).await;
         run(&client, RESET).await;
         run(&holder, "update watched set v = 1").await;
-        let undisturbed = execute(&client, &sql).await + &state(&client, &mut received).await;
+        let undisturbed = outcome().await + &state(&client, &mut received).await;
         assert!(undisturbed.contains("saw 1"), "{statement}: {undisturbed}");
 
         // The first attempt reads 0, so only a retry can give the same result.
         run(&client, RESET).await;
         run(&holder, "select pg_advisory_lock(1)").await;
-        let (retried, ()) = tokio::join!(execute(&client, &sql), async {
+        let (mut retried, released) = tokio::join!(outcome(), async {
             until_blocked(&holder, &pid, &[&holder_pid]).await;
             run(&holder, "update watched set v = 1").await;
+            let released = Instant::now();
             run(&holder, "select pg_advisory_unlock(1)").await;
+            released
         });
-        assert_eq!(retried + &state(&client, &mut received).await, undisturbed, "{statement}");
+        let may_have_sent_notice = released.elapsed() >= NOTICE_DELAY;
+        retried += &state(&client, &mut received).await;
+        if may_have_sent_notice {
+            retried = retried.replace(r#""saw 0", "#, "");
+        }
+        assert_eq!(retried, undisturbed, "{statement}");
     }
 
     // A repeated `setval` would hand out the holder's value again.
@@ -142,6 +167,36 @@ async fn a_retry_leaves_no_trace_in_the_session() {
         });
     assert_eq!(retried, "20 saw 21");
     assert_eq!(rows(&client, "select nextval('s')").await, "22");
+}
+
+/// The router learns that it needs the table `unseen` only when the statement has had its effects.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_nested_catalog_miss_leaves_no_trace() {
+    let data = tempfile::tempdir().expect("a temporary directory");
+    let demo = Demo::open(data.path(), &[], Stdio::inherit());
+    let (creator, _) = session(&demo, 0, "app").await;
+    run(&creator, &expand(OBJECTS)).await;
+    run(&creator, "alter system set autovacuum = off").await;
+
+    // A new router loads tables on demand if their database has more than 200 names.
+    let columns: Vec<String> = (0..200).map(|n| format!("c{n} serial")).collect();
+    run(&creator, &format!("create table unseen ({}); create sequence tries", columns.join(", "))).await;
+    drop(demo);
+    let demo = Demo::open(data.path(), &[], Stdio::inherit());
+    let (client, mut received) = listener(&demo).await;
+
+    // A nested retry skips the sequence values of its first attempt, so they count the attempts.
+    let effects = EFFECTS.replace("nextval('s'), nextval('s')", "nextval('tries') > 0");
+    let sql = format!("do $$ begin update t set v = {effects} || to_regtype(coalesce(v, 'unseen')); end $$");
+    let mut states = Vec::new();
+    for tries in ["2", "3"] {
+        run(&client, RESET).await;
+        run(&client, &sql).await;
+        assert_eq!(rows(&client, "select currval('tries')").await, tries);
+        states.push(state(&client, &mut received).await);
+    }
+    assert!(states[0].contains("unseen"), "{}", states[0]);
+    assert_eq!(states[0], states[1]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -158,6 +213,21 @@ async fn a_statement_waits_without_running_again() {
 
     run(&client, "create table cut (id serial primary key)").await;
     run(&client, "alter table cut split at values (nextval('cut_id_seq'))").await;
+    run(&client, "create index on cut (id) split at values ((nextval('cut_id_seq')))").await;
+
+    // A schema change waits for a lock that another session holds, and can give up.
+    let ((holder, holder_pid), pid) =
+        (session(&demo, 1, "app").await, rows(&client, "select pg_backend_pid()").await);
+    run(&client, "create domain d as int; create table of_d as select 1::d").await;
+    run(&holder, "select pg_advisory_lock(1)").await;
+    let alter = "alter domain d add check (pg_advisory_xact_lock(value)::text = '')";
+    run(&client, "set lock_timeout = 100").await;
+    refused(&client, alter, "55P03", "lock timeout").await;
+    run(&client, "reset lock_timeout").await;
+    tokio::join!(run(&client, alter), async {
+        until_blocked(&holder, &pid, &[&holder_pid]).await;
+        run(&holder, "select pg_advisory_unlock(1)").await;
+    });
 
     // A failed statement keeps the last value that it has got.
     for source in ["generate_series(1, 9)", "generate_series(1, 9) i group by i"] {

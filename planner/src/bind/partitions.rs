@@ -129,17 +129,11 @@ pub fn key_expression(
     Ok(expression)
 }
 
-/// The value that an expression of FOR VALUES gives the key `column` of type `ty`.
+/// Binds an expression of FOR VALUES as a value of the key `column` of type `ty`.
 ///
 /// # Errors
 /// For the client.
-pub fn bound_value(
-    view: &dyn CatalogView,
-    expr: &Expr,
-    column: &str,
-    ty: SqlType,
-    ctx: &EvalContext,
-) -> Result<Datum> {
+pub fn bound_value(view: &dyn CatalogView, expr: &Expr, column: &str, ty: SqlType) -> Result<Scalar> {
     let mut named = None;
     expr.walk(&mut |part| named = named.or(matches!(part.kind, ExprKind::Column(_)).then_some(part.at)));
     if let Some(at) = named {
@@ -155,7 +149,7 @@ pub fn bound_value(
     let mut binder = Binder::new(view, Vec::new());
     let value = binder.coerce(value, ty, CastContext::Assignment, expr.location())?;
     binder.check_calls()?;
-    Ok(crate::eval::eval(&value, &[], &[], &[], ctx)?)
+    Ok(value)
 }
 
 /// Whether two checks say the same of a table's rows.

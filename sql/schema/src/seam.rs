@@ -5,12 +5,14 @@ use crate::transaction::SchemaTransaction;
 use catalog::RoleDescriptor;
 use datum::{Datum, EvalContext};
 use futures::future::BoxFuture;
+use planner::calls::Wait;
 use planner::parse::ddl::Ddl;
 use planner::parse::ddl::backup::BackupStatement;
 use std::sync::Arc;
 use tables::SessionCatalog;
 use tables::error::{SqlError, SqlResult};
 use tables::snapshot::{CatalogSnapshot, Lack};
+use tokio::sync::{mpsc, oneshot};
 use txn::Transaction;
 
 /// Who asks for a change of the catalog, and from where.
@@ -32,6 +34,8 @@ pub struct DdlSession {
     pub checked_by: CheckedBy,
     pub catalog: Arc<SessionCatalog>,
     pub eval: EvalContext,
+    /// Passes the wait of a suspended expression to the session, which replies when it is over. `None` if no session serves them.
+    pub suspensions: Option<mpsc::Sender<(Wait, oneshot::Sender<SqlResult<()>>)>>,
     pub waiter: Waiter,
     /// Gives what is stored in the place of a password.
     pub verifier_of: fn(&str) -> String,

@@ -90,3 +90,25 @@ CREATE TRIGGER a BEFORE INSERT ON u FOR EACH ROW WHEN (new.v = 1) EXECUTE FUNCTI
 INSERT INTO u VALUES (1, 1) ON CONFLICT (id) DO UPDATE SET v = 2
 INSERT INTO u VALUES (0, 1) ON CONFLICT (id) DO UPDATE SET v = 2 WHERE false
 SELECT * FROM seen
+-- Schema changes wait too.
+CREATE SEQUENCE ddl; CREATE DOMAIN slow AS int; CREATE TABLE checked (a slow, b int); INSERT INTO checked VALUES (1, 1), (2, 2)
+ALTER DOMAIN slow ADD CHECK (nextval('ddl') > 0 AND pg_sleep(0.001)::text = '' AND pg_try_advisory_xact_lock(VALUE))
+ALTER DOMAIN slow ADD CHECK (setval('ddl', VALUE) < 2)
+ALTER DOMAIN slow ADD CONSTRAINT later CHECK (nextval('ddl') > 0) NOT VALID
+ALTER DOMAIN slow VALIDATE CONSTRAINT later
+ALTER TABLE checked ADD CONSTRAINT later CHECK (nextval('ddl') > 0 AND pg_advisory_xact_lock(b)::text = '') NOT VALID
+ALTER TABLE checked VALIDATE CONSTRAINT later
+ALTER TABLE checked ADD c int DEFAULT 1 CHECK (nextval('ddl') > c)
+ALTER TABLE checked ADD d slow DEFAULT 4
+SELECT * FROM checked
+CREATE SEQUENCE short MAXVALUE 2
+ALTER DOMAIN slow ADD CHECK (nextval('short') > 0)
+CREATE TABLE parted (a bigint) PARTITION BY RANGE (a); CREATE TABLE part_2 (a bigint)
+CREATE TABLE part_1 PARTITION OF parted FOR VALUES FROM (nextval('ddl')) TO (nextval('ddl'))
+ALTER TABLE parted ATTACH PARTITION part_2 FOR VALUES FROM (nextval('ddl')) TO (length(pg_sleep(0.001)::text) + 100000)
+-- So does an assignment to a part of a variable.
+CREATE DOMAIN small AS int CHECK (nextval('ddl') > 0 AND VALUE < 9); CREATE DOMAIN pair AS int[] CHECK (nextval('ddl') > 0 AND cardinality(VALUE) < 3)
+DO $$ DECLARE a small[]; p pair := '{1}'; BEGIN a[1] := 2; a[2:3] := '{3,4}'; p[2] := 5; ASSERT a::text || p::text = '{2,3,4}{1,5}'; END $$
+DO $$ DECLARE a small[]; BEGIN a[1] := 9; END $$
+DO $$ DECLARE a small[]; BEGIN a[1:1] := '{9}'; END $$
+DO $$ DECLARE p pair := '{1,2}'; BEGIN p[3] := 5; END $$

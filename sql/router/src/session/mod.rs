@@ -395,6 +395,7 @@ impl Session {
             may_defer_locks: self.txn.may_defer_locks && self.attempt == 1,
             catalog: catalog.clone(),
             eval: self.eval_context(),
+            suspensions: None,
             waiter: self.waiter(),
             verifier_of: crate::wire::scram::verifier_of,
         }

@@ -63,7 +63,10 @@ impl PartAssignment {
         subscripts: &[SqlType],
         catalog: &dyn CatalogView,
     ) -> Result<PartAssignment> {
-        let (changed, wanted) = part_assignment((name, whole), selectors, subscripts, catalog)?;
+        let (mut changed, wanted) = part_assignment((name, whole), selectors, subscripts, catalog)?;
+        if suspends(&changed) {
+            changed = without_outer_checks(changed, subscripts.len() + 1, wanted);
+        }
         Ok(PartAssignment {
             whole,
             selectors: selectors.to_vec(),
@@ -71,5 +74,24 @@ impl PartAssignment {
             wanted,
             changed,
         })
+    }
+}
+
+/// Removes the domain checks of the new value and of the result, because the machine cannot wait within an expression.
+/// It converts both values anyway, and a conversion can run as a statement.
+fn without_outer_checks(mut changed: Scalar, new_index: usize, wanted: SqlType) -> Scalar {
+    let mut is_other = |part: &Scalar| match part {
+        Scalar::Param { index, .. } => *index != new_index,
+        _ => matches!(part, Scalar::Operand { .. }),
+    };
+    changed.transform(&mut |part| {
+        if matches!(&*part, Scalar::Checked { arg, ty, .. } if *ty == wanted && !arg.any(&mut is_other)) {
+            *part = Scalar::Param { index: new_index, ty: wanted };
+        }
+    });
+
+    match changed {
+        Scalar::Checked { arg, ty, .. } if ty.domain.is_domain() => arg.relabeled(ty.base()),
+        other => other,
     }
 }

@@ -4,12 +4,12 @@ use crate::editor::Editor;
 use catalog::job::FitRows;
 use datum::Datum;
 use kv::{Span, reply::Row};
-use planner::calls::{Answers, Evaluated, Wait, Wanted};
-use planner::{Env, Scalar, TableRef};
+use planner::plan::Check;
+use planner::{Scalar, TableRef};
 use tables::compiled::fitting::Fitting;
 use tables::compiled::foreign_key::{Links, Scope, verify_table};
 use tables::compiled::rewrite::draft::Pages;
-use tables::compiled::stored::contains_nulls;
+use tables::compiled::stored::{contains_nulls, violated_by_some_row};
 use tables::compiled::table::TableCodec;
 use tables::error::{SqlError, SqlResult};
 use txn::{ScanOptions, Transaction, TxnError};
@@ -66,15 +66,31 @@ pub async fn fit(edit: &Editor<'_>, fit: &FitRows, rows: Option<Vec<Row>>) -> Sq
     }
 
     let table = own_table(edit, fit.table_id)?;
-    let fitting = Fitting::new(&table, fit, edit.session.eval.clone())?;
+    let mut fitting = Fitting::new(&table, fit, edit.session.eval.clone())?;
+    let checks = fitting.take_suspending_checks();
     if let Some(rows) = rows {
-        return fitting.write(edit.txn, &rows).await;
+        return fit_page(edit, &fitting, &checks, &rows).await;
     }
     let mut pages = Pages::of_rows(readable_spans(edit, &table)?);
     while let Some(page) = pages.next(edit.txn).await? {
-        fitting.write(edit.txn, &page).await?;
+        fit_page(edit, &fitting, &checks, &page).await?;
     }
     Ok(())
+}
+
+/// `checks` are those that `fitting` has left to the editor.
+async fn fit_page(edit: &Editor<'_>, fitting: &Fitting, checks: &[Check], rows: &[Row]) -> SqlResult<()> {
+    if !checks.is_empty() {
+        for stored in rows {
+            let input = fitting.input_of_checks(&fitting.check(stored)?);
+            for check in checks {
+                if edit.evaluate(&check.condition, &input).await?.as_bool() == Some(false) {
+                    return Err(violated_by_some_row(fitting.codec.descriptor(), &check.name));
+                }
+            }
+        }
+    }
+    fitting.write(edit.txn, rows).await
 }
 
 async fn verify_foreign_keys(edit: &Editor<'_>, fit: &FitRows) -> SqlResult<()> {
@@ -124,7 +140,7 @@ pub async fn compute_column(
     while let Some(page) = pages.next(edit.txn).await? {
         for stored in page {
             codec.primary().decode(&stored.key, &stored.value, &wanted, &mut row)?;
-            row[at] = evaluate(edit, value, &row).await?;
+            row[at] = edit.evaluate(value, &row).await?;
             if row[at].is_null() && column.not_null {
                 return Err(contains_nulls(&table.descriptor, at));
             }
@@ -133,26 +149,4 @@ pub async fn compute_column(
     }
     edit.txn.see_own_writes();
     Ok(if reads_all_rows(edit, table_id)? { Unfilled::None } else { Unfilled::Abroad })
-}
-
-/// Evaluates an expression, and fetches values for the sequences that run dry.
-async fn evaluate(edit: &Editor<'_>, value: &Scalar, row: &[Datum]) -> SqlResult<Datum> {
-    let answers = Answers::default();
-    let env = Env { params: &[], slots: &[], outer: &[], answers: None, ctx: &edit.session.eval };
-    loop {
-        let id = match datum::budget::for_row(|| answers.evaluate(value, row, &env))? {
-            Evaluated::Value(value) => return Ok(value),
-            Evaluated::Wants(Wanted::Wait(Wait::Sequence(id))) => id,
-            Evaluated::Wants(_) => {
-                return Err(SqlError::unsupported("the new column's value needs a session")
-                    .with_hint("Add the column without a default, and fill it by UPDATE."));
-            }
-        };
-        let (Some(session), Some((_, sequence))) = (edit.catalog.session(), edit.snapshot().sequence(id))
-        else {
-            return Err(SqlError::internal(format!("sequence {id} is gone")));
-        };
-        tables::sequence::fetch(edit.db, session.sequences(), id, sequence, edit.snapshot().cluster_version)
-            .await?;
-    }
 }

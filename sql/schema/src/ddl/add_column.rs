@@ -22,7 +22,7 @@ pub enum Filling {
     Constant,
     Generated,
     Volatile,
-    /// A sequence, from which only the client's session can draw.
+    /// The value needs the client's session, for a sequence, a sleep or an advisory lock.
     Numbered,
 }
 
@@ -36,7 +36,7 @@ impl Filling {
         }
 
         let default = bind(edit, &[], def, default_of(edit, def)?.as_deref())?;
-        Ok(if calls_nextval(&default) || Calls::of(&default) == Calls::Sequence {
+        Ok(if calls_nextval(&default) || matches!(Calls::of(&default), Calls::Sequence | Calls::Waiting) {
             Filling::Numbered
         } else if planner::rules::is_volatile(&default) {
             Filling::Volatile
@@ -93,7 +93,7 @@ pub async fn add(
 
     let filling = Filling::of(edit, def)?;
     let missing = match filling == Filling::Constant && !table.is_draft() {
-        true => missing_value(edit, def),
+        true => missing_value(edit, def).await,
         false => Ok(None),
     };
     // A default that the column's domain refuses harms no empty table.
@@ -131,9 +131,9 @@ pub async fn add(
 }
 
 /// What rows from before the column hold: the default, evaluated once.
-fn missing_value(edit: &Editor<'_>, def: &ColumnDef) -> SqlResult<Option<Bytes>> {
+async fn missing_value(edit: &Editor<'_>, def: &ColumnDef) -> SqlResult<Option<Bytes>> {
     let default = bind(edit, &[], def, default_of(edit, def)?.as_deref())?;
-    let value = planner::eval(&default, &[], &[], &[], &edit.session.eval)?;
+    let value = edit.evaluate(&default, &[]).await?;
     Ok((!value.is_null()).then(|| {
         let mut bytes = Vec::new();
         datum::value_format::encode(&mut bytes, &value);

@@ -345,7 +345,7 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateIndex) -> SqlResult<()
     let serves = if create.layout.is_plain() { index_keys::serves(&index) } else { Serves::Equality };
     index_keys::collate_for(edit, &table, &mut index, serves)?;
     key_layout::apply(edit, &mut index, &create.layout)?;
-    key_layout::note_cuts(edit, (table_id, &table), &index, &create.layout.split_at)?;
+    key_layout::note_cuts(edit, (table_id, &table), &index, &create.layout.split_at).await?;
     add(edit, table_id, table, index).await?;
     super::draft::end_statement(edit, table_id).await
 }

@@ -46,7 +46,7 @@ pub fn refuse(layout: &KeyLayout, what: &str) -> SqlResult<()> {
 ///
 /// # Errors
 /// The values are too many, or do not fit the key.
-pub fn note_cuts(
+pub async fn note_cuts(
     edit: &mut Editor<'_>,
     (id, table): (u32, &TableDescriptor),
     index: &IndexDescriptor,
@@ -62,11 +62,11 @@ pub fn note_cuts(
 
     let (codec, ctx) = (IndexCodec::new(id, table, index)?, &edit.session.eval);
     for row in rows {
-        let value = |expr: &Expr| {
+        let mut values = Vec::with_capacity(row.len());
+        for expr in row {
             let bound = planner::constant(expr, "SPLIT AT", &edit.catalog)?;
-            SqlResult::Ok((planner::eval(&bound, &[], &[], &[], ctx)?, bound.ty().id))
-        };
-        let values = row.iter().map(value).collect::<SqlResult<Vec<_>>>()?;
+            values.push((edit.evaluate(&bound, &[]).await?, bound.ty().id));
+        }
         edit.schema.cuts.extend(cuts_at(&codec, &values, ctx)?.into_iter().map(|cut| cut.key));
     }
     Ok(())

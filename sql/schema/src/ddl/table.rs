@@ -145,7 +145,7 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()
     }
     if !create.layout.primary.split_at.is_empty() {
         let table = edit.table_to_edit(id)?;
-        key_layout::note_cuts(edit, (id, &table), &table.primary, &create.layout.primary.split_at)?;
+        key_layout::note_cuts(edit, (id, &table), &table.primary, &create.layout.primary.split_at).await?;
     }
 
     // Foreign keys come last, since they may refer to the table itself. An empty table leaves nothing to validate later.

@@ -10,6 +10,7 @@
 mod ids;
 mod type_usage;
 mod edit;
+mod evaluate;
 mod routine_copies;
 mod table;
 mod names;

@@ -42,6 +42,17 @@ impl Fitting {
         Ok(Fitting { codec, indexes, not_null, checks, positions, ctx })
     }
 
+    /// Leaves all checks to the caller if one of them may have to wait, which `check` cannot do.
+    pub fn take_suspending_checks(&mut self) -> Vec<Check> {
+        let suspends = self.checks.iter().any(|check| planner::calls::suspends(&check.condition));
+        if suspends { std::mem::take(&mut self.checks) } else { Vec::new() }
+    }
+
+    /// Lays a decoded row out as the checks read it.
+    pub fn input_of_checks(&self, row: &[Datum]) -> Vec<Datum> {
+        self.positions.iter().map(|at| row[*at].clone()).collect()
+    }
+
     /// Decodes a row, and checks it.
     ///
     /// # Errors
@@ -54,7 +65,7 @@ impl Fitting {
             return Err(contains_nulls(table, *at));
         }
 
-        let seen: Vec<Datum> = self.positions.iter().map(|at| row[*at].clone()).collect();
+        let seen = self.input_of_checks(&row);
         for check in &self.checks {
             if planner::eval(&check.condition, &seen, &[], &[], &self.ctx)?.as_bool() == Some(false) {
                 return Err(violated_by_some_row(table, &check.name));

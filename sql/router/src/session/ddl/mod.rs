@@ -2,6 +2,7 @@
 
 pub(super) mod copies;
 mod force_drop;
+mod editing;
 pub(super) mod change;
 pub(super) mod deferred_locks;
 pub(super) mod waits;

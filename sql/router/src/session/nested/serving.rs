@@ -174,19 +174,19 @@ impl Session {
                 self.run_routine(Entry { callee: &callee, invocation, role, caller: Some(host) }).await
             }
             Ask::Trigger(call) => self.fire(*call, Some(host)).await,
-            Ask::Wait(wait) => {
-                Box::pin(self.wait_for(wait, &host.caller.plan)).await.map(|()| Returned::Value(Datum::Void))
-            }
+            Ask::Wait(wait) => Box::pin(self.wait_for(wait, listed_rows(&host.caller.plan)))
+                .await
+                .map(|()| Returned::Value(Datum::Void)),
         }
     }
 
-    /// Gets what a suspended expression of `plan` waits for.
-    async fn wait_for(&mut self, wait: Wait, plan: &Plan) -> SqlResult<()> {
+    /// Gets what a suspended expression waits for. `expected_rows` sizes a block of sequence values, and is 0 if unknown.
+    pub(crate) async fn wait_for(&mut self, wait: Wait, expected_rows: usize) -> SqlResult<()> {
         // After a catalog cache miss the function's arguments may be wrong, and the statement runs again anyway.
         self.loading.wanted.lacks.check()?;
         match wait {
             Wait::Sequence(id) => {
-                self.shared.sequences.lock().expect_rows(listed_rows(plan));
+                self.shared.sequences.lock().expect_rows(expected_rows);
                 self.fetch_block(id).await
             }
             Wait::Sleep { micros } => {

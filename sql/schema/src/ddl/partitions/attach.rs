@@ -79,7 +79,7 @@ async fn attach(edit: &mut Editor<'_>, parent_id: u32, id: u32, written: &Writte
     }
     check_persistence(edit, &parent, own.schema_id, "attach")?;
 
-    let bound = bound::resolve(edit, &parent, &own.name, written)?;
+    let bound = bound::resolve(edit, &parent, &own.name, written).await?;
     check_definition(edit, &parent, &own)?;
     if let Some(key) = parent.foreign_keys.iter().find(|key| key.parent_id == id) {
         return Err(SqlError::unsupported(format!(

@@ -19,7 +19,7 @@ use tables::error::{SqlError, SqlResult};
 ///
 /// # Errors
 /// For the client: it does not fit the keys, or another partition has some of its rows.
-pub fn resolve(
+pub async fn resolve(
     edit: &Editor<'_>,
     parent: &TableDescriptor,
     name: &str,
@@ -34,14 +34,14 @@ pub fn resolve(
         (BoundValues::List(exprs), Strategy::List) => {
             let (ty, mut values) = (parent.partition_key_types()[0], Vec::new());
             for expr in exprs {
-                let value = value(edit, parent, 0, expr)?;
+                let value = value(edit, parent, 0, expr).await?;
                 if !values.iter().any(|other| equal(ty, other, &value)) {
                     values.push(value);
                 }
             }
             Bound::List(values)
         }
-        (BoundValues::Range(from, to), Strategy::Range) => range(edit, parent, name, from, to)?,
+        (BoundValues::Range(from, to), Strategy::Range) => range(edit, parent, name, from, to).await?,
         (BoundValues::Hash { modulus, remainder }, Strategy::Hash) => hash(*modulus, *remainder)?,
         _ => {
             let text = format!("invalid bound specification for a {} partition", strategy.name());
@@ -51,13 +51,14 @@ pub fn resolve(
     check_siblings(edit, parent, name, &parent.compared_bound(bound.clone())?, written.at).map(|()| bound)
 }
 
-fn value(edit: &Editor<'_>, parent: &TableDescriptor, at: usize, expr: &Expr) -> SqlResult<Datum> {
+async fn value(edit: &Editor<'_>, parent: &TableDescriptor, at: usize, expr: &Expr) -> SqlResult<Datum> {
     let key = &parent.partition_keys()[at];
     let name = shown_key(&edit.catalog, parent, key, Style::Pretty);
-    Ok(bound_value(&edit.catalog, expr, &name, key.sql_type(parent), &edit.session.eval)?)
+    let value = bound_value(&edit.catalog, expr, &name, key.sql_type(parent))?;
+    edit.evaluate(&value, &[]).await
 }
 
-fn range(
+async fn range(
     edit: &Editor<'_>,
     parent: &TableDescriptor,
     name: &str,
@@ -72,7 +73,7 @@ fn range(
         }
     }
 
-    let (lower, upper) = (edges(edit, parent, from)?, edges(edit, parent, to)?);
+    let (lower, upper) = (edges(edit, parent, from).await?, edges(edit, parent, to).await?);
     let (start, end) = (parent.compared_edges(lower.clone())?, parent.compared_edges(upper.clone())?);
     if compare_edges(&parent.partition_key_types(), &start, &end).is_ge() {
         let printer = Printer { view: &edit.catalog, ctx: &edit.session.eval };
@@ -86,13 +87,13 @@ fn range(
     Ok(Bound::Range(lower, upper))
 }
 
-fn edges(edit: &Editor<'_>, parent: &TableDescriptor, exprs: &[Expr]) -> SqlResult<Vec<Edge>> {
+async fn edges(edit: &Editor<'_>, parent: &TableDescriptor, exprs: &[Expr]) -> SqlResult<Vec<Edge>> {
     let mut edges: Vec<Edge> = Vec::new();
     for (at, expr) in exprs.iter().enumerate() {
         let edge = match &expr.kind {
             ExprKind::Column(name) if *name == ["minvalue"] => Edge::Min,
             ExprKind::Column(name) if *name == ["maxvalue"] => Edge::Max,
-            _ => Edge::Value(value(edit, parent, at, expr)?),
+            _ => Edge::Value(value(edit, parent, at, expr).await?),
         };
         let word = match (edges.last(), &edge) {
             (_, Edge::Value(Datum::Null)) => {

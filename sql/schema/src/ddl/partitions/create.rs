@@ -41,7 +41,7 @@ pub async fn create_table(edit: &mut Editor<'_>, create: &CreateTable) -> SqlRes
             return Err(invalid_object(format!("\"{}\" is not partitioned", parent.name)));
         }
         attach::check_persistence(edit, &parent, schema_id, "create")?;
-        joins = Some((parent_id, bound::resolve(edit, &parent, name, &of.bound)?));
+        joins = Some((parent_id, bound::resolve(edit, &parent, name, &of.bound).await?));
 
         // With the key from the start its rows need no rewrite.
         complete.constraints.splice(..0, inherit::primary_key(&parent));
