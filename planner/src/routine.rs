@@ -8,7 +8,7 @@
 //! ```
 //! The crate `routines` implements the traits, and the binary installs it, so no crate below the binary depends on it.
 
-use crate::error::PlanError;
+use crate::error::{PlanError, PlanErrorKind};
 use crate::parse::Statement;
 use crate::parse::cursor::Scroll;
 use crate::parse::ddl::FetchCount;
@@ -16,7 +16,7 @@ use crate::scalar::Scalar;
 use crate::view::CatalogView;
 use catalog::view::ViewDefinition;
 use datum::record::RowType;
-use datum::{Datum, EvalContext, SqlType};
+use datum::{Datum, DatumError, EvalContext, SqlType};
 use std::any::Any;
 use std::sync::{Arc, OnceLock};
 
@@ -178,8 +178,47 @@ pub trait Program: Send + Sync {
     /// The caller judges the functions and routines that the expressions call.
     ///
     /// # Errors
-    /// Why it needs a session, as a sentence for a DETAIL.
-    fn expressions(&self, catalog: &dyn CatalogView) -> Result<Vec<Scalar>, String>;
+    /// The body needs a session.
+    fn expressions(&self, catalog: &dyn CatalogView) -> Result<Vec<Scalar>, Impure>;
+}
+
+/// The reason why a body cannot run without a session. Each text is a sentence for a DETAIL.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Impure {
+    /// The body names an object that does not exist. Creating that object may make it pure.
+    #[error("{0}")]
+    MissingObject(String),
+    #[error("{0}")]
+    NeedsSession(String),
+}
+
+impl Impure {
+    /// Classifies an error of binding the body. A missing table does not count, because a body that reads one is never pure.
+    pub fn unbound(error: &PlanError, text: String) -> Impure {
+        match error.kind() {
+            PlanErrorKind::UndefinedFunction(_)
+            | PlanErrorKind::UndefinedObject(_)
+            | PlanErrorKind::InvalidSchemaName(_)
+            | PlanErrorKind::Datum(
+                DatumError::UndefinedFunction(_)
+                | DatumError::UndefinedObject(_)
+                | DatumError::UndefinedSchema(_),
+            ) => Impure::MissingObject(text),
+            _ => Impure::NeedsSession(text),
+        }
+    }
+}
+
+impl From<String> for Impure {
+    fn from(text: String) -> Impure {
+        Impure::NeedsSession(text)
+    }
+}
+
+impl From<&str> for Impure {
+    fn from(text: &str) -> Impure {
+        Impure::NeedsSession(text.to_owned())
+    }
 }
 
 #[derive(Clone, Default)]
@@ -242,6 +281,9 @@ pub trait Machine: Send + Sync {
 
     /// Its lines of CONTEXT while it waits for an answer.
     fn context(&self) -> String;
+
+    /// Whether it waits for an EXECUTE whose text is not written out in its body, and so may hold values of its variables.
+    fn runs_computed_text(&self) -> bool;
 
     /// A copy that waits for the same answer. At `Want::Commit` and `Want::Rollback` it depends on no cursor and no checkpoint.
     fn fork(&self) -> Box<dyn Machine>;

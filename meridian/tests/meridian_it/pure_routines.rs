@@ -142,6 +142,16 @@ async fn refusals_name_the_function_at_fault(here: &Client, there: &Client) {
     assert_detail(insert, "can only run in a session").await;
     run(there, "create or replace function late(int) returns int language sql immutable return $1 + 1").await;
     assert_eq!(rows(here, insert).await, "2");
+
+    // An error that only quotes such a message names no missing object.
+    run(
+        here,
+        "create function quoting() returns int language plpgsql immutable
+         as $$ begin return ': type x does not exist'::int; end $$",
+    )
+    .await;
+    refused(here, "create table quoted (k int generated always as (quoting()) stored)", "42P17", "immutable")
+        .await;
 }
 
 async fn keys_do_not_depend_on_their_writer(client: &Client) {

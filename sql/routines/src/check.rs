@@ -8,7 +8,7 @@ use datum::record::RowType;
 use datum::{SqlType, TypeId};
 use planner::bind::variables::fields_of;
 use planner::parse::ast::StatementKind;
-use planner::routine::{Definition, Kind, Level};
+use planner::routine::{Cause, Definition, Failure, Impure, Kind, Level};
 use planner::{CatalogView, Scalar};
 
 /// The epoch in which a body runs without a session.
@@ -88,22 +88,28 @@ fn session_use(op: &Op) -> Option<&'static str> {
     })
 }
 
-/// See `Program::expressions`.
-pub fn expressions(program: &Compiled, catalog: &dyn CatalogView) -> Result<Vec<Scalar>, String> {
-    let Compiled { code, cache, describe } = program;
-    let unbound = |message: &str| format!("Its body does not bind: {message}.");
-    if code.definition.kind == Kind::Trigger {
-        return Err("It is the function of a trigger.".to_owned());
+fn unbound(failure: &Failure) -> Impure {
+    let text = format!("Its body does not bind: {}.", failure.report.message);
+    match &failure.cause {
+        Cause::Planner(error) => Impure::unbound(error, text),
+        Cause::Raised | Cause::Host(_) => Impure::NeedsSession(text),
     }
-    let layout =
-        Layout::resolve(code, catalog, *describe).map_err(|failure| unbound(&failure.report.message))?;
+}
+
+/// See `Program::expressions`.
+pub fn expressions(program: &Compiled, catalog: &dyn CatalogView) -> Result<Vec<Scalar>, Impure> {
+    let Compiled { code, cache, describe } = program;
+    if code.definition.kind == Kind::Trigger {
+        return Err("It is the function of a trigger.".into());
+    }
+    let layout = Layout::resolve(code, catalog, *describe).map_err(|failure| unbound(&failure))?;
     let bindings = cache.add(WITHOUT_SESSION, layout, code);
     let layout = bindings.layout();
 
     let (mut shapes, mut all) = (layout.shapes.clone(), Vec::<Scalar>::new());
     for instruction in &code.instructions {
         if let Some(what) = session_use(&instruction.op) {
-            return Err(format!("Its body {what}."));
+            return Err(format!("Its body {what}.").into());
         }
         let site = match instruction.op {
             Op::Evaluate(site) | Op::Assign(_, site) | Op::Run(Source::Site(site), _) => site,
@@ -118,19 +124,20 @@ pub fn expressions(program: &Compiled, catalog: &dyn CatalogView) -> Result<Vec<
         let around = Surroundings { shapes: &shapes, trigger: None };
         let typed = bindings.typed(code, site, around);
         if typed.open_variables().any(|variable| layout.is_row(variable)) {
-            return Err("Its body reads a variable of type record.".to_owned());
+            return Err("Its body reads a variable of type record.".into());
         }
-        let evaluation = Evaluation::of(&typed, catalog)
-            .map_err(|error| unbound(&error.described(*describe).report.message))?;
+        let evaluation =
+            Evaluation::of(&typed, catalog).map_err(|error| unbound(&error.described(*describe)))?;
         let Evaluation::Simple { values, .. } = &evaluation else {
-            return Err(format!("Its body needs a session for \"{}\".", code.sites[site].statement.text));
+            return Err(
+                format!("Its body needs a session for \"{}\".", code.sites[site].statement.text).into()
+            );
         };
         all.extend(values.iter().cloned());
         bindings.of_sites[site].find_or_add(|_| false, || Ok::<_, String>(Bound { typed, evaluation }))?;
     }
 
-    let checks = domain_checks(&bindings, catalog)
-        .map_err(|error| unbound(&error.described(*describe).report.message))?;
+    let checks = domain_checks(&bindings, catalog).map_err(|error| unbound(&error.described(*describe)))?;
     all.extend(checks.ok_or("Its body uses a domain whose constraint needs a session.")?);
     Ok(all)
 }

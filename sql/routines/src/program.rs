@@ -5,7 +5,9 @@ use crate::check::{check_signature, check_sql, expressions};
 use crate::error::Describe;
 use crate::machine::{Compiled, Running};
 use crate::parse::{Options, Strictness, parse};
-use planner::routine::{Definition, Failure, Invocation, Language, Languages, Machine, Program, Report};
+use planner::routine::{
+    Definition, Failure, Impure, Invocation, Language, Languages, Machine, Program, Report,
+};
 use planner::{CatalogView, Scalar};
 use std::sync::Arc;
 
@@ -54,7 +56,7 @@ impl Program for Compiled {
         Box::new(Running::new(self, call))
     }
 
-    fn expressions(&self, catalog: &dyn CatalogView) -> Result<Vec<Scalar>, String> {
+    fn expressions(&self, catalog: &dyn CatalogView) -> Result<Vec<Scalar>, Impure> {
         expressions(self, catalog)
     }
 }

@@ -131,8 +131,9 @@ impl<'a> Binder<'a> {
         let mut purity = Purity::OF_ARGUMENTS;
         if let (Err(why), false) = (values.iter().try_for_each(|value| purity.add(value)), keeps_calls) {
             let refusal = PlanError::not_supported(format!("{what}, whose function needs the session,"));
-            return Err(refusal
-                .with_detail(binder.lowering.reasons.into_iter().next().map_or(why, |(_, reason)| reason)));
+            return Err(refusal.with_detail(
+                binder.lowering.reasons.into_iter().next().map_or(why.to_string(), |(_, reason)| reason),
+            ));
         }
         for access in binder.access {
             self.need_as(role, access.object, access.privileges);

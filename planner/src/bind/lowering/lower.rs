@@ -3,11 +3,12 @@
 use super::inline;
 use super::machine::MachineBody;
 use super::names::Copying;
-use super::purity::{Impure, Purity, names_missing_object};
+use super::purity::Purity;
 use super::sql::Bound;
 use crate::callee::Callee;
 use crate::error::Result;
 use crate::pure::{Body, Pure, Reads, WasmFunction};
+use crate::routine::Impure;
 use crate::scalar::Scalar;
 use crate::view::{CatalogView, Enclosing, RoutineRef};
 use catalog::RoutineDescriptor;
@@ -56,7 +57,7 @@ pub fn lower(callee: &Callee, view: &dyn CatalogView, outer: Option<&Enclosing>)
 
     let mut simple = None;
     let body = match routine.language() {
-        _ if routine.returns_set => Err("It returns a set.".to_owned()),
+        _ if routine.returns_set => Err("It returns a set.".into()),
         Language::Sql => Bound::of(callee, &inner).and_then(|mut bound| {
             if let Bound::Expression(value) = &bound {
                 simple = inline::is_simple(routine, value).then(|| value.clone());
@@ -68,8 +69,10 @@ pub fn lower(callee: &Callee, view: &dyn CatalogView, outer: Option<&Enclosing>)
             .map(|(body, purity)| (Box::new(body) as Box<dyn Body>, purity)),
     };
     let missing = body.as_ref().err().and_then(|why| {
-        let own =
-            || names_missing_object(why).then(|| format!("Function {} cannot run. {why}", routine.name));
+        let own = || {
+            matches!(why, Impure::MissingObject(_))
+                .then(|| format!("Function {} cannot run. {why}", routine.name))
+        };
         inner.enclosing.missing.take().or_else(own)
     });
     if let Some(outer) = outer {
@@ -80,10 +83,10 @@ pub fn lower(callee: &Callee, view: &dyn CatalogView, outer: Option<&Enclosing>)
     let pure = body.and_then(|(body, purity)| {
         let has_frame = routine.is_security_definer || !routine.settings.is_empty();
         if has_frame && purity.reads > Reads::Arguments {
-            return Err("It reads the session, and has SECURITY DEFINER or SET.".to_owned());
+            return Err("It reads the session, and has SECURITY DEFINER or SET.".into());
         }
         if routine.is_security_definer && !inner.enclosing.used.borrow().is_empty() {
-            return Err("It calls other routines as their owner.".to_owned());
+            return Err("It calls other routines as their owner.".into());
         }
         Ok(pure(callee, body, purity, &inner))
     });
@@ -102,10 +105,10 @@ fn enclosing(id: u32, outer: Option<&Enclosing>) -> Result<Enclosing, Impure> {
     let mut routine_ids = outer.map_or_else(Vec::new, |outer| outer.routine_ids.clone());
     let bodies = outer.map_or(0, |outer| outer.bodies.get()) + 1;
     if routine_ids.contains(&id) {
-        return Err("It calls itself.".to_owned());
+        return Err("It calls itself.".into());
     }
     if routine_ids.len() >= DEPTH_MAX || bodies > BODIES_MAX {
-        return Err("It is reached through too many other routines.".to_owned());
+        return Err("It is reached through too many other routines.".into());
     }
     routine_ids.push(id);
     Ok(Enclosing { routine_ids, bodies: Cell::new(bodies), ..Enclosing::default() })
@@ -124,7 +127,7 @@ fn search_path(
     view: &dyn CatalogView,
 ) -> Result<Vec<String>, Impure> {
     if let Some(other) = routine.settings.iter().find(|setting| setting.name != "search_path") {
-        return Err(format!("It sets {}.", other.name));
+        return Err(format!("It sets {}.", other.name).into());
     }
     let mut path = match (set_path(routine), definer) {
         (Some(path), _) => path,
@@ -141,7 +144,7 @@ fn search_path(
         name => is_inherited && name == caller && user != caller && (has_schema(user) || has_schema(caller)),
     };
     if path.iter().any(depends_on_role) {
-        return Err("Its search path depends on the role.".to_owned());
+        return Err("Its search path depends on the role.".into());
     }
 
     let usage = |schema: &str| match definer {

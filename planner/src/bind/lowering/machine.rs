@@ -1,12 +1,13 @@
 //! The body of a PL/pgSQL function that wants nothing of its host.
 
 use super::names::{Copied, Copying};
-use super::purity::{Impure, Purity};
+use super::purity::Purity;
 use crate::callee::Callee;
 use crate::error::PlanErrorKind;
 use crate::pure::Body;
 use crate::routine::{
-    Answer, Cause, Definition, Failure, Host, Invocation, Program, Report, Returned, Step, Want, languages,
+    Answer, Cause, Definition, Failure, Host, Impure, Invocation, Program, Report, Returned, Step, Want,
+    languages,
 };
 use crate::view::{CatalogView, Enclosing};
 use datum::error::Raised;

@@ -2,6 +2,7 @@
 
 use crate::checked::Rules;
 use crate::pure::{OF_CHANCE, OF_SESSION, Reads};
+use crate::routine::Impure;
 use crate::scalar::Scalar;
 use datum::Function;
 use datum::function::Volatility;
@@ -13,22 +14,13 @@ pub struct Purity {
     pub calls_wasm: bool,
 }
 
-/// Why a body needs the session, as a sentence about "it".
-pub type Impure = String;
-
-/// Whether creating an object could make the body pure. The reason quotes the binder's error, whose wording is PostgreSQL's.
-pub fn names_missing_object(why: &str) -> bool {
-    let kinds = [": function ", ": operator ", ": type ", ": schema ", ": collation ", ": text search "];
-    why.contains(" does not exist") && kinds.iter().any(|kind| why.contains(kind))
-}
-
 impl Purity {
     pub const OF_ARGUMENTS: Purity = Purity { reads: Reads::Arguments, calls_wasm: false };
 
     pub fn add(&mut self, scalar: &Scalar) -> Result<(), Impure> {
         let reads = match scalar {
             Scalar::Routine { callee, .. } => {
-                return Err(format!("It calls {}, which needs the session.", callee.descriptor().name));
+                return Err(format!("It calls {}, which needs the session.", callee.descriptor().name).into());
             }
             Scalar::Const { .. } | Scalar::Param { .. } | Scalar::Slot { .. }
                 if scalar.ty().id.names_search_object() =>
@@ -36,7 +28,7 @@ impl Purity {
                 Reads::Arguments
             }
             _ if scalar.ty().id.innermost().is_reg() => {
-                return Err("It looks up a name in the catalog.".to_owned());
+                return Err("It looks up a name in the catalog.".into());
             }
             Scalar::Call { function, .. } => reads_of(function)?,
             Scalar::Pure { routine, .. } => {
@@ -79,7 +71,7 @@ fn reads_of(function: &Function) -> Result<Reads, Impure> {
         "age" if function.args.len() == 1 => Ok(Reads::Session),
         "age" => Ok(Reads::Arguments),
         name if datum::functions::asks_session(function) => {
-            Err(format!("It calls {name}, which needs the session."))
+            Err(format!("It calls {name}, which needs the session.").into())
         }
         _ => Ok(Reads::Arguments),
     }

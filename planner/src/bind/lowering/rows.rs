@@ -1,7 +1,7 @@
 //! Runs the plan of a query that reads no table, such as one over `unnest` of an argument. It is synchronous, and pushes each row to
 //! its reader, who may have had enough.
 
-use super::purity::{Impure, Purity};
+use super::purity::Purity;
 use crate::eval::{Env, compare_keys, eval_in, holds};
 use crate::partitions::AppendOrder;
 use crate::plan::{
@@ -9,6 +9,7 @@ use crate::plan::{
     ProjectItem, Rel, RelKind, SetCall, SetFunction, SetOpKind, SlotKind, SortKey,
 };
 use crate::pure::Reads;
+use crate::routine::Impure;
 use crate::rules::node_scalars_mut;
 use crate::scalar::Scalar;
 use datum::function::Volatility;
@@ -58,7 +59,7 @@ pub fn check(rel: &mut Rel, purity: &mut Purity) -> std::result::Result<(), Impu
     };
     if !can_run {
         return Err(
-            "Its query has a part that only a session can run, such as a window or a recursion.".to_owned()
+            "Its query has a part that only a session can run, such as a window or a recursion.".into()
         );
     }
 

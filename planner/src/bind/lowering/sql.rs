@@ -1,6 +1,6 @@
 //! The body of a SQL function that is one query.
 
-use super::purity::{Impure, Purity};
+use super::purity::Purity;
 use super::rows;
 use crate::bind::resolve::can_coerce;
 use crate::bind::variables::{fields_of, give_variables};
@@ -11,6 +11,7 @@ use crate::eval::{Env, eval_in};
 use crate::parse::ast::{Statement, StatementKind};
 use crate::plan::{Column, Plan, PlanKind, Rel, RelKind};
 use crate::pure::Body;
+use crate::routine::Impure;
 use crate::rules::fold;
 use crate::scalar::Scalar;
 use crate::variables::{Conflict, Variable, Variables};
@@ -139,10 +140,12 @@ pub enum Bound {
 impl Bound {
     pub fn of(callee: &Callee, view: &dyn CatalogView) -> Result<Bound, Impure> {
         let query = Query::of(callee, view).ok_or("Its body is not a single query.")?;
-        let unbound = |error: PlanError| format!("Its body reads a table, or has an error: {error}.");
+        let unbound = |error: PlanError| {
+            Impure::unbound(&error, format!("Its body reads a table, or has an error: {error}."))
+        };
         let (mut binder, kind) =
             unfinished(&query.statement, view, &query.types(), BindAs::Statement).map_err(unbound)?;
-        let PlanKind::Query(rel) = kind else { return Err("Its body is not a single query.".to_owned()) };
+        let PlanKind::Query(rel) = kind else { return Err("Its body is not a single query.".into()) };
         for access in &binder.access {
             view.check_access(access).map_err(|error| format!("Its body is refused: {error}."))?;
         }

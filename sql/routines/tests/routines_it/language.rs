@@ -86,7 +86,9 @@ fn an_array_cannot_outgrow_the_limit_by_sharing_one_value() {
 
 #[test]
 fn a_body_says_why_it_needs_a_session() {
-    let expressions = |body: &str| compile(function(body)).expressions(&Empty).map(|all| all.len());
+    let expressions = |body: &str| {
+        compile(function(body)).expressions(&Empty).map(|all| all.len()).map_err(|why| why.to_string())
+    };
     assert_eq!(expressions("begin case n when 1 then raise 'no'; else return n + 1; end case; end"), Ok(3));
     assert_eq!(expressions("begin raise notice 'x'; end"), Err("Its body sends a notice.".to_owned()));
     assert_eq!(
