@@ -27,15 +27,22 @@ const COMPUTED_BYTES_MAX: usize = 16 << 20;
 
 /// `row` has the types of the input's columns.
 pub(crate) fn filter(input: Node, row: &[SqlType], predicate: &Scalar, scope: &Scope) -> Node {
+    let is_repeatable = !is_volatile(predicate);
     let (predicate, bytes) = (physical(predicate, row, scope), scope.batch_bytes());
     BatchExec::plan("Filter", input.schema(), [input], move |[batches], _| {
         let predicate = predicate.clone();
-        let passed = batches.map(move |batch| -> DfResult<RecordBatch> {
-            let batch = batch?;
-            let verdicts = predicate.evaluate(&batch)?.into_array(batch.num_rows())?;
-            Ok(filter_record_batch(&batch, as_boolean_array(&verdicts)?)?)
+        let passing = move |batch: &RecordBatch| -> DfResult<RecordBatch> {
+            let verdicts = predicate.evaluate(batch)?.into_array(batch.num_rows())?;
+            Ok(filter_record_batch(batch, as_boolean_array(&verdicts)?)?)
+        };
+        let passed = batches.map_ok(move |batch| {
+            let whole = passing(&batch);
+            // The rows before an error still pass, since a handler of RETURN QUERY keeps them.
+            let retried_rows = if whole.is_err() && is_repeatable { batch.num_rows() } else { 0 };
+            let before = (0..retried_rows).map(|at| passing(&batch.slice(at, 1))).take_while(Result::is_ok);
+            stream::iter(before.chain([whole]).collect::<Vec<_>>())
         });
-        Ok(widths::joined(passed.boxed(), 1, bytes))
+        Ok(widths::joined(passed.try_flatten().boxed(), 1, bytes))
     })
 }
 
@@ -108,7 +115,7 @@ impl Projection {
         column::batch(&self.types, columns.collect::<Option<_>>()?, batch.num_rows()).ok()
     }
 
-    /// The output for the first rows, up to the one with which it has `bytes`.
+    /// The output for the first rows, up to the one with which it has `bytes`, or up to an error.
     ///
     /// # Errors
     /// As `planner::eval_in`.
@@ -123,19 +130,25 @@ impl Projection {
             computed.map(|scalar| (scalar, column::Builder::new(scalar.ty().id, 0))).collect();
 
         let (mut row, mut rows, mut made_bytes) = (vec![Datum::Null; self.input.len()], 0, 0);
-        while rows < batch.num_rows() && made_bytes < bytes {
+        'rows: while rows < batch.num_rows() && made_bytes < bytes {
             for at in &self.used {
                 row[*at] = column::read(batch.column(*at), rows, self.input[*at].id)?;
             }
             for (scalar, builder) in &mut builders {
-                let value = eval_in(scalar, &row, env)?;
+                let value = match eval_in(scalar, &row, env) {
+                    // The next call begins with this row, and reports its error.
+                    Err(error) if rows > 0 && self.by_columns.is_some() && !error.is_of_budget() => {
+                        break 'rows;
+                    }
+                    value => value?,
+                };
                 made_bytes += value.extent().encoded_bytes();
                 builder.append(&value)?;
             }
             rows += 1;
         }
 
-        let mut made = builders.into_iter().map(|(_, builder)| builder.finish());
+        let mut made = builders.into_iter().map(|(_, builder)| builder.finish().slice(0, rows));
         let of_scalar = |scalar: &Scalar| -> Option<ArrayRef> {
             place_of(scalar).map(|at| batch.column(at).slice(0, rows)).or_else(|| made.next())
         };

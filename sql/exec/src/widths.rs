@@ -12,6 +12,7 @@ use datafusion_common::{DataFusionError, Result as DfResult};
 use datum::budget;
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
+use std::pin::Pin;
 
 pub(crate) type Batches = BoxStream<'static, DfResult<RecordBatch>>;
 
@@ -97,12 +98,13 @@ fn pieces(batch: RecordBatch, bytes: usize) -> impl Iterator<Item = DfResult<Rec
 }
 
 /// Joins small batches until they have `ROWS_MAX` rows or `bytes`. The first waits for no more than `first_rows`, and a later one for
-/// no more than have gone before it, since the reader may stop at any time.
+/// no more than have gone before it, since the reader may stop at any time. An error follows the rows before it.
 pub(crate) fn joined(batches: Batches, first_rows: usize, bytes: usize) -> Batches {
-    let joined = stream::try_unfold((batches.fuse(), 0), move |(mut batches, done_rows)| async move {
+    let joined = stream::try_unfold((batches.peekable(), 0), move |(mut batches, done_rows)| async move {
         let (mut held, mut held_rows, mut held_bytes) = (Vec::new(), 0, 0);
         while held_rows < first_rows.max(done_rows).min(ROWS_MAX)
             && held_bytes < bytes
+            && (held.is_empty() || !matches!(Pin::new(&mut batches).peek().await, Some(Err(_))))
             && let Some(batch) = batches.try_next().await?
         {
             held_rows += batch.num_rows();
