@@ -98,6 +98,12 @@ async fn a_split_of_a_partitioned_table_reaches_its_partitions() {
     has_ranges(&client, "leaf_b_idx", 2).await;
     has_ranges(&client, "rest_b_idx", 2).await;
 
+    for (object, of_rest) in [("table p", 5), ("index by_b", 2), ("index p@p_pkey", 3), ("table low", 0)] {
+        let ranges = table(&client, &format!("show ranges from {object}")).await;
+        assert_eq!(ranges.iter().filter(|range| range[0] == "rest").count(), of_rest, "{object}");
+        assert!(ranges.iter().any(|range| range[0] == "leaf"), "{object}");
+    }
+
     let released = table(&client, "alter index by_b unsplit at values (7)").await;
     assert_eq!(released, [&split[0][..2], &split[1][..2]]);
     run(&client, "alter table p unsplit all").await;

@@ -6,6 +6,12 @@ use super::literals::quoted;
 use super::parser::Parser;
 use crate::error::Result;
 
+/// The condition that `column` holds the OID of this table or index, or of one of its partitions.
+fn is_within(column: &str, name: &ObjectName) -> String {
+    let oid = format!("{}::regclass", quoted(&name.quoted()));
+    format!("({column} = {oid} OR {column} IN (SELECT relid::oid FROM pg_partition_tree({oid})))")
+}
+
 impl Parser<'_> {
     /// The query of a SHOW statement, if it is one of these.
     pub fn show_query(&mut self) -> Result<Option<StatementKind>> {
@@ -79,8 +85,7 @@ impl Parser<'_> {
     }
     fn show_placement(&mut self) -> Result<String> {
         let condition = if self.eat_all(&["for", "table"]) {
-            let table = format!("{}::regclass", quoted(&self.object_name()?.quoted()));
-            format!("table_id = {table} OR table_id IN (SELECT relid::oid FROM pg_partition_tree({table}))")
+            is_within("table_id", &self.object_name()?)
         } else if self.eat_all(&["for", "database"]) {
             format!("database = {}", self.named_database()?)
         } else {
@@ -97,13 +102,12 @@ impl Parser<'_> {
         if self.is("from") && (self.is_at(1, "table") || self.is_at(1, "index")) {
             let column = if self.is_at(1, "table") { "table_id" } else { "index_id" };
             self.pos += 2;
-            let named = |name: &ObjectName| format!("{}::regclass", quoted(&name.quoted()));
             let mut object = self.object_name()?;
-            condition = format!("{column} = {}", named(&object));
+            condition = is_within(column, &object);
             if self.eat_op("@") {
-                condition = format!("table_id = {}", named(&object));
+                condition = is_within("table_id", &object);
                 object.name = self.name()?; // an index is in its table's schema
-                condition += &format!(" AND index_id = {}", named(&object));
+                condition += &format!(" AND {}", is_within("index_id", &object));
             }
         } else if self.is("from") {
             condition = format!("database = {}", self.shown_database()?);
