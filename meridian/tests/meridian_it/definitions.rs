@@ -24,8 +24,10 @@ async fn a_table_is_what_its_definition_says() {
 async fn safeguards_without_effect_warn(demo: &Demo) {
     let (hear, heard) = std::sync::mpsc::channel();
     let hear = move |notice: tokio_postgres::error::DbError| drop(hear.send(notice.to_string()));
-    let client = connect_and_hear(&demo.url, hear).await.expect("a connection");
+    let url = format!("{}&options=--pgaudit.log%3Dddl", demo.url);
+    let client = connect_and_hear(&url, hear).await.expect("a connection");
     run(&client, "create role audited").await;
+    assert!(heard.try_recv().expect("a warning about the startup option").contains("pgaudit"));
 
     for (sql, subject) in [
         ("create table expiring (a int) with (ttl_expire_after = '1 day')", "ttl_expire_after"),

@@ -4,6 +4,7 @@ use crate::admission::{Limit, Limits, Slot};
 use crate::server::{Endpoints, Proxied, Registration, Services};
 use crate::session::LogIn;
 use crate::session::config::identity;
+use crate::session::config::ineffective;
 use crate::session::config::settings::Settings;
 use crate::session::config::stored_settings::StoredSettings;
 use crate::wire::startup::{self, Opening, Startup};
@@ -183,7 +184,7 @@ async fn log_in(
         is_superuser: snapshot.may(user_id, Need::Superuser).is_ok(),
     })?;
 
-    let mut settings = settings(startup, user)?;
+    let (mut settings, warnings) = settings(startup, user)?;
     if let Some(locale) = &descriptor.locale {
         settings.set_initial("lc_collate", locale.lc_collate.clone().unwrap_or_default());
         settings.set_initial("lc_ctype", locale.lc_ctype.clone().unwrap_or_default());
@@ -199,6 +200,9 @@ async fn log_in(
         settings.set_startup("log_min_duration_statement", &ms.to_string())?;
     }
     settings.take_changed();
+    if settings.get("client_min_messages").as_deref() != Some("error") {
+        warnings.iter().for_each(|warning| wire.error(warning));
+    }
     if let Some(cache) = services.catalog.cache() {
         snapshot = cache.provide(&[tables::snapshot::Lack::Outline(database_id)]).await?;
     }
@@ -253,9 +257,15 @@ fn wrong_password(user: &str) -> SqlError {
 }
 
 /// The session's settings from the start-up packet: parameters by name, and `options` as psql's PGOPTIONS.
-fn settings(startup: &Startup, user: &str) -> SqlResult<Settings> {
-    let mut settings = Settings::new();
+/// Also returns the warnings about those that have no effect.
+fn settings(startup: &Startup, user: &str) -> SqlResult<(Settings, Vec<SqlError>)> {
+    let (mut settings, mut warnings) = (Settings::new(), Vec::new());
     settings.set_initial("session_authorization", user.to_owned());
+    let mut set = |name: &str, value: &str| {
+        warnings.extend(ineffective::warning(name, value));
+        settings.set_startup(name, value)
+    };
+
     for (name, value) in &startup.parameters {
         match name.as_str() {
             "user" | "database" => {}
@@ -266,13 +276,13 @@ fn settings(startup: &Startup, user: &str) -> SqlResult<Settings> {
             }
             "options" => {
                 for (name, value) in options(value)? {
-                    settings.set_startup(&name, &value)?;
+                    set(&name, &value)?;
                 }
             }
-            _ => settings.set_startup(name, value)?,
+            _ => set(name, value)?,
         }
     }
-    Ok(settings)
+    Ok((settings, warnings))
 }
 
 /// `-c name=value`, `--name=value`; a backslash keeps a space in the value.
