@@ -112,6 +112,16 @@ set role caller;
 begin; select opens('k', 'one'), fetches(); fetch all k; rollback;
 begin isolation level read committed; select opens('k', 'two'), fetches(); fetch all k; rollback;
 
+-- A volatile query runs only once.
+set role maker;
+create function opens_query(c refcursor, query text) returns refcursor language plpgsql security definer as $$
+begin open c for execute query; return c; end $$;
+set role caller;
+begin; set local app.runs = '';
+select opens_query('k', $$select current_user, (select set_config('app.runs', current_setting('app.runs') || '+', true)) from closed$$);
+select opens_query('l', 'select current_user, count(*), random() < 2 from closed');
+fetch all k; fetch all l; rollback;
+
 -- A cursor over rows that its transaction has just written can be given up before its first row.
 set role maker;
 do $$ declare k cursor for select count(*), body from closed group by 2; begin

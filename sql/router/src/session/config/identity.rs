@@ -95,8 +95,14 @@ pub(crate) fn of_routine(
 }
 
 /// Whether a running routine has given the session another identity, as SECURITY DEFINER does.
-pub(crate) fn is_lent(settings: &Settings) -> bool {
+fn is_lent(settings: &Settings) -> bool {
     settings.get(IS_LENT).is_some()
+}
+
+/// Whether a routine's cursor starts at its first FETCH instead of at OPEN. It may outlive a borrowed identity, and its rows must show
+/// the role that fetches them.
+pub(crate) fn defers_cursor(settings: &Settings, plan: &planner::Plan) -> bool {
+    is_lent(settings) && plan.steps.is_empty() && planner::needs::reads_current_role(plan)
 }
 
 fn lent(parameter: &str, place: &str) -> SqlError {

@@ -5,6 +5,7 @@ use super::source::Source;
 use super::subqueries;
 use crate::session::Session;
 use crate::session::admin::layouts::read_shown_layouts;
+use crate::session::config::identity;
 use datum::{Datum, EvalContext};
 use planner::plan::{Plan, PlanKind, Rel};
 use std::sync::Arc;
@@ -13,7 +14,9 @@ use tables::compiled::pipeline::Cursor;
 use tables::compiled::{Compiled, Reader, confined, eval::Env};
 use tables::error::SqlResult;
 use tables::host::Host;
+use tables::inherited_reads::InheritedReads;
 use tables::query::QueryContext;
+use tables::reads::Reads;
 use tables::rights::Allowed;
 use tokio_util::sync::CancellationToken;
 
@@ -41,10 +44,17 @@ impl Session {
     ) -> SqlResult<Source> {
         crate::session::catalog_access::loading::look_ahead_with(&compiled.plan, catalog, &bound.params)?;
         self.prepare_reading(&compiled.plan, catalog).await?;
+        // The context comes first, so that the query does not inherit its own scans.
+        let query = self.query_context(bound, catalog, ctx, token);
         self.track_reads(&compiled.plan, &bound.params)?;
         let txn = self.begin_reading(&compiled.plan, catalog);
+        let is_at_open =
+            self.frames.is_nested() && bound.prepared.is_of_cursor() && self.txn.opening.is_none();
+        if is_at_open && identity::defers_cursor(&self.shared.settings.lock(), &compiled.plan) {
+            return Ok(Source::Rows(None));
+        }
+
         self.show_reading(ctx, &txn);
-        let query = self.query_context(bound, catalog, ctx, token);
         if let Some(profile) = &query.profile {
             profile.begin(&compiled.plan);
         }
@@ -147,11 +157,41 @@ impl Session {
         }
 
         let env = Env { ctx: &self.eval_context(), params, slots: &[] };
-        self.reads.admit(&confined::reads_of(plan, plan.kind.source(), &catalog, env), &catalog)
+        let mut reads = confined::reads_of(plan, plan.kind.source(), &catalog, env);
+        self.track_settings();
+        if is_filling {
+            let inherited =
+                InheritedReads { settings: self.reads.of_settings().clone(), ..Default::default() };
+            reads.merge(&inherited.in_rows_of(plan));
+        }
+        self.reads.admit(&reads, &catalog)
+    }
+
+    fn track_settings(&mut self) {
+        if std::mem::take(&mut self.shared.settings.lock().has_computed_value) {
+            self.reads.note_computed_setting();
+        }
+    }
+
+    /// The earlier reads from which the inputs of a statement that begins now may come.
+    pub(crate) fn inherited_reads(&mut self, bound: &Bound) -> InheritedReads {
+        if self.reads.is_empty() {
+            return InheritedReads::default();
+        }
+
+        self.track_settings();
+        let is_computed = self.frames.run_computed_text()
+            || self.reads.has_computed_cursor && bound.prepared.is_of_cursor();
+        let has_arguments = is_computed || !bound.params.is_empty();
+        InheritedReads {
+            arguments: if has_arguments { self.reads.so_far() } else { Reads::default() },
+            settings: self.reads.of_settings().clone(),
+            generic_plan: bound.prepared.generic_plan().filter(|_| !is_computed),
+        }
     }
 
     pub(crate) fn query_context(
-        &self,
+        &mut self,
         bound: &Bound,
         catalog: &Arc<SessionCatalog>,
         ctx: &EvalContext,
@@ -159,7 +199,7 @@ impl Session {
     ) -> QueryContext {
         QueryContext {
             params: bound.params.clone(),
-            parameter_reads: self.reads.of_parameters(&bound.params),
+            inherited_reads: self.inherited_reads(bound),
             eval: ctx.clone(),
             catalog: catalog.clone(),
             cancel: token.clone(),

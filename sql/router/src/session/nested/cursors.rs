@@ -115,16 +115,13 @@ impl Session {
         let reads = if compiled.plan.calls.has_routines() {
             self.reads.so_far()
         } else {
-            self.reads.of_parameters(&bound.params)
+            self.inherited_reads(&bound).in_rows_of(&compiled.plan)
         };
         let mut portal = self.portal(bound, compiled, PortalState::Suspended(rest));
         portal.reads = Some(Arc::new(reads.into()));
 
-        // The cursor may outlive a borrowed identity. A query that asks for the role starts again at the first FETCH.
         let plan = portal.compiled.plan.clone();
-        let is_repeatable = !plan.volatile && portal.compiled.steps.is_empty();
-        let is_lent = identity::is_lent(&self.shared.settings.lock());
-        if is_lent && is_repeatable && planner::needs::reads_current_role(&plan) {
+        if identity::defers_cursor(&self.shared.settings.lock(), &plan) {
             (portal.state, portal.view) = (PortalState::Ready, self.portal_view(&plan));
         }
         self.portals
