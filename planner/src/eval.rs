@@ -2,6 +2,7 @@
 //! evaluation is exec's; a test runs every expression down both roads.
 
 pub mod calls;
+pub(crate) mod incomparable;
 
 use crate::pure::Pure;
 use crate::scalar::{RowComparison, Scalar};

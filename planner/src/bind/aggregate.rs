@@ -202,9 +202,6 @@ impl Binder<'_> {
         let actual: Vec<TypeId> = args.iter().map(|a| a.ty().id).collect();
         let (i, s) =
             choose_overload(&overloads, &actual, false).map_err(|amb| no_function(name, &actual, amb, at))?;
-        if matches!(name, "min" | "max") {
-            actual.iter().try_for_each(|ty| self.check_comparable_elements(*ty))?;
-        }
         if matches!(name, "min" | "max") && actual == [TypeId::CITEXT] {
             return Ok((all[i], args, TypeId::CITEXT.plain()));
         }
@@ -494,7 +491,8 @@ impl Binder<'_> {
         if s.ty().id == TypeId::RECORD {
             return Ok(());
         }
-        self.self_operator("<", s.ty().id, at).map(|_| ()).map_err(|_| {
+        let has_order = s.ty().id.has_order() || self.compares_any_array();
+        (has_order && self.self_operator("<", s.ty().id, at).is_ok()).then_some(()).ok_or_else(|| {
             PlanError::new(PlanErrorKind::UndefinedFunction(format!(
                 "could not identify an ordering operator for type {}",
                 s.ty().id

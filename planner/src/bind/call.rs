@@ -8,10 +8,6 @@ use crate::plan::{SetCall, SetFunction};
 use crate::scalar::Scalar;
 use datum::{CastContext, SqlType, TypeId};
 
-/// The functions that compare the elements of an array.
-const COMPARING_ELEMENTS: [&str; 5] =
-    ["array_position", "array_positions", "array_remove", "array_replace", "width_bucket"];
-
 /// Whether a call is of a hypothetical-set aggregate.
 fn is_hypothetical(name: &str, call: &Call) -> bool {
     !call.within_group.is_empty() && ["rank", "dense_rank", "percent_rank", "cume_dist"].contains(&name)
@@ -161,9 +157,6 @@ impl Binder<'_> {
                     .enumerate()
                     .map(|(i, (a, ty))| self.coerce(a, ty.plain(), CastContext::Implicit, arg_at(i)))
                     .collect::<Result<Vec<_>>>()?;
-                if COMPARING_ELEMENTS.contains(&name) {
-                    signature.args.iter().try_for_each(|ty| self.check_comparable_elements(*ty))?;
-                }
                 super::reg_names::for_function(name, &mut args);
                 self.open_query_argument(function.oid, &mut args, at)?;
                 self.check_hashed_table(name, &args)?;

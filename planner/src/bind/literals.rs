@@ -108,6 +108,26 @@ impl Binder<'_> {
         }
     }
 
+    /// Makes an expression that runs without a plan read its doubtful dates first, so that an invalid one fails in any branch.
+    /// A date that is valid under the default settings is not read, which keeps ordinary expressions as quick as they are.
+    pub(super) fn check_literals_before(&self, expression: &mut Scalar) {
+        // The machine recognizes a ROW by its top node.
+        if let Scalar::Row(fields) = expression {
+            return fields.iter_mut().take(1).for_each(|first| self.check_literals_before(first));
+        }
+
+        for OpenLiteral { text, ty, .. } in self.open_literals.iter().rev() {
+            let ctx = EvalContext { enums: self.view.enums(), ..EvalContext::default() };
+            if let Err(DatumError::InvalidDatetimeFormat(_) | DatumError::DatetimeFieldOverflow(_)) =
+                input(*ty, text, &ctx)
+            {
+                let arg = Box::new(Scalar::constant(Datum::Text(text.clone()), TypeId::UNKNOWN));
+                let value = Box::new(Scalar::CastViaText { arg, ty: *ty });
+                *expression = Scalar::Let { value, body: Box::new(expression.clone()) };
+            }
+        }
+    }
+
     /// Whether a literal of a definition is written as `Settler` writes its value, or is wrong under all settings.
     pub(super) fn is_settled_literal(&self, ty: TypeId, text: &str) -> bool {
         if !self.is_stored && !self.views.binds_definition() {

@@ -662,12 +662,7 @@ impl Binder<'_> {
         };
         match select_candidate(&types, &actual) {
             Ok(i) => {
-                let (operator, signature) = concrete(candidates[i], &actual).ok_or_else(undefined)?;
-                if operator.left == Some(TypeId::ANYARRAY) && operator.result == TypeId::BOOL {
-                    self.check_comparable_elements(signature.args[0])?;
-                }
-                self.note_operator(operator);
-                Ok((operator, signature))
+                concrete(candidates[i], &actual).ok_or_else(undefined).inspect(|(o, _)| self.note_operator(o))
             }
             Err(true) => Err(PlanError::new(PlanErrorKind::AmbiguousFunction(format!(
                 "operator is not unique: {spelled}"
@@ -680,15 +675,10 @@ impl Binder<'_> {
         }
     }
 
-    /// Refuses to compare arrays whose elements have no equality, such as `json[]`. Releases before 0.10 compared their bytes, and
-    /// the definitions that they stored keep doing so.
-    pub(super) fn check_comparable_elements(&self, ty: TypeId) -> Result<()> {
-        let is_stored_already = self.views.is_inside() || self.is_stored && !self.lowering.takes_names;
-        if ty.element().is_none() || ty.has_order() || is_stored_already {
-            return Ok(());
-        }
-        let what = format!("could not identify an equality operator for type {}", ty.innermost());
-        Err(PlanError::new(PlanErrorKind::UndefinedFunction(what)).with_hint("Cast the arrays to text[]."))
+    /// Whether arrays such as `json[]` compare by their bytes. Releases before 0.10 always did so, and the definitions and routines
+    /// that they stored must keep working.
+    pub(super) fn compares_any_array(&self) -> bool {
+        self.is_stored || self.views.binds_definition() || self.variables.is_some()
     }
 
     /// Applies an operator to bound operands.

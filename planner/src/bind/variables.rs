@@ -126,6 +126,9 @@ pub fn select_list(
 
         binder.access.iter().try_for_each(|access| view.check_access(access))?;
         exprs.iter_mut().for_each(fold);
+        if let Some(first) = exprs.first_mut() {
+            binder.check_literals_before(first);
+        }
         Ok(Some(columns.into_iter().map(|column| column.name).zip(exprs).collect()))
     })
 }

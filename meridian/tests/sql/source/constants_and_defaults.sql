@@ -15,6 +15,12 @@ SELECT id FROM days WHERE id = 0 AND id::regclass = 'missing'::regclass
 EXPLAIN SELECT id FROM days WHERE day = 'never'
 DO $$ BEGIN DELETE FROM days WHERE id = 0 AND day = 'never'; END $$
 CREATE TABLE none AS SELECT id FROM days WHERE id = 0 AND day = 'never'
+DO $$ DECLARE d date := '2025-01-01'; BEGIN d := coalesce(d, 'never'); END $$
+DO $$ DECLARE r record; BEGIN r := ROW(1, CASE WHEN false THEN date '13/01/2025' END); END $$
+BEGIN; SET LOCAL DateStyle = 'ISO, DMY'; DO $$ DECLARE r record; BEGIN r := ROW(1, date '13/01/2025'); ASSERT r.f2 = '2025-01-13'; END $$; COMMIT
+CREATE FUNCTION doubtful(n int) RETURNS bool IMMUTABLE LANGUAGE plpgsql AS $$ BEGIN IF n > 0 THEN RETURN n = 1 OR date 'never' IS NULL; END IF; RETURN false; END $$
+SELECT doubtful(0)
+SELECT doubtful(1)
 -- A default that is too long fails only the writes that use it.
 CREATE DOMAIN code AS varchar(2) DEFAULT 'abc'
 CREATE TABLE long (id int, a varchar(3) DEFAULT 'abcdef', n numeric(2) DEFAULT '123', b bit(2) DEFAULT '101', l varchar(1)[] DEFAULT '{ab}', c code)
@@ -47,6 +53,8 @@ SELECT * FROM partly()
 INSERT INTO days VALUES (2), (3), (4)
 CREATE FUNCTION partly_of(query text) RETURNS TABLE (a int, b int) LANGUAGE plpgsql AS $$ BEGIN RETURN QUERY EXECUTE query; EXCEPTION WHEN division_by_zero THEN END $$
 SELECT * FROM partly_of('SELECT id, 6 / (3 - id) FROM days')
+SELECT * FROM partly_of('SELECT i, n::int FROM (SELECT i, row_number() OVER () n FROM generate_series(1, 4) i) w WHERE 6 / (3 - n) > 0')
+SELECT * FROM partly_of('SELECT i, 6 / (3 - row_number() OVER ())::int FROM generate_series(1, 4) i UNION ALL SELECT 0, 0')
 -- Arrays compare only if their elements do.
 SELECT ARRAY['1'::json] = ARRAY['1'::json]
 SELECT ARRAY[point(1, 2)] < ARRAY[point(1, 3)]
@@ -55,7 +63,19 @@ SELECT ARRAY['1'::json] IS DISTINCT FROM '{1}'
 SELECT ARRAY['1'::json] ORDER BY 1
 SELECT array_position(ARRAY['1'::json], '1')
 SELECT array_remove(ARRAY['1'::json], NULL)
-SELECT max(ARRAY[to_json(id)]) FROM days
+CREATE TABLE tagged (id int PRIMARY KEY, tags json[] CHECK (tags <> '{}')); INSERT INTO tagged VALUES (1, '{1}'), (2, NULL)
+SELECT id, tags = '{}', tags NOT IN ('{}', '{1,2}'), nullif(tags, '{}'), tags IS DISTINCT FROM NULL, array_position(tags, NULL), array_positions(tags, NULL) FROM tagged
+SELECT tags < tags, tags @> '{1}', array_remove(tags, '1'), array_replace('{}', tags[1], '2') FROM tagged WHERE id = 2
+SELECT greatest(tags, '{1}') FROM tagged
+SELECT id, max(tags) FROM tagged GROUP BY id
+SELECT count(*) FROM tagged WHERE NOT tags = '{}'
+SELECT count(*) FROM tagged WHERE NOT tags = '{1}'
+SELECT count(*) FROM tagged a JOIN tagged b USING (tags)
+SELECT count(*) FROM tagged WHERE tags IN (SELECT tags FROM tagged)
+CREATE VIEW untagged AS SELECT id FROM tagged WHERE tags = '{}'
+CREATE FUNCTION has_tags(tags json[]) RETURNS bool IMMUTABLE LANGUAGE sql AS $$ SELECT tags <> '{}' $$
+CREATE INDEX ON tagged (has_tags(tags))
+SELECT has_tags(tags), (SELECT count(*) FROM untagged) FROM tagged
 SELECT ARRAY['1'::json] || '2'::json, ARRAY['1'::jsonb] = '{1}'
 -- The functions behind operators.
 SELECT textregexeq('a', 'a'), texticlike('A', 'a'), text_lt('a', 'B'), text_lt('a' COLLATE "de-x-icu", 'B'), bpcharle('a ', 'a'), nameregexne('a', 'b')

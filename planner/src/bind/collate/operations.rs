@@ -47,6 +47,11 @@ impl Binder<'_> {
     /// # Errors
     /// `CollationMismatch`, `IndeterminateCollation`; `FeatureNotSupported` for a search under a nondeterministic collation.
     pub(in crate::bind) fn collated(&self, mut expr: Scalar, at: usize) -> Result<Scalar> {
+        // Every comparison passes through here.
+        if !self.compares_any_array() {
+            crate::eval::incomparable::guard(&mut expr);
+        }
+
         match &mut expr {
             Scalar::Operator { operator, args, .. } => {
                 let Some(ty) = args.first().map(|first| first.ty().id) else { return Ok(expr) };

@@ -1,0 +1,127 @@
+//! Comparisons of arrays whose elements have no equality, such as `json[]`.
+//!
+//! PostgreSQL binds them, and fails only when it needs the elements' operator. So `tags <> '{}'` works until it meets an empty array.
+//! The built-in operators would compare bytes, so the binder replaces them with the ones below. No rule rewrites these, because they
+//! have other names, and cells never get them.
+
+use crate::scalar::{Scalar, SubqueryKind};
+use datum::function::{EvalFn, Operator, Volatility};
+use datum::{Datum, DatumError, Function, Release, TypeId};
+
+static EQUAL: Operator =
+    operator("array_eq", |_, args| require_other_shape(args).map(|()| Datum::Bool(false)));
+static NOT_EQUAL: Operator =
+    operator("array_ne", |_, args| require_other_shape(args).map(|()| Datum::Bool(true)));
+static COMPARE: Operator = operator("array_cmp", |_, args| Err(refusal(args)));
+
+static FUNCTIONS: [Function; 5] = [
+    function("array_position", |_, args| search(args, Datum::Null)),
+    function("array_positions", |_, args| search(args, Datum::array(TypeId::INT4, Vec::new()))),
+    function("array_remove", |_, args| replace(args)),
+    function("array_replace", |_, args| replace(args)),
+    Function { strict: true, ..function("width_bucket", |_, args| Err(refusal(args))) },
+];
+
+const fn operator(name: &'static str, eval: EvalFn) -> Operator {
+    let (left, right, result) = (Some(TypeId::ANYARRAY), TypeId::ANYARRAY, TypeId::BOOL);
+    let (volatility, since) = (Volatility::Immutable, Release::Earlier);
+    Operator { oid: 0, name, left, right, result, volatility, strict: true, eval, since }
+}
+
+const fn function(name: &'static str, eval: EvalFn) -> Function {
+    Function {
+        oid: 0,
+        name,
+        args: &[TypeId::ANY],
+        variadic: true,
+        optional: 0,
+        result: TypeId::ANYELEMENT,
+        strict: false,
+        volatility: Volatility::Immutable,
+        eval,
+        since: Release::Earlier,
+    }
+}
+
+fn refusal(args: &[Datum]) -> DatumError {
+    let element_of = |arg: &Datum| if let Datum::Array(array) = arg { Some(array.element) } else { None };
+    let element = args.iter().find_map(element_of).unwrap_or(TypeId::UNKNOWN);
+    DatumError::UndefinedFunction(format!("could not identify an equality operator for type {element}"))
+}
+
+/// Arrays of different shapes are unequal, whatever their elements are.
+fn require_other_shape(args: &[Datum]) -> Result<(), DatumError> {
+    match args {
+        [Datum::Array(left), Datum::Array(right)] if left.dimensions().ne(right.dimensions()) => Ok(()),
+        _ => Err(refusal(args)),
+    }
+}
+
+fn search(args: &[Datum], not_found: Datum) -> Result<Datum, DatumError> {
+    let [Datum::Array(array), wanted, ..] = args else { return Ok(Datum::Null) };
+    let is_absent = array.values.iter().all(|value| wanted.is_null() && !value.is_null());
+    if is_absent { Ok(not_found) } else { Err(refusal(args)) }
+}
+
+fn replace(args: &[Datum]) -> Result<Datum, DatumError> {
+    match &args[0] {
+        Datum::Array(array) if !array.values.is_empty() => Err(refusal(args)),
+        unchanged => Ok(unchanged.clone()),
+    }
+}
+
+fn is_incomparable(value: &Scalar) -> bool {
+    let ty = value.ty().id;
+    ty.element().is_some() && !ty.has_order()
+}
+
+fn compares(operator: &Operator, operand: &Scalar) -> bool {
+    operator.left == Some(TypeId::ANYARRAY) && operator.result == TypeId::BOOL && is_incomparable(operand)
+}
+
+fn replacement(function: &Function, args: &[Scalar]) -> Option<&'static Function> {
+    FUNCTIONS.iter().find(|own| own.name == function.name && args.iter().any(is_incomparable))
+}
+
+/// Whether this node compares such arrays.
+pub(crate) fn is_comparison(node: &Scalar) -> bool {
+    match node {
+        Scalar::Call { function, args, .. } => replacement(function, args).is_some(),
+        Scalar::Operator { operator, args, .. } | Scalar::MinMax { less: operator, args, .. } => {
+            args.iter().any(|arg| compares(operator, arg))
+        }
+        Scalar::IsDistinct { equal: operator, left: arg, .. }
+        | Scalar::NullIf { equal: operator, left: arg, .. }
+        | Scalar::InList { operator, arg, .. } => compares(operator, arg),
+        _ => false,
+    }
+}
+
+/// Makes a node that compares such arrays fail where it does in PostgreSQL. Any other node stays as it is.
+pub(crate) fn guard(node: &mut Scalar) {
+    let (operator, operand) = match node {
+        Scalar::Call { function, args, .. } => {
+            *function = replacement(function, args).unwrap_or(*function);
+            return;
+        }
+        Scalar::Operator { operator, args, .. } | Scalar::MinMax { less: operator, args, .. } => {
+            (operator, &args[0])
+        }
+        Scalar::IsDistinct { equal: operator, left: arg, .. }
+        | Scalar::NullIf { equal: operator, left: arg, .. }
+        | Scalar::InList { operator, arg, .. } => (operator, &**arg),
+        Scalar::Subquery(subquery) => match &mut subquery.kind {
+            SubqueryKind::Quantified { tests, left, .. } if tests.len() == 1 => (&mut tests[0], &left[0]),
+            _ => return,
+        },
+        _ => return,
+    };
+
+    if compares(operator, operand) {
+        *operator = match operator.name {
+            "=" | "array_eq" => &EQUAL,
+            "<>" | "array_ne" => &NOT_EQUAL,
+            _ => &COMPARE,
+        };
+    }
+}
