@@ -33,6 +33,10 @@ impl DomicileMaker for CatalogDomiciles {
         self.0.db.missing_regions(among).await
     }
 
+    async fn announce_restriction(&self, domiciles: &[DomicileId]) {
+        self.0.announce_restriction(domiciles).await;
+    }
+
     async fn is_at_home(&self, domicile: DomicileId) -> SqlResult<bool> {
         self.0.is_at_home(domicile).await.map_err(|e| {
             let text = format!("it is not known where the copies of domicile {domicile} lie: {e:#}");

@@ -39,7 +39,11 @@ impl Inner {
             // Addressing rows can be concealed, and what a program has made of them cannot.
             batch.header.program = None;
         }
+        let is_announcement = batch.iter().all(gets_domicile_row);
         let mut reply = self.send_whole(batch).await.map_err(conceal_error)?;
+        if is_announcement {
+            self.follow_restrictions(&reply);
+        }
         (reply.range, reply.lease) = (None, None);
         for (reply, in_meta) in reply.replies.iter_mut().zip(in_meta) {
             if let Some(reply) = &mut reply.reply {
@@ -47,6 +51,19 @@ impl Inner {
             }
         }
         Ok(reply)
+    }
+
+    /// A router announces PLACEMENT RESTRICTED by reading the domiciles' rows through each cell. The cell then drops the cached
+    /// rows by which its own work would go on looking up their ranges.
+    fn follow_restrictions(&self, rows: &BatchReply) {
+        let Some(sender) = self.sender() else { return };
+        for reply in &rows.replies {
+            if let Some(Reply::Get(found)) = &reply.reply
+                && let Some(Ok(domicile)) = found.value.clone().map(kv::DomicileDescriptor::decode)
+            {
+                sender.follow_restriction(&domicile);
+            }
+        }
     }
 
     /// Sends a batch and finishes its resolutions of intents: the key at which one stopped may be known only to a remote task.
@@ -85,6 +102,11 @@ impl Inner {
         let found = ranges.find(|r| r.id() == range).map(|r| r.span.start);
         found.ok_or_else(|| KvError::unavailable(format!("range {range} is not published yet")))
     }
+}
+
+fn gets_domicile_row(request: &Request) -> bool {
+    let Request::Get(get) = request else { return false };
+    key::index_span(DomicileId::SYSTEM, key::TABLE_DOMICILE, 1).contains(&get.key)
 }
 
 /// The key by which a request names a range.

@@ -7,15 +7,17 @@ use async_trait::async_trait;
 use cell::placement::{CellState, Standing};
 use futures::StreamExt as _;
 use futures::future::BoxFuture;
+use kv::request::{Get, SYSTEM_PRINCIPAL};
 use kv::{
-    CellDescriptor, DomicileDescriptor, DomicileId, RangeDescriptor, ReplicaDescriptor, ReplicaKind, StoreId,
-    key,
+    BatchRequest, CellDescriptor, DomicileDescriptor, DomicileId, Header, RangeDescriptor, ReplicaDescriptor,
+    ReplicaKind, Request, StoreId, key,
 };
 use kv_client::CellTransport;
 use prost::Message;
 use proto::wire;
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 use txn::Db;
 
 /// Voters of a range.
@@ -24,6 +26,8 @@ pub const VOTERS: usize = 3;
 pub(crate) const ROOT_RANGE: u64 = 1;
 /// How long a range may take to say where it lies.
 const RANGE_ANSWER_MS: u64 = 2_000;
+/// How long a cell may take to acknowledge a restriction.
+const ANNOUNCEMENT_MS: u64 = 3_000;
 const ASKED_AT_ONCE: usize = 32;
 
 /// Seeds a replica of a new range on a store; idempotent by range id.
@@ -188,6 +192,31 @@ impl Domiciles {
             }
             Ok(true)
         })
+    }
+
+    /// Makes each cell read the rows of newly restricted domiciles, so that it stops looking up their ranges from abroad. A cell that
+    /// does not answer, or runs release 0.9, stops when its cached rows expire.
+    pub fn announce_restriction<'a>(&'a self, ids: &'a [DomicileId]) -> BoxFuture<'a, ()> {
+        let tell = move |cell: CellDescriptor| async move {
+            // Without a range in the header, the cell routes the batch itself.
+            let header = Header {
+                version: kv::WIRE_VERSION,
+                principal: SYSTEM_PRINCIPAL.to_owned(),
+                now: self.db.clock().now(),
+                timeout_ms: ANNOUNCEMENT_MS,
+                ..Default::default()
+            };
+            let gets: Vec<Request> =
+                ids.iter().map(|id| Request::Get(Get { key: key::domicile_row(*id), lock: 0 })).collect();
+
+            let store = StoreId(cell.store_id);
+            let sent = self.transport.send(store, BatchRequest::new(header, gets));
+            if !matches!(tokio::time::timeout(Duration::from_millis(ANNOUNCEMENT_MS), sent).await, Ok(Ok(_)))
+            {
+                tracing::warn!(%store, "a cell has not acknowledged a restriction, and follows it when its cache expires");
+            }
+        };
+        Box::pin(futures::stream::iter(self.transport.cells()).for_each_concurrent(ASKED_AT_ONCE, tell))
     }
 
     /// All cells, by the registry; in a process that has them all there is none.

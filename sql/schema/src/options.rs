@@ -24,6 +24,8 @@ pub trait DomicileMaker: Send + Sync {
     /// # Errors
     /// One of the ranges does not answer.
     async fn is_at_home(&self, domicile: DomicileId) -> SqlResult<bool>;
+    /// Tells the cells that these domiciles now hide their keys from other regions.
+    async fn announce_restriction(&self, domiciles: &[DomicileId]);
     /// The regions among these of which no cell answers now. Heartbeats would tell only after seconds.
     async fn missing_regions(&self, among: &[String]) -> Vec<String>;
 }

@@ -80,6 +80,8 @@ impl DomicileMaker for Pretence<'_> {
         self.real.premises().await
     }
 
+    async fn announce_restriction(&self, _domiciles: &[DomicileId]) {}
+
     async fn is_at_home(&self, domicile: DomicileId) -> SqlResult<bool> {
         self.real.is_at_home(domicile).await
     }

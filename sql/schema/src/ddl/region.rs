@@ -12,6 +12,7 @@ use super::policy::{announce, version_must_rest};
 use super::{enums, index};
 use crate::domiciles::{repartition, write_domiciles};
 use crate::editor::Editor;
+use crate::inspect::refuse_widened_duplicates;
 use crate::options::{DomicileMaker, Premises};
 use crate::rows::locks::{Fact, Lock};
 use catalog::{
@@ -372,6 +373,8 @@ fn must_keep_goal(database: &DatabaseDescriptor, region: &str) -> SqlResult<()> 
 pub async fn come_home(domiciles: &dyn DomicileMaker, database: &DatabaseDescriptor) -> SqlResult<()> {
     let ids: Vec<DomicileId> =
         database.homes().into_iter().map(|home| database.domicile(home, 0).id()).collect();
+    domiciles.announce_restriction(&ids).await;
+
     let (begun, mut was_home) = (Instant::now(), false);
     loop {
         let looks = ids.iter().map(|id| domiciles.is_at_home(*id));
@@ -434,10 +437,17 @@ fn tables(edit: &Editor<'_>, database: u32) -> Vec<(u32, TableDescriptor)> {
 
 /// Writes a changed database with all that follows from its regions.
 async fn put(edit: &mut Editor<'_>, id: u32, database: &DatabaseDescriptor, voters: u32) -> SqlResult<()> {
-    for (table_id, mut table) in tables(edit, id) {
-        if follow(database, &mut table)? {
-            edit.put_table(table_id, table).await?;
+    for (table_id, old) in tables(edit, id) {
+        let table = follow(database, &old)?;
+        if table == old {
+            continue;
         }
+        if !edit.is_dry_run() {
+            let outside = edit.outside_reader();
+            Box::pin(refuse_widened_duplicates(edit.db, (edit.txn, &outside), table_id, &old, &table))
+                .await?;
+        }
+        edit.put_table(table_id, table).await?;
     }
     edit.put(id, DescriptorKind::Database(database.clone())).await?;
     if !edit.is_dry_run() {
@@ -450,9 +460,9 @@ async fn put(edit: &mut Editor<'_>, id: u32, database: &DatabaseDescriptor, vote
 ///
 /// # Errors
 /// A constraint could not be kept.
-fn follow(database: &DatabaseDescriptor, table: &mut TableDescriptor) -> SqlResult<bool> {
-    let before = table.clone();
-    repartition(database, table);
-    super::locality::settle_all(database, table)?;
-    Ok(before != *table)
+fn follow(database: &DatabaseDescriptor, old: &TableDescriptor) -> SqlResult<TableDescriptor> {
+    let mut table = old.clone();
+    repartition(database, &mut table);
+    super::locality::settle_all(database, &mut table)?;
+    Ok(table)
 }

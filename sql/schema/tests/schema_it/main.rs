@@ -27,6 +27,7 @@ mod long_commits;
 mod in_transaction;
 mod jobs;
 mod cache;
+mod restriction;
 mod explain;
 mod statistics;
 mod races;

@@ -121,6 +121,10 @@ impl DomicileMaker for Places {
         self.0.db.missing_regions(among).await
     }
 
+    async fn announce_restriction(&self, domiciles: &[DomicileId]) {
+        self.0.announce_restriction(domiciles).await;
+    }
+
     async fn is_at_home(&self, domicile: DomicileId) -> SqlResult<bool> {
         self.0.is_at_home(domicile).await.map_err(unavailable)
     }

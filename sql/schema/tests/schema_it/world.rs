@@ -56,7 +56,7 @@ pub struct World {
     pub db: Db,
     /// Holds for the routers that start from now on.
     pub tuning: Mutex<Tuning>,
-    network: Network,
+    pub network: Network,
     routers: Mutex<BTreeMap<u64, (Router, Life)>>,
     stores: Mutex<BTreeMap<u64, (Arc<KvCatalogStore>, Db)>>,
 }
