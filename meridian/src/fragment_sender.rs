@@ -13,8 +13,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 use tables::SqlError;
+use tables::compiled::confined::SpillGuard;
 use tables::query::QueryContext;
-use tables::snapshot::CatalogSnapshot;
 use tokio_util::sync::CancellationToken;
 use txn::{Findings, ReadingTask, TaskCell, Transaction, TxnError};
 
@@ -25,26 +25,30 @@ const RUNS_MAX: usize = 3;
 
 pub struct Sender {
     txn: Transaction,
-    catalog: Arc<CatalogSnapshot>,
+    query: QueryContext,
+    spills: Arc<SpillGuard>,
     database: Arc<DatabaseDescriptor>,
     exchanges: Exchanges,
-    memory_bytes: usize,
     has_given_up: AtomicBool,
 }
 
 impl Sender {
     /// `None`: the query has no fragments.
-    pub fn of(query: &QueryContext, txn: &Transaction) -> Option<Arc<dyn FragmentSender>> {
+    pub fn of(
+        query: &QueryContext,
+        spills: &Arc<SpillGuard>,
+        txn: &Transaction,
+    ) -> Option<Arc<dyn FragmentSender>> {
         let database = query.catalog.snapshot.database_by_id(query.catalog.database_id)?;
         if txn.reads_the_past() || !distribute::is_wanted(&query.eval) {
             return None;
         }
         Some(Arc::new(Sender {
             txn: txn.clone(),
-            catalog: query.catalog.snapshot.clone(),
+            query: query.clone(),
+            spills: spills.clone(),
             database: database.clone(),
             exchanges: Exchanges::of(&query.eval),
-            memory_bytes: query.memory_bytes,
             has_given_up: false.into(),
         }))
     }
@@ -54,7 +58,7 @@ impl Sender {
             region: self.txn.gateway_region(),
             database: &self.database,
             exchanges: self.exchanges,
-            memory_bytes: self.memory_bytes,
+            memory_bytes: self.query.memory_bytes,
         }
     }
 }
@@ -65,8 +69,16 @@ impl FragmentSender for Sender {
     }
 
     fn portions(&self, plan: &Plan, rel: &Rel, env: &Env<'_>) -> Option<Vec<Portion>> {
-        let all = tables::policy::summarise(&self.catalog, (plan, rel), self.here(), env)?;
-        Some(all.into_iter().map(|(portion, _)| portion).collect())
+        let all = tables::policy::summarise(&self.query.catalog.snapshot, (plan, rel), self.here(), env)?;
+        let mut portions: Vec<Portion> = all.into_iter().map(|(portion, _)| portion).collect();
+        for Portion { fragment, .. } in &mut portions {
+            fragment.may_spill &= self.may_spill_in(&fragment.region);
+        }
+        Some(portions)
+    }
+
+    fn may_spill_in(&self, region: &str) -> bool {
+        self.spills.admit_inherited(&self.query, region).is_ok()
     }
 
     fn slices(&self, part: &Part, cut: &Cut) -> BoxFuture<'static, Result<Vec<Slice>, BoxError>> {

@@ -124,8 +124,9 @@ impl QueryRunner for Queries {
         txn: &Transaction,
     ) -> Result<RowStream, QueryError> {
         let (plan, rel) = (plan.clone(), Arc::new(rel.clone()));
-        let client = Client { query: ctx.clone(), spills: SpillGuard::new(plan.clone(), rel.clone()) };
-        let fragments = crate::fragment_sender::Sender::of(&ctx, txn);
+        let client =
+            Client { query: ctx.clone(), spills: Arc::new(SpillGuard::new(plan.clone(), rel.clone())) };
+        let fragments = crate::fragment_sender::Sender::of(&ctx, &client.spills, txn);
         let source =
             Arc::new(Rows { txn: txn.clone(), client: Some(client), fragments, received: Vec::new() });
         let cores =
@@ -221,7 +222,7 @@ struct Rows {
 /// The query as its session has asked for it.
 struct Client {
     query: QueryContext,
-    spills: SpillGuard,
+    spills: Arc<SpillGuard>,
 }
 
 #[async_trait]

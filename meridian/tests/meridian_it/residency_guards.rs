@@ -66,14 +66,17 @@ async fn no_guard_stops_at_a_function() {
     views_refuse_the_read(&us.0).await;
     views_remember_their_sources(&eu.0, &us.0).await;
     results_do_not_spill_abroad(&eu.0, &us.0).await;
+    earlier_reads_count_where_they_reach_rows(&eu.0, &us.0).await;
+    fragments_do_not_spill_variables_abroad(&us.0).await;
     triggers_split_only_at_home(&us.0).await;
+    routines_store_earlier_reads_only_at_home(&us.0).await;
     job_errors_quote_no_row(&eu.0, &us.0).await;
     assert!(holds_marker(&dir.path().join("us-east")));
     assert!(!holds_marker(&dir.path().join("eu-west")) && !holds_marker(&dir.path().join("ap-south")));
     assert!(report_that(&eu.0, |_| true).await.subject.unverified.is_none());
 
     create_table_as_warns(&us).await;
-    columns_stay_and_placement_changes_warn(&demo).await;
+    columns_stay_and_placement_changes_are_checked(&demo).await;
 }
 
 fn holds_marker(directory: &Path) -> bool {
@@ -128,7 +131,7 @@ async fn results_do_not_spill_abroad(eu: &Client, us: &Client) {
     }
     run(eu, CURSORS).await;
     for query in [&sort("(select point(1))"), &sort("(select fetched('computed'))"), &late, &of_variable] {
-        refused(eu, query, "53200", r#""far" must not be written to a disk in region "eu-west""#).await;
+        refused(eu, query, "53200", NO_SPILL).await;
     }
     assert_eq!(rows(eu, &local).await, "19999");
     assert_eq!(rows(us, &late).await, "19999");
@@ -137,8 +140,110 @@ async fn results_do_not_spill_abroad(eu: &Client, us: &Client) {
     }
 }
 
+/// A block whose variable `x` holds a value of `far`.
+fn after_read(statements: &str) -> String {
+    format!("do $do$ declare x text := point(1); r record; c refcursor := 'c'; begin {statements}; end $do$")
+}
+
+/// A query that sorts 3 MB of `wide`, which is stored in eu-west.
+fn wide_sort(value: &str, condition: &str) -> String {
+    format!("select count(s) from (select {value} s from wide where {condition} order by 1 offset 1) sorted")
+}
+
+const NO_SPILL: &str = r#""far" must not be written to a disk in region "eu-west""#;
+
+async fn earlier_reads_count_where_they_reach_rows(eu: &Client, us: &Client) {
+    run(eu, "create table wide as select g id, repeat('x', 1000) || g pad from generate_series(1, 3000) g")
+        .await;
+    run(eu, "analyze wide; set meridian.query_memory = '1MB'").await;
+
+    let (of_text, of_variable) = (wide_sort("pad || %L", "true"), wide_sort("pad || x", "pad <> x"));
+    let of_setting = wide_sort("pad || current_setting('test.value')", "true");
+    for statements in [
+        format!("execute format('{of_text}', x)"),
+        format!("for r in execute format('{of_text}', x) loop end loop"),
+        format!("execute format('declare c cursor for {of_text}', x); fetch c into r"),
+        format!("execute format('do $$ begin perform ({of_text}); end $$', x)"),
+        format!("x := set_config('test.value', x, true); perform ({of_setting})"),
+        format!("execute format('set local test.value = %L', x); perform ({of_setting})"),
+        format!("set local plan_cache_mode = force_custom_plan; perform ({of_variable})"),
+    ] {
+        refused(eu, &after_read(&statements), "53200", NO_SPILL).await;
+    }
+    for statements in [
+        format!("perform ({})", wide_sort("pad || 1", "pad <> x")),
+        format!("execute format('{}', x)", wide_sort("pad", "pad <> %L")),
+        format!("execute '{}'", wide_sort("pad || ''a''", "true")),
+        format!("set local test.value = 'a'; perform ({of_setting})"),
+    ] {
+        run(eu, &after_read(&statements)).await;
+    }
+
+    let deferred = format!(
+        "create function sorts() returns trigger language plpgsql as $$ begin perform ({}); return null; end $$;
+         create constraint trigger sorts after update on far initially deferred for each row execute function sorts()",
+        wide_sort("pad || new.v", "true")
+    );
+    run(us, &deferred).await;
+    run(eu, "begin; update far set v = v").await;
+    refused(eu, "commit", "53200", NO_SPILL).await;
+    run(eu, "drop trigger sorts on far; reset meridian.query_memory").await;
+}
+
+async fn fragments_do_not_spill_variables_abroad(us: &Client) {
+    let join = |value: &str| {
+        after_read(&format!(
+            "perform count(*) from wide a join wide b on a.pad || {value} = b.pad || {value} where a.pad <> x"
+        ))
+    };
+    run(us, "set meridian.query_memory = '1MB'; set meridian.exchanges = shuffle").await;
+    run(us, &join("'a'")).await;
+    // The gateway takes over from the fragment, and may not spill either.
+    refused(us, &join("x"), "53200", r#""wide" must not be written to a disk in region "us-east""#).await;
+    run(us, "reset meridian.query_memory; reset meridian.exchanges").await;
+}
+
+async fn routines_store_earlier_reads_only_at_home(us: &Client) {
+    let through_setting = "perform set_config('test.value', x, true)";
+    for statements in [
+        "execute format('alter table plain split at values (%L)', x)",
+        "perform isolate_tenant_to_new_shard('central', x)",
+        &format!("{through_setting}; alter table plain split at values (current_setting('test.value'))"),
+    ] {
+        refused(us, &after_read(statements), "42501", r#"could take values of table "far""#).await;
+    }
+    run(us, &after_read("execute format('alter table beside split at values (%L)', x)")).await;
+    run(us, &after_read("execute 'alter table plain split at values (''c'')'")).await;
+
+    for value in ["current_setting('test.value')", "dynamic('show test.value')"] {
+        let create = format!("{through_setting}; create materialized view copied as select {value}");
+        refused(us, &after_read(&create), "42P16", FAR).await;
+    }
+    for query in [
+        "setting from pg_settings",
+        "setting from pg_show_all_settings()",
+        "application_name from pg_stat_activity",
+    ] {
+        let create = format!(
+            "perform set_config('application_name', x, true); create materialized view copied as select {query}"
+        );
+        refused(us, &after_read(&create), "42P16", FAR).await;
+    }
+    for write in ["insert into plain values (-1)", "update plain set v = v", "delete from plain"] {
+        run(us, &format!("begin; {}", after_read(&format!("open c for {write} returning x")))).await;
+        refused(us, "create materialized view copied as select fetched('c')", "42P16", FAR).await;
+        run(us, "rollback").await;
+    }
+    run(us, "create materialized view copied as select 1").await;
+    run(
+        us,
+        &after_read(&format!("{through_setting}; execute format('refresh materialized view %I', 'copied')")),
+    )
+    .await;
+}
+
 async fn triggers_split_only_at_home(us: &Client) {
-    let setup = r#"create table central (v text primary key); create table plain (v text primary key);
+    let setup = r#"create table central (v text primary key); create table plain (v text primary key); create sequence counter;
         create table beside (v text primary key) locality regional by table in "us-east";
         create function act() returns trigger language plpgsql as $$
             begin execute format(current_setting('test.command'), new.v); return null; end $$;
@@ -154,10 +259,14 @@ async fn triggers_split_only_at_home(us: &Client) {
         "select isolate_tenant_to_new_shard('central', %L)",
         "select meridian_release_tenant('central', %L)",
         "select create_reference_table('plain')",
+        "select setval('counter', length(%L))",
     ] {
         refused(us, &fire(command), "42501", r#"a trigger on table "far" may not"#).await;
     }
     run(us, &fire("alter table beside split at values (%L)")).await;
+    run(us, &fire("select nextval('counter')")).await;
+    run(us, "alter function act set meridian.may_export = on").await;
+    run(us, &fire("select setval('counter', 7); alter table plain split at values ('e')")).await;
     run(us, "drop trigger act on far").await;
 
     refused(us, "alter table plain split at select v from inlined()", "42501", "far").await;
@@ -198,11 +307,17 @@ async fn create_table_as_warns(us: &Hearing) {
         )
     };
     assert_eq!(us.warnings(&in_block("x")).await, warning);
+    for create in [
+        "execute format('create table made as select %L v', x)",
+        "perform set_config('test.value', x, true); create table made as select current_setting('test.value')",
+    ] {
+        assert_eq!(us.warnings(&after_read(&format!("{create}; drop table made"))).await, warning);
+    }
     let at_home = "dynamic($q$select v from people where meridian_region = 'eu-west'$q$)";
     assert_eq!(us.warnings(&format!("create table made as select {at_home}")).await, "");
 }
 
-async fn columns_stay_and_placement_changes_warn(demo: &Demo) {
+async fn columns_stay_and_placement_changes_are_checked(demo: &Demo) {
     let bank = r#"create database bank primary region "eu-west" regions "us-east""#;
     run(&Hearing::at(demo, 0, "app").await.0, bank).await;
     let (eu, us) = (Hearing::at(demo, 0, "bank").await, Hearing::at(demo, 1, "bank").await);
@@ -230,10 +345,21 @@ async fn columns_stay_and_placement_changes_warn(demo: &Demo) {
     let insert = |key, country| format!("insert into accounts values (md5('{key}')::uuid, '{country}')");
     run(&eu.0, &format!("{}; {}", insert("a", "DE"), insert("b", "DE"))).await;
     run(&us.0, &insert("a", "US")).await;
-    assert_eq!(
-        eu.warnings("alter database bank placement default").await,
-        r#"unique index "accounts_pkey" of table "accounts" has duplicate keys in different regions (1)"#
-    );
+    let lift = "alter database bank placement default";
+    refused(&eu.0, lift, "23505", r#""accounts" has duplicate keys in different regions (1)"#).await;
+    run(&us.0, "delete from accounts where country = 'US'").await;
+
+    run(
+        &us.0,
+        "create table cards (id uuid default gen_random_uuid() unique deferrable) locality regional by row",
+    )
+    .await;
+    for client in [&eu.0, &us.0] {
+        run(client, "insert into cards values (md5('a')::uuid)").await;
+    }
+    refused(&us.0, lift, "23505", "cards_id_key").await;
+    let repair = "delete from cards where meridian_region = 'us-east'";
+    assert_eq!(eu.warnings(&format!("begin; {repair}; {lift}; commit")).await, "");
     refused(&us.0, &insert("b", "US"), "23505", "accounts_pkey").await;
 }
 

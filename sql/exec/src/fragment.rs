@@ -106,7 +106,7 @@ impl Remote {
     async fn run_site(&self, site: &Site) -> Result<Vec<Sent>, Failure> {
         let fragment = self.scope.with_env(|env| site.fragment(&self.scope.run.plan, &self.rel, env));
         let slice = Slice::whole(Home { region: site.region.clone(), domicile: site.domicile });
-        let sent = self.send(&slice, &Fragment { delivery: self.delivery()?, ..fragment })?;
+        let sent = self.send(&slice, Fragment { delivery: self.delivery()?, ..fragment })?;
         Ok(vec![self.count(&self.rel, sent.await?)?])
     }
 
@@ -145,7 +145,7 @@ impl Remote {
                 let (region, settings) = (slice.home.region.clone(), self.scope.run.ctx.eval.clone());
                 let fragment =
                     Fragment { region, may_spill: spread.may_spill, ctes, rel, settings, delivery };
-                running.push_back(self.send(slice, &fragment)?);
+                running.push_back(self.send(slice, fragment)?);
                 if running.len() == at_once
                     && let Some(answer) = running.next().await
                 {
@@ -212,9 +212,10 @@ impl Remote {
     fn send(
         &self,
         slice: &Slice,
-        fragment: &Fragment,
+        mut fragment: Fragment,
     ) -> Result<BoxFuture<'static, Result<Option<Sent>, BoxError>>, Failure> {
-        let code = self.sender.gateway().and_then(|_| wire::encode(fragment)).ok_or(Failure::Incomplete)?;
+        fragment.may_spill &= self.sender.may_spill_in(&fragment.region);
+        let code = self.sender.gateway().and_then(|_| wire::encode(&fragment)).ok_or(Failure::Incomplete)?;
         Ok(self.sender.send(&self.part, slice, code))
     }
 

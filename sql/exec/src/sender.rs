@@ -40,6 +40,9 @@ pub trait FragmentSender: Send + Sync {
     /// What the regions compute of `rel`, an aggregate, if a residency policy lets nothing else of its rows come here.
     fn portions(&self, plan: &Plan, rel: &Rel, env: &Env<'_>) -> Option<Vec<Portion>>;
 
+    /// Whether a fragment may write the values of the query's parameters, constants and settings to a disk in `region`.
+    fn may_spill_in(&self, region: &str) -> bool;
+
     /// The parts of a fragment would mostly fail as the whole has, so the gateway runs the rest of the query.
     fn give_up(&self);
 }

@@ -39,6 +39,7 @@ pub mod defaults;
 pub mod rights;
 pub mod draws;
 pub mod reads;
+pub mod inherited_reads;
 pub mod read_tracker;
 pub mod host;
 pub mod query;

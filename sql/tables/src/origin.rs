@@ -6,7 +6,8 @@
 
 use crate::error::{SqlError, SqlResult, SqlState};
 use crate::residency::{self, Rule};
-use catalog::{DatabaseDescriptor, RoutineDescriptor, TableDescriptor};
+use catalog::{DatabaseDescriptor, RoutineDescriptor, SequenceDescriptor, TableDescriptor};
+use datum::DatumError;
 use kv::DomicileId;
 use std::sync::Arc;
 
@@ -98,6 +99,23 @@ impl Origin {
                     None => "with values that may come from several regions".to_owned(),
                 };
                 Err(confinement.refusal(&format!("write to table \"{table}\" {place}")))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// `setval` stores its argument in the domicile of the sequence.
+    ///
+    /// # Errors
+    /// 42501. The message names the remedy, because this kind of error has no hint.
+    pub fn check_setval(&self, sequence: &SequenceDescriptor) -> Result<(), DatumError> {
+        match &self.confinement {
+            Some(confinement) if !confinement.domiciles.contains(&DomicileId(sequence.domicile_id)) => {
+                let action = format!(
+                    "set sequence \"{}\" in another region, unless its function is declared with SET {MAY_EXPORT} = on",
+                    sequence.name
+                );
+                Err(DatumError::InsufficientPrivilege(confinement.refusal(&action).0.message))
             }
             _ => Ok(()),
         }

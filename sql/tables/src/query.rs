@@ -1,7 +1,7 @@
 //! The seam to the executor of queries that are not for the compiled road. `meridian` wires it.
 
 use crate::error::{SqlError, SqlState, cancelled};
-use crate::reads::Reads;
+use crate::inherited_reads::InheritedReads;
 use crate::session_catalog::SessionCatalog;
 use async_trait::async_trait;
 use datum::{Datum, DatumError, EvalContext};
@@ -84,8 +84,7 @@ impl From<QueryError> for SqlError {
 #[derive(Clone)]
 pub struct QueryContext {
     pub params: Arc<[Datum]>,
-    /// The reads from which a routine may have computed `params`.
-    pub parameter_reads: Reads,
+    pub inherited_reads: InheritedReads,
     pub eval: EvalContext,
     /// The session's catalog: for virtual tables.
     pub catalog: Arc<SessionCatalog>,

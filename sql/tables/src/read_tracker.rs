@@ -4,14 +4,15 @@
 //! the session's `ReadTracker` before it reads a row, and the tracker passes them on to everything that may receive the values:
 //!
 //! ```text
-//! the client's statement   its variables may become parameters of later nested statements
+//! the client's statement   later nested statements inherit its reads (`inherited_reads`)
 //! a waiting query          it must not spill the result of its function abroad
 //! a cursor                 a later statement may fetch its rows
 //! a fill                   CREATE TABLE AS warns, and a materialized view refuses the read
 //! ```
 //! `residency` has the rules. Reads are never taken back, because variables keep their values when a handler undoes a statement.
 
-use crate::error::{SqlError, SqlResult};
+use crate::error::{SqlError, SqlResult, SqlState};
+use crate::origin::Confinement;
 use crate::reads::{Reads, SharedReads};
 use crate::residency::{self, Leak, Rule};
 use crate::session_catalog::SessionCatalog;
@@ -38,6 +39,37 @@ impl Reads {
 
     fn leak_of_system_views(&self, catalog: &SessionCatalog, region: &str) -> Option<Leak> {
         Leak::of_view(&catalog.snapshot, self.system_views.first()?, catalog.database_id, region)
+    }
+
+    /// Checks that `command` may make range boundaries of these values, which are stored in each of `domiciles`.
+    ///
+    /// # Errors
+    /// 42501.
+    pub fn check_boundaries(
+        &self,
+        catalog: &SessionCatalog,
+        domiciles: &[kv::DomicileId],
+        command: &str,
+    ) -> SqlResult<()> {
+        let Some(database) = catalog.snapshot.database_by_id(catalog.database_id).filter(|d| d.restricted)
+        else {
+            return Ok(());
+        };
+
+        // A GLOBAL domicile has no region, and all restricted rows are hidden from the empty name.
+        let mut regions = domiciles.iter().map(|domicile| database.region_of(*domicile).unwrap_or_default());
+        let table = regions.find_map(|region| self.leak_of_rows(catalog, region, &[Rule::Placement])?.table);
+        let source = match (self.system_views.first(), table) {
+            (Some(view), _) => view.to_string(),
+            (None, Some(table)) => format!("table \"{table}\""),
+            (None, None) => return Ok(()),
+        };
+
+        let text = format!(
+            "{command} could take values of {source} to another region, which PLACEMENT RESTRICTED forbids"
+        );
+        let hint = format!("Give the values as constants, in a statement that does not read {source}.");
+        Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, text).with_hint(hint))
     }
 
     /// A materialized view is judged by whole tables and for any gateway, as in `residency::sources_of_view`.
@@ -97,6 +129,10 @@ pub struct Recipient(SharedReads);
 #[derive(Default)]
 pub struct ReadTracker {
     statement: Reads,
+    /// The part of `statement` that was read before a setting last got a computed value.
+    settings: Reads,
+    /// The statement has declared a cursor by computed text. That query starts later, outside of its EXECUTE.
+    pub has_computed_cursor: bool,
     recipients: Vec<Weak<Recipient>>,
     fills: Vec<Weak<Fill>>,
 }
@@ -111,12 +147,22 @@ fn push<T>(stack: &mut Vec<Weak<T>>, entry: T) -> Arc<T> {
 impl ReadTracker {
     /// Call it when a statement of the client begins.
     pub fn begin_statement(&mut self) {
-        self.statement = Reads::default();
+        (self.statement, self.settings, self.has_computed_cursor) = Default::default();
     }
 
-    /// `parameters` are the sources of the parameters of the table's query.
-    pub fn fill_table(&mut self, parameters: Reads) -> Arc<Fill> {
-        push(&mut self.fills, Fill { view: None, reads: Mutex::new(parameters), refusal: OnceLock::new() })
+    /// Call it after a setting has got a computed value, before the next `admit`.
+    pub fn note_computed_setting(&mut self) {
+        self.settings = self.statement.clone();
+    }
+
+    /// The sources of the settings that the client's statement has changed.
+    pub fn of_settings(&self) -> &Reads {
+        &self.settings
+    }
+
+    /// `inherited` are the earlier reads that can reach the table's rows.
+    pub fn fill_table(&mut self, inherited: Reads) -> Arc<Fill> {
+        push(&mut self.fills, Fill { view: None, reads: Mutex::new(inherited), refusal: OnceLock::new() })
     }
 
     pub fn fill_view(&mut self, name: &str) -> Arc<Fill> {
@@ -124,6 +170,11 @@ impl ReadTracker {
             &mut self.fills,
             Fill { view: Some(name.to_owned()), reads: Mutex::default(), refusal: OnceLock::new() },
         )
+    }
+
+    /// Whether the client's statement has reported no read yet.
+    pub fn is_empty(&self) -> bool {
+        self.statement.is_empty()
     }
 
     pub fn is_filling(&self) -> bool {
@@ -140,9 +191,23 @@ impl ReadTracker {
         innermost.map_or_else(|| self.statement.clone(), |fill| fill.reads.lock().clone())
     }
 
-    /// The sources of the parameters of a statement that begins now.
-    pub fn of_parameters(&self, parameters: &[datum::Datum]) -> Reads {
-        if parameters.is_empty() { Reads::default() } else { self.so_far() }
+    /// Counts the rows that a trigger gets. A deferred trigger runs in a later statement than the one that has read them.
+    ///
+    /// # Errors
+    /// As `admit`.
+    pub fn admit_trigger_rows(
+        &mut self,
+        table_id: u32,
+        confinement: &Confinement,
+        catalog: &SessionCatalog,
+    ) -> SqlResult<()> {
+        let Some(table) = catalog.snapshot.table(table_id) else { return Ok(()) };
+        let mut reads = Reads::default();
+        reads.add(
+            &table,
+            confinement.domicile().map_or_else(|| table.descriptor.domiciles(), |only| vec![only]),
+        );
+        self.admit(&reads, catalog)
     }
 
     /// Call it before the rows are read.

@@ -19,12 +19,16 @@ pub struct Reads {
 pub type SharedReads = Arc<Mutex<Reads>>;
 
 impl Reads {
+    pub fn is_empty(&self) -> bool {
+        self.tables.is_empty() && self.system_views.is_empty()
+    }
+
     pub(crate) fn add(&mut self, table: &TableRef, domiciles: Vec<DomicileId>) {
         self.tables
             .extend(domiciles.into_iter().map(|domicile| ((table.id, domicile), table.descriptor.clone())));
     }
 
-    pub(crate) fn merge(&mut self, other: &Reads) {
+    pub fn merge(&mut self, other: &Reads) {
         self.tables.extend(other.tables.iter().map(|(place, table)| (*place, table.clone())));
         self.system_views.extend(&other.system_views);
     }

@@ -182,6 +182,11 @@ impl SessionShared {
         };
         let called = args.get(2).and_then(Datum::as_bool).unwrap_or(true);
         let sequence = self.may_move("setval", *id, UPDATE)?;
+        if let Some(origin) = self.within().confined()
+            && let Some((_, stored)) = self.catalog().snapshot.sequence(*id)
+        {
+            origin.check_setval(stored)?;
+        }
         self.sequences.lock().setval(sequence, value, called).map(Datum::Int8)
     }
 }
@@ -328,6 +333,7 @@ impl SessionInfo for SessionShared {
             return Ok(path.to_owned());
         }
 
+        self.settings.lock().note_computed(name);
         let values = value.map(|value| vec![value.to_owned()]);
         let changed = match name.eq_ignore_ascii_case(crate::session::transactions::read_only::SETTING) {
             true => self.ask_read_only(values.as_deref()),

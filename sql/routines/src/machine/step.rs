@@ -84,6 +84,12 @@ impl Machine for Running {
         }
     }
 
+    fn runs_computed_text(&self) -> bool {
+        let Some((script, _)) = &self.state.script else { return false };
+        let body = &self.program.code.definition.body;
+        !body.contains(&*script.text) && !body.contains(&script.text.replace('\'', "''"))
+    }
+
     fn fork(&self) -> Box<dyn Machine> {
         Box::new(self.clone())
     }

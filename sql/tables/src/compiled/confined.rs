@@ -17,18 +17,35 @@ use planner::Scalar;
 use planner::plan::{ColumnConstraint, IndexSpan, Plan, PlanKind, Rel, RelKind, Scan};
 use std::sync::{Arc, OnceLock};
 
-/// Decides whether one query may spill at its gateway.
+/// Decides whether one query may spill, at its gateway and in the cells that run its fragments.
 pub struct SpillGuard {
     plan: Arc<Plan>,
     /// The part of the plan that runs.
     rel: Arc<Rel>,
-    /// The verdict on scans and parameters, from the first time that the query wants the disk.
+    /// The verdict on scans and inherited reads, from the first time that the query wants the disk.
     verdict: OnceLock<SqlResult<()>>,
+    inherited: OnceLock<Reads>,
 }
 
 impl SpillGuard {
     pub fn new(plan: Arc<Plan>, rel: Arc<Rel>) -> SpillGuard {
-        SpillGuard { plan, rel, verdict: OnceLock::new() }
+        SpillGuard { plan, rel, verdict: OnceLock::new(), inherited: OnceLock::new() }
+    }
+
+    /// Checks the values that the query has got from its routine. A fragment that spills in `region` needs only this check, because
+    /// the planner has judged its scans.
+    ///
+    /// # Errors
+    /// As `admit_file`.
+    pub fn admit_inherited(&self, query: &QueryContext, region: &str) -> SqlResult<()> {
+        let reads = self.inherited.get_or_init(|| query.inherited_reads.in_rows_of(&self.plan));
+        check_spill(reads, query, region).map_err(|error| {
+            let detail = "The client's statement has read that table, and this query computes rows from variables, settings or \
+                EXECUTE text that may hold its values.";
+            error.with_detail(detail).with_hint(format!(
+                "Raise {MEMORY_SETTING}, run the statement in the region of those rows, or read them in a separate statement."
+            ))
+        })
     }
 
     /// Call it before the query creates a file in `region`.
@@ -43,7 +60,7 @@ impl SpillGuard {
         let decide = || {
             let env = Env { ctx: &query.eval, params: &query.params, slots: &[] };
             check_spill(&reads_of(&self.plan, Some(&self.rel), &query.catalog, env), query, region)?;
-            check_spill(&query.parameter_reads, query, region)
+            self.admit_inherited(query, region)
         };
         self.verdict.get_or_init(decide).clone()
     }

@@ -1,6 +1,5 @@
 //! Interprets the arguments of SPLIT AT and of Citus's functions.
 
-use catalog::{IndexDescriptor, LocalityKind};
 use datum::Datum;
 use planner::parse::ddl::{AlterTable, Ddl, ObjectName};
 use planner::parse::distribute::{
@@ -8,10 +7,10 @@ use planner::parse::distribute::{
     ReshardTarget, WantedKey,
 };
 use planner::parse::redact::without_literals;
-use planner::plan::{AccessObject, Plan};
 use std::sync::Arc;
 use tables::compiled::Compiled;
-use tables::{SessionCatalog, SqlError, SqlResult, SqlState};
+use tables::reads::Reads;
+use tables::{SqlError, SqlResult, SqlState};
 
 pub(crate) const SHARD_COUNT_SETTING: &str = "citus.shard_count";
 
@@ -19,6 +18,8 @@ pub(crate) const SHARD_COUNT_SETTING: &str = "citus.shard_count";
 pub(crate) struct Arguments {
     pub query: Arc<Compiled>,
     pub rows: Vec<Vec<Datum>>,
+    /// The sources of the values in `rows`.
+    pub reads: Reads,
 }
 
 /// The text by which the jobs of a statement are known. They lie in the system domicile, where no boundary of a range may.
@@ -29,42 +30,6 @@ pub(crate) fn description(ddl: &Ddl, text: &Arc<str>) -> Arc<str> {
         _ => return text.clone(),
     };
     if layout.split_at.is_empty() { text.clone() } else { without_literals(text).into() }
-}
-
-/// A boundary lies on the disks of its range's region, so values of rows may become one only where these rows live.
-pub(crate) fn check_residency(
-    catalog: &SessionCatalog,
-    plan: &Plan,
-    index: &IndexDescriptor,
-    what: &str,
-) -> SqlResult<()> {
-    if !catalog.snapshot.database_by_id(catalog.database_id).is_some_and(|database| database.restricted) {
-        return Ok(());
-    }
-    if let Some(view) =
-        plan.lookups.views.iter().find_map(|(_, name)| tables::residency::view_of_values(name))
-    {
-        let text = format!(
-            "{what} could take values of {view} to another region, which PLACEMENT RESTRICTED forbids"
-        );
-        return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, text)
-            .with_hint("Name the places by VALUES, or select them from the table itself."));
-    }
-
-    for access in &plan.access {
-        let AccessObject::Table(id) = access.object else { continue };
-        let Some(source) = catalog.snapshot.table(id).map(|table| table.descriptor) else { continue };
-        let stays = index.partitions.is_empty() && source.primary.domiciles() == index.domiciles();
-        if !stays && source.locality.kind != LocalityKind::Global as i32 {
-            let text = format!(
-                "{what} could take values of table \"{}\" to another region, which PLACEMENT RESTRICTED forbids",
-                source.name
-            );
-            return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, text)
-                .with_hint("Name the places by VALUES, or compute them without reading that table."));
-        }
-    }
-    Ok(())
 }
 
 /// The change that a call with these arguments stands for. `setting`: the session's number of shards.

@@ -1,7 +1,7 @@
 //! SPLIT AT and UNSPLIT. They act at once, except on a table that the transaction has changed: its commit decides which indexes exist.
 
 use super::context::AdminContext;
-use super::distribute::{Arguments, check_residency};
+use super::distribute::Arguments;
 use super::split_targets::{SplitPoint, Target};
 use crate::session::shared::POSTGRES_EPOCH_MICROS;
 use catalog::row::IndexCodec;
@@ -104,7 +104,7 @@ fn prepare(
     let (mut indexes, mut rows) = (Vec::new(), Vec::new());
     for Target { table, index, points } in targets {
         if let Some(arguments) = arguments {
-            check_residency(catalog, &arguments.query.plan, &index, command_name(split))?;
+            arguments.reads.check_boundaries(catalog, &index.domiciles(), command_name(split))?;
             admin.check_trigger_write(&table.descriptor.name, &index.domiciles())?;
         }
         if point_count > CUTS_MAX {

@@ -1,18 +1,18 @@
 //! `isolate_tenant_to_new_shard`, `meridian_place_tenant` and `meridian_release_tenant`. Like SPLIT AT, they act at once.
 
 use super::context::AdminContext;
-use super::distribute::{Arguments, check_residency, relation_name};
+use super::distribute::{Arguments, relation_name};
 use super::rebalance::check_transfer_mode;
 use catalog::rights::{Need, Object};
 use catalog::row::IndexCodec;
 use catalog::{DatabaseDescriptor, Feature, TableDescriptor};
 use datum::{Datum, TypeId};
 use kv::DomicileId;
-use planner::Plan;
 use planner::parse::distribute::TenantFunction;
 use schema::tenants::{self, Change, Outcome, TenantValue, Verb};
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use tables::reads::Reads;
 use tables::{SessionCatalog, SqlError, SqlResult, SqlState};
 
 /// One row of arguments, checked.
@@ -38,7 +38,7 @@ pub(crate) async fn change_tenants(
     admin: &AdminContext<'_>,
     catalog: &Arc<SessionCatalog>,
     function: TenantFunction,
-    Arguments { query, rows }: &Arguments,
+    Arguments { query, rows, reads }: &Arguments,
 ) -> SqlResult<Vec<Datum>> {
     admin.require_read_write(name_of(function))?;
     catalog.snapshot.cluster_version.require(Feature::TENANTS)?;
@@ -48,10 +48,7 @@ pub(crate) async fn change_tenants(
     let tenant_type = query.fields.get(1).map_or(TypeId::TEXT, |field| field.ty.id);
     let mut calls: Vec<(usize, Call)> = Vec::new();
     for (at, row) in rows.iter().enumerate().filter(|(_, row)| !row.iter().take(2).any(Datum::is_null)) {
-        calls.push((
-            at,
-            checked_call(admin, (catalog, &database), function, (row, tenant_type), &query.plan)?,
-        ));
+        calls.push((at, checked_call(admin, (catalog, &database), function, (row, tenant_type), reads)?));
     }
     catalog.snapshot.check_answered()?;
 
@@ -78,7 +75,7 @@ fn checked_call(
     (catalog, database): (&Arc<SessionCatalog>, &Arc<DatabaseDescriptor>),
     function: TenantFunction,
     (row, tenant_type): (&Vec<Datum>, TypeId),
-    plan: &Plan,
+    reads: &Reads,
 ) -> SqlResult<Call> {
     let text = |at: usize| row.get(at).and_then(Datum::as_str);
     let name = relation_name(text(0).unwrap_or_default())?;
@@ -112,7 +109,7 @@ fn checked_call(
         }
     };
 
-    check_residency(catalog, plan, &table.primary, name_of(function))?;
+    reads.check_boundaries(catalog, &table.primary.domiciles(), name_of(function))?;
     let codec = IndexCodec::new(id, &table, &table.primary)?;
     if codec.key_columns.first().is_none_or(|column| column.position >= table.columns.len()) {
         return Err(SqlError::unsupported(format!(

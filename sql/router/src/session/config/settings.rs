@@ -75,6 +75,8 @@ pub struct Settings {
     pub(crate) transaction_id: Option<i64>,
     /// What `pg_export_snapshot()` answers in this statement and transaction.
     pub(crate) exported: Option<kv::Timestamp>,
+    /// A setting has got a value that may come from a row, and the `ReadTracker` has not been told yet.
+    pub(crate) has_computed_value: bool,
     /// Names of reported parameters that changed since the client was last told.
     changed: Vec<&'static str>,
     /// Another one after each change that may make a cached plan wrong. Only the same values get the same number again.
@@ -107,6 +109,7 @@ impl Settings {
             derived: Derived::default(),
             transaction_id: None,
             exported: None,
+            has_computed_value: false,
             levels: Levels::default(),
             changed: Vec::new(),
             version: 0,
@@ -233,6 +236,12 @@ impl Settings {
         self.set_checked(&key, value, local);
         Ok(())
     }
+
+    /// Notes that a setting's new value is no constant. Only the settings in which applications keep their own data count.
+    pub fn note_computed(&mut self, name: &str) {
+        self.has_computed_value |= parameter::find(name).is_none_or(|known| known.name == "application_name");
+    }
+
     /// Sets a value that was checked elsewhere, or removes it.
     pub fn set_checked(&mut self, key: &str, value: Option<String>, local: bool) {
         if self.at_begin.is_none() {

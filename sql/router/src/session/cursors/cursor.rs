@@ -70,6 +70,10 @@ impl Session {
         self.use_plan(&compiled.plan, &catalog.snapshot).await?;
         // A transaction of its own reads at the time of DECLARE.
         self.transaction();
+
+        self.reads.has_computed_cursor |= self.frames.run_computed_text();
+        let query = Bound { prepared: prepared.clone(), ..bound.clone() };
+        let reads = self.inherited_reads(&query).in_rows_of(&compiled.plan);
         let portal = Portal {
             view: self.portal_view(&compiled.plan),
             prepared,
@@ -82,7 +86,7 @@ impl Session {
             hold,
             savepoints: Some(self.savepoints_len()),
             caller: None,
-            reads: Some(Arc::new(self.reads.of_parameters(&bound.params).into())),
+            reads: Some(Arc::new(reads.into())),
             _listed: Some(self.shared.cursors.add(row)),
         };
         self.portals.insert(name, portal);

@@ -186,7 +186,11 @@ impl Session {
             params: source.params.clone(),
             formats: Vec::new(),
         };
-        let reads = self.reads.fill_table(self.reads.of_parameters(&source.params));
+        let inherited = self.inherited_reads(&source);
+        // The statements of its routines inherit from the fill, also if only a condition calls them.
+        let earlier =
+            if plan.calls.has_routines() { inherited.arguments } else { inherited.in_rows_of(&plan) };
+        let reads = self.reads.fill_table(earlier);
         let mode = Mode { describe: false, rows_max: 0, autocommit: false, discard: false };
         let tag = self.attempt_inner(wire, &fill, mode).await?.unwrap_or_default();
         self.warn_of_leak(&reads, &made).await?;

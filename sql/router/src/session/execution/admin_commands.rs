@@ -19,6 +19,7 @@ use schema::cuts::CUTS_MAX;
 use schema::{DdlOutcome, DdlSession};
 use std::sync::Arc;
 use tables::compiled::CompiledKind;
+use tables::compiled::{confined::reads_of, eval::Env};
 use tables::snapshot::Lack;
 use tables::{SessionCatalog, SqlError, SqlResult, SqlState};
 use tokio_util::sync::CancellationToken;
@@ -252,7 +253,14 @@ impl Session {
         }
 
         let (bound, ctx) = (Bound { prepared, ..bound.clone() }, self.eval_context());
-        // Routines stay refused, because the residency check of split points sees only the query's own tables.
+        let env = Env { ctx: &ctx, params: &bound.params, slots: &[] };
+        let mut reads = reads_of(&compiled.plan, Some(rel), &catalog, env);
+        // A trigger's variables are judged by the origin of its rows, which is exact and honours `meridian.may_export`.
+        if self.shared.within().origin.is_none() {
+            reads.merge(&self.inherited_reads(&bound).in_rows_of(&compiled.plan));
+        }
+
+        // Routines stay refused, because `reads` would lack their tables.
         let ctx = if compiled.plan.calls.has_routines() { ctx } else { self.hosted(ctx, &compiled.plan) };
         let token = CancellationToken::new();
         let _ends_query = token.clone().drop_guard();
@@ -264,6 +272,6 @@ impl Session {
             rows.extend(batch);
         }
         self.loading.wanted.lacks.check()?;
-        Ok(Arguments { query: compiled.clone(), rows })
+        Ok(Arguments { query: compiled.clone(), rows, reads })
     }
 }

@@ -207,6 +207,9 @@ impl Session {
                     SetValue::Current => return tag("SET"),
                 };
                 self.set(name, values, *local)?;
+                if self.frames.run_computed_text() {
+                    self.shared.settings.lock().note_computed(name);
+                }
                 tag("SET")
             }
             Command::Reset { name: Some(name) } => {

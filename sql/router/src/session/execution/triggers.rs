@@ -96,6 +96,10 @@ impl Session {
     /// What it raises.
     pub(crate) async fn fire(&mut self, call: TriggerCall, caller: Option<&Host>) -> SqlResult<Returned> {
         let TriggerCall { callee, firing, origin, role_id } = call;
+        if let Some(confinement) = origin.as_ref().and_then(|origin| origin.confinement.as_ref()) {
+            self.reads.admit_trigger_rows(firing.trigger.table_id, confinement, &self.shared.catalog())?;
+        }
+
         let outer = self.shared.within();
         let origin = Origin::within(outer.origin.as_ref(), origin, callee.descriptor());
         *self.shared.within.lock() = Within { depth: outer.depth + 1, origin };

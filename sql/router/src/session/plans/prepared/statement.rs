@@ -103,6 +103,11 @@ impl Prepared {
         self.alike.is_some()
     }
 
+    /// The plan for any values, if the statement has made one of its own.
+    pub fn generic_plan(&self) -> Option<Arc<Plan>> {
+        self.plans.lock().as_ref().map(|plans| plans.generic.compiled.plan.clone())
+    }
+
     /// Of the generic plan; `None` if the statement has none of its own.
     pub fn plan_bytes(&self) -> Option<usize> {
         self.plans.lock().as_ref().map(|plans| plans.generic.size_bytes)
