@@ -37,6 +37,10 @@ fn is_total(node: &Scalar) -> bool {
         | Scalar::IsDistinct { equal: operator, .. }
         | Scalar::NullIf { equal: operator, .. }
         | Scalar::MinMax { less: operator, .. } => compares(operator.name) && !children.iter().any(has_parts),
+        Scalar::RowCompare { equal, strict, .. } => {
+            equal.iter().chain(strict).all(|operator| compares(operator.name))
+                && !children.iter().any(has_parts)
+        }
         Scalar::Operator { operator, .. } => match operator.name {
             name if compares(name) => !children.iter().any(has_parts),
             "+" | "-" | "*" => all_are(TypeId::NUMERIC),
@@ -66,6 +70,7 @@ fn cost(scalar: &Scalar) -> usize {
         Scalar::Pure { routine, .. } => routine.cost,
         Scalar::Routine { callee, .. } => callee.descriptor().cost.min(1e6) as usize,
         Scalar::IsDistinct { .. } | Scalar::NullIf { .. } | Scalar::MinMax { .. } => 1,
+        Scalar::RowCompare { left, .. } => left.len(),
         Scalar::CastViaText { arg, .. } if arg.as_const().is_some() => 0,
         Scalar::CastViaText { .. } | Scalar::Quantified { .. } => 2,
         // A long list of constants is hashed.

@@ -25,7 +25,7 @@ pub(super) fn is_decided_by(condition: &Scalar, keys: &[Scalar], own: &HashSet<u
 
 fn compares(scalar: &Scalar) -> bool {
     match scalar {
-        Scalar::IsNull { .. } | Scalar::IsDistinct { .. } => true,
+        Scalar::IsNull { .. } | Scalar::IsDistinct { .. } | Scalar::RowCompare { .. } => true,
         Scalar::Operator { operator, .. }
         | Scalar::InList { operator, .. }
         | Scalar::Quantified { operator, .. } => {

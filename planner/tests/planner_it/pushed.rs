@@ -40,6 +40,20 @@ fn a_condition_on_a_key_reaches_the_indexes_below() {
 }
 
 #[test]
+fn a_row_comparison_moves_like_the_comparisons_of_its_fields() {
+    for op in ["union", "intersect", "except"] {
+        let from = format!(
+            "(select o_orderkey as k, o_totalprice as n from orders {op} select p_partkey, p_retailprice from part) v"
+        );
+        let moves = |condition: &str| reaches_scan(&format!("select * from {from} where {condition}"), "77");
+
+        assert!(moves("(k, n) >= (77, 8) and (k, n) < (78, 10) or k = 5"), "{op}");
+        assert!(!moves("(k, scale(n)) > (77, 1)"), "{op}");
+        assert_eq!(moves("(77 / k, n) > (1, 1)"), op == "union", "{op}");
+    }
+}
+
+#[test]
 fn a_branch_whose_constant_fails_the_condition_is_not_read() {
     assert_eq!(read_whole(&format!("select * from {BOTH} where kind = 'part'")), ["part"]);
     assert_eq!(read_whole(&format!("select * from {BOTH} where kind in ('order', 'other')")), ["orders"]);
