@@ -44,6 +44,8 @@ async fn no_two_rows_conflict_whoever_writes_them() {
         at_most_one_of_racing_writers_wins(&writers, level, number * ROUNDS).await;
     }
     read_committed_blocks_wait_for_simultaneous_rivals(&writers).await;
+    a_check_of_two_rows_waits_for_an_open_rival(&writers).await;
+    neighbours_do_not_fail_a_pushed_commit(&writers).await;
     the_error_names_both_rows(&writers).await;
     a_constraint_that_is_added_beside_writers_holds(&writers).await;
     restricted_tables_compare_within_regions(&demo, &root).await;
@@ -105,6 +107,51 @@ async fn read_committed_blocks_wait_for_simultaneous_rivals(writers: &[Client]) 
         "begin isolation level read committed; insert into slots values (-1, '[-9,-8)'), (-1, '[-5,-4)')";
     refused(&writers[0], duplicate, "23505", "slots_pkey").await;
     run(&writers[0], "rollback").await;
+}
+
+async fn a_check_of_two_rows_waits_for_an_open_rival(writers: &[Client]) {
+    let (waiter, rival) = (&writers[2], &writers[0]);
+    let waits = "select count(*) from pg_locks where locktype = 'tuple' and mode = 'RowShareLock'";
+    let insert = |id: i32| format!("insert into slots values ({id}, '[0,3)'), (-{id}, '[4,6)')");
+
+    for (rival_id, end, outcome) in [(1, "commit", "23P01"), (3, "commit", "23P01"), (1, "rollback", "")] {
+        run(rival, "delete from slots").await;
+        run(waiter, "begin isolation level read committed; set constraints all deferred").await;
+        run(waiter, &insert(2)).await;
+        run(rival, "begin isolation level read committed").await;
+        run(rival, &insert(rival_id)).await;
+
+        let ending = async {
+            until(rival, waits, "1").await;
+            run(rival, end).await;
+        };
+        let (answered, ()) = tokio::join!(answer(waiter, "commit"), ending);
+        assert_eq!(answered, outcome, "{end} of rival {rival_id}");
+    }
+}
+
+/// One neighbour makes the commit repeat its search. A reader then pushes the commit above a second neighbour.
+async fn neighbours_do_not_fail_a_pushed_commit(writers: &[Client]) {
+    let (writer, blocker, neighbour) = (&writers[0], &writers[1], &writers[2]);
+    run(writer, "create table desks (id int primary key); insert into desks values (1)").await;
+    let columns = "desk int references desks initially deferred, during int4range";
+    run(writer, &format!("create table shifts ({columns}, exclude using gist (during with &&))")).await;
+
+    for level in ["read committed", "repeatable read"] {
+        run(writer, &format!("begin isolation level {level}; insert into shifts values (1, '[5,6)')")).await;
+        run(neighbour, "insert into shifts values (null, '[1,2)')").await;
+
+        // The deferred foreign key check waits for this deletion, after COMMIT has chosen its timestamp.
+        run(blocker, "begin isolation level read committed; delete from desks").await;
+        let pushing = async {
+            until(neighbour, "select count(*) from pg_locks where not granted", "1").await;
+            run(neighbour, "insert into shifts values (null, '[3,4)')").await;
+            assert_eq!(answer(neighbour, "select count(*) from shifts").await, "2");
+            run(blocker, "rollback").await;
+        };
+        tokio::join!(run(writer, "commit"), pushing);
+        run(writer, "delete from shifts").await;
+    }
 }
 
 async fn the_error_names_both_rows(writers: &[Client]) {

@@ -235,6 +235,8 @@ impl Searched {
 
 impl Recheck for Searched {
     fn holds(&self, txn: Transaction) -> BoxFuture<'_, bool> {
+        // A commit that is pushed proves these reads again. A new neighbour must then cause another recheck, not a failure.
+        let txn = txn.for_search();
         Box::pin(async move { matches!(self.have_rival(&txn).await, Ok(false)) })
     }
 }
