@@ -9,7 +9,7 @@ use tokio::sync::oneshot;
 
 impl Editor<'_> {
     /// # Errors
-    /// Those of the expression. 0A000 if it calls a routine that runs statements, since these would see a half-changed schema.
+    /// The expression fails, or it calls a routine that runs statements (0A000), which would see a half-changed schema.
     pub async fn evaluate(&self, value: &Scalar, row: &[Datum]) -> SqlResult<Datum> {
         let answers = Answers::default();
         let env = Env { params: &[], slots: &[], outer: &[], answers: None, ctx: &self.session.eval };
