@@ -148,7 +148,8 @@ async fn a_retry_leaves_no_trace_in_the_session() {
             run(&holder, "select pg_advisory_unlock(1)").await;
             released
         });
-        let may_have_sent_notice = released.elapsed() >= NOTICE_DELAY;
+        let is_schema_change = !afterwards.is_empty();
+        let may_have_sent_notice = is_schema_change && released.elapsed() >= NOTICE_DELAY;
         retried += &state(&client, &mut received).await;
         if may_have_sent_notice {
             retried = retried.replace(r#""saw 0", "#, "");
