@@ -26,8 +26,19 @@ copy_notice() {
   fi
 }
 
-# As the loader finds them; the kernel's own has no file.
-ldd "$binary" | grep -o '/[^ ]*' | sort -u | while read -r library; do
+# Prints the libraries as the loader finds them; the kernel's own has no file.
+linked() { ldd "$1" | grep -o '/[^ ]*'; }
+
+# Before 2.34, glibc resolves host names by modules that it loads at run time, which ldd does not list.
+libraries() {
+  local module
+  linked "$binary"
+  for module in "$(dirname "$(linked "$binary" | grep /libc.so)")"/libnss_{dns,files}.so.2; do
+    if [ -f "$module" ]; then echo "$module" && linked "$module"; fi
+  done
+}
+
+libraries | sort -u | while read -r library; do
   mkdir -p "$dir$(dirname "$library")"
   cp -L "$library" "$dir$library"
   copy_notice "$library"

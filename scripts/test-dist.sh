@@ -7,7 +7,8 @@ checkout=$(cd "$(dirname "$0")/.." && pwd)
 MERIDIAN=$(realpath -m "${MERIDIAN:-$checkout/bin/meridian}")
 export MERIDIAN SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(date +%s)}
 [ -x "$MERIDIAN" ] || { echo "$MERIDIAN is missing: make bin/meridian, or set MERIDIAN" >&2; exit 1; }
-"$checkout/scripts/packages.sh" psql=postgresql-client-15 curl=curl python3=python3
+"$checkout/scripts/packages.sh" psql=postgresql-client-15 curl=curl python3=python3 systemd-analyze=systemd \
+  /usr/sbin/update-ca-certificates=ca-certificates
 # shellcheck source=scripts/lib.sh
 . "$checkout/scripts/lib.sh"
 # The space in the folder's name tests the quoting.
@@ -61,6 +62,7 @@ test_tarball() {
 test_package() {
   local deb=("$work"/out/*.deb) status=77
   [[ $(dpkg-deb --field "${deb[0]}" Depends) == *"libc6 (>= "* ]] || fail "the package names no version of the C library"
+  [[ $(dpkg-deb --field "${deb[0]}" Depends) == *ca-certificates* ]] || fail "the package does not depend on ca-certificates"
   dpkg-deb --fsys-tarfile "${deb[0]}" | tar -xO ./usr/share/doc/meridian/THIRD-PARTY-LICENSES.txt >package-licences.txt
   has_licences package package-licences.txt
 
@@ -80,6 +82,7 @@ test_image() {
   tar -xf layer.tar -C image
   has_licences image image/THIRD-PARTY-LICENSES.txt
   has "it holds the licence of the C library" image/usr/share doc/libc6/copyright common-licenses/LGPL-2.1
+  has "it holds the modules that resolve host names" "$(dirname "$(find image -name libc.so.6)")" libnss_{dns,files}.so.2
 
   if chroot / true 2>/dev/null; then
     is "its binary runs in it, as its user" "meridian $version" "$(chroot --userspec=65532:65532 image /meridian --version)"

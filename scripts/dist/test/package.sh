@@ -112,6 +112,14 @@ query() {
   refuses "the router wants TLS" TLS psql -X "$url?sslmode=disable" -c "select 1"
 }
 
+check_filter() {
+  local name
+  for name in cell0 router; do
+    await $name grep -q "the clock's error" $name.log
+    is "$name runs under a system call filter that denies it nothing" "" "$(grep 'Operation not permitted' $name.log)"
+  done
+}
+
 fingerprint() { find /var/lib/meridian /etc/meridian/certs -type f -exec cksum {} + | sort; }
 
 upgrade_and_remove() {
@@ -148,6 +156,7 @@ make_certificates
 start_cell_units
 start_router_unit
 query
+check_filter
 stops_cleanly router
 stops_cleanly cell0
 if [ "$mode" = inside ]; then upgrade_and_remove; fi

@@ -1,15 +1,29 @@
-"""run_unit.py ROOT UNIT: becomes the process of a service, as systemd would start it, but without its sandbox.
+"""run_unit.py ROOT UNIT: becomes the process of a service, as systemd would start it. Of its sandbox, only the system call
+filter is applied.
 
 ROOT is "" for an installed package, and the service then runs as its user. Otherwise it is the folder into which the package
 was unpacked: it is put before every absolute path, and the user stays the same.
 """
 
+import ctypes
+import errno
 import os
 import pwd
 import re
 import subprocess
 import sys
 from pathlib import Path
+
+# These settings deny system calls whatever SystemCallFilter allows. Source: systemd.exec(5).
+IMPLIED_DENIALS = {
+    "PrivateDevices": "@raw-io",
+    "ProtectClock": "@clock",
+    "ProtectHostname": "sethostname setdomainname",
+    "ProtectKernelLogs": "syslog",
+    "ProtectKernelModules": "@module",
+}
+SCMP_ACT_ALLOW = 0x7FFF0000
+SCMP_ACT_ERRNO = 0x00050000
 
 
 def assignments(path: str) -> dict[str, str]:
@@ -29,6 +43,29 @@ def command(line: str, root: str, environment: dict[str, str]) -> list[str]:
         else:
             arguments.append(root + word if word.startswith("/") else word)
     return arguments
+
+
+def allowed_calls(unit: dict[str, str]) -> set[str]:
+    listing = subprocess.run(["systemd-analyze", "syscall-filter"], capture_output=True, text=True, check=True).stdout
+    groups = dict(re.findall(r"^(@\S+)\n((?: .*\n)*)", listing, re.MULTILINE))
+
+    def expand(names: str) -> set[str]:
+        words = re.sub("#.*", "", names).split()
+        return {call for word in words for call in (expand(groups[word]) if word.startswith("@") else [word])}
+
+    denied = " ".join(calls for setting, calls in IMPLIED_DENIALS.items() if unit.get(setting) == "yes")
+    return expand(unit["SystemCallFilter"]) - expand(denied)
+
+
+def apply_filter(unit: dict[str, str]) -> None:
+    seccomp = ctypes.CDLL("libseccomp.so.2")
+    seccomp.seccomp_init.restype = ctypes.c_void_p
+    rules = ctypes.c_void_p(seccomp.seccomp_init(SCMP_ACT_ERRNO | getattr(errno, unit["SystemCallErrorNumber"])))
+    for call in allowed_calls(unit):
+        # This fails for calls that the architecture lacks, which systemd skips too.
+        seccomp.seccomp_rule_add(rules, SCMP_ACT_ALLOW, seccomp.seccomp_syscall_resolve_name(call.encode()), 0)
+    if seccomp.seccomp_load(rules) != 0:
+        sys.exit("the kernel refuses the system call filter")
 
 
 def main() -> None:
@@ -52,6 +89,7 @@ def main() -> None:
     if subprocess.run(command(unit["ExecCondition"], root, environment), env=environment, check=False).returncode != 0:
         sys.exit(1)
     start = command(unit["ExecStart"], root, environment)
+    apply_filter(unit)
     os.execve(start[0], start, environment)
 
 
