@@ -39,6 +39,8 @@ CONNECT_TIMEOUT_S = 30
 ANSWER_TIMEOUT_S = 120
 EXIT_TIMEOUT_S = 60
 LOG_LINES_SHOWN = 15
+# The exit statuses of `meridian cell compare`.
+EXIT_REPLICAS_DIFFER, EXIT_REPLICAS_MISSING = 3, 4
 # Classes of SQLSTATE that a kill or a conflict explains: connections, rolled back transactions, and shutdowns.
 TRANSIENT = ("08", "40", "57P")
 
@@ -98,7 +100,7 @@ def stop_postgres(home: Path) -> None:
 
 @dataclass
 class Cluster:
-    """The cells in a folder, which may run already. `with` starts them, kills them at the end, and shows their logs after an error."""
+    """The cells in a folder, which may run already. `with` starts them, and in the end compares their replicas and kills them."""
 
     home: Path
     # One entry for each cell, as in `zones` and `classes`.
@@ -108,6 +110,8 @@ class Cluster:
     classes: Sequence[str] = ()
     base_port: int = BASE_PORT
     sslmode: str = "disable"
+    # The numbers of the cells that are witnesses.
+    witnesses: Sequence[int] = ()
 
     def __enter__(self) -> Self:
         try:
@@ -120,9 +124,13 @@ class Cluster:
         return self
 
     def __exit__(self, _kind: object, error: BaseException | None, *_: object) -> None:
-        self.kill_all()
-        if isinstance(error, Exception):
-            self.show_logs()
+        try:
+            if not error and 2 * len(self.running()) > len(self.cells):
+                self.compare_replicas()
+        finally:
+            self.kill_all()
+            if isinstance(sys.exception() or error, Exception):
+                self.show_logs()
 
     @property
     def cells(self) -> dict[int, str]:
@@ -137,6 +145,7 @@ class Cluster:
             "CELL_REGIONS": " ".join(self.regions),
             "CELL_ZONES": " ".join(self.zones),
             "CELL_CLASSES": " ".join(self.classes),
+            "CELL_WITNESSES": " ".join(map(str, self.witnesses)),
             "CELL_ARGS": f"{self.cell_arguments} {os.environ.get('CELL_ARGS', '')}",
         }
         try:
@@ -215,8 +224,8 @@ class Cluster:
         """The first column of the first row, if there is one."""
         return next((row[0] for row in self.ask(query, database)), None)
 
-    def administer(self, *task: str) -> None:
-        """Runs `meridian cell TASK` with the admin certificate."""
+    def administer(self, *task: str) -> str:
+        """Runs `meridian cell TASK` with the admin certificate, and returns its output."""
         command = [
             "timeout",
             str(ANSWER_TIMEOUT_S),
@@ -231,6 +240,23 @@ class Cluster:
         done = subprocess.run(command, capture_output=True, text=True, check=False)
         if done.returncode:
             raise Failure(f"meridian cell {task[0]} has failed\n{done.stderr.strip()}")
+        return done.stdout
+
+    def compare_replicas(self) -> None:
+        """Fails if the replicas of a range differ. Some may be missing only while a cell is down."""
+        command = [BINARY, "cell", "compare", "--join", self.join, "--certs", f"{self.home}/certs/admin"]
+        end = time.monotonic() + ANSWER_TIMEOUT_S
+        while (done := subprocess.run(command, capture_output=True, text=True, check=False)).returncode:
+            if done.returncode == EXIT_REPLICAS_DIFFER:
+                raise Failure(f"replicas differ\n{done.stdout}")
+            if done.returncode == EXIT_REPLICAS_MISSING and len(self.running()) < len(self.cells):
+                return
+            # A benchmark may run a release that lacks the command.
+            if "'compare'" in done.stderr and "Usage:" in done.stderr:
+                return
+            if time.monotonic() > end:
+                raise Failure(f"the replicas cannot be compared\n{done.stdout}{done.stderr}")
+            time.sleep(POLL_S)
 
     def http_get(self, cell: int, path: str, timeout_s: float = 60) -> str:
         """Gives the body, whatever the status."""

@@ -6,6 +6,7 @@
 # the router's SQL on BASE_PORT+20 and its metrics on BASE_PORT+10. CELL_ARGS: more options for each cell. ROUTER=none: only the cells.
 # CELL_REGIONS: up to nine cells in place of the three in `local`: the region of each, separated by spaces.
 # CELL_ZONES: the zone of each, likewise; without it each has its own. CELL_CLASSES: the class of each, likewise, with `-` for none.
+# CELL_WITNESSES: the numbers of the cells that are witnesses.
 set -euo pipefail
 
 usage() { echo "usage: $0 start|stop DIR" >&2; exit 2; }
@@ -59,13 +60,15 @@ start() {
     role=${name%[0-9]}
     [ -e "$dir/certs/$name/node.crt" ] || "$bin" certs node --ca "$dir/certs/ca" --dir "$dir/certs/$name" --role "$role"
   done
-  local i class
+  local i class witness
   for i in "${numbers[@]}"; do
     class=${classes[i - 1]:-}
     class=${class#-}
+    witness=()
+    [[ " ${CELL_WITNESSES:-} " != *" $i "* ]] || witness=(--witness)
     launch "cell$i" cell --store "$dir/cell$i" --region "${regions[i - 1]}" --zone "${zones[i - 1]:-zone-$i}" --join "$cells" --certs "$dir/certs/cell$i" \
       --listen "127.0.0.1:$((base + i))" --listen-http "127.0.0.1:$((base + 10 + i))" --listen-sql "127.0.0.1:$((base + 20 + i))" \
-      ${class:+--class "$class"} ${CELL_ARGS:-}
+      ${class:+--class "$class"} "${witness[@]}" ${CELL_ARGS:-}
   done
   if [ ! -e "$dir/initialized" ]; then
     for i in "${numbers[@]}"; do until_ready "cell$i" $((base + 10 + i)) "ready"; done

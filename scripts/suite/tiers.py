@@ -4,6 +4,7 @@ Each part is a shell command that runs in the checkout, with the binary in $MERI
 """
 
 CARGO_TEST = "scripts/cargo.sh test --workspace"
+NEW_SEEDS = "FIRST=${FIRST:-$((RANDOM * 32768 + RANDOM))} SEEDS=${SEEDS:-100}"
 PAGE_TEST = "/usr/bin/python3 -B scripts/programs/tutorial.py"
 
 # `make test` runs these beside the Rust tests. No name may be that of a crate.
@@ -15,6 +16,7 @@ SHORT = {
     "regions": "scripts/test-regions.sh",
     "restore": 'scripts/test-backup.sh --short "$@"',
     "mix": 'scripts/test-mix.sh --short --seeds 1 --no-dump "$@"',
+    "chaos": 'scripts/test-chaos.sh --short --seed 2 "$@"',
     "tutorial": f"{PAGE_TEST} docs/start/tutorial.md",
     "dist": "scripts/test-dist.sh",
     "tools": 'python3 -B -m unittest discover --start-directory scripts/suite --top-level-directory scripts "$@"',
@@ -36,6 +38,7 @@ SHORT_SEEDS = {
     "sim_it merges::seeds_with_merges_keep_every_promise": 2,
     "sim_it regions::seeds_of_the_control_plane_lose_no_row": 1,
     "sim_it regions::seeds_of_six_voters_lose_no_row_with_a_zone_and_a_cell": 1,
+    "sim_it combined::transactions_stay_serializable_through_every_recovery": 1,
     "streams_it seeds": 1,
     "schema_it seeds::schema_changes_are_whole_under_faults": 2,
     "schema_it changes_read::changes_add_up_to_the_rows_under_crashes_splits_merges_and_large_transactions": 2,
@@ -44,10 +47,25 @@ SHORT_SEEDS = {
     "schema_it reshard_faults::reshards_lose_no_write_under_faults": 1,
 }
 
+# The part `search` runs these simulations in turn with new seeds. Each number is a test's seeds in one turn.
+SEARCHED = dict.fromkeys(SHORT_SEEDS, 1) | {
+    "sim_it combined::transactions_stay_serializable_through_every_recovery": 8,
+    "sim_it external::timestamps_agree_with_real_time": 1,
+    "sim_it no_aborts::read_committed_never_fails_while_ranges_move_split_and_merge": 1,
+    "sim_it pauses::seeds_with_long_pauses_keep_every_promise": 1,
+    "sim_it regions::seeds_of_a_witness_lose_no_row_with_a_region": 1,
+    "sim_it regions::seeds_of_whatif_say_what_then_happens": 1,
+    "sim_it uncertainty::no_read_misses_an_acknowledged_commit": 1,
+    "schema_it merges_read::followers_backups_and_copies_have_the_rows_while_ranges_merge_and_cells_crash": 1,
+    "schema_it service_jobs::a_standing_job_misses_no_change_whatever_happens_to_routers": 1,
+}
+
 # These tests of meridian_it run for minutes under load. `make test` has shorter tests of the same features.
 STRESS = [
     "online::a_generated_column_is_filled_while_others_write",
     "pauses::jobs_go_on_whenever_they_are_paused",
+    "repairs::a_command_that_stops_every_replica_is_skipped_or_its_range_recreated",
+    "repairs::a_database_without_any_replica_is_recreated_empty",
     "triggers::a_counting_trigger_stays_right_while_cells_and_routers_die",
 ]
 
@@ -55,6 +73,7 @@ STRESS = [
 LONG_TESTS = {
     "sim_it pauses::seeds_with_long_pauses_keep_every_promise",
     "sim_it a_seed_with_programs_repeats",
+    "sim_it combined::a_seed_repeats",
     "schema_it seeds::a_seed_repeats",
     *(f"meridian_it {name}" for name in STRESS),
 }
@@ -64,19 +83,24 @@ LONG = {
     "simulations": 'scripts/test.sh --only sim,schema -- "$@"',
     "stress": f"scripts/test.sh --only meridian -- {' '.join(STRESS)}",
     "planted-faults": f'{CARGO_TEST} --no-fail-fast --test sim_it --test schema_it -- --ignored "$@"',
-    "sim": f"SEEDS=${{SEEDS:-100}} {CARGO_TEST} --test sim_it seeds -- --nocapture",
-    "sim-schema": f"SEEDS=${{SEEDS:-100}} {CARGO_TEST} --test schema_it are_whole_under_faults -- --nocapture",
+    "search": 'scripts/test.sh --search -- "$@"',
+    "sim": f"{NEW_SEEDS} {CARGO_TEST} --test sim_it seeds -- --nocapture",
+    "sim-schema": f"{NEW_SEEDS} {CARGO_TEST} --test schema_it are_whole_under_faults -- --nocapture",
     "placement": f"CELLS=${{CELLS:-1000}} RANGES_FOR_CELL=100 {CARGO_TEST} --test cell_it a_large_cluster_with -- --nocapture",
     "mix": '[ $# != 0 ] || scripts/test-mix.sh --short; scripts/test-mix.sh "$@"',
     "queries": '[ $# != 0 ] || scripts/test-queries.sh --short; scripts/test-queries.sh "$@"',
     "work": 'scripts/test-work.sh "$@"',
-    "backup": 'scripts/test-backup.sh "$@"',
+    "backup": '[ $# != 0 ] || scripts/test-backup-repair.sh; scripts/test-backup.sh "$@"',
     "reshard": 'scripts/test-reshard.sh "$@"',
     "copies": "scripts/test-copies.sh",
+    "chaos": 'scripts/test-chaos.sh "$@"',
+    "healing": 'scripts/test-healing.sh "$@"',
     "cuts": "scripts/test-cuts.sh",
+    "alerts": "scripts/test-alerts.sh",
     "chrony": "scripts/test-chrony.sh",
     "coming-from": f"{PAGE_TEST} docs/start/coming-from.md",
     "upgrade": 'for release in ${*:-459148ed d11b12e e9ab9c8}; do scripts/test-upgrade.sh "$release"; done',
+    "backlog": 'scripts/test-backlog.sh "$@"',
     "root": "scripts/test-root.sh",
     "starvation": 'scripts/test-starvation.sh "$@"',
     "kubernetes": "env -u KUBECONFIG E2E_NODES=3 E2E_SMALL=1 E2E_PREBUILT=1 e2e-kind/run ${*:-1 6 7}",
@@ -94,7 +118,7 @@ ON_REQUEST = {
 }
 
 # These parts do not start the development binary.
-WITHOUT_BINARY = {"tools", "simulations", "planted-faults", "sim", "sim-schema", "placement", "release"}
+WITHOUT_BINARY = {"tools", "alerts", "simulations", "planted-faults", "search", "sim", "sim-schema", "placement", "release"}
 
 # These test binaries run in virtual time or have no clock at all, so they may be kept waiting for the processor.
 BACKGROUND = {"sim_it", "streams_it", "schema_it", "planner_it", "datum_it", "text_search_it", "routines_it", "tidy_it"}
