@@ -33,7 +33,7 @@ fn values(schedule: &Schedule, status: &Status, now: Timestamp) -> [f64; GAUGES.
     let turns =
         [status.turns.next_full, status.turns.next_incremental].into_iter().filter(|at| !at.is_zero());
     [
-        age(if status.last_restorable.is_zero() { schedule.created } else { status.last_restorable }),
+        age(if status.restorable_until().is_zero() { schedule.created } else { status.last_restorable }),
         f64::from(schedule.is_continuous),
         f64::from(!status.error().is_empty()),
         turns.chain(status.turns.due_since()).min().map_or(0.0, age),

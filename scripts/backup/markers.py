@@ -22,8 +22,8 @@ def search(site: Site, keys: list[str], markers: Markers) -> tuple[Found, set[st
     found: Found = {}
     used: set[str | None] = set()
     for name in site.store.names():
-        # A write into a folder that a kill has cut off is never read, and ends within a frame.
-        if (content := site.store.get(name)) is None or "#" in name:
+        # A write into a folder that a kill has cut off is never read, and ends within a frame. A kill can also leave a probe.
+        if (content := site.store.get(name)) is None or "#" in name or name.startswith("probe-"):
             continue
         unpacked = unpack(f"{site.region}: {name}", content, keys)
         used.add(unpacked.key)

@@ -87,7 +87,7 @@ fn expand(sql: &str) -> String {
 }
 
 /// A session, with the notices and notifications that it receives.
-async fn listener(demo: &Demo) -> (Client, UnboundedReceiver<String>) {
+pub async fn listener(demo: &Demo) -> (Client, UnboundedReceiver<String>) {
     let (client, mut connection) =
         tokio_postgres::connect(&demo.urls[0], workload::postgres::tls()).await.unwrap();
     let (sender, received) = unbounded_channel();

@@ -1,6 +1,6 @@
 //! The grammar of backups: locations, schedules, BACKUP, RESTORE, VERIFY BACKUP and SHOW BACKUPS.
 
-use super::ast::Expr;
+use super::ast::{Expr, StatementKind};
 use super::ddl::Session;
 use super::ddl::backup::{BackupStatement, IfTaken, Options, Scope};
 use super::lexer::Tok;
@@ -8,17 +8,30 @@ use super::parser::Parser;
 use crate::error::{PlanError, PlanErrorKind, Result};
 
 /// The first words of each statement, and its form for the hint of a syntax error. Other databases spell these statements otherwise.
-const FORMS: [(&[&str], &str); 6] = [
+const FORMS: [(&[&str], &str); 8] = [
     (&["backup"], "BACKUP { DATABASE name | CLUSTER } INTO LOCATION name"),
     (&["restore"], "RESTORE { DATABASE name [ TABLES (name, ...) ] | CLUSTER } FROM LOCATION name"),
     (&["verify", "backup"], "VERIFY BACKUP { DATABASE name | CLUSTER } IN LOCATION name"),
     (&["show", "backups"], "SHOW BACKUPS IN LOCATION name"),
+    (&["show", "backup", "events"], "SHOW BACKUP EVENTS FOR { DATABASE name | CLUSTER } IN LOCATION name"),
+    (&["drop", "backup", "series"], "DROP BACKUP SERIES [ IF EXISTS ] 'name' IN LOCATION name"),
     (&["create", "backup", "location"], "CREATE BACKUP LOCATION name [ FOR REGION \"name\" ] AT 'url'"),
     (
         &["create", "backup", "schedule"],
         "CREATE BACKUP SCHEDULE name FOR { DATABASE name | CLUSTER } INTO LOCATION name",
     ),
 ];
+
+/// Turns a BACKUP or a RESTORE into its EXPLAIN, which the backup service answers. Returns false for other statements.
+pub(super) fn mark_explained(kind: &mut StatementKind) -> bool {
+    let StatementKind::Session(command) = kind else { return false };
+    let Session::Backup { statement, .. } = &mut **command else { return false };
+    let has_plan = matches!(**statement, BackupStatement::Backup { .. } | BackupStatement::Restore { .. });
+    if has_plan {
+        **statement = BackupStatement::Explain(statement.clone());
+    }
+    has_plan
+}
 
 impl Parser<'_> {
     /// A statement on backups, if one begins here.
@@ -49,6 +62,11 @@ impl Parser<'_> {
             (BackupStatement::Verify { scope, location, options: self.backup_options()? }, as_of)
         } else if self.eat_all(&["show", "backups"]) {
             (BackupStatement::Show { location: self.backup_location("in")? }, None)
+        } else if self.eat_all(&["show", "backup", "events"]) {
+            self.expect("for")?;
+            let (scope, location) = (self.backup_scope()?, self.backup_location("in")?);
+            let as_of = self.as_of()?;
+            (BackupStatement::ShowEvents { scope, location, options: self.backup_options()? }, as_of)
         } else if self.eat_all(&["create", "backup"]) {
             (self.create_backup_object(IfTaken::Fail)?, None)
         } else if self.eat_all(&["create", "or", "replace", "backup"]) {
@@ -102,6 +120,11 @@ impl Parser<'_> {
         if self.eat("schedule") {
             let if_exists = self.eat_if_exists();
             return Ok(BackupStatement::DropSchedule { name: self.name()?, if_exists });
+        }
+        if self.eat("series") {
+            let (if_exists, series) = (self.eat_if_exists(), self.string()?);
+            let (location, options) = (self.backup_location("in")?, self.backup_options()?);
+            return Ok(BackupStatement::DropSeries { series, location, options, if_exists });
         }
 
         self.expect("location")?;
@@ -218,6 +241,8 @@ mod tests {
             ("RESTORE TABLE orders FROM LOCATION main", "TABLES (name, ...)"),
             ("BACKUP DATABASE shop INTO 'file:///b'", "INTO LOCATION name"),
             ("SHOW BACKUPS", "IN LOCATION name"),
+            ("SHOW BACKUP EVENTS IN LOCATION main", "FOR { DATABASE name | CLUSTER }"),
+            ("DROP BACKUP SERIES abc IN LOCATION main", "'name'"),
             ("CREATE BACKUP LOCATION main FOR REGION eu-west AT 'file:///b'", "REGION \"name\""),
         ] {
             let error = crate::parse::parse(sql).unwrap_err();

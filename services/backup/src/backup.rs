@@ -1,14 +1,17 @@
 //! The job of BACKUP.
 
+use crate::chain::Chain;
 use crate::context::Context;
+use crate::drop_series::require_not_being_dropped;
 use crate::failure::not_now;
 use crate::moment::{self, DAY_S};
-use crate::order::{Step, Wanted};
+use crate::order::{Expected, Step};
 use crate::records::{self, Subject};
 use crate::sites::{Asker, Sites};
 use crate::step::{self, Taken};
 use catalog::backup::{Status, Work, WorkKind};
 use catalog::job::JobState;
+use catalog::reserved;
 use kv::{DomicileId, Timestamp};
 use layers::{Kind, Window};
 use schema::ServiceWorker;
@@ -17,17 +20,21 @@ use tables::error::{SqlError, SqlResult};
 
 pub async fn run(cx: &Context, worker: &ServiceWorker, mut work: Work) -> SqlResult<()> {
     let sites = Sites::read(cx, worker, &work.location, Asker::Job).await?;
-    if work.series.is_empty() {
+    if work.series.is_empty() || !is_in_this_epoch(cx, work.moment).await? {
         choose_moment(cx, worker, &mut work).await?;
     }
     cx.db.clock().reach(work.moment).await;
-    let subject = Subject::named(&cx.db, &work.database, work.moment).await?;
+    require_this_epoch(cx, work.moment).await?;
+    let subject = Subject::named(cx, &work.database, work.moment).await?;
     work.series = subject.series();
     records::save(worker, &work).await?;
+    require_not_being_dropped(&sites, &work.series).await?;
+    let mut status = records::status(&cx.db, &work.location, &work.database).await?.unwrap_or_default();
+    records::turn_to(&mut status, &work.series);
 
     let mut taken = None;
     if work.kind() == WorkKind::Incremental {
-        match incremental(&sites, subject, &work).await? {
+        match incremental(&sites, subject, &work, &status).await? {
             Ok(done) => taken = Some(done),
             Err(why) => {
                 (work.kind, work.detail) =
@@ -37,21 +44,43 @@ pub async fn run(cx: &Context, worker: &ServiceWorker, mut work: Work) -> SqlRes
     }
     let taken = match taken {
         Some(taken) => taken,
-        None => full(&sites, subject, &mut work).await?,
+        None => full(&sites, subject, &mut work, &status).await?,
     };
 
     (work.rows, work.bytes) = (taken.rows, taken.bytes);
     records::save(worker, &work).await?;
-    let is_present = match Subject::present(&cx.db, &work.database).await {
+    let is_present = match Subject::present(cx, &work.database).await {
         Err(error) if error.is_transient() => return Err(error),
         present => present.is_ok_and(|present| present == subject),
     };
     if is_present {
-        records::update_status(&cx.db, &work.location, &work.database, |status| note_success(status, &work))
-            .await?;
+        let note = |status: &mut Status| {
+            records::turn_to(status, &work.series);
+            note_success(status, &sites, work.kind(), work.moment);
+        };
+        records::update_status(&cx.db, &work.location, &work.database, note).await?;
     }
     records::forget_positions(&cx.db, worker.job().id, &work.domicile_ids).await;
     Ok(())
+}
+
+/// Whether a moment lies after the last repair with data loss.
+async fn is_in_this_epoch(cx: &Context, at: Timestamp) -> SqlResult<bool> {
+    let epoch = cx.epoch().await?;
+    if epoch == 0 {
+        return Ok(true);
+    }
+    cx.db.clock().reach(at).await;
+    let stored = records::reader(&cx.db, at).get(reserved::epoch_key()).await?;
+    Ok(stored.is_some_and(|bytes| bytes[..] == epoch.to_be_bytes()))
+}
+
+/// The cells may have only a part of an earlier epoch's commits, and a backup of them would compete with the complete one.
+pub async fn require_this_epoch(cx: &Context, at: Timestamp) -> SqlResult<()> {
+    if is_in_this_epoch(cx, at).await? {
+        return Ok(());
+    }
+    Err(not_now(format!("{} lies before a repair with data loss; back a later moment up", moment::text(at))))
 }
 
 /// The job records its moment and then reads how far retention sweeps, which does the same the other way round. So one of them sees
@@ -78,32 +107,35 @@ async fn incremental(
     sites: &Sites<'_>,
     subject: Subject,
     work: &Work,
-) -> SqlResult<Result<Taken, &'static str>> {
-    const COLLECTED: &str = "the changes since the last one are not kept any more";
-    let Some(base) = sites.newest_common(&work.series, Wanted::Any, work.moment).await? else {
-        return Ok(Err("not every site has an earlier one"));
-    };
-    let Some(earlier) = base.about else { return Ok(Err("the last one cannot be read")) };
-    if base.moment == work.moment {
-        return Ok(Ok(Taken::default()));
+    status: &Status,
+) -> SqlResult<Result<Taken, String>> {
+    let collected = || "the changes since the last one are not kept any more".to_owned();
+    if status.damage.is_some() {
+        return Ok(Err("the earlier ones are damaged".to_owned()));
     }
-
-    let window = Window::newest(base.moment, work.moment);
-    let Some(step) = step::plan(sites, subject, &work.database, Kind::Incremental, window).await? else {
-        return Ok(Err(COLLECTED));
+    let base = match Chain::newest(sites, &work.series, work.moment).await? {
+        Ok(base) if base.at == work.moment => return Ok(Ok(Taken::default())),
+        Ok(base) => base,
+        Err(why) => return Ok(Err(why)),
     };
-    if !step.about.continues(&earlier) {
-        return Ok(Err("rows have moved to another site"));
+
+    let window = Window::newest(base.at, work.moment);
+    let Some(step) = step::plan(sites, subject, &work.database, Kind::Incremental, window).await? else {
+        return Ok(Err(collected()));
+    };
+    if !base.is_continued_by(&step.about, &sites.all) {
+        return Ok(Err("a site is new, or rows have moved to another site".to_owned()));
     }
     hold(sites.worker, &step).await?;
-    Ok(step::take(sites, &work.series, &step).await?.ok_or(COLLECTED))
+    Ok(step::take(sites, &work.series, &step).await?.ok_or_else(collected))
 }
 
-async fn full(sites: &Sites<'_>, subject: Subject, work: &mut Work) -> SqlResult<Taken> {
+async fn full(sites: &Sites<'_>, subject: Subject, work: &mut Work, status: &Status) -> SqlResult<Taken> {
     let at = work.moment;
-    let step = step::plan(sites, subject, &work.database, Kind::Full, Window::copy(at))
+    let mut step = step::plan(sites, subject, &work.database, Kind::Full, Window::copy(at))
         .await?
         .ok_or_else(|| gone(at))?;
+    step.expected = Expected { site_urls: status.site_urls.clone() };
     work.domicile_ids = step.about.homes.keys().copied().collect();
     records::save(sites.worker, work).await?;
 
@@ -122,22 +154,24 @@ async fn hold(worker: &ServiceWorker, step: &Step) -> SqlResult<()> {
     worker.hold(&domiciles, step.start(), age_max).await
 }
 
-fn note_success(status: &mut Status, work: &Work) {
-    records::turn_to(status, &work.series);
-    if status.first_restorable.is_zero() || work.moment < status.first_restorable {
-        status.first_restorable = work.moment;
+/// Records a full or incremental backup of the status's series.
+pub fn note_success(status: &mut Status, sites: &Sites<'_>, kind: WorkKind, at: Timestamp) {
+    if status.first_restorable.is_zero() || at < status.first_restorable {
+        status.first_restorable = at;
     }
-    status.last_restorable.forward(work.moment);
-    status.last_backup.forward(work.moment);
+    status.last_restorable.forward(at);
+    status.last_backup.forward(at);
     status.backup_error.clear();
+    status.site_urls = sites.urls();
 
     let turns = &mut status.turns;
-    if turns.incremental_due_since <= work.moment {
+    if turns.incremental_due_since <= at {
         turns.incremental_due_since = Timestamp::ZERO;
     }
-    if work.kind() == WorkKind::Full {
-        status.last_full.forward(work.moment);
-        if turns.full_due_since <= work.moment {
+    if kind == WorkKind::Full {
+        status.last_full.forward(at);
+        status.damage.take_if(|damage| damage.moment < at);
+        if turns.full_due_since <= at {
             turns.full_due_since = Timestamp::ZERO;
         }
     }

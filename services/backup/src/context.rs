@@ -2,13 +2,14 @@
 
 use crate::failure::of_bucket;
 use crate::history::Histories;
+use crate::order::Expected;
 use catalog::backup::Site;
 use kv::Timestamp;
 use layers::{Connector, Location, Repository, Series};
 use parking_lot::Mutex;
 use schema::{DomicileMaker, ServiceJobs};
-use std::sync::{Arc, Weak};
-use tables::error::SqlResult;
+use std::sync::{Arc, OnceLock, Weak};
+use tables::error::{SqlError, SqlResult, SqlState};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use txn::Db;
 
@@ -24,6 +25,7 @@ pub struct Context {
     /// Bound the memory. Each bucket has its own, so that one that hangs holds up no other; the log's small pieces need none.
     turns: Mutex<Vec<(Site, Weak<Semaphore>)>>,
     connector: Arc<dyn Connector>,
+    epoch: OnceLock<u64>,
 }
 
 impl Context {
@@ -42,11 +44,35 @@ impl Context {
             histories: Histories::default(),
             turns: Default::default(),
             connector,
+            epoch: OnceLock::new(),
         }
     }
 
     pub fn now(&self) -> Timestamp {
         self.db.clock().now().to_timestamp()
+    }
+
+    /// Returns the cluster's epoch. A router restarts when that changes, so it is read once.
+    pub async fn epoch(&self) -> SqlResult<u64> {
+        if let Some(epoch) = self.epoch.get() {
+            return Ok(*epoch);
+        }
+        let epoch = schema::epoch::current(&self.db).await?;
+        Ok(*self.epoch.get_or_init(|| epoch))
+    }
+
+    /// # Errors
+    /// 58P01: the site is a folder that has held backups and is gone.
+    pub async fn require_folder(&self, site: &Site, expected: &Expected) -> SqlResult<()> {
+        let location = location_of(site)?;
+        if expected.site_urls.contains(&site.url) && self.connector.is_missing(&location).await {
+            let text = format!(
+                "the backup folder {} has vanished; mount its volume, or create the folder if its files are lost",
+                site.url
+            );
+            return Err(SqlError::new(SqlState::UNDEFINED_FILE, text));
+        }
+        Ok(())
     }
 
     /// Waits until this router has room for another large task at a site. The task keeps the result while it works.

@@ -137,7 +137,7 @@ pub async fn create_schedule(
     schedule: Schedule,
     if_taken: IfTaken,
 ) -> SqlResult<Notice> {
-    Subject::present(&cx.db, &schedule.database).await?;
+    Subject::present(cx, &schedule.database).await?;
     let work =
         Work { kind: WorkKind::Schedule as i32, schedule: schedule.name.clone(), ..Default::default() };
     let description =

@@ -44,8 +44,17 @@ pub fn malformed(what: &str, error: prost::DecodeError) -> SqlError {
     SqlError::internal(format!("{what} is malformed: {error}"))
 }
 
-/// The message about a file that cannot be read. `whole` is the newest moment that does not need it.
-pub fn with_last_whole(error: &layers::Error, whole: Option<kv::Timestamp>) -> String {
+/// Builds the message about a file that cannot be read. It names the newest moment up to `whole` whose roots can all be read, since
+/// earlier files may need the same missing key.
+pub async fn with_last_whole(
+    error: &layers::Error,
+    series: &layers::Series,
+    timeline: &layers::Timeline,
+    whole: Option<kv::Timestamp>,
+) -> String {
+    let Ok(whole) = series.newest_readable(timeline, whole.unwrap_or_default()).await else {
+        return error.to_string();
+    };
     match whole {
         Some(whole) => {
             format!("{error}; the last moment that does not need it is {}", crate::moment::text(whole))

@@ -18,7 +18,7 @@ use crate::life::{Life, Lives, Period};
 use crate::moment;
 use catalog::{DatabaseDescriptor, Descriptor, DescriptorKind, IndexDescriptor, RoleDescriptor, reserved};
 use kv::changes::Version;
-use kv::{DomicileId, Span, Timestamp, key};
+use kv::{DomicileDescriptor, DomicileId, Span, Timestamp, key};
 use layers::Window;
 use parking_lot::Mutex;
 use prost::Message;
@@ -225,6 +225,43 @@ impl History {
         let stages = self.objects.get(&self.database_id).filter(|_| self.database_id != 0);
         let lost = stages.into_iter().flatten().find(|stage| !is_named(stage));
         lost.map_or(self.to, |stage| moment::rounded_down(stage.at.prev()))
+    }
+
+    /// Returns the descriptor that an object had at a time within the window.
+    pub fn object_at(&self, id: u32, at: Timestamp) -> Option<&DescriptorKind> {
+        self.objects.get(&id)?.iter().rfind(|stage| stage.at <= at)?.kind()
+    }
+
+    /// Lists each change of an existing object: its time, the old descriptor, and the new one unless it was deleted.
+    pub fn changes(&self) -> impl Iterator<Item = (Timestamp, &DescriptorKind, Option<&DescriptorKind>)> {
+        let pairs = self.objects.values().flat_map(|stages| stages.windows(2));
+        pairs.filter_map(|pair| Some((pair[1].at, pair[0].kind()?, pair[1].kind())))
+    }
+
+    /// Returns the last whole microsecond before a database changes its regions or its placement, or else the end of the window.
+    /// Changes within the window's first microsecond do not count.
+    pub fn last_moment_in_same_regions(&self) -> Timestamp {
+        let layout =
+            |own: &DatabaseDescriptor| (domiciles_of(own), own.primary_region.clone(), own.restricted);
+        let changes = self.changes().filter(|(_, old, new)| match (old, new) {
+            (DescriptorKind::Database(old), Some(DescriptorKind::Database(new))) => {
+                layout(old) != layout(new)
+            }
+            _ => false,
+        });
+        let ends = changes.map(|(at, ..)| moment::rounded_down(at.prev()));
+        ends.filter(|end| *end > self.from).min().unwrap_or(self.to)
+    }
+
+    /// Returns each domicile as its database last described it within the window.
+    pub fn domiciles(&self) -> BTreeMap<DomicileId, DomicileDescriptor> {
+        let mut all = BTreeMap::new();
+        for (_, kind, _) in self.stages() {
+            let DescriptorKind::Database(database) = kind else { continue };
+            let described = database.homes().into_iter().map(|home| database.domicile(home, 0));
+            all.extend(described.map(|domicile| (domicile.id(), domicile)));
+        }
+        all
     }
 
     fn stages_after(&self, after: Timestamp) -> impl Iterator<Item = (u32, &Stage)> {

@@ -15,6 +15,11 @@ pub fn rounded_down(at: Timestamp) -> Timestamp {
     Timestamp::new(at.wall_ns - at.wall_ns % 1_000, 0)
 }
 
+/// The first whole microsecond after `at`.
+pub fn next(at: Timestamp) -> Timestamp {
+    Timestamp::new(rounded_down(at).wall_ns.saturating_add(1_000), 0)
+}
+
 /// Whole seconds from `earlier` to `later`; 0 if they are the other way round.
 pub fn seconds_between(earlier: Timestamp, later: Timestamp) -> u64 {
     later.wall_ns.saturating_sub(earlier.wall_ns) / SECOND_NS

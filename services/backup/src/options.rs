@@ -3,7 +3,7 @@
 use crate::cron::{self, Cron};
 use crate::failure::invalid;
 use crate::moment::{DAY_S, HOUR_S, MINUTE_S};
-use catalog::backup::{RestoreOptions, Schedule, TableName, VerifyLevel, Work, WorkKind};
+use catalog::backup::{RestoreOptions, RestoredGoal, Schedule, TableName, VerifyLevel, Work, WorkKind};
 use planner::parse::ddl::backup::Scope;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
@@ -15,6 +15,8 @@ const NAME_BYTES_MAX: usize = 63;
 const LABEL_BYTES_MAX: usize = 200;
 /// They stand in the row of the job.
 const TABLES_MAX: usize = 1_000;
+/// By default, SHOW BACKUP EVENTS leaves out deletions of fewer rows.
+const EVENT_ROWS_MIN: u64 = 100;
 
 /// The options that have not been taken yet.
 pub struct Given<'a> {
@@ -125,10 +127,73 @@ impl<'a> Given<'a> {
         self.job(Work { kind: kind as i32, ..Default::default() }, scope, location)
     }
 
+    pub fn drop_series(mut self, series: &str, location: &str) -> SqlResult<(Work, Waiting)> {
+        if series.is_empty() || series.len() > NAME_BYTES_MAX {
+            let text = format!("the name of a series has 1 to {NAME_BYTES_MAX} bytes, not {}", series.len());
+            return Err(invalid(text).with_hint("SHOW BACKUPS lists the series."));
+        }
+        let (kind, series, is_forced) = (WorkKind::Drop as i32, series.to_owned(), self.is_set("force")?);
+        self.job(Work { kind, series, is_forced, ..Default::default() }, &Scope::Cluster, location)
+    }
+
+    /// Reads SHOW BACKUP EVENTS. Returns the database, and the least number of rows in a deletion.
+    pub fn events(mut self, scope: &Scope) -> SqlResult<(String, u64)> {
+        let read = |value: &str| {
+            value
+                .parse()
+                .map_err(|_| invalid(format!("option min_rows is a number of rows, not \"{value}\"")))
+        };
+        let rows_min = self.take("min_rows").map_or(Ok(EVENT_ROWS_MIN), read)?;
+        self.finish()?;
+        Ok((database_of(scope), rows_min))
+    }
+
     pub fn verify(mut self, scope: &Scope, location: &str) -> SqlResult<(Work, Waiting)> {
         let level = self.level("level", scope)?.unwrap_or(VerifyLevel::Hashes) as i32;
         let series = self.text("series", NAME_BYTES_MAX)?;
-        self.job(Work { kind: WorkKind::Verify as i32, level, series, ..Default::default() }, scope, location)
+        let restore = self.reductions()?;
+        self.job(
+            Work { kind: WorkKind::Verify as i32, level, series, restore, ..Default::default() },
+            scope,
+            location,
+        )
+    }
+
+    /// Reads the options for a cluster that has less than the original had.
+    fn reductions(&mut self) -> SqlResult<RestoreOptions> {
+        let names = self.take("without_regions").into_iter().flat_map(|text| text.split(','));
+        let without_regions: Vec<String> = names.map(|name| name.trim().to_owned()).collect();
+        if without_regions.iter().any(String::is_empty) {
+            return Err(invalid("option without_regions is a list of region names, separated by commas"));
+        }
+
+        let goal = match self.take("survive").map(str::to_ascii_lowercase).as_deref() {
+            None => RestoredGoal::Original,
+            Some("zone") => RestoredGoal::Zone,
+            Some("none") => RestoredGoal::OneReplica,
+            Some(value) => return Err(invalid(format!("option survive is zone or none, not \"{value}\""))),
+        };
+        Ok(RestoreOptions { without_regions, goal: goal as i32, ..Default::default() })
+    }
+
+    /// Reads the options that say where RESTORE DATABASE puts its result.
+    fn destination(&mut self, restore: &mut RestoreOptions) -> SqlResult<()> {
+        restore.new_name = self.text("new_db_name", NAME_BYTES_MAX)?;
+        restore.into_database = self.text("into_db", NAME_BYTES_MAX)?;
+        restore.new_table_name = self.text("new_table_name", NAME_BYTES_MAX)?;
+
+        let is_new = restore.into_database.is_empty();
+        if !is_new
+            && (restore.tables.is_empty()
+                || !restore.new_name.is_empty()
+                || restore.goal() != RestoredGoal::Original)
+        {
+            return Err(invalid("option into_db needs TABLES, and excludes new_db_name and survive"));
+        }
+        if !restore.new_table_name.is_empty() && (is_new || restore.tables.len() != 1) {
+            return Err(invalid("option new_table_name needs into_db, and exactly one table in TABLES"));
+        }
+        Ok(())
     }
 
     pub fn restore(
@@ -145,10 +210,10 @@ impl<'a> Given<'a> {
             tables: tables.iter().cloned().map(|(schema, name)| TableName { schema, name }).collect(),
             regions: self.take("region_map").map(region_map).transpose()?.unwrap_or_default(),
             accepts_problems: self.is_set("accept_problems")?,
-            ..Default::default()
+            ..self.reductions()?
         };
         match scope {
-            Scope::Database(_) => restore.new_name = self.text("new_db_name", NAME_BYTES_MAX)?,
+            Scope::Database(_) => self.destination(&mut restore)?,
             Scope::Cluster => restore.skips_existing = self.is_set("skip_existing")?,
         }
         let series = self.text("series", NAME_BYTES_MAX)?;

@@ -22,11 +22,55 @@ pub struct About {
     /// The region of the site that has each domicile's rows; empty: the default site.
     #[prost(btree_map = "uint32, string", tag = "4")]
     pub homes: BTreeMap<u32, String>,
+    /// The cluster's epoch, which a repair with data loss raises. All roots of a series have the same one.
+    #[prost(uint64, tag = "5")]
+    pub epoch: u64,
+    /// The drops and the largest deletions within the root's window, in all regions.
+    #[prost(message, repeated, tag = "6")]
+    pub events: Vec<Event>,
+}
+
+/// A commit that has destroyed data. It is stored in roots, and holds only names from the catalog, a time and a count.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Message)]
+pub struct Event {
+    #[prost(message, required, tag = "1")]
+    pub at: Timestamp,
+    #[prost(string, tag = "2")]
+    pub database: String,
+    /// For example `drop table` or `delete`.
+    #[prost(string, tag = "3")]
+    pub kind: String,
+    #[prost(string, tag = "4")]
+    pub object: String,
+    /// The number of deleted rows; 0 for a drop.
+    #[prost(uint64, tag = "5")]
+    pub rows: u64,
+}
+
+/// The number of rows that were deleted from a table at one timestamp.
+#[derive(Clone, Copy, PartialEq, Message)]
+pub struct Deletion {
+    #[prost(uint32, tag = "1")]
+    pub table_id: u32,
+    #[prost(message, required, tag = "2")]
+    pub at: Timestamp,
+    #[prost(uint64, tag = "3")]
+    pub rows: u64,
 }
 
 impl About {
+    /// Leaves the events out, so that answers stay small.
     pub fn of(root: &Root) -> SqlResult<About> {
+        Ok(About { events: Vec::new(), ..About::with_events(root)? })
+    }
+
+    pub fn with_events(root: &Root) -> SqlResult<About> {
         About::decode(root.about.clone()).map_err(|error| malformed("the root of a backup", error))
+    }
+
+    /// Whether this site stores any of the backup's domiciles.
+    pub fn needs(&self, site: &Site) -> bool {
+        self.homes.values().any(|home| *home == site.region)
     }
 
     /// Whether a backup with these homes finds the earlier rows of each domicile in the bucket where it puts its own.
@@ -42,7 +86,7 @@ pub struct Order {
     /// Empty in a survey of all.
     #[prost(string, tag = "2")]
     pub series: String,
-    #[prost(oneof = "Task", tags = "3, 4, 5, 6, 7, 8, 9, 10, 11, 12")]
+    #[prost(oneof = "Task", tags = "3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 30")]
     pub task: Option<Task>,
 }
 
@@ -72,6 +116,24 @@ pub enum Task {
     Compare(Part),
     #[prost(message, tag = "12")]
     CopyStandby(CopyStandby),
+    /// Counts the entries and bytes that `Fill` would read.
+    #[prost(message, tag = "30")]
+    Measure(Part),
+    /// Checks that the files of a moment are present and can be decrypted.
+    #[prost(message, tag = "13")]
+    Inspect(Timestamp),
+    /// Answers like a survey, but also for a series that has only layers left.
+    #[prost(message, tag = "14")]
+    FindSeries(Expected),
+    #[prost(message, tag = "15")]
+    DeleteSeries(Expected),
+}
+
+/// The sites that earlier backups were written to. If the folder of one is missing, its volume is probably not mounted.
+#[derive(Clone, PartialEq, Message)]
+pub struct Expected {
+    #[prost(string, repeated, tag = "1")]
+    pub site_urls: Vec<String>,
 }
 
 /// The moments that a survey looks for.
@@ -110,6 +172,14 @@ pub struct Step {
     /// Finished copies of the rows that become public in its window.
     #[prost(message, repeated, tag = "6")]
     pub standby_copies: Vec<StandbyCopy>,
+    /// For a piece of the log, the moment of the full backup that it builds on, by the region of each site.
+    #[prost(btree_map = "string, message", tag = "7")]
+    pub full_backups: BTreeMap<String, Timestamp>,
+    /// The window of the preceding piece of the log, if the worker wrote it.
+    #[prost(message, optional, tag = "8")]
+    pub previous: Option<Window>,
+    #[prost(message, required, tag = "9")]
+    pub expected: Expected,
 }
 
 impl Step {
@@ -212,6 +282,9 @@ pub struct Check {
     pub domicile_id: u32,
     #[prost(uint32, repeated, tag = "2")]
     pub table_ids: Vec<u32>,
+    /// Set if the tables have no descriptors yet, so that the site computes them from the backup.
+    #[prost(message, optional, tag = "30")]
+    pub unpublished: Option<Part>,
     #[prost(message, required, tag = "3")]
     pub at: Timestamp,
 }
@@ -243,6 +316,11 @@ pub struct Answer {
     /// Rows that break a constraint, as they may have done before.
     #[prost(uint64, tag = "10")]
     pub violations: u64,
+    /// Remarks on restored sequences. They contain names, and no values.
+    #[prost(string, repeated, tag = "30")]
+    pub remarks: Vec<String>,
+    #[prost(message, repeated, tag = "11")]
+    pub deletions: Vec<Deletion>,
 }
 
 /// What a survey has found in one series. A time is zero where there is none.
@@ -270,6 +348,12 @@ pub struct Found {
     /// The region of the site that wrote that root, as in `About::homes`. `None`: it has only the catalog.
     #[prost(string, optional, tag = "8")]
     pub home: Option<String>,
+    /// After an inspection, the moment of the full backup that `moment` builds on.
+    #[prost(message, required, tag = "9")]
+    pub full: Timestamp,
+    /// After an inspection, the metadata of the backup at `first`.
+    #[prost(message, optional, tag = "10")]
+    pub first_about: Option<About>,
 }
 
 /// A row of the catalog.

@@ -43,6 +43,24 @@ pub fn site_for<'a>(sites: &'a [Site], domicile: &DomicileDescriptor) -> SqlResu
     })
 }
 
+/// Chooses the site for the versions of an earlier time, at which the domicile was described by `then`.
+///
+/// They go to the site of that time, where a restore looks for them. If the rows have become restricted since, or if that site is
+/// gone, they go to the present one.
+///
+/// # Errors
+/// As `site_for`.
+pub fn site_for_past<'a>(
+    sites: &'a [Site],
+    then: &DomicileDescriptor,
+    now: &DomicileDescriptor,
+) -> SqlResult<&'a Site> {
+    match site_for(sites, then) {
+        Ok(site) if then.hides_keys || !now.hides_keys => Ok(site),
+        _ => site_for(sites, now),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -60,6 +78,26 @@ mod tests {
     fn restricted_rows_go_to_their_own_site_or_nowhere() {
         assert_eq!(chosen(&["", "eu", "us"], "eu", &["eu"], true).as_deref(), Some("eu"));
         assert_eq!(chosen(&["", "us"], "eu", &["eu"], true), None);
+    }
+
+    #[test]
+    fn past_versions_go_to_the_site_of_their_time_unless_they_have_become_restricted() {
+        let sites = ["eu", "us"].map(|region| Site { region: region.to_owned(), ..Default::default() });
+        let domicile = |(home, hides_keys): (&str, bool)| DomicileDescriptor {
+            home_region: home.into(),
+            hides_keys,
+            ..Default::default()
+        };
+        for (then, now, wanted) in [
+            (("eu", true), ("us", true), Some("eu")),
+            (("eu", false), ("us", false), Some("eu")),
+            (("eu", false), ("us", true), Some("us")),
+            (("ap", true), ("us", true), Some("us")),
+            (("ap", false), ("ap", true), None),
+        ] {
+            let site = site_for_past(&sites, &domicile(then), &domicile(now)).ok();
+            assert_eq!(site.map(|site| site.region.as_str()), wanted, "{then:?} {now:?}");
+        }
     }
 
     #[test]

@@ -1,5 +1,6 @@
 //! Reads and writes the rows of `catalog::backup`, and finds in the catalog what is to be backed up.
 
+use crate::context::Context;
 use crate::failure::malformed;
 use catalog::backup::{BackupIndex, Schedule, Site, Status, Work};
 use catalog::job::Job;
@@ -11,40 +12,48 @@ use prost::Message;
 use tables::error::{SqlError, SqlResult, SqlState, came_of};
 use txn::{Db, ScanOptions, Transaction, TxnError, TxnOptions};
 
-/// What a series holds: one database of this cluster, or all of them.
+/// What a series holds: one database of this cluster, or all of them, during one epoch.
+///
+/// A repair with data loss takes back commits that the buckets may have. Chains are found by the windows of roots alone, so only a
+/// separate series keeps later backups from building on those commits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Subject {
     /// Tells this cluster from all others.
     pub origin: u64,
     /// 0: the cluster.
     pub database_id: u32,
+    pub epoch: u64,
 }
 
 impl Subject {
     pub fn series(self) -> String {
-        format!("{:016x}", self.origin.wrapping_add(self.database_id.into()))
+        let number = self.origin.wrapping_add(self.database_id.into());
+        match self.epoch {
+            0 => format!("{number:016x}"),
+            epoch => format!("{number:016x}-{epoch}"),
+        }
     }
 
     /// As `named`, with every change that was acknowledged before the call.
-    pub async fn present(db: &Db, name: &str) -> SqlResult<Subject> {
+    pub async fn present(cx: &Context, name: &str) -> SqlResult<Subject> {
         // The read moves this clock past the name's newest version.
-        is_taken(db, name).await?;
-        Subject::named(db, name, db.clock().now().to_timestamp()).await
+        is_taken(&cx.db, name).await?;
+        Subject::named(cx, name, cx.now()).await
     }
 
     /// The database that has this name at `at`, or the cluster for an empty name.
     ///
     /// # Errors
     /// 3D000; 55000: it is being restored.
-    pub async fn named(db: &Db, name: &str, at: Timestamp) -> SqlResult<Subject> {
-        let origin = origin(db).await?;
+    pub async fn named(cx: &Context, name: &str, at: Timestamp) -> SqlResult<Subject> {
+        let (origin, epoch) = (origin(&cx.db).await?, cx.epoch().await?);
         if name.is_empty() {
-            return Ok(Subject { origin, database_id: 0 });
+            return Ok(Subject { origin, database_id: 0, epoch });
         }
-        match database_named(db, name, at).await? {
+        match database_named(&cx.db, name, at).await? {
             None => Err(crate::failure::no_database(name)),
             Some((_, database)) if database.restoring_job_id != 0 => Err(schema::being_restored(&database)),
-            Some((database_id, _)) => Ok(Subject { origin, database_id }),
+            Some((database_id, _)) => Ok(Subject { origin, database_id, epoch }),
         }
     }
 }
@@ -219,16 +228,22 @@ pub(crate) async fn update_status_in(
 /// Lets a status report on `series`. It forgets what it knew of another one.
 pub(crate) fn turn_to(status: &mut Status, series: &str) {
     if status.series != series {
-        let Status { location, database, turns, swept_before, .. } = std::mem::take(status);
+        let Status { location, database, turns, swept_before, site_urls, .. } = std::mem::take(status);
         *status = Status {
             location,
             database,
             series: series.to_owned(),
             turns,
             swept_before,
+            site_urls,
             ..Default::default()
         };
     }
+}
+
+/// Returns the statuses of all databases in one location.
+pub(crate) async fn statuses_in(db: &Db, location: &str) -> SqlResult<Vec<Status>> {
+    scan(db, BackupIndex::Statuses.span(&[location])).await
 }
 
 pub(crate) async fn save(worker: &schema::ServiceWorker, work: &Work) -> SqlResult<()> {

@@ -5,12 +5,16 @@ use crate::definitions::{self, Notice};
 use crate::failure::malformed;
 use crate::options::{Given, Waiting};
 use crate::order::Order;
-use crate::{backup, listing, records, restore, schedule, site, standby, submit, verify};
+use crate::{
+    backup, damage, drop_series, explain, forecast, listing, records, restore, schedule, site, standby,
+    submit, verify,
+};
 use catalog::Feature;
 use catalog::backup::{Site, Work, WorkKind};
 use futures::future::BoxFuture;
 use kv::{Bytes, Timestamp};
 use layers::Connector;
+use planner::parse::ddl::Ddl;
 use planner::parse::ddl::backup::BackupStatement;
 use prost::Message;
 use schema::{
@@ -18,7 +22,8 @@ use schema::{
 };
 use std::sync::Arc;
 use std::time::Duration;
-use tables::error::SqlResult;
+use tables::error::{SqlError, SqlResult};
+use tables::snapshot::CatalogSnapshot;
 use txn::Db;
 
 /// The backups of one router.
@@ -47,6 +52,28 @@ impl Service {
         Ok(DdlOutcome { rows: vec![row], ..Default::default() })
     }
 
+    async fn explain(
+        &self,
+        session: &DdlSession,
+        statement: &BackupStatement,
+        asked_moment: Timestamp,
+    ) -> SqlResult<Vec<String>> {
+        match statement {
+            BackupStatement::Backup { scope, location, options } => {
+                let work = Work { asked_moment, ..Given::new(options)?.backup(scope, location)?.0 };
+                forecast::backup(&self.0, &work).await
+            }
+            BackupStatement::Restore { scope, tables, location, options } => {
+                let asked = Given::new(options)?.restore(scope, tables, location)?.0;
+                let work =
+                    Work { kind: WorkKind::Explain as i32, asked_moment, label: String::new(), ..asked };
+                let job = submit::run(&self.0, session, work, Waiting::UntilEnd).await?;
+                Ok(records::work_of(&job)?.remarks)
+            }
+            _ => Err(SqlError::unsupported(format!("EXPLAIN {} is not supported", statement.tag()))),
+        }
+    }
+
     async fn carry_out(
         &self,
         session: &DdlSession,
@@ -64,8 +91,24 @@ impl Service {
             S::Restore { scope, tables, location, options } => {
                 self.start(session, Given::new(options)?.restore(scope, tables, location)?, as_of).await?
             }
+            S::Explain(explained) => {
+                let lines = Box::pin(self.explain(session, explained, as_of.unwrap_or_default())).await?;
+                let rows = lines.iter().map(|line| vec![datum::Datum::text(line)]).collect();
+                DdlOutcome { rows, ..Default::default() }
+            }
             S::Verify { scope, location, options } => {
                 self.start(session, Given::new(options)?.verify(scope, location)?, as_of).await?
+            }
+            S::ShowEvents { scope, location, options } => {
+                let (database, rows_min) = Given::new(options)?.events(scope)?;
+                let filter =
+                    listing::EventFilter { database, rows_min, up_to: as_of.unwrap_or(Timestamp::MAX) };
+                return listing::show_events(cx, location, &filter).await;
+            }
+            S::DropSeries { series, location, options, if_exists } => {
+                schema::cluster_version(&cx.db).await?.require(Feature::Of0_10("DROP BACKUP SERIES"))?;
+                let (work, waiting) = Given::new(options)?.drop_series(series, location)?;
+                self.start(session, (Work { if_exists: *if_exists, ..work }, waiting), None).await?
             }
             S::CreateLocation { name, region, url, options, if_taken } => {
                 let options = options.iter().cloned().collect();
@@ -77,6 +120,10 @@ impl Service {
             }
             S::CreateSchedule { name, scope, location, options, if_taken } => {
                 let schedule = Given::new(options)?.schedule(name, scope, location)?;
+                let times = [&schedule.full_cron, &schedule.incremental_cron, &schedule.verify_cron];
+                if times.iter().any(|text| crate::cron::Cron::needs_0_10(text)) {
+                    schema::cluster_version(&cx.db).await?.require(Feature::Of0_10("this cron syntax"))?;
+                }
                 noted(definitions::create_schedule(cx, session, schedule, *if_taken).await?)
             }
             S::DropSchedule { name, if_exists } => {
@@ -102,6 +149,18 @@ impl Backups for Service {
             self.carry_out(session, statement, as_of).await
         })
     }
+
+    fn warnings<'a>(
+        &'a self,
+        before: &'a CatalogSnapshot,
+        ddl: &'a Ddl,
+    ) -> BoxFuture<'a, SqlResult<Vec<SqlError>>> {
+        Box::pin(async move {
+            let Ddl::AlterRegions { database, change } = ddl else { return Ok(Vec::new()) };
+            let Some((_, database)) = before.database(database) else { return Ok(Vec::new()) };
+            forecast::region_change(&self.0, database, change).await
+        })
+    }
 }
 
 impl JobService for Service {
@@ -112,7 +171,9 @@ impl JobService for Service {
             Ok(work) => match work.kind() {
                 WorkKind::Full | WorkKind::Incremental => Box::pin(backup::run(cx, worker, work)),
                 WorkKind::Restore => Box::pin(restore::run(cx, worker, work)),
+                WorkKind::Explain => Box::pin(explain::run(cx, worker, work)),
                 WorkKind::Verify => Box::pin(verify::run(cx, worker, work)),
+                WorkKind::Drop => Box::pin(drop_series::run(cx, worker, work)),
                 WorkKind::Schedule => Box::pin(schedule::run(cx, worker, work)),
             },
         }
@@ -122,10 +183,14 @@ impl JobService for Service {
         Box::pin(async move {
             let (cx, job) = (&self.0, worker.job());
             let work = records::work_of(&job)?;
+            if matches!(work.kind(), WorkKind::Restore | WorkKind::Verify) {
+                damage::note_failure(cx, &job, &work).await?;
+            }
             match work.kind() {
                 WorkKind::Full | WorkKind::Incremental => backup::take_back(cx, worker, work).await,
                 WorkKind::Restore => restore::take_back(cx, worker, &work).await,
                 WorkKind::Verify => verify::take_back(cx, worker, work).await,
+                WorkKind::Drop | WorkKind::Explain => Ok(()),
                 WorkKind::Schedule => {
                     definitions::forget_schedule(cx, &work.schedule, Some(job.id)).await.map(drop)
                 }

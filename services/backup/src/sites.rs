@@ -158,28 +158,34 @@ impl<'a> Sites<'a> {
         Vec::from_iter(texts).join("; ")
     }
 
-    /// The newest wanted moment that every site can restore. It has no `about` if one of them cannot read its root.
+    pub fn urls(&self) -> Vec<String> {
+        self.all.iter().map(|site| site.url.clone()).collect()
+    }
+
+    /// Returns the newest wanted moment for which every site has roots. A site that was added after that moment does not count.
     pub async fn newest_common(
         &self,
         series: &str,
         wanted: Wanted,
         mut up_to: Timestamp,
-    ) -> SqlResult<Option<Found>> {
+    ) -> SqlResult<Option<Timestamp>> {
         for _ in 0..ROUNDS_MAX {
             let answers = self.ask_all(series, Task::Survey(Survey { wanted: wanted as i32, up_to })).await?;
             let found: Vec<Found> =
                 answers.into_iter().map(|mut answer| answer.found.pop().unwrap_or_default()).collect();
+            let Some(newest) = found.iter().max_by_key(|own| (own.moment, own.about.is_some())) else {
+                break;
+            };
 
-            up_to = found.iter().map(|own| own.moment).min().unwrap_or_default();
+            let counted = self.all.iter().zip(&found).filter(|(site, own)| {
+                !own.moment.is_zero() || newest.about.as_ref().is_none_or(|about| about.needs(site))
+            });
+            up_to = counted.map(|(_, own)| own.moment).min().unwrap_or_default();
             if up_to.is_zero() {
                 break;
             }
-            if found.iter().all(|own| own.moment == up_to) {
-                let first = found.iter().map(|own| own.first).min().unwrap_or_default();
-                return Ok(found
-                    .into_iter()
-                    .min_by_key(|own| own.about.is_some())
-                    .map(|own| Found { first, ..own }));
+            if up_to == newest.moment {
+                return Ok(Some(up_to));
             }
         }
         Ok(None)

@@ -6,9 +6,10 @@
 //! commit    then every site writes its root       a crash leaves a root in some buckets, which a restore does not rely on alone
 //! ```
 
+use crate::events::{self, DeletionCounter};
 use crate::failure::is_collected;
 use crate::order::{About, Commit, Step, Task};
-use crate::placement::site_for;
+use crate::placement::site_for_past;
 use crate::records::{self, Subject};
 use crate::sites::Sites;
 use kv::{DomicileDescriptor, DomicileId, key};
@@ -23,7 +24,7 @@ pub struct Taken {
     pub bytes: u64,
 }
 
-/// Rows go where their domicile wants them now, whatever it wanted in the window. `None`: the old versions are gone.
+/// Assigns each domicile to a site, by the regions at the end of the window. `None`: the old versions are gone.
 ///
 /// # Errors
 /// 55000: a domicile has no site.
@@ -34,8 +35,8 @@ pub async fn plan(
     kind: Kind,
     window: Window,
 ) -> SqlResult<Option<Step>> {
-    let (cx, Subject { origin, database_id }) = (sites.cx, subject);
-    let about = About { origin, database_id, database: database.to_owned(), homes: BTreeMap::new() };
+    let (cx, Subject { origin, database_id, epoch }) = (sites.cx, subject);
+    let about = About { origin, database_id, epoch, database: database.to_owned(), ..Default::default() };
     let mut step =
         Step { kind: kind as i32, window, about, job_id: sites.worker.job().id, ..Default::default() };
 
@@ -48,23 +49,42 @@ pub async fn plan(
     let rows: BTreeMap<DomicileId, DomicileDescriptor> =
         rows.into_iter().map(|row| (row.id(), row)).collect();
 
+    let past = history.domiciles();
     for (domicile, lives) in history.lives_for(window) {
         match rows.get(&domicile).filter(|row| !row.abandoned) {
             Some(row) => {
-                step.about.homes.insert(domicile.0, site_for(&sites.all, row)?.region.clone());
+                let site = site_for_past(&sites.all, past.get(&domicile).unwrap_or(row), row)?;
+                step.about.homes.insert(domicile.0, site.region.clone());
             }
             None if lives.is_empty() => {}
             None => return Ok(None),
         }
     }
+    step.about.events = events::drops(&history);
     Ok(Some(step))
 }
 
 /// `None`: the old versions are gone.
 pub async fn take(sites: &Sites<'_>, series: &str, step: &Step) -> SqlResult<Option<Taken>> {
+    let About { origin, database_id, epoch, .. } = step.about;
+    assert_eq!(
+        Subject { origin, database_id, epoch }.series(),
+        series,
+        "a step stays in the series of its epoch"
+    );
+
     let written = sites.ask_all(series, Task::Write(step.clone())).await?;
     if written.iter().any(|answer| answer.is_collected) {
         return Ok(None);
+    }
+
+    let mut step = step.clone();
+    if written.iter().any(|answer| !answer.deletions.is_empty()) {
+        let history =
+            sites.cx.histories.read(&sites.cx.db, database_id, step.start(), step.window.to).await?;
+        let mut deletions = DeletionCounter::default();
+        written.iter().flat_map(|answer| &answer.deletions).for_each(|deletion| deletions.add(*deletion));
+        step.about.events.extend(deletions.events(&history));
     }
 
     // Without new rows no later value of a sequence matters, and reading the present would wake its range.

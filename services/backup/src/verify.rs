@@ -1,6 +1,7 @@
 //! The job of VERIFY BACKUP. It reads all files that a moment needs, or restores a database that never opens and compares it.
 
 use crate::context::Context;
+use crate::damage;
 use crate::history::domiciles_of;
 use crate::moment::{self, HOUR_S};
 use crate::order::{Task, Verify};
@@ -35,6 +36,7 @@ pub async fn run(cx: &Context, worker: &ServiceWorker, mut work: Work) -> SqlRes
     let note_success = |status: &mut Status| {
         (status.verified_at, status.verified_moment, status.verified_level) = (now, work.moment, work.level);
         status.verify_error.clear();
+        damage::note_verified(status, &work);
     };
     note(cx, &work, note_success).await
 }
@@ -54,6 +56,10 @@ pub async fn take_back(cx: &Context, worker: &ServiceWorker, work: Work) -> SqlR
 
 /// Changes the status that reports on the series, if there is one.
 async fn note(cx: &Context, work: &Work, change: impl Fn(&mut Status) + Send + Sync) -> SqlResult<()> {
+    // A verification of some regions says nothing about the whole backup.
+    if !work.restore.without_regions.is_empty() {
+        return Ok(());
+    }
     let status = records::status(&cx.db, &work.location, &work.database).await?;
     if status.is_some_and(|status| work.series.is_empty() || status.series == work.series) {
         records::update_status(&cx.db, &work.location, &work.database, change).await?;

@@ -1,48 +1,92 @@
-//! A store of `object_store` as a bucket of backups: paths, deadlines, and what its errors mean for the caller.
+//! A store of `object_store` as a bucket of backups: paths, deadlines and upload checksums.
 
+use crate::client::{Client, Connection, RENEWALS_MAX};
+use crate::cloud::Stores;
+use crate::failure;
 use futures::future::BoxFuture;
 use futures::stream::{self, BoxStream, StreamExt};
 use kv::Bytes;
 use layers::object::OBJECT_BYTES_MAX;
-use layers::{Bucket, Error, Location, Result};
+use layers::{Bucket, Error, Location, Result, Service};
+use object_store::Error::{AlreadyExists, NotFound, Precondition};
 use object_store::path::Path;
-use object_store::{GetOptions, GetRange, ObjectStore, PutMode};
-use std::io;
+use object_store::{GetOptions, GetRange, ObjectMeta, ObjectStore, PutMode};
+use runtime::background::run_blocking;
 use std::ops::Range;
+use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 /// For one call with its retries. A cloud's client gives up sooner; this also ends the wait for a file system that hangs.
 const CALL_TIME_MAX: Duration = Duration::from_secs(15 * 60);
 /// For the question whether a failed read has asked beyond the end of its object.
 const SIZE_TIME_MAX: Duration = Duration::from_secs(5);
-/// Of the text of a cause, which may hold a server's whole answer.
-const CAUSE_CHARS_MAX: usize = 600;
-
-type Cause = dyn std::error::Error + 'static;
-/// Finds the status of an HTTP answer in one link of an error's chain.
-pub(crate) type StatusOf = fn(&Cause) -> Option<u16>;
 
 pub(crate) struct StoreBucket {
-    store: Arc<dyn ObjectStore>,
+    pub client: Arc<Client>,
     url: String,
     prefix: Path,
-    status_of: StatusOf,
+    /// `None` for a cloud's bucket.
+    folder: Option<PathBuf>,
+    /// Whether an upload to S3 is first tried with a checksum header.
+    sends_checksums: AtomicBool,
+}
+
+/// A listing in progress, which may outlast its token.
+struct Listing {
+    folder: Path,
+    connection: Arc<Connection>,
+    objects: BoxStream<'static, object_store::Result<ObjectMeta>>,
+    last: Option<Path>,
+}
+
+impl Listing {
+    async fn next(&mut self, client: &Arc<Client>) -> Option<object_store::Result<Path>> {
+        let mut next = self.objects.next().await?;
+        for _ in 0..RENEWALS_MAX {
+            let Err(error) = &next else { break };
+            let Some(renewed) = client.renew(&self.connection, error).await else { break };
+
+            // Only cloud stores have secrets, and they list in the order of paths.
+            self.objects = match &self.last {
+                Some(last) => renewed.stores.plain.list_with_offset(Some(&self.folder), last),
+                None => renewed.stores.plain.list(Some(&self.folder)),
+            };
+            self.connection = renewed;
+            next = self.objects.next().await?;
+        }
+        Some(next.map(|object| self.last.insert(object.location).clone()))
+    }
 }
 
 impl StoreBucket {
-    pub(crate) fn new(
-        store: Arc<dyn ObjectStore>,
-        location: &Location,
-        status_of: StatusOf,
-    ) -> Result<StoreBucket> {
+    /// Blocks, and sends nothing.
+    pub(crate) fn new(location: &Location) -> Result<StoreBucket> {
         let prefix = Path::parse(&location.prefix)
             .map_err(|error| Error::BadLocation { problem: error.to_string() })?;
-        Ok(StoreBucket { store, url: location.url.clone(), prefix, status_of })
+        // Only Amazon's own service is known to accept the header.
+        let sends_checksums = AtomicBool::new(location.endpoint.is_none());
+        Ok(StoreBucket {
+            client: Client::new(location)?,
+            url: location.url.clone(),
+            prefix,
+            folder: folder_of(location),
+            sends_checksums,
+        })
     }
 
     fn path(&self, path: &str) -> Path {
         path.split('/').fold(self.prefix.clone(), |whole, part| whole.join(part))
+    }
+
+    /// Only a file at the top, such as a probe, may create the folder. A backup whose volume is unmounted must not fill the local disk.
+    async fn require_folder(&self, path: &str) -> Result<()> {
+        if path.contains('/') && self.in_time(path, is_missing(self.folder.clone())).await? {
+            let cause = "the backup folder has vanished; mount its volume".to_owned();
+            return Err(Error::Refused { url: self.url(path), cause });
+        }
+        Ok(())
     }
 
     async fn in_time<T>(&self, path: &str, call: impl Future<Output = T>) -> Result<T> {
@@ -53,51 +97,44 @@ impl StoreBucket {
     }
 
     fn error(&self, path: &str, error: &object_store::Error) -> Error {
-        // Behind its message, S3 repeats the request with its token.
-        let text = error.to_string();
-        let text = text.split_inclusive("</Message>").next().unwrap_or_default();
-
-        let (url, cause) = (self.url(path), text.chars().take(CAUSE_CHARS_MAX).collect::<String>());
-        if self.is_lasting(error) { Error::Refused { url, cause } } else { Error::Unavailable { url, cause } }
+        failure::convert(self.url(path), error)
     }
 
-    /// Whether the same request will fail again until a person does something.
-    fn is_lasting(&self, error: &object_store::Error) -> bool {
-        use io::ErrorKind::{
-            NotADirectory, PermissionDenied, QuotaExceeded, ReadOnlyFilesystem, StorageFull,
+    /// A bucket with Object Lock requires a checksum header, and some S3 servers reject it. A rejected upload is therefore tried in
+    /// the other form, and the form that works is remembered. The request's signature covers the content in both.
+    async fn write(&self, path: &str, bytes: Bytes, mode: PutMode) -> object_store::Result<()> {
+        let (whole, bytes, mode) = (&self.path(path), &bytes, &mode);
+        let upload = |has_checksum: bool| {
+            self.client.call(move |stores: Stores| async move {
+                let store = stores.with_checksums.filter(|_| has_checksum).unwrap_or(stores.plain);
+                store.put_opts(whole, bytes.clone().into(), mode.clone().into()).await.map(drop)
+            })
         };
 
-        let mut link: Option<&Cause> = Some(error);
-        while let Some(cause) = link {
-            if let Some(status) = (self.status_of)(cause) {
-                // 507 says that the bucket is full. A redirection says that it lies in another region.
-                return matches!(status, 300..=499 | 501 | 507) && !matches!(status, 408 | 409 | 429);
-            }
-            if let Some(error) = cause.downcast_ref::<io::Error>() {
-                let lasting =
-                    [NotADirectory, PermissionDenied, QuotaExceeded, ReadOnlyFilesystem, StorageFull];
-                return lasting.contains(&error.kind());
-            }
-            link = cause.source();
+        let has_checksum = self.sends_checksums.load(Ordering::Relaxed);
+        let first = upload(has_checksum).await;
+        if !is_rejected(&first) || self.client.current().stores.with_checksums.is_none() {
+            return first;
         }
-        false
-    }
 
-    async fn write(&self, path: &str, bytes: Bytes, mode: PutMode) -> Result<object_store::Result<()>> {
-        let whole = self.path(path);
-        Ok(self.in_time(path, self.store.put_opts(&whole, bytes.into(), mode.into())).await?.map(drop))
+        let second = upload(!has_checksum).await;
+        if second.is_ok() {
+            self.sends_checksums.store(!has_checksum, Ordering::Relaxed);
+        }
+        if is_rejected(&second) { first } else { second }
     }
 
     async fn read(&self, path: &str, range: Option<Range<u64>>) -> Result<Bytes> {
-        let (whole, start) = (self.path(path), range.as_ref().map(|range| range.start));
-        let options = GetOptions { range: range.map(GetRange::Bounded), ..GetOptions::default() };
-        let found = match self.store.get_opts(&whole, options).await {
+        let (whole, start) = (&self.path(path), range.as_ref().map(|range| range.start));
+        let options = &GetOptions { range: range.map(GetRange::Bounded), ..GetOptions::default() };
+        let get = |stores: Stores| async move { stores.plain.get_opts(whole, options.clone()).await };
+        let found = match self.client.call(get).await {
             Ok(found) => found,
-            Err(object_store::Error::NotFound { .. }) => return Err(Error::Missing { url: self.url(path) }),
+            Err(NotFound { .. }) => return Err(Error::Missing { url: self.url(path) }),
             Err(error) => {
                 // Each store fails in its own way for a range beyond the end. That is a short object, and no fault of the store.
                 if let Some(start) = start
-                    && self.size(&whole).await.is_some_and(|size| size <= start)
+                    && self.size(whole).await.is_some_and(|size| size <= start)
                 {
                     return Ok(Bytes::new());
                 }
@@ -112,9 +149,23 @@ impl StoreBucket {
     }
 
     async fn size(&self, whole: &Path) -> Option<u64> {
-        let head = self.store.get_opts(whole, GetOptions { head: true, ..GetOptions::default() });
+        let store = self.client.current().stores.plain.clone();
+        let head = store.get_opts(whole, GetOptions { head: true, ..GetOptions::default() });
         Some(tokio::time::timeout(SIZE_TIME_MAX, head).await.ok()?.ok()?.meta.size)
     }
+}
+
+pub(crate) fn folder_of(location: &Location) -> Option<PathBuf> {
+    (location.service == Service::Folder).then(|| PathBuf::from("/").join(&location.prefix))
+}
+
+pub(crate) async fn is_missing(folder: Option<PathBuf>) -> bool {
+    let Some(folder) = folder else { return false };
+    run_blocking(move || folder.try_exists().is_ok_and(|exists| !exists)).await
+}
+
+fn is_rejected(upload: &object_store::Result<()>) -> bool {
+    upload.as_ref().is_err_and(|error| matches!(failure::status(error), Some(400 | 501)))
 }
 
 impl Bucket for StoreBucket {
@@ -124,17 +175,19 @@ impl Bucket for StoreBucket {
 
     fn put<'a>(&'a self, path: &'a str, bytes: Bytes) -> BoxFuture<'a, Result<()>> {
         Box::pin(async move {
-            self.write(path, bytes, PutMode::Overwrite).await?.map_err(|error| self.error(path, &error))
+            self.require_folder(path).await?;
+            let written = self.in_time(path, self.write(path, bytes, PutMode::Overwrite)).await?;
+            written.map_err(|error| self.error(path, &error))
         })
     }
 
     fn create<'a>(&'a self, path: &'a str, bytes: Bytes) -> BoxFuture<'a, Result<bool>> {
-        use object_store::Error::{AlreadyExists, Precondition};
         Box::pin(async move {
-            match self.write(path, bytes, PutMode::Create).await? {
+            self.require_folder(path).await?;
+            match self.in_time(path, self.write(path, bytes, PutMode::Create)).await? {
                 Ok(()) => Ok(true),
                 Err(AlreadyExists { .. } | Precondition { .. }) => Ok(false),
-                Err(error) => Err(self.error(path, &error)),
+                Err(error) => Err(failure::convert_for_create(self.url(path), &error)),
             }
         })
     }
@@ -144,42 +197,48 @@ impl Bucket for StoreBucket {
     }
 
     fn list<'a>(&'a self, folder: &'a str) -> BoxStream<'a, Result<String>> {
-        let whole = self.path(folder);
-        let (objects, prefix_bytes) = (self.store.list(Some(&whole)), whole.as_ref().len() + 1);
+        let (whole, connection) = (self.path(folder), self.client.current());
+        let (objects, prefix_bytes) = (connection.stores.plain.list(Some(&whole)), whole.as_ref().len() + 1);
 
-        let next = move |mut objects: BoxStream<'static, object_store::Result<object_store::ObjectMeta>>| async move {
-            let file = match self.in_time(folder, objects.next()).await {
+        let next = move |mut listing: Listing| async move {
+            let file = match self.in_time(folder, listing.next(&self.client)).await {
                 Ok(None) => return None,
-                Ok(Some(Ok(object))) => {
-                    Ok(object.location.as_ref().get(prefix_bytes..).unwrap_or_default().to_string())
-                }
+                Ok(Some(Ok(path))) => Ok(path.as_ref().get(prefix_bytes..).unwrap_or_default().to_string()),
                 Ok(Some(Err(error))) => Err(self.error(folder, &error)),
                 Err(error) => Err(error),
             };
-            Some((file, objects))
+            Some((file, listing))
         };
-        Box::pin(stream::unfold(objects, next))
+        Box::pin(stream::unfold(Listing { folder: whole, connection, objects, last: None }, next))
     }
 
     fn folders(&self) -> BoxFuture<'_, Result<Vec<String>>> {
         Box::pin(async move {
-            let listed = self.in_time("", self.store.list_with_delimiter(Some(&self.prefix))).await?;
+            let list =
+                |stores: Stores| async move { stores.plain.list_with_delimiter(Some(&self.prefix)).await };
+            let listed = self.in_time("", self.client.call(list)).await?;
             let folders = listed.map_err(|error| self.error("", &error))?.common_prefixes;
             Ok(folders.iter().filter_map(Path::filename).map(str::to_string).collect())
         })
     }
 
     fn delete<'a>(&'a self, paths: &'a [String]) -> BoxFuture<'a, Result<()>> {
-        let wholes: Vec<object_store::Result<Path>> = paths.iter().map(|path| Ok(self.path(path))).collect();
-        let mut deletions = self.store.delete_stream(stream::iter(wholes).boxed());
-        Box::pin(async move {
-            while let Some(deleted) = self.in_time("", deletions.next()).await? {
-                match deleted {
-                    Ok(_) | Err(object_store::Error::NotFound { .. }) => {}
-                    Err(error) => return Err(self.error("", &error)),
+        let delete = move |stores: Stores| {
+            let wholes: Vec<object_store::Result<Path>> =
+                paths.iter().map(|path| Ok(self.path(path))).collect();
+            let mut deletions = stores.plain.delete_stream(stream::iter(wholes).boxed());
+            async move {
+                while let Some(deleted) = deletions.next().await {
+                    match deleted {
+                        Ok(_) | Err(NotFound { .. }) => {}
+                        Err(error) => return Err(error),
+                    }
                 }
+                Ok(())
             }
-            Ok(())
+        };
+        Box::pin(async move {
+            self.in_time("", self.client.call(delete)).await?.map_err(|error| self.error("", &error))
         })
     }
 }

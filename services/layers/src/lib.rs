@@ -25,9 +25,11 @@ mod manifest;
 mod write;
 mod stack;
 mod merge;
+mod versions;
 mod check;
 mod root;
 mod timeline;
+mod inspect;
 mod retention;
 pub mod memory;
 

@@ -19,6 +19,11 @@ pub(crate) const REQUESTS_MAX: usize = 16;
 pub trait Connector: Send + Sync {
     /// Reads the location's files of secrets anew, and sends nothing.
     fn open<'a>(&'a self, location: &'a Location) -> BoxFuture<'a, Result<Repository>>;
+
+    /// Whether the location is a folder that does not exist. A probe would create it, even if its volume is merely not mounted.
+    fn is_missing<'a>(&'a self, _location: &'a Location) -> BoxFuture<'a, bool> {
+        Box::pin(async { false })
+    }
 }
 
 /// A bucket with its keys.
@@ -29,7 +34,7 @@ pub struct Repository {
 }
 
 impl Repository {
-    /// Finds out whether this process may write, read, list and delete. It leaves nothing behind.
+    /// Finds out whether this process may write roots, read and list. It leaves a small file behind only if it may not delete.
     pub fn probe<'a>(&'a self, entropy: &dyn Entropy) -> BoxFuture<'a, Result<()>> {
         let paths = [format!("probe-{:016x}", entropy.below(u64::MAX))];
         Box::pin(async move {
@@ -37,7 +42,11 @@ impl Repository {
                 Bytes::from_static(b"Meridian checks its rights with this file. It may be deleted.\n");
             self.bucket.create(&paths[0], content.clone()).await?;
             let read = self.bucket.get(&paths[0], None).await;
-            self.bucket.delete(&paths).await?;
+            match self.bucket.delete(&paths).await {
+                // Only retention needs to delete, and some administrators forbid it on purpose.
+                Ok(()) | Err(Error::Refused { .. }) => {}
+                Err(error) => return Err(error),
+            }
 
             if read? != content {
                 let cause = "it does not return what was written".to_string();

@@ -63,6 +63,32 @@ impl Timeline {
 }
 
 impl Series {
+    /// Whether the bucket has any layer of this series. An interrupted backup or deletion can leave layers without a root.
+    pub fn has_layers(&self) -> BoxFuture<'_, Result<bool>> {
+        Box::pin(async move {
+            let folder = self.folder(LAYERS);
+            let mut files = self.bucket.list(&folder);
+            while let Some(file) = files.next().await {
+                if names::layer_of(&file?).is_some() {
+                    return Ok(true);
+                }
+            }
+            Ok(false)
+        })
+    }
+
+    /// Deletes all roots, the newest first, and then all layers. It needs no key, and returns the number of files.
+    pub fn delete_all(&self) -> BoxFuture<'_, Result<u64>> {
+        Box::pin(async move {
+            let mut roots = self.timeline().await?.names().to_vec();
+            roots.reverse();
+            self.delete_roots(&roots).await?;
+
+            let nothing = Needed { before: Timestamp::MAX, layer_ids: Vec::new() };
+            Ok(roots.len() as u64 + sweep(self, &nothing).await?)
+        })
+    }
+
     pub fn delete_roots<'a>(&'a self, names: &'a [RootName]) -> BoxFuture<'a, Result<()>> {
         Box::pin(async move {
             for some in names.chunks(DELETIONS_MAX) {

@@ -92,6 +92,25 @@ impl Stack {
         Ok(cuts)
     }
 
+    /// The versions and the uncompressed bytes of the files that `spans` need at `at`. It reads nothing.
+    ///
+    /// # Errors
+    /// As `cuts`.
+    pub fn size(&self, spans: &[Span], at: Timestamp) -> Result<(u64, u64)> {
+        let (mut seen, mut versions, mut bytes) = (HashSet::new(), 0, 0);
+        for mut span in in_order(spans.to_vec()) {
+            while span.start < span.end {
+                let stretch = self.stretch(&span, at)?;
+                for source in stretch.sources.iter().filter(|source| seen.insert(source.file.path.clone())) {
+                    versions += source.file.meta.versions;
+                    bytes += u64::from(source.file.meta.plain_bytes);
+                }
+                span.start = stretch.end;
+            }
+        }
+        Ok((versions, bytes))
+    }
+
     /// Whether the layers lead to `at` for all of `span`. It reads nothing.
     pub fn covers(&self, span: &Span, at: Timestamp) -> bool {
         self.cuts(std::slice::from_ref(span), at, u64::MAX).is_ok()

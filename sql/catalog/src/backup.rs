@@ -165,6 +165,25 @@ pub struct Status {
     /// In the order in which their jobs have asked.
     #[prost(message, repeated, tag = "19")]
     pub standby_copies: Vec<StandbyCopy>,
+    /// While this is set, a full backup is due and no incremental one is taken.
+    #[prost(message, optional, tag = "20")]
+    pub damage: Option<Damage>,
+    /// The URLs of the sites that the last backup wrote to. A folder among them is never created again.
+    #[prost(string, repeated, tag = "21")]
+    pub site_urls: Vec<String>,
+}
+
+/// A failure to read the newest chain of backups.
+#[derive(Clone, PartialEq, Message)]
+pub struct Damage {
+    /// The moment that could not be read. A later full backup makes the damage harmless.
+    #[prost(message, required, tag = "1")]
+    pub moment: Timestamp,
+    /// A verification of at least this level can show that the damage has been fixed.
+    #[prost(enumeration = "VerifyLevel", tag = "2")]
+    pub level: i32,
+    #[prost(string, tag = "3")]
+    pub error: String,
 }
 
 /// The copy that a schedule makes of the rows that one job has on standby. The log names it when the job switches to them.
@@ -214,10 +233,15 @@ impl Status {
     /// What keeps backups from being made or deleted; empty: nothing.
     pub fn error(&self) -> String {
         let errors = [&self.backup_error, &self.log_error, &self.retention_error];
-        let mut errors: Vec<&str> =
-            errors.into_iter().map(String::as_str).filter(|e| !e.is_empty()).collect();
+        let errors = self.damage.iter().map(|damage| &damage.error).chain(errors);
+        let mut errors: Vec<&str> = errors.map(String::as_str).filter(|e| !e.is_empty()).collect();
         errors.dedup();
         errors.join("; ")
+    }
+
+    /// The newest moment that views and metrics call restorable; zero while its chain is known to be damaged.
+    pub fn restorable_until(&self) -> Timestamp {
+        if self.damage.is_some() { Timestamp::ZERO } else { self.last_restorable }
     }
 }
 
@@ -236,6 +260,10 @@ pub enum WorkKind {
     Restore = 2,
     Verify = 3,
     Schedule = 4,
+    /// EXPLAIN RESTORE, which needs a job to reach the sites of other regions.
+    Explain = 30,
+    /// DROP BACKUP SERIES. Release 0.9 would read it as `Full`, so the statement waits at the version gate.
+    Drop = 5,
 }
 
 impl WorkKind {
@@ -246,6 +274,8 @@ impl WorkKind {
             WorkKind::Restore => "restore",
             WorkKind::Verify => "verify",
             WorkKind::Schedule => "schedule",
+            WorkKind::Explain => "explain",
+            WorkKind::Drop => "drop",
         }
     }
 }
@@ -293,9 +323,21 @@ pub struct Work {
     pub bytes: u64,
     #[prost(string, tag = "15")]
     pub detail: String,
-    /// The databases of a restore are whole, and only have to be opened or dropped.
+    /// The databases of a restore are whole, and only have to be opened or dropped. For `Drop`, the deletion has begun.
     #[prost(bool, tag = "16")]
     pub is_checked: bool,
+    /// The differences from the original that a restore has found so far.
+    #[prost(string, repeated, tag = "30")]
+    pub remarks: Vec<String>,
+    /// A restore has recorded which roles it creates. A later worker would find that they exist.
+    #[prost(bool, tag = "31")]
+    pub has_noted_roles: bool,
+    /// DROP BACKUP SERIES accepts a series that does not exist.
+    #[prost(bool, tag = "18")]
+    pub if_exists: bool,
+    /// DROP BACKUP SERIES accepts a series that another cluster may still be writing.
+    #[prost(bool, tag = "19")]
+    pub is_forced: bool,
 }
 
 /// What RESTORE has said.
@@ -315,6 +357,31 @@ pub struct RestoreOptions {
     /// A database opens even if its rows and indexes disagree.
     #[prost(bool, tag = "5")]
     pub accepts_problems: bool,
+    /// Regions of the backup whose sites are not read, and whose rows are not restored.
+    #[prost(string, repeated, tag = "6")]
+    pub without_regions: Vec<String>,
+    #[prost(enumeration = "RestoredGoal", tag = "7")]
+    pub goal: i32,
+    /// The existing database that receives the tables. Empty: the restore creates its databases.
+    #[prost(string, tag = "8")]
+    pub into_database: String,
+    /// The name there of the only table. Empty: it keeps its name.
+    #[prost(string, tag = "9")]
+    pub new_table_name: String,
+    /// The job began after the upgrade to 0.10, which selects more objects and recomputes values that depend on OIDs. The worker and
+    /// all sites must follow the same rules.
+    #[prost(bool, tag = "10")]
+    pub has_rules_of_0_10: bool,
+}
+
+/// The survival goal of a restored database, from the strongest to the weakest.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, prost::Enumeration)]
+#[repr(i32)]
+pub enum RestoredGoal {
+    Original = 0,
+    Zone = 1,
+    /// As `Zone`, but ranges start with one replica, and get the others as far as there are cells.
+    OneReplica = 2,
 }
 
 #[derive(Clone, PartialEq, Eq, Message)]
@@ -344,4 +411,18 @@ pub struct Destination {
     /// All its rows are in.
     #[prost(bool, tag = "6")]
     pub is_filled: bool,
+    /// The domiciles of the backup whose rows are not restored.
+    #[prost(uint32, repeated, tag = "7")]
+    pub lost_domiciles: Vec<u32>,
+    /// The regions of the backup that the database no longer has.
+    #[prost(string, repeated, tag = "8")]
+    pub dropped_regions: Vec<String>,
+    /// In a restore into an existing database: from the backup's objects to those that take their place.
+    #[prost(btree_map = "uint32, uint32", tag = "9")]
+    pub counterparts: BTreeMap<u32, u32>,
+    /// The new tables and sequences of such a restore. Their rows are erased if it fails.
+    #[prost(uint32, repeated, tag = "10")]
+    pub table_ids: Vec<u32>,
+    #[prost(uint32, repeated, tag = "11")]
+    pub sequence_ids: Vec<u32>,
 }

@@ -96,6 +96,16 @@ pub trait Backups: Send + Sync {
         statement: &'a BackupStatement,
         as_of: Option<kv::Timestamp>,
     ) -> BoxFuture<'a, SqlResult<DdlOutcome>>;
+
+    /// Warns of the effects that a schema change has on backup schedules. `before` is the catalog without that change.
+    ///
+    /// # Errors
+    /// The system domicile cannot be read.
+    fn warnings<'a>(
+        &'a self,
+        before: &'a CatalogSnapshot,
+        ddl: &'a Ddl,
+    ) -> BoxFuture<'a, SqlResult<Vec<SqlError>>>;
 }
 
 /// Keeps the catalog: loads it, holds leases on it, changes it.

@@ -59,7 +59,7 @@ pub(super) fn statuses(rows: &mut Rows<'_>, all: &BackupRows) {
         rows.owners.push(ROOT_ROLE_ID);
         row!(rows, {
             database: text(&s.database), location: &s.location, schedule: schedule.map(|schedule| &schedule.name),
-            series: text(&s.series), first_restorable: time(s.first_restorable), last_restorable: time(s.last_restorable),
+            series: text(&s.series), first_restorable: time(s.first_restorable), last_restorable: time(s.restorable_until()),
             last_full: time(s.last_full), last_backup: time(s.last_backup), held_back_by: text(&s.held_back_by),
             error: text(&error), verified_at: time(s.verified_at), verified_moment: time(s.verified_moment), verify_level: level,
             verify_error: text(&s.verify_error),
@@ -68,7 +68,9 @@ pub(super) fn statuses(rows: &mut Rows<'_>, all: &BackupRows) {
 }
 
 pub(super) fn jobs(rows: &mut Rows<'_>, jobs: &[(Job, Work)]) {
-    for (job, work) in jobs.iter().filter(|(_, work)| work.kind() != WorkKind::Schedule) {
+    for (job, work) in
+        jobs.iter().filter(|(_, work)| !matches!(work.kind(), WorkKind::Schedule | WorkKind::Explain))
+    {
         rows.owners.push(ROOT_ROLE_ID);
         row!(rows, {
             id: bigint(job.id), label: text(&work.label), kind: work.kind().name(), database: text(&work.database),

@@ -58,7 +58,20 @@ pub enum BackupStatement {
         location: String,
         options: Options,
     },
+    /// EXPLAIN of a BACKUP or a RESTORE.
+    Explain(Box<BackupStatement>),
     Verify {
+        scope: Scope,
+        location: String,
+        options: Options,
+    },
+    DropSeries {
+        series: String,
+        location: String,
+        options: Options,
+        if_exists: bool,
+    },
+    ShowEvents {
         scope: Scope,
         location: String,
         options: Options,
@@ -78,9 +91,16 @@ impl BackupStatement {
             BackupStatement::DropSchedule { .. } => "DROP BACKUP SCHEDULE",
             BackupStatement::Backup { .. } => "BACKUP",
             BackupStatement::Restore { .. } => "RESTORE",
+            BackupStatement::Explain(_) => "EXPLAIN",
             BackupStatement::Verify { .. } => "VERIFY BACKUP",
-            BackupStatement::Show { .. } => "SHOW",
+            BackupStatement::DropSeries { .. } => "DROP BACKUP SERIES",
+            BackupStatement::Show { .. } | BackupStatement::ShowEvents { .. } => "SHOW",
         }
+    }
+
+    /// Whether the statement changes no data, and so may run in any transaction.
+    pub fn is_read_only(&self) -> bool {
+        matches!(self.tag(), "SHOW" | "EXPLAIN")
     }
 
     /// The columns of its answer.
@@ -89,6 +109,7 @@ impl BackupStatement {
         match self {
             BackupStatement::Backup { .. }
             | BackupStatement::Restore { .. }
+            | BackupStatement::DropSeries { .. }
             | BackupStatement::Verify { .. } => &[
                 ("job_id", T::INT8),
                 ("state", T::TEXT),
@@ -106,6 +127,16 @@ impl BackupStatement {
                 ("first_moment", T::TIMESTAMPTZ),
                 ("last_moment", T::TIMESTAMPTZ),
             ],
+            BackupStatement::ShowEvents { .. } => &[
+                ("moment", T::TIMESTAMPTZ),
+                ("database", T::TEXT),
+                ("event", T::TEXT),
+                ("object", T::TEXT),
+                ("rows", T::INT8),
+                ("restore_to", T::TIMESTAMPTZ),
+                ("series", T::TEXT),
+            ],
+            BackupStatement::Explain(_) => &[("QUERY PLAN", T::TEXT)],
             _ => &[],
         }
     }

@@ -100,7 +100,7 @@ async fn write(following: &Following<'_>, series: &str, job_id: u64, at: Timesta
     let (cx, schedule) = (following.cx, &following.schedule);
     let gone = || not_now("the rows of that moment are not kept any more");
     cx.db.clock().reach(at).await;
-    let subject = Subject::named(&cx.db, &schedule.database, at).await?;
+    let subject = Subject::named(cx, &schedule.database, at).await?;
     if subject.series() != series {
         return Err(not_now("the schedule has not begun the series of its database yet"));
     }
@@ -119,9 +119,13 @@ async fn write(following: &Following<'_>, series: &str, job_id: u64, at: Timesta
 ///
 /// Returns the jobs whose copies no later piece can use. Only the log removes a copy that is done, between two of its steps, so that
 /// retention sweeps none that a root is about to name.
-pub async fn provide(following: &Following<'_>, sites: &Sites<'_>, step: &mut Step) -> SqlResult<Vec<u64>> {
+pub async fn provide(
+    following: &Following<'_>,
+    sites: &Sites<'_>,
+    step: &mut Step,
+    mut copies: Vec<StandbyCopy>,
+) -> SqlResult<Vec<u64>> {
     let (cx, Window { from, to, .. }) = (following.cx, step.window);
-    let mut copies = following.status().await?.standby_copies;
     if copies.is_empty() {
         return Ok(Vec::new());
     }

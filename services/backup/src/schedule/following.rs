@@ -1,11 +1,12 @@
 //! What the parts of a schedule's job share.
 
+use crate::chain::Chain;
 use crate::context::Context;
 use crate::moment;
-use crate::order::About;
 use crate::records::{self, Subject};
 use catalog::backup::{BackupIndex, Schedule, Status};
 use kv::Timestamp;
+use layers::Window;
 use parking_lot::Mutex;
 use schema::ServiceWorker;
 use tables::error::SqlResult;
@@ -14,9 +15,9 @@ use tables::error::SqlResult;
 #[derive(Clone)]
 pub struct Frontier {
     pub subject: Subject,
-    pub at: Timestamp,
-    /// Of the root that leads there.
-    pub about: About,
+    pub chain: Chain,
+    /// The window of the last piece, if one has been written since the chain was inspected.
+    pub previous: Option<Window>,
 }
 
 /// A job, while its schedule stays the same.

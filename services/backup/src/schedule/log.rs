@@ -2,16 +2,27 @@
 //!
 //! It keeps no position of its own. After a start, an error or a change of the location it asks the buckets where they stand, so it
 //! never builds on a root that is not there. If it has nothing to build on, it makes a full backup due and waits for that.
+//!
+//! A new site, or a domicile that moves to another site, has no base in its bucket. The log then takes a full backup itself, as of the
+//! microsecond after its end, so that no moment is left out:
+//!
+//! ```text
+//! old sites   full --- piece --- piece -|                           the last piece ends just before SET PRIMARY REGION
+//! new sites                              full --- piece --- piece
+//! ```
 
 use super::copies;
 use super::following::{Following, Frontier};
+use crate::backup::note_success;
+use crate::chain::Chain;
+use crate::events;
 use crate::failure::{is_collected, not_now};
 use crate::moment::{self, MINUTE_S, SECOND_NS};
-use crate::order::{Found, Step, Wanted};
-use crate::records::Subject;
+use crate::order::{Expected, Step, Wanted};
+use crate::records::{self, Subject};
 use crate::sites::{Asker, Sites};
 use crate::step;
-use catalog::backup::{Site, Status};
+use catalog::backup::{Site, Status, WorkKind};
 use kv::Timestamp;
 use layers::{Kind, Window};
 use std::convert::Infallible;
@@ -47,10 +58,18 @@ struct Log<'a> {
     floor: Timestamp,
     /// When the buckets were last asked, which they were, and the last backup by then.
     surveyed: Option<(Instant, Vec<Site>, Timestamp)>,
+    /// The end of the chain when it was last inspected. After a later full backup, restores use another chain.
+    inspected_until: Timestamp,
 }
 
 pub async fn run(following: &Following<'_>) -> Infallible {
-    let mut log = Log { following, subject: None, floor: Timestamp::ZERO, surveyed: None };
+    let mut log = Log {
+        following,
+        subject: None,
+        floor: Timestamp::ZERO,
+        surveyed: None,
+        inspected_until: Timestamp::ZERO,
+    };
     let mut backoff = SOON;
     loop {
         let begun = Instant::now();
@@ -90,60 +109,123 @@ impl Log<'_> {
     async fn round(&mut self, sites: &Sites<'_>) -> SqlResult<Pace> {
         let following = self.following;
         let (cx, schedule) = (following.cx, &following.schedule);
-        let Some(base) = self.base(sites).await? else { return Ok(Pace::Soon) };
+        let status = following.status().await?;
+        let Some(base) = self.base(sites, &status).await? else { return Ok(Pace::Soon) };
 
         let present = moment::rounded_down(moment::seconds_before(cx.now(), LAG_S));
-        let furthest = base.at.add_ns(WINDOW_MAX_S.max(2 * schedule.log_every_s) * SECOND_NS);
+        let furthest = base.chain.at.add_ns(WINDOW_MAX_S.max(2 * schedule.log_every_s) * SECOND_NS);
         let wanted = present.min(moment::rounded_down(furthest));
-        if wanted <= base.at {
+        if wanted <= base.chain.at {
             return Ok(Pace::Soon);
         }
 
-        let series = base.subject.series();
-        let taken = match self.plan(sites, &base, wanted).await? {
-            Some(mut step) => {
-                let spent = copies::provide(following, sites, &mut step).await?;
-                step::take(sites, &series, &step).await?.map(|_| (step, spent))
+        let next = match self.plan(sites, &base, wanted).await? {
+            Some(step) if base.chain.is_continued_by(&step.about, &sites.all) => {
+                self.append(sites, &base, step, status).await?
             }
+            Some(_) => Box::pin(self.rebase(sites, &base, status)).await?,
             None => None,
         };
-        let Some((step, spent)) = taken else {
-            (self.floor, self.subject, self.surveyed) = (base.at, None, None);
+        let Some(next) = next else {
+            (self.floor, self.subject, self.surveyed) = (base.chain.at, None, None);
             return Ok(Pace::Soon);
         };
 
-        let at = step.window.to;
-        *following.frontier.lock() = Some(Frontier { at, about: step.about, ..base });
+        assert!(next.chain.at > base.chain.at, "the log only moves forward");
+        let pace = if next.chain.at < present { Pace::AtOnce } else { Pace::Regular };
+        *following.frontier.lock() = Some(next);
+        Ok(pace)
+    }
+
+    /// Plans the next piece. Returns `None` if the base's versions are gone, or the database has lost its name.
+    async fn plan(&self, sites: &Sites<'_>, base: &Frontier, wanted: Timestamp) -> SqlResult<Option<Step>> {
+        let (cx, name, from) = (self.following.cx, self.following.schedule.database.as_str(), base.chain.at);
+        let history = match cx.histories.read(&cx.db, base.subject.database_id, from, wanted).await {
+            Err(error) if is_collected(&error) => return Ok(None),
+            history => history?,
+        };
+        let to = history.last_moment_named(name).min(history.last_moment_in_same_regions());
+        if to <= from {
+            return Ok(None);
+        }
+
+        let step = step::plan(sites, base.subject, name, Kind::Log, Window::history(from, to)).await?;
+        let Some(mut step) = step else { return Ok(None) };
+        if to < wanted {
+            // No piece follows a DROP DATABASE, so the one before records it.
+            step.about.events = events::drops(&history);
+            step.about.events.retain(|event| event.at <= moment::next(to));
+        }
+        let full_backups = base.chain.full_backups.clone();
+        Ok(Some(Step { is_current: true, full_backups, previous: base.previous, ..step }))
+    }
+
+    /// Writes a piece. Returns `None` if its versions are gone.
+    async fn append(
+        &self,
+        sites: &Sites<'_>,
+        base: &Frontier,
+        mut step: Step,
+        seen: Status,
+    ) -> SqlResult<Option<Frontier>> {
+        assert_eq!(step.window.from, base.chain.at, "a piece begins where its chain ends");
+        let (following, series, at) = (self.following, base.subject.series(), step.window.to);
+        step.expected = Expected { site_urls: seen.site_urls };
+        let spent = copies::provide(following, sites, &mut step, seen.standby_copies).await?;
+        if step::take(sites, &series, &step).await?.is_none() {
+            return Ok(None);
+        }
+
         let note = |status: &mut Status| {
             status.last_restorable.forward(at);
             status.log_error.clear();
             status.held_back_by.clear();
+            status.site_urls = sites.urls();
             status.standby_copies.retain(|copy| !spent.contains(&copy.job_id));
         };
         following.update_of(&series, note).await?;
-        Ok(if wanted < present { Pace::AtOnce } else { Pace::Regular })
+        let chain = Chain { at, about: step.about, ..base.chain.clone() };
+        Ok(Some(Frontier { subject: base.subject, chain, previous: Some(step.window) }))
     }
 
-    /// `None`: nothing follows on the base, because its versions are gone, rows have moved to another site, or the database has lost
-    /// its name.
-    async fn plan(&self, sites: &Sites<'_>, base: &Frontier, wanted: Timestamp) -> SqlResult<Option<Step>> {
-        let (cx, name) = (self.following.cx, self.following.schedule.database.as_str());
-        let to = match cx.histories.read(&cx.db, base.subject.database_id, base.at, wanted).await {
-            Err(error) if is_collected(&error) => return Ok(None),
-            history => history?.last_moment_named(name),
-        };
-        if to <= base.at {
-            return Ok(None);
+    /// Takes a full backup of the microsecond after the log's end. Returns `None` if the log cannot continue from it.
+    async fn rebase(
+        &mut self,
+        sites: &Sites<'_>,
+        base: &Frontier,
+        seen: Status,
+    ) -> SqlResult<Option<Frontier>> {
+        let (following, series, at) = (self.following, base.subject.series(), moment::next(base.chain.at));
+        *following.frontier.lock() = None;
+        let step =
+            step::plan(sites, base.subject, &following.schedule.database, Kind::Full, Window::copy(at));
+        let Some(mut step) = step.await? else { return Ok(None) };
+        step.expected = Expected { site_urls: seen.site_urls };
+
+        // An earlier worker may have finished this backup.
+        let is_base = |chain: &Chain| chain.is_continued_by(&step.about, &sites.all);
+        let mut chain = Chain::inspect(sites, &series, at).await?.ok().filter(is_base);
+        if chain.is_none() {
+            sites.note_own("waits for a full backup after a change of regions or sites".to_owned());
+            step::take(sites, &series, &step).await?;
+            chain = Chain::inspect(sites, &series, at).await?.ok().filter(is_base);
         }
+        let domicile_ids: Vec<u32> = step.about.homes.keys().copied().collect();
+        records::forget_positions(&following.cx.db, step.job_id, &domicile_ids).await;
+        let Some(chain) = chain else { return Ok(None) };
 
-        let step = step::plan(sites, base.subject, name, Kind::Log, Window::history(base.at, to)).await?;
-        Ok(step
-            .filter(|step| step.about.continues(&base.about))
-            .map(|step| Step { is_current: true, ..step }))
+        let note = |status: &mut Status| {
+            note_success(status, sites, WorkKind::Full, at);
+            // No wide piece may span the change.
+            status.merged_until = at;
+        };
+        following.update_of(&series, note).await?;
+        self.inspected_until = at;
+        Ok(Some(Frontier { subject: base.subject, chain, previous: None }))
     }
 
-    /// What the next step builds on.
-    async fn base(&mut self, sites: &Sites<'_>) -> SqlResult<Option<Frontier>> {
+    /// Returns the frontier that the next step builds on.
+    async fn base(&mut self, sites: &Sites<'_>, status: &Status) -> SqlResult<Option<Frontier>> {
         let following = self.following;
         let known = following.frontier.lock().clone();
         let since_survey = self
@@ -151,13 +233,14 @@ impl Log<'_> {
             .as_ref()
             .filter(|(_, then, _)| *then == sites.all)
             .map(|(at, _, last)| (at.elapsed(), *last));
-        if known.as_ref().is_some_and(|base| following.may_hold(base.at))
+        let is_superseded =
+            |chain: &Chain| self.inspected_until < status.last_full && status.last_full <= chain.at;
+        if known.as_ref().is_some_and(|base| following.may_hold(base.chain.at) && !is_superseded(&base.chain))
             && since_survey.is_some_and(|(age, _)| age < SURVEY_EVERY)
         {
             return Ok(known);
         }
 
-        let status = following.status().await?;
         if known.is_none()
             && since_survey.is_some_and(|(age, last)| age < SURVEY_EVERY_IDLE && last == status.last_backup)
         {
@@ -165,13 +248,14 @@ impl Log<'_> {
         }
 
         *following.frontier.lock() = None;
-        let base = self.survey(sites, &status).await?;
+        let base = self.survey(sites, status).await?;
         if base.as_ref().is_some_and(|base| base.subject.series() != status.series) {
             // Retention goes by the status, which does not know of this log yet, or not any more.
             (self.subject, self.surveyed) = (None, None);
             return Ok(None);
         }
         self.subject = base.as_ref().map(|base| base.subject);
+        self.inspected_until = base.as_ref().map(|base| base.chain.at).unwrap_or_default();
         self.surveyed = Some((Instant::now(), sites.all.clone(), status.last_backup));
         following.frontier.lock().clone_from(&base);
         Ok(base)
@@ -182,25 +266,23 @@ impl Log<'_> {
         let following = self.following;
         let subject = match self.subject {
             Some(subject) => subject,
-            None => {
-                Subject::named(&following.cx.db, &following.schedule.database, following.cx.now()).await?
-            }
+            None => Subject::named(following.cx, &following.schedule.database, following.cx.now()).await?,
         };
         let series = subject.series();
-        let newest = sites.newest_common(&series, Wanted::Any, Timestamp::MAX).await?.unwrap_or_default();
-        let in_log = sites.newest_common(&series, Wanted::InLog, Timestamp::MAX).await?.unwrap_or_default();
+        let is_usable = |at: &Timestamp| *at > self.floor && following.may_hold(*at);
+        let newest = Chain::newest(sites, &series, Timestamp::MAX).await?;
+        let in_log =
+            match sites.newest_common(&series, Wanted::InLog, Timestamp::MAX).await?.filter(is_usable) {
+                Some(end) if newest.as_ref().is_ok_and(|newest| newest.at == end) => newest.clone().ok(),
+                Some(end) => Chain::inspect(sites, &series, end).await?.ok(),
+                None => None,
+            };
 
-        let usable = |found: &Found| {
-            let about = found
-                .about
-                .clone()
-                .filter(|_| found.moment > self.floor && following.may_hold(found.moment))?;
-            Some(Frontier { subject, at: found.moment, about })
-        };
-        let goes_on = usable(&in_log).is_some();
-        let (base, now) = (usable(&in_log).or_else(|| usable(&newest)), following.cx.now());
-
-        let at = base.as_ref().map(|base| base.at).unwrap_or_default();
+        let (goes_on, now) = (in_log.is_some(), following.cx.now());
+        let restorable =
+            newest.as_ref().ok().or(in_log.as_ref()).map(|chain| (chain.first_restorable, chain.at));
+        let base = in_log.or_else(|| newest.clone().ok().filter(|chain| is_usable(&chain.at)));
+        let at = base.as_ref().map(|chain| chain.at).unwrap_or_default();
         let note = |status: &mut Status| {
             if !goes_on || status.merged_until.is_zero() || status.merged_until > at {
                 status.merged_until = at;
@@ -209,7 +291,7 @@ impl Log<'_> {
             if status.last_backup != seen.last_backup {
                 return;
             }
-            (status.first_restorable, status.last_restorable) = (newest.first, newest.moment);
+            (status.first_restorable, status.last_restorable) = restorable.unwrap_or_default();
             if at.is_zero() && status.turns.full_due_since.is_zero() {
                 status.turns.full_due_since = now;
             }
@@ -217,15 +299,18 @@ impl Log<'_> {
         following.update_of(&series, note).await?;
 
         if base.is_none() && !seen.last_restorable.is_zero() && seen.series == series {
-            let why = match following.may_hold(seen.last_restorable) {
-                true => "the buckets lack its last piece, rows have moved to another site, or their changes are gone".to_owned(),
-                false => hold_has_ended(following),
+            let why = match newest {
+                Err(why) => why,
+                Ok(_) if following.may_hold(seen.last_restorable) => {
+                    "the changes since its last piece are gone".to_owned()
+                }
+                Ok(_) => hold_has_ended(following),
             };
             following
                 .report(format!("the log begins anew after a full backup, because {why}"), log_error)
                 .await;
         }
-        Ok(base)
+        Ok(base.map(|chain| Frontier { subject, chain, previous: None }))
     }
 
     async fn report(&self, error: SqlError) {

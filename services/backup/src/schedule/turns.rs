@@ -55,13 +55,13 @@ fn advance(next: &mut Timestamp, cron: &str, now: Timestamp) -> Option<Timestamp
     came
 }
 
-/// Notes what has become due. A series without a full backup needs one at once.
+/// Notes what has become due. A series without a sound full backup needs one at once.
 fn come_due(status: &mut Status, schedule: &Schedule, series: &str, now: Timestamp) {
     records::turn_to(status, series);
     let turns = &mut status.turns;
 
-    let full =
-        advance(&mut turns.next_full, &schedule.full_cron, now).or(status.last_full.is_zero().then_some(now));
+    let needs_full = status.last_full.is_zero() || status.damage.is_some();
+    let full = advance(&mut turns.next_full, &schedule.full_cron, now).or(needs_full.then_some(now));
     if turns.full_due_since.is_zero() {
         turns.full_due_since = full.unwrap_or_default();
     }
@@ -78,7 +78,7 @@ impl Clerk<'_> {
     async fn tick(&mut self) -> SqlResult<()> {
         let following = self.following;
         let (cx, schedule) = (following.cx, &following.schedule);
-        let (series, now) = (Subject::named(&cx.db, &schedule.database, cx.now()).await?.series(), cx.now());
+        let (series, now) = (Subject::named(cx, &schedule.database, cx.now()).await?.series(), cx.now());
 
         let mut status = following.status().await?;
         let seen = status.clone();

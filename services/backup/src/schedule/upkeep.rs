@@ -4,12 +4,14 @@
 //! pieces simply stay.
 
 use super::following::Following;
+use crate::chain::Chain;
+use crate::damage;
 use crate::moment::{self, HOUR_S, MINUTE_S, SECOND_NS};
 use crate::order::{Expire, Task, Wanted, layers_of};
 use crate::records;
 use crate::sites::{Asker, Sites};
 use crate::step;
-use catalog::backup::{Schedule, StandbyCopy, Status, Work, WorkKind};
+use catalog::backup::{Schedule, StandbyCopy, Status, VerifyLevel, Work, WorkKind};
 use kv::Timestamp;
 use layers::{Kind, Window};
 use std::convert::Infallible;
@@ -35,11 +37,12 @@ pub async fn run(following: &Following<'_>) -> Infallible {
         // A full bucket takes no wide piece, and deleting must go on all the same.
         let merged = Box::pin(merge(following)).await;
         let deleted = if is_due { Box::pin(expire(following)).await } else { Ok(()) };
-        if is_due && deleted.is_ok() {
+        let inspected = if is_due { Box::pin(inspect(following)).await } else { Ok(()) };
+        if is_due && deleted.is_ok() && inspected.is_ok() {
             expired = Some(Instant::now());
         }
 
-        let cleared = match deleted.and(merged) {
+        let cleared = match deleted.and(merged).and(inspected) {
             Ok(()) => following.update(|status| status.retention_error.clear()).await,
             Err(error) => Err(error),
         };
@@ -60,19 +63,20 @@ async fn merge(following: &Following<'_>) -> SqlResult<()> {
     let Some(frontier) = frontier else { return Ok(()) };
     let (status, series) = (following.status().await?, frontier.subject.series());
     let from = status.merged_until;
-    if status.series != series || from.is_zero() || moment::seconds_between(from, frontier.at) < period {
+    if status.series != series || from.is_zero() || moment::seconds_between(from, frontier.chain.at) < period
+    {
         return Ok(());
     }
 
     let is_too_late = moment::seconds_between(from, following.cx.now()) > schedule.hold_s * 3 / 4;
-    let mut to = frontier.at;
+    let mut to = frontier.chain.at;
     if period >= PIECES_MIN * schedule.log_every_s && !is_too_late {
         to = to.min(moment::rounded_down(from.add_ns(2 * period * SECOND_NS)));
         let sites = sites(following).await?;
         let step =
             step::plan(&sites, frontier.subject, &schedule.database, Kind::Log, Window::history(from, to))
                 .await?;
-        if let Some(step) = step.filter(|step| step.about.continues(&frontier.about)) {
+        if let Some(step) = step.filter(|step| frontier.chain.is_continued_by(&step.about, &sites.all)) {
             step::take(&sites, &series, &step).await?;
         }
     }
@@ -98,7 +102,7 @@ async fn expire(following: &Following<'_>) -> SqlResult<()> {
         return Ok(());
     };
     let mut asked = Expire {
-        keep_from: moment::seconds_before(now, schedule.retention_s).min(full.moment),
+        keep_from: moment::seconds_before(now, schedule.retention_s).min(full),
         replace_before: moment::seconds_before(now, period_s(schedule)),
         sweep_before: sweep_before(schedule, &status, now),
         spared_layer_ids: Vec::new(),
@@ -117,10 +121,22 @@ async fn expire(following: &Following<'_>) -> SqlResult<()> {
         return Ok(());
     }
     spare_copies(&mut asked, &later.standby_copies);
-    sites.ask_all(series, Task::Expire(asked)).await?;
+    sites.ask_all(series, Task::Expire(asked)).await.map(drop)
+}
 
-    let Some(left) = sites.newest_common(series, Wanted::Any, Timestamp::MAX).await? else { return Ok(()) };
-    following.update_of(series, |status| status.first_restorable = left.first).await
+/// Updates the oldest restorable moment. For a schedule without a log, nothing else looks at the buckets between two backups.
+async fn inspect(following: &Following<'_>) -> SqlResult<()> {
+    let seen = following.status().await?;
+    if seen.last_restorable.is_zero() {
+        return Ok(());
+    }
+    let inspected = Chain::inspect(&sites(following).await?, &seen.series, seen.last_restorable).await?;
+    let note = |status: &mut Status| match &inspected {
+        Ok(chain) => status.first_restorable = chain.first_restorable,
+        Err(_) if following.schedule.is_continuous => {}
+        Err(why) => damage::note(status, seen.last_restorable, VerifyLevel::Hashes as i32, why),
+    };
+    following.update_of(&seen.series, note).await
 }
 
 /// No step of the log writes a layer that ends before this, now or after it has looked for its base anew.
@@ -138,10 +154,10 @@ fn spare(asked: &mut Expire, schedule: &Schedule, series: &str, work: &Work) {
 
     match work.kind() {
         WorkKind::Full | WorkKind::Incremental => asked.sweep_before = asked.sweep_before.min(at),
-        WorkKind::Restore | WorkKind::Verify => {
+        WorkKind::Restore | WorkKind::Verify | WorkKind::Explain => {
             (asked.keep_from, asked.replace_before) = (asked.keep_from.min(at), Timestamp::ZERO)
         }
-        WorkKind::Schedule => {}
+        WorkKind::Schedule | WorkKind::Drop => {}
     }
 }
 

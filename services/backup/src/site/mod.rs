@@ -4,6 +4,7 @@
 //! survey    which moments a bucket can restore
 //! write     layers and roots
 //! stored    the backups that lead to one moment: their catalog, and the check of their files
+//! counters  chooses the values of restored sequences
 //! fill      ingests the rows of a domicile
 //! compare   checks restored rows against their indexes, and against their originals
 //! ```
@@ -11,12 +12,13 @@
 mod survey;
 mod write;
 mod stored;
+mod counters;
 mod fill;
 mod compare;
 
 use crate::context::Context;
 use crate::failure::{is_collected, of_bucket};
-use crate::order::{Answer, Expire, Order, Task};
+use crate::order::{Answer, Expected, Expire, Order, Task};
 use futures::future::BoxFuture;
 use layers::{Retention, Series};
 use schema::Report;
@@ -29,6 +31,9 @@ pub fn work<'a>(cx: &'a Context, order: &'a Order, report: &'a Report) -> BoxFut
             order.task.as_ref().ok_or_else(|| SqlError::unsupported("this order needs a later release"))?;
         let work: BoxFuture<'_, SqlResult<Answer>> = match task {
             Task::Survey(asked) => Box::pin(survey::survey(cx, order, *asked)),
+            Task::Inspect(moment) => Box::pin(survey::inspect(cx, order, *moment)),
+            Task::FindSeries(expected) => Box::pin(survey::find_series(cx, order, expected)),
+            Task::DeleteSeries(expected) => Box::pin(delete_series(cx, order, expected)),
             Task::Write(step) => Box::pin(write::write(cx, order, step, report)),
             Task::CopyStandby(asked) => Box::pin(write::copy_standby(cx, order, asked, report)),
             Task::Commit(commit) => Box::pin(write::commit(cx, order, commit, report)),
@@ -37,8 +42,9 @@ pub fn work<'a>(cx: &'a Context, order: &'a Order, report: &'a Report) -> BoxFut
             }
             Task::ReadCatalog(asked) => Box::pin(stored::read_catalog(cx, order, asked)),
             Task::Verify(asked) => Box::pin(stored::verify(cx, order, *asked, report)),
+            Task::Measure(part) => Box::pin(stored::measure(cx, order, part)),
             Task::Fill(part) => Box::pin(fill::fill(cx, order, part, report)),
-            Task::Check(asked) => Box::pin(compare::check(cx, asked, report)),
+            Task::Check(asked) => Box::pin(compare::check(cx, order, asked, report)),
             Task::Compare(part) => Box::pin(compare::compare(cx, order, part, report)),
         };
 
@@ -47,6 +53,12 @@ pub fn work<'a>(cx: &'a Context, order: &'a Order, report: &'a Report) -> BoxFut
             done => done,
         }
     })
+}
+
+async fn delete_series(cx: &Context, order: &Order, expected: &Expected) -> SqlResult<Answer> {
+    cx.require_folder(&order.site, expected).await?;
+    let files = cx.series(&order.site, &order.series).await?.delete_all().await.map_err(of_bucket)?;
+    Ok(Answer { files, ..Default::default() })
 }
 
 /// Deletes the roots that no kept moment needs, and then the files that no root names. A site's roots name only its own files.

@@ -10,6 +10,7 @@
 //! the standby to the switch, and the piece with the switch only has to name that copy.
 
 use crate::context::Context;
+use crate::events::DeletionCounter;
 use crate::failure::of_bucket;
 use crate::history::{History, counters_span};
 use crate::life::{Life, Lives, Return};
@@ -22,13 +23,15 @@ use futures::{StreamExt, TryFutureExt, TryStreamExt, stream};
 use kv::changes::Version;
 use kv::key::INDEX_PREFIX_LEN;
 use kv::{DomicileId, Key, Span, Timestamp};
-use layers::{ErrorKind, Kind, LayerRef, LayerWriter, Root, Series, Stack, Window};
+use layers::{ErrorKind, Kind, LayerRef, LayerWriter, Root, RootName, Series, Stack, Window};
+use parking_lot::Mutex;
 use prost::Message;
 use schema::Report;
 use std::collections::BTreeMap;
 use std::convert::Infallible;
+use std::sync::Arc;
 use std::time::Duration;
-use tables::error::{SqlError, SqlResult};
+use tables::error::{SqlError, SqlResult, SqlState};
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::sleep;
 use txn::{ChangesOptions, ChangesReader, ChangesSource, Hindered, ReaderOptions};
@@ -74,20 +77,20 @@ struct Writing<'a> {
     report: &'a Report,
     /// Each of its layers may be large, and so needs a turn at the site.
     takes_turns: bool,
+    history: Arc<History>,
+    deletions: Mutex<DeletionCounter>,
 }
 
 pub async fn write(cx: &Context, order: &Order, step: &Step, report: &Report) -> SqlResult<Answer> {
-    let series = cx.series(&order.site, &order.series).await?;
-    let writing = Writing { cx, site: &order.site, series, step, report, takes_turns: !step.is_current };
-    let history = writing.history().await?;
-    let mut shares = writing.shares(&history);
+    let writing = Writing { takes_turns: !step.is_current, ..Writing::begin(cx, order, step, report).await? };
+    writing.check_bucket().await?;
+    let mut shares = writing.shares();
     for (domicile, lives) in &mut shares {
         lives.remove(&counters_span(*domicile));
     }
     let spans: Vec<Span> = shares.iter().flat_map(|(_, lives)| lives.keys().cloned()).collect();
 
-    let writes: Vec<_> =
-        shares.iter().map(|(domicile, lives)| writing.rows(*domicile, lives, &history)).collect();
+    let writes: Vec<_> = shares.iter().map(|(domicile, lives)| writing.rows(*domicile, lives)).collect();
     let written =
         stream::iter(writes).buffer_unordered(DOMICILES_AT_ONCE).try_collect::<Vec<Vec<LayerRef>>>();
     let mut layers = tokio::select! {
@@ -98,8 +101,9 @@ pub async fn write(cx: &Context, order: &Order, step: &Step, report: &Report) ->
     report.set_left(0);
 
     let rows = layers.iter().map(|layer| layer.versions).sum();
-    layers.push(writing.catalog(&history).await?);
-    Ok(Answer { rows, layers, ..Default::default() })
+    layers.push(writing.catalog().await?);
+    let deletions = writing.deletions.lock().largest();
+    Ok(Answer { rows, layers, deletions, ..Default::default() })
 }
 
 pub async fn copy_standby(
@@ -108,11 +112,9 @@ pub async fn copy_standby(
     asked: &CopyStandby,
     report: &Report,
 ) -> SqlResult<Answer> {
-    let (step, series) = (&asked.step, cx.series(&order.site, &order.series).await?);
     // The log waits for this copy, and must not wait for the turns that a restore keeps.
-    let writing = Writing { cx, site: &order.site, series, step, report, takes_turns: false };
-    let history = writing.history().await?;
-    let mut shares = writing.shares(&history);
+    let (step, writing) = (&asked.step, Writing::begin(cx, order, &asked.step, report).await?);
+    let mut shares = writing.shares();
     for (_, lives) in &mut shares {
         lives.retain(|_, life| life.standby_for == Some(asked.job_id));
     }
@@ -125,11 +127,10 @@ pub async fn copy_standby(
 }
 
 pub async fn commit(cx: &Context, order: &Order, commit: &Commit, report: &Report) -> SqlResult<Answer> {
-    let (step, series) = (&commit.step, cx.series(&order.site, &order.series).await?);
-    let writing = Writing { cx, site: &order.site, series, step, report, takes_turns: false };
-    let (history, mut layers) = (writing.history().await?, commit.layers.clone());
+    let (step, mut layers) = (&commit.step, commit.layers.clone());
+    let writing = Writing::begin(cx, order, step, report).await?;
 
-    for (domicile, mut lives) in writing.shares(&history) {
+    for (domicile, mut lives) in writing.shares() {
         lives.retain(|span, _| *span == counters_span(domicile));
 
         // A backup dates no copy back, because retention spares only those of its layers that reach to its moment.
@@ -150,23 +151,60 @@ pub async fn commit(cx: &Context, order: &Order, commit: &Commit, report: &Repor
     Ok(Answer { bytes: standing.layers.iter().map(|layer| layer.stored_bytes).sum(), ..Default::default() })
 }
 
-impl Writing<'_> {
-    async fn history(&self) -> SqlResult<std::sync::Arc<History>> {
-        let step = self.step;
-        self.cx.histories.read(&self.cx.db, step.about.database_id, step.start(), step.window.to).await
+impl<'a> Writing<'a> {
+    /// # Errors
+    /// 40001: the order has outlived a repair with data loss.
+    async fn begin(cx: &'a Context, order: &'a Order, step: &'a Step, report: &'a Report) -> SqlResult<Self> {
+        if step.about.epoch != cx.epoch().await? {
+            let text = "the backup began before a repair with data loss, and starts again";
+            return Err(SqlError::new(SqlState::SERIALIZATION_FAILURE, text));
+        }
+
+        let (site, series) = (&order.site, cx.series(&order.site, &order.series).await?);
+        let history = cx.histories.read(&cx.db, step.about.database_id, step.start(), step.window.to).await?;
+        Ok(Writing {
+            cx,
+            site,
+            series,
+            step,
+            report,
+            takes_turns: false,
+            history,
+            deletions: Mutex::default(),
+        })
+    }
+
+    /// Fails before any row is sent if the bucket cannot take a root, or if either end of the log's chain cannot be read.
+    async fn check_bucket(&self) -> SqlResult<()> {
+        let Writing { cx, site, step, .. } = *self;
+        cx.require_folder(site, &step.expected).await?;
+        if step.kind() != Kind::Log {
+            let repository = cx.open(site).await?;
+            return repository.probe(&**cx.db.entropy()).await.map_err(of_bucket);
+        }
+
+        let full = step.full_backups.get(&site.region).filter(|at| !at.is_zero());
+        let mut ends =
+            Vec::from_iter(full.map(|at| RootName { window: Window::copy(*at), kind: Kind::Full }));
+        ends.extend(step.previous.map(|window| RootName { window, kind: Kind::Log }));
+        self.series.roots(&ends).await.map(drop).map_err(of_bucket)
     }
 
     /// The domiciles of this site.
-    fn shares(&self, history: &History) -> Vec<(DomicileId, Lives)> {
+    fn shares(&self) -> Vec<(DomicileId, Lives)> {
         let is_own =
             |domicile: &DomicileId| self.step.about.homes.get(&domicile.0) == Some(&self.site.region);
-        history.lives_for(self.step.window).into_iter().filter(|(domicile, _)| is_own(domicile)).collect()
+        self.history
+            .lives_for(self.step.window)
+            .into_iter()
+            .filter(|(domicile, _)| is_own(domicile))
+            .collect()
     }
 
-    async fn rows(&self, domicile: DomicileId, lives: &Lives, history: &History) -> SqlResult<Vec<LayerRef>> {
+    async fn rows(&self, domicile: DomicileId, lives: &Lives) -> SqlResult<Vec<LayerRef>> {
         let mut lives = lives.clone();
         if self.step.is_current {
-            let left_out = self.large_new_indexes(&lives, history).await?;
+            let left_out = self.large_new_indexes(&lives).await?;
             for span in left_out {
                 lives.remove(&span);
             }
@@ -178,13 +216,14 @@ impl Writing<'_> {
     }
 
     /// The secondary indexes that would begin with a copy, if together they exceed `NEW_INDEX_BYTES_MAX`. Otherwise none.
-    async fn large_new_indexes(&self, lives: &Lives, history: &History) -> SqlResult<Vec<Span>> {
+    async fn large_new_indexes(&self, lives: &Lives) -> SqlResult<Vec<Span>> {
         let new: Vec<(&Span, &Life)> =
             lives.iter().filter(|(_, life)| life.last_start() > self.step.window.from).collect();
         if new.is_empty() {
             return Ok(Vec::new());
         }
-        let (secondary, mut copied) = (history.secondary_spans(), BTreeMap::<Timestamp, Vec<Span>>::new());
+        let (secondary, mut copied) =
+            (self.history.secondary_spans(), BTreeMap::<Timestamp, Vec<Span>>::new());
         for (span, life) in new {
             if secondary.contains(span) {
                 copied.entry(life.last_start()).or_default().push(span.clone());
@@ -267,7 +306,10 @@ impl Writing<'_> {
                 let life = version.key.get(..INDEX_PREFIX_LEN).and_then(|prefix| short.get(prefix));
                 life.is_none_or(|life| life.since < version.at && version.at <= life.until)
             };
-            let keep_alive = |page: &mut Vec<Version>| page.retain(&is_alive);
+            let keep_alive = |page: &mut Vec<Version>| {
+                page.retain(&is_alive);
+                self.deletions.lock().count(&self.history, page);
+            };
 
             let reads = vec![Read { spans: followed, from: window.from, to: window.to }];
             layers.extend(self.layers(domicile, window, reads, &keep_alive, None).await?);
@@ -414,8 +456,8 @@ impl Writing<'_> {
     }
 
     /// Each site has the whole catalog, so that it can restore its rows without asking another.
-    async fn catalog(&self, history: &History) -> SqlResult<LayerRef> {
-        let Window { from, to, .. } = self.step.window;
+    async fn catalog(&self) -> SqlResult<LayerRef> {
+        let (history, Window { from, to, .. }) = (&self.history, self.step.window);
         let window = if from.is_zero() { Window::copy(to) } else { Window::history(from, to) };
         let mut writer = LayerWriter::new(&self.series, DomicileId::SYSTEM, window);
         writer.push(history.versions(from)).await.map_err(of_bucket)?;

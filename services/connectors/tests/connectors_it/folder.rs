@@ -37,6 +37,19 @@ async fn a_folder_and_memory_keep_the_same_contract() {
 }
 
 #[tokio::test]
+async fn only_a_probe_creates_a_folder() {
+    let (folder, buckets) = (tempfile::tempdir().unwrap(), Buckets::default());
+    let place = location(&format!("file://{}/unmounted", folder.path().display()), &[]);
+    let repository = buckets.open(&place).await.unwrap();
+    assert!(matches!(repository.bucket.put("a/layers/x", Bytes::new()).await, Err(Error::Refused { .. })));
+    assert!(matches!(repository.bucket.create("a/roots/x", Bytes::new()).await, Err(Error::Refused { .. })));
+    assert!(buckets.is_missing(&place).await);
+
+    repository.probe(&SystemEntropy).await.unwrap();
+    assert!(!buckets.is_missing(&place).await);
+}
+
+#[tokio::test]
 async fn a_file_in_place_of_the_folder_and_a_bad_key_file_are_refused() {
     let folder = tempfile::tempdir().unwrap();
     let (path, buckets) = (format!("{}/file", folder.path().display()), Buckets::default());

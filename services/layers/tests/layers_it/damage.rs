@@ -96,3 +96,56 @@ async fn the_first_root_stands_even_if_its_reply_was_lost() {
     world.bucket.objects().insert(format!("shop/roots/{later}"), stored);
     assert_eq!(world.series.root(later).await.unwrap_err().root(), Some(later));
 }
+
+async fn back_up(world: &World, kind: Kind, window: Window) -> RootName {
+    let layer = world.layer(&world.history(300, 100, 40), whole(), window).await.unwrap();
+    let root = Root::new(RootName { window, kind }, vec![layer], Bytes::new());
+    world.series.commit(&root).await.unwrap().name()
+}
+
+#[tokio::test]
+async fn an_inspection_notices_each_missing_file_and_each_lost_key() {
+    let old = World::new(1, KEY);
+    let both = old.with_keys(&format!("{OTHER_KEY}\n{KEY}"));
+    let chain = [
+        back_up(&old, Kind::Full, Window::copy(at(10))).await,
+        back_up(&both, Kind::Incremental, Window::newest(at(10), at(20))).await,
+        back_up(&old, Kind::Incremental, Window::newest(at(20), at(30))).await,
+    ];
+    let timeline = old.series.timeline().await.unwrap();
+    for (world, readable) in [(&both, Some(30)), (&old, Some(10)), (&old.with_keys(OTHER_KEY), None)] {
+        assert_eq!(world.series.newest_readable(&timeline, at(99)).await, Ok(readable.map(at)));
+        assert_eq!(world.series.inspect(&chain).await.is_ok(), readable == Some(30));
+    }
+
+    let intact = old.bucket.objects().clone();
+    for (path, stored) in intact {
+        old.bucket.objects().remove(&path);
+        let error = both.series.inspect(&chain).await.unwrap_err();
+        assert!(error.to_string().contains(&path), "{path}: {error}");
+        old.bucket.objects().insert(path, stored);
+    }
+}
+
+#[tokio::test]
+async fn an_interrupted_deletion_leaves_no_root_without_its_files() {
+    for seed in seeds(10) {
+        let world = World::new(seed, KEY);
+        back_up(&world, Kind::Full, Window::copy(at(10))).await;
+        back_up(&world, Kind::Log, Window::history(at(10), at(40))).await;
+        world.bucket.objects().insert("shop/layers/notes.txt".to_owned(), Bytes::new());
+
+        world.bucket.set_faults(Faults {
+            failures_percent: 20,
+            lost_replies_percent: 30,
+            ..Faults::default()
+        });
+        world.series.delete_all().await.ok();
+        world.bucket.set_faults(Faults::default());
+        world.series.inspect(world.series.timeline().await.unwrap().names()).await.unwrap();
+
+        world.with_keys("").series.delete_all().await.unwrap();
+        assert_eq!(world.series.has_layers().await, Ok(false));
+        assert_eq!(world.bucket.objects().len(), 1, "only the stranger's file stays");
+    }
+}

@@ -38,6 +38,10 @@ pub(crate) async fn forecast(
         lines.retain(|line| !plan.moves_data() || line != ONLY_THE_CATALOG);
         lines.extend(plan.lines());
     }
+    if let Some(backups) = &admin.services.options.backups {
+        let warnings = backups.warnings(&session.catalog.snapshot, ddl).await?;
+        lines.extend(warnings.iter().map(|warning| format!("Warning: {}", warning.0.message)));
+    }
     lines.extend(
         forecast.obstacles.iter().map(|obstacle| format!("Waits for {}", name(obstacle, survey.as_ref()))),
     );

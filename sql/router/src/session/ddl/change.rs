@@ -161,6 +161,15 @@ impl Session {
                 let text = "this router allows no faults; start it with --allow-faults";
                 Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text))
             }
+            Ddl::AlterRegions { .. } => {
+                let (tag, _) = Box::pin(self.ddl(catalog, text, ddl)).await?;
+                if let Some(backups) = self.services.options.backups.clone() {
+                    for warning in backups.warnings(&catalog.snapshot, ddl).await? {
+                        self.notice(warning);
+                    }
+                }
+                Ok(tag)
+            }
             Ddl::CreateTableAs(create) => {
                 Box::pin(self.create_table_as(wire, catalog, create, bound, types)).await
             }

@@ -1,0 +1,135 @@
+//! Predicts what a BACKUP would do, and how a change of regions affects schedules. It reads the catalog and the status, and no bucket.
+
+use crate::backup::require_this_epoch;
+use crate::context::Context;
+use crate::history::counters_span;
+use crate::moment;
+use crate::placement::{site_for, site_name, site_of};
+use crate::records::{self, Subject};
+use catalog::backup::{Schedule, Site, Status, Work, WorkKind};
+use catalog::region::Home;
+use catalog::{DatabaseDescriptor, DatabaseRegion};
+use kv::Timestamp;
+use planner::parse::ddl::RegionChange;
+use std::collections::BTreeSet;
+use tables::error::{SqlError, SqlResult, SqlState};
+
+/// Returns the lines of EXPLAIN BACKUP.
+///
+/// # Errors
+/// The statement's own errors, except those that depend on a bucket.
+pub async fn backup(cx: &Context, work: &Work) -> SqlResult<Vec<String>> {
+    let sites = records::sites(&cx.db, &work.location).await?;
+    let (subject, at) = match work.asked_moment {
+        at if at.is_zero() => (Subject::present(cx, &work.database).await?, cx.now()),
+        at => (Subject::named(cx, &work.database, at).await?, at),
+    };
+    require_this_epoch(cx, at).await?;
+    let mut status = records::status(&cx.db, &work.location, &work.database).await?.unwrap_or_default();
+    records::turn_to(&mut status, &subject.series());
+
+    let mut lines = vec![kind_of(work, &status, at), format!("Writes series {}", status.series)];
+    let history = cx.histories.read(&cx.db, subject.database_id, at, at).await?;
+    let domiciles = history.domiciles();
+    for (id, mut lives) in history.lives() {
+        let Some(domicile) = domiciles.get(&id) else { continue };
+        let (site, mut entries) = (site_for(&sites, domicile)?, 0u64);
+        lives.remove(&counters_span(id));
+        for span in lives.into_keys() {
+            entries += Box::pin(schema::estimated_rows(&cx.db, span)).await?;
+        }
+        let encryption = if site.options.contains_key("key_file") { "encrypted" } else { "not encrypted" };
+        lines.push(format!(
+            "Sends {}, which has about {entries} rows and index entries, to {}, {encryption}",
+            domicile.name, site.url
+        ));
+    }
+    Ok(lines)
+}
+
+fn kind_of(work: &Work, status: &Status, at: Timestamp) -> String {
+    match work.kind() {
+        WorkKind::Incremental if status.damage.is_some() => {
+            "Takes a full backup, because the earlier ones are damaged".to_owned()
+        }
+        WorkKind::Incremental if status.last_restorable.is_zero() || at < status.first_restorable => {
+            "Takes a full backup, because there is no earlier one".to_owned()
+        }
+        WorkKind::Incremental => format!(
+            "Takes an incremental backup if every site can continue from {}, and a full one otherwise",
+            moment::text(status.last_restorable.min(at))
+        ),
+        _ => "Takes a full backup".to_owned(),
+    }
+}
+
+/// Returns the warnings for a change of a database's regions or placement.
+pub async fn region_change(
+    cx: &Context,
+    before: &DatabaseDescriptor,
+    change: &RegionChange,
+) -> SqlResult<Vec<SqlError>> {
+    let (after, mut warnings) = (changed(before, change), Vec::new());
+    if after == *before {
+        return Ok(warnings);
+    }
+    for schedule in records::all_schedules(&cx.db).await? {
+        if schedule.database.is_empty() || schedule.database == before.name {
+            let sites = records::sites(&cx.db, &schedule.location).await?;
+            let texts = effects(&schedule, &sites, before, &after);
+            warnings.extend(texts.into_iter().map(|text| SqlError::warning(SqlState::WARNING, text)));
+        }
+    }
+    Ok(warnings)
+}
+
+/// Applies a change as far as the choice of sites depends on it, including what its job does after the commit.
+fn changed(before: &DatabaseDescriptor, change: &RegionChange) -> DatabaseDescriptor {
+    let mut after = before.clone();
+    if let RegionChange::Add { name, .. } | RegionChange::SetPrimary(name) = change
+        && after.region(name).is_none()
+    {
+        after.regions.push(DatabaseRegion { name: name.clone(), ..Default::default() });
+    }
+    match change {
+        RegionChange::Drop { name, .. } => after.regions.retain(|region| region.name != *name),
+        RegionChange::SetPrimary(name) => after.primary_region.clone_from(name),
+        RegionChange::Place { restricted } => after.restricted = *restricted,
+        RegionChange::Add { .. } | RegionChange::Survive(_) => {}
+    }
+    after
+}
+
+fn effects(
+    schedule: &Schedule,
+    sites: &[Site],
+    before: &DatabaseDescriptor,
+    after: &DatabaseDescriptor,
+) -> BTreeSet<String> {
+    let (name, mut texts) = (format!("backup schedule \"{}\"", schedule.name), BTreeSet::new());
+    for home in after.homes() {
+        let is_new = matches!(home, Home::Region(region) if before.region(region).is_none());
+        let old = site_for(sites, &before.domicile(home, 0)).ok().filter(|_| !is_new);
+        let domicile = after.domicile(home, 0);
+        texts.extend(match site_for(sites, &domicile) {
+            Err(_) => Some(format!(
+                "{name} stops in all regions until you run CREATE BACKUP LOCATION \"{}\" FOR REGION \"{}\"",
+                schedule.location, domicile.home_region
+            )),
+            Ok(new) if old.is_some_and(|old| old != new) => Some(format!(
+                "{name} must take a full backup before later moments can be restored, because rows move to {}",
+                site_name(new)
+            )),
+            Ok(_) => None,
+        });
+    }
+
+    let dropped = before.regions.iter().filter(|region| after.region(&region.name).is_none());
+    for site in dropped.filter_map(|region| site_of(sites, &region.name)) {
+        texts.insert(format!(
+            "{name} needs {} for earlier moments; keep it until they expire",
+            site_name(site)
+        ));
+    }
+    texts
+}
