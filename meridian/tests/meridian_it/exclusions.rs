@@ -44,6 +44,7 @@ async fn no_two_rows_conflict_whoever_writes_them() {
         at_most_one_of_racing_writers_wins(&writers, level, number * ROUNDS).await;
     }
     read_committed_blocks_wait_for_simultaneous_rivals(&writers).await;
+    no_kind_of_rival_fails_a_read_committed_block(&writers).await;
     a_check_of_two_rows_waits_for_an_open_rival(&writers).await;
     neighbours_do_not_fail_a_pushed_commit(&writers).await;
     the_error_names_both_rows(&writers).await;
@@ -107,6 +108,34 @@ async fn read_committed_blocks_wait_for_simultaneous_rivals(writers: &[Client]) 
         "begin isolation level read committed; insert into slots values (-1, '[-9,-8)'), (-1, '[-5,-4)')";
     refused(&writers[0], duplicate, "23505", "slots_pkey").await;
     run(&writers[0], "rollback").await;
+}
+
+async fn no_kind_of_rival_fails_a_read_committed_block(writers: &[Client]) {
+    for round in ROUNDS..ROUNDS * 3 {
+        let insert = |start: usize| format!("insert into slots values ({start}, '[{start},{})')", start + 5);
+        let rival = insert(round * 10);
+        let rival = if round % 2 == 0 {
+            rival
+        } else {
+            format!("begin isolation level serializable; {rival}; commit")
+        };
+
+        // The block commits only after its rival has ended or waits for it.
+        let (block, has_ended) = (&writers[0], Cell::new(false));
+        run(block, "begin isolation level read committed").await;
+        let writing = async {
+            let inserted = answer(block, &insert(round * 10 + 1)).await;
+            assert!(["", "23P01", "40P01"].contains(&&*inserted), "{inserted}");
+            let waits = "select count(*) from pg_locks where not granted";
+            while inserted.is_empty() && !has_ended.get() && answer(&writers[1], waits).await == "0" {}
+            run(block, "commit").await;
+        };
+        let racing = async {
+            attempt(&writers[2], &rival).await;
+            has_ended.set(true);
+        };
+        tokio::join!(writing, racing);
+    }
 }
 
 async fn a_check_of_two_rows_waits_for_an_open_rival(writers: &[Client]) {

@@ -1,8 +1,7 @@
 //! What a writer does for its new entries in the index of an exclusion constraint: it searches for rivals, and waits for their fate.
 //!
-//! A transaction that goes on sends its entries as intents, so that later rivals wait for it in turn. Under SERIALIZABLE it does that
-//! after the search, and if two writers search before either has sent, the second commit fails. The weaker levels send before they
-//! look for uncommitted rivals, as PostgreSQL does. At least one of the two writers then waits, and if both do, it is a deadlock.
+//! Every writer sends its entries as intents before it looks for uncommitted rivals, as PostgreSQL does. At least one of two rivals
+//! then waits, and if both do, it is a deadlock. A writer that skipped this could fail the commit of a READ COMMITTED transaction.
 
 use super::rule::{Entry, Others, Own, Rule};
 use super::search::{Rivals, Search};
@@ -54,7 +53,7 @@ impl<'a> Checker<'a> {
     /// Checks all entries that the transaction has left unchecked, and gives the first one that has a rival, with that.
     pub async fn settle(&self, keys: &[Key], commit: Commit) -> SqlResult<Option<(Key, Key)>> {
         let proof = if commit == Commit::Later { Proof::Recheck } else { Proof::Spans };
-        let found = self.first_conflict(keys, Others::Checked, proof).await?;
+        let found = self.first_conflict(keys, Others::Checked, proof, Rivals::AlsoSimultaneous).await?;
         if found.is_some() {
             // A duplicate key is told first.
             self.txn.end_statement().await?;
@@ -62,13 +61,17 @@ impl<'a> Checker<'a> {
             self.txn.flush().await?;
         }
 
+        self.add_recheck(keys, proof);
+        Ok(found)
+    }
+
+    fn add_recheck(&self, keys: &[Key], proof: Proof) {
         if proof == Proof::Recheck && self.txn.is_weak() {
             let searched =
                 Searched { table: self.table.clone(), index_id: self.rule.index.id, keys: keys.to_vec() };
             self.txn
                 .add_recheck(Arc::new(searched), keys.iter().map(|key| size_of::<Key>() + key.len()).sum());
         }
-        Ok(found)
     }
 
     /// Checks entries that cannot wait for the end of a client's statement.
@@ -77,7 +80,9 @@ impl<'a> Checker<'a> {
     /// 23P01; as reads and writes of the transaction.
     pub async fn check_now(&self, keys: &[Key]) -> SqlResult<()> {
         let others = if self.rule.index.may_defer { Others::MayWait } else { Others::Checked };
-        let found = self.first_conflict(keys, others, Proof::Spans).await?;
+        let proof = if self.txn.is_weak() && self.txn.has_rechecks() { Proof::Recheck } else { Proof::Spans };
+        let found = self.first_conflict(keys, others, proof, Rivals::AlsoUncommitted).await?;
+        self.add_recheck(keys, proof);
         found.map_or(Ok(()), |(own, rival)| Err(self.violation(&own, &rival, &EvalContext::default())))
     }
 
@@ -87,7 +92,8 @@ impl<'a> Checker<'a> {
     /// As `check_now`.
     pub fn check_stored(&'a self, keys: &'a [Key], ctx: &'a EvalContext) -> BoxFuture<'a, SqlResult<()>> {
         Box::pin(async move {
-            let found = self.first_conflict(keys, Others::Checked, Proof::Spans).await?;
+            let found =
+                self.first_conflict(keys, Others::Checked, Proof::Spans, Rivals::AlsoUncommitted).await?;
             found.map_or(Ok(()), |(own, rival)| Err(self.rule.unfit(&own, &rival, ctx)))
         })
     }
@@ -117,18 +123,16 @@ impl<'a> Checker<'a> {
         keys: &'s [Key],
         others: Others,
         proof: Proof,
+        rivals: Rivals,
     ) -> BoxFuture<'s, SqlResult<Option<(Key, Key)>>> {
         Box::pin(async move {
             let reader = self.txn.with_own_writes();
             let reader = if proof == Proof::Recheck { reader.for_search() } else { reader };
-            let mut search = self.search(&reader, Own::Written, others);
-            if proof == Proof::Recheck && self.txn.is_weak() {
-                search.rivals = Rivals::AlsoSimultaneous;
-            }
+            let search = Search { rivals, ..self.search(&reader, Own::Written, others) };
 
             for lot in still_written(&reader, keys).await?.chunks(SEARCHED_TOGETHER) {
                 let entries: Vec<Entry> = lot.iter().filter_map(|key| self.rule.entry(key)).collect();
-                if proof == Proof::Recheck && keys.len() == 1 {
+                if rivals == Rivals::AlsoSimultaneous && keys.len() == 1 {
                     self.take_turn(&entries).await?;
                 }
                 if let Some(found) = self.lasting_rival(&search, &entries).await? {
@@ -157,7 +161,9 @@ impl<'a> Checker<'a> {
                 let found = match first_rival(search, entries).await {
                     // A neighbour has committed during the search. A deferred check has no statement that could restart.
                     Err(TxnError::Restart { retry_at, .. })
-                        if search.rivals == Rivals::AlsoSimultaneous && self.txn.check().is_ok() =>
+                        if search.rivals == Rivals::AlsoSimultaneous
+                            && self.txn.is_weak()
+                            && self.txn.check().is_ok() =>
                     {
                         self.txn.set_commit_from(retry_at);
                         continue;
