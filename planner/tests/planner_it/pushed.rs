@@ -40,6 +40,14 @@ fn a_condition_on_a_key_reaches_the_indexes_below() {
 }
 
 #[test]
+fn a_correlated_aggregate_looks_up_dates_by_instants_and_the_reverse() {
+    for condition in ["v_day = h_start", "v_start = h_day"] {
+        let sql = format!("select (select max(v_minutes) from visit where {condition}) from holiday");
+        assert!(read_whole(&sql).iter().all(|table| table == "holiday"), "{}", Warehouse::new().text(&sql));
+    }
+}
+
+#[test]
 fn a_row_comparison_moves_like_the_comparisons_of_its_fields() {
     for op in ["union", "intersect", "except"] {
         let from = format!(

@@ -44,7 +44,13 @@ l_orderkey int 1500000 1..6000000; l_partkey int 200000 1..200000; l_suppkey int
 l_quantity numeric 50 1..50; l_extendedprice numeric 933900 901..104949; l_discount numeric 11 0..0.1
 l_tax numeric 9 0..0.08; l_returnflag char 3 A,N,R; l_linestatus char 2 F,O; l_shipdate date 2526 1992-01-02..1998-12-01
 l_commitdate date 2466 1992-01-31..1998-10-31; l_receiptdate date 2554 1992-01-04..1998-12-31; l_shipinstruct char 4
-l_shipmode char 7 AIR,FOB,MAIL,RAIL,REG AIR,SHIP,TRUCK; l_comment varchar 4500000";
+l_shipmode char 7 AIR,FOB,MAIL,RAIL,REG AIR,SHIP,TRUCK; l_comment varchar 4500000
+
+holiday 5 h_day
+h_day date 5; h_start timestamptz 5
+
+visit 1000000 v_start v_day
+v_start timestamptz 1000000; v_day date 20000; v_minutes int 100";
 
 const BUCKETS: i32 = 100;
 
@@ -103,6 +109,7 @@ fn read_table(id: u32, text: &str) -> (TableRef, Option<Arc<TableStatistics>>) {
             "int" => (TypeId::INT4, 4.0),
             "numeric" => (TypeId::NUMERIC, 8.0),
             "date" => (TypeId::DATE, 4.0),
+            "timestamptz" => (TypeId::TIMESTAMPTZ, 8.0),
             "char" => (TypeId::BPCHAR, 16.0),
             _ => (TypeId::VARCHAR, 40.0),
         };

@@ -2,6 +2,7 @@
 //! can be left out before they are read.
 
 use crate::plan::{Rel, RelKind};
+use crate::rules::spans::kindred::is_promotion;
 use crate::rules::split_or::cannot_fail;
 use crate::scalar::Scalar;
 
@@ -28,11 +29,13 @@ pub fn has_closed_top(rel: &Rel) -> bool {
 }
 
 /// The column that a key shows unchanged or widened.
-fn column_of(key: &Scalar) -> Option<usize> {
+pub fn column_of(key: &Scalar) -> Option<usize> {
     match key {
         Scalar::Column { index, .. } => Some(*index),
         Scalar::Relabel { arg, .. } => column_of(arg),
-        Scalar::Cast { arg, .. } if cannot_fail(key) => column_of(arg),
+        Scalar::Cast { arg, cast, .. } if cannot_fail(key) || is_promotion(cast.from, cast.to) => {
+            column_of(arg)
+        }
         _ => None,
     }
 }

@@ -109,7 +109,7 @@ fn asker(graph: &Graph, plans: &Plans, at: usize, repeatable: Set) -> Option<(Se
     let keys = |set: Set| -> Vec<JoinKey> {
         let has = |id: &usize| members(set).any(|m| graph.leaves[m].rel.columns.iter().any(|c| c.id == *id));
         let is_fit = |key: &&Key<'_>| {
-            cannot_fail(key.left)
+            (cannot_fail(key.left) || key_places::column_of(key.left).is_some())
                 && used_by(key.left).iter().all(has)
                 && (1..=PLACES_MAX).contains(&key_places::count(&leaf.rel, key.right))
         };

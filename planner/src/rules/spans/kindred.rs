@@ -122,7 +122,7 @@ fn family(ty: T) -> Option<(Family, u8)> {
 }
 
 /// Whether a cast does to a key what a comparison with the other type would do.
-pub(super) fn is_promotion(from: T, to: T) -> bool {
+pub fn is_promotion(from: T, to: T) -> bool {
     family(from).zip(family(to)).is_some_and(|(from, to)| from.0 == to.0 && from.1 < to.1)
 }
 
