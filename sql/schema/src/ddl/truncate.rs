@@ -127,12 +127,11 @@ fn is_being_filled(table: &TableRef) -> bool {
 }
 
 /// Deletes row by row, as DELETE does. That leaves a tombstone also where a job has yet to put the row's entry.
-/// It takes no row locks, however, and so can pass those of other transactions.
 async fn delete_rows(txn: &Transaction, table: &TableRef) -> SqlResult<()> {
     let codec = TableCodec::new(table)?;
     let all = vec![true; codec.columns_len()];
 
-    let mut pages = Pages::of_rows(codec.primary().spans());
+    let mut pages = Pages::of_rows(codec.primary().spans()).locking();
     while let Some(page) = pages.next(txn).await? {
         for stored in page {
             let mut row = vec![Datum::Null; all.len()];

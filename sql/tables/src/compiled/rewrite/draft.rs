@@ -40,6 +40,12 @@ impl Pages {
         pages
     }
 
+    /// Locks the rows that it reads, as a DELETE does.
+    pub fn locking(mut self) -> Pages {
+        self.options.lock = kv::mvcc::LockStrength::Exclusive;
+        self
+    }
+
     /// The next page, which may be empty. After an error the next call goes on with the next span.
     pub async fn next(&mut self, reader: &Transaction) -> Result<Option<Vec<Row>>, TxnError> {
         let Some(span) = self.spans.pop_front() else { return Ok(None) };
