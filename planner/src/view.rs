@@ -8,6 +8,7 @@ use crate::statistics::TableStatistics;
 use catalog::routine_copies::RoutineCopies;
 use catalog::{ColumnDescriptor, RoleDescriptor, SequenceDescriptor, TableDescriptor};
 use datum::collation::{Collation, predefined};
+use datum::record::RowType;
 use datum::{EnumTypes, SqlType, TypeId};
 use std::cell::{Cell, RefCell};
 use std::sync::Arc;
@@ -41,6 +42,15 @@ impl VirtualTable {
     pub fn has_xmin(&self) -> bool {
         const FIRST_VIEW_OID: u32 = 10_000;
         &*self.schema == "pg_catalog" && self.oid < FIRST_VIEW_OID
+    }
+
+    pub fn row_type_id(&self) -> TypeId {
+        datum::TypeKind::TableRow.type_id(self.oid)
+    }
+
+    pub fn row_type(&self) -> RowType {
+        let (names, types): (Vec<_>, _) = self.columns.iter().cloned().unzip();
+        RowType { id: self.row_type_id(), ..RowType::anonymous(names.into(), types) }
     }
 
     /// A sequence as a table of one row.
@@ -180,7 +190,8 @@ pub trait CatalogView {
             Relation::Table(table) | Relation::View(table) => {
                 Some(datum::TypeKind::TableRow.type_id(table.id))
             }
-            Relation::Virtual(_) | Relation::Sequence { .. } => None,
+            Relation::Virtual(table) => Some(table.row_type_id()),
+            Relation::Sequence { .. } => None,
         };
         self.enum_named(schema, name)
             .or_else(|| of_rows(name))

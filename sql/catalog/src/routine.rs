@@ -351,6 +351,7 @@ impl RoutineDescriptor {
         let relations = self.definitions().flat_map(ViewDefinition::relation_ids);
         let routines = self.definitions().flat_map(ViewDefinition::routine_ids);
         self.named_types()
+            .filter(|ty| !ty.is_system_row())
             .map(TypeId::descriptor_id)
             .chain(relations)
             .chain(routines)

@@ -260,7 +260,22 @@ pub fn descriptor_features(kind: &DescriptorKind) -> Vec<Feature> {
     used.extend(rights::predefined::are_named_in(kind).then_some(Feature::PredefinedRoles));
     used.extend(rights_features(kind));
     used.extend(Feature::of_release(newest_type(kind), "this type"));
+    used.extend(names_system_row(kind).then_some(Feature::Of0_10("the row type of a system catalog")));
     used
+}
+
+fn names_system_row(kind: &DescriptorKind) -> bool {
+    match kind {
+        DescriptorKind::Routine(routine) => routine.named_types().any(TypeId::is_system_row),
+        DescriptorKind::Enum(ty) => {
+            ty.definition.iter().flat_map(|own| own.named_types()).any(TypeId::is_system_row)
+        }
+        DescriptorKind::Table(table) => {
+            let queries = table.kept_conditions().chain(table.view.as_deref());
+            queries.flat_map(|query| query.enum_ids()).any(|id| TypeId(id).is_system_row())
+        }
+        _ => false,
+    }
 }
 
 /// The latest release among the types of a table's columns, or of the parts of a type.

@@ -84,9 +84,14 @@ impl TypeId {
         (self.kind() == Some(TypeKind::TableRow)).then(|| (self.0 - TypeKind::TableRow.type_id(0).0) >> 1)
     }
 
-    /// The id of the descriptor that defines a type of the catalog.
+    /// Whether it is the row type of a system catalog, such as `pg_class`.
+    pub fn is_system_row(self) -> bool {
+        self.table_id().is_some_and(|id| id < FIRST_CATALOG_TYPE)
+    }
+
+    /// The id of the descriptor that defines a type of the catalog, or 0 for the row type of a system catalog.
     pub fn descriptor_id(self) -> u32 {
-        self.table_id().unwrap_or(self.0)
+        if self.is_system_row() { 0 } else { self.table_id().unwrap_or(self.0) }
     }
 
     /// `pg_type.typrelid` of a composite type.
@@ -127,6 +132,8 @@ pub enum CatalogType {
 
 /// Gives the row type of the table with an id.
 pub type TableRows = Arc<dyn Fn(u32) -> Option<RowType> + Send + Sync>;
+/// Gives the row type of the system catalog with an OID.
+pub type SystemRows = fn(u32) -> Option<RowType>;
 
 /// The types of a catalog, of all kinds, and its objects of text search. Cheap to clone.
 #[derive(Clone, Default)]
@@ -134,6 +141,7 @@ pub struct EnumTypes {
     types: Arc<BTreeMap<u32, CatalogType>>,
     /// Tables are many and change often, so their row types are made on demand.
     tables: Option<TableRows>,
+    system_rows: Option<SystemRows>,
     search: Option<Arc<Objects>>,
 }
 
@@ -150,6 +158,10 @@ fn undefined(ty: TypeId) -> DatumError {
 impl EnumTypes {
     pub fn with_tables(self, tables: TableRows) -> EnumTypes {
         EnumTypes { tables: Some(tables), ..self }
+    }
+
+    pub fn with_system_rows(self, rows: SystemRows) -> EnumTypes {
+        EnumTypes { system_rows: Some(rows), ..self }
     }
 
     /// Replaces the configurations and dictionaries that it has beside the predefined ones.
@@ -172,7 +184,11 @@ impl EnumTypes {
     /// # Errors
     /// `UndefinedObject`: the catalog has no such type (any more).
     pub fn find(&self, ty: TypeId) -> Result<CatalogType, DatumError> {
-        let of_table = || Some(CatalogType::Composite(Arc::new(self.tables.as_ref()?(ty.table_id()?)?)));
+        let of_table = || {
+            let id = ty.table_id()?;
+            let row = self.tables.as_ref()?(id).or_else(|| self.system_rows?(id))?;
+            Some(CatalogType::Composite(Arc::new(row)))
+        };
         self.types.get(&ty.0).cloned().or_else(of_table).ok_or_else(|| undefined(ty))
     }
 

@@ -26,6 +26,9 @@ use std::sync::{Arc, Weak};
 #[async_trait]
 pub trait VirtualCatalog: Send + Sync {
     fn find(&self, schema: &str, name: &str) -> Option<VirtualTable>;
+    fn row_types(&self) -> datum::catalog_types::SystemRows {
+        |_| None
+    }
     /// The rows of a virtual table, with all its columns. It may leave out the rows that `pinned` rules out.
     ///
     /// # Errors
@@ -389,7 +392,7 @@ impl CatalogView for SessionCatalog {
         self.shown_collation(oid)
     }
     fn enums(&self) -> EnumTypes {
-        self.snapshot.enums_of(self.database_id)
+        self.snapshot.enums_of(self.database_id).with_system_rows(self.virtuals.row_types())
     }
     fn policy_module(&self, name: &str) -> Option<u32> {
         self.snapshot.policy_module_named(self.database_id, name).map(|(id, _)| id)

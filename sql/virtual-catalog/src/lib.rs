@@ -168,6 +168,9 @@ impl VirtualCatalog for Virtuals {
     fn find(&self, schema: &str, name: &str) -> Option<VirtualTable> {
         definition::find(schema, name).map(|d| d.table.clone())
     }
+    fn row_types(&self) -> datum::catalog_types::SystemRows {
+        |oid| Some(definition::by_oid(oid)?.table.row_type())
+    }
     async fn scan(
         &self,
         schema: &str,

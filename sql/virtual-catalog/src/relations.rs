@@ -35,7 +35,7 @@ pub fn pg_class(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
         row!(rows, {
             oid: d.table.oid, relname: &d.table.name, relnamespace: names::virtual_schema_oid(&d.table.schema),
             relowner: reserved::ROOT_ROLE_ID, relam: if d.kind == b'r' { AM_HEAP } else { 0 }, relfilenode: 0u32,
-            reltuples: Datum::Float4(-1.0), relpersistence: b'p', relkind: d.kind,
+            reltype: d.table.row_type_id(), reltuples: Datum::Float4(-1.0), relpersistence: b'p', relkind: d.kind,
             relnatts: count(d.table.columns.len()), relhasrules: d.kind == b'v', relispopulated: true, relreplident: b'n',
         });
     }

@@ -171,6 +171,12 @@ pub fn pg_type(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
         type_row(rows, ty, &Named { name, schema, owner, kind: b'c' });
         array_row(rows, ty, name, schema, owner);
     }
+    for system in rows.computed() {
+        let (ty, name) = (system.table.row_type_id(), &*system.table.name);
+        let schema = super::names::virtual_schema_oid(&system.table.schema);
+        type_row(rows, ty, &Named { name, schema, owner: ROOT_ROLE_ID, kind: b'c' });
+        array_row(rows, ty, name, schema, ROOT_ROLE_ID);
+    }
     super::range_types::pg_type(rows, catalog);
     super::usage_grants::fill_pg_type(rows, catalog);
 }

@@ -42,6 +42,15 @@ fn domains(catalog: &SessionCatalog) -> impl Iterator<Item = (Defined<'_>, &Colu
 
 /// The name, schema and owner of a type of the session's database.
 pub fn identity(catalog: &SessionCatalog, ty: T) -> Option<(String, u32, u32)> {
+    if let Some(system) = ty.table_id().and_then(super::definition::by_oid) {
+        let table = &system.table;
+        return Some((
+            table.name.to_string(),
+            super::names::virtual_schema_oid(&table.schema),
+            catalog::reserved::ROOT_ROLE_ID,
+        ));
+    }
+
     let (name, database_id, schema_id, owner) = match ty.table_id() {
         Some(id) => catalog
             .snapshot

@@ -206,7 +206,12 @@ impl Views {
                 ..SourceColumn::default()
             };
             let columns = row.numbers.iter().zip(row.names.iter()).map(column).collect();
-            notes.sources.push(Source { id, columns, ..Source::default() });
+            notes.sources.push(Source {
+                id,
+                columns,
+                is_system: row.id.is_system_row(),
+                ..Source::default()
+            });
         }
         notes.columns.extend(columns.iter().enumerate().map(|(n, column)| (column.id, (at, n))));
         notes.sources.get_mut(at)

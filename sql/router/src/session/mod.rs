@@ -265,7 +265,7 @@ impl Session {
             entropy: None,
             transaction_micros: self.transaction_micros(now),
             statement_micros: now,
-            enums: self.shared.catalog().snapshot.enums_of(self.database_id),
+            enums: planner::CatalogView::enums(&*self.shared.catalog()),
             session: Some(self.shared.clone()),
             host: None,
         }

@@ -211,9 +211,7 @@ fn row_named(name: &[String], catalog: &dyn CatalogView) -> Result<Arc<RowType>>
             Ok(Arc::new(table.descriptor.row_type(table.id)))
         }
         Some(Relation::Virtual(table)) => {
-            let columns = &table.columns[..table.columns.len() - usize::from(table.has_xmin())];
-            let (names, types): (Vec<_>, _) = columns.iter().cloned().unzip();
-            Ok(Arc::new(RowType::anonymous(names.into(), types)))
+            Ok(Arc::new(RowType { id: datum::TypeId::RECORD, ..table.row_type() }))
         }
         _ => {
             let ty = catalog.type_named(schema, own).filter(|ty| ty.is_composite()).ok_or_else(missing)?;

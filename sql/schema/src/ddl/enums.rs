@@ -177,7 +177,7 @@ pub async fn add_value(edit: &mut Editor<'_>, id: u32, label: &str, place: &Valu
         ValuePlace::After(other) => position(other)? + 1,
     };
     let low = at.checked_sub(1).map_or("", |i| ty.members[i].place.as_str());
-    let place = enums::place_between(low, ty.members.get(at).map(|m| m.place.as_str()));
+    let place = enums::place_between(low, ty.members.get(at).map(|m| m.place.as_str())) + &ty.place_suffix;
     ty.insert_member(at, EnumMember { place, label: label.to_owned() });
     put(edit, id, ty).await
 }
@@ -322,6 +322,12 @@ pub async fn drop_all(
                 let text = format!("cannot drop type {name} because {kind} {name} requires it");
                 return Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, text)
                     .with_hint(format!("You can drop {kind} {name} instead.")));
+            }
+            if let Some(planner::Relation::Virtual(_)) =
+                planner::CatalogView::relation(&edit.catalog, name.schema.as_deref(), &name.name)
+            {
+                let text = format!("cannot drop type {name} because it is required by the database system");
+                return Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, text));
             }
             if if_exists {
                 edit.notice(format!("type \"{name}\" does not exist, skipping"));

@@ -1,6 +1,7 @@
 //! Edits of tables, whose descriptors repeat and name parts of other objects.
 
 use super::edit::Editor;
+use super::paused_reshard::edit_both_shapes;
 use crate::rows::locks::{Fact, Lock};
 use catalog::collation::Rules;
 use catalog::descriptor::UsedEnum;
@@ -65,8 +66,8 @@ impl Editor<'_> {
         ids.extend(computed.filter_map(|key| TypeId(key.type_oid).catalog_type()).map(|ty| ty.0));
         ids.extend(table.columns.iter().filter_map(ColumnDescriptor::declared_type).map(|ty| ty.0));
         ids.extend(Some(table.of_type).filter(|id| *id != 0));
-        ids.extend(table.view.iter().flat_map(|view| view.enum_ids()));
-        ids.extend(table.kept_conditions().flat_map(|query| query.enum_ids()));
+        let queries = table.kept_conditions().chain(table.view.as_deref());
+        ids.extend(queries.flat_map(|query| query.enum_ids()).filter(|id| !TypeId(*id).is_system_row()));
         let of_routines = table.all_routine_copies().flat_map(RoutineCopies::named_types);
         ids.extend(
             of_routines
@@ -86,6 +87,12 @@ impl Editor<'_> {
         while let Some(id) = pending.pop() {
             if used.contains_key(&id) {
                 continue;
+            }
+            if TypeId(id).is_system_row() {
+                return Err(SqlError::unsupported("a column cannot have the row type of a system catalog")
+                    .with_hint(
+                        "System catalogs change between releases. Use separate columns, or to_jsonb().",
+                    ));
             }
             // A column that is on its way out outlives its type.
             let kept = || table.enums.iter().find(|used| used.type_id == id).cloned();
@@ -202,8 +209,14 @@ impl Editor<'_> {
 /// 55000: the edit changes a shape that the job of another transaction is about to replace.
 fn reconcile(edit: &Editor<'_>, id: u32, table: &mut TableDescriptor) -> SqlResult<()> {
     if table.rewrite.is_some() && !table.is_draft() {
-        let keeps_shape = edit.table_to_edit(id)?.shape() == table.shape();
-        return if keeps_shape { Ok(()) } else { rewrite_must_rest(table) };
+        let before = edit.table_to_edit(id)?;
+        if before.shape() != table.shape() {
+            match edit_both_shapes(edit.snapshot(), &before, table) {
+                Some(edited) => *table = edited,
+                None => rewrite_must_rest(table)?,
+            }
+        }
+        return Ok(());
     }
     let Some(rewrite) = &mut table.rewrite else { return Ok(()) };
 
