@@ -3,8 +3,10 @@
 //! This is the only user of `object_store`, and the only code that reads the secret files of backups. Only the binary names it.
 
 mod secrets;
-mod bucket;
+mod failure;
 mod cloud;
+mod client;
+mod bucket;
 mod buckets;
 
 pub use buckets::Buckets;

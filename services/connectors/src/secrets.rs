@@ -21,17 +21,21 @@ pub(crate) struct Secrets {
 }
 
 /// Blocks.
-pub(crate) fn read(location: &Location) -> Result<(Secrets, Keys)> {
+pub(crate) fn read(location: &Location) -> Result<Secrets> {
     let credentials = match &location.credentials {
         Credentials::File(path) => Some(read_file(path)?),
         Credentials::None | Credentials::Ambient => None,
     };
     let authorities = location.ca_file.as_deref().map(read_file).transpose()?;
-    let keys = match location.key_file.as_deref().map(read_file).transpose()? {
-        Some(file) => Keys::parse(&file.path, &file.text)?,
-        None => Keys::default(),
-    };
-    Ok((Secrets { credentials, authorities }, keys))
+    Ok(Secrets { credentials, authorities })
+}
+
+/// Blocks.
+pub(crate) fn read_keys(location: &Location) -> Result<Keys> {
+    match location.key_file.as_deref().map(read_file).transpose()? {
+        Some(file) => Keys::parse(&file.path, &file.text),
+        None => Ok(Keys::default()),
+    }
 }
 
 fn read_file(path: &str) -> Result<SecretFile> {

@@ -3,6 +3,7 @@
 //! An answer is read whole before it is handed on. So a connection that stalls or breaks in the middle of a body is tried again like
 //! any other, and no answer takes more memory than the longest object.
 
+use crate::failure::BAD_CERTIFICATE;
 use crate::secrets::SecretFile;
 use http_body_util::BodyExt;
 use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
@@ -28,6 +29,9 @@ const SILENCE_MAX: Duration = Duration::from_secs(20);
 const BYTES_PER_SECOND_MIN: u64 = 128 << 10;
 /// Longer than the log's usual pause, and shorter than S3 keeps an idle connection.
 const IDLE_TIME_MAX: Duration = Duration::from_secs(15);
+/// S3 reports these errors with the status 400, although the same request can succeed when it is sent again.
+const TRANSIENT_CODES: [&str; 5] =
+    ["RequestTimeout", "IncompleteBody", "BadDigest", "ThrottlingException", "KMS.ThrottlingException"];
 
 #[derive(Clone, Debug)]
 pub(super) struct Http(Client<HttpsConnector<connect::HttpConnector>, HttpRequestBody>);
@@ -95,8 +99,22 @@ impl HttpService for Http {
             deadline += time_of(data.len());
             whole.extend_from_slice(&data);
         }
+
+        if head.status.as_u16() == 400
+            && let Some(code) = transient_code(&whole)
+        {
+            return Err(HttpError::new_boxed(
+                HttpErrorKind::Request,
+                format!("the server answered {code}").into(),
+            ));
+        }
         Ok(HttpResponse::from_parts(head, whole.into()))
     }
+}
+
+fn transient_code(body: &[u8]) -> Option<&'static str> {
+    let (code, _) = std::str::from_utf8(body).ok()?.split_once("<Code>")?.1.split_once("</Code>")?;
+    TRANSIENT_CODES.into_iter().find(|transient| *transient == code)
 }
 
 fn time_of(bytes: usize) -> Duration {
@@ -110,5 +128,20 @@ fn broken(error: &dyn std::error::Error) -> HttpError {
         text = format!("{text}: {cause}");
         source = cause.source();
     }
-    HttpError::new_boxed(HttpErrorKind::Request, text.into())
+
+    // The I/O errors around the error of rustls hide its type from `source`.
+    let Some((_, problem)) = text.split_once("invalid peer certificate: ") else {
+        return HttpError::new_boxed(HttpErrorKind::Request, text.into());
+    };
+    let remedy = if problem.contains("CaUsedAsEndEntity") {
+        "issue it again with basicConstraints=CA:FALSE"
+    } else if problem.contains("UnknownIssuer") {
+        "name its CA in ca_file, or install ca-certificates and restart the router"
+    } else {
+        "check the endpoint and ca_file, or renew the certificate"
+    };
+    HttpError::new_boxed(
+        BAD_CERTIFICATE,
+        format!("the server's certificate is rejected; {remedy} ({problem})").into(),
+    )
 }

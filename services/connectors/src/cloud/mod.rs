@@ -6,13 +6,12 @@
 mod http;
 
 use self::http::Http;
-use crate::bucket::StoreBucket;
 use crate::secrets::{SecretFile, Secrets};
 use layers::{Credentials, Error, Location, Result, Service};
-use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey};
+use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey, Checksum};
 use object_store::azure::{AzureConfigKey, MicrosoftAzureBuilder};
 use object_store::gcp::GoogleCloudStorageBuilder;
-use object_store::{BackoffConfig, ObjectStore, RetryConfig, RetryError};
+use object_store::{BackoffConfig, ObjectStore, RetryConfig};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -28,35 +27,36 @@ const RETRIES: RetryConfig = RetryConfig {
     retry_timeout: Duration::from_secs(30),
 };
 
+#[derive(Clone)]
+pub(crate) struct Stores {
+    pub plain: Arc<dyn ObjectStore>,
+    /// The same S3 bucket, with a checksum header on uploads.
+    pub with_checksums: Option<Arc<dyn ObjectStore>>,
+}
+
+impl Stores {
+    pub(crate) fn single(store: impl ObjectStore) -> Stores {
+        Stores { plain: Arc::new(store), with_checksums: None }
+    }
+}
+
 /// Blocks, and sends nothing.
-pub(crate) fn connect(location: &Location, secrets: &Secrets) -> Result<StoreBucket> {
+pub(crate) fn connect(location: &Location, secrets: &Secrets) -> Result<Stores> {
     let file = secrets.credentials.as_ref();
     if file.is_none() && location.credentials != Credentials::Ambient {
         return Err(Error::BadLocation { problem: "a bucket needs credentials".to_string() });
     }
 
     let http = Http::new(secrets.authorities.as_ref())?;
-    let store = match location.service {
-        Service::S3 => s3(location, file, http)?,
-        Service::Gcs => gcs(location, file, http)?,
-        Service::Azure => azure(location, file, http)?,
+    match location.service {
+        Service::S3 => s3(location, file, http),
+        Service::Gcs => gcs(location, file, http),
+        Service::Azure => azure(location, file, http),
         Service::Folder => unreachable!("a folder needs no client"),
-    };
-    StoreBucket::new(store, location, status_of)
+    }
 }
 
-fn status_of(cause: &(dyn std::error::Error + 'static)) -> Option<u16> {
-    let error = cause.downcast_ref::<RetryError>()?;
-    // S3 redirects without a target if the bucket lies in another region, and the library then keeps no status.
-    let redirected = || error.to_string().contains("redirect without LOCATION").then_some(301);
-    let status = error.status().map(|status| status.as_u16()).or_else(redirected)?;
-
-    // S3 answers so, with 400, when an upload has stalled.
-    let has_stalled = error.body().is_some_and(|body| body.contains("<Code>RequestTimeout</Code>"));
-    Some(if has_stalled { 408 } else { status })
-}
-
-fn s3(location: &Location, file: Option<&SecretFile>, http: Http) -> Result<Arc<dyn ObjectStore>> {
+fn s3(location: &Location, file: Option<&SecretFile>, http: Http) -> Result<Stores> {
     let mut builder = match file {
         None => AmazonS3Builder::from_env(),
         Some(file) => {
@@ -84,12 +84,14 @@ fn s3(location: &Location, file: Option<&SecretFile>, http: Http) -> Result<Arc<
             .with_config(AmazonS3ConfigKey::S3Endpoint, endpoint)
             .with_virtual_hosted_style_request(false);
     }
-    let built =
-        builder.with_bucket_name(&location.bucket).with_retry(RETRIES).with_http_connector(http).build();
-    Ok(Arc::new(built.map_err(|error| unbuilt(None, &error))?))
+    builder = builder.with_bucket_name(&location.bucket).with_retry(RETRIES).with_http_connector(http);
+
+    let build = |builder: AmazonS3Builder| builder.build().map_err(|error| unbuilt(None, &error));
+    let with_checksums = build(builder.clone().with_checksum_algorithm(Checksum::SHA256))?;
+    Ok(Stores { plain: Arc::new(build(builder)?), with_checksums: Some(Arc::new(with_checksums)) })
 }
 
-fn gcs(location: &Location, file: Option<&SecretFile>, http: Http) -> Result<Arc<dyn ObjectStore>> {
+fn gcs(location: &Location, file: Option<&SecretFile>, http: Http) -> Result<Stores> {
     let mut builder = match file {
         None => GoogleCloudStorageBuilder::from_env(),
         Some(file) => GoogleCloudStorageBuilder::new().with_service_account_key(&file.text),
@@ -100,10 +102,10 @@ fn gcs(location: &Location, file: Option<&SecretFile>, http: Http) -> Result<Arc
     }
     let built =
         builder.with_bucket_name(&location.bucket).with_retry(RETRIES).with_http_connector(http).build();
-    Ok(Arc::new(built.map_err(|error| unbuilt(file, &error))?))
+    Ok(Stores::single(built.map_err(|error| unbuilt(file, &error))?))
 }
 
-fn azure(location: &Location, file: Option<&SecretFile>, http: Http) -> Result<Arc<dyn ObjectStore>> {
+fn azure(location: &Location, file: Option<&SecretFile>, http: Http) -> Result<Stores> {
     let mut builder = match file {
         None => MicrosoftAzureBuilder::from_env(),
         Some(file) => match (setting(file, "account_key")?, setting(file, "sas_token")?) {
@@ -126,7 +128,7 @@ fn azure(location: &Location, file: Option<&SecretFile>, http: Http) -> Result<A
     }
     let built =
         builder.with_container_name(&location.bucket).with_retry(RETRIES).with_http_connector(http).build();
-    Ok(Arc::new(built.map_err(|error| unbuilt(file, &error))?))
+    Ok(Stores::single(built.map_err(|error| unbuilt(file, &error))?))
 }
 
 /// The value of the line `name = value`.

@@ -1,7 +1,8 @@
-//! Buckets on a folder, and on a scripted S3 server on loopback.
+//! Buckets on a folder, and on scripted and strict servers on loopback.
 
 mod folder;
 mod s3;
+mod strict;
 
 use layers::Location;
 

@@ -5,15 +5,29 @@ use connectors::Buckets;
 use kv::Bytes;
 use layers::{Connector, Error, ErrorKind, Location};
 use std::path::Path;
-use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
+use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
 
-const CREDENTIALS: &str = "[default]\naws_access_key_id = FIRST\naws_secret_access_key = SECRET\n";
+pub const CREDENTIALS: &str = "[default]\naws_access_key_id = FIRST\naws_secret_access_key = SECRET\n";
 
-fn answer(status: u16, body: &str) -> String {
+pub fn answer(status: u16, body: &str) -> String {
     let head = "connection: close\r\netag: \"1\"\r\nlast-modified: Thu, 01 Jan 2026 00:00:00 GMT";
     format!("HTTP/1.1 {status} X\r\n{head}\r\ncontent-length: {}\r\n\r\n{body}", body.len())
+}
+
+/// Reads one request, and returns its head in lower case.
+pub async fn read_request(socket: impl AsyncRead + Unpin) -> String {
+    let (mut socket, mut head) = (BufReader::new(socket), String::new());
+    while !head.ends_with("\r\n\r\n") {
+        assert!(socket.read_line(&mut head).await.unwrap() > 0);
+    }
+    head.make_ascii_lowercase();
+
+    let length = head.lines().find_map(|line| line.strip_prefix("content-length: "));
+    let mut body = vec![0; length.map_or(0, |length| length.parse().unwrap())];
+    socket.read_exact(&mut body).await.unwrap();
+    head
 }
 
 /// Gives each answer to one connection, and returns the heads of the requests in lower case.
@@ -23,15 +37,8 @@ async fn serve(credentials: &Path, answers: Vec<String>) -> (Location, JoinHandl
     let server = tokio::spawn(async move {
         let mut heads = Vec::new();
         for answer in answers {
-            let (mut socket, mut head) = (BufReader::new(listener.accept().await.unwrap().0), String::new());
-            while !head.ends_with("\r\n\r\n") {
-                assert!(socket.read_line(&mut head).await.unwrap() > 0);
-            }
-            head.make_ascii_lowercase();
-            let length = head.lines().find_map(|line| line.strip_prefix("content-length: "));
-            let mut body = vec![0; length.map_or(0, |length| length.parse().unwrap())];
-            socket.read_exact(&mut body).await.unwrap();
-
+            let mut socket = listener.accept().await.unwrap().0;
+            let head = read_request(&mut socket).await;
             socket.write_all(answer.as_bytes()).await.unwrap();
             heads.push(head);
         }
@@ -42,7 +49,7 @@ async fn serve(credentials: &Path, answers: Vec<String>) -> (Location, JoinHandl
     (location("s3://shop/backups", &options), server)
 }
 
-fn credentials_file(text: &str) -> tempfile::NamedTempFile {
+pub fn credentials_file(text: &str) -> tempfile::NamedTempFile {
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(file.path(), text).unwrap();
     file
@@ -90,5 +97,16 @@ async fn a_file_without_whole_credentials_makes_no_client() {
         let (place, _server) = serve(file.path(), Vec::new()).await;
         let error = Buckets::default().open(&place).await.err().unwrap();
         assert!(matches!(error, Error::BadSecret { .. }) && !error.to_string().contains("SECRET"), "{error}");
+    }
+}
+
+#[tokio::test]
+async fn transient_errors_with_the_status_400_are_tried_again() {
+    let file = credentials_file(CREDENTIALS);
+    for code in ["RequestTimeout", "IncompleteBody", "BadDigest", "KMS.ThrottlingException"] {
+        let failed = answer(400, &format!("<Error><Code>{code}</Code></Error>"));
+        let (place, _server) = serve(file.path(), vec![failed.clone(), failed, answer(200, "")]).await;
+        let bucket = Buckets::default().open(&place).await.unwrap().bucket;
+        assert_eq!(bucket.put("a/x", Bytes::from("x")).await, Ok(()), "{code}");
     }
 }
