@@ -1,7 +1,8 @@
 //! Reads the segment in which the ClockBound daemon publishes the error of the system clock.
 //!
 //! ```text
-//! 0 magic   12 version   14 generation (odd while it is written)   16 as of   32 void after   48 bound   64 drift   68 status
+//! 0 magic   12 version   14 generation (odd while it is written)   16 as of   32 void after   48 bound
+//! 56 disruption marker   64 drift   68 status   72 whether the daemon follows disruptions
 //! ```
 //! Numbers are in the machine's byte order, and the two times are `timespec`s of the monotonic clock.
 //!
@@ -13,11 +14,14 @@ use std::path::Path;
 
 pub const USUAL_PATH: &str = "/var/run/clockbound/shm0";
 
-const SEGMENT_BYTES: usize = 72;
+const SEGMENT_BYTES: usize = 73;
 const MAGIC: [u32; 2] = [0x414D_5A4E, 0x4342_0200];
 const VERSION: u16 = 2;
 const SYNCHRONISED: u32 = 1;
 const FREE_RUNNING: u32 = 2;
+/// The hypervisor changes a marker in this device when it disrupts the clock, as by a live migration.
+const VMCLOCK_PATH: &str = "/dev/vmclock0";
+const VMCLOCK_MAGIC: &[u8] = b"VCLK";
 const NS_PER_SECOND: i128 = 1_000_000_000;
 
 type Segment = [u8; SEGMENT_BYTES];
@@ -41,7 +45,19 @@ pub fn error_ns(path: &Path) -> io::Result<u64> {
     if segment != read()? {
         return Err(io::Error::other("the segment is being written"));
     }
-    error_in(&segment, monotonic_ns()?).map_err(io::Error::other)
+    let error_ns = error_in(&segment, monotonic_ns()?).map_err(io::Error::other)?;
+    Ok(if has_missed_disruption(&segment, Path::new(VMCLOCK_PATH)) { u64::MAX } else { error_ns })
+}
+
+/// Whether the clock was disrupted after the daemon wrote the segment. A process that cannot read the device relies on the daemon.
+///
+/// Source: `vmclock-abi.h` of Linux. The marker is the little-endian number at offset 16.
+fn has_missed_disruption(segment: &Segment, vmclock: &Path) -> bool {
+    let mut head = [0; 24];
+    segment[72] != 0
+        && File::open(vmclock).and_then(|mut device| device.read_exact(&mut head)).is_ok()
+        && head.starts_with(VMCLOCK_MAGIC)
+        && head[16..] != u64::from_ne_bytes(field(segment, 56)).to_le_bytes()
 }
 
 fn field<const N: usize>(segment: &Segment, at: usize) -> [u8; N] {
@@ -139,5 +155,21 @@ mod tests {
             }
             assert!(error_in(&segment, 60 * NS_PER_SECOND).is_err() || segment[..8] == written(50)[..8]);
         }
+    }
+
+    #[test]
+    fn a_disruption_counts_before_the_daemon_has_seen_it() {
+        let dir = tempfile::tempdir().unwrap();
+        let vmclock = dir.path().join("vmclock0");
+        let has_missed = |follows: u8, marker: u64| {
+            let mut segment = written(50);
+            segment[56..64].copy_from_slice(&marker.to_ne_bytes());
+            segment[72] = follows;
+            has_missed_disruption(&segment, &vmclock)
+        };
+        assert!(!has_missed(1, 6));
+
+        std::fs::write(&vmclock, [VMCLOCK_MAGIC, &[0; 12], &7u64.to_le_bytes()].concat()).unwrap();
+        assert_eq!([has_missed(1, 6), has_missed(1, 7), has_missed(0, 0)], [true, false, false]);
     }
 }

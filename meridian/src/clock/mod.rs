@@ -3,7 +3,7 @@
 //! ```text
 //! clockbound   the segment that AWS's ClockBound daemon writes
 //! chrony       the tracking report of a chronyd, over UDP
-//! kernel       the maximum error that any NTP daemon leaves with the kernel
+//! kernel       the maximum error that chronyd or ntpd leaves with the kernel
 //! metrics      what is exported of the clock
 //! ```
 //! Between two answers the error grows as fast as a clock can drift, and by every step of the wall clock. So a source that goes away
@@ -229,6 +229,9 @@ async fn ask(sources: &[Source], max_offset_ns: u64) -> Result<Sample, NoSample>
         none.reasons.push(match answer {
             Ok(bound_ns) if bound_ns < max_offset_ns => {
                 return Ok(Sample { asked, error: ClockError { bound_ns, source: name } });
+            }
+            Ok(u64::MAX) if *source == Source::Kernel => {
+                format!("{name}: not synchronised, or only by systemd-timesyncd, which measures no error (install chrony)")
             }
             Ok(u64::MAX) => format!("{name}: not synchronised"),
             Ok(bound_ns) => format!("{name}: an error of {} ms", bound_ns / NS_PER_MS),
