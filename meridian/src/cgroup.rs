@@ -43,11 +43,13 @@ impl Groups {
         Groups { names, root: "/sys/fs/cgroup".into() }
     }
 
-    /// Version 1 says "no limit" by a huge number.
+    /// Version 1 says "no limit" by a huge number. Above `memory.high` the kernel stalls the process, so that is a limit too.
     pub fn memory_bytes(&self) -> Option<u64> {
         let limit = |(version, folder): (Version, PathBuf)| match version {
             Version::One => number(&folder.join("memory.limit_in_bytes")),
-            Version::Two => number(&folder.join("memory.max")),
+            Version::Two => {
+                ["memory.max", "memory.high"].iter().filter_map(|name| number(&folder.join(name))).min()
+            }
         };
         self.folders("memory").into_iter().filter_map(limit).min()
     }
@@ -141,6 +143,9 @@ mod tests {
             memory("0::/pod/own\n", &[("pod/memory.max", "700\n"), ("pod/own/memory.max", "max\n")]),
             Some(700)
         );
+        for (max, high) in [("max\n", "600\n"), ("700\n", "600\n"), ("600\n", "max\n")] {
+            assert_eq!(memory("0::/\n", &[("memory.max", max), ("memory.high", high)]), Some(600));
+        }
         assert_eq!(memory("", &[("memory.max", "700\n")]), None);
 
         let nested = [("pod/cpu.max", "50000 100000\n"), ("pod/own/cpu.max", "150000 100000\n")];

@@ -4,6 +4,7 @@
 use crate::cgroup::{Groups, Throttling};
 use parking_lot::Mutex;
 use runtime::cores;
+use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 
 /// The unit of the times in /proc.
@@ -12,6 +13,7 @@ pub const TICK: Duration = Duration::from_millis(10);
 const LOOK_WEIGHT: f64 = 0.25;
 
 static USAGE: Mutex<Usage> = Mutex::new(Usage { load: 0.0, throttled: 0.0 });
+static REQUESTED_CORES: OnceLock<f64> = OnceLock::new();
 
 /// Both are between 0 and 1, and 0 on systems other than Linux.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -26,6 +28,12 @@ pub struct Usage {
 /// As of the last look.
 pub fn usage() -> Usage {
     *USAGE.lock()
+}
+
+/// Measures the load against the cores that are reserved for this process. It may still use more while they are free.
+pub fn set_request(millicores: u32) {
+    assert!(millicores > 0, "the load is divided by the request");
+    REQUESTED_CORES.get_or_init(|| f64::from(millicores) / 1e3);
 }
 
 pub fn percent() -> u32 {
@@ -49,10 +57,10 @@ impl Reading {
         Reading { at: Instant::now(), share: cores::share(), used: used(), throttling }
     }
 
-    /// A share that has grown beyond the `workers` carries no more requests.
-    fn usage_since(self, earlier: Reading, workers: usize) -> Usage {
+    /// Only `cores_max` of the share count: the number of worker threads, or the CPU request if that is lower.
+    fn usage_since(self, earlier: Reading, cores_max: f64) -> Usage {
         let part = |time: Duration| time.div_duration_f64((self.at - earlier.at).max(TICK));
-        let busy = part(self.used.saturating_sub(earlier.used)) / self.share.min(workers as f64);
+        let busy = part(self.used.saturating_sub(earlier.used)) / self.share.min(cores_max);
 
         let periods = self.throttling.periods.saturating_sub(earlier.throttling.periods);
         let stopped = self.throttling.stopped.saturating_sub(earlier.throttling.stopped);
@@ -93,7 +101,8 @@ impl CpuMeter {
             }
         }
 
-        let Usage { load, throttled } = now.usage_since(earlier, self.workers);
+        let requested = REQUESTED_CORES.get().copied().unwrap_or(f64::INFINITY);
+        let Usage { load, throttled } = now.usage_since(earlier, requested.min(self.workers as f64));
         let mut usage = USAGE.lock();
         *usage = Usage { load: usage.load + (load - usage.load) * LOOK_WEIGHT, throttled };
     }
@@ -124,7 +133,7 @@ mod tests {
         let earlier =
             Reading { at: Instant::now(), share, used: Duration::ZERO, throttling: Throttling::default() };
         let at = earlier.at + Duration::from_secs(1);
-        Reading { at, share, used, throttling: Throttling { periods, stopped } }.usage_since(earlier, 4)
+        Reading { at, share, used, throttling: Throttling { periods, stopped } }.usage_since(earlier, 4.0)
     }
 
     #[test]

@@ -22,8 +22,10 @@ impl Exporter {
     /// # Errors
     /// The endpoint is no URL, or a file of TLS cannot be used.
     pub fn new(settings: &Settings) -> anyhow::Result<Exporter> {
-        let mut builder =
-            opentelemetry_otlp::SpanExporter::builder().with_tonic().with_endpoint(&settings.endpoint);
+        let mut builder = opentelemetry_otlp::SpanExporter::builder()
+            .with_tonic()
+            .with_endpoint(&settings.endpoint)
+            .with_timeout(settings.timeout);
         if settings.endpoint.to_ascii_lowercase().starts_with("https://") {
             builder = builder.with_tls_config(tls(settings)?);
         }

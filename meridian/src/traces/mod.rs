@@ -13,7 +13,7 @@ pub use settings::Options;
 use opentelemetry::trace::{SpanContext, SpanId, SpanKind, Status, TraceFlags, TraceId, TraceState};
 use opentelemetry::{InstrumentationScope, KeyValue};
 use opentelemetry_sdk::Resource;
-use opentelemetry_sdk::resource::{EnvResourceDetector, TelemetryResourceDetector};
+use opentelemetry_sdk::resource::TelemetryResourceDetector;
 use opentelemetry_sdk::trace::{BatchConfigBuilder, BatchSpanProcessor, SpanData, SpanProcessor};
 use runtime::trace::{self, Kind, Record, Value};
 use settings::{Settings, Variables};
@@ -75,7 +75,7 @@ fn export(settings: Settings, role: &str) -> anyhow::Result<Export> {
         .with_max_export_batch_size(settings.batch_spans)
         .with_scheduled_delay(settings.delay);
     let mut queue = BatchSpanProcessor::builder(exporter).with_batch_config(batches.build()).build();
-    queue.set_resource(&resource(settings.service_name, role));
+    queue.set_resource(&resource(&settings, role));
 
     let queue = Arc::new(queue);
     let (sink, scope) =
@@ -85,7 +85,7 @@ fn export(settings: Settings, role: &str) -> anyhow::Result<Export> {
 }
 
 /// `OTEL_SERVICE_NAME` outranks `OTEL_RESOURCE_ATTRIBUTES`, and that outranks what the process knows of itself.
-fn resource(service_name: Option<String>, role: &str) -> Resource {
+fn resource(settings: &Settings, role: &str) -> Resource {
     let own = [
         KeyValue::new("service.name", format!("meridian-{role}")),
         KeyValue::new("service.version", VERSION),
@@ -95,8 +95,10 @@ fn resource(service_name: Option<String>, role: &str) -> Resource {
     Resource::builder_empty()
         .with_attributes(own)
         .with_detector(Box::new(TelemetryResourceDetector))
-        .with_detector(Box::new(EnvResourceDetector::new()))
-        .with_attributes(service_name.map(|name| KeyValue::new("service.name", name)))
+        .with_attributes(
+            settings.resource_attributes.iter().map(|(key, value)| KeyValue::new(key.clone(), value.clone())),
+        )
+        .with_attributes(settings.service_name.clone().map(|name| KeyValue::new("service.name", name)))
         .build()
 }
 

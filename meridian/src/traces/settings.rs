@@ -2,7 +2,7 @@
 //!
 //! A platform may set these variables for all its programs. So an empty one counts as unset, and a bad one is ignored with a warning.
 //! Source: the OpenTelemetry specification, "SDK environment variables" and "OTLP exporter". The exporter itself reads the variables
-//! for headers and for its timeout.
+//! for headers.
 
 use clap::Args;
 use runtime::trace::Sampling;
@@ -17,6 +17,9 @@ const QUEUE_SPANS_MAX: usize = 1 << 18;
 const BATCH_SPANS_DEFAULT: usize = 512;
 const DELAY_MS_DEFAULT: usize = 5_000;
 const DELAY_MS_MAX: usize = 3_600_000;
+const TIMEOUT_DEFAULT: Duration = Duration::from_secs(10);
+/// A timeout of 0 means no limit, which the exporter cannot express.
+const TIMEOUT_MAX: Duration = Duration::from_secs(86_400);
 
 #[derive(Args, Default)]
 #[group(id = "traces")]
@@ -35,6 +38,7 @@ pub struct Settings {
     pub endpoint: String,
     pub sampling: Sampling,
     pub service_name: Option<String>,
+    pub resource_attributes: Vec<(String, String)>,
     /// Without it, the system's CAs are trusted.
     pub ca_file: Option<String>,
     /// This process's certificate and key.
@@ -42,6 +46,7 @@ pub struct Settings {
     pub queue_spans: usize,
     pub batch_spans: usize,
     pub delay: Duration,
+    pub timeout: Duration,
 }
 
 impl Settings {
@@ -63,11 +68,13 @@ impl Settings {
             endpoint,
             sampling: sampling(options, variables),
             service_name: variables.get("OTEL_SERVICE_NAME", any),
+            resource_attributes: variables.get("OTEL_RESOURCE_ATTRIBUTES", attributes).unwrap_or_default(),
             ca_file,
             identity_files,
             queue_spans,
             batch_spans: batch_spans.min(queue_spans),
             delay: Duration::from_millis(delay_ms as u64),
+            timeout: variables.of_exporter("TIMEOUT", timeout).unwrap_or(TIMEOUT_DEFAULT),
         })
     }
 }
@@ -153,6 +160,32 @@ fn share(text: &str) -> Result<f64, String> {
     share.ok_or_else(|| "it must be a number from 0 to 1".to_owned())
 }
 
+fn timeout(text: &str) -> Result<Duration, String> {
+    match text.parse::<u64>() {
+        Ok(0) => Ok(TIMEOUT_MAX),
+        Ok(ms) => Ok(Duration::from_millis(ms).min(TIMEOUT_MAX)),
+        Err(_) => Err("it must be a number of milliseconds, or 0 for no limit".to_owned()),
+    }
+}
+
+fn attributes(text: &str) -> Result<Vec<(String, String)>, String> {
+    let pairs = text.split(',').filter_map(|pair| pair.split_once('='));
+    pairs.map(|(key, value)| Ok((percent_decoded(key.trim())?, percent_decoded(value.trim())?))).collect()
+}
+
+/// A `%` without two hexadecimal digits stands for itself.
+fn percent_decoded(text: &str) -> Result<String, String> {
+    let mut pieces = text.split('%');
+    let mut bytes = pieces.next().unwrap_or_default().as_bytes().to_vec();
+    for piece in pieces {
+        let digits = piece.get(..2).filter(|digits| !digits.starts_with('+'));
+        let escaped = digits.and_then(|digits| u8::from_str_radix(digits, 16).ok());
+        bytes.push(escaped.unwrap_or(b'%'));
+        bytes.extend(piece.bytes().skip(if escaped.is_some() { 2 } else { 0 }));
+    }
+    String::from_utf8(bytes).map_err(|_| "its percent-encoded bytes must be UTF-8".to_owned())
+}
+
 fn number_up_to(text: &str, max: usize) -> Result<usize, String> {
     let number = text.parse::<usize>().ok().filter(|number| (1..=max).contains(number));
     number.ok_or_else(|| format!("it must be a number from 1 to {max}"))
@@ -187,6 +220,8 @@ mod tests {
             ("OTEL_BSP_MAX_QUEUE_SIZE", "99999999999999"),
             ("OTEL_BSP_MAX_EXPORT_BATCH_SIZE", "0"),
             ("OTEL_BSP_SCHEDULE_DELAY", "0"),
+            ("OTEL_EXPORTER_OTLP_TIMEOUT", "-1"),
+            ("OTEL_RESOURCE_ATTRIBUTES", "team=%FF"),
         ] {
             assert_eq!(read(&Options::default(), &[ENDPOINT, (name, "")]), (settings(&[ENDPOINT]), vec![]));
 

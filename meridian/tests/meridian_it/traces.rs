@@ -121,6 +121,8 @@ async fn a_statement_is_one_trace_over_all_processes() {
     let ca_file = cells.dir.path().join("collector.crt");
     let mut router = traced(&listen_with_tls(&collector, &ca_file));
     router.env("OTEL_EXPORTER_OTLP_CERTIFICATE", ca_file).env("OTEL_SERVICE_NAME", "gateway");
+    router.env("OTEL_EXPORTER_OTLP_TIMEOUT", "0");
+    router.env("OTEL_RESOURCE_ATTRIBUTES", "team = caf%C3%A9%2C+b,share=5%+1%");
     let (_router, sql) = cells.router(router);
 
     let database = r#"create database shop primary region "us-east" placement restricted"#;
@@ -134,6 +136,10 @@ async fn a_statement_is_one_trace_over_all_processes() {
     waits_and_retries_are_spans(&collector, &client, &other).await;
     fragments_and_jobs_are_in_the_trace(&collector, &client).await;
     a_silent_collector_holds_up_nobody(&mut cells).await;
+
+    let admin = cells.dir.path().join("admin");
+    let compare = ["cell", "compare", "--join", &cells.join, "--certs", admin.to_str().unwrap()];
+    until(async || succeeds(&compare).then_some(())).await;
 
     let leaks = collector.spans_with(MARKER.as_bytes());
     assert!(leaks.is_empty(), "{leaks:#?}");
@@ -149,6 +155,8 @@ async fn a_write_reaches_the_disk_in_its_trace(collector: &Collector, client: &C
     assert_eq!(statement.otlp.parent_span_id, CALLER_SPAN.to_be_bytes());
     for (key, value) in [
         ("service.name", "gateway"),
+        ("team", "café,+b"),
+        ("share", "5%+1%"),
         ("db.system.name", "meridian"),
         ("db.namespace", "shop"),
         ("db.operation.name", "INSERT"),
