@@ -296,7 +296,16 @@ fn the_key_of_one_region_makes_no_report_that_passes_for_the_others() {
         let unasked = world.verify_with(&report, &[]).unwrap();
         let shown = page(&report, Some(&unasked));
         assert!(shown.contains("No region was required") && shown.contains("by their certificates: eu<"));
+        let cautions = world.verify_with(&report, &["eu"]).unwrap().cautions();
+        assert!(cautions[0].starts_with("Only region eu was required"), "{cautions:?}");
     }
+}
+
+#[test]
+fn regions_that_the_caller_did_not_expect_are_named() {
+    let world = World::new();
+    let cautions = world.verify_with(&world.report(subject(), &[]), &["eu"]).unwrap().cautions();
+    assert!(matches!(&cautions[..], [only] if only.ends_with("would go unnoticed: us.")), "{cautions:?}");
 }
 
 #[test]

@@ -82,6 +82,19 @@ impl Verified {
                     .to_owned(),
             );
         }
+        if self.required_regions.len() == 1 && self.signed_regions == self.required_regions {
+            cautions.push(format!(
+                "Only region {} was required and has signed: whoever holds its key can have left out all other regions. \
+                 If the cluster has more, name them with --region.",
+                self.signers()
+            ));
+        }
+        if !self.signed_regions.is_subset(&self.required_regions) {
+            cautions.push(format!(
+                "These regions have signed, but were not named with --region, so their absence would go unnoticed: {}.",
+                joined(self.signed_regions.difference(&self.required_regions).cloned())
+            ));
+        }
         for region in self.unsigned_regions() {
             cautions.push(format!("No cell has signed with a certificate of the required region {region}."));
         }
