@@ -1,7 +1,7 @@
-//! `meridian cell list|drain|decommission|pin|unpin|password|replicas|repair`: what people do to cells that run. The cells answer; the tool asks them.
+//! `meridian cell list|compare|drain|decommission|pin|unpin|password|replicas|repair`: what people do to cells that run. The cells answer; the tool asks them.
 
 use crate::progress::{self, Step};
-use crate::{remote, repair_task};
+use crate::{compare_task, remote, repair_task};
 use anstream::println;
 use anyhow::Context;
 use clap::{Args, Subcommand};
@@ -19,6 +19,14 @@ const ANSWER: Duration = Duration::from_secs(35);
 pub enum Task {
     /// Shows the cells, how well the ranges are, and which cell may stop now
     List {
+        #[command(flatten)]
+        cluster: Cluster,
+    },
+    /// Compares the data of each range's replicas; exits with 3 if they differ, and with 4 if some could not be compared
+    Compare {
+        /// Only the range with this number, as SHOW RANGES shows it
+        #[arg(long)]
+        range: Option<u64>,
         #[command(flatten)]
         cluster: Cluster,
     },
@@ -76,6 +84,9 @@ pub enum Task {
     },
     /// Brings back ranges whose majority was on cells that are gone for good; shows first what it would do
     Repair(repair_task::Options),
+    /// Lists, exports or discards the replicas that a cell has quarantined
+    #[command(subcommand)]
+    Quarantine(crate::quarantine::Task),
     /// Sets how many replicas each range has, from now on
     Replicas {
         /// 3 survive the loss of one cell, 5 of two; 6 also keep every commit when three are lost
@@ -102,9 +113,13 @@ impl Cluster {
     /// # Errors
     /// None does, or the certificates do not read.
     pub async fn connect(&self) -> anyhow::Result<AdminClient> {
+        self.connect_for(ANSWER).await
+    }
+
+    async fn connect_for(&self, call_time_max: Duration) -> anyhow::Result<AdminClient> {
         let (dialer, _) = remote::dialer(&self.certs)?;
         for address in remote::resolve(&self.join).await {
-            match AdminClient::connect(&dialer, &address, ANSWER).await {
+            match AdminClient::connect(&dialer, &address, call_time_max).await {
                 Ok(client) => return Ok(client),
                 Err(error) => tracing::info!(address, %error, "the cell does not answer"),
             }
@@ -120,6 +135,10 @@ impl Cluster {
 pub async fn run(task: Task) -> anyhow::Result<()> {
     match task {
         Task::List { cluster } => list(&cluster).await,
+        Task::Compare { range, cluster } => {
+            let client = cluster.connect_for(cell::node::COMPARISON_TIME_MAX + 2 * ANSWER).await?;
+            compare_task::run(client, range).await
+        }
         Task::Drain { address, certs } => {
             let (dialer, _) = remote::dialer(&certs)?;
             AdminClient::connect(&dialer, &address, ANSWER).await?.drain().await?;
@@ -157,6 +176,7 @@ pub async fn run(task: Task) -> anyhow::Result<()> {
             Ok(())
         }
         Task::Repair(options) => repair_task::run(options).await,
+        Task::Quarantine(task) => crate::quarantine::run(task).await,
         Task::Replicas { count, cluster } => {
             cluster.connect().await?.configure(wire::ConfigureRequest { voters: count }).await?;
             println!("ranges get {count} replicas each");

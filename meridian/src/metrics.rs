@@ -5,6 +5,7 @@ use crate::local::LocalCluster;
 use crate::traffic::Meter;
 use cell::node::{Cell, counts::Count};
 use control::view::{Health, View};
+use parking_lot::Mutex;
 use prometheus::{IntCounterVec, IntGaugeVec, Opts, PullingGauge, Registry};
 use router::Router;
 use std::collections::BTreeMap;
@@ -12,6 +13,7 @@ use std::sync::{
     Arc,
     atomic::{AtomicU64, Ordering},
 };
+use std::time::Instant;
 
 /// What a demo shows: a registry for each router, and one for the cells.
 ///
@@ -46,8 +48,41 @@ pub fn register_clock(registry: &Registry, clock: Arc<runtime::Clock>) -> promet
     registry.register(Box::new(PullingGauge::new("meridian_clock_trusted", help, is_trusted)?))
 }
 
+/// A gauge of the seconds since a recurring event, or since its own registration.
+pub struct Age(Arc<Mutex<Instant>>);
+
+impl Age {
+    /// A heartbeat needs the leaseholder of the root range, which runs the placement driver. Its age therefore shows that there is a
+    /// driver even to a Prometheus that does not scrape the driver's cell.
+    ///
+    /// # Errors
+    /// The registry has it already: a fault in this program.
+    pub fn of_heartbeat(registry: &Registry) -> prometheus::Result<Age> {
+        Age::register(
+            registry,
+            "meridian_heartbeat_age_seconds",
+            "time since this cell's last successful heartbeat",
+        )
+    }
+
+    fn register(registry: &Registry, name: &str, help: &str) -> prometheus::Result<Age> {
+        let last = Arc::new(Mutex::new(Instant::now()));
+        let age = Age(last.clone());
+        let seconds = Box::new(move || last.lock().elapsed().as_secs_f64());
+        registry.register(Box::new(PullingGauge::new(name, help, seconds)?))?;
+        Ok(age)
+    }
+
+    pub fn reset(&self) {
+        *self.0.lock() = Instant::now();
+    }
+}
+
 /// How well all ranges are: set by the cell that drives placement, absent in the others.
-pub struct RangeGauges(IntGaugeVec);
+pub struct RangeGauges {
+    counts: IntGaugeVec,
+    age: Age,
+}
 
 impl RangeGauges {
     /// # Errors
@@ -56,16 +91,21 @@ impl RangeGauges {
         let help = "ranges by state: ok, under_replicated, unavailable; from the cell that drives placement";
         let gauges = IntGaugeVec::new(Opts::new("meridian_ranges", help), &["state"])?;
         registry.register(Box::new(gauges.clone()))?;
-        Ok(RangeGauges(gauges))
+
+        let help = "time since this cell last examined all ranges, or found that it does not run the placement driver";
+        let age = Age::register(registry, "meridian_placement_age_seconds", help)?;
+        Ok(RangeGauges { counts: gauges, age })
     }
     pub fn set(&self, view: &View) {
+        self.age.reset();
         for health in Health::ALL {
             let count = i64::try_from(view.count(health)).unwrap_or(i64::MAX);
-            self.0.with_label_values(&[health.name()]).set(count);
+            self.counts.with_label_values(&[health.name()]).set(count);
         }
     }
     pub fn clear(&self) {
-        self.0.reset();
+        self.age.reset();
+        self.counts.reset();
     }
 }
 
@@ -77,6 +117,7 @@ pub struct Cells {
     leases: IntGaugeVec,
     bytes: IntGaugeVec,
     faults: IntGaugeVec,
+    quarantined: IntGaugeVec,
     disk_used: IntGaugeVec,
     disk_free: IntGaugeVec,
     disk_level: IntGaugeVec,
@@ -99,6 +140,10 @@ impl Cells {
             leases: gauge("meridian_cell_leases", "ranges whose lease the store may use now")?,
             bytes: gauge("meridian_cell_bytes", "bytes of the ranges' data on the store, an estimate")?,
             faults: gauge("meridian_cell_stopped_replicas", "replicas that stopped for good")?,
+            quarantined: gauge(
+                "meridian_cell_quarantined_replicas",
+                "replicas that contradict their groups, and wait for an administrator",
+            )?,
             disk_used: gauge("meridian_cell_disk_used_bytes", "what the store's state and log take")?,
             disk_free: gauge("meridian_cell_disk_free_bytes", "what the store's file system has left")?,
             disk_level: gauge(
@@ -131,15 +176,16 @@ impl Cells {
         totals
     }
 
-    fn gauges(&self) -> [&IntGaugeVec; 10] {
+    fn gauges(&self) -> [&IntGaugeVec; 11] {
         let Cells { ranges, leases, bytes, faults, disk_used, disk_free, disk_level, .. } = self;
-        let Cells { sleeping, reads_served, reads_missed, .. } = self;
+        let Cells { sleeping, quarantined, reads_served, reads_missed, .. } = self;
         [
             ranges,
             sleeping,
             leases,
             bytes,
             faults,
+            quarantined,
             disk_used,
             disk_free,
             disk_level,
@@ -167,6 +213,7 @@ impl prometheus::core::Collector for Cells {
             self.bytes.with_label_values(&[&store]).set(i64::try_from(bytes).unwrap_or(i64::MAX));
             let stopped = ranges.iter().filter(|r| r.fault.is_some()).count() + cell.broken_ranges().len();
             self.faults.with_label_values(&[&store]).set(count(stopped));
+            self.quarantined.with_label_values(&[&store]).set(count(cell.quarantined().len()));
             let disk = cell.disk();
             let bytes = |n: u64| i64::try_from(n).unwrap_or(i64::MAX);
             self.disk_used.with_label_values(&[&store]).set(bytes(disk.used_bytes));

@@ -4,7 +4,7 @@ use crate::{sql, upgrade};
 use async_trait::async_trait;
 use cell::columnar::ColumnarLimits;
 use cell::injected::InjectedFaults;
-use cell::node::{CellConfig, SplitSizes};
+use cell::node::{CellConfig, QuarantinedRow, SplitSizes};
 use control::seam::{Catalog, CellPolicies, DomicileUsers, NamedDomiciles};
 use control::{ControlError, ControlResult, view::View};
 use kv::{Bytes, DomicileId};
@@ -50,12 +50,26 @@ impl Catalog for SqlCatalog {
             .map_err(|error| ControlError::Catalog(error.into()))
     }
 
+    async fn export_rows(&self, db: &Db, rows: Vec<QuarantinedRow>) -> Result<Vec<String>, AdminError> {
+        crate::quarantine::to_json(db, rows).await.map_err(failed)
+    }
+
     async fn upgrade_status(&self, db: &Db, view: &View) -> Result<wire::UpgradeStatus, AdminError> {
         upgrade::status(db, &self.dialer, view).await.map_err(failed)
     }
 
     async fn finish_upgrade(&self, db: &Db) -> Result<(), AdminError> {
         upgrade::finish(db, &self.dialer).await.map_err(failed)?.map_err(AdminError::Refused)
+    }
+
+    fn is_cached(&self) -> bool {
+        true
+    }
+
+    async fn advance_counters(&self, db: &Db, epoch: &wire::Epoch) -> ControlResult<Vec<DomicileId>> {
+        let at_risk = epoch.domicile_ids.iter().copied().map(DomicileId).collect();
+        let advanced = schema::epoch::advance(db, epoch.number, &at_risk).await;
+        advanced.map_err(|error| ControlError::Catalog(error.into()))
     }
 }
 
@@ -137,6 +151,9 @@ impl CellSettings {
     }
 }
 
+/// Each budget for log entries is one of so many parts of the memory bound. Entries in use are copied several times.
+const LOG_MEMORY_PARTS: u64 = 64;
+
 impl CellPolicies for CellSettings {
     fn apply(&self, config: CellConfig, db: &Db) -> CellConfig {
         CellConfig {
@@ -145,6 +162,10 @@ impl CellPolicies for CellSettings {
             merge_after: self.merge_after,
             split_sizes: self.split_sizes,
             scrub_every: self.scrub_every,
+            log_memory_bytes: match self.memory_bytes {
+                0 => config.log_memory_bytes,
+                bound => u32::try_from(bound / LOG_MEMORY_PARTS).unwrap_or(u32::MAX),
+            },
             changes_max: self.changes_max,
             snapshot_bytes_per_second: self.snapshot_bytes_per_second,
             injected: self.injected.clone(),

@@ -53,8 +53,10 @@ impl Inner {
 
         let stored = LocalState::load(&*self.config.state, id)?.map(|local| local.descriptor);
         let is_frozen = stored.is_some_and(|own| own.frozen == right.frozen && own.span == right.span);
-        let is_damaged = self.broken.lock().contains_key(&id)
-            || self.slot(id).is_some_and(|slot| slot.replica.damage().is_some());
+        if let Some(why) = self.slot(id).and_then(|slot| slot.replica.damage()) {
+            return Err(StoreError::Corrupt(format!("range {id} is to be absorbed, and is damaged: {why}")));
+        }
+        let is_damaged = self.broken.lock().contains_key(&id) || self.shared.quarantine.holds(id);
         if !is_frozen || is_damaged {
             return Err(StoreError::Corrupt(format!(
                 "range {id} is to be absorbed, and is not frozen and sound"
@@ -74,6 +76,9 @@ impl Inner {
         let _claim = self.claims.take(id).await;
         let Some(right) = self.absorbed_by(&head, id) else { return Ok(None) };
         self.stop_replica(id).await;
+        if self.shared.quarantine.holds(id) {
+            return Err(StoreError::Refused(format!("a snapshot overlaps range {id}, which is quarantined")));
+        }
         Ok(Some(Absorbed { range: right, _claim }))
     }
 
@@ -97,6 +102,7 @@ impl Inner {
     /// See `Host::forget`.
     pub(super) async fn forget_absorbed(&self, left: RangeId, right: Absorbed) -> Result<(), StoreError> {
         let id = right.range.id();
+        assert!(!self.shared.quarantine.holds(id), "a quarantined replica was absorbed");
         self.slots.write().remove(&id);
         self.shared.unstarted.lock().remove(&id);
         self.broken.lock().remove(&id);
@@ -134,7 +140,16 @@ impl Inner {
         // A repair may have raised the generation of a frozen range that no longer exists.
         let outlived = own.frozen.map_or(own.generation, |merge| merge.left_generation);
         let has_keys = holder.contains(&own.span.start) || outline::named(&holder.span.start).is_some();
-        if holder.id() == range || holder.generation <= outlived || !has_keys {
+        if holder.id() == range || !has_keys {
+            return Ok(());
+        }
+
+        // If the group has lost the split that made this range, no leader will ever contradict the replica.
+        if let Some(slot) = self.slot(range).filter(|_| self.shared.quarantine.holds(holder.id())) {
+            slot.replica
+                .quarantine(format!("its keys belong to range {}, which is quarantined here", holder.id()));
+        }
+        if holder.generation <= outlived {
             return Ok(());
         }
 

@@ -167,13 +167,20 @@ impl Inner {
             return Err(refused("the cell is stopping"));
         }
 
+        let is_quarantined = |other: RangeId| self.shared.quarantine.holds(other);
+        if self.damage.touches(&range.span) || self.ranges_within(&range.span).into_iter().any(is_quarantined)
+        {
+            self.damage.note_refused(range.id(), replica);
+            return Err(refused(format_args!(
+                "range {} overlaps damaged or quarantined rows here",
+                range.id()
+            )));
+        }
+
         let state = &*self.config.state;
         // The apply of a split writes the right half's rows before its left half gives the span away.
         if self.slot(range.id()).is_none() && LocalState::exists(state, range.id()).map_err(refused)? {
             return Err(refused(format_args!("range {} is being born here, or does not load", range.id())));
-        }
-        if self.damage.touches(&range.span) {
-            return Err(refused(format_args!("damaged rows lie in the span of range {} here", range.id())));
         }
         let buried = state::tombstone(state, range.id()).map_err(refused)?;
         if buried.is_some_and(|t| replica.0 < t.next_replica_id) {
@@ -196,6 +203,7 @@ impl Inner {
         let head = install::staged_head(&*self.config.state, range).map_err(refused)?;
         if let Some(Slot { replica, .. }) = self.slot(range) {
             self.check_place(&head.descriptor, request.to_replica)?;
+            replica.check_history(&vote, std::iter::once(head.applied.log_id())).map_err(refused)?;
             replica.wake().await;
             let raft = replica.raft().ok_or_else(|| refused("the replica has stopped"))?;
             let meta =

@@ -85,8 +85,8 @@ impl Inner {
             };
             return match reply.and_then(|reply| self.trim(reply, columns.as_ref())) {
                 Err(KvError::Corrupt(m)) => {
-                    // What does not read back here may do so elsewhere: this replica ends, and the others go on.
-                    slot.replica.set_fault(format!("range {range}: {}", m.text));
+                    // What does not read back here may do so elsewhere: the sender tries again while the lease moves on.
+                    slot.replica.note_unreadable(&m.text);
                     Err(KvError::NotServing(m))
                 }
                 other => other,
@@ -139,6 +139,7 @@ impl Inner {
 
     /// Takes range ids ahead of need: a split asks for one under latches that may cover their counter.
     pub(crate) async fn fill_range_ids(&self) -> Result<(), KvError> {
+        self.check_epoch()?;
         let mut ids = self.range_ids.lock().await;
         if ids.end - ids.start >= RANGE_ID_RESERVE {
             return Ok(());
@@ -151,6 +152,8 @@ impl Inner {
             _ => None,
         };
         let end = end.ok_or_else(|| KvError::bug("the counter of range ids gave no number"))?;
+        // The request may have waited for the repair that has set the counter back.
+        self.check_epoch()?;
         let end = end + kv::key::RANGE_ID_FIRST;
         *ids = end - RANGE_ID_BLOCK.unsigned_abs()..end;
         Ok(())

@@ -18,19 +18,14 @@ use std::{sync::Arc, time::Duration};
 impl Inner {
     pub(super) async fn load(&self, range: RangeId) -> Result<(), CellError> {
         let _claim = self.claims.take(range).await;
+        self.shared.quarantine.check_start(range)?;
         let local = match LocalState::load(&*self.config.state, range)? {
             Some(local) => local,
             // Its neighbour has started first, and has absorbed it.
             None if state::is_gone(&*self.config.state, range)? => return Ok(()),
             None => return Err(StoreError::Corrupt(format!("range {range} has no descriptor")).into()),
         };
-        let held_here = local.lease.lease.store_id == self.config.store_id.0;
-        let replica = self.begin(local, Concurrency::new(), false).await?;
-        if held_here && let Some(raft) = replica.raft() {
-            // Who held the last lease asks first, so that a restart does not wait for a timer.
-            drop(raft.trigger().elect(true).await);
-        }
-        Ok(())
+        self.begin(local, Concurrency::new(), false).await.map(drop)
     }
 
     /// Starts the replica of rows that are durable.

@@ -116,8 +116,10 @@ async fn tend(replica: &Replica) {
         replica.extend_if_due().await;
         replica.follow_lease().await;
         replica.yield_if_stalled().await;
+        replica.yield_if_backlogged().await;
         replica.yield_if_fenced().await;
         replica.yield_if_witness().await;
+        replica.yield_if_unreadable().await;
     }
     replica.settle_members().await;
 }

@@ -2,10 +2,7 @@
 
 use super::{Cell, Inner};
 use crate::{
-    raft::{
-        codec::{self, kind},
-        network,
-    },
+    raft::codec::{self, kind},
     replica::{Replica, state::LocalState},
     transport::{RaftHandler, RaftRequest, TransportError},
 };
@@ -31,6 +28,7 @@ impl RaftHandler for Cell {
             kind::PAST_READ => return Box::pin(std::future::ready(inner.take_past_reads(request.payload))),
             kind::ROLL_CALL => return Box::pin(std::future::ready(inner.answer_roll_call(request.payload))),
             kind::READY => return Box::pin(inner.says_if_ready(request.payload)),
+            kind::COMPARE => return super::comparison::answer(inner, request.payload),
             kind::SPANS => return Box::pin(std::future::ready(inner.tell_spans(request.payload))),
             _ => {}
         }
@@ -106,6 +104,15 @@ fn deliver(
     replica: &Arc<Replica>,
     request: RaftRequest,
 ) -> BoxFuture<'static, Result<Bytes, TransportError>> {
+    let reports_backlog = request.kind == kind::APPEND && replica.reports_backlog();
+    let answer = dispatch(replica, request);
+    if reports_backlog { Box::pin(async { answer.await.map(codec::with_backlog) }) } else { answer }
+}
+
+fn dispatch(
+    replica: &Arc<Replica>,
+    request: RaftRequest,
+) -> BoxFuture<'static, Result<Bytes, TransportError>> {
     if request.kind == kind::APPEND {
         replica.hear_leader();
     }
@@ -122,7 +129,7 @@ fn deliver(
         }
         (kind::MISSED, _) => Box::pin(std::future::ready(replica.says_if_missed(request))),
         (kind::WAKE, _) => Box::pin(replica.clone().told_to_wake()),
-        (_, Some(raft)) => network::receive(raft, request.kind, request.payload),
+        (_, Some(raft)) => replica.clone().receive(raft, request),
         (_, None) => Box::pin(replica.clone().wake_for_message(request)),
     }
 }

@@ -17,8 +17,9 @@
 //! scans with a program  -> programs, around the executor
 //! scans of columns      -> column_reads                  columnar: builds the copies
 //! staged commits        -> tallies, behind the executor
-//! faults on request     -> injection                     rebuild, scrub: what is damaged
+//! faults on request     -> injection                     rebuild, scrub, quarantine: damaged replicas
 //! meridian cell repair  -> repair                        forward:  for who cannot reach the leaseholder
+//! meridian cell compare -> comparison
 //! a wrong clock         -> fence                         idle, roll_call: ranges that sleep
 //! orders to reshape     -> orders: loads, merges         absorbed: replicas that a merge has ended
 //! a residency report    -> audit                         quiet:    fewer looks while nothing happens
@@ -36,6 +37,7 @@ mod remains;
 pub mod collect;
 mod column_reads;
 mod columnar;
+mod comparison;
 mod config;
 pub mod counts;
 mod fence;
@@ -54,6 +56,7 @@ mod outsiders;
 pub mod persist;
 mod programs;
 pub mod publish;
+mod quarantine;
 mod rebuild;
 mod repair;
 pub mod reserve;
@@ -66,11 +69,13 @@ mod stop;
 mod travel;
 
 pub use crate::blocking::Blocking;
+pub use comparison::{COMPARISON_TIME_MAX, describe_comparison};
 pub use config::{CellConfig, DISK_RESERVE_BYTES, Evaluate, LateSender, MakeEvaluator, executors};
 pub use injection::FAULT_MAX;
 pub use loads::MergeLimits;
 pub use merges::MERGE_AFTER;
 pub use programs::ProgramLimits;
+pub use quarantine::QuarantinedRow;
 pub use slot::RangeStatus;
 pub(crate) use slot::Slot;
 pub use split_sizes::SplitSizes;
@@ -80,7 +85,7 @@ use crate::{
     dead::{self, ScanCounters, WatchedStore},
     execute::Faults,
     injected::{CutPeers, FaultyLog},
-    raft::{log::write_synced, network},
+    raft::{log::write_synced, memory::LogMemory, network},
     replica::{
         Absorbed, Counters, Host, Replica, Shared, install,
         state::{self, LocalState},
@@ -155,6 +160,9 @@ pub(crate) struct Inner {
     last_restart_cause: Mutex<Option<String>>,
     may_sleep: AtomicBool,
     may_reshape: AtomicBool,
+    may_compare: AtomicBool,
+    /// See `Cell::follow_epoch`.
+    is_epoch_pending: AtomicBool,
     tasks: Mutex<Vec<JoinHandle<()>>>,
 }
 
@@ -190,6 +198,8 @@ impl Cell {
                 config.blocking,
             )?;
             shared.injected = config.injected.clone();
+            shared.log_memory = Arc::new(LogMemory::new(config.log_memory_bytes));
+            shared.skipped.0.clone_from(&config.skipped_commands);
             shared.snapshot_bytes_per_second = config.snapshot_bytes_per_second;
             let inner = Arc::new(Inner {
                 shared: Arc::new(shared),
@@ -221,6 +231,8 @@ impl Cell {
                 last_restart_cause: Mutex::default(),
                 may_sleep: AtomicBool::new(false),
                 may_reshape: AtomicBool::new(false),
+                may_compare: AtomicBool::new(false),
+                is_epoch_pending: AtomicBool::new(false),
                 tasks: Mutex::default(),
                 config,
             });
@@ -242,6 +254,12 @@ impl Cell {
                         inner.shared.unstarted.lock().insert(range, stored.span);
                     }
                 }
+            }
+            inner.report_unloaded();
+
+            // Loading reads every unapplied log, and a range that had elected this cell would wait for that.
+            for slot in inner.slots() {
+                slot.replica.elect_if_last_holder().await;
             }
             inner.look_at_clock();
             let tasks = [

@@ -6,7 +6,7 @@
 //! Only a leader knows what all replicas have; it tells its followers, and each purges no further than its own durable
 //! index. For a replica that is silent the log is kept for a while; afterwards it gets a snapshot.
 
-use super::Inner;
+use super::{Inner, reserve::DiskLevel};
 use crate::raft::{Instant as _, WatchReceiver};
 use crate::{
     raft::{LogId, codec::kind},
@@ -65,8 +65,9 @@ pub(super) async fn once(inner: &Arc<Inner>) -> Result<(), StoreError> {
     }
 
     // All ranges at once: a cell or a group that hangs costs one wait, not one for each range.
-    let is_short = inner.is_short_of_room();
-    let entries_min = if is_short { 1 } else { inner.config.purge_entries_min };
+    // A witness gives up the entries that a silent voter lacks only to save its own disk.
+    let is_short = inner.disk().level != DiskLevel::Plenty;
+    let entries_min = if inner.is_short_of_room() { 1 } else { inner.config.purge_entries_min };
     let purges = replicas.into_iter().map(|replica| async move {
         if replica.is_asleep() {
             let kept = if replica.is_witness() && !is_short { Duration::MAX } else { KEPT_FOR_SILENT };

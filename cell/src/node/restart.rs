@@ -14,7 +14,7 @@ use std::{
 const PAUSE: Duration = Duration::from_secs(5);
 
 impl Cell {
-    /// The fault of the replica that was restarted last, or else of the first that was given up.
+    /// The fault of the replica that was restarted last, or else of the first that was found damaged.
     pub fn last_restart_cause(&self) -> Option<String> {
         self.inner.last_restart_cause.lock().clone()
     }
@@ -41,7 +41,11 @@ impl Inner {
     pub(super) async fn load_again(&self, range: RangeId) -> Result<(), CellError> {
         // The new group takes every entry that it can read for durable.
         write_synced(&self.config.log, range, Vec::new()).await?;
-        self.load(range).await
+        self.load(range).await?;
+        if let Some(slot) = self.slot(range) {
+            slot.replica.elect_if_last_holder().await;
+        }
+        Ok(())
     }
 
     async fn restart(&self, old: &Replica) -> Result<(), CellError> {

@@ -57,7 +57,7 @@ impl Inner {
         });
         Ok(Bytes::new())
     }
-    /// Destroys this store's replica of a range if its id is `below`.
+    /// Destroys this store's replica of a range if its id is `below`, unless it is quarantined.
     pub(super) async fn retire(&self, range: RangeId, below: ReplicaId) -> Result<(), StoreError> {
         let _no_births = self.births.lock().await;
         if self.is_stopping() {
@@ -66,6 +66,10 @@ impl Inner {
 
         let _claim = self.claims.take(range).await;
         let Some(span) = self.stop_for_good(range, below).await? else { return Ok(()) };
+        if self.shared.quarantine.holds(range) {
+            return Ok(());
+        }
+        self.count_if_damaged(range);
 
         let (state, buried) = (self.config.state.clone(), span.clone());
         self.config.blocking.run(move || install::bury(&*state, range, &buried, below.0)).await?;
@@ -85,6 +89,11 @@ impl Inner {
         if let Some(slot) = self.slot(range) {
             if slot.replica.replica_id() >= below {
                 return Ok(None);
+            }
+            // The text of a panic could quote a key, so it stays in the cell's log.
+            if slot.replica.has_failed_invariant() && below.0 != state::NEVER_AGAIN {
+                slot.replica
+                    .quarantine("its group has applied an entry that failed here; the cell's log says why");
             }
             slot.replica.stop().await;
             slot.replica.end_reads();
@@ -112,7 +121,8 @@ impl Inner {
             let is_forgotten =
                 !replica.is_followed() && !replica.is_asleep() && replica.silent_for() >= FORGOTTEN_AFTER;
             // What a merge has left of a range may still be a majority.
-            if !is_forgotten && replica.frozen_for().is_none_or(|time| time < FORGOTTEN_AFTER) {
+            let is_due = is_forgotten || replica.frozen_for().is_some_and(|time| time >= FORGOTTEN_AFTER);
+            if !is_due || self.shared.quarantine.holds(replica.range_id()) {
                 continue;
             }
             let (range, mine) = (replica.descriptor(), replica.replica_id());

@@ -1,10 +1,10 @@
 //! Reads all files of versions now and then, slowly, so that damage is found while the other replicas are sound.
 //!
 //! ```text
-//! a file is damaged -> every replica with keys in its span leaves (`rebuild`) -> the file is dropped -> new replicas may come
+//! a file is damaged -> the driver removes every replica in its span (`rebuild`) -> the file is dropped -> new replicas may come
 //! ```
 //! Dropping a file takes rows of all these ranges with it, and uncovers versions that it had deleted. So it waits for the last of
-//! them, and the span is cleared afterwards. Until they have left they go on serving: a read that meets the damage stops its replica.
+//! them, and the span is cleared afterwards. Until then they go on voting, and serve the rows that they can read (`replica::unreadable`).
 
 use super::Inner;
 use crate::{
@@ -66,7 +66,7 @@ impl Inner {
 
     /// Checks the files of the spans in which rows did not read back, without a pause.
     pub(super) async fn check_suspects(&self) {
-        let suspects = std::mem::take(&mut *self.damage.suspects.lock());
+        let suspects = std::mem::take(&mut *self.shared.unchecked_spans.lock());
         for span in suspects {
             let mut from = 0;
             while let Some(file) = self.check_file(span.clone(), from).await.filter(|_| !self.is_stopping()) {
@@ -90,7 +90,7 @@ impl Inner {
             match self.config.blocking.run(dropping).await {
                 Ok(()) => tracing::warn!(store = %self.config.store_id, why, "a damaged file is gone"),
                 // Another file has stopped the clearing.
-                Err(StoreError::Corrupt(_)) => self.damage.suspects.lock().push(span),
+                Err(StoreError::Corrupt(_)) => self.shared.unchecked_spans.lock().push(span),
                 Err(error) => {
                     tracing::error!(store = %self.config.store_id, %error, "a damaged file stays");
                     continue;

@@ -84,7 +84,7 @@ impl<'a> Keepers<'a> {
         let is_able = |store: &StoreId| match self.map.standing(*store) {
             _ if self.map.is_columnar(*store) || !may_hold(domicile, self.map.region(*store)) => false,
             Standing::Live => true,
-            Standing::Waiting | Standing::Full => range.keeps_columns_on(*store),
+            Standing::Waiting | Standing::Full | Standing::Damaged => range.keeps_columns_on(*store),
             Standing::Lost | Standing::Leaving => false,
         };
         range

@@ -8,6 +8,7 @@
 //! kinds.rs    which few cells are worth a look
 //! target.rs   where the replicas should lie
 //! step.rs     the next change on the way there, such that no moment survives less than both its ends
+//! rebuild.rs  how damaged replicas are replaced
 //! sets.rs     the voters of matching ranges lie in the same cells
 //! keepers.rs  which stores keep columnar copies
 //! relief.rs   which leases and replicas leave a busy cell, and which range is cut
@@ -23,6 +24,7 @@ mod loads;
 mod kinds;
 mod step;
 mod target;
+mod rebuild;
 mod sets;
 mod keepers;
 mod relief;
@@ -35,12 +37,14 @@ pub use granted::voters_granted;
 pub use keepers::Keepers;
 pub use leases::{HeldLease, LeaseMove, advise_leases};
 pub use loads::Loads;
+pub use rebuild::Damage;
 pub use relief::{Relief, Swap, advise_relief};
 pub use steering::Steering;
 pub use target::Survival;
 pub use together::{advise_leases_together, matching_ranges};
 
 use kv::{DomicileDescriptor, RangeDescriptor, RangeId, ReplicaChange, ReplicaKind, StoreId, SurvivalGoal};
+use rebuild::Rebuild;
 use sets::Sets;
 use std::collections::BTreeMap;
 use step::Step;
@@ -78,6 +82,8 @@ pub enum Standing {
     Live,
     /// It answers, and its disk is full: it keeps what it has and gets nothing.
     Full,
+    /// The cell answers, and has a damaged file or a quarantined replica. It keeps its sound replicas, and gets no new ones.
+    Damaged,
     /// It has not been heard for a while, and may come back: as one that is full.
     Waiting,
     /// Silent for too long, or silent and to be emptied: its replicas are made anew elsewhere.
@@ -168,8 +174,10 @@ pub fn advise_within<'a>(
     let mut under_way: usize = moves.map(copies).sum();
     let mut all: Vec<Option<Advice>> = vec![None; ranges.len()];
     // First who has lost something, then who lies wrong. When nothing of this is left to do, the balance.
-    let is_hurt = |r: &RangeDescriptor| r.replicas.iter().any(|r| map.standing(r.store()) == Standing::Lost);
-    let (mut order, rest): (Vec<usize>, Vec<usize>) = (0..ranges.len()).partition(|n| is_hurt(&ranges[*n]));
+    let (damage, turn) = (&steering.damage, steering.damage.turn(&map, ranges, &domicile));
+    let has_lost = |r: &RangeDescriptor| r.replicas.iter().any(|r| map.standing(r.store()) == Standing::Lost);
+    let is_hurt: Vec<bool> = ranges.iter().map(|range| has_lost(range) || damage.affects(range)).collect();
+    let (mut order, rest): (Vec<usize>, Vec<usize>) = (0..ranges.len()).partition(|n| is_hurt[*n]);
     order.extend(rest);
     for balance in [false, true] {
         if balance {
@@ -179,15 +187,20 @@ pub fn advise_within<'a>(
         for n in order.iter().copied() {
             let (range, wanted) = (&ranges[n], domicile(&ranges[n]));
             let voters = range.replicas.iter().filter(|r| r.votes()).count();
-            let is_short = voters < voters_wanted(wanted)
-                || range.replicas.iter().any(|r| map.standing(r.store()) == Standing::Lost);
+            let is_short = voters < voters_wanted(wanted) || is_hurt[n];
             let changes_max = if is_short && !balance { budget.rebuilds_max } else { budget.changes_max };
             let free = changes_max.saturating_sub(under_way);
             if balance && all[n].as_ref().is_some_and(|a| a.is_change() || a.has_no_place || free == 0) {
                 continue;
             }
             let step = match balance {
+                false if damage.affects(range) => {
+                    let rebuild = Rebuild { map: &map, damage, range, domicile: wanted };
+                    Some(rebuild.step(map.next_step(range, wanted, free.max(1)), turn))
+                }
                 false => Some(map.next_step(range, wanted, free.max(1))),
+                // Optional moves wait until the range is whole: a silent cell may come back, or its replica may need the place.
+                true if is_hurt[n] || !map.all_answer(range) => None,
                 true if steering.holds(ranges, n) => steering.step(&map, ranges, n, wanted),
                 true => sets.step(&map, &steering.loads, range, wanted),
             };

@@ -5,6 +5,7 @@
 use super::{
     Standing,
     loads::Loads,
+    rebuild::Damage,
     relief::Swap,
     step::{Step, stores, to},
     target::Map,
@@ -14,6 +15,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Clone, Debug, Default)]
 pub struct Steering {
+    /// Rebuilds come before all other steering.
+    pub damage: Damage,
     pub loads: Loads,
     pub swaps: BTreeMap<RangeId, Swap>,
     /// The ranges that are to be merged into their left neighbours. Their replicas go where those lie.
@@ -45,7 +48,11 @@ impl Steering {
         }
 
         let left = ranges[..at].last().filter(|left| left.domicile() == range.domicile())?;
-        if !self.merging.contains(&range.id()) || range.is_changing() || left.is_changing() {
+        if !self.merging.contains(&range.id())
+            || range.is_changing()
+            || left.is_changing()
+            || !map.all_answer(left)
+        {
             return None;
         }
         let step = map.follow_step(range, left, domicile).or_else(|| reader_step(map, range, left))?;

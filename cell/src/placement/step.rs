@@ -36,7 +36,7 @@ impl Step {
     pub(super) fn change(changes: Vec<ReplicaChange>, why: impl Into<String>) -> Step {
         Step { changes, why: why.into(), is_blocked: false }
     }
-    fn blocked(why: impl Into<String>) -> Step {
+    pub(super) fn blocked(why: impl Into<String>) -> Step {
         Step { is_blocked: true, ..Step::stay(why) }
     }
 }
@@ -52,7 +52,22 @@ fn stores_where(range: &RangeDescriptor, which: fn(&ReplicaDescriptor) -> bool) 
     range.replicas.iter().filter(|r| which(r)).map(|r| r.store()).collect()
 }
 
+/// The changes that undo an order. The new replicas that are not `refused` stay as non-voters.
+pub(super) fn take_back(range: &RangeDescriptor, refused: impl Fn(StoreId) -> bool) -> Vec<ReplicaChange> {
+    let back = range.replicas.iter().filter_map(|r| match () {
+        () if r.is_coming() && refused(r.store()) => Some(to(r.store(), ReplicaKind::Leaving)),
+        () if r.is(ReplicaKind::Learner) => Some(to(r.store(), ReplicaKind::NonVoter)),
+        () if r.votes() && !r.is(ReplicaKind::Voter) => Some(to(r.store(), ReplicaKind::Voter)),
+        () => None,
+    });
+    back.collect()
+}
+
 impl Map<'_> {
+    pub(super) fn all_answer(&self, range: &RangeDescriptor) -> bool {
+        range.replicas.iter().all(|replica| self.answers(replica.store()))
+    }
+
     /// Whether a majority of the voters answers: without it no change is ever decided.
     pub(super) fn can_decide(&self, range: &RangeDescriptor) -> bool {
         self.has_majority(&stores_where(range, ReplicaDescriptor::votes))
@@ -116,11 +131,6 @@ impl Map<'_> {
     fn watch(&self, range: &RangeDescriptor, domicile: &DomicileDescriptor) -> Step {
         let ordered = stores_where(range, ReplicaDescriptor::will_vote);
         let is_doomed = self.can_decide(range) && !self.has_majority(&ordered);
-        let is_hurt = range.replicas.iter().any(|r| self.standing(r.store()) == Standing::Lost);
-        // An order that is taken back leaves its copies as non-voters. They are of no use while the wanted voters have no majority.
-        let target = self.target(range, domicile);
-        let is_blocked = self.can_decide(range) && !self.has_majority(&target.voters);
-        let is_unwanted = |s: StoreId| is_blocked && !ordered.contains(&s) && !target.readers.contains(&s);
         let refusal = |s: StoreId| match self.standing(s) {
             _ if !may_hold(domicile, self.region(s)) => {
                 Some(format!("{} may not hold it any more", self.region(s)))
@@ -128,10 +138,10 @@ impl Map<'_> {
             Standing::Lost => Some(format!("{s} was lost before it had its replica")),
             Standing::Leaving => Some(format!("{s} is to be empty, and had not got its replica")),
             Standing::Full => Some(format!("{s} has no room for its replica")),
-            Standing::Waiting if is_doomed || is_hurt || is_unwanted(s) => {
-                Some(format!("{s} fell silent before it had its replica"))
-            }
-            Standing::Live | Standing::Waiting => None,
+            Standing::Damaged => Some(format!("{s} has damaged rows, and takes no replica")),
+            // A range neither splits nor purges its log while it waits for a new replica.
+            Standing::Waiting => Some(format!("{s} fell silent before it had its replica")),
+            Standing::Live => None,
         };
         let coming = || range.replicas.iter().filter(|r| r.is_coming());
         let mut heirs = range.replicas.iter().filter(|r| r.is_heir());
@@ -149,13 +159,7 @@ impl Map<'_> {
                 );
             }
         };
-        let back = range.replicas.iter().filter_map(|r| match () {
-            () if r.is_coming() && refusal(r.store()).is_some() => Some(to(r.store(), ReplicaKind::Leaving)),
-            () if r.is(ReplicaKind::Learner) => Some(to(r.store(), ReplicaKind::NonVoter)),
-            () if r.votes() && !r.is(ReplicaKind::Voter) => Some(to(r.store(), ReplicaKind::Voter)),
-            () => None,
-        });
-        Step::change(back.collect(), why)
+        Step::change(take_back(range, |store| refusal(store).is_some()), why)
     }
     fn voters_step(
         &self,

@@ -247,7 +247,7 @@ impl<'a> Map<'a> {
     ) -> bool {
         let is_able = match self.standing(store) {
             Standing::Live => true,
-            Standing::Waiting => range.replica_on(store).is_some(),
+            Standing::Waiting | Standing::Damaged => range.replica_on(store).is_some(),
             Standing::Full | Standing::Lost | Standing::Leaving => false,
         };
         is_able && self.is_columnar(store) && may_hold(domicile, self.region(store))
@@ -288,7 +288,9 @@ impl<'a> Map<'a> {
                 Some(_) => 1,
                 None => 2,
             };
-            let waits = |s: StoreId| matches!(self.standing(s), Standing::Waiting | Standing::Full);
+            let waits = |s: StoreId| {
+                matches!(self.standing(s), Standing::Waiting | Standing::Full | Standing::Damaged)
+            };
             let against = |s: &StoreId| {
                 (self.adds(domicile, range.class(), &chosen, *s), change(*s), waits(*s), self.count(*s))
             };
@@ -316,7 +318,7 @@ impl<'a> Map<'a> {
             let may = here.filter(|c| match c.standing {
                 Standing::Live => true,
                 // It is still there when the cell comes back.
-                Standing::Full | Standing::Waiting => range.replica_on(c.store).is_some(),
+                Standing::Full | Standing::Damaged | Standing::Waiting => range.replica_on(c.store).is_some(),
                 Standing::Lost | Standing::Leaving => false,
             });
             let is_new = |s| range.replica_on(s).is_none();

@@ -6,8 +6,8 @@
 //! Invariant: nothing is purged above the durable index of the state, for the log is what a lost state is rebuilt from.
 
 use super::{
-    Entry, LogId, Types, Vote,
-    codec::{self, entry_bytes},
+    Data, Entry, EntryPayload, LogId, Types, Vote, codec, log_id,
+    memory::{LogMemory, Recent},
     traced::TracedCommands,
 };
 use crate::{
@@ -23,7 +23,6 @@ use openraft::{
 };
 use parking_lot::Mutex;
 use std::{
-    collections::VecDeque,
     fmt::Debug,
     io,
     ops::{Bound, Range, RangeBounds},
@@ -38,12 +37,11 @@ pub const VOTE: &str = "vote";
 pub const PURGED: &str = "purged";
 pub const DURABLE: &str = "durable";
 
-/// Entries kept in memory for replication and apply.
-const RECENT_ENTRIES_MAX: usize = 512;
-/// Bytes of them (the newest entry always stays).
-const RECENT_BYTES_MAX: usize = 2 << 20;
+/// Marks the errors of failed assertions on terms and indexes.
+pub(crate) const VIOLATION: &str = "assertion failed";
+
 /// Bytes of one answer to `limited_get_log_entries`, and of one read of the store.
-const READ_BYTES_MAX: usize = 1 << 20;
+pub(crate) const READ_BYTES_MAX: usize = 1 << 20;
 /// With so many bytes queued in the log store, a group waits for each append before it makes the next.
 pub const QUEUED_BYTES_MAX: usize = 64 << 20;
 /// So many bytes are worth a purge, however few entries hold them.
@@ -60,61 +58,38 @@ fn corrupt(e: codec::CodecError) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, e)
 }
 
-/// The newest entries, without a gap.
+/// The entries that this process has appended, and that openraft has not passed to apply yet. A proposer may wait for them.
 #[derive(Default)]
-struct Recent {
-    entries: VecDeque<Entry>,
-    bytes: usize,
+struct Awaited {
+    /// No earlier entry is among them.
+    first: Option<u64>,
+    memberships: Vec<Entry>,
 }
 
-impl Recent {
-    fn first(&self) -> Option<u64> {
-        self.entries.front().map(RaftEntry::index)
+impl Awaited {
+    fn note(&mut self, appended: &[Entry]) {
+        let Some(first) = appended.first().map(RaftEntry::index) else { return };
+        self.first = Some(self.first.map_or(first, |earlier| earlier.min(first)));
+        self.memberships.retain(|entry| entry.index() < first);
+        let is_membership = |entry: &&Entry| matches!(entry.payload, EntryPayload::Membership(_));
+        self.memberships.extend(appended.iter().filter(is_membership).cloned());
     }
-    /// Forgets entries above `last`.
-    fn truncate_after(&mut self, last: u64) {
-        while self.entries.back().is_some_and(|e| e.index() > last) {
-            let gone = self.entries.pop_back().expect("just seen");
-            self.bytes -= entry_bytes(&gone);
-        }
-    }
-    fn push(&mut self, e: Entry) {
-        self.truncate_after(e.index().saturating_sub(1));
-        if self.entries.back().is_some_and(|last| last.index() + 1 != e.index()) {
-            self.entries.clear();
-            self.bytes = 0;
-        }
-        self.bytes += entry_bytes(&e);
-        self.entries.push_back(e);
-        while self.entries.len() > RECENT_ENTRIES_MAX
-            || (self.bytes > RECENT_BYTES_MAX && self.entries.len() > 1)
-        {
-            let gone = self.entries.pop_front().expect("not empty");
-            self.bytes -= entry_bytes(&gone);
-        }
-    }
-    /// Entries of `[start, end)` if none of those that exist is missing here.
-    fn get(&self, start: u64, end: u64, bytes_max: usize) -> Option<Vec<Entry>> {
-        let first = self.first()?;
-        if start < first {
-            return None;
-        }
-        let skip = usize::try_from(start - first).ok()?;
-        let mut out = Vec::new();
-        let mut bytes = 0;
-        for e in self.entries.iter().skip(skip).take_while(|e| e.index() < end) {
-            bytes += entry_bytes(e);
-            if bytes > bytes_max && !out.is_empty() {
-                break;
-            }
-            out.push(e.clone());
-        }
-        Some(out)
+
+    /// One placeholder for each awaited entry among `indexes`, and one for the last. openraft needs the contents only of a membership.
+    fn placeholders(&mut self, Range { start, end }: Range<u64>) -> impl Iterator<Item = Entry> + use<> {
+        self.memberships.retain(|entry| entry.index() >= start);
+        let memberships = self.memberships.clone();
+        let first = self.first.unwrap_or(end).min(end.saturating_sub(1)).max(start);
+        (first..end).map(move |index| {
+            let membership = memberships.iter().find(|entry| entry.index() == index).cloned();
+            membership.unwrap_or(Entry { log_id: log_id(0, 0, index), payload: EntryPayload::Blank })
+        })
     }
 }
 
 struct Shared {
     recent: Mutex<Recent>,
+    awaited: Mutex<Awaited>,
     vote: Mutex<Option<Vote>>,
     purged: Mutex<Option<LogId>>,
     /// Applied index up to which the state is known to be on the disk.
@@ -135,6 +110,7 @@ pub struct GroupLog {
     state: Arc<dyn StateStore>,
     blocking: Blocking,
     shared: Arc<Shared>,
+    pub(crate) memory: Arc<LogMemory>,
     pub(crate) traced: TracedCommands,
 }
 
@@ -148,6 +124,7 @@ impl GroupLog {
         store: Arc<dyn LogStore>,
         state: Arc<dyn StateStore>,
         blocking: Blocking,
+        memory: Arc<LogMemory>,
     ) -> Result<GroupLog, StoreError> {
         let bad = |e: codec::CodecError| StoreError::Corrupt(format!("log of range {group}: {e}"));
         let vote = store.get(group, VOTE)?.map(|b| codec::decode_vote(&b)).transpose().map_err(bad)?;
@@ -155,7 +132,8 @@ impl GroupLog {
         let durable =
             store.get(group, DURABLE)?.map(|b| codec::decode_log_id(&b)).transpose().map_err(bad)?;
         let shared = Shared {
-            recent: Mutex::default(),
+            recent: Mutex::new(Recent::new(memory.clone())),
+            awaited: Mutex::default(),
             vote: Mutex::new(vote),
             purged: Mutex::new(purged),
             durable_index: AtomicU64::new(durable.map_or(0, |d| d.index)),
@@ -169,6 +147,7 @@ impl GroupLog {
             state,
             blocking,
             shared: Arc::new(shared),
+            memory,
             traced: TracedCommands::default(),
         })
     }
@@ -203,7 +182,7 @@ impl GroupLog {
     /// # Errors
     /// The log store is corrupt.
     pub fn last(&self) -> io::Result<Option<LogId>> {
-        if let Some(e) = self.shared.recent.lock().entries.back() {
+        if let Some(e) = self.shared.recent.lock().last() {
             return Ok(Some(e.log_id()));
         }
         let purged = self.purged();
@@ -228,6 +207,7 @@ impl GroupLog {
         self.write(vec![LogChange::Put { name: DURABLE, value: codec::encode_log_id(&applied) }]).await?;
         self.shared.durable_index.fetch_max(applied.index, Ordering::AcqRel);
         self.shared.durable.notify_waiters();
+        self.shared.recent.lock().trim(applied.index);
         Ok(())
     }
     /// openraft appends behind a snapshot while that is still being installed. The log may follow only when the state is
@@ -237,7 +217,7 @@ impl GroupLog {
     /// The snapshot was not installed in time: the group must stop.
     async fn close_gap(&self, first: u64) -> io::Result<Option<LogChange>> {
         let last = {
-            let recent = self.shared.recent.lock().entries.back().map(RaftEntry::index);
+            let recent = self.shared.recent.lock().last().map(RaftEntry::index);
             let purged = self.purged().map_or(0, |p| p.index);
             recent.or_else(|| self.store.last_index(self.group)).unwrap_or(0).max(purged)
         };
@@ -297,7 +277,7 @@ impl GroupLog {
 
     /// Frees the entries in memory.
     pub(crate) fn forget_recent(&self) {
-        *self.shared.recent.lock() = Recent::default();
+        self.shared.recent.lock().clear();
     }
 
     fn weigh(&self, appended: &[LogEntry]) {
@@ -311,7 +291,7 @@ impl GroupLog {
 
     /// The error with which a failed assertion on terms and indexes stops the group.
     fn violation(&self, what: std::fmt::Arguments<'_>) -> io::Error {
-        io::Error::other(format!("log of range {}: assertion failed: {what}", self.group))
+        io::Error::other(format!("log of range {}: {VIOLATION}: {what}", self.group))
     }
 
     fn indexes(&self, range: &impl RangeBounds<u64>) -> Range<u64> {
@@ -328,14 +308,19 @@ impl GroupLog {
         start..end
     }
 
+    /// The entries of `[start, end)`, up to about `bytes_max`, if they are in memory.
+    pub(crate) fn recent(&self, start: u64, end: u64, bytes_max: usize) -> Option<Vec<Entry>> {
+        self.shared.recent.lock().get(start, end, bytes_max)
+    }
+
     /// Like `read`, but nothing if the entry at `start` is purged: later entries must not take its place.
-    async fn read_from(&self, start: u64, end: u64) -> io::Result<Vec<Entry>> {
-        if let Some(found) = self.shared.recent.lock().get(start, end, READ_BYTES_MAX) {
+    pub(crate) async fn read_from(&self, start: u64, end: u64, bytes_max: usize) -> io::Result<Vec<Entry>> {
+        if let Some(found) = self.recent(start, end, bytes_max) {
             return Ok(found);
         }
 
         let log = self.clone();
-        let found = self.blocking.run(move || log.read(start, end, READ_BYTES_MAX)).await?;
+        let found = self.blocking.run(move || log.read(start, end, bytes_max)).await?;
         Ok(if found.first().is_some_and(|first| first.index() == start) { found } else { Vec::new() })
     }
 
@@ -350,14 +335,18 @@ impl GroupLog {
         let entries = found.iter().map(|e| decode(self.group, e)).collect::<io::Result<Vec<_>>>()?;
         Ok(entries)
     }
-    /// All entries of `[start, end)` that exist.
-    fn read_all(&self, mut start: u64, end: u64) -> io::Result<Vec<Entry>> {
+
+    /// All entries of `[start, end)` that exist, with blanks in place of their commands.
+    fn read_without_commands(&self, mut start: u64, end: u64) -> io::Result<Vec<Entry>> {
         let mut out = Vec::new();
         while start < end {
             let part = self.read(start, end, READ_BYTES_MAX)?;
             let Some(last) = part.last() else { break };
             start = last.index() + 1;
-            out.extend(part);
+            out.extend(part.into_iter().map(|entry| match entry.payload {
+                EntryPayload::Normal(_) => Entry { log_id: entry.log_id, payload: EntryPayload::Blank },
+                _ => entry,
+            }));
         }
         Ok(out)
     }
@@ -387,30 +376,24 @@ pub async fn write_synced(
 }
 
 impl RaftLogReader<Types> for GroupLog {
+    /// openraft calls this when a group starts, to find terms and memberships. It asks for 64 entries at once, whatever their size.
     async fn try_get_log_entries<RB: RangeBounds<u64> + Clone + Debug + OptionalSend>(
         &mut self,
         range: RB,
     ) -> io::Result<Vec<Entry>> {
         let Range { start, end } = self.indexes(&range);
-        self.read_all(start, end)
+        self.read_without_commands(start, end)
     }
 
-    /// Reads committed entries part by part as apply takes them. After a loss of power they can be many.
+    /// Yields placeholders for `Machine::apply`, which has the replica read the entries run by run. openraft collects this stream in
+    /// memory, and after a restart one stream covers the whole backlog.
     async fn entries_stream<RB>(&mut self, range: RB) -> impl Stream<Item = io::Result<Entry>> + OptionalSend
     where
         RB: RangeBounds<u64> + Clone + Debug + OptionalSend,
     {
-        let Range { start, end } = self.indexes(&range);
-        let log = &*self;
-        stream::try_unfold((start..end, Vec::new().into_iter()), move |(mut indexes, mut part)| async move {
-            let Some(index) = indexes.next() else { return Ok(None) };
-            if part.as_slice().is_empty() {
-                part = log.read_from(index, end).await?.into_iter();
-            }
-
-            let missing = || log.violation(format_args!("committed entry {index} is missing"));
-            part.next().ok_or_else(missing).map(|entry| Some((entry, (indexes, part))))
-        })
+        let indexes = self.indexes(&range);
+        let placeholders = self.shared.awaited.lock().placeholders(indexes);
+        stream::iter(placeholders.map(Ok))
     }
 
     async fn read_vote(&mut self) -> io::Result<Option<Vote>> {
@@ -418,7 +401,7 @@ impl RaftLogReader<Types> for GroupLog {
     }
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> io::Result<Vec<Entry>> {
         // openraft sends a heartbeat for an empty answer.
-        self.read_from(start, end).await
+        self.read_from(start, end, READ_BYTES_MAX).await
     }
 }
 
@@ -457,11 +440,17 @@ impl RaftLogStorage<Types> for GroupLog {
             None => Vec::new(),
         };
         let syncs = self.traced.begin_syncs(&entries);
+        self.shared.awaited.lock().note(&entries);
         let mut changed = Vec::with_capacity(entries.len());
         {
             let mut recent = self.shared.recent.lock();
-            for e in entries {
-                changed.push(LogEntry { index: e.index(), data: codec::encode_entry(&e) });
+            for mut e in entries {
+                let data = codec::encode_entry(&e);
+                // The entry shares the log store's bytes. Its own may be a slice that keeps a whole network frame in memory.
+                if let Some(command) = codec::command_in(&data) {
+                    e.payload = EntryPayload::Normal(Data(command));
+                }
+                changed.push(LogEntry { index: e.index(), data });
                 recent.push(e);
             }
         }

@@ -8,8 +8,10 @@ use super::{
     appends::{Answer, Appends, last_of},
     codec,
     codec::kind,
+    log::GroupLog,
     pace::Pace,
     unreachable,
+    window::Window,
 };
 use crate::transport::{PeerTransport, RaftRequest, TransportError};
 use bytes::Bytes;
@@ -26,8 +28,10 @@ use openraft::{
         VoteResponse,
     },
 };
+use parking_lot::Mutex;
 use proto::TrafficClass;
 use std::{
+    collections::BTreeSet,
     sync::{
         Arc, OnceLock, Weak,
         atomic::{AtomicBool, AtomicU64, Ordering},
@@ -62,6 +66,9 @@ pub struct Network {
     pub transport: Arc<dyn PeerTransport>,
     pub counters: Arc<NetworkCounters>,
     pub pace: Arc<Pace>,
+    pub log: GroupLog,
+    /// The followers whose last answer has reported a backlog; see `replica::backlog`.
+    pub backlogged: Arc<Mutex<BTreeSet<ReplicaId>>>,
     /// The replica, once it has started.
     pub snapshots: Arc<OnceLock<Weak<dyn SnapshotSource>>>,
 }
@@ -128,7 +135,17 @@ impl Peer {
 
     fn append(&self, r: &AppendEntriesRequest<Types>) -> BoxFuture<'static, Result<Bytes, TransportError>> {
         let (traffic, payload) = (codec::traffic_of_append(r), codec::encode_append(r));
-        self.network.send(traffic, self.to_store, self.to_replica, kind::APPEND, payload)
+        let reply = self.network.send(traffic, self.to_store, self.to_replica, kind::APPEND, payload);
+        let (backlogged, follower) = (self.network.backlogged.clone(), self.to_replica);
+        Box::pin(async move {
+            let reply = reply.await?;
+            if codec::reports_backlog(&reply) {
+                backlogged.lock().insert(follower);
+            } else {
+                backlogged.lock().remove(&follower);
+            }
+            Ok(reply)
+        })
     }
 }
 
@@ -165,8 +182,10 @@ impl RaftNetworkV2<Types> for Peer {
         // `Err` from here would be retried in a hot loop (DEPENDENCIES 1.5).
         let me = &*self;
         let call = move |request: &AppendEntriesRequest<Types>| me.append(request);
-        let answers =
-            Appends::new(input, me.to_store, me.network.pace.clone(), me.is_in_step.clone(), call).boxed();
+        let window = Window::new(me.network.log.clone(), me.network.log.memory.sending_to(me.to_store));
+        let input = window.clone().admit(input);
+        let answers = Appends::new(input, me.to_store, me.network.pace.clone(), me.is_in_step.clone(), call);
+        let answers = window.release(answers).boxed();
         async move { Ok(answers) }.boxed()
     }
     async fn vote(
@@ -241,13 +260,26 @@ pub(super) fn check_append(append: &AppendEntriesRequest<Types>) -> Result<(), T
     }
 }
 
-/// Gives a message to its group. Queued in the group when this returns.
-pub fn receive(raft: Raft, kind: u8, payload: Bytes) -> BoxFuture<'static, Result<Bytes, TransportError>> {
+fn named_entries(append: &AppendEntriesRequest<Types>) -> impl Iterator<Item = super::LogId> {
+    append.prev_log_id.into_iter().chain(append.entries.iter().map(|entry| entry.log_id))
+}
+
+/// Gives a message to its group. Queued in the group when this returns. `check_history` sees the sender of an append and the entries
+/// that it names, and may refuse it.
+pub fn receive(
+    raft: Raft,
+    kind: u8,
+    payload: Bytes,
+    check_history: impl FnOnce(&Vote, &mut dyn Iterator<Item = super::LogId>) -> Result<(), String>
+    + Send
+    + 'static,
+) -> BoxFuture<'static, Result<Bytes, TransportError>> {
     let answer = tokio::task::unconstrained(async move {
         match kind {
             kind::APPEND => {
                 let r = codec::decode_append(payload).map_err(refused)?;
                 check_append(&r)?;
+                check_history(&r.vote, &mut named_entries(&r)).map_err(refused)?;
                 let last = last_of(&r);
                 raft.append_entries(r).await.map(|a| codec::encode_append_reply(&a, last)).map_err(refused)
             }

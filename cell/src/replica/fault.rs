@@ -21,6 +21,11 @@ pub(crate) enum Suspect {
     Memory,
     /// The log or the rows.
     Stores,
+    /// The rows or a committed entry, whose apply has failed an assertion. If the entry is at fault, all replicas stop, and try it again
+    /// after a restart. If the group goes on and removes this replica, it is quarantined.
+    Invariant,
+    /// The history of this replica, or that of its group. The replica is quarantined.
+    History,
 }
 
 /// Why a replica has stopped.
@@ -42,8 +47,22 @@ impl Replica {
     }
 
     /// Stops the replica until it is replaced (`node::rebuild`) or the process restarts, because a store failed or holds something wrong.
-    pub(crate) fn set_fault(&self, text: String) {
+    pub fn set_fault(&self, text: String) {
         self.halt(Suspect::Stores, text);
+    }
+
+    pub(super) fn halt_quarantined(&self, text: String) {
+        self.halt(Suspect::History, text);
+    }
+
+    /// Stays true after the replica has been discarded.
+    pub(super) fn was_quarantined(&self) -> bool {
+        self.fault.read().as_ref().is_some_and(|fault| fault.suspect == Suspect::History)
+    }
+
+    /// Whether the replica has stopped because an assertion failed in apply.
+    pub(crate) fn has_failed_invariant(&self) -> bool {
+        self.fault.read().as_ref().is_some_and(|fault| fault.suspect == Suspect::Invariant)
     }
 
     /// Stops the replica for a failed assertion or a panic, and returns the text that names it.
@@ -109,6 +128,10 @@ impl Replica {
         let suspect =
             if matches!(why, crate::raft::Fatal::Panicked) { Suspect::Memory } else { Suspect::Stores };
         let text = format!("Raft group of range {} stopped: {why}", self.range_id);
+        // openraft keeps only the text of the log's errors.
+        if text.contains(crate::raft::log::VIOLATION) {
+            self.quarantine(&text);
+        }
         self.halt(suspect, text.clone());
         Some(text)
     }

@@ -9,23 +9,28 @@
 //! never uses one from before.
 
 pub mod apply;
+mod backlog;
 mod blocks;
 mod closed;
 pub mod control;
+pub(crate) mod digest;
 mod fault;
 mod handover;
 pub mod install;
 pub mod invariants;
 mod large_runs;
 mod missed;
+mod next_run;
 pub mod lease;
 mod quorum;
 pub mod members;
 mod merge;
 pub mod proposals;
 pub mod propose;
+mod quarantine;
 pub mod range_replica;
 mod repair;
+pub(crate) mod skip;
 mod runs;
 mod sleep;
 pub mod snapshot;
@@ -33,6 +38,7 @@ pub mod split;
 mod stall;
 pub mod state;
 mod tenure;
+mod unreadable;
 mod wake;
 mod witness;
 
@@ -45,6 +51,7 @@ use crate::{
         self, Raft, WatchReceiver,
         log::GroupLog,
         machine::Alive,
+        memory::LogMemory,
         network::{Network, NetworkCounters, SnapshotSource},
         pace::{CellPace, Pace},
     },
@@ -105,6 +112,7 @@ pub struct Shared {
     /// Set by the simulator only.
     pub faults: OnceLock<Arc<crate::faults::Faults>>,
     pub(crate) injected: Option<Arc<InjectedFaults>>,
+    pub(crate) skipped: skip::SkippedCommands,
     /// A replica has fallen asleep since the last roll call.
     pub(crate) has_new_sleepers: AtomicBool,
     /// All replicas that are awake, and those that have fallen asleep or gone since the last maintenance.
@@ -114,7 +122,13 @@ pub struct Shared {
     /// The spans of ranges that have rows here and no running replica: right halves until they start, and ranges that failed to start.
     /// No other range may come there, because their logs may still write or split anywhere in them.
     pub(crate) unstarted: Mutex<BTreeMap<RangeId, Span>>,
+    /// Spans in which a read has failed, and whose files the scrub has yet to check. Only the first of a series of failures adds one.
+    pub(crate) unchecked_spans: Mutex<Vec<Span>>,
+    pub(crate) quarantine: quarantine::Quarantine,
     pub(crate) trails: Arc<Trails>,
+    pub(crate) log_memory: Arc<LogMemory>,
+    hash_turns: Arc<tokio::sync::Semaphore>,
+    slow_cells: Arc<missed::SlowCells>,
     seeds: AtomicU64,
     /// Runs the Raft groups. A request may come from another runtime, whose threads compute for long.
     runtime: tokio::runtime::Handle,
@@ -139,6 +153,7 @@ pub struct Counters {
     pub proposals: AtomicU64,
     pub proposals_dropped: AtomicU64,
     pub proposals_retried: AtomicU64,
+    pub proposals_overtaken: AtomicU64,
     pub entries_applied: AtomicU64,
     pub runs_applied: AtomicU64,
     pub leases_acquired: AtomicU64,
@@ -164,10 +179,13 @@ pub struct Counters {
     pub assertions_failed: AtomicU64,
     /// Stopped replicas that were started again from their stores.
     pub replicas_restarted: AtomicU64,
-    /// Damaged replicas that were ordered out of their ranges.
+    /// Damaged replicas that were deleted after their ranges had removed them.
     pub replicas_given_up: AtomicU64,
     pub bytes_scrubbed: AtomicU64,
     pub files_damaged: AtomicU64,
+    pub ranges_compared: AtomicU64,
+    pub comparisons_incomplete: AtomicU64,
+    pub replica_differences: AtomicU64,
     pub sleeps: AtomicU64,
     pub wakes: AtomicU64,
     pub columnar_rows_read: AtomicU64,
@@ -232,6 +250,7 @@ impl Shared {
         let process_start = clock.moment();
         Ok(Shared {
             blocking,
+            quarantine: quarantine::Quarantine::new(state.clone(), blocking),
             row_writer: StateWriter::start("row-writer", state.clone(), blocking)?,
             lease_writer: StateWriter::start("lease-writer", state.clone(), blocking)?,
             store_id,
@@ -252,11 +271,16 @@ impl Shared {
             host: OnceLock::new(),
             faults: OnceLock::new(),
             injected: None,
+            skipped: skip::SkippedCommands::default(),
             has_new_sleepers: AtomicBool::new(false),
             woken: Mutex::default(),
             activity: watch::Sender::new(Activity::LastAt(tokio::time::Instant::now())),
             unstarted: Mutex::default(),
+            unchecked_spans: Mutex::default(),
             trails: Arc::default(),
+            log_memory: Arc::default(),
+            hash_turns: Arc::new(tokio::sync::Semaphore::new(digest::HASHES_MAX)),
+            slow_cells: Arc::default(),
             seeds: AtomicU64::new(seed),
             runtime: tokio::runtime::Handle::current(),
             pace: Arc::default(),
@@ -306,6 +330,8 @@ pub struct Replica {
     /// Touched only by apply.
     applying: Mutex<Applying>,
     in_progress: Mutex<Option<stall::RunInProgress>>,
+    backlog: backlog::Backlog,
+    pub(crate) hashing: digest::Hashing,
     /// Sequence of the lease that this process may use; 0: none.
     granted: AtomicU64,
     /// Sequence of the lease that is being given over; 0: none.
@@ -324,6 +350,8 @@ pub struct Replica {
     proposals: Proposals,
     /// Held while an empty command is under way to decide earlier ones.
     overtaking: Arc<tokio::sync::Mutex<()>>,
+    /// Held during `create_absent_voter`.
+    creating_voter: tokio::sync::Mutex<()>,
     /// The lease was asked for since the maintenance last looked.
     used: AtomicBool,
     tenure: Mutex<tenure::Tenure>,
@@ -356,6 +384,7 @@ pub struct Replica {
     /// `stop` was called: its group ends, which is no fault.
     ended: AtomicBool,
     fault: RwLock<Option<Fault>>,
+    read_failures: unreadable::ReadFailures,
     /// Since when the group's task owes a sign of life.
     probed: Mutex<Option<tokio::time::Instant>>,
     /// Held while the maintenance looks after election and lease.
@@ -382,7 +411,8 @@ impl Replica {
         let replica_id = local.replica_on(shared.store_id).ok_or_else(|| {
             StoreError::Corrupt(format!("range {range_id} names no replica on {}", shared.store_id))
         })?;
-        let log = GroupLog::open(range_id, shared.log.clone(), shared.state.clone(), shared.blocking)?;
+        let (state, memory) = (shared.state.clone(), shared.log_memory.clone());
+        let log = GroupLog::open(range_id, shared.log.clone(), state, shared.blocking, memory)?;
         let (applied, durable) = (local.applied.log_id().index, log.durable_index());
         if applied < durable {
             // The log may be purged up to there: it cannot bring this back.
@@ -397,6 +427,8 @@ impl Replica {
             transport: shared.transport.clone(),
             counters: shared.network_counters.clone(),
             pace: Arc::new(Pace::new(shared.pace.clone())),
+            log: log.clone(),
+            backlogged: Arc::default(),
             snapshots: Arc::default(),
         };
         let is_witness = local.descriptor.replica_on(shared.store_id).is_some_and(|own| own.is_witness);
@@ -418,6 +450,8 @@ impl Replica {
             order_floor: AtomicU64::new(0),
             applying: Mutex::new(applying),
             in_progress: Mutex::default(),
+            backlog: backlog::Backlog::default(),
+            hashing: digest::Hashing::default(),
             granted: AtomicU64::new(0),
             giving: AtomicU64::new(0),
             asked: Mutex::default(),
@@ -426,6 +460,7 @@ impl Replica {
             settling: tokio::sync::Mutex::default(),
             proposals: Proposals::default(),
             overtaking: Arc::default(),
+            creating_voter: tokio::sync::Mutex::default(),
             used: AtomicBool::new(false),
             tenure: Mutex::default(),
             past_read: Mutex::default(),
@@ -447,6 +482,7 @@ impl Replica {
             published: Mutex::default(),
             ended: AtomicBool::new(false),
             fault: RwLock::new(None),
+            read_failures: unreadable::ReadFailures::default(),
             probed: Mutex::default(),
             tending: tokio::sync::Mutex::default(),
             measured: Mutex::default(),
@@ -463,7 +499,15 @@ impl Replica {
     pub async fn start(self: &Arc<Self>, seed: state::Seed) -> io::Result<()> {
         self.log.seed(seed.vote(), seed.log_id()).await?;
         self.recall_sleep()?;
-        if self.is_asleep() { Ok(()) } else { self.start_group().await }
+        if !self.is_asleep() {
+            self.measure_backlog().await?;
+            self.start_group().await?;
+        }
+        if let Some(raft) = self.raft() {
+            // The maintenance starts the timer when the cell serves and the replica has no backlog.
+            raft::set_election_timer(&raft, raft::Timers::Stopped);
+        }
+        Ok(())
     }
 
     fn start_group(self: &Arc<Self>) -> BoxFuture<'_, io::Result<()>> {

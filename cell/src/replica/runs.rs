@@ -6,7 +6,7 @@ use super::{
     LEASE, Replica,
     apply::{ApplyError, Applying, Effect, Run},
     fault::Suspect,
-    large_runs,
+    large_runs, next_run,
     proposals::Fate,
     stall,
     state::{LeaseState, LocalState},
@@ -14,7 +14,7 @@ use super::{
 use crate::{
     injected::{self, FaultKind},
     panics,
-    raft::{Entry, LogId, RaftEntry, StoredMembership, log::io_error, machine::Apply},
+    raft::{Entry, LogId, RaftEntry, StoredMembership, log::io_error, machine::Apply, memory::Reservation},
 };
 use futures::future::BoxFuture;
 use kv::{command::Split, lock_handover::LockHandover, timestamp::CLOSED_LAG_NS};
@@ -29,19 +29,11 @@ impl Apply for Replica {
         let applying = self.applying.lock();
         (Some(applying.applied.log_id()), applying.membership.clone())
     }
-    fn apply(&self, entries: Vec<Entry>) -> BoxFuture<'_, io::Result<()>> {
-        Box::pin(self.apply_guarded(async move {
-            while self.is_apply_paused() {
-                tokio::time::sleep(injected::LOOK_EVERY).await;
-            }
-            match large_runs::class_of(&entries) {
-                Some(class) if self.is_raft_leader() => {
-                    let applying = self.apply_run(entries, Some(class));
-                    Box::pin(background::due_in(self.time_to_give_way(), applying)).await
-                }
-                class => self.apply_run(entries, class).await,
-            }
-        }))
+    fn apply(&self, through: u64) -> BoxFuture<'_, io::Result<u64>> {
+        Box::pin(async move {
+            self.apply_guarded(self.apply_next_run(through)).await?;
+            Ok(self.applying.lock().applied.log_id().index)
+        })
     }
     fn install(&self, at: Option<LogId>) -> BoxFuture<'_, io::Result<()>> {
         Box::pin(self.apply_guarded(self.install_staged(at)))
@@ -49,12 +41,39 @@ impl Apply for Replica {
 }
 
 impl Replica {
-    async fn apply_run(&self, entries: Vec<Entry>, class: Option<Class>) -> io::Result<()> {
+    async fn apply_next_run(&self, through: u64) -> io::Result<()> {
+        while self.is_apply_paused() {
+            tokio::time::sleep(injected::LOOK_EVERY).await;
+        }
+        let first = self.applying.lock().applied.log_id().index + 1;
+        if first > through {
+            return Ok(());
+        }
+
+        let (entries, memory) = next_run::read(&self.log, first, through).await?;
+        match large_runs::class_of(&entries) {
+            Some(class) if self.is_raft_leader() => {
+                let applying = self.apply_run(entries, Some(class), memory);
+                Box::pin(background::due_in(self.time_to_give_way(), applying)).await
+            }
+            class => self.apply_run(entries, class, memory).await,
+        }
+    }
+
+    async fn apply_run(
+        &self,
+        mut entries: Vec<Entry>,
+        class: Option<Class>,
+        memory: Option<Reservation>,
+    ) -> io::Result<()> {
+        self.shared.skipped.blank(self.range_id, &mut entries);
         let Some(last) = entries.last().map(RaftEntry::log_id) else { return Ok(()) };
         let count = entries.len() as u64;
         let (next, mut run) = self.judge(entries, class).await.map_err(|e| self.apply_failed(e))?;
+        // A merge waits for the apply of its right range, which may need the memory.
+        let memory = memory.filter(|_| run.absorbed().is_none());
         let absorbed = match run.absorbed() {
-            Some(right) => Some(self.host()?.stop_frozen(right).await.map_err(|e| self.apply_failed(e))?),
+            Some(right) => Some(self.host()?.stop_frozen(right).await.map_err(io_error)?),
             None => None,
         };
         self.note_in_trail(&next, &run);
@@ -74,6 +93,7 @@ impl Replica {
         let writer = if run.batches.is_empty() { &self.shared.lease_writer } else { &self.shared.row_writer };
         let (batches, effects) = next.finish(run);
         writer.write(batches).await.map_err(io_error)?;
+        drop(memory);
         if !right_halves.is_empty() {
             self.shared.unstarted.lock().extend(right_halves);
 
@@ -114,7 +134,7 @@ impl Replica {
     }
 
     pub(super) fn apply_failed(&self, why: impl std::fmt::Display) -> io::Error {
-        io::Error::other(self.fail_assertion(Suspect::Stores, why))
+        io::Error::other(self.fail_assertion(Suspect::Invariant, why))
     }
 
     /// Runs a step of the state machine. openraft would not notice its panic before the next entry.
@@ -141,6 +161,10 @@ impl Replica {
                 self.publish();
             }
             Effect::Split(split) => self.split_applied(split.0, split.1).await?,
+            Effect::Compare { id, index } => {
+                assert_eq!(index, now.applied.log_id().index, "a comparison ends its run");
+                self.begin_hashing(id, index, now.descriptor.span.clone());
+            }
             Effect::Merge(_) => {
                 // The trail lacks the neighbour's versions. Its locks are lost unless the lease that follows carries them.
                 if !self.shared.faults.get().is_some_and(|faults| faults.merge_keeps_trail()) {

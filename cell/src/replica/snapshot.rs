@@ -93,7 +93,8 @@ impl Replica {
             loop {
                 let mut rows = WriteBatch::default();
                 for pair in state.range(keyspace, &from, &span.end, false) {
-                    let (found, value) = pair.map_err(|e| failed(&e))?;
+                    let (found, value) =
+                        pair.inspect_err(|e| self.note_unreadable(e)).map_err(|e| failed(&e))?;
                     rows.put(keyspace, &found, &value);
                     from = key::next(&found);
                     if rows.as_bytes().len() >= PART_BYTES {
@@ -120,9 +121,26 @@ impl Replica {
             self.concurrency.on_lease_end();
         }
     }
+
+    /// Checks, while the old rows still exist, that the staged snapshot may replace them.
+    fn check_staged(&self) -> io::Result<()> {
+        let head = super::install::staged_head(&*self.shared.state, self.range_id).map_err(io_error)?;
+        let advances = super::invariants::advances(&self.applying.lock(), &super::apply::Applying::of(&head));
+        if let Err(violation) = advances {
+            let reason = format!("its leader's snapshot contradicts it: {violation}");
+            self.quarantine(&reason);
+            return Err(io::Error::other(reason));
+        }
+        if self.shared.quarantine.holds(self.range_id) {
+            return Err(io::Error::other("the replica is quarantined"));
+        }
+        Ok(())
+    }
+
     /// See `Apply::install`. Called by the state machine, so nothing is applied meanwhile.
     pub(super) async fn install_staged(&self, at: Option<LogId>) -> io::Result<()> {
         let host = self.host()?;
+        self.check_staged()?;
         self.end_reads();
         let mut before = self.descriptor().span.clone();
         let absorbed = host.stop_overlapped(self.range_id).await.map_err(io_error)?;
@@ -136,8 +154,6 @@ impl Replica {
         }
         self.log.record_durable(local.applied.log_id()).await?;
         let applying = super::apply::Applying::of(&local);
-        super::invariants::advances(&self.applying.lock(), &applying)
-            .map_err(|why| self.apply_failed(why))?;
         self.trail.reset(local.applied.newest_under(&local.lease.lease));
         {
             let mut shown = self.shown.write();

@@ -5,6 +5,7 @@
 //!                                5 seed         6 tombstone
 //!                                7 install: a snapshot takes the place of the rows (see `install`)
 //!                                8 clearing: the rows of a removed replica go
+//!                                9 quarantine: the replica never starts again (see `quarantine`)
 //! ```
 //! Applied state and data are written in one batch. The rows of a right half are written by the apply of the split in
 //! the same batch as the left half's, then synced, and only then the log is seeded (DESIGN 4); a start that finds the
@@ -30,6 +31,7 @@ const TAG_SEED: u8 = 5;
 const TAG_TOMBSTONE: u8 = 6;
 pub(super) const TAG_INSTALL: u8 = 7;
 pub(super) const TAG_CLEARING: u8 = 8;
+pub(super) const TAG_QUARANTINE: u8 = 9;
 
 pub(super) fn row(range: RangeId, tag: u8) -> [u8; 9] {
     let mut key = [tag; 9];
@@ -325,7 +327,7 @@ pub fn put_membership(batch: &mut WriteBatch, range: RangeId, membership: &Store
 }
 /// A removed replica's rows go, but for its tombstone.
 pub(super) fn remove_rows(batch: &mut WriteBatch, range: RangeId, next_replica_id: u64) {
-    for tag in [TAG_DESCRIPTOR, TAG_LEASE, TAG_APPLIED, TAG_MEMBERSHIP, TAG_SEED] {
+    for tag in [TAG_DESCRIPTOR, TAG_LEASE, TAG_APPLIED, TAG_MEMBERSHIP, TAG_SEED, TAG_QUARANTINE] {
         batch.delete(Keyspace::Local, &row(range, tag));
     }
     let tombstone = Tombstone { next_replica_id };

@@ -10,12 +10,13 @@
 use super::{Replica, lease::ELECT_EVERY};
 use crate::{
     raft::{
-        Metrics, WatchReceiver,
+        Metrics, Raft, WatchReceiver,
         codec::{self, kind},
         network,
     },
     transport::{RaftRequest, TransportError},
 };
+use futures::future::BoxFuture;
 use kv::{Bytes, KvError, Lease, error::NotLeaseholder};
 use std::{
     sync::{Arc, atomic::Ordering},
@@ -85,7 +86,7 @@ impl Replica {
 
     /// A leader without rows, or whose apply hangs, takes no lease: the range stands until it has handed over.
     pub(super) fn could_serve(&self) -> bool {
-        !self.is_witness && !self.is_stalled()
+        !self.is_witness && !self.is_stalled() && !self.has_backlog()
     }
 
     /// Whether the election that has woken this replica may still be under way.
@@ -159,6 +160,17 @@ impl Replica {
         }
 
         let raft = self.raft().ok_or_else(|| TransportError::Refused("the replica sleeps".to_owned()))?;
-        network::receive(raft, request.kind, request.payload).await
+        self.receive(raft, request).await
+    }
+
+    /// Gives a message to the running group, unless it contradicts the applied state.
+    pub(crate) fn receive(
+        self: Arc<Self>,
+        raft: Raft,
+        request: RaftRequest,
+    ) -> BoxFuture<'static, Result<Bytes, TransportError>> {
+        network::receive(raft, request.kind, request.payload, move |leader, entries| {
+            self.check_history(leader, entries)
+        })
     }
 }

@@ -71,6 +71,14 @@ pub trait AdminHandler: Send + Sync {
     async fn attest(&self, _: wire::AttestRequest) -> Result<wire::AttestReply, AdminError> {
         Err(no_registry())
     }
+    /// Refused by a cell without a registry.
+    async fn quarantine(&self, _: wire::QuarantineRequest) -> Result<wire::QuarantineReply, AdminError> {
+        Err(no_registry())
+    }
+    /// Refused by a cell without a registry.
+    async fn compare(&self, _: wire::CompareRequest) -> Result<wire::CompareReply, AdminError> {
+        Err(no_registry())
+    }
     /// Refused by a cell that allows no faults.
     async fn inject_fault(&self, _: wire::InjectFaultRequest) -> Result<(), AdminError> {
         Err(AdminError::Refused("this cell allows no faults".into()))
@@ -218,6 +226,26 @@ impl Admin for AdminService {
     async fn repair(&self, r: Request<wire::RepairRequest>) -> Result<Response<wire::RepairReply>, Status> {
         let request = from(r, Call::Repair)?;
         self.0.repair(request).await.map(Response::new).map_err(status)
+    }
+
+    async fn quarantine(
+        &self,
+        r: Request<wire::QuarantineRequest>,
+    ) -> Result<Response<wire::QuarantineReply>, Status> {
+        let peer = PeerInfo::allowed(&r, Call::Repair)?;
+        let request = r.into_inner();
+        if let Some(wire::quarantine_request::Action::Export(export)) = &request.action {
+            peer.check(|claims| claims.may_stand_in(&export.region))?;
+        }
+        self.0.quarantine(request).await.map(Response::new).map_err(status)
+    }
+
+    async fn compare(
+        &self,
+        r: Request<wire::CompareRequest>,
+    ) -> Result<Response<wire::CompareReply>, Status> {
+        let request = from(r, Call::Repair)?;
+        self.0.compare(request).await.map(Response::new).map_err(status)
     }
 
     async fn drain(&self, r: Request<wire::DrainRequest>) -> Result<Response<wire::DrainReply>, Status> {

@@ -4,6 +4,7 @@ use crate::{
     hooked_store::{Call, hook},
     raft_cluster::{Cluster, FIRST, key, until},
     raft_executor::cluster,
+    rebuild::{order, until_reported},
 };
 use cell::{
     execute::{Proposal, RangeReplica},
@@ -62,7 +63,7 @@ async fn a_bad_command_stops_its_proposer_and_never_reaches_the_log() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_replica_whose_state_differs_stops_at_apply_and_leaves_its_range() {
+async fn a_replica_whose_state_differs_stops_at_apply_and_is_quarantined_when_its_range_removes_it() {
     let (c, client) = cluster().await;
     client.put(1, "x").await.unwrap();
     let follower = c.leaseholder(FIRST).unwrap() % 3 + 1;
@@ -78,7 +79,9 @@ async fn a_replica_whose_state_differs_stops_at_apply_and_leaves_its_range() {
 
     assert!(only_fault(&c, follower).await.contains("outside the range"));
 
-    until("the replica is gone", 60, || !c.statuses(FIRST).contains_key(&follower)).await;
+    until_reported(&c, follower, kv::damage::Condition::Stopped).await;
+    order(&client, follower, kv::ReplicaKind::Leaving).await;
+    until("the replica is quarantined", 60, || c.cell(follower).quarantined().contains_key(&FIRST)).await;
     assert_eq!(c.cell(follower).counters().replicas_restarted.load(Ordering::Relaxed), 0);
     assert!(c.cell(follower).last_restart_cause().unwrap().contains("outside the range"));
     assert_eq!(client.get(9).await.unwrap(), "y");

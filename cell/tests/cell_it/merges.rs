@@ -208,6 +208,27 @@ async fn a_transaction_keeps_its_record_and_its_intents() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_transaction_keeps_its_deferred_locks_in_both_ranges() {
+    let pair = Pair::new().await;
+    pair.cells.cells().iter().for_each(cell::node::Cell::allow_lock_handover);
+    let entropy = Arc::new(SeededEntropy::new(9));
+    let db = Db::new(pair.cells.distributor(9), pair.cells.clock(), entropy, DbOptions::default());
+    let holder = db.begin(Default::default()).with_isolation(txn::Isolation::ReadCommitted);
+    holder.store_locks();
+    holder.store_locks_later();
+    for n in [0, BORDER] {
+        holder.begin_statement();
+        let statement = holder.clone().at_snapshot(Timestamp::ZERO);
+        statement.get_for_update(key(n), kv::request::WaitPolicy::Block).await.unwrap();
+        holder.fix_snapshot();
+    }
+    holder.put(key(1), "new").await.unwrap();
+
+    pair.merge().await.unwrap();
+    holder.commit().await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_cut_by_hand_stays_until_it_is_released() {
     let pair = Pair::with(None, Duration::ZERO).await;
     pair.order(BORDER, Order::Cut(Timestamp::ZERO)).await.unwrap();

@@ -33,7 +33,7 @@ struct World {
     matching: Vec<Vec<RangeId>>,
 }
 
-fn range(id: u64, voters: &[u64], readers: &[u64]) -> RangeDescriptor {
+pub fn range(id: u64, voters: &[u64], readers: &[u64]) -> RangeDescriptor {
     let replica = |(store, kind): (u64, ReplicaKind)| (store, kind as i32);
     let voters = voters.iter().map(|s| replica((*s, ReplicaKind::Voter)));
     let all = voters.chain(readers.iter().map(|s| replica((*s, ReplicaKind::NonVoter))));

@@ -51,7 +51,7 @@ async fn cells_that_stop_together_need_not_wait_for_their_old_leases() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_replica_whose_rows_do_not_read_back_stops_and_the_others_serve() {
+async fn a_replica_whose_rows_do_not_read_back_is_reported_and_the_others_serve() {
     let (c, client) = cluster().await;
     client.put(1, "x").await.unwrap();
     let holder = c.leaseholder(FIRST).unwrap();
@@ -63,9 +63,8 @@ async fn a_replica_whose_rows_do_not_read_back_stops_and_the_others_serve() {
     rows.put(Keyspace::Versions, &version, b"");
     state.write(&[&rows]).unwrap();
     assert_eq!(client.get(1).await.unwrap(), "x");
-    let fault = c.statuses(FIRST)[&holder].fault.clone().unwrap();
-    assert!(fault.contains("range r1"), "{fault}");
     assert_ne!(c.leaseholder(FIRST), Some(holder));
+    crate::rebuild::until_reported(&c, holder, kv::damage::Condition::Unreadable).await;
     client.put(2, "y").await.unwrap();
 }
 

@@ -22,7 +22,7 @@ fn witness_on(store: u64) -> ReplicaChange {
 }
 
 /// One range with a row: full replicas on the stores 1 and 2, of which 1 leads, and a witness.
-async fn started() -> Arc<Cluster> {
+pub async fn started() -> Arc<Cluster> {
     let mut c = Cluster::new();
     c.purge_entries_min = 1;
     let c = Arc::new(c);
@@ -68,6 +68,9 @@ async fn a_witness_with_the_newest_log_hands_it_to_a_full_replica() {
     };
     c.peers.set_hook(Some(Arc::new(judge)));
     *c.avoid.lock() = Some(2);
+
+    // A full disk elsewhere is no reason for the witness to drop its log.
+    c.cell(WITNESS).note_full_stores(BTreeMap::from([(StoreId(6), "full".to_owned())]));
 
     // For longer than a log is kept for a silent replica.
     for n in 1..=20 {

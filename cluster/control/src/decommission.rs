@@ -40,7 +40,7 @@ pub async fn advance(db: &Db, catalog: &dyn Catalog, store: StoreId) -> ControlR
     if view.order(store).is_none() {
         must_have_places(&mut view, store)?;
         registry::set_order(db, store, Some(Order::Leave)).await?;
-    } else if view.is_empty(store) {
+    } else if view.is_empty(store) && !view.steering.damage.has_quarantine_on(store) {
         registry::set_order(db, store, Some(Order::Gone)).await?;
         return Ok(DecommissionReply::default());
     }
@@ -142,6 +142,11 @@ fn must_have_places(view: &mut View, store: StoreId) -> ControlResult<()> {
 
 /// What happens to one of the store's ranges. A range that is held up comes first.
 fn progress(view: &View, store: StoreId) -> String {
+    if view.steering.damage.has_quarantine_on(store) {
+        return format!(
+            "{store} has quarantined replicas; export or discard them with `meridian cell quarantine`"
+        );
+    }
     if let Some(domicile) = view.silent_on(store).next() {
         return format!("{} does not answer, so what it has on {store} is not known", domicile.name);
     }

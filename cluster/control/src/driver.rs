@@ -172,6 +172,7 @@ impl Driver {
             }
         }
 
+        move_leases(db, &view, view.leases_to_sound_replicas()).await;
         let is_steered = self.steer(&mut view);
         let changes =
             if self.confirmed.is_some() && !is_steered { 0 } else { move_replicas(db, &view).await? };
@@ -196,7 +197,8 @@ impl Driver {
     /// Gives the view what the load and the merges want. Says whether that may change the advice since the last look.
     fn steer(&mut self, view: &mut View) -> bool {
         let (swaps, merging) = (self.reliever.swaps.clone(), self.merges.right_ranges());
-        view.steering = Steering { loads: view.weigh(), swaps, merging };
+        let damage = std::mem::take(&mut view.steering.damage);
+        view.steering = Steering { damage, loads: view.weigh(), swaps, merging };
 
         let matters = view.steering.matters();
         std::mem::replace(&mut self.was_steered, matters) || matters

@@ -158,6 +158,8 @@ impl<'a> Neighbours<'a> {
         let may_merge = left.domicile() == right.domicile()
             && left.domicile() != DomicileId::SYSTEM
             && !left.is_first()
+            // Every replica must confirm the freeze, non-voters included.
+            && left.replicas.iter().chain(&right.replicas).all(|replica| self.view.is_up(replica.store()))
             && !right.is_kept_at(self.now)
             && left.wishes_voters_as(right)
             && copies(left) == copies(right)

@@ -71,6 +71,7 @@ pub fn with_counts(row: CellDescriptor, cell: &Cell) -> CellDescriptor {
         leased_ranges: leased().take(LEASES_TOLD_MAX).map(|replica| replica.range_id().0).collect(),
         used_bytes: cell.replica_bytes(),
         load: cell.load().map(Box::new),
+        damage: cell.damage().map(Box::new),
         snapshot_bytes_per_second: cell.snapshot_bytes_per_second(),
         changes_max: count(cell.changes_max()),
         ..row

@@ -3,7 +3,7 @@
 use crate::error::ControlResult;
 use crate::view::View;
 use async_trait::async_trait;
-use cell::node::{Cell, CellConfig};
+use cell::node::{Cell, CellConfig, QuarantinedRow};
 use kv::DomicileId;
 use proto::{admin::AdminError, wire};
 use std::collections::BTreeSet;
@@ -37,6 +37,11 @@ pub trait Catalog: Send + Sync {
 
     fn domicile_users(&self) -> &dyn DomicileUsers;
 
+    /// Decodes the rows of a quarantined replica to JSON objects.
+    async fn export_rows(&self, _db: &Db, _rows: Vec<QuarantinedRow>) -> Result<Vec<String>, AdminError> {
+        Err(AdminError::Refused("this cell has no SQL catalog".into()))
+    }
+
     /// Returns false if there is no such role.
     async fn set_password(&self, db: &Db, role: &str, password: &str) -> ControlResult<bool>;
 
@@ -45,6 +50,16 @@ pub trait Catalog: Send + Sync {
 
     /// Raises that version to the binary's.
     async fn finish_upgrade(&self, db: &Db) -> Result<(), AdminError>;
+
+    /// Whether the process caches parts of the catalog. If so, it must restart when `Peers::superseded` is cancelled.
+    fn is_cached(&self) -> bool {
+        false
+    }
+
+    /// Advances the counters in the epoch's domiciles, once for each epoch. Returns the domiciles that are unavailable.
+    async fn advance_counters(&self, _db: &Db, _epoch: &wire::Epoch) -> ControlResult<Vec<DomicileId>> {
+        Ok(Vec::new())
+    }
 }
 
 /// What a cell obeys beyond its ranges: limits, travel policies, the host of remote tasks.

@@ -3,8 +3,8 @@
 use crate::error::ControlResult;
 use crate::registry::{self, DomicilesById, KnownDomiciles, Order};
 use cell::placement::{
-    Advice, Budget, CHANGES_MAX, CellState, HeldLease, Loads, Relief, Standing, Steering, advise_relief,
-    advise_within, leaders_among, voters_granted,
+    Advice, Budget, CHANGES_MAX, CellState, Damage, HeldLease, LeaseMove, Loads, Relief, Standing, Steering,
+    advise_relief, advise_within, leaders_among, voters_granted,
 };
 use futures::StreamExt as _;
 use kv::{
@@ -52,7 +52,7 @@ pub struct View {
     pub silent: Vec<DomicileId>,
     /// Of `advise`. The driver puts that of its cell here.
     pub budget: Budget,
-    /// Of `advise` too. Only the driver has any.
+    /// Of `advise` too. Every view has the damage, and only the driver adds the rest.
     pub steering: Steering,
     /// Of each store in `descriptors`, `cells` and `steady`.
     positions: BTreeMap<StoreId, usize>,
@@ -69,7 +69,7 @@ pub struct View {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Health {
     Ok,
-    /// A voter is down, or it has fewer than it should.
+    /// A voter is down, a replica is damaged, or it has fewer than it should.
     UnderReplicated,
     /// No majority of its voters is live.
     Unavailable,
@@ -174,7 +174,10 @@ impl View {
                 .map(|cell| (cell.replica_count, view.is_up(StoreId(cell.store_id))))
                 .collect()
         };
-        self.cells == earlier.cells && self.domiciles == earlier.domiciles && counts(self) == counts(earlier)
+        self.cells == earlier.cells
+            && self.steering.damage == earlier.steering.damage
+            && self.domiciles == earlier.domiciles
+            && counts(self) == counts(earlier)
     }
 
     /// As [`View::read`], without ranges: one read of the system domicile.
@@ -231,6 +234,9 @@ impl View {
                 () if is_ordered => Standing::Leaving,
                 () if silent => Standing::Waiting,
                 () if cell.disk_full => Standing::Full,
+                () if cell.damage.as_ref().is_some_and(|damage| damage.blocks_new_replicas()) => {
+                    Standing::Damaged
+                }
                 () => Standing::Live,
             }
         };
@@ -251,6 +257,7 @@ impl View {
             ..cell.clone()
         });
         let steady = steady.collect();
+        let damage = Damage::new(descriptors.iter().filter(|cell| !registry::is_silent(cell, now)));
         let unknown = DomicileDescriptor { voters: crate::domiciles::VOTERS as u32, ..Default::default() };
         View {
             positions: cells.iter().enumerate().map(|(at, cell)| (cell.store, at)).collect(),
@@ -258,7 +265,7 @@ impl View {
             cells,
             steady,
             silent: Vec::new(),
-            steering: Steering::default(),
+            steering: Steering { damage, ..Default::default() },
             matching: Vec::new(),
             descriptors,
             ranges,
@@ -304,6 +311,7 @@ impl View {
             .filter_map(|replica| self.positions.get(&replica.store()).copied())
             .collect();
         positions.sort_unstable();
+        positions.retain(|at| self.steering.damage.of(range, self.cells[*at].store).is_none());
         leaders_among(positions.into_iter().map(|at| &self.steady[at]), range, self.domicile(range))
     }
 
@@ -384,6 +392,26 @@ impl View {
         self.ranges.iter().filter_map(held).collect()
     }
 
+    /// The moves that take leases from damaged replicas to sound ones, which then also send the snapshots.
+    pub(crate) fn leases_to_sound_replicas(&self) -> Vec<LeaseMove> {
+        let damage = &self.steering.damage;
+        let lease_move = |range: &RangeDescriptor| {
+            let holder = self.heard().find(|cell| {
+                damage.of(range, StoreId(cell.store_id)).is_some()
+                    && cell.leased_ranges.contains(&range.range_id)
+            })?;
+            let heirs = self.leaders(range);
+            let to = heirs[(range.range_id as usize).checked_rem(heirs.len())?];
+            Some(LeaseMove {
+                range: range.id(),
+                from: StoreId(holder.store_id),
+                to,
+                why: "the replica is damaged",
+            })
+        };
+        self.ranges.iter().filter(|range| damage.affects(range)).filter_map(lease_move).collect()
+    }
+
     pub fn cell(&self, store: StoreId) -> Option<&CellState> {
         self.positions.get(&store).map(|at| &self.cells[*at])
     }
@@ -441,11 +469,17 @@ impl View {
         cell.is_some_and(|c| !registry::is_silent(c, self.now) && !c.catching_up)
     }
 
+    /// Whether the range's replica on a store takes part in its Raft group.
+    fn runs(&self, range: &RangeDescriptor, store: StoreId) -> bool {
+        self.is_up(store) && !self.steering.damage.has_stopped(range, store)
+    }
+
     pub fn health(&self, range: &RangeDescriptor) -> Health {
-        let (voters, up) = (voting(range).count(), voting(range).filter(|s| self.is_up(*s)).count());
+        let (voters, up) = (voting(range).count(), voting(range).filter(|s| self.runs(range, *s)).count());
         match () {
             () if up * 2 <= voters => Health::Unavailable,
             () if up < voters.max(self.domicile(range).voters as usize) => Health::UnderReplicated,
+            () if self.steering.damage.affects(range) => Health::UnderReplicated,
             () => Health::Ok,
         }
     }
@@ -468,7 +502,7 @@ impl View {
                 return Some(format!("replicas of range {} are moving", range.id()));
             }
             let (up, down): (Vec<StoreId>, Vec<StoreId>) =
-                voters.iter().copied().filter(|s| *s != store).partition(|s| self.is_up(*s));
+                voters.iter().copied().filter(|s| *s != store).partition(|s| self.runs(range, *s));
             if up.len() * 2 <= voters.len() {
                 let down: Vec<String> = down.iter().map(StoreId::to_string).collect();
                 return Some(format!(
@@ -629,6 +663,24 @@ mod tests {
         }
         let view = view(vec![cell(1), silent(2), silent(3)]);
         assert_eq!(view.health(&view.ranges[0]), Health::Unavailable);
+    }
+
+    #[test]
+    fn a_damaged_replica_loses_its_lease_and_a_stopped_one_counts_as_down() {
+        use kv::damage::{CellDamage, Condition, DamagedReplica};
+        let damaged = |store: u64, condition: Condition| {
+            let replicas =
+                vec![DamagedReplica { range_id: 7, replica_id: store, condition: condition as i32 }];
+            let damage = Some(Box::new(CellDamage { replicas, has_damaged_files: false }));
+            CellDescriptor { damage, ..cell(store) }
+        };
+        let holder = CellDescriptor { leased_ranges: vec![7], ..damaged(1, Condition::Unreadable) };
+        let view = view(vec![holder, damaged(2, Condition::Stopped), cell(3)]);
+
+        assert_eq!(view.leases_to_sound_replicas()[0].to, StoreId(3));
+        assert_eq!(view.health(&view.ranges[0]), Health::UnderReplicated);
+        assert!(view.why_not_stop(StoreId(1)).is_some());
+        assert!(view.why_not_stop(StoreId(2)).is_none());
     }
 
     #[test]

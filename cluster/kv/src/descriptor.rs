@@ -1,9 +1,11 @@
 //! What is known of a range, a cell and a domicile. A range's own descriptor is the authority; meta rows are hints.
 
+pub mod damage;
 pub mod load;
 pub mod wishes;
 
 use crate::{DomicileId, Key, RangeId, ReplicaId, Span, StoreId, Timestamp, key};
+use damage::CellDamage;
 use load::CellLoad;
 use std::fmt;
 use wishes::{ColumnarWish, TenantWish, Wishes};
@@ -435,6 +437,9 @@ pub struct CellDescriptor {
     pub snapshot_bytes_per_second: u64,
     #[prost(uint32, tag = "861")]
     pub changes_max: u32,
+    /// Absent while the cell knows of no damage. Since release 0.10.
+    #[prost(message, optional, boxed, tag = "1010")]
+    pub damage: Option<Box<CellDamage>>,
 }
 
 /// Where rows may live, and how many copies there are.

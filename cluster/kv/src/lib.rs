@@ -44,7 +44,7 @@ pub mod travel;
 pub use bytes::Bytes;
 pub use descriptor::{
     CellDescriptor, DomicileDescriptor, RangeDescriptor, ReplicaChange, ReplicaDescriptor, ReplicaKind,
-    SurvivalGoal, load, wishes,
+    SurvivalGoal, damage, load, wishes,
 };
 pub use error::{DecodeError, KvError};
 pub use ids::{DomicileId, LeaseSequence, RangeId, ReplicaId, StoreId, TxnId};

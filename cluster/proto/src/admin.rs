@@ -121,6 +121,16 @@ impl AdminClient {
     pub async fn pin_lease(&mut self, request: wire::PinLeaseRequest) -> Result<(), AdminError> {
         within(self.way.with(&request), self.client.pin_lease(request)).await.map(|_| ())
     }
+
+    pub async fn quarantine(
+        &mut self,
+        request: wire::QuarantineRequest,
+    ) -> Result<wire::QuarantineReply, AdminError> {
+        /// A page has at least one row, and text is larger than the stored form.
+        const PAGE_BYTES_MAX: usize = 1 << 30;
+        let mut client = self.client.clone().max_decoding_message_size(PAGE_BYTES_MAX);
+        within(self.way.with(&request), client.quarantine(request)).await
+    }
     pub async fn set_password(&mut self, request: wire::SetPasswordRequest) -> Result<(), AdminError> {
         within(self.way.with(&request), self.client.set_password(request)).await.map(|_| ())
     }
@@ -147,6 +157,10 @@ impl AdminClient {
 
     pub async fn repair(&mut self, request: wire::RepairRequest) -> Result<wire::RepairReply, AdminError> {
         within(self.way.with(&request), self.client.repair(request)).await
+    }
+
+    pub async fn compare(&mut self, request: wire::CompareRequest) -> Result<wire::CompareReply, AdminError> {
+        within(self.way.with(&request), self.client.compare(request)).await
     }
 
     pub async fn drain(&mut self) -> Result<(), AdminError> {

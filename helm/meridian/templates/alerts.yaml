@@ -28,12 +28,13 @@ spec:
             summary: A range has no majority.
             description: Bring cells back. meridian_catalog.ranges names the range.
         - alert: MeridianRangesUnwatched
-          expr: count by (namespace, job) (meridian_cell_replicas) unless count by (namespace, job) (meridian_ranges)
+          # The driver may run in another Kubernetes cluster. The last term covers cells before 0.10, which export no ages.
+          expr: min by (namespace, job) (meridian_heartbeat_age_seconds) > 30 or max by (namespace, job) (meridian_placement_age_seconds) > 600 or (count by (namespace, job) (meridian_cell_replicas) unless count by (namespace, job) (meridian_ranges or meridian_heartbeat_age_seconds))
           for: 1m
           labels: { severity: critical }
           annotations:
-            summary: No cell drives the placement, so the first range has probably lost its majority.
-            description: Bring cells back.
+            summary: These cells reach no working placement driver. The first range has probably lost its majority.
+            description: Bring cells back, or repair the network between them.
         - alert: MeridianRangesUnderReplicated
           expr: meridian_ranges{state="under_replicated"} > 0
           for: 15m
@@ -61,12 +62,24 @@ spec:
           annotations:
             summary: A cell has stopped a replica.
             description: The log of the cell says why.
+        - alert: MeridianReplicaQuarantined
+          expr: meridian_cell_quarantined_replicas > 0
+          labels: { severity: critical }
+          annotations:
+            summary: A replica contradicts its range, and may hold the only copy of acknowledged commits.
+            description: Keep the volume. Export the rows with "meridian cell quarantine", and then discard the replica.
         - alert: MeridianAssertionFailed
           expr: increase(meridian_cell_assertions_failed_total[1h]) > 0
           labels: { severity: warning }
           annotations:
             summary: A safety check has failed in a cell.
             description: Keep the log and report it. This is a bug or damaged data.
+        - alert: MeridianReplicasDiffer
+          expr: increase(meridian_cell_replica_differences_total[2d]) > 0
+          labels: { severity: critical }
+          annotations:
+            summary: The replicas of a range hold different data.
+            description: The log of the cell names the range and the table. Keep all stores, and run meridian cell compare.
         - alert: MeridianDiskFills
           expr: meridian_cell_disk_level > 0
           labels: { severity: critical }

@@ -76,7 +76,7 @@ async fn each_role_makes_only_its_own_calls() {
         (Identity::Router, "status peers kv create attest"),
         (
             Identity::Admin,
-            "status peers overview init decommission plan configure pin permits password drain finish",
+            "status peers overview init decommission plan configure pin quarantine permits password drain finish",
         ),
     ];
 
@@ -102,6 +102,7 @@ async fn each_role_makes_only_its_own_calls() {
             ("plan", refusal(admin.plan_decommission(Default::default()).await)),
             ("configure", refusal(admin.configure(Default::default()).await)),
             ("pin", refusal(admin.pin_lease(Default::default()).await)),
+            ("quarantine", refusal(admin.quarantine(Default::default()).await)),
             ("permits", refusal(admin.permits(Default::default()).await)),
             ("password", refusal(admin.set_password(Default::default()).await)),
             ("drain", refusal(admin.drain().await)),
@@ -129,6 +130,11 @@ async fn a_process_speaks_only_for_the_region_of_its_certificate() {
     let mut cell = client(ca.issue(Identity::Cell, in_eu("shop")), &server).await.unwrap();
     cell.join(join_from("eu")).await.unwrap();
     assert!(refusal(cell.join(join_from("us")).await).contains(wrong));
+
+    let mut admin = client(ca.issue(Identity::Admin, in_eu("shop")), &server).await.unwrap();
+    let export = wire::QuarantineExport { region: "us".to_owned(), ..Default::default() };
+    let action = Some(wire::quarantine_request::Action::Export(export));
+    assert!(refusal(admin.quarantine(wire::QuarantineRequest { action }).await).contains(wrong));
 }
 
 #[tokio::test]

@@ -9,7 +9,7 @@ use crate::view::{Health, NEVER, View};
 use crate::{decommission, domiciles, permits, pins};
 use async_trait::async_trait;
 use catalog::moves::Proposal;
-use cell::server::AdminHandler;
+use cell::{seam::StoreError, server::AdminHandler};
 use kv::{Bytes, CellDescriptor, DomicileDescriptor, DomicileId, RangeDescriptor, RangeId, StoreId};
 use proto::{admin::AdminError, wire};
 
@@ -67,7 +67,7 @@ impl AdminHandler for Node {
             cluster_id: request.cluster_id,
             cells: request.cells,
             root_range,
-            lost_stores: Vec::new(),
+            ..Default::default()
         };
         let cell = self.become_member(StoreId(request.store_id), book).await?;
         cell.create_range(range).await.map_err(ControlError::from)?;
@@ -168,6 +168,47 @@ impl AdminHandler for Node {
 
     async fn repair(&self, request: wire::RepairRequest) -> Result<wire::RepairReply, AdminError> {
         self.take_repair_step(request).await
+    }
+
+    async fn quarantine(
+        &self,
+        request: wire::QuarantineRequest,
+    ) -> Result<wire::QuarantineReply, AdminError> {
+        use wire::quarantine_request::Action;
+        let (cell, region) = (self.cell().ok_or(ControlError::NotMember)?, &self.options.region);
+        let failed = |error: StoreError| match error {
+            StoreError::Refused(text) => AdminError::Refused(text),
+            other => AdminError::Failed(other.to_string()),
+        };
+
+        let mut reply = wire::QuarantineReply::default();
+        match request.action {
+            Some(Action::Export(export)) if export.region != *region => {
+                return Err(AdminError::Refused(format!(
+                    "the rows may not leave region {region}; run the command there, with --region {region}"
+                )));
+            }
+            Some(Action::Export(export)) => {
+                let (rows, cursor) =
+                    cell.quarantined_rows(RangeId(export.range_id), export.cursor).await.map_err(failed)?;
+                reply.rows = self.catalog.export_rows(&self.db, rows).await?;
+                reply.cursor = cursor;
+            }
+            Some(Action::DiscardRangeId(range)) => {
+                cell.discard_quarantined(RangeId(range)).await.map_err(failed)?
+            }
+            None => {
+                let all = cell.quarantined().into_iter();
+                reply.replicas = all
+                    .map(|(range, reason)| wire::QuarantinedReplica { range_id: range.0, reason })
+                    .collect();
+            }
+        }
+        Ok(reply)
+    }
+
+    async fn compare(&self, request: wire::CompareRequest) -> Result<wire::CompareReply, AdminError> {
+        crate::comparison::compare(&self.db, self.cell().ok_or(ControlError::NotMember)?, request).await
     }
 
     async fn drain(&self) -> Result<(), AdminError> {

@@ -27,7 +27,7 @@ impl Node {
     pub fn keep_registered<'a>(
         &'a self,
         cell: &'a Cell,
-        cpu_percent: fn() -> u32,
+        cpu_percent: &'a (dyn Fn() -> u32 + Sync),
         on_heartbeat: &'a (dyn Fn() + Sync),
     ) -> BoxFuture<'a, ControlError> {
         Box::pin(async move {
@@ -122,7 +122,9 @@ fn is_fatal(error: &ControlError) -> bool {
 
 fn check_replicas(cell: &Cell, all_stopped_since: &mut Option<Instant>) -> ControlResult<()> {
     let faults: Vec<String> = cell.awake_replicas().iter().filter_map(|replica| replica.fault()).collect();
-    let Some(first) = faults.first().filter(|_| faults.len() == cell.replica_count()) else {
+    // A restart does not end a quarantine, and the administrator needs the process to export the rows.
+    let needs_restart = faults.len() == cell.replica_count() && cell.quarantined().is_empty();
+    let Some(first) = faults.first().filter(|_| needs_restart) else {
         *all_stopped_since = None;
         return Ok(());
     };

@@ -1,0 +1,126 @@
+//! A replica with commits that its group has lost keeps them until an administrator discards it.
+
+use crate::{
+    raft_cluster::{Cluster, FIRST, first_range, key, until},
+    raft_executor::{Client, cluster},
+    rebuild::{order, rows, until_reported},
+};
+use cell::seam::{LogChange, LogStore, StateReader, StateStore};
+use kv::{
+    Bytes, DomicileId, ReplicaKind, Request,
+    command::{Keyspace, WriteBatch},
+    damage::Condition,
+};
+use std::{sync::Arc, time::Duration};
+use tokio::time::sleep;
+
+const ROWS: usize = 20;
+/// Longer than any timer of a cell that could delete a replica. The clock is simulated.
+const ALL_TIMERS: Duration = Duration::from_secs(70);
+
+/// Cells 1 and 2 acknowledge rows while cell 3 is down. They are large enough for several pages of an export.
+async fn acknowledged_by_two() -> (Arc<Cluster>, Client) {
+    let (c, client) = cluster().await;
+    client.get(0).await;
+    c.crash(3).await;
+    for n in 0..ROWS as u64 {
+        client.put(n, &"x".repeat(10_000)).await.unwrap();
+    }
+    (c, client)
+}
+
+/// Cell 2 forgets everything, and goes on with cell 3 while cell 1 is down. Then cell 1 returns.
+async fn lose_commits(c: &Arc<Cluster>, later_writes: u64) -> Client {
+    // The log does not learn that the state is durable.
+    c.disks[&1].state.persist().unwrap();
+    c.crash(1).await;
+    c.crash(2).await;
+
+    let (disk, mut all) = (&c.disks[&2], WriteBatch::default());
+    for keyspace in [Keyspace::Versions, Keyspace::Local] {
+        disk.state.range(keyspace, &[], &[], false).for_each(|row| all.delete(keyspace, &row.unwrap().0));
+    }
+    disk.state.write(&[&all]).unwrap();
+    for group in disk.log.groups() {
+        disk.log.submit(group, vec![LogChange::Remove], Box::new(|_| ()));
+    }
+    c.start(2).await.create_range(first_range()).await.unwrap();
+    c.start(3).await;
+
+    let client = Client(c.distributor(78));
+    for n in 0..later_writes {
+        client.put(100 + n, "later").await.unwrap();
+    }
+    c.start(1).await;
+    until_reported(c, 1, Condition::Quarantined).await;
+    client
+}
+
+/// Counts the test's rows in all quarantined replicas of cell 1.
+async fn exported_rows(c: &Cluster) -> usize {
+    let (cell, mut count) = (c.cell(1), 0);
+    for range in cell.quarantined().into_keys() {
+        let mut cursor = Some(Bytes::new());
+        while let Some(from) = cursor {
+            let (page, next) = cell.quarantined_rows(range, from).await.unwrap();
+            count += page.iter().filter(|row| row.key >= key(0)).count();
+            cursor = Some(next).filter(|next| !next.is_empty());
+        }
+    }
+    count
+}
+
+#[tokio::test(start_paused = true)]
+async fn lost_commits_outlast_removal_snapshots_and_restarts_until_they_are_discarded() {
+    // The log of the new leader is shorter than the lost one, or longer.
+    for (later_writes, restarts) in [(1, 0), (60, 1)] {
+        let (c, _) = acknowledged_by_two().await;
+        let client = lose_commits(&c, later_writes).await;
+        for kind in [ReplicaKind::Leaving, ReplicaKind::Voter] {
+            for _ in 0..restarts {
+                c.crash(1).await;
+                assert!(c.start(1).await.damage().unwrap().has_quarantined_replicas());
+            }
+            order(&client, 1, kind).await;
+            sleep(ALL_TIMERS).await;
+        }
+        c.cell(1).destroy_domicile(DomicileId::SYSTEM).await.unwrap();
+        assert_eq!(exported_rows(&c).await, ROWS);
+
+        c.cell(1).discard_quarantined(FIRST).await.unwrap();
+        assert!(c.cell(1).discard_quarantined(FIRST).await.is_err());
+        let is_rebuilt = || rows(&c, 1) == later_writes as usize && c.cell(1).damage().is_none();
+        until("the replica is rebuilt", 60, is_rebuilt).await;
+        c.crash(1).await;
+        assert!(c.start(1).await.broken_ranges().is_empty());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_ranges_of_a_lost_split_are_quarantined_too() {
+    let (c, client) = acknowledged_by_two().await;
+    client.send(Request::cut(key(10), None)).await.unwrap();
+    let client = lose_commits(&c, 1).await;
+
+    order(&client, 1, ReplicaKind::Leaving).await;
+    until("all three ranges are quarantined", 120, || c.cell(1).quarantined().len() == 3).await;
+    assert_eq!(exported_rows(&c).await, ROWS);
+
+    for range in c.cell(1).quarantined().into_keys() {
+        c.cell(1).discard_quarantined(range).await.unwrap();
+    }
+    until("all three are deleted", 120, || c.cell(1).replica_count() == 0).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_discarded_replica_never_runs_again_and_keeps_its_rows_while_it_is_a_member() {
+    let (c, _) = acknowledged_by_two().await;
+    lose_commits(&c, 1).await;
+    c.cell(1).discard_quarantined(FIRST).await.unwrap();
+    c.crash(1).await;
+    c.start(1).await;
+
+    until_reported(&c, 1, Condition::Stopped).await;
+    sleep(ALL_TIMERS).await;
+    assert_eq!((c.cell(1).replica_count(), rows(&c, 1)), (0, ROWS));
+}
