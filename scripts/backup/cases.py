@@ -2,6 +2,7 @@
 
 import argparse
 import itertools
+import os
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
@@ -13,7 +14,7 @@ from random import Random
 
 from cluster import SECOND_BASE_PORT, Cluster, Failure, until
 
-from . import ledger, markers
+from . import disaster, ledger, markers, memory
 from .bank import DATABASE, REGIONS, Bank, timestamp
 from .location import JOB_TIMEOUT_S, LOCATION, Job, Site, await_restorable, create_location, status
 from .proxy import FLAKY, Fault, Proxy
@@ -30,6 +31,7 @@ LAG_S = 40
 GROWTH_BYTES_MAX = 200 << 20
 HOLD_S = 60
 RETENTION_S = 60
+LARGE_RESTORE_MB = 800
 PARCELS = 160
 PARCEL_RANGES = 16
 # Two rounds of the placement driver leave so many, or a few more if a merge is given up.
@@ -245,7 +247,7 @@ def outage(trial: Trial) -> None:
     seconds = []
     with trial.schedule(), trial.bank.open():
         for fault in Fault.SILENCE, Fault.CUT_REQUEST, Fault.SLOW_DOWN, Fault.FULL:
-            memory, began = cluster.memory_bytes(), time.time()
+            at_start, began = cluster.memory_bytes(), time.time()
             with proxy.failing({fault: 1}):
                 trial.bank.await_transfers(TRANSFERS_IN_OUTAGE)
                 until("the lag is a metric", lambda: max(cluster.metric("meridian_backup_lag_seconds"), default=0) > LAG_S)
@@ -253,7 +255,7 @@ def outage(trial: Trial) -> None:
                 seconds.append(int((began + time.time()) / 2))
                 if status(cluster, DATABASE).seconds()[-1] >= seconds[-1]:
                     raise Failure(f"every write is {fault.value}, and still the last restorable moment advances")
-                if (grown := max(now - before for now, before in zip(cluster.memory_bytes(), memory))) > GROWTH_BYTES_MAX:
+                if (grown := max(now - before for now, before in zip(cluster.memory_bytes(), at_start))) > GROWTH_BYTES_MAX:
                     raise Failure(f"a process has grown by {grown >> 20} MiB while every write was {fault.value}")
             trial.catch_up()
             until("the error is over", lambda: not status(cluster, DATABASE).error)
@@ -375,8 +377,22 @@ def empty_cluster(trial: Trial) -> None:
         new.check_health()
 
 
+def smaller_cluster(trial: Trial) -> None:
+    """Backups are restored without a region's key, without that region, and into fewer cells."""
+    disaster.restore_what_is_left(trial.cluster.home.with_name("disaster"))
+
+
+def limited_memory(trial: Trial) -> None:
+    """A database is restored into cells whose cgroups have less memory than its size. It needs root."""
+    if os.getuid() != 0:
+        print("     skipped: cgroups need root")
+        return
+    memory.restore_within_limit(trial.cluster.home.with_name("memory"), LARGE_RESTORE_MB)
+
+
 Case = Callable[[Trial], None]
 SHORT: list[Case] = [any_second, no_row_abroad, damage]
 NEED_PROXY: list[Case] = [outage, hold_ends, cancelled, each_step]
 # The search for markers comes after the faults, and before retention deletes what they have left.
 ALL: list[Case] = [any_second, merges, rewrites, damage, *NEED_PROXY, empty_cluster, no_row_abroad, retention]
+ALL += [smaller_cluster, limited_memory]

@@ -8,18 +8,18 @@ use std::path::{Path, PathBuf};
 use tokio_postgres::Client;
 
 /// Options of a schedule. By default, a second full backup would begin in a test that runs at midnight.
-const QUICK_LOG: &str = "log_every = '1 s', full = '@every 24 h'";
+pub const QUICK_LOG: &str = "log_every = '1 s', full = '@every 24 h'";
 
 /// The row of a job.
-struct Done {
-    id: String,
-    kind: String,
-    moment: String,
-    rows: u64,
-    detail: String,
+pub struct Done {
+    pub id: String,
+    pub kind: String,
+    pub moment: String,
+    pub rows: u64,
+    pub detail: String,
 }
 
-async fn job(client: &Client, sql: &str) -> Done {
+pub async fn job(client: &Client, sql: &str) -> Done {
     let row = table(client, sql).await.pop().expect("a row");
     let [id, state, kind, _, moment, rows, _, detail] = <[String; 8]>::try_from(row).expect("eight columns");
     assert_eq!(state, "succeeded", "{sql}");
@@ -27,12 +27,12 @@ async fn job(client: &Client, sql: &str) -> Done {
 }
 
 /// Gives the location `vault` a site; an empty region means the default site.
-async fn add_site(client: &Client, region: &str, folder: &Path) {
+pub async fn add_site(client: &Client, region: &str, folder: &Path) {
     let whose = if region.is_empty() { String::new() } else { format!("for region \"{region}\"") };
     run(client, &format!("create backup location vault {whose} at 'file://{}'", folder.display())).await;
 }
 
-fn data_files(folder: &Path) -> Vec<PathBuf> {
+pub fn data_files(folder: &Path) -> Vec<PathBuf> {
     let mut files = Vec::new();
     for entry in std::fs::read_dir(folder).expect("a folder") {
         let path = entry.expect("an entry").path();

@@ -287,7 +287,14 @@ impl Parser<'_> {
             analyze = self.eat("analyze") || self.eat("analyse");
             verbose = self.eat("verbose");
         }
-        let statement = Box::new(self.inner_statement()?);
+        let mut statement = Box::new(self.inner_statement()?);
+        if backup::mark_explained(&mut statement.kind) {
+            if analyze || json {
+                let option = if analyze { "ANALYZE" } else { "(FORMAT JSON)" };
+                return Err(PlanError::not_supported(format!("EXPLAIN {option} of BACKUP or RESTORE")));
+            }
+            return Ok(statement.kind);
+        }
         Ok(StatementKind::Explain { analyze, verbose, costs, distsql, consistency, json, timing, statement })
     }
 }

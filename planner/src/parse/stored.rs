@@ -30,6 +30,22 @@ pub(crate) fn reads_ctid(sql: &str) -> bool {
     super::view::parse_query(sql).is_ok_and(|query| Node::Query(&query).any(names_ctid))
 }
 
+/// Visits every expression of a stored expression or query, in subqueries too. A text that is neither has none.
+pub fn visit_expressions(sql: &str, visit: &mut dyn FnMut(&Expr)) {
+    let visit = std::cell::RefCell::new(visit);
+    let on_node = |node: Node<'_>| {
+        if let Node::Expr(expr) = node {
+            (*visit.borrow_mut())(expr);
+        }
+        false
+    };
+    if let Ok(expr) = super::parse_expr(sql) {
+        Node::Expr(&expr).any(on_node);
+    } else if let Ok(query) = super::view::parse_query(sql) {
+        Node::Query(&query).any(on_node);
+    }
+}
+
 /// The byte behind each token of a text.
 pub(crate) fn token_ends(sql: &str) -> Vec<usize> {
     tokenize(sql).unwrap_or_default().iter().map(|token| token.end).collect()

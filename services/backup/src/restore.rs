@@ -8,28 +8,32 @@
 //! open     all databases in one commit
 //! ```
 //! The job records a database before it makes it, so whoever takes the job over or back knows of every one.
+//! Tables for an existing database get their descriptors only in the last step (`existing`).
 
 use crate::context::Context;
+use crate::existing::Existing;
 use crate::failure::{invalid, name_taken, not_now};
-use crate::history::{bare_role, database_of};
+use crate::history::database_of;
 use crate::order::{Answer, Check, Order, Part, Task};
-use crate::records;
+use crate::roles::{Roles, roles_in};
 use crate::selection::{self, region_here};
 use crate::sites::{Asker, Sites};
-use crate::source::Source;
-use crate::standby;
-use crate::transplant::{self, Selection};
-use catalog::backup::{Destination, RestoreOptions, Work, WorkKind};
+use crate::source::{Source, with_remedy};
+use crate::transplant::{self, Graft, Lineage, Selection, Transplant};
+use crate::{catch_up, records, remarks, standby};
+use catalog::backup::{Destination, RestoreOptions, RestoredGoal, Site, Work, WorkKind};
 use catalog::descriptor::StoredSetting;
-use catalog::{DatabaseDescriptor, Descriptor, DescriptorKind, RoleDescriptor, reserved};
+use catalog::{DatabaseDescriptor, Descriptor, DescriptorKind, Feature, reserved};
 use futures::future::try_join_all;
-use kv::{Bytes, DomicileId, Span};
+use kv::{Bytes, DomicileId, Span, SurvivalGoal};
 use schema::{Restoring, ServiceWorker};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tables::error::{SqlError, SqlResult, SqlState};
 
-/// Remarks or problems in one message.
+/// Every cluster has this database, and RESTORE CLUSTER is usually sent from it.
+const MAINTENANCE_DATABASE: &str = "postgres";
+/// Problems in one message.
 const NAMED_MAX: usize = 10;
 
 pub async fn run(cx: &Context, worker: &ServiceWorker, work: Work) -> SqlResult<()> {
@@ -41,6 +45,10 @@ pub async fn run(cx: &Context, worker: &ServiceWorker, work: Work) -> SqlResult<
         records::save(worker, &restore.work).await?;
     }
 
+    if !restore.creates_databases() {
+        return Box::pin(restore.publish()).await;
+    }
+
     let age = Duration::from_nanos(cx.now().wall_ns.saturating_sub(worker.job().created.wall_ns));
     worker.waiting("the backup of its new rows", Box::pin(restore.have_copied(Some(age)))).await?;
 
@@ -49,11 +57,17 @@ pub async fn run(cx: &Context, worker: &ServiceWorker, work: Work) -> SqlResult<
     restore.catalog.open(&ids, &settings).await
 }
 
-/// Drops the databases that are not open. The roles that the job has made stay.
+/// Drops the databases that are not open, or erases the tables that are not published. The roles that the job has made stay.
 pub async fn take_back(cx: &Context, worker: &ServiceWorker, work: &Work) -> SqlResult<()> {
     let catalog = Restoring::new(&cx.jobs, worker);
     for destination in &work.destinations {
-        catalog.remove(destination.database_id).await?;
+        if work.restore.into_database.is_empty() {
+            catalog.remove(destination.database_id).await?;
+        } else {
+            catalog.erase_unpublished(destination).await?;
+            let domicile_ids: Vec<u32> = destination.domiciles.values().copied().collect();
+            records::forget_positions(&cx.db, worker.job().id, &domicile_ids).await;
+        }
     }
     Ok(())
 }
@@ -61,6 +75,7 @@ pub async fn take_back(cx: &Context, worker: &ServiceWorker, work: &Work) -> Sql
 pub struct Restore<'a> {
     sites: &'a Sites<'a>,
     catalog: Restoring,
+    lineage: Lineage,
     pub source: Source,
     pub work: Work,
 }
@@ -76,16 +91,38 @@ pub enum Pass {
 impl<'a> Restore<'a> {
     /// Chooses the backup, and records the choice.
     pub async fn begin(sites: &'a Sites<'a>, mut work: Work) -> SqlResult<Restore<'a>> {
-        let source = Source::choose(sites, &work).await?;
+        let cx = sites.cx;
+        if work.moment.is_zero() {
+            let version = schema::cluster_version(&cx.db).await?;
+            work.restore.has_rules_of_0_10 = version.allows(Feature::Of0_10("the rules of a restore"));
+        }
+
+        let mut source = Box::pin(Source::choose(sites, &work)).await?;
+        let is_own = source.about.origin == records::origin(&cx.db).await?;
+        let wants_newest = work.moment.is_zero() && work.asked_moment.is_zero();
+        if is_own && wants_newest && !work.database.is_empty() && work.kind() != WorkKind::Verify {
+            source = Box::pin(catch_up::last_moment(sites, &work, source)).await?;
+        }
         (work.series, work.moment) = (source.series.clone(), source.moment);
+        remarks::add(&mut work.remarks, source.remarks.clone());
         records::save(sites.worker, &work).await?;
-        Ok(Restore { sites, catalog: Restoring::new(&sites.cx.jobs, sites.worker), source, work })
+
+        let lineage = if is_own { Lineage::SameCluster } else { Lineage::OtherCluster };
+        let restore =
+            Restore { sites, catalog: Restoring::new(&cx.jobs, sites.worker), lineage, source, work };
+        restore.check_regions()?;
+        Ok(restore)
     }
 
     /// Makes, fills and checks the databases. What people should know of them is in `Work::detail` afterwards.
     pub async fn build(&mut self) -> SqlResult<()> {
-        self.check_region_map()?;
-        let mut remarks = self.make_all().await?;
+        let planned = Box::pin(self.plan()).await?;
+        if self.work.database.is_empty() {
+            self.catalog.provide_roles(&self.roles().await?.backup).await?;
+        }
+        for destination in planned {
+            Box::pin(self.make(destination)).await?;
+        }
 
         for position in 0..self.work.destinations.len() {
             let destination = self.work.destinations[position].clone();
@@ -93,6 +130,7 @@ impl<'a> Restore<'a> {
                 for answer in self.pass(&destination, Pass::Fill).await? {
                     self.work.rows += answer.rows;
                     self.work.bytes += answer.bytes;
+                    self.note(&destination, answer.remarks);
                 }
                 self.work.destinations[position].is_filled = true;
                 records::save(self.sites.worker, &self.work).await?;
@@ -102,21 +140,78 @@ impl<'a> Restore<'a> {
             records::forget_positions(&self.sites.cx.db, self.sites.worker.job().id, &domicile_ids).await;
         }
 
-        if self.work.kind() == WorkKind::Restore {
+        if self.work.kind() == WorkKind::Restore && self.creates_databases() {
             Box::pin(self.have_copied(None)).await?;
         }
-        for destination in &self.work.destinations {
-            remarks.extend(self.check(destination).await?);
-            let selection =
-                selection::select(&self.source.descriptors, destination.source_id, &self.work.restore)?;
-            remarks.extend_from_slice(selection.notes());
+        for destination in self.work.destinations.clone() {
+            let problems = self.check(&destination).await?;
+            self.note(&destination, problems);
+            self.note_differences(&destination)?;
         }
-
-        let further = remarks.len().saturating_sub(NAMED_MAX);
-        remarks.truncate(NAMED_MAX);
-        remarks.extend((further > 0).then(|| format!("and {further} more remarks")));
-        self.work.detail = remarks.join("; ");
+        self.work.detail = self.work.remarks.join("; ");
         Ok(())
+    }
+
+    fn creates_databases(&self) -> bool {
+        self.work.restore.into_database.is_empty()
+    }
+
+    fn transplant(&self, destination: &Destination) -> SqlResult<(Selection, Transplant)> {
+        selection::transplant(&self.source.descriptors, destination, &self.work.restore, &self.work.roles)
+    }
+
+    /// Adds remarks on one database.
+    pub fn note(&mut self, destination: &Destination, notes: Vec<String>) {
+        let place = if self.work.database.is_empty() {
+            format!("in database \"{}\", ", destination.name)
+        } else {
+            String::new()
+        };
+        remarks::add(&mut self.work.remarks, notes.into_iter().map(|note| format!("{place}{note}")));
+    }
+
+    /// Adds the remarks that follow from the catalog.
+    pub fn note_differences(&mut self, destination: &Destination) -> SqlResult<()> {
+        let (selection, transplant) = self.transplant(destination)?;
+        self.note(destination, [selection.notes(), &transplant.notes[..]].concat());
+        Ok(())
+    }
+
+    /// Fits the tables into the existing database as it is now. `None`: an earlier worker has published them.
+    pub async fn graft(&self, destination: &Destination) -> SqlResult<Option<Graft>> {
+        if self.catalog.is_published(destination).await? {
+            return Ok(None);
+        }
+        let existing = Existing::read(&self.catalog, destination).await?;
+        existing.graft(&self.transplant(destination)?, destination, &self.work.restore).map(Some)
+    }
+
+    async fn publish(&mut self) -> SqlResult<()> {
+        for destination in &self.work.destinations {
+            assert!(destination.is_filled && self.work.is_checked, "only complete tables are published");
+            let Some(mut graft) = self.graft(destination).await? else { continue };
+            graft.existing.extend(self.named_roles(destination).await?);
+
+            // Another attempt may choose other names, so these remarks are not kept for it.
+            let mut all = self.work.remarks.clone();
+            remarks::add(&mut all, graft.notes);
+            self.work.detail = all.join("; ");
+            records::save(self.sites.worker, &self.work).await?;
+            self.catalog.publish(&graft.new, &graft.existing).await?;
+        }
+        Ok(())
+    }
+
+    /// The roles that unpublished tables name. Nothing has kept them from being dropped so far.
+    async fn named_roles(&self, destination: &Destination) -> SqlResult<Vec<Descriptor>> {
+        let selection = transplant::select(&self.source.descriptors, destination, &self.work.restore)?;
+        let ids: BTreeSet<u32> = selection.role_ids().iter().map(|id| self.work.roles[id]).collect();
+        let mut roles = self.catalog.objects_in(0).await?;
+        roles.retain(|role| ids.contains(&role.id));
+        if roles.len() < ids.len() {
+            return Err(not_now("a role of the restored tables was dropped meanwhile; restore again"));
+        }
+        Ok(roles)
     }
 
     fn database_ids(&self) -> Vec<u32> {
@@ -133,7 +228,7 @@ impl<'a> Restore<'a> {
         standby::copy_ahead(cx, self.sites.worker.job().id, "", age).await
     }
 
-    fn check_region_map(&self) -> SqlResult<()> {
+    fn check_regions(&self) -> SqlResult<()> {
         let (options, source) = (&self.work.restore, &self.source);
         let is_known = |region: &String| {
             source.databases.iter().any(|(_, database)| database.region(region).is_some())
@@ -141,6 +236,14 @@ impl<'a> Restore<'a> {
         };
         if let Some(region) = options.regions.keys().find(|region| !is_known(region)) {
             return Err(invalid(format!("region_map names \"{region}\", which is no region of the backup")));
+        }
+        let has_site = |region: &String| self.sites.all.iter().any(|site| site.region == *region);
+        if let Some(region) =
+            options.without_regions.iter().find(|region| !is_known(region) && !has_site(region))
+        {
+            return Err(invalid(format!(
+                "without_regions names \"{region}\", which is no region of the backup"
+            )));
         }
 
         for (_, database) in &source.databases {
@@ -153,36 +256,151 @@ impl<'a> Restore<'a> {
         Ok(())
     }
 
-    /// Makes the databases that are not there yet. It looks at all names first, so that a taken one leaves nothing behind.
-    async fn make_all(&mut self) -> SqlResult<Vec<String>> {
-        let (mut wanted, mut remarks) = (Vec::new(), Vec::new());
-        for (id, database) in self.source.databases.clone() {
-            if self.is_made(id).await? {
+    /// Decides where the databases go that are not made yet. It looks at all of them first, so that a refusal leaves nothing behind.
+    pub async fn plan(&mut self) -> SqlResult<Vec<Destination>> {
+        let mut planned = Vec::new();
+        for (source_id, database) in self.source.databases.clone() {
+            if self.is_made(source_id).await? {
                 continue;
             }
-
-            let name =
-                [&self.work.restore.new_name, &self.work.database].into_iter().find(|name| !name.is_empty());
-            let name = name.cloned().unwrap_or(database.name);
-            if !records::is_taken(&self.sites.cx.db, &name).await? {
-                wanted.push((id, name));
-            } else if !self.work.database.is_empty() {
-                return Err(name_taken(&name, "the option new_db_name gives it another name"));
-            } else if self.work.restore.skips_existing || self.is_empty(id) {
-                remarks.push(format!("database \"{name}\" exists, and was skipped"));
-            } else {
-                return Err(name_taken(&name, "drop or rename it, or give the option skip_existing"));
+            let options = &self.work.restore;
+            let is_gone = |own: &catalog::DatabaseRegion| {
+                options.without_regions.contains(&own.name) && !options.regions.contains_key(&own.name)
+            };
+            if self.work.database.is_empty()
+                && !database.regions.is_empty()
+                && database.regions.iter().all(is_gone)
+            {
+                remarks::add(
+                    &mut self.work.remarks,
+                    [format!("database \"{}\" has only omitted regions, and was skipped", database.name)],
+                );
+            } else if let Some(name) = self.name_for(source_id, &database).await? {
+                planned.push(self.destination(source_id, &database, name).await?);
             }
         }
 
-        if self.work.database.is_empty() {
-            let roles = self.roles();
-            self.catalog.provide_roles(&roles).await?;
+        if self.work.kind() != WorkKind::Verify && !self.work.has_noted_roles {
+            let roles = self.roles().await?;
+            let notes = match planned.first().filter(|_| !self.work.database.is_empty()) {
+                Some(destination) => {
+                    let selection =
+                        transplant::select(&self.source.descriptors, destination, &self.work.restore)?;
+                    roles.remarks_for_database(&roles.needed_by(destination.source_id, &selection))
+                }
+                None if self.work.database.is_empty() => roles.remarks_for_cluster(),
+                None => Vec::new(),
+            };
+            remarks::add(&mut self.work.remarks, notes);
+            self.work.has_noted_roles = true;
+            records::save(self.sites.worker, &self.work).await?;
         }
-        for (id, name) in wanted {
-            self.make(id, name).await?;
+        Ok(planned)
+    }
+
+    /// `None`: the database is skipped.
+    async fn name_for(&mut self, source_id: u32, database: &DatabaseDescriptor) -> SqlResult<Option<String>> {
+        let (db, options) = (&self.sites.cx.db, &self.work.restore);
+        let name = [&options.into_database, &options.new_name, &self.work.database]
+            .into_iter()
+            .find(|name| !name.is_empty());
+        let name = name.unwrap_or(&database.name).clone();
+        if !self.creates_databases() || !records::is_taken(db, &name).await? {
+            return Ok(Some(name));
         }
-        Ok(remarks)
+        if !self.work.database.is_empty() {
+            return Err(name_taken(&name, "the option new_db_name gives it another name"));
+        }
+
+        if options.skips_existing || self.is_empty(source_id) {
+            remarks::add(&mut self.work.remarks, [format!("database \"{name}\" exists, and was skipped")]);
+            return Ok(None);
+        }
+        if name != MAINTENANCE_DATABASE {
+            return Err(name_taken(&name, "drop or rename it, or give the option skip_existing"));
+        }
+
+        let mut beside = format!("{name}_restored");
+        if self.source.databases.iter().any(|(_, own)| own.name == beside)
+            || records::is_taken(db, &beside).await?
+        {
+            beside = format!("{beside}_{}", self.sites.worker.job().id);
+        }
+        remarks::add(&mut self.work.remarks, [format!("database \"{name}\" is restored as \"{beside}\"")]);
+        Ok(Some(beside))
+    }
+
+    /// Decides which regions a database keeps, and matches its objects with those of an existing one.
+    async fn destination(
+        &self,
+        source_id: u32,
+        database: &DatabaseDescriptor,
+        name: String,
+    ) -> SqlResult<Destination> {
+        let (options, all) = (&self.work.restore, &self.source.descriptors[..]);
+        let lost_domiciles = self.source.lost_domiciles(database, options);
+        let mut destination = Destination { source_id, name, lost_domiciles, ..Default::default() };
+        let existing = if self.creates_databases() {
+            None
+        } else {
+            Some(Existing::read(&self.catalog, &destination).await?)
+        };
+
+        let available = match &existing {
+            Some(existing) => existing.database.regions.iter().map(|own| own.name.clone()).collect(),
+            None => self.live_regions().await?,
+        };
+        for region in database
+            .regions
+            .iter()
+            .map(|own| &own.name)
+            .filter(|own| !available.contains(region_here(options, own)))
+        {
+            if options.without_regions.contains(region) {
+                destination.dropped_regions.push(region.clone());
+            } else if existing.is_none() {
+                let text = format!(
+                    "region \"{}\" of the backup has no cells here; region_map = '{region}=...' names another, and without_regions omits it",
+                    region_here(options, region)
+                );
+                return Err(SqlError::new(SqlState::UNDEFINED_OBJECT, text));
+            }
+        }
+        if !database.regions.is_empty() && destination.dropped_regions.len() == database.regions.len() {
+            return Err(invalid(format!(
+                "without_regions leaves database \"{}\" no region; region_map names another",
+                database.name
+            )));
+        }
+
+        if let Some(existing) = existing {
+            destination.database_id = existing.id;
+            destination.counterparts = transplant::counterparts(
+                (all, source_id),
+                (&existing.descriptors[..], existing.id),
+                options,
+                self.lineage,
+            )?;
+            destination.domiciles = existing.domiciles(
+                &transplant::select(all, &destination, options)?,
+                &destination,
+                options,
+            )?;
+        }
+        Ok(destination)
+    }
+
+    /// The regions with cells. An omitted one must also answer, since its loss may be too recent for the heartbeats.
+    async fn live_regions(&self) -> SqlResult<BTreeSet<String>> {
+        let (maker, options) = (&self.sites.cx.domiciles, &self.work.restore);
+        let mut regions = maker.premises().await?.regions;
+        let omitted: Vec<String> =
+            options.without_regions.iter().map(|own| region_here(options, own).to_owned()).collect();
+        if !omitted.is_empty() {
+            let missing = maker.missing_regions(&omitted).await;
+            regions.retain(|region| !missing.contains(region));
+        }
+        Ok(regions)
     }
 
     /// Forgets a destination that an earlier worker has recorded and not made, since its domiciles may have been removed.
@@ -212,33 +430,106 @@ impl<'a> Restore<'a> {
         })
     }
 
-    fn roles(&self) -> BTreeMap<u32, RoleDescriptor> {
-        let role = |own: &Descriptor| match &own.kind {
-            Some(DescriptorKind::Role(role)) => Some((own.id, role.clone())),
-            _ => None,
-        };
-        self.source.descriptors.iter().filter_map(role).collect()
+    async fn roles(&self) -> SqlResult<Roles> {
+        Ok(Roles::new(&self.source.descriptors, &self.catalog.objects_in(0).await?, self.lineage))
     }
 
-    async fn make(&mut self, source_id: u32, name: String) -> SqlResult<()> {
-        let options = self.work.restore.clone();
-        let selection = selection::select(&self.source.descriptors, source_id, &options)?;
+    /// Records a destination, and creates its database unless that exists.
+    async fn make(&mut self, mut destination: Destination) -> SqlResult<()> {
+        let selection = transplant::select(&self.source.descriptors, &destination, &self.work.restore)?;
         let code = self.code(selection.module_digests()).await?;
-
-        let database = moved(selection.database(), &name, &options);
-        let domiciles = self.catalog.make_domiciles(&database).await?;
-        if self.work.destinations.is_empty() {
-            self.work.roles = self.role_ids(source_id, &selection).await?;
+        let mut goal = RestoredGoal::Original;
+        if self.creates_databases() {
+            (destination.domiciles, goal) =
+                self.make_domiciles(selection.database(), &destination.name).await?;
+            self.note_goal(&destination, selection.database(), goal);
         }
-        let first_id = self.catalog.take_ids(selection.ids_needed()).await?;
+        if self.work.destinations.is_empty() {
+            self.work.roles = self.role_ids(destination.source_id, &selection).await?;
+        }
+        destination.first_id = self.catalog.take_ids(selection.ids_needed()).await?;
 
-        let mut destination = Destination { source_id, name, first_id, domiciles, ..Default::default() };
-        let transplant =
-            transplant::transplant(&selection, &selection::target(&destination, &options, &self.work.roles))?;
+        let mut transplant = self.transplant(&destination)?.1;
         destination.database_id = transplant.database_id();
+        for descriptor in &mut transplant.descriptors {
+            match &mut descriptor.kind {
+                Some(DescriptorKind::Database(database)) => lower(database, goal),
+                _ if self.creates_databases() => {}
+                Some(DescriptorKind::Table(_)) => destination.table_ids.push(descriptor.id),
+                Some(DescriptorKind::Sequence(_)) => destination.sequence_ids.push(descriptor.id),
+                _ => {}
+            }
+        }
+        if !self.creates_databases() {
+            self.graft(&destination).await?;
+        }
+
         self.work.destinations.push(destination);
         records::save(self.sites.worker, &self.work).await?;
-        self.catalog.create(&transplant.descriptors, &code).await
+        if self.creates_databases() {
+            self.catalog.create(&transplant.descriptors, &code).await
+        } else {
+            Ok(())
+        }
+    }
+
+    /// The goal that was asked for, or a lower one if too few regions remain.
+    pub fn first_goal(&self, database: &DatabaseDescriptor) -> RestoredGoal {
+        let asked = self.work.restore.goal();
+        if database.check_regions().is_ok() { asked } else { asked.max(RestoredGoal::Zone) }
+    }
+
+    pub fn note_goal(
+        &mut self,
+        destination: &Destination,
+        database: &DatabaseDescriptor,
+        goal: RestoredGoal,
+    ) {
+        if goal != RestoredGoal::Original && database.survival_goal() != SurvivalGoal::Zone {
+            self.note(destination, vec!["the survival goal is lowered to SURVIVE ZONE FAILURE".to_owned()]);
+        }
+        if goal == RestoredGoal::OneReplica {
+            self.note(
+                destination,
+                vec!["ranges start with one replica, and get more as far as there are cells".to_owned()],
+            );
+        }
+    }
+
+    /// Returns the new ids by the old ones, and the goal that they meet. A verification takes any goal, since its rows are thrown away.
+    async fn make_domiciles(
+        &self,
+        old: &DatabaseDescriptor,
+        name: &str,
+    ) -> SqlResult<(BTreeMap<u32, u32>, RestoredGoal)> {
+        let (mut database, mut goal) = (moved(old, name, &self.work.restore), self.first_goal(old));
+        let usual_voters = self.sites.cx.domiciles.premises().await?.voters;
+        loop {
+            lower(&mut database, goal);
+            let is_lowest = goal == RestoredGoal::OneReplica;
+            let error = match self
+                .catalog
+                .make_domiciles(&database, if is_lowest { 1 } else { usual_voters })
+                .await
+            {
+                Err(error) if !is_lowest && error.code() == SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE => {
+                    error
+                }
+                made => return Ok((made?, goal)),
+            };
+
+            let value;
+            (goal, value) = match database.survival_goal() {
+                SurvivalGoal::Zone => (RestoredGoal::OneReplica, "none"),
+                _ => (RestoredGoal::Zone, "zone"),
+            };
+            if self.work.kind() != WorkKind::Verify {
+                return Err(not_now(format!(
+                    "{}; or restore with the option survive = '{value}'",
+                    error.0.message
+                )));
+            }
+        }
     }
 
     async fn code(&self, digests: Vec<Vec<u8>>) -> SqlResult<BTreeMap<Vec<u8>, Bytes>> {
@@ -256,16 +547,13 @@ impl<'a> Restore<'a> {
     /// The ids here of the backup's roles. One that the database needs and this cluster lacks is made without any attribute, so that
     /// its rights come along. A database that is only checked makes none, and gives what they own to the job's owner.
     async fn role_ids(&self, source_id: u32, selection: &Selection) -> SqlResult<BTreeMap<u32, u32>> {
-        let (named, all) = (selection.role_ids(), self.roles());
-        let mut ids = self.catalog.find_roles(&all).await?;
+        let roles = self.roles().await?;
+        let mut ids = roles.existing_ids();
         if self.work.kind() == WorkKind::Restore {
-            let mut needed: BTreeMap<u32, RoleDescriptor> =
-                all.iter().map(|(id, role)| (*id, bare_role(role, source_id))).collect();
-            needed.retain(|id, role| named.contains(id) || !role.settings.is_empty());
-            ids.extend(self.catalog.provide_roles(&needed).await?);
+            ids.extend(self.catalog.provide_roles(&roles.needed_by(source_id, selection)).await?);
         }
 
-        for id in named {
+        for id in selection.role_ids() {
             ids.entry(id).or_insert(self.sites.worker.job().owner_role);
         }
         Ok(ids)
@@ -274,7 +562,7 @@ impl<'a> Restore<'a> {
     /// What ALTER ROLE ... IN DATABASE has set, by the ids here.
     fn role_settings(&self) -> Vec<(u32, StoredSetting)> {
         let mut settings = Vec::new();
-        for (old_id, role) in self.roles() {
+        for (old_id, role) in roles_in(&self.source.descriptors) {
             for setting in role.settings {
                 let destination =
                     self.work.destinations.iter().find(|own| own.source_id == setting.database_id);
@@ -321,26 +609,27 @@ impl<'a> Restore<'a> {
         let mut tables =
             if pass == Pass::Check { self.tables_by_domicile(destination)? } else { BTreeMap::new() };
 
-        let (at, job_id, mut asked) = (sites.cx.now(), sites.worker.job().id, Vec::new());
-        for (old, new) in destination.domiciles.clone() {
-            let Some(site) = self.source.site_with(&sites.all, options, DomicileId(old))? else { continue };
+        let mut asked = Vec::new();
+        for (site, part) in self.parts(destination)? {
+            let new = destination.domiciles[&part.domicile_id];
             let region = region_for(&database, DomicileId(new), &site.region)?;
-            let part = || {
-                let (options, destination, roles) =
-                    (options.clone(), destination.clone(), self.work.roles.clone());
-                Part { moment: self.source.moment, options, destination, domicile_id: old, job_id, at, roles }
-            };
             let task = match pass {
-                Pass::Fill => Task::Fill(part()),
-                Pass::Compare => Task::Compare(part()),
+                Pass::Fill => Task::Fill(part),
+                Pass::Compare => Task::Compare(part),
                 Pass::Check => Task::Check(Check {
                     domicile_id: new,
                     table_ids: tables.remove(&new).unwrap_or_default(),
-                    at,
+                    at: part.at,
+                    unpublished: (!self.creates_databases()).then_some(part),
                 }),
             };
             let order = Order { site: site.clone(), series: self.source.series.clone(), task: Some(task) };
-            asked.push(async move { sites.ask_in(&region, new, order).await });
+            asked.push(async move {
+                sites
+                    .ask_in(&region, new, order)
+                    .await
+                    .map_err(|error| with_remedy(error, &sites.all, &site, options))
+            });
         }
 
         let answers = try_join_all(asked).await?;
@@ -353,13 +642,30 @@ impl<'a> Restore<'a> {
         Ok(answers)
     }
 
+    /// The domiciles of a database that are read, each with its site.
+    pub fn parts(&self, destination: &Destination) -> SqlResult<Vec<(Site, Part)>> {
+        let Work { restore: options, roles, moment, .. } = &self.work;
+        let (at, job_id, mut parts) = (self.sites.cx.now(), self.sites.worker.job().id, Vec::new());
+        for old in self
+            .source
+            .domiciles(options)?
+            .into_iter()
+            .filter(|old| destination.domiciles.contains_key(&old.0))
+        {
+            assert!(!destination.lost_domiciles.contains(&old.0), "an omitted domicile is never read");
+            let Some(site) = self.source.site_with(&self.sites.all, options, old)? else { continue };
+            let (options, destination, roles) = (options.clone(), destination.clone(), roles.clone());
+            parts.push((
+                site.clone(),
+                Part { moment: *moment, options, destination, domicile_id: old.0, job_id, at, roles },
+            ));
+        }
+        Ok(parts)
+    }
+
     /// The new tables that have rows in each new domicile.
     fn tables_by_domicile(&self, destination: &Destination) -> SqlResult<BTreeMap<u32, Vec<u32>>> {
-        let options = &self.work.restore;
-        let selection = selection::select(&self.source.descriptors, destination.source_id, options)?;
-        let transplant =
-            transplant::transplant(&selection, &selection::target(destination, options, &self.work.roles))?;
-
+        let transplant = self.transplant(destination)?.1;
         let mut tables = BTreeMap::<u32, Vec<u32>>::new();
         for descriptor in &transplant.descriptors {
             let stored = descriptor.table().filter(|table| !table.is_plain_view() && !table.is_partitioned());
@@ -368,6 +674,12 @@ impl<'a> Restore<'a> {
             }
         }
         Ok(tables)
+    }
+}
+
+fn lower(database: &mut DatabaseDescriptor, goal: RestoredGoal) {
+    if goal != RestoredGoal::Original {
+        database.survival = SurvivalGoal::Zone as i32;
     }
 }
 

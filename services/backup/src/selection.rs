@@ -1,25 +1,27 @@
 //! From what a restore has recorded to what `transplant` needs. The worker and each site go through here, and so agree.
 
-use crate::transplant::{self, Selection, Target};
+use crate::transplant::{self, Selection, Target, Transplant};
 use catalog::Descriptor;
 use catalog::backup::{Destination, RestoreOptions};
 use std::collections::BTreeMap;
 use tables::error::SqlResult;
 
-pub fn select(all: &[Descriptor], database_id: u32, options: &RestoreOptions) -> SqlResult<Selection> {
-    let tables: Vec<_> =
-        options.tables.iter().map(|table| (table.schema.clone(), table.name.clone())).collect();
-    transplant::select(all, database_id, &tables)
-}
-
-pub fn target(destination: &Destination, options: &RestoreOptions, roles: &BTreeMap<u32, u32>) -> Target {
-    Target {
+pub fn transplant(
+    all: &[Descriptor],
+    destination: &Destination,
+    options: &RestoreOptions,
+    roles: &BTreeMap<u32, u32>,
+) -> SqlResult<(Selection, Transplant)> {
+    let selection = transplant::select(all, destination, options)?;
+    let target = Target {
         name: destination.name.clone(),
         first_id: destination.first_id,
         roles: roles.clone(),
         domiciles: destination.domiciles.clone(),
         regions: options.regions.clone(),
-    }
+    };
+    let transplant = transplant::transplant(&selection, &target)?;
+    Ok((selection, transplant))
 }
 
 /// The name here of a region of the backup.

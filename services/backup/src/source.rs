@@ -8,9 +8,13 @@ use crate::history::{descriptor_id, domiciles_of, is_open};
 use crate::moment;
 use crate::order::{About, Entry, Found, ReadCatalog, Survey, Task, Wanted};
 use crate::placement::{site_name, site_near, site_of};
+use crate::records;
+use crate::remarks::listing;
 use crate::selection::region_here;
 use crate::sites::{ROUNDS_MAX, Sites};
-use catalog::backup::{RestoreOptions, Site, Work};
+use crate::transplant;
+use catalog::backup::{Destination, RestoreOptions, Site, Work};
+use catalog::region::Home;
 use catalog::{DatabaseDescriptor, Descriptor, DescriptorKind, reserved};
 use kv::{DomicileId, Span, Timestamp};
 use std::cmp::Reverse;
@@ -25,6 +29,8 @@ pub struct Source {
     pub descriptors: Vec<Descriptor>,
     /// Those that are meant, by their ids in the backup.
     pub databases: Vec<(u32, DatabaseDescriptor)>,
+    /// Remarks on the choice.
+    pub remarks: Vec<String>,
 }
 
 impl Source {
@@ -35,22 +41,80 @@ impl Source {
     pub async fn choose(sites: &Sites<'_>, work: &Work) -> SqlResult<Source> {
         let asked = [work.moment, work.asked_moment].into_iter().find(|at| !at.is_zero());
         let near = site_near(&sites.all, &sites.cx.region);
-        let mut in_order: Vec<&Site> = sites.all.iter().collect();
+        let options = &work.restore;
+        let is_omitted = |site: &Site| {
+            options.without_regions.iter().any(|region| region_here(options, region) == site.region)
+        };
+        let mut in_order: Vec<&Site> = sites.all.iter().filter(|site| !is_omitted(site)).collect();
         in_order.sort_by_key(|site| Some(*site) != near);
 
+        // Every site has the catalog. The tables may not need the nearest one, or it may have been added after the moment.
+        let mut first_error = None;
         for site in in_order {
-            let mut found = survey(sites, site, &work.series, asked.unwrap_or(Timestamp::MAX)).await?;
-            found.retain(|own| {
-                own.about
-                    .as_ref()
-                    .is_none_or(|about| about.database_id == 0 || about.database == work.database)
-            });
-            if !found.is_empty() {
-                let source = pick(sites, site, found, work, asked).await?;
-                return source.agreed(sites, work, asked).await;
+            let error = match Source::at_site(sites, site, work, asked).await {
+                Ok(Some(source)) => return source.agreed(sites, work, asked).await,
+                Ok(None) => continue,
+                Err(error) if error.is_transient() => return Err(error),
+                Err(error) => error,
+            };
+            let lacks_moment = asked.is_some() && error.code() == SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE;
+            first_error.get_or_insert(with_remedy(error, &sites.all, site, options));
+            if options.tables.is_empty() && !lacks_moment {
+                break;
             }
         }
-        Err(no_backup(work, None))
+        Err(first_error.unwrap_or_else(|| no_backup(work, None)))
+    }
+
+    /// `None`: the site has no series that could hold the database.
+    async fn at_site(
+        sites: &Sites<'_>,
+        site: &Site,
+        work: &Work,
+        asked: Option<Timestamp>,
+    ) -> SqlResult<Option<Source>> {
+        let mut found = survey(sites, site, &work.series, asked.unwrap_or(Timestamp::MAX)).await?;
+        found.retain(|own| {
+            own.about.as_ref().is_none_or(|about| about.database_id == 0 || about.database == work.database)
+        });
+        if found.is_empty() {
+            return Ok(None);
+        }
+
+        let mut source = pick(sites, site, found.clone(), work, asked).await?;
+        if asked.is_none() {
+            source.remarks = source.alternatives(&found, &work.database);
+            let (cx, about) = (sites.cx, &source.about);
+            if about.epoch < cx.epoch().await? && about.origin == records::origin(&cx.db).await? {
+                let text = "the backup predates a repair with data loss, and has none of the writes since";
+                source.remarks.push(text.to_owned());
+            }
+        }
+        Ok(Some(source))
+    }
+
+    /// Remarks on earlier databases of this name, which the user may have meant.
+    fn alternatives(&self, found: &[Found], name: &str) -> Vec<String> {
+        let is_other = |about: &About| {
+            let is_chosen =
+                about.database_id == 0 || self.databases.iter().any(|(id, _)| *id == about.database_id);
+            about.database == name
+                && !(is_chosen && (about.origin, about.epoch) == (self.about.origin, self.about.epoch))
+        };
+        let older =
+            found.iter().filter(|own| own.about.as_ref().is_some_and(is_other)).map(|own| &own.series);
+        let mut remarks = Vec::from_iter(listing(
+            "older series of this name exist, and the option series chooses one",
+            older,
+        ));
+
+        let is_namesake = |own: &Descriptor| matches!(&own.kind, Some(DescriptorKind::Database(own)) if own.dropped && own.restoring_job_id == 0 && own.name == name);
+        if self.descriptors.iter().any(is_namesake) {
+            remarks.push(format!(
+                "an earlier database \"{name}\" was dropped, and AS OF SYSTEM TIME chooses it"
+            ));
+        }
+        remarks
     }
 
     async fn read(
@@ -68,6 +132,7 @@ impl Source {
             site,
             descriptors: Vec::new(),
             databases: Vec::new(),
+            remarks: Vec::new(),
         };
         let (about, entries) = source.catalog(sites, reserved::descriptor_span()).await?;
 
@@ -114,16 +179,43 @@ impl Source {
         site_of(all, region).or(is_one_bucket.then_some(&self.site)).map(Some).ok_or_else(|| {
             let site = if region.is_empty() { "default site".to_owned() } else { format!("site for region \"{region}\"") };
             not_now(format!(
-                "backup location \"{}\" has no {site}, where a part of the backup lies; CREATE BACKUP LOCATION adds it",
+                "backup location \"{}\" has no {site}, where a part of the backup lies; CREATE BACKUP LOCATION adds it, and the option without_regions omits a region",
                 self.site.location
             ))
         })
     }
 
+    /// The domiciles of a database that `without_regions` omits: those at the sites of these regions, and those bound to them.
+    pub fn lost_domiciles(&self, database: &DatabaseDescriptor, options: &RestoreOptions) -> Vec<u32> {
+        let is_omitted = |region: &String| options.without_regions.contains(region);
+        let lost = |home: Home<'_>| {
+            let domicile = database.domicile(home, 0);
+            let is_bound = domicile.hides_keys || matches!(home, Home::Region(_));
+            let lacks_site = self.about.homes.get(&domicile.domicile_id).is_some_and(is_omitted);
+            (lacks_site || is_bound && is_omitted(&domicile.home_region)).then_some(domicile.domicile_id)
+        };
+        database.homes().into_iter().filter_map(lost).collect()
+    }
+
+    /// The domiciles whose rows are read.
+    pub fn domiciles(&self, options: &RestoreOptions) -> SqlResult<Vec<DomicileId>> {
+        let mut needed = Vec::new();
+        for (source_id, database) in &self.databases {
+            let (mut own, lost) = (domiciles_of(database), self.lost_domiciles(database, options));
+            if !options.tables.is_empty() {
+                let whole = Destination { source_id: *source_id, ..Default::default() };
+                let used = transplant::select(&self.descriptors, &whole, options)?.domiciles();
+                own.retain(|domicile| used.contains(&domicile.0));
+            }
+            needed.extend(own.into_iter().filter(|domicile| !lost.contains(&domicile.0)));
+        }
+        Ok(needed)
+    }
+
     /// Each site that is needed, once.
     pub fn sites(&self, all: &[Site], options: &RestoreOptions) -> SqlResult<Vec<Site>> {
         let mut needed = vec![self.site.clone()];
-        for domicile in self.databases.iter().flat_map(|(_, database)| domiciles_of(database)) {
+        for domicile in self.domiciles(options)? {
             let site = self.site_with(all, options, domicile)?.filter(|site| !needed.contains(site));
             needed.extend(site.cloned());
         }
@@ -140,7 +232,7 @@ impl Source {
         found: &Found,
     ) -> SqlResult<()> {
         let Some(held) = &found.home else { return Ok(()) };
-        for domicile in self.databases.iter().flat_map(|(_, database)| domiciles_of(database)) {
+        for domicile in self.domiciles(options)? {
             if let Some(home) = self.about.homes.get(&domicile.0).filter(|home| *home != held)
                 && self.site_with(all, options, domicile)? == Some(site)
             {
@@ -157,10 +249,17 @@ impl Source {
         for _ in 0..ROUNDS_MAX {
             let mut least = self.moment;
             for site in self.sites(&sites.all, &work.restore)? {
-                let found = survey(sites, &site, &self.series, self.moment).await?.pop().unwrap_or_default();
+                let remedy = |error| with_remedy(error, &sites.all, &site, &work.restore);
+                let found = survey(sites, &site, &self.series, self.moment)
+                    .await
+                    .map_err(remedy)?
+                    .pop()
+                    .unwrap_or_default();
                 self.require_own_rows(&sites.all, &work.restore, &site, &found)?;
                 if found.moment.is_zero() || (asked.is_some() && found.moment < self.moment) {
-                    return Err(not_covered(&site, self.moment, &[found]));
+                    let (is_empty, error) =
+                        (found.first.is_zero(), not_covered(&site, self.moment, &[found]));
+                    return Err(if is_empty { suggest_omission(error, &site, &work.restore) } else { error });
                 }
                 if found.moment < self.moment {
                     require_whole(&site, &found)?;
@@ -171,7 +270,8 @@ impl Source {
             if least == self.moment {
                 return Ok(self);
             }
-            self = Source::read(sites, &self.site, &self.series, least, &work.database).await?;
+            let earlier = Source::read(sites, &self.site, &self.series, least, &work.database).await?;
+            self = Source { remarks: self.remarks, ..earlier };
             if self.databases.is_empty() {
                 return Err(no_backup(work, Some(least)));
             }
@@ -180,6 +280,25 @@ impl Source {
             "the sites of the location have no recent moment in common; choose one with AS OF SYSTEM TIME",
         ))
     }
+}
+
+/// Names the option `without_regions` in an error about the bucket or the key of one of several sites.
+pub fn with_remedy(error: SqlError, all: &[Site], site: &Site, options: &RestoreOptions) -> SqlError {
+    let is_of_site = [SqlState::DATA_CORRUPTED, SqlState::IO_ERROR].contains(&error.code());
+    if is_of_site && all.len() > 1 { suggest_omission(error, site, options) } else { error }
+}
+
+fn suggest_omission(error: SqlError, site: &Site, options: &RestoreOptions) -> SqlError {
+    let region =
+        options.regions.iter().find(|(_, new)| **new == site.region).map_or(&site.region, |(old, _)| old);
+    if region.is_empty() {
+        return error;
+    }
+    let text = format!(
+        "{}; if this site is lost, the option without_regions = '{region}' omits its rows",
+        error.0.message
+    );
+    SqlError::new(error.code(), text)
 }
 
 fn rows_of(home: &str) -> String {

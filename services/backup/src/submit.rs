@@ -1,11 +1,12 @@
 //! Files the job of a statement, and answers with its row.
 
 use crate::context::Context;
-use crate::failure::name_taken;
+use crate::failure::{name_taken, no_database};
 use crate::moment::{self, DAY_S};
 use crate::options::Waiting;
 use crate::records::{self, Subject};
-use catalog::backup::{BackupIndex, Label, Work, WorkKind};
+use catalog::Feature;
+use catalog::backup::{BackupIndex, Label, RestoredGoal, Work, WorkKind};
 use catalog::job::{Job, JobState, ServiceJob};
 use datum::Datum;
 use prost::Message;
@@ -31,6 +32,11 @@ pub async fn submit(
     work: Work,
     waiting: Waiting,
 ) -> SqlResult<Vec<Datum>> {
+    row(&run(cx, session, work, waiting).await?)
+}
+
+/// Files the job, and returns it as it is after the wait.
+pub async fn run(cx: &Context, session: &DdlSession, work: Work, waiting: Waiting) -> SqlResult<Job> {
     let id = match labelled(cx, &work.label).await? {
         Some(id) => id,
         None => {
@@ -45,19 +51,37 @@ pub async fn submit(
         Waiting::UntilEnd => cx.jobs.finish(id).await?,
         Waiting::Detached => cx.jobs.wake(),
     }
-    row(&cx.jobs.read(id).await?.ok_or_else(|| SqlError::internal(format!("job {id} is gone")))?)
+    cx.jobs.read(id).await?.ok_or_else(|| SqlError::internal(format!("job {id} is gone")))
 }
 
 /// Refuses at once what the job would fail at.
 async fn check(cx: &Context, work: &Work) -> SqlResult<()> {
     records::sites(&cx.db, &work.location).await?;
+    let options = &work.restore;
+    let gated = [
+        ("EXPLAIN RESTORE", work.kind() == WorkKind::Explain),
+        ("the option without_regions", !options.without_regions.is_empty()),
+        ("the option survive", options.goal() != RestoredGoal::Original),
+        ("the option into_db", !options.into_database.is_empty()),
+    ];
+    if let Some((name, _)) = gated.into_iter().find(|(_, is_used)| *is_used) {
+        schema::cluster_version(&cx.db).await?.require(Feature::Of0_10(name))?;
+    }
+
     let new_name = if work.restore.new_name.is_empty() { &work.database } else { &work.restore.new_name };
     match work.kind() {
         WorkKind::Full | WorkKind::Incremental if work.asked_moment.is_zero() => {
-            Subject::present(&cx.db, &work.database).await.map(drop)
+            Subject::present(cx, &work.database).await.map(drop)
+        }
+        WorkKind::Restore if !options.into_database.is_empty() => {
+            let exists = records::is_taken(&cx.db, &options.into_database).await?;
+            if exists { Ok(()) } else { Err(no_database(&options.into_database)) }
         }
         WorkKind::Restore if !new_name.is_empty() => match records::is_taken(&cx.db, new_name).await? {
-            true => Err(name_taken(new_name, "the option new_db_name gives it another name")),
+            true => Err(name_taken(
+                new_name,
+                "the option new_db_name gives it another name, and into_db adds TABLES to it",
+            )),
             false => Ok(()),
         },
         _ => Ok(()),

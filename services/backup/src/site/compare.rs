@@ -1,7 +1,7 @@
 //! Checks the restored rows of a domicile: against their own indexes and constraints, and against the rows that were backed up. Only
 //! names and counts leave the region.
 
-use super::stored::Stored;
+use super::stored::{Stored, is_built};
 use super::write::split_at;
 use crate::context::Context;
 use crate::failure::without_values;
@@ -27,12 +27,23 @@ const PAGE_BYTES: u64 = 1 << 20;
 /// The number of entries and the sum of their hashes, by the id of the restored table.
 type Sums = BTreeMap<u32, (u64, u128)>;
 
-pub async fn check(cx: &Context, asked: &Check, report: &Report) -> SqlResult<Answer> {
+pub async fn check(cx: &Context, order: &Order, asked: &Check, report: &Report) -> SqlResult<Answer> {
+    let unpublished = match &asked.unpublished {
+        Some(part) => Stored::open(cx, order, part.moment).await?.transplant(part).await?.1,
+        None => Arc::default(),
+    };
     cx.db.clock().reach(asked.at).await;
     let checked = async {
         let (db, domicile, at) = (cx.db.clone(), DomicileId(asked.domicile_id), asked.at);
-        let begin =
-            move |id: u32| AbortOnDropHandle::new(tokio::spawn(check_table(db.clone(), id, domicile, at)));
+        let begin = move |id: u32| {
+            AbortOnDropHandle::new(tokio::spawn(check_table(
+                db.clone(),
+                id,
+                domicile,
+                at,
+                unpublished.clone(),
+            )))
+        };
         let mut checks = stream::iter(asked.table_ids.clone()).map(begin).buffer_unordered(TABLES_AT_ONCE);
 
         let mut answer = Answer::default();
@@ -54,8 +65,14 @@ pub async fn check(cx: &Context, asked: &Check, report: &Report) -> SqlResult<An
     txn::history::keep(&cx.db, asked.at, Box::pin(checked)).await
 }
 
-async fn check_table(db: Db, id: u32, domicile: DomicileId, at: Timestamp) -> SqlResult<Vec<Finding>> {
-    let findings = schema::check_here(&db, id, domicile, at).await;
+async fn check_table(
+    db: Db,
+    id: u32,
+    domicile: DomicileId,
+    at: Timestamp,
+    unpublished: Arc<Transplant>,
+) -> SqlResult<Vec<Finding>> {
+    let findings = schema::check_here(&db, id, domicile, at, &unpublished.descriptors).await;
     findings.map_err(|error| without_values("the check", id, error))
 }
 
@@ -80,7 +97,8 @@ pub async fn compare(cx: &Context, order: &Order, part: &Part, report: &Report) 
     // An index that the restore has built is checked against its rows already, and the original may encode the same values otherwise.
     let (stack, mut copied) = (stored.stack(old).await?, Vec::new());
     for span in transplant.spans(old) {
-        match transplant.secondary_index(&span).filter(|_| !stack.covers(&span, part.moment)) {
+        match transplant.secondary_index(&span).filter(|_| is_built(&transplant, &stack, &span, part.moment))
+        {
             Some((table_id, index_id)) => {
                 let built = key::index_span(DomicileId(*new), table_id, index_id);
                 spans = [split_at(spans.clone(), &built.start).0, split_at(spans, &built.end).1].concat();

@@ -3,19 +3,19 @@
 //! ```text
 //! layers -> merged to the moment -> new ids -> sorted blocks -> ingested, some at a time
 //! ```
-//! Secondary indexes that the layers lack are built from the restored rows afterwards.
+//! Secondary indexes that the layers lack, or that are computed from OIDs, are built from the restored rows afterwards.
 
-use super::stored::Stored;
+use super::counters::{ALLOCATED_WITHIN_NS, Counter};
+use super::stored::{Stored, is_built};
 use super::write::split_at;
 use crate::context::Context;
 use crate::failure::{of_bucket, without_values};
 use crate::history::counters_span;
-use crate::moment::SECOND_NS;
 use crate::order::{Answer, Order, Part};
 use crate::records;
+use crate::remarks::listing;
 use crate::transplant::Transplant;
-use catalog::{Descriptor, DescriptorKind, SequenceDescriptor, reserved};
-use kv::draw::Series;
+use catalog::{Descriptor, DescriptorKind, reserved};
 use kv::request::Ingest;
 use kv::{Bytes, DomicileId, Key, Span, Timestamp, key};
 use layers::{Rows, Stack};
@@ -39,8 +39,6 @@ const KEEP_POSITION_EVERY: Duration = Duration::from_secs(5);
 /// Ranges are cut ahead at this size, if the domicile would have so many. A smaller one stays whole, as it would if it had grown.
 const RANGE_BYTES: u64 = 96 << 20;
 const RANGES_MIN: usize = 6;
-/// A transaction draws its values at most this long after its timestamp, because ranges close older timestamps.
-const DRAWN_WITHIN_NS: u64 = 15 * SECOND_NS;
 
 type Row = (Key, Bytes);
 
@@ -80,13 +78,18 @@ pub async fn fill(cx: &Context, order: &Order, part: &Part, report: &Report) -> 
 
     cx.db.clock().reach(part.at).await;
     let filled = async {
-        filling.counters(&descriptors).await?;
+        let remarks = filling.counters(&descriptors).await?;
         drop(descriptors);
-        filling.rows(report).await
+        filling.rows(report).await.map(|rows| (rows, remarks))
     };
-    let rows = txn::history::keep(&cx.db, part.at, Box::pin(filled)).await?;
+    let (rows, remarks) = txn::history::keep(&cx.db, part.at, Box::pin(filled)).await?;
     report.set_left(0);
-    Ok(Answer { rows, bytes: layers.iter().map(|layer| layer.stored_bytes).sum(), ..Default::default() })
+    Ok(Answer {
+        rows,
+        remarks,
+        bytes: layers.iter().map(|layer| layer.stored_bytes).sum(),
+        ..Default::default()
+    })
 }
 
 /// How far a restore has come with a domicile.
@@ -113,9 +116,7 @@ impl Filling<'_> {
 
         // The bucket may have got a copy of an index since an earlier attempt has passed it by.
         let is_absent = |span: &Span| {
-            position.absent.contains(span)
-                || (!self.stack.covers(span, self.part.moment)
-                    && self.transplant.secondary_index(span).is_some())
+            position.absent.contains(span) || is_built(&self.transplant, &self.stack, span, self.part.moment)
         };
         let (absent, spans): (Vec<Span>, Vec<Span>) =
             self.transplant.spans(self.old).into_iter().partition(is_absent);
@@ -182,7 +183,7 @@ impl Filling<'_> {
                     cuts.drain(..passed);
                     self.cut_before(&lot).await?;
                 }
-                let write = write(db.clone(), lot, at, self.part.destination.database_id, self.part.job_id);
+                let write = write(db.clone(), lot, at, Closed::of(self.part));
                 writing.push_back((AbortOnDropHandle::new(tokio::spawn(write)), end, count));
             }
 
@@ -227,60 +228,80 @@ impl Filling<'_> {
         Ok(())
     }
 
-    /// Gives each sequence the furthest value among that of the moment and two later ones, so that none comes again which a restored
-    /// row has. The value of the moment counts too, because the sequence may have been set back since.
-    async fn counters(&self, descriptors: &[Descriptor]) -> SqlResult<()> {
-        let sequences = self.sequences(descriptors);
-        if sequences.is_empty() {
-            return Ok(());
+    /// Restores the sequences, and returns remarks on them.
+    async fn counters(&self, descriptors: &[Descriptor]) -> SqlResult<Vec<String>> {
+        let mut counters = BTreeMap::new();
+        for Descriptor { id, kind, .. } in descriptors {
+            if let Some(DescriptorKind::Sequence(sequence)) = kind
+                && sequence.domicile_id == self.old.0
+                && let Some(new_id) = self.transplant.new_id(*id)
+            {
+                counters.insert(
+                    reserved::sequence_key(self.old, *id),
+                    (Counter::of(sequence), new_id, &sequence.name),
+                );
+            }
         }
-        let moment = self.part.moment;
-        let last = self
-            .stored
-            .layers_of(self.old)
-            .iter()
-            .map(|layer| layer.window.to)
-            .max()
-            .unwrap_or(moment)
-            .max(moment);
+        if counters.is_empty() {
+            return Ok(Vec::new());
+        }
 
-        let mut furthest = BTreeMap::<Key, (i128, Bytes)>::new();
-        for at in BTreeSet::from([moment, moment.add_ns(DRAWN_WITHIN_NS).min(last), last]) {
-            let mut rows = self.stack.rows(vec![counters_span(self.old)], at);
-            while let Some((counters, _)) = self.gather(&mut rows).await? {
-                for (key, value) in counters {
-                    let Some((new_key, series)) = sequences.get(&key) else { continue };
-                    let reach = series.next_after(Some(&value[..])) * i128::from(series.increment.signum());
-                    if furthest.get(new_key).is_none_or(|(known, _)| reach > *known) {
-                        furthest.insert(new_key.clone(), (reach, value));
-                    }
-                }
+        let (span, moment) = (counters_span(self.old), self.part.moment);
+        let mut rows = self.stack.rows(vec![span.clone()], moment);
+        while let Some((stored, _)) = self.gather(&mut rows).await? {
+            for (key, value) in stored {
+                counters.entry(key).and_modify(|(counter, ..)| counter.value = Some(value));
             }
         }
 
-        let lot =
-            blocks_of(furthest.into_iter().map(|(key, (_, value))| (key, value)).collect(), self.part.at);
-        write(self.cx.db.clone(), lot, self.part.at, self.part.destination.database_id, self.part.job_id)
-            .await
+        let last = self.stored.layers_of(self.old).iter().map(|layer| layer.window.to).fold(moment, Ord::max);
+        let later = self.stack.versions(span, moment, moment.add_ns(ALLOCATED_WITHIN_NS).min(last)).await;
+        for version in self.stored.explained(later).await? {
+            if let Some(((counter, ..), value)) = counters.get_mut(&version.key).zip(version.value) {
+                counter.follow(value);
+            }
+        }
+
+        let (mut rows, mut advanced, mut set) = (Vec::new(), Vec::new(), Vec::new());
+        for (counter, new_id, name) in counters.into_values() {
+            advanced.extend(counter.is_advanced.then_some(name));
+            set.extend(counter.was_set.then_some(name));
+            rows.extend(counter.value.map(|value| (reserved::sequence_key(self.new, new_id), value)));
+        }
+        write(self.cx.db.clone(), blocks_of(rows, self.part.at), self.part.at, Closed::of(self.part)).await?;
+
+        let set = listing("sequences were set just after the restored time, which is undone", set);
+        Ok(set.into_iter().chain(listing("sequences skip values", advanced)).collect())
+    }
+}
+
+/// How the catalog shows that clients cannot reach the restored rows yet.
+#[derive(Clone, Copy)]
+enum Closed {
+    Database {
+        id: u32,
+        job_id: u64,
+    },
+    /// This table has no descriptor.
+    Table {
+        id: u32,
+    },
+}
+
+impl Closed {
+    fn of(part: &Part) -> Closed {
+        match part.destination.table_ids.first() {
+            Some(id) => Closed::Table { id: *id },
+            None => Closed::Database { id: part.destination.database_id, job_id: part.job_id },
+        }
     }
 
-    /// The new key and the values of each restored sequence of this domicile, by its old key.
-    fn sequences(&self, descriptors: &[Descriptor]) -> BTreeMap<Key, (Key, Series)> {
-        let restored: BTreeSet<u32> = self.transplant.descriptors.iter().map(|own| own.id).collect();
-        let mut sequences = BTreeMap::new();
-        for Descriptor { id, kind, .. } in descriptors {
-            let Some(DescriptorKind::Sequence(sequence)) = kind else { continue };
-            let new_id = self.transplant.new_id(*id).filter(|new_id| restored.contains(new_id));
-            let Some(new_id) = new_id.filter(|_| sequence.domicile_id == self.old.0) else { continue };
-
-            let SequenceDescriptor { start, increment, min, max, cycle, .. } = *sequence;
-            let series = Series { first: start, increment, min, max, cycles: cycle };
-            sequences.insert(
-                reserved::sequence_key(self.old, *id),
-                (reserved::sequence_key(self.new, new_id), series),
-            );
-        }
-        sequences
+    async fn holds(self, txn: &txn::Transaction) -> SqlResult<bool> {
+        let (Closed::Database { id, .. } | Closed::Table { id }) = self;
+        let stored = txn.get(reserved::descriptor_key(id)).await?;
+        let Closed::Database { job_id, .. } = self else { return Ok(stored.is_none()) };
+        let kind = Descriptor::decode_checked(id, &stored.unwrap_or_default())?.kind;
+        Ok(matches!(kind, Some(DescriptorKind::Database(database)) if database.restoring_job_id == job_id))
     }
 }
 
@@ -309,7 +330,7 @@ fn blocks_of(mut rows: Vec<Row>, at: Timestamp) -> Lot {
     Lot { blocks, large }
 }
 
-async fn write(db: Db, lot: Lot, at: Timestamp, database_id: u32, job_id: u64) -> SqlResult<()> {
+async fn write(db: Db, lot: Lot, at: Timestamp, closed: Closed) -> SqlResult<()> {
     for block in lot.blocks {
         db.ingest(block, at).await?;
     }
@@ -318,13 +339,10 @@ async fn write(db: Db, lot: Lot, at: Timestamp, database_id: u32, job_id: u64) -
     for (key, value) in &lot.large {
         records::transact(&db, |txn| {
             Box::pin(async move {
-                let stored = txn.get(reserved::descriptor_key(database_id)).await?.unwrap_or_default();
-                match Descriptor::decode_checked(database_id, &stored)?.kind {
-                    Some(DescriptorKind::Database(database)) if database.restoring_job_id == job_id => {
-                        Ok(txn.put(key.clone(), value.clone()).await?)
-                    }
-                    _ => Err(crate::failure::not_now(format!("job {job_id} has ended"))),
+                if !closed.holds(&txn).await? {
+                    return Err(crate::failure::not_now("the restore has ended"));
                 }
+                Ok(txn.put(key.clone(), value.clone()).await?)
             })
         })
         .await?;

@@ -7,7 +7,7 @@ use crate::moment;
 use crate::order::{About, Answer, Entry, Found, Order, Part, ReadCatalog, Verify};
 use crate::placement::site_name;
 use crate::selection;
-use crate::transplant::{self, Transplant};
+use crate::transplant::Transplant;
 use catalog::{Descriptor, reserved};
 use kv::{DomicileId, Timestamp, key};
 use layers::{Depth, ErrorKind, LayerRef, Root, Series, Stack, Timeline};
@@ -77,7 +77,7 @@ impl Stored {
             (Some(id), _) => self.timeline.last_whole(&self.roots, id, self.moment),
             (None, root) => self.timeline.without(|name| Some(*name) == root).newest_up_to(self.moment),
         };
-        let text = with_last_whole(&error, whole);
+        let text = with_last_whole(&error, &self.series, &self.timeline, whole).await;
         Err(SqlError::new(of_bucket(error).code(), text))
     }
 
@@ -97,11 +97,7 @@ impl Stored {
     /// The descriptors of the moment, and what becomes of them. The job's worker has computed the same from another site's copy.
     pub async fn transplant(&self, part: &Part) -> SqlResult<(Vec<Descriptor>, Arc<Transplant>)> {
         let all = self.descriptors().await?;
-        let selection = selection::select(&all, part.destination.source_id, &part.options)?;
-        let transplant = transplant::transplant(
-            &selection,
-            &selection::target(&part.destination, &part.options, &part.roles),
-        )?;
+        let transplant = selection::transplant(&all, &part.destination, &part.options, &part.roles)?.1;
         Ok((all, Arc::new(transplant)))
     }
 }
@@ -128,6 +124,22 @@ pub async fn read_catalog(cx: &Context, order: &Order, asked: &ReadCatalog) -> S
             answer.entries.push(Entry { key, value });
         }
     }
+}
+
+/// Reads only the catalog and the manifests.
+pub async fn measure(cx: &Context, order: &Order, part: &Part) -> SqlResult<Answer> {
+    let (stored, domicile) = (Stored::open(cx, order, part.moment).await?, DomicileId(part.domicile_id));
+    let (transplant, stack) = (stored.transplant(part).await?.1, stored.stack(domicile).await?);
+
+    let mut spans = transplant.spans(domicile);
+    spans.retain(|span| !is_built(&transplant, &stack, span, part.moment));
+    let (rows, bytes) = stack.size(&spans, part.moment).map_err(of_bucket)?;
+    Ok(Answer { rows, bytes, ..Default::default() })
+}
+
+/// Whether `span` is that of a secondary index which the restore builds from the rows.
+pub fn is_built(transplant: &Transplant, stack: &Stack, span: &kv::Span, moment: Timestamp) -> bool {
+    transplant.is_rebuilt(span) || !stack.covers(span, moment) && transplant.secondary_index(span).is_some()
 }
 
 pub async fn verify(cx: &Context, order: &Order, asked: Verify, report: &Report) -> SqlResult<Answer> {

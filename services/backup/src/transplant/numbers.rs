@@ -45,18 +45,30 @@ pub fn pair_of(number: u32) -> Option<u32> {
     id_in(number).map(|(id, _)| id & !1)
 }
 
+#[derive(Default)]
 pub struct Numbers {
     /// The even id of each old pair, ascending.
     pub pairs: Vec<u32>,
     /// The even id of the first new pair.
     pub first_id: u32,
     pub roles: BTreeMap<u32, u32>,
+    /// The ids that become those of existing objects. They take precedence over `pairs`.
+    pub existing: BTreeMap<u32, u32>,
 }
 
 impl Numbers {
+    /// Maps only the objects that have counterparts in an existing database.
+    pub fn of_counterparts(counterparts: &BTreeMap<u32, u32>) -> Numbers {
+        let ids = counterparts.iter().filter_map(|(old, new)| Some((id_in(*old)?.0, id_in(*new)?.0)));
+        Numbers { existing: ids.collect(), ..Default::default() }
+    }
+
     /// Different numbers stay different, so keys do. One that names nothing of the database stays, unless a new object has it.
     pub fn object(&self, number: u32) -> u32 {
         let Some((id, shift)) = id_in(number) else { return number };
+        if let Some(existing) = self.existing.get(&id) {
+            return (number - (id << shift)).wrapping_add(existing << shift);
+        }
         let pair = match self.pairs.binary_search(&(id & !1)) {
             Ok(position) => self.first_id + 2 * position as u32,
             Err(_) => {

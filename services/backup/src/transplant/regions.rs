@@ -1,19 +1,20 @@
 //! Gives the regions of a database other names.
 //!
 //! Rows hold a region by its place in the type of regions, so only labels change. A name in a user's text is data and stays, and so does
-//! a literal that is compared with such text. Without the binder, a literal counts as a region if it is cast to the type of regions,
-//! follows a column that holds regions or `gateway_region()`, or is a result of such a column's expression.
+//! a literal that is compared with such text. The objects in which an old name remains are reported.
 
 use super::numbers::Sort;
+use super::region_literals::RegionLiterals;
 use super::settle::{self, Objects};
 use super::walk::{Visitor, walk};
+use crate::remarks::listing;
 use catalog::index::IndexExpression;
 use catalog::{
     ColumnDescriptor, DatabaseDescriptor, DescriptorKind, EnumMember, PolicyKind, PolicyModuleDescriptor,
     TableDescriptor,
 };
 use datum::TypeId;
-use planner::parse::lexer::{Tok, Token, tokenize};
+use planner::parse::lexer::{Tok, tokenize};
 use planner::parse::literals::{quoted, replaced, with_elements};
 use std::collections::{BTreeMap, BTreeSet};
 use tables::error::{SqlError, SqlResult, SqlState};
@@ -42,7 +43,7 @@ impl Names {
     }
 }
 
-/// Names in `map` that are no regions of the database are ignored.
+/// Names in `map` that are no regions of the database are ignored. Returns a remark on the literals that were left.
 ///
 /// # Errors
 /// 22023: two regions would get one name; 0A000: partitions are chosen by a region's name as text.
@@ -50,11 +51,11 @@ pub fn rename(
     objects: &mut Objects,
     database: &DatabaseDescriptor,
     map: &BTreeMap<String, String>,
-) -> SqlResult<()> {
+) -> SqlResult<Option<String>> {
     let mut names = Names(map.clone());
     names.0.retain(|old, new| old != new && database.region(old).is_some());
     if names.0.is_empty() {
-        return Ok(());
+        return Ok(None);
     }
     check(objects, database, &names)?;
 
@@ -65,9 +66,10 @@ pub fn rename(
         columns.extend(own.map(|column| (id, column.id)));
     }
 
+    let mut unmapped = Vec::new();
     for (id, object) in objects {
-        let mut literals =
-            Literals { names: &names, region_type, words: BTreeSet::new(), filled: BTreeSet::new() };
+        let finder = RegionLiterals { region_type, columns: BTreeSet::new() };
+        let mut literals = Literals { names: &names, finder, filled: BTreeSet::new(), has_unmapped: false };
         match object {
             DescriptorKind::Database(own) => {
                 names.rename(&mut own.primary_region);
@@ -78,12 +80,16 @@ pub fn rename(
                 rename_in_table(table, &names, region_type);
             }
             DescriptorKind::Enum(ty) if *id == region_type => names.relabel(&mut ty.members),
+            DescriptorKind::Routine(own) if own.body_names.is_none() => {
+                literals.has_unmapped = names.0.keys().any(|old| own.body.contains(&quoted(old)));
+            }
             DescriptorKind::PolicyModule(module) => rename_in_settings(module, &names),
             _ => {}
         }
         walk(object, &mut literals);
+        unmapped.extend(literals.has_unmapped.then(|| settle::name_of(object).to_owned()));
     }
-    Ok(())
+    Ok(listing("region_map has left literals with old region names in", unmapped))
 }
 
 fn check(objects: &Objects, database: &DatabaseDescriptor, names: &Names) -> SqlResult<()> {
@@ -156,11 +162,11 @@ fn rename_in_settings(module: &mut PolicyModuleDescriptor, names: &Names) {
 /// Renames regions in the texts of one object.
 struct Literals<'n> {
     names: &'n Names,
-    region_type: u32,
-    /// What its texts call columns that hold regions.
-    words: BTreeSet<String>,
-    /// Its own such columns.
+    finder: RegionLiterals,
+    /// Its own columns that hold regions.
     filled: BTreeSet<u32>,
+    /// A literal has the old name of a region, and is not known to be one.
+    has_unmapped: bool,
 }
 
 impl Literals<'_> {
@@ -168,31 +174,11 @@ impl Literals<'_> {
     fn learn(&mut self, id: u32, table: &TableDescriptor, columns: &BTreeSet<(u32, u32)>) {
         for column in table.columns.iter().filter(|column| columns.contains(&(id, column.id))) {
             self.filled.insert(column.id);
-            self.words.extend([column.name.clone(), IndexExpression::alias(column.id)]);
+            self.finder.columns.extend([column.name.clone(), IndexExpression::alias(column.id)]);
         }
         for source in table.kept_conditions().chain(table.view.as_deref()).flat_map(|query| &query.sources) {
             let own = source.columns.iter().filter(|column| columns.contains(&(source.id, column.id)));
-            self.words.extend(own.map(|column| column.name.clone()));
-        }
-    }
-
-    fn is_region(&self, before: &[Token], after: &[Token], fills: Option<u32>) -> bool {
-        if let [Token { tok: Tok::Op(op), .. }, Token { tok: Tok::Ident { name, .. }, .. }, ..] = after
-            && op == "::"
-            && let Some(ty) = TypeId::from_mark(name)
-        {
-            return ty.0 == self.region_type;
-        }
-
-        // The nearest word, beyond operators, casts and the other members of a list.
-        let mut words = before.iter().rev().filter_map(|token| match &token.tok {
-            Tok::Ident { name, .. } => Some(name.as_str()),
-            _ => None,
-        });
-        let is_filler = |word: &str| matches!(word, "in" | "not" | "any" | "all" | "array" | "text");
-        match words.find(|word| !is_filler(word) && TypeId::from_mark(word).is_none()) {
-            None | Some("then" | "else") => fills.is_some_and(|id| self.filled.contains(&id)),
-            Some(word) => word == "gateway_region" || self.words.contains(word),
+            self.finder.columns.extend(own.map(|column| column.name.clone()));
         }
     }
 }
@@ -204,12 +190,18 @@ impl Visitor for Literals<'_> {
 
     fn text(&mut self, sql: &mut String, fills: Option<u32>) {
         let tokens = tokenize(sql).unwrap_or_default();
+        let mut regions = self.finder.find(sql, &tokens);
+        if fills.is_some_and(|id| self.filled.contains(&id)) {
+            regions.extend(self.finder.results_of(sql));
+        }
+
         let mut edits = Vec::new();
-        for (position, token) in tokens.iter().enumerate() {
+        for token in &tokens {
             let Tok::String(old) = &token.tok else { continue };
             let ty = if old.starts_with('{') { TypeId::TEXT_ARRAY } else { TypeId::TEXT };
             let new = with_elements(ty, old, |_, name| self.names.0.get(name).cloned());
-            if new != *old && self.is_region(&tokens[..position], &tokens[position + 1..], fills) {
+            self.has_unmapped |= new != *old && !regions.contains(&token.at);
+            if new != *old && regions.contains(&token.at) {
                 edits.push((token.start..token.end, quoted(&new)));
             }
         }

@@ -1,6 +1,6 @@
 //! How the entries of one index follow their table: with another prefix, or read and written anew if they hold ids or names of regions.
 
-use super::regions::text_region_column;
+use super::derived::{Generator, renames_text_regions};
 use super::values::{Values, has_ids};
 use catalog::row::IndexCodec;
 use catalog::{IndexDescriptor, TableDescriptor};
@@ -30,6 +30,7 @@ struct Recoder {
     wanted: Vec<bool>,
     /// The positions and old types of the values with ids.
     changing: Vec<(usize, TypeId)>,
+    generator: Option<Generator>,
 }
 
 /// The moves of an index's parts, each with its old prefix.
@@ -38,6 +39,7 @@ pub fn moves(
     (new_id, new): Table<'_>,
     [old_index, new_index]: [&IndexDescriptor; 2],
     values: &Arc<Values>,
+    generator: Option<Generator>,
 ) -> SqlResult<Vec<(Vec<u8>, PartMove)>> {
     let (from, to) = (IndexCodec::new(old_id, old, old_index)?, IndexCodec::new(new_id, new, new_index)?);
     let prefixes: Vec<_> = from
@@ -56,11 +58,16 @@ pub fn moves(
     changing.sort_by_key(|(position, _)| *position);
     changing.dedup();
 
-    let is_renamed =
-        old_index.partitions.iter().zip(&new_index.partitions).any(|(old, new)| old.region != new.region);
-    let is_recoded = !changing.is_empty() || is_renamed && text_region_column(old).is_some();
+    let is_recoded = !changing.is_empty() || generator.is_some() || renames_text_regions(old, new);
     let recoder = is_recoded.then(|| {
-        Arc::new(Recoder { old: from, new: to, values: values.clone(), wanted: vec![true; width], changing })
+        Arc::new(Recoder {
+            old: from,
+            new: to,
+            values: values.clone(),
+            wanted: vec![true; width],
+            changing,
+            generator,
+        })
     });
 
     let parts = prefixes.into_iter().enumerate();
@@ -83,6 +90,9 @@ impl PartMove {
         }
         if let Some(position) = recoder.new.region() {
             row[position] = recoder.new.parts()[self.part].region.clone();
+        }
+        if let Some(generator) = &recoder.generator {
+            generator.apply(&mut row)?;
         }
         Ok((recoder.new.encode_key(&row)?, recoder.new.encode_value(&row)))
     }

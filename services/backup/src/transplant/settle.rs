@@ -4,6 +4,7 @@
 //! What was coming is left out, and what was leaving is gone. A check or a foreign key that was still being verified is stored as
 //! NOT VALID, and stays so.
 
+use crate::remarks::listing;
 use catalog::{DatabaseDescriptor, DescriptorKind, IndexDescriptor, Locality, TableDescriptor, partitioning};
 use planner::parse::stored::names_column;
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,6 +24,29 @@ pub fn table(objects: &Objects, id: u32) -> Option<&TableDescriptor> {
         DescriptorKind::Table(table) => Some(table),
         _ => None,
     }
+}
+
+/// The kind of an object as messages call it, its schema (0 if it has none), and its name.
+pub fn identity(object: &DescriptorKind) -> (&'static str, u32, &str) {
+    match object {
+        DescriptorKind::Database(own) => ("database", 0, &own.name),
+        DescriptorKind::Schema(own) => ("schema", 0, &own.name),
+        DescriptorKind::Table(own) => (own.kind_name(), own.schema_id, &own.name),
+        DescriptorKind::Sequence(own) => ("sequence", own.schema_id, &own.name),
+        DescriptorKind::Enum(own) => ("type", own.schema_id, &own.name),
+        DescriptorKind::Routine(own) => ("routine", own.schema_id, &own.name),
+        DescriptorKind::PolicyModule(own) => ("policy module", 0, &own.name),
+        DescriptorKind::Role(own) => ("role", 0, &own.name),
+        DescriptorKind::Cluster(_) => ("cluster", 0, ""),
+    }
+}
+
+pub fn name_of(object: &DescriptorKind) -> &str {
+    identity(object).2
+}
+
+pub fn has_rows(table: &TableDescriptor) -> bool {
+    !table.is_plain_view() && !table.is_partitioned()
 }
 
 /// `notes` gets a sentence for each table whose change is left out.
@@ -115,17 +139,22 @@ fn forget_other_primary(table: &mut TableDescriptor, other: &IndexDescriptor, da
 
 /// Cuts the links to what is not among `objects`, and notes each foreign key that goes with them.
 pub fn loose_ends(objects: &mut Objects, notes: &mut Vec<String>) {
-    let mut broken_keys = BTreeSet::new();
+    let (mut broken_keys, mut names) = (BTreeSet::new(), Vec::new());
     for (_, child) in tables(objects) {
         for key in &child.foreign_keys {
             let parent = table(objects, key.parent_id);
             let has_parent = parent.is_some_and(|parent| parent.index_of_key(key).is_some());
             if !has_parent || key.column_ids.iter().any(|id| child.column(*id).is_none()) {
-                notes.push(format!("foreign key \"{}\" of table \"{}\" is left out", key.name, child.name));
+                names.push(format!("{}.{}", child.name, key.name));
                 broken_keys.insert(key.oid);
             }
         }
     }
+
+    notes.extend(listing("foreign keys are left out", names));
+    let detached =
+        tables(objects).filter(|(_, own)| own.parent_id().is_some_and(|id| !objects.contains_key(&id)));
+    notes.extend(listing("partitions are restored detached", detached.map(|(_, own)| &own.name)));
 
     let ids: BTreeSet<u32> = objects.keys().copied().collect();
     let columns: BTreeSet<(u32, u32)> = tables(objects)

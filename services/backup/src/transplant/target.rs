@@ -1,12 +1,14 @@
 //! Puts a selection into its new place: new ids, roles, domiciles and regions.
 
+use super::derived::Derived;
 use super::numbers::{Numbers, Sort};
 use super::regions;
 use super::rows::{self, PartMove};
 use super::selection::Selection;
-use super::settle;
+use super::settle::{self, Objects};
 use super::values::Values;
 use super::walk::{Visitor, walk};
+use crate::remarks::listing;
 use catalog::reserved::{FIRST_USER_ID, ROOT_ROLE_ID};
 use catalog::{Descriptor, DescriptorKind, TableDescriptor};
 use datum::TypeId;
@@ -14,7 +16,7 @@ use datum::catalog_types::OBJECT_IDS_END;
 use datum::range_types::RANGE_IDS_END;
 use kv::key::INDEX_PREFIX_LEN;
 use kv::{Bytes, DomicileId, Key, Span, key};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use tables::error::{SqlError, SqlResult, SqlState};
 
@@ -31,9 +33,17 @@ pub struct Target {
     pub regions: BTreeMap<String, String>,
 }
 
+#[derive(Default)]
 pub struct Transplant {
     /// With their new ids, in the order of these.
     pub descriptors: Vec<Descriptor>,
+    /// Remarks on how they differ from the originals.
+    pub notes: Vec<String>,
+    /// `Selection::shared` as it was in the backup, with the ids of the existing database.
+    pub(super) shared: Objects,
+    pub(super) numbers: Arc<Numbers>,
+    /// The indexes whose stored entries are useless, each with the new id of its table.
+    rebuilt: BTreeSet<(u32, u32)>,
     database_id: u32,
     /// Of the descriptors.
     new_ids: BTreeMap<u32, u32>,
@@ -46,18 +56,28 @@ pub struct Transplant {
 pub fn transplant(selection: &Selection, target: &Target) -> SqlResult<Transplant> {
     check(selection, target)?;
     let (pairs, roles) = (selection.pairs.clone(), target.roles.clone());
-    let numbers = Arc::new(Numbers { pairs, first_id: target.first_id, roles });
+    let numbers = Arc::new(Numbers {
+        pairs,
+        first_id: target.first_id,
+        roles,
+        ..Numbers::of_counterparts(&selection.counterparts)
+    });
 
     let mut objects = selection.objects.clone();
-    regions::rename(&mut objects, selection.database(), &target.regions)?;
+    objects.extend(selection.shared.clone());
+    let notes = Vec::from_iter(regions::rename(&mut objects, selection.database(), &target.regions)?);
 
     let database_id = numbers.object(selection.database_id);
-    let mut done =
-        Transplant { descriptors: Vec::new(), database_id, new_ids: BTreeMap::new(), moves: BTreeMap::new() };
+    let mut done = Transplant { database_id, notes, numbers: numbers.clone(), ..Default::default() };
+    let mut stale = Vec::new();
     for (old_id, mut object) in objects {
         let mut renumber =
             Renumber { numbers: &numbers, domiciles: &target.domiciles, unknown_domicile: None };
         walk(&mut object, &mut renumber);
+        if let Some(id) = selection.counterparts.get(&old_id) {
+            done.shared.insert(*id, object);
+            continue;
+        }
         if let Some(id) = renumber.unknown_domicile {
             return Err(SqlError::internal(format!(
                 "object {old_id} lies in domicile {id}, which is not restored"
@@ -70,10 +90,10 @@ pub fn transplant(selection: &Selection, target: &Target) -> SqlResult<Transplan
             (DescriptorKind::Table(new), Some(old)) => {
                 let values = Arc::new(Values::new(&numbers, old, new));
                 values.translate_descriptor(old, new)?;
-                if !old.is_plain_view() && !old.is_partitioned() {
-                    for (from, to) in old.all_indexes().zip(new.all_indexes()) {
-                        done.moves.extend(rows::moves((old_id, old), (id, &*new), [from, to], &values)?);
-                    }
+                if settle::has_rows(old) && !selection.emptied.contains(&old_id) {
+                    let derived = selection.recomputes.then(|| Derived::of(old, new));
+                    done.add_moves((old_id, old), (id, new), &values, derived.as_ref())?;
+                    stale.extend(derived.into_iter().flat_map(|own| own.stale));
                 }
             }
             _ => {}
@@ -81,6 +101,16 @@ pub fn transplant(selection: &Selection, target: &Target) -> SqlResult<Transplan
         done.new_ids.insert(old_id, id);
         done.descriptors.push(Descriptor::new(id, object));
     }
+
+    done.notes.extend(listing("columns keep the OIDs of the original", stale));
+    let is_distributed = |table: &&TableDescriptor| {
+        table.primary.together.is_some_and(|own| own.role() == catalog::together::Role::Distributed)
+    };
+    let distributed = done.descriptors.iter().filter_map(Descriptor::table).filter(is_distributed);
+    done.notes.extend(listing(
+        "any isolation and placement of tenants is not restored in",
+        distributed.map(|own| &own.name),
+    ));
     Ok(done)
 }
 
@@ -105,6 +135,30 @@ fn check(selection: &Selection, target: &Target) -> SqlResult<()> {
 }
 
 impl Transplant {
+    fn add_moves(
+        &mut self,
+        old: rows::Table<'_>,
+        new: rows::Table<'_>,
+        values: &Arc<Values>,
+        derived: Option<&Derived<'_>>,
+    ) -> SqlResult<()> {
+        let generator = derived.map(|own| own.generator(new.0)).transpose()?.flatten();
+        self.moves.extend(rows::moves(old, new, [&old.1.primary, &new.1.primary], values, generator)?);
+        for (from, to) in old.1.indexes.iter().zip(&new.1.indexes) {
+            self.moves.extend(rows::moves(old, new, [from, to], values, None)?);
+            if derived.is_some_and(|own| own.rebuilds(to)) {
+                self.rebuilt.insert((new.0, to.id));
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether one of `spans` is that of an index which is built from the rows even if the backup has its entries.
+    pub fn is_rebuilt(&self, span: &Span) -> bool {
+        !self.rebuilt.is_empty()
+            && self.secondary_index(span).is_some_and(|index| self.rebuilt.contains(&index))
+    }
+
     pub fn database_id(&self) -> u32 {
         self.database_id
     }

@@ -1,7 +1,8 @@
 //! A small catalog with ids in many kinds of places, moved to other ids and regions.
 
 use super::numbers::{Numbers, pair_of};
-use super::{Target, Transplant, select, transplant};
+use super::{Selection, Target, Transplant, transplant};
+use catalog::backup::{Destination, RestoreOptions, TableName};
 use catalog::descriptor::{ElementState, Grant, TemporarySession, TypeDefinition};
 use catalog::rights::defaults::{DefaultPrivileges, DefaultsFor};
 use catalog::row::IndexCodec;
@@ -19,7 +20,7 @@ use datum::{Array, Datum, Record, TypeId, TypeKind};
 use kv::DomicileId;
 use prost::Message;
 use std::collections::{BTreeMap, BTreeSet};
-use tables::error::SqlState;
+use tables::error::{SqlResult, SqlState};
 
 const DATABASE: u32 = 5_000_000;
 const SCHEMA: u32 = 5_000_001;
@@ -185,6 +186,12 @@ fn target(regions: &[(&str, &str)]) -> Target {
     }
 }
 
+fn select(all: &[Descriptor], source_id: u32, tables: &[(Option<String>, String)]) -> SqlResult<Selection> {
+    let tables = tables.iter().cloned().map(|(schema, name)| TableName { schema, name }).collect();
+    let options = RestoreOptions { tables, has_rules_of_0_10: true, ..Default::default() };
+    super::select(all, &Destination { source_id, ..Default::default() }, &options)
+}
+
 fn restored(orders: TableDescriptor, regions: &[(&str, &str)]) -> Transplant {
     transplant(&select(&catalog_with(orders), DATABASE, &[]).unwrap(), &target(regions)).unwrap()
 }
@@ -200,7 +207,7 @@ fn table(done: &Transplant, old: u32) -> &TableDescriptor {
 
 #[test]
 fn numbers_keep_their_kinds_and_stay_different() {
-    let numbers = Numbers { pairs: vec![20_002, 30_000], first_id: FIRST_ID, roles: BTreeMap::new() };
+    let numbers = Numbers { pairs: vec![20_002, 30_000], first_id: FIRST_ID, ..Default::default() };
     let forms: [fn(u32) -> u32; 6] = [
         |id| id + 1,
         |id| TypeKind::Domain.type_id(id).0,
@@ -284,7 +291,7 @@ fn a_map_of_regions_renames_regions_and_leaves_data() {
 fn one_table_brings_what_it_needs_and_loses_only_its_foreign_keys() {
     let all = catalog_with(orders());
     let selection = select(&all, DATABASE, &[(None, "orders".to_owned())]).unwrap();
-    assert_eq!((selection.notes().len(), selection.role_ids()), (1, BTreeSet::from([ROLE])));
+    assert_eq!((selection.notes().len(), selection.role_ids()), (2, BTreeSet::from([ROLE])));
 
     let done = transplant(&selection, &target(&[])).unwrap();
     assert!([TENANTS, SEQUENCE, ROUTINE, MODULE, PAIR.0].iter().all(|id| done.new_id(*id).is_some()));
@@ -308,4 +315,47 @@ fn unfinished_changes_are_left_out() {
     let [settled, resting] =
         [changing, orders()].map(|old| table(&restored(old, &[]), ORDERS).encode_to_vec());
     assert_eq!(settled, resting);
+}
+
+#[test]
+fn a_region_literal_is_mapped_wherever_it_stands_or_else_reported() {
+    let mapped = |sql: &str| {
+        let mut old = orders();
+        old.checks[0].check_sql = sql.to_owned();
+        let done = restored(old, &[("eu", "asia")]);
+        (table(&done, ORDERS).checks[0].check_sql.clone(), done.notes.len())
+    };
+    for sql in [
+        "'eu' = home",
+        "office = 'é' OR ('eu'::text) <> orders.home::text",
+        "'eu' IS DISTINCT FROM home AND home IS NOT DISTINCT FROM 'eu'",
+        "'eu' IN (home, gateway_region())",
+        "'eu' = ANY (visited) OR home = ANY ('{eu,us}') OR home = ANY (ARRAY['eu'])",
+        "home BETWEEN 'eu' AND 'eu'",
+        "CASE home WHEN 'us' THEN false WHEN 'eu' THEN true END",
+        "coalesce('eu', home) = nullif(home, 'eu')",
+        "SELECT CAST('eu' AS meridian_internal_region) WHERE EXISTS (SELECT FROM t WHERE 'eu' = t.home)",
+    ] {
+        assert_eq!(mapped(sql), (sql.replace("eu", "asia"), 0));
+    }
+    for sql in
+        ["'eu' = office", "SELECT home, 'eu' FROM t", "CASE home WHEN 'us' THEN 'eu' END = office", "f('eu')"]
+    {
+        assert_eq!(mapped(sql), (sql.to_owned(), 1));
+    }
+}
+
+#[test]
+fn a_lost_primary_region_leaves_no_trace_in_the_catalog() {
+    let (lost_domiciles, dropped_regions) = (vec![16, 17, 18], vec!["eu".to_owned()]);
+    let destination =
+        Destination { source_id: DATABASE, lost_domiciles, dropped_regions, ..Default::default() };
+    let selection = super::select(&catalog_with(orders()), &destination, &RestoreOptions::default()).unwrap();
+    assert_eq!(selection.database().primary_region, "us");
+
+    let mut target = target(&[]);
+    target.domiciles.remove(&18);
+    let done = transplant(&selection, &target).unwrap();
+    assert_eq!(table(&done, ORDERS).primary.domiciles(), [DomicileId(119)]);
+    assert!(table(&done, ORDERS).foreign_keys[0].not_valid && done.spans(DomicileId(16)).is_empty());
 }

@@ -26,8 +26,19 @@ impl Subject {
     /// # Errors
     /// 42P01: the table does not exist at that time.
     pub async fn read(db: &Db, table_id: u32, at: Timestamp) -> SqlResult<Subject> {
+        Subject::read_with(db, table_id, at, &[]).await
+    }
+
+    /// As `read`, with descriptors that are not stored yet.
+    pub async fn read_with(
+        db: &Db,
+        table_id: u32,
+        at: Timestamp,
+        unpublished: &[Descriptor],
+    ) -> SqlResult<Subject> {
         let reader = db.begin(TxnOptions { name: "check".to_owned(), start: Some(at), ..Default::default() });
-        let catalog = Arc::new(CatalogSnapshot::new(0, descriptors(&reader, table_id, &[]).await?));
+        let catalog =
+            Arc::new(CatalogSnapshot::new(0, descriptors_with(&reader, table_id, &[], unpublished).await?));
 
         let gone = || {
             SqlError::new(SqlState::UNDEFINED_TABLE, format!("relation with OID {table_id} does not exist"))
@@ -87,6 +98,15 @@ impl Pages<'_> {
 
 /// Those that a `Subject` has, and some `others`.
 pub async fn descriptors(reader: &Transaction, table_id: u32, others: &[u32]) -> SqlResult<Vec<Descriptor>> {
+    descriptors_with(reader, table_id, others, &[]).await
+}
+
+async fn descriptors_with(
+    reader: &Transaction,
+    table_id: u32,
+    others: &[u32],
+    unpublished: &[Descriptor],
+) -> SqlResult<Vec<Descriptor>> {
     let mut wanted = [&[table_id], others].concat();
     let (mut found, mut seen) = (Vec::new(), wanted.iter().copied().collect::<BTreeSet<u32>>());
     while !wanted.is_empty() {
@@ -94,8 +114,9 @@ pub async fn descriptors(reader: &Transaction, table_id: u32, others: &[u32]) ->
         let keys: Vec<_> = ids.iter().map(|id| reserved::descriptor_key(*id)).collect();
 
         for (id, bytes) in ids.into_iter().zip(reader.get_many(&keys).await?) {
-            let Some(bytes) = bytes else { continue };
-            let descriptor = Descriptor::decode_checked(id, &bytes)?;
+            let stored = bytes.map(|bytes| Descriptor::decode_checked(id, &bytes)).transpose()?;
+            let descriptor = stored.or_else(|| unpublished.iter().find(|own| own.id == id).cloned());
+            let Some(descriptor) = descriptor else { continue };
             if let Some(DescriptorKind::Table(table)) = &descriptor.kind {
                 wanted.push(table.database_id);
                 wanted.extend(table.enums.iter().map(|used| datum::TypeId(used.type_id).descriptor_id()));

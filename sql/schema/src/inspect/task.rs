@@ -124,35 +124,42 @@ async fn carry_out(db: &Db, order: Order) -> SqlResult<Answer> {
         }
         Work::Check(check) => {
             let subject = Subject::read(db, order.table_id, check.at).await?;
-            if !subject.table.descriptor.foreign_keys.is_empty() {
-                // A module may make the shard key of a parent.
-                PolicyModules::default()
-                    .provide(&subject.catalog, Reader::Transaction(&subject.reader))
-                    .await?;
-            }
-
-            let eval = settings::restore(&check.settings, subject.catalog.enums());
-            Ok(Answer {
-                findings: Box::pin(part::check(&subject, domicile, eval)).await?,
-                ..Default::default()
-            })
+            let findings = check_subject(&subject, domicile, &check.settings).await?;
+            Ok(Answer { findings, ..Default::default() })
         }
     }
+}
+
+async fn check_subject(
+    subject: &Subject,
+    domicile: DomicileId,
+    captured: &StepSettings,
+) -> SqlResult<Vec<Finding>> {
+    if !subject.table.descriptor.foreign_keys.is_empty() {
+        // A module may make the shard key of a parent.
+        PolicyModules::default().provide(&subject.catalog, Reader::Transaction(&subject.reader)).await?;
+    }
+
+    let eval = settings::restore(captured, subject.catalog.enums());
+    Box::pin(part::check(subject, domicile, eval)).await
 }
 
 /// Checks the rows that a table has in one domicile at `at`, in this process. Its region must be allowed to read them.
 ///
 /// # Errors
 /// The rows cannot be read. Damage is no error.
-pub fn check_here(
-    db: &Db,
+pub fn check_here<'a>(
+    db: &'a Db,
     table_id: u32,
     domicile: DomicileId,
     at: Timestamp,
-) -> futures::future::BoxFuture<'_, SqlResult<Vec<Finding>>> {
-    let check = Check { at, settings: settings::capture(&datum::EvalContext::default()) };
-    let order = Order { table_id, domicile_id: domicile.0, work: Some(Work::Check(check)) };
-    Box::pin(async move { Ok(carry_out(db, order).await?.findings) })
+    unpublished: &'a [catalog::Descriptor],
+) -> futures::future::BoxFuture<'a, SqlResult<Vec<Finding>>> {
+    let captured = settings::capture(&datum::EvalContext::default());
+    Box::pin(async move {
+        let subject = Subject::read_with(db, table_id, at, unpublished).await?;
+        check_subject(&subject, domicile, &captured).await
+    })
 }
 
 /// Does a remote task in a cell. `None`: the task is of another kind.

@@ -1,4 +1,5 @@
-//! What a restore does to the catalog: it makes databases that are closed, and later opens or removes them.
+//! What a restore does to the catalog: it makes databases that are closed, and later opens or removes them. Tables for an existing
+//! database have no descriptors until all their rows are in.
 //!
 //! Each change is a step of the job, so a worker that has lost the job changes nothing. Each may be repeated.
 
@@ -10,7 +11,9 @@ use crate::change::DescriptorChange;
 use crate::cuts::NewCuts;
 use crate::lease::Waiter;
 use crate::publish::Manner;
+use crate::rows::garbage::Garbage;
 use crate::{domiciles, rows};
+use catalog::backup::Destination;
 use catalog::descriptor::StoredSetting;
 use catalog::job::Job;
 use catalog::names::{self, Name, NameKind};
@@ -18,6 +21,7 @@ use catalog::{DatabaseDescriptor, Descriptor, DescriptorKind, RoleDescriptor, re
 use datum::catalog_types::OBJECT_IDS_END;
 use futures::future::{BoxFuture, try_join_all};
 use kv::{Bytes, DomicileDescriptor, DomicileId};
+use prost::Message;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use tables::error::{SqlError, SqlResult, SqlState};
@@ -55,27 +59,19 @@ impl Restoring {
     }
 
     /// Makes a domicile for each one that `database` names, and returns their ids by the old ones. They are removed again unless
-    /// `create` follows soon.
+    /// `create` follows soon. Where a zone's failure is to be survived, their first ranges have so many `voters`.
     ///
     /// # Errors
-    /// 42704: a region has no cells.
+    /// 55000: there are too few cells.
     pub fn make_domiciles<'a>(
         &'a self,
         database: &'a DatabaseDescriptor,
+        voters: u32,
     ) -> BoxFuture<'a, SqlResult<BTreeMap<u32, u32>>> {
         Box::pin(async move {
-            let premises = self.cx.domiciles.premises().await?;
-            if let Some(region) = database.regions.iter().find(|own| !premises.regions.contains(&own.name)) {
-                let text = format!(
-                    "region \"{0}\" of the backup has no cells here; region_map = '{0}=...' names another",
-                    region.name
-                );
-                return Err(SqlError::new(SqlState::UNDEFINED_OBJECT, text));
-            }
-
             let mut made = Vec::new();
             for home in database.homes() {
-                let wanted = database.domicile(home, premises.voters);
+                let wanted = database.domicile(home, voters);
                 made.push(async move {
                     let old = wanted.domicile_id;
                     let new = self.cx.domiciles.make(DomicileDescriptor { domicile_id: 0, ..wanted }).await?;
@@ -109,16 +105,20 @@ impl Restoring {
         }))
     }
 
-    /// As `provide_roles`, but it makes none and leaves the missing ones out.
+    fn reader(&self) -> Transaction {
+        self.cx.db.begin(txn::TxnOptions { start: Some(self.cx.now()), ..Default::default() })
+    }
+
+    /// The objects in a database; for 0, the roles and the databases.
     ///
     /// # Errors
     /// The system domicile cannot be read.
-    pub async fn find_roles(&self, roles: &BTreeMap<u32, RoleDescriptor>) -> SqlResult<BTreeMap<u32, u32>> {
-        matching_roles(&self.reader(), roles).await
-    }
-
-    fn reader(&self) -> Transaction {
-        self.cx.db.begin(txn::TxnOptions { start: Some(self.cx.now()), ..Default::default() })
+    pub fn objects_in(&self, database_id: u32) -> BoxFuture<'_, SqlResult<Vec<Descriptor>>> {
+        Box::pin(async move {
+            // This read moves the clock past every change that was acknowledged before.
+            self.cx.db.get(reserved::catalog_version_key()).await?;
+            rows::read_named(&self.reader(), &[names::database_span(database_id)]).await
+        })
     }
 
     /// The database with this id, even if it is dropped.
@@ -154,6 +154,7 @@ impl Restoring {
             let homes: Vec<DomicileId> =
                 database.homes().into_iter().map(|home| database.domicile(home, 0).id()).collect();
 
+            let (database, voters) = (&database, self.cx.domiciles.premises().await?.voters);
             let (changes, name, homes) = (&changes[..], database.name.as_str(), &homes[..]);
             step::run(&self.cx, &self.job, &[], move |step| async move {
                 if step.txn.get(Name::database(name).key()).await?.is_some() {
@@ -161,6 +162,7 @@ impl Restoring {
                     return Err(SqlError::new(SqlState::DUPLICATE_DATABASE, text));
                 }
                 domiciles::claim(&step.txn, homes).await?;
+                domiciles::write_domiciles(&step.txn, database, voters).await?;
                 for (sha256, code) in code {
                     step.txn.put(reserved::policy_code_key(sha256), code.to_vec()).await?;
                 }
@@ -168,12 +170,97 @@ impl Restoring {
             })
             .await?;
 
-            let cuts = NewCuts::of(changes, &Default::default(), |_| false);
-            if let Err(error) = cuts.split(&self.cx.db).await {
-                tracing::warn!(job = self.job.id, %error, "restored tables are cut only as they grow");
-            }
+            self.split(changes).await;
             Ok(())
         })
+    }
+
+    async fn split(&self, changes: &[DescriptorChange]) {
+        let cuts = NewCuts::of(changes, &Default::default(), |_| false);
+        if let Err(error) = cuts.split(&self.cx.db).await {
+            tracing::warn!(job = self.job.id, %error, "restored tables are cut only as they grow");
+        }
+    }
+
+    /// Adds objects to an open database in one commit. `existing` are the objects that they rely on, each with the version that was
+    /// read and the content that it is to have.
+    ///
+    /// # Errors
+    /// 40001: one of these has changed, a name has been taken, or the job has been taken over.
+    pub fn publish<'a>(
+        &'a self,
+        new: &'a [Descriptor],
+        existing: &'a [Descriptor],
+    ) -> BoxFuture<'a, SqlResult<()>> {
+        Box::pin(async move {
+            let ids: Vec<u32> = existing.iter().map(|own| own.id).collect();
+            let created: Vec<_> = new.iter().cloned().map(made).collect();
+            let name_keys: Vec<_> =
+                created.iter().flat_map(DescriptorChange::new_names).map(|name| name.key()).collect();
+
+            let (ids, created, name_keys) = (&ids[..], &created[..], &name_keys[..]);
+            step::run(&self.cx, &self.job, &[], move |step| async move {
+                let outdated = || super::failure::try_again("the database has changed during the restore");
+                if step.txn.get_many(name_keys).await?.iter().any(Option::is_some) {
+                    return Err(outdated());
+                }
+
+                let (stored, mut changes) = (rows::read(&step.txn, ids).await?, created.to_vec());
+                for (wanted, stored) in existing.iter().zip(stored) {
+                    let before = stored.filter(|own| own.version == wanted.version).ok_or_else(outdated)?;
+                    if before.kind != wanted.kind {
+                        let after = Descriptor { version: wanted.version + 1, ..wanted.clone() };
+                        changes.push(DescriptorChange {
+                            id: wanted.id,
+                            before: Some(before),
+                            after: Some(after),
+                        });
+                    }
+                }
+
+                // The writers of a parent must know a new foreign key from its first moment.
+                step.secure(&changes).await?;
+                Box::pin(self.cx.publisher.publish(&step.txn, &changes, Manner::Switch, &Waiter::default()))
+                    .await
+            })
+            .await?;
+            self.split(created).await;
+            Ok(())
+        })
+    }
+
+    /// Whether `publish` has committed, even if the tables were dropped since.
+    ///
+    /// # Errors
+    /// The system domicile cannot be read.
+    pub async fn is_published(&self, destination: &Destination) -> SqlResult<bool> {
+        let Some(id) = destination.table_ids.first() else { return Ok(false) };
+        Ok(self.cx.object(*id).await?.is_some())
+    }
+
+    /// Has the rows erased that were meant for an open database, unless `publish` has committed.
+    ///
+    /// # Errors
+    /// The system domicile cannot be written, or the job has been taken over.
+    pub fn erase_unpublished<'a>(&'a self, destination: &'a Destination) -> BoxFuture<'a, SqlResult<()>> {
+        let Destination { table_ids, sequence_ids, .. } = destination;
+        Box::pin(step::run(&self.cx, &self.job, table_ids, move |step| async move {
+            if !step.descriptors.0.is_empty() {
+                return Ok(());
+            }
+            for id in table_ids.iter().chain(sequence_ids) {
+                let garbage = Garbage {
+                    id: *id,
+                    version: 1,
+                    domicile_ids: destination.domiciles.values().copied().collect(),
+                    is_sequence: sequence_ids.contains(id),
+                    since: self.cx.now(),
+                    ..Default::default()
+                };
+                step.txn.put(garbage.key(), garbage.encode_to_vec()).await?;
+            }
+            self.commit(&step, &[]).await
+        }))
     }
 
     /// Notes that all rows of these databases are in (`DatabaseDescriptor::standby_job_id`).

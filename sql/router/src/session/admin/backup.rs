@@ -20,11 +20,11 @@ pub(crate) async fn execute(
     let backups = backups.ok_or_else(|| SqlError::unsupported("this router makes no backups"))?;
 
     // Several statements of one message share a transaction too. A job would miss its changes, or wait for its locks.
-    if admin.has_changes() && !matches!(statement, BackupStatement::Show { .. }) {
+    if admin.has_changes() && !statement.is_read_only() {
         let text = format!("{} cannot run in a transaction that has made changes", statement.tag());
         return Err(SqlError::new(SqlState::ACTIVE_SQL_TRANSACTION, text).with_hint("Send it by itself."));
     }
-    if !matches!(statement, BackupStatement::Show { .. } | BackupStatement::Backup { .. }) {
+    if !statement.is_read_only() && !matches!(statement, BackupStatement::Backup { .. }) {
         admin.require_read_write(statement.tag())?;
     }
 

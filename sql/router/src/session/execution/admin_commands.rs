@@ -45,7 +45,7 @@ impl Session {
         statement: &BackupStatement,
         as_of: Option<&Expr>,
     ) -> SqlResult<DdlOutcome> {
-        if !matches!(statement, BackupStatement::Show { .. }) {
+        if !statement.is_read_only() {
             self.stand_alone(statement.tag())?;
         }
         let as_of = as_of.map(|expr| self.read_time(expr)).transpose()?;

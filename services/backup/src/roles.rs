@@ -1,0 +1,104 @@
+//! Matches the roles of a backup with those of this cluster. A restore creates missing roles, and never changes existing ones.
+
+use crate::history::bare_role;
+use crate::remarks::listing;
+use crate::transplant::{Lineage, Selection};
+use catalog::{Descriptor, DescriptorKind, RoleDescriptor, reserved, rights};
+use std::collections::BTreeMap;
+
+pub type RolesById = BTreeMap<u32, RoleDescriptor>;
+
+pub struct Roles {
+    /// Those of the backup. A role that was renamed since has its present name.
+    pub backup: RolesById,
+    /// The names that the renamed ones had.
+    former_names: BTreeMap<u32, String>,
+    present: RolesById,
+}
+
+impl Roles {
+    pub fn new(backup: &[Descriptor], present: &[Descriptor], lineage: Lineage) -> Roles {
+        let (mut backup, present, mut former_names) = (roles_in(backup), roles_in(present), BTreeMap::new());
+        for (id, role) in backup.iter_mut().filter(|_| lineage == Lineage::SameCluster) {
+            if let Some(same) = present.get(id).filter(|own| own.name != role.name) {
+                former_names.insert(*id, std::mem::replace(&mut role.name, same.name.clone()));
+            }
+        }
+        Roles { backup, former_names, present }
+    }
+
+    /// From the ids in the backup to those of the existing roles. The first superuser is this cluster's, if no other has its name.
+    pub fn existing_ids(&self) -> BTreeMap<u32, u32> {
+        let by_name: BTreeMap<&str, u32> =
+            self.present.iter().map(|(id, role)| (role.name.as_str(), *id)).collect();
+        let here = |(id, role): (&u32, &RoleDescriptor)| {
+            Some((*id, *by_name.get(role.name.as_str()).or((*id == reserved::ROOT_ROLE_ID).then_some(id))?))
+        };
+        self.backup.iter().filter_map(here).collect()
+    }
+
+    /// The roles that a part of one database needs, without any attribute.
+    pub fn needed_by(&self, database_id: u32, selection: &Selection) -> RolesById {
+        let named = selection.role_ids();
+        let bare = self.backup.iter().map(|(id, role)| (*id, bare_role(role, database_id)));
+        bare.filter(|(id, role)| named.contains(id) || !role.settings.is_empty()).collect()
+    }
+
+    pub fn remarks_for_database(&self, needed: &RolesById) -> Vec<String> {
+        let ids = self.existing_ids();
+        let missing = needed.iter().filter(|(id, _)| !ids.contains_key(id)).map(|(_, role)| &role.name);
+        let created = listing("roles are created without login, password or memberships", missing);
+        created.into_iter().chain(self.renamings(needed)).collect()
+    }
+
+    pub fn remarks_for_cluster(&self) -> Vec<String> {
+        let (ids, mut remarks) = (self.existing_ids(), self.renamings(&self.backup));
+        for (old_id, id) in &ids {
+            let (old, Some(role)) = (&self.backup[old_id], self.present.get(id)) else { continue };
+            let mut lacking = Vec::new();
+            let groups = rights::memberships(&Members(&self.present), *id);
+            for group in &rights::memberships(&Members(&self.backup), *old_id) {
+                let here = if rights::predefined::contains(*group) { Some(group) } else { ids.get(group) };
+                if here.is_none_or(|id| !groups.contains(id)) {
+                    let name = self.backup.get(group).map_or("a predefined role", |own| own.name.as_str());
+                    lacking.push(format!("membership in {name}"));
+                }
+            }
+            let settings =
+                old.settings.iter().filter(|own| own.database_id == 0 && !role.settings.contains(own));
+            lacking.extend(settings.map(|own| format!("setting {}", own.name)));
+            lacking
+                .extend((attributes(old) != attributes(role)).then(|| "password and attributes".to_owned()));
+            remarks.extend(listing(&format!("role \"{}\" exists, and does not get its", role.name), lacking));
+        }
+        remarks
+    }
+
+    fn renamings(&self, among: &RolesById) -> Vec<String> {
+        let renaming = |(id, old): (&u32, &String)| {
+            Some(format!("role \"{old}\" is now called \"{}\"", among.get(id)?.name))
+        };
+        self.former_names.iter().filter_map(renaming).collect()
+    }
+}
+
+struct Members<'r>(&'r RolesById);
+
+impl rights::Roles for Members<'_> {
+    fn find_role(&self, id: u32) -> Option<&RoleDescriptor> {
+        self.0.get(&id)
+    }
+}
+
+fn attributes(role: &RoleDescriptor) -> RoleDescriptor {
+    let (name, member_of, admin_of, settings) = Default::default();
+    RoleDescriptor { name, member_of, admin_of, settings, ..role.clone() }
+}
+
+pub fn roles_in(descriptors: &[Descriptor]) -> RolesById {
+    let role = |own: &Descriptor| match &own.kind {
+        Some(DescriptorKind::Role(role)) => Some((own.id, role.clone())),
+        _ => None,
+    };
+    descriptors.iter().filter_map(role).collect()
+}
