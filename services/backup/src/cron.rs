@@ -34,6 +34,15 @@ pub struct Fields {
 impl Cron {
     /// `None`: it is malformed, or never due.
     pub fn parse(text: &str) -> Option<Cron> {
+        Cron::parse_basic(text).or_else(|| Cron::parse_basic(&in_basic_syntax(text)?))
+    }
+
+    /// Whether the text is valid only since 0.10. An older router would never run such a schedule.
+    pub fn needs_0_10(text: &str) -> bool {
+        Cron::parse_basic(text).is_none() && Cron::parse(text).is_some()
+    }
+
+    fn parse_basic(text: &str) -> Option<Cron> {
         let text = match text.trim() {
             "@hourly" => "0 * * * *",
             "@daily" => "0 0 * * *",
@@ -88,6 +97,31 @@ impl Fields {
         let (by_month, by_week) = (has(self.days, of_month), has(self.weekdays, (day + 4) % 7));
         has(self.months, month)
             && if self.takes_either_day { by_month || by_week } else { by_month && by_week }
+    }
+}
+
+/// Rewrites the further spellings that Kubernetes and cron accept: more macros, `1h30m`, `?`, and ranges that end on Sunday.
+fn in_basic_syntax(text: &str) -> Option<String> {
+    let words: Vec<&str> = text.split_whitespace().collect();
+    match words[..] {
+        ["@yearly" | "@annually"] => Some("0 0 1 1 *".to_owned()),
+        ["@midnight"] => Some("@daily".to_owned()),
+        ["@every", length] => {
+            let mut terms = length.split_inclusive(char::is_alphabetic);
+            let sum = terms.try_fold(0u64, |sum, term| sum.checked_add(seconds(term)?))?;
+            Some(format!("@every {sum} s"))
+        }
+        [minutes, hours, days, months, weekdays] => {
+            let ending_on_7 =
+                |item: &str| match item.split('/').next().and_then(|range| range.split_once('-')) {
+                    Some((first, "0")) if first != "0" => item.replacen("-0", "-7", 1),
+                    _ => item.to_owned(),
+                };
+            let weekdays: Vec<String> =
+                numbered(weekdays, &WEEKDAYS, 0).split(',').map(ending_on_7).collect();
+            Some(format!("{minutes} {hours} {days} {months} {}", weekdays.join(",")).replace('?', "*"))
+        }
+        _ => None,
     }
 }
 
@@ -184,6 +218,10 @@ mod tests {
             "5-1 * * * *",
             "0 0 30 2 *",
             "@every 0 s",
+            "@every 0h0m",
+            "@every 1h30",
+            "@every 500ms",
+            "0 0 * * fri-mon",
         ] {
             assert_eq!(Cron::parse(text), None, "{text}");
         }
@@ -207,5 +245,24 @@ mod tests {
             }
         }
         assert!(accepted > 0);
+    }
+
+    #[test]
+    fn further_spellings_mean_the_same_and_wait_for_the_version_gate() {
+        for (text, basic) in [
+            ("@yearly", "0 0 1 1 *"),
+            ("@annually", "0 0 1 1 *"),
+            ("@midnight", "@daily"),
+            ("@every 1h30m", "@every 90 min"),
+            ("@every 1h0m5s", "@every 3605s"),
+            ("0 2 ? * mon", "0 2 * * 1"),
+            ("0 2 15 * ?", "0 2 15 * *"),
+            ("0 2 * * sat-sun", "0 2 * * 6,7"),
+            ("0 2 * * mon,WED-SUN/2", "0 2 * * 1,3,5,7"),
+            ("0 2 ? * sun-sun", "0 2 * * 0"),
+        ] {
+            assert_eq!(Cron::parse(text), Cron::parse(basic), "{text}");
+            assert!(Cron::needs_0_10(text) && !Cron::needs_0_10(basic), "{text}");
+        }
     }
 }
