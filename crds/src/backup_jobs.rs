@@ -73,6 +73,10 @@ pub struct BackupSpec {
     .message("newName and tables need from.database"))]
 #[x_kube(validation = Rule::new("!has(self.from.database) || !self.skipExisting")
     .message("skipExisting is for a restore of all databases: leave out from.database"))]
+#[x_kube(validation = Rule::new("!has(self.intoDatabase) || (has(self.tables) && !has(self.newName))")
+    .message("intoDatabase needs tables, and excludes newName"))]
+#[x_kube(validation = Rule::new("!has(self.newTableName) || (has(self.intoDatabase) && has(self.tables) && size(self.tables) == 1)")
+    .message("newTableName needs intoDatabase and exactly one table"))]
 #[serde(rename_all = "camelCase")]
 pub struct RestoreSpec {
     /// The Database that gets the new database, in the same namespace.
@@ -88,6 +92,14 @@ pub struct RestoreSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 100), inner(length(min = 1, max = 127)))]
     pub tables: Option<Vec<String>>,
+    /// Restores `tables` into this existing database, instead of creating a new one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 63))]
+    pub into_database: Option<String>,
+    /// The name of the one restored table in `intoDatabase`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 63))]
+    pub new_table_name: Option<String>,
     /// A restore of all databases leaves out those that exist, instead of failing.
     #[serde(default)]
     pub skip_existing: bool,
@@ -119,6 +131,20 @@ pub struct BackupSource {
     /// region's bucket.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub region_map: BTreeMap<String, String>,
+    /// Regions whose bucket or key is lost. Their rows are not restored.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 16), inner(length(min = 1, max = 63)))]
+    pub without_regions: Option<Vec<String>>,
+    /// Lowers the survival goal, so that fewer cells suffice. With None, ranges start with one replica.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub survive: Option<RestoredGoal>,
+}
+
+/// The survival goal with which a restored database starts.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RestoredGoal {
+    Zone,
+    None,
 }
 
 /// What the operator last saw.

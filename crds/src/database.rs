@@ -154,6 +154,10 @@ pub struct DatabaseSpec {
     #[schemars(length(max = 8))]
     pub image_pull_secrets: Option<Vec<PullSecret>>,
 
+    /// Annotations of the ServiceAccount, such as `eks.amazonaws.com/role-arn` for `ambientIdentity`. A change restarts the routers.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub service_account_annotations: Option<BTreeMap<String, String>>,
+
     /// Certificates between the processes, and for SQL clients.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tls: Option<Tls>,
@@ -318,8 +322,8 @@ fn router_amounts() -> Amounts {
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct Routers {
-    /// How many, over all regions of this Kubernetes cluster: each gets its share, the first ones one more. Give every region two, so
-    /// that its applications find one nearby; where there is none, those of other regions answer. Leave it out under an autoscaler.
+    /// The number of routers, divided among the regions of this Kubernetes cluster. Every region except a witness gets at least one,
+    /// and should have two. Leave it out under an autoscaler.
     #[serde(default = "two")]
     #[schemars(range(min = 1, max = 1000))]
     pub replicas: i32,
@@ -350,6 +354,9 @@ pub struct Routers {
     /// Serves the console over TLS, on port 8443 of the Services `NAME-console-REGION`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub console: Option<bool>,
+    /// Further labels of the pods, such as `azure.workload.identity/use`. They cannot replace the operator's own labels.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pod_labels: Option<BTreeMap<String, String>>,
 }
 
 fn two() -> i32 {
@@ -367,6 +374,7 @@ impl Default for Routers {
             require_superuser_certificate: None,
             log_connections: None,
             console: None,
+            pod_labels: None,
         }
     }
 }

@@ -15,7 +15,7 @@ mod module;
 mod residency_report;
 mod yaml;
 
-pub use backup_jobs::{Backup, BackupSource, BackupSpec, Job, JobStatus, Restore, RestoreSpec};
+pub use backup_jobs::{Backup, BackupSource, BackupSpec, Job, JobStatus, Restore, RestoreSpec, RestoredGoal};
 pub use backup_location::{BackupLocation, BackupLocationSpec, SecretKey, Site, SiteVolume};
 pub use backup_schedule::{BackupSchedule, BackupScheduleSpec, VerifyLevel};
 pub use clusters::{ClusterStatus, KubernetesCluster};
@@ -35,8 +35,8 @@ pub use residency_report::{
 };
 pub use status::{
     CONDITION_BACKUP_CURRENT, CONDITION_DEGRADED, CONDITION_MANIFEST_CURRENT, CONDITION_PEERS_REACHABLE,
-    CONDITION_PROGRESSING, CONDITION_READY, CONDITION_RESTORE_PROVEN, DatabaseStatus, Endpoint, Operation,
-    ReadyStatus, RegionStatus, Restorable,
+    CONDITION_PROGRESSING, CONDITION_READY, CONDITION_RESTORE_PROVEN, CONDITION_STALLED, DatabaseStatus,
+    Endpoint, Operation, ReadyStatus, RegionStatus, Restorable,
 };
 pub use yaml::{definitions, definitions_as_json};
 

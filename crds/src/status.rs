@@ -9,6 +9,8 @@ use serde::{Deserialize, Serialize};
 
 /// psql gets answers.
 pub const CONDITION_READY: &str = "Ready";
+/// Present while a failure needs manual action. kstatus and Flux then report the resource as failed, instead of waiting for it.
+pub const CONDITION_STALLED: &str = "Stalled";
 /// Something is on its way to what the spec asks for.
 pub const CONDITION_PROGRESSING: &str = "Progressing";
 /// It answers, with less safety than the spec asks for, or somebody must do something.

@@ -246,6 +246,26 @@ spec:
                           nullable: true
                           pattern: ^[0-9a-f]{16}$
                           type: string
+                        survive:
+                          description: >-
+                            Lowers the survival goal, so that fewer cells suffice. With None, ranges start
+                            with one replica.
+                          enum:
+                          - Zone
+                          - None
+                          - null
+                          nullable: true
+                          type: string
+                        withoutRegions:
+                          description: Regions whose bucket or key is lost. Their rows are not restored.
+                          items:
+                            maxLength: 63
+                            minLength: 1
+                            type: string
+                          maxItems: 16
+                          minItems: 1
+                          nullable: true
+                          type: array
                       required:
                       - location
                       type: object
@@ -699,9 +719,20 @@ spec:
                     minimum: 4.0
                     nullable: true
                     type: integer
+                  podLabels:
+                    additionalProperties:
+                      type: string
+                    description: >-
+                      Further labels of the pods, such as `azure.workload.identity/use`. They cannot
+                      replace the operator's own labels.
+                    nullable: true
+                    type: object
                   replicas:
                     default: 2
-                    description: "How many, over all regions of this Kubernetes cluster: each gets its share, the first ones one more. Give every region two, so that its applications find one nearby; where there is none, those of other regions answer. Leave it out under an autoscaler."
+                    description: >-
+                      The number of routers, divided among the regions of this Kubernetes cluster.
+                      Every region except a witness gets at least one, and should have two. Leave it out
+                      under an autoscaler.
                     format: int32
                     maximum: 1000.0
                     minimum: 1.0
@@ -774,6 +805,14 @@ spec:
                 maxItems: 64
                 nullable: true
                 type: array
+              serviceAccountAnnotations:
+                additionalProperties:
+                  type: string
+                description: >-
+                  Annotations of the ServiceAccount, such as `eks.amazonaws.com/role-arn` for
+                  `ambientIdentity`. A change restarts the routers.
+                nullable: true
+                type: object
               tls:
                 description: Certificates between the processes, and for SQL clients.
                 nullable: true
@@ -2173,11 +2212,43 @@ spec:
                     nullable: true
                     pattern: ^[0-9a-f]{16}$
                     type: string
+                  survive:
+                    description: >-
+                      Lowers the survival goal, so that fewer cells suffice. With None, ranges start
+                      with one replica.
+                    enum:
+                    - Zone
+                    - None
+                    - null
+                    nullable: true
+                    type: string
+                  withoutRegions:
+                    description: Regions whose bucket or key is lost. Their rows are not restored.
+                    items:
+                      maxLength: 63
+                      minLength: 1
+                      type: string
+                    maxItems: 16
+                    minItems: 1
+                    nullable: true
+                    type: array
                 required:
                 - location
                 type: object
+              intoDatabase:
+                description: Restores `tables` into this existing database, instead of creating a new one.
+                maxLength: 63
+                minLength: 1
+                nullable: true
+                type: string
               newName:
                 description: The name of the new database. Without it, the name that it had.
+                maxLength: 63
+                minLength: 1
+                nullable: true
+                type: string
+              newTableName:
+                description: The name of the one restored table in `intoDatabase`.
                 maxLength: 63
                 minLength: 1
                 nullable: true
@@ -2207,6 +2278,10 @@ spec:
               rule: has(self.from.database) || !(has(self.newName) || has(self.tables))
             - message: "skipExisting is for a restore of all databases: leave out from.database"
               rule: "!has(self.from.database) || !self.skipExisting"
+            - message: intoDatabase needs tables, and excludes newName
+              rule: "!has(self.intoDatabase) || (has(self.tables) && !has(self.newName))"
+            - message: newTableName needs intoDatabase and exactly one table
+              rule: "!has(self.newTableName) || (has(self.intoDatabase) && has(self.tables) && size(self.tables) == 1)"
           status:
             description: What the operator last saw.
             nullable: true

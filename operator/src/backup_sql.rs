@@ -8,7 +8,9 @@ use crate::names::Names;
 use crate::places;
 use crate::sql::{Server, SqlProblem, explain, literal, quoted};
 use crate::steward::Charge;
-use crds::{BackupLocation, BackupSource, BackupSpec, CONDITION_READY, DatabaseSpec, RestoreSpec};
+use crds::{
+    BackupLocation, BackupSource, BackupSpec, CONDITION_READY, DatabaseSpec, RestoreSpec, RestoredGoal,
+};
 use k8s_openapi::jiff::Timestamp;
 use kube::Api;
 use std::time::{Duration, SystemTime};
@@ -62,7 +64,7 @@ pub fn backup(spec: &BackupSpec, label: &str) -> String {
 }
 
 pub fn restore(spec: &RestoreSpec, label: &str) -> String {
-    let BackupSource { location, database, as_of, series, region_map } = &spec.from;
+    let BackupSource { location, database, as_of, series, region_map, without_regions, survive } = &spec.from;
     let table = |name: &String| name.splitn(2, '.').map(quoted).collect::<Vec<_>>().join(".");
     let tables: Vec<String> = spec.tables.iter().flatten().map(table).collect();
     let tables = if tables.is_empty() { String::new() } else { format!(" TABLES ({})", tables.join(", ")) };
@@ -71,10 +73,19 @@ pub fn restore(spec: &RestoreSpec, label: &str) -> String {
 
     let pairs: Vec<String> = region_map.iter().map(|(old, new)| format!("{old}={new}")).collect();
     let region_map = (!pairs.is_empty()).then(|| pairs.join(", "));
+    let without_regions = without_regions.as_ref().map(|regions| regions.join(", "));
+    let survive = survive.map(|goal| match goal {
+        RestoredGoal::Zone => "zone",
+        RestoredGoal::None => "none",
+    });
     let with = detached(label)
         .text("new_db_name", spec.new_name.as_deref())
         .text("series", series.as_deref())
         .text("region_map", region_map.as_deref())
+        .text("without_regions", without_regions.as_deref())
+        .text("survive", survive)
+        .text("into_db", spec.into_database.as_deref())
+        .text("new_table_name", spec.new_table_name.as_deref())
         .flag("skip_existing", spec.skip_existing)
         .flag("accept_problems", spec.accept_problems)
         .clause();
@@ -310,6 +321,14 @@ mod tests {
             "RESTORE DATABASE \"app\" TABLES (\"t\", \"s\".\"U\") FROM LOCATION \"main\" \
              AS OF SYSTEM TIME '2027-01-05T14:02:00Z' \
              WITH (detached, label = 'l', new_db_name = 'it''s', series = 'ab', region_map = 'eu=ap, us=sa')"
+        );
+
+        let from = json!({ "location": "main", "database": "app", "withoutRegions": ["eu", "us"], "survive": "Zone" });
+        let one = json!({ "databaseRef": "shop", "from": from, "tables": ["t"], "intoDatabase": "app", "newTableName": "u" });
+        assert_eq!(
+            restore(&from_value(one).unwrap(), "l"),
+            "RESTORE DATABASE \"app\" TABLES (\"t\") FROM LOCATION \"main\" \
+             WITH (detached, label = 'l', without_regions = 'eu, us', survive = 'zone', into_db = 'app', new_table_name = 'u')"
         );
     }
 }

@@ -118,6 +118,8 @@ fn restore_of(database: &Closed, database_ref: &str) -> RestoreSpec {
         from: BackupSource { database: Some(source), ..database.from.clone() },
         new_name: Some(database.name.clone()),
         tables: None,
+        into_database: None,
+        new_table_name: None,
         skip_existing: false,
         accept_problems: false,
     }

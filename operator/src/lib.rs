@@ -53,6 +53,7 @@ mod secrets;
 mod cells;
 mod identity;
 mod decide;
+mod script;
 mod sql;
 mod steward;
 mod approval;

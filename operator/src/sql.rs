@@ -2,6 +2,7 @@
 
 use crate::error::{OperatorError, Problem};
 use crate::names::Names;
+use crate::script::transaction_statement;
 use crate::secrets::{Login, ROLE};
 use crds::{DatabaseSpec, Script};
 use k8s_openapi::api::core::v1::ConfigMap;
@@ -126,17 +127,6 @@ pub fn quoted(identifier: &str) -> String {
 /// A text.
 pub fn literal(text: &str) -> String {
     format!("'{}'", text.replace('\'', "''"))
-}
-
-/// A statement that would end the transaction in which a script runs, if it has one. Source: PostgreSQL 15, BEGIN and its kin.
-fn transaction_statement(sql: &str) -> Option<&str> {
-    const WORDS: [&str; 8] = ["begin", "start", "commit", "end", "rollback", "abort", "prepare", "savepoint"];
-    let first_word = |statement: &str| {
-        let line = statement.lines().map(str::trim).find(|l| !l.is_empty() && !l.starts_with("--"))?;
-        line.split(|c: char| !c.is_ascii_alphabetic()).next().map(str::to_ascii_lowercase)
-    };
-    let found = sql.split(';').find(|s| first_word(s).is_some_and(|w| WORDS.contains(&w.as_str())));
-    found.map(str::trim)
 }
 
 /// Whether the same statement may well work a moment later. Source: PostgreSQL 15, appendix A, classes of SQLSTATE.
@@ -340,23 +330,4 @@ pub async fn run_scripts(
         }
     }
     Ok(None)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_script_does_not_end_its_transaction() {
-        assert_eq!(
-            transaction_statement("create table a (b int);\n-- done\n  COMMIT ; x"),
-            Some("-- done\n  COMMIT")
-        );
-        assert_eq!(
-            transaction_statement(
-                "create table commits (end_at int); -- begin\ninsert into commits values (1)"
-            ),
-            None
-        );
-    }
 }

@@ -47,10 +47,16 @@ pub fn zones(spec: &DatabaseSpec) -> Vec<Zone<'_>> {
     out
 }
 
-/// Each region with its routers, in the spec's order. The first get one more where they do not divide evenly, so the last may have none.
+/// Each region with its routers, in the spec's order. The first get one more where they do not divide evenly.
+///
+/// Only a region's own routers can back up its rows, so every region with rows gets one, however far an autoscaler scales down.
 pub fn routers(spec: &DatabaseSpec) -> Vec<(&Region, i32)> {
     let (count, all) = (i32::try_from(spec.regions.len()).unwrap_or(i32::MAX), spec.routers.replicas);
-    (0..count).zip(&spec.regions).map(|(i, r)| (r, all / count + i32::from(i < all % count))).collect()
+    let share = |i: i32| all / count + i32::from(i < all % count);
+    (0..count)
+        .zip(&spec.regions)
+        .map(|(i, r)| (r, share(i).max(i32::from(r.witness != Some(true)))))
+        .collect()
 }
 
 #[cfg(test)]
@@ -61,13 +67,13 @@ mod tests {
     #[test]
     fn routers_are_spread_over_regions() {
         let share = |replicas: i32| {
-            let region = |name: &str| json!({ "name": name, "cells": 3 });
+            let region = |name: &str| json!({ "name": name, "cells": 3, "witness": name == "ap" });
             let regions = [region("eu"), region("us"), region("ap")];
             let spec = json!({ "regions": regions, "routers": { "replicas": replicas } });
             let spec: DatabaseSpec = serde_json::from_value(spec).unwrap();
             routers(&spec).iter().map(|(_, n)| *n).collect::<Vec<_>>()
         };
-        assert_eq!(share(1), [1, 0, 0]);
+        assert_eq!(share(1), [1, 1, 0], "only a witness goes without");
         assert_eq!(share(3), [1, 1, 1]);
         assert_eq!(share(5), [2, 2, 1]);
     }

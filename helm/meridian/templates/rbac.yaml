@@ -93,7 +93,7 @@ subjects:
 {{- end }}
 {{- if .Values.clusterName }}
 ---
-# Among several clusters, a cell may be evicted only from a node that is cordoned.
+# Among several clusters, a cell may be evicted only from a node that is being drained.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:

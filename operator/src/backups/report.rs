@@ -3,7 +3,7 @@
 use super::kind::Outcome;
 use crate::backup_sql::FoundJob;
 use crate::events;
-use crate::status::condition;
+use crate::status::{condition, with_stalled};
 use crds::{CONDITION_READY, JobStatus};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use kube::runtime::events::{Event, EventType};
@@ -43,7 +43,7 @@ pub fn status(old: &JobStatus, outcome: Outcome, generation: Option<i64>, now: &
     };
 
     let ready = condition(&old.conditions, CONDITION_READY, value, reason, message, generation, now);
-    JobStatus { observed_generation: generation, conditions: vec![ready], job }
+    JobStatus { observed_generation: generation, conditions: with_stalled(&old.conditions, ready, now), job }
 }
 
 fn reason_of(found: &FoundJob) -> &'static str {
@@ -76,6 +76,10 @@ mod tests {
         status(old, outcome, Some(1), &Time(Timestamp::UNIX_EPOCH))
     }
 
+    fn is_stalled(status: &JobStatus) -> bool {
+        status.conditions.iter().any(|it| it.type_ == crds::CONDITION_STALLED && it.status == "True")
+    }
+
     fn job(state: &str, ended_ago: Option<Duration>) -> Outcome {
         let job = crds::Job { id: "7".to_owned(), ..Default::default() };
         Outcome::Job(FoundJob { job, state: state.to_owned(), ended_ago, ..Default::default() })
@@ -93,6 +97,7 @@ mod tests {
         {
             let ended = after(&silent, job(state, Some(Duration::ZERO)));
             assert_eq!(format!("{} {}", ended.conditions[0].status, ended.conditions[0].reason), said);
+            assert_eq!(is_stalled(&ended), state != "succeeded");
             assert!(is_final(&ended) && event(&silent, &ended).is_some() && event(&ended, &ended).is_none());
         }
     }
@@ -107,5 +112,14 @@ mod tests {
             status(&kept, silent(), Some(2), &Time(Timestamp::UNIX_EPOCH)).conditions[0].status,
             "False"
         );
+    }
+
+    #[test]
+    fn a_refused_statement_stalls_a_resource_until_it_is_accepted() {
+        let refused = |reason| Outcome::Refused(crate::error::Problem { reason, message: String::new() });
+        let waiting = after(&JobStatus::default(), refused("SecretMissing"));
+        let stalled = after(&waiting, refused("SqlRefused"));
+        let accepted = after(&stalled, Outcome::Kept(String::new()));
+        assert_eq!([&waiting, &stalled, &accepted].map(is_stalled), [false, true, false]);
     }
 }

@@ -9,10 +9,14 @@ use serde_json::{Value, json};
 
 /// Cells and routers ask nothing of Kubernetes.
 pub fn service_account(input: &Input<'_>, names: &Names) -> Value {
+    let mut metadata = owned(input, names, &names.database, "database");
+    if let Some(annotations) = &input.database.spec.service_account_annotations {
+        metadata["annotations"] = json!(annotations);
+    }
     json!({
         "apiVersion": "v1",
         "kind": "ServiceAccount",
-        "metadata": owned(input, names, &names.database, "database"),
+        "metadata": metadata,
         "automountServiceAccountToken": false,
     })
 }

@@ -70,6 +70,14 @@ fn arguments(input: &Input<'_>, names: &Names, zone: &Zone<'_>) -> Vec<String> {
     all
 }
 
+/// A request below one core, like the default, says nothing about capacity. Measured against it, a cell would always look busy.
+fn requested_millicores(zone: &Zone<'_>) -> Option<u32> {
+    let text = &zone.resources().requests.as_ref()?.get("cpu")?.0;
+    let (number, unit) = text.strip_suffix('m').map_or((text.as_str(), 1e3), |number| (number, 1.0));
+    let millicores = (number.parse::<f64>().ok()? * unit).round() as u32;
+    (millicores >= 1_000).then_some(millicores)
+}
+
 pub fn stateful_set(input: &Input<'_>, names: &Names, zone: &Zone<'_>) -> Value {
     let spec = &input.database.spec;
     let (region, set) = (zone.region, names.cells_of(&zone.name));
@@ -96,10 +104,14 @@ pub fn stateful_set(input: &Input<'_>, names: &Names, zone: &Zone<'_>) -> Value 
     if let Some(class) = &zone.storage().storage_class_name {
         claim["storageClassName"] = class.clone().into();
     }
-    let variables = vec![
+    let mut variables = vec![
         json!({ "name": "POD_NAME", "valueFrom": { "fieldRef": { "fieldPath": "metadata.name" } } }),
         json!({ "name": "MEMORY_BYTES", "valueFrom": { "resourceFieldRef": { "resource": "requests.memory" } } }),
     ];
+    if let Some(millicores) = requested_millicores(zone) {
+        // An older image ignores the variable, but would refuse the flag.
+        variables.push(json!({ "name": "MERIDIAN_CPU_REQUEST", "value": millicores.to_string() }));
+    }
     json!({
         "apiVersion": "apps/v1",
         "kind": "StatefulSet",

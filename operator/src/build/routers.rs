@@ -6,8 +6,9 @@ use super::{
 };
 use crate::names::{CONSOLE_VARIABLE, LABEL_REGION, Names};
 use crate::{ports, sites};
-use crds::{Region, Routers, ServiceType};
+use crds::{DatabaseSpec, Region, Routers, ServiceType};
 use serde_json::{Value, json};
+use sha2::{Digest, Sha256};
 
 const COMPONENT: &str = "router";
 /// Endpoints need a moment to forget a pod that ends.
@@ -90,11 +91,27 @@ fn environment(routers: &Routers) -> Vec<Value> {
     plain.chain(has_limit.then_some(limit)).collect()
 }
 
+fn pod_metadata(spec: &DatabaseSpec, names: &Names, region: &Region) -> Value {
+    let mut labels = names.labels(COMPONENT);
+    labels[LABEL_REGION] = region.name.clone().into();
+    for (label, value) in spec.routers.pod_labels.iter().flatten() {
+        if labels.get(label).is_none() {
+            labels[label] = value.clone().into();
+        }
+    }
+
+    let mut metadata = json!({ "labels": labels });
+    // A pod receives its cloud identity only when it is created, so another identity must change the template.
+    if let Some(annotations) = &spec.service_account_annotations {
+        let digest = hex::encode(Sha256::digest(json!(annotations).to_string()));
+        metadata["annotations"] = json!({ "meridiandb.dev/service-account": digest });
+    }
+    metadata
+}
+
 pub fn deployment(input: &Input<'_>, names: &Names, region: &Region, replicas: i32) -> Value {
     let spec = &input.database.spec;
     let selector = selector(names, region);
-    let mut labels = names.labels(COMPONENT);
-    labels[LABEL_REGION] = region.name.clone().into();
     let linger_seconds = spec.routers.linger_seconds.unwrap_or(0);
     let spread = |key: &str| {
         json!({
@@ -129,7 +146,7 @@ pub fn deployment(input: &Input<'_>, names: &Names, region: &Region, replicas: i
             "strategy": { "type": "RollingUpdate", "rollingUpdate": { "maxUnavailable": 0, "maxSurge": 1 } },
             "selector": { "matchLabels": selector },
             "template": {
-                "metadata": { "labels": labels },
+                "metadata": pod_metadata(spec, names, region),
                 "spec": {
                     "serviceAccountName": names.database,
                     "automountServiceAccountToken": false,

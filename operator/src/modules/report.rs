@@ -4,7 +4,7 @@ use super::load::Found;
 use crate::error::Problem;
 use crate::events;
 use crate::names::module_name;
-use crate::status::condition;
+use crate::status::{condition, with_stalled};
 use crds::{CONDITION_READY, CONDITION_SETTINGS_KNOWN, PolicyModule, PolicyModuleStatus};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::runtime::events::{Event, EventType};
@@ -66,8 +66,8 @@ pub fn status(
     };
     let ready = told(CONDITION_READY, (value, reason, message));
     let settings = settings.map(|settings| told(CONDITION_SETTINGS_KNOWN, settings));
-    (new.observed_generation, new.conditions) =
-        (generation, std::iter::once(ready).chain(settings).collect());
+    (new.observed_generation, new.conditions) = (generation, with_stalled(&old.conditions, ready, now));
+    new.conditions.extend(settings);
     new
 }
 

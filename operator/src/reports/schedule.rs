@@ -3,7 +3,7 @@
 use crate::durations::seconds;
 use crate::error::Problem;
 use crate::residency_holds::{last, satisfies};
-use crate::status::condition;
+use crate::status::{condition, with_stalled};
 use crds::{
     CONDITION_PROGRESSING, CONDITION_READY, Database, LastReport, ResidencyReport, ResidencyReportStatus,
     ResidencyVerdict,
@@ -93,6 +93,8 @@ pub fn status(
 ) -> ResidencyReportStatus {
     let old = resource.status.clone().unwrap_or_default();
     let (value, problem, newest, failed_at) = match outcome {
+        // A paused resource is as its spec says, and a GitOps tool must not wait for it.
+        Outcome::Waits(problem) if resource.spec.paused => ("True", problem, old.last, None),
         Outcome::Waits(problem) => ("False", problem, old.last, None),
         Outcome::Failed(problem) => ("False", problem, old.last, Some(Time(now))),
         Outcome::Made(made, trouble) => {
@@ -110,7 +112,7 @@ pub fn status(
     let ready = condition(&old.conditions, CONDITION_READY, value, reason, message, generation, &Time(now));
     ResidencyReportStatus {
         observed_generation: generation,
-        conditions: vec![ready],
+        conditions: with_stalled(&old.conditions, ready, &Time(now)),
         last: newest,
         failed_at,
     }
@@ -175,6 +177,10 @@ mod tests {
         assert_eq!([29, 30].map(|minutes| step(&due, &shop, minutes)), ["DatabaseChanging", "make"]);
         due.spec.paused = true;
         assert_eq!(step(&due, &shop, 30), "Paused");
+
+        let paused = Outcome::Waits(Problem { reason: "Paused", message: String::new() });
+        let conditions = status(&due, Some(&shop), paused, minute(30)).conditions;
+        assert!(matches!(&conditions[..], [ready] if ready.status == "True"));
     }
 
     #[test]

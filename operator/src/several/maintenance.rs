@@ -1,9 +1,10 @@
 //! Evictions. A PodDisruptionBudget sees only its own cluster, so that of the cells is closed as a rule. It opens while a node with
-//! a cell is cordoned and this cluster holds the permit.
+//! a cell is being drained and this cluster holds the permit.
 
 use crate::error::Problem;
 use crate::names::{Names, OPERATOR_NAME};
 use crate::observe::Observed;
+use futures::future::try_join_all;
 use k8s_openapi::api::{core::v1::Node, policy::v1::PodDisruptionBudget};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use kube::{
@@ -11,12 +12,19 @@ use kube::{
     api::{ListParams, Patch, PatchParams},
 };
 use serde_json::json;
+use std::collections::BTreeSet;
+
+/// Karpenter, since and before its version 1, and the Cluster Autoscaler taint a node instead of cordoning it.
+const DRAIN_TAINTS: [&str; 3] =
+    ["karpenter.sh/disrupted", "karpenter.sh/disruption", "ToBeDeletedByClusterAutoscaler"];
+/// So many nodes are read at once.
+const REQUESTS_MAX: usize = 16;
 
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Maintenance {
     pub is_budget_open: bool,
     /// Somebody may be about to drain the node of a cell.
-    pub has_cordoned_cell: bool,
+    pub has_draining_node: bool,
 }
 
 /// # Errors
@@ -29,23 +37,45 @@ pub async fn read(
 ) -> kube::Result<Maintenance> {
     let is_budget_open = is_budget_open(client, names).await?;
 
-    let (nodes, only_cordoned) =
-        (Api::<Node>::all(client.clone()), ListParams::default().fields("spec.unschedulable=true"));
-    let cordoned = match nodes.list_metadata(&only_cordoned).await {
-        Ok(found) => found.items,
+    let has_draining_node = match has_draining_node(client, observed).await {
+        Ok(found) => found,
         Err(kube::Error::Api(status)) if status.is_forbidden() => {
             let message = format!(
                 "no cell can be evicted, because the operator may not list nodes: {}",
                 status.message
             );
             problems.push(Problem { reason: "NodesHidden", message });
-            Vec::new()
+            false
         }
         Err(error) => return Err(error),
     };
-    let has_cordoned_cell =
-        cordoned.iter().any(|node| observed.cells.iter().any(|pod| pod.node == node.metadata.name));
-    Ok(Maintenance { is_budget_open, has_cordoned_cell })
+    Ok(Maintenance { is_budget_open, has_draining_node })
+}
+
+/// Reads only the nodes of cells, since no selector matches taints and a cluster may have thousands of nodes.
+async fn has_draining_node(client: &Client, observed: &Observed) -> kube::Result<bool> {
+    let nodes = Api::<Node>::all(client.clone());
+    let names: BTreeSet<&String> = observed.cells.iter().filter_map(|pod| pod.node.as_ref()).collect();
+    // The operator's role permits `list`, but not `get`.
+    let selectors: Vec<ListParams> =
+        names.iter().map(|name| ListParams::default().fields(&format!("metadata.name={name}"))).collect();
+
+    for batch in selectors.chunks(REQUESTS_MAX) {
+        let requests: Vec<_> = batch.iter().map(|selector| nodes.list(selector)).collect();
+        let lists = try_join_all(requests).await?;
+        if lists.iter().flat_map(|list| &list.items).any(is_draining) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+fn is_draining(node: &Node) -> bool {
+    node.metadata.deletion_timestamp.is_some()
+        || node.spec.as_ref().is_some_and(|spec| {
+            spec.unschedulable == Some(true)
+                || spec.taints.iter().flatten().any(|taint| DRAIN_TAINTS.contains(&taint.key.as_str()))
+        })
 }
 
 /// For an operator that stops renewing its permit.
@@ -68,4 +98,24 @@ async fn is_budget_open(client: &Client, names: &Names) -> kube::Result<bool> {
 
 fn budgets(client: &Client, names: &Names) -> Api<PodDisruptionBudget> {
     Api::namespaced(client.clone(), &names.namespace)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_cordon_a_deletion_and_the_taint_of_an_autoscaler_announce_a_drain() {
+        let tainted = |key: &str| json!({ "spec": { "taints": [{ "key": key, "effect": "NoSchedule" }] } });
+        for (node, expected) in [
+            (json!({ "spec": { "unschedulable": true } }), true),
+            (json!({ "metadata": { "deletionTimestamp": "2027-01-01T00:00:00Z" } }), true),
+            (tainted("karpenter.sh/disrupted"), true),
+            (tainted("ToBeDeletedByClusterAutoscaler"), true),
+            (tainted("dedicated"), false),
+            (json!({}), false),
+        ] {
+            assert_eq!(is_draining(&serde_json::from_value(node.clone()).unwrap()), expected, "{node}");
+        }
+    }
 }

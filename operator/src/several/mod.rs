@@ -4,7 +4,7 @@
 //! ```text
 //! survey       who answers, in all clusters
 //! manifest     the digest by which operators compare what they have
-//! maintenance  cordoned nodes, and the budget
+//! maintenance  draining nodes, and the budget
 //! admission    the addresses that the cells admit
 //! situation    all of it together
 //! founding     who makes the database, and when cells start    (pure)

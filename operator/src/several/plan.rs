@@ -11,12 +11,12 @@
 
 use super::situation::{Situation, is_silent, release};
 use super::{founding, losses};
-use crate::cells::Cluster;
+use crate::cells::{Cluster, answered};
 use crate::clusters::part;
 use crate::decide::{Decision, Step, decide};
 use crate::error::Problem;
 use crate::observe::CellPod;
-use crate::secrets::Founding;
+use crate::secrets::{CLUSTER_ID, Founding};
 use crds::Operation;
 use proto::wire::{CellOverview, OverviewReply};
 use std::collections::BTreeSet;
@@ -187,6 +187,7 @@ fn awaited(situation: &Situation<'_>, local: &OverviewReply, step: &Step) -> Opt
             Some("the newest manifest".to_owned())
         }
         Step::RemoveLast { pod, .. } => awaited_by_volume(situation, local, pod),
+        Step::Renew { pod } => awaited_identity(situation, local, pod),
         Step::Decommission { store, cancel: false } if !is_leaving(local, *store) => {
             let is_other = |cell: &&CellOverview| situation.clusters.is_elsewhere(situation.names, cell);
             let other = local.cells.iter().filter(is_other).find(|cell| cell.state == "leaving")?;
@@ -207,16 +208,28 @@ fn awaited_by_volume(situation: &Situation<'_>, local: &OverviewReply, pod: &str
         return Some(format!("{} to become empty", holder.address));
     }
 
-    // Until a cell of this cluster answers, the registry may be that of another database with the same name.
-    let address = names.cell_address(pod);
-    let is_vouched_for = situation.survey.own.iter().any(|answer| {
-        answer
-            .status
-            .as_ref()
-            .is_ok_and(|status| answer.address == address || !status.cluster_version.is_empty())
-    });
-    let cannot_start = situation.observed.cells.iter().any(|it| it.name == pod && it.trouble.is_some());
-    (!is_vouched_for && !cannot_start).then(|| "a cell of this cluster to answer".to_owned())
+    awaited_identity(situation, local, pod)
+}
+
+/// The registry may be that of another database with the same name. Its word deletes a volume only if their cluster ids match, or if
+/// the pod itself reports an empty store.
+fn awaited_identity(situation: &Situation<'_>, local: &OverviewReply, pod: &str) -> Option<String> {
+    let (names, id) = (situation.names, hex::encode(&local.cluster_id));
+    let (answers, address) = (answered(&situation.survey.own), names.cell_address(pod));
+
+    let is_safe = match (answers.iter().find(|(at, _)| *at == address), &situation.survey.known_id) {
+        (Some((_, status)), _) => !status.initialized || status.cluster_id == local.cluster_id,
+        (None, Some(known)) => *known == id,
+        // The id is recorded as soon as any cell of this cluster answers with it.
+        (None, None) => false,
+    };
+    (!is_safe).then(|| {
+        format!(
+            "a cell of this cluster to answer as a member of database {id} (if none can start, and the volumes here are empty or \
+             belong to it, write that id to the key {CLUSTER_ID} of Secret {})",
+            names.operator_secret()
+        )
+    })
 }
 
 fn is_leaving(overview: &OverviewReply, store: u64) -> bool {
@@ -235,7 +248,7 @@ fn take_turns(situation: &Situation<'_>, local: &OverviewReply, plan: &mut Plan)
 
     plan.step_needs_permit = needs_permit(situation, local, &plan.decision.step);
     plan.decision.may_evict &=
-        maintenance.has_cordoned_cell && !(plan.step_needs_permit || is_disturbed || yields);
+        maintenance.has_draining_node && !(plan.step_needs_permit || is_disturbed || yields);
     if plan.step_needs_permit && (yields || maintenance.is_budget_open) {
         plan.hold("its turn");
     }

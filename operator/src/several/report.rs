@@ -134,7 +134,8 @@ fn no_answer(error: &str) -> Fault {
         let remedy = "all clusters need the same CA, and the same name and namespace for the Database";
         return ("CertificateRefused", format!("{error}: {remedy}"));
     }
-    let remedy = "route the addresses of pods, and apply a manifest there that has this cluster's cidrs";
+    let remedy = "route the addresses of pods, and apply a manifest there that has this cluster's cidrs; \
+                  a Cilium Cluster Mesh ignores cidrs, and needs a CiliumNetworkPolicy";
     ("NoAnswer", format!("no cell answers on port {} ({error}): {remedy}", ports::CELL))
 }
 

@@ -151,3 +151,38 @@ fn cells_admit_the_other_clusters_on_their_port_and_nobody_else() {
     assert!(!admits(&policy, &Source::Address("10.1.0.1"), ports::CELL), "a lost cluster is shut out");
     assert!(admits(&policy, &Source::Address("10.3.0.1"), ports::CELL));
 }
+
+#[test]
+fn a_new_cloud_identity_restarts_only_the_routers() {
+    let with_role = |role: &str| {
+        let mut database = sample();
+        database.spec.service_account_annotations = Some([("role-arn".to_owned(), role.to_owned())].into());
+        let labels = json!({ "azure.workload.identity/use": "true", "meridiandb.dev/database": "other" });
+        database.spec.routers.pod_labels = serde_json::from_value(labels).unwrap();
+        database
+    };
+    let (first, second) = (with_role("first"), with_role("second"));
+    assert_eq!(built(&first, "eu", "ServiceAccount")[0]["metadata"]["annotations"]["role-arn"], "first");
+    assert_eq!(built(&first, "eu", "StatefulSet"), built(&sample(), "eu", "StatefulSet"));
+
+    let [pod, next] =
+        [first, second].map(|it| built(&it, "eu", "Deployment")[0]["spec"]["template"]["metadata"].clone());
+    assert_ne!(pod, next);
+    assert_eq!(pod["labels"]["azure.workload.identity/use"], "true");
+    assert_eq!(pod["labels"]["meridiandb.dev/database"], "shop");
+}
+
+#[test]
+fn a_cell_learns_a_cpu_request_of_one_core_or_more() {
+    for (request, expected) in
+        [("4", Some("4000")), ("1.5", Some("1500")), ("2500m", Some("2500")), ("100m", None)]
+    {
+        let mut database = sample();
+        database.spec.regions[0].resources =
+            serde_json::from_value(json!({ "requests": { "cpu": request } })).unwrap();
+        let sets = built(&database, "eu", "StatefulSet");
+        let variables = sets[0]["spec"]["template"]["spec"]["containers"][0]["env"].as_array().unwrap();
+        let found = variables.iter().find(|variable| variable["name"] == "MERIDIAN_CPU_REQUEST");
+        assert_eq!(found.and_then(|variable| variable["value"].as_str()), expected);
+    }
+}

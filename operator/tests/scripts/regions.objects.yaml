@@ -287,6 +287,8 @@ spec:
           valueFrom:
             resourceFieldRef:
               resource: requests.memory
+        - name: MERIDIAN_CPU_REQUEST
+          value: "2000"
         image: registry.example/meridian:2
         livenessProbe:
           failureThreshold: 6
@@ -441,6 +443,8 @@ spec:
           valueFrom:
             resourceFieldRef:
               resource: requests.memory
+        - name: MERIDIAN_CPU_REQUEST
+          value: "2000"
         image: registry.example/meridian:2
         livenessProbe:
           failureThreshold: 6

@@ -232,7 +232,7 @@ fn the_budget_opens_for_a_cordoned_node_and_closes_when_another_cluster_has_wait
     let open_and_wanted = |look: &Look| (look.plan().decision.may_evict, look.plan().wants_permit);
     assert_eq!(open_and_wanted(&look), (false, false));
 
-    look.maintenance.has_cordoned_cell = true;
+    look.maintenance.has_draining_node = true;
     assert_eq!(open_and_wanted(&look), (true, true));
 
     look.maintenance.is_budget_open = true;
@@ -298,7 +298,26 @@ fn a_registry_that_only_other_clusters_vouch_for_deletes_no_volume() {
     look.survey.own.clear();
     assert_eq!(look.step(), Step::Nothing);
     look.observed.cells[1].trouble = Some("no node takes it".to_owned());
+    look.overview().cluster_id = vec![10u8].into();
+    for known_id in [None, Some("0b".to_owned())] {
+        look.survey.known_id = known_id;
+        assert_eq!(look.step(), Step::Nothing, "the volume of a pod that cannot start may hold data");
+        assert!(look.told().contains("clusterId of Secret shop-operator"), "{}", look.told());
+    }
+    look.survey.known_id = Some("0a".to_owned());
     assert_eq!(look.step(), removal, "a cell that can never start must be able to go");
+}
+
+#[test]
+fn a_foreign_registry_renews_no_volume() {
+    let mut look = Look::at_rest(AP);
+    look.overview().cells[5].state = "decommissioned".to_owned();
+    assert_eq!(look.step(), Step::Renew { pod: pod_name(5) });
+
+    look.overview().cluster_id = vec![10u8].into();
+    assert_eq!(look.step(), Step::Nothing, "the pod answers with another id");
+    look.survey.own.clear();
+    assert_eq!(look.step(), Step::Nothing, "the volume's id is unknown");
 }
 
 #[test]

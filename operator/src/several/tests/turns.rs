@@ -202,7 +202,7 @@ impl World {
             (pod.terminating, pod.outdated) = (cell.state == State::Stopping, cell.is_outdated);
         }
         operator.look.maintenance.is_budget_open = operator.is_budget_open;
-        operator.look.maintenance.has_cordoned_cell = cells.iter().any(|cell| cell.is_cordoned);
+        operator.look.maintenance.has_draining_node = cells.iter().any(|cell| cell.is_cordoned);
         Phase::Ask
     }
 
