@@ -98,8 +98,8 @@ pub struct Options {
     /// Address for /metrics, /healthz and /readyz
     #[arg(long)]
     listen_http: Option<SocketAddr>,
-    /// Bound between the clocks of any two processes; the same for all cells of a cluster
-    #[arg(long, default_value_t = 250)]
+    /// Bound between the clocks of any two processes; the same for all cells of a cluster, and at most 1500
+    #[arg(long, default_value_t = 250, value_parser = clock_offset_ms)]
     max_offset_ms: u64,
     /// How long transactions may take after a request to stop, in seconds
     #[arg(long, default_value_t = 10)]
@@ -116,6 +116,9 @@ pub struct Options {
     /// for index builds, an eighth for columnar copies (a third in a columnar cell); 0: the limit of its container, if it has one
     #[arg(long, value_name = "BYTES", default_value_t = 0)]
     memory: u64,
+    /// CPU that is reserved for this cell on a shared machine, in thousandths of a core; its load is measured against this
+    #[arg(long, value_name = "MILLICORES", env = "MERIDIAN_CPU_REQUEST", value_parser = clap::value_parser!(u32).range(1..))]
+    cpu_request: Option<u32>,
     /// How long replaced rows can still be read (AS OF, long transactions) before their space is given back, in seconds; at least 600
     #[arg(long, value_name = "SECONDS", default_value_t = 14_400,
         value_parser = clap::value_parser!(u64).range(cell::node::collect::AFTER_MIN.as_secs()..))]
@@ -145,6 +148,9 @@ pub struct Options {
     /// Pause between two passes that check all files of rows against their checksums, in seconds
     #[arg(long, value_name = "SECONDS", default_value_t = 86_400, value_parser = clap::value_parser!(u32).range(1..))]
     scrub_every: u32,
+    /// Pause between two passes that compare the replicas of the ranges that the cell leads, in seconds; 0 turns them off
+    #[arg(long, value_name = "SECONDS", default_value_t = 86_400)]
+    compare_every: u32,
     /// Ranges with more bytes than this are cut in two; for tests
     #[arg(long, value_name = "BYTES", hide = true)]
     split_bytes: Option<u64>,
@@ -155,6 +161,16 @@ pub struct Options {
     /// For tests only: appends every message to another region to this file, WITH THE ROWS IN IT, before it is encrypted
     #[arg(long, value_name = "FILE", hide = true)]
     tap_file: Option<PathBuf>,
+}
+
+fn clock_offset_ms(text: &str) -> Result<u64, String> {
+    use cell::replica::lease::CLOCK_OFFSET_MS_MAX;
+    match text.parse::<u64>().map_err(|error| error.to_string())? {
+        offset_ms @ ..=CLOCK_OFFSET_MS_MAX => Ok(offset_ms),
+        _ => Err(format!(
+            "a lease must outlast two offsets; synchronise the clocks and choose at most {CLOCK_OFFSET_MS_MAX}"
+        )),
+    }
 }
 
 fn class_name(text: &str) -> Result<String, String> {
@@ -282,7 +298,7 @@ pub async fn run(mut options: Options, stop: CancellationToken) -> anyhow::Resul
         let sql = sql_listener.map(|listener| SqlPorts { listener, console, relay });
         live(&node, &options, sql, &tls, &metrics, &readiness, &stop).await
     };
-    let outcome = outcome.await;
+    let outcome = node.peers.superseded().run_until_cancelled(outcome).await;
     tracing::info!("stopping");
     let stopped = node.shutdown().await;
     closing.cancel();
@@ -291,7 +307,10 @@ pub async fn run(mut options: Options, stop: CancellationToken) -> anyhow::Resul
         Ok(Err(error)) => tracing::warn!(error, "the listener did not close well"),
         Err(error) => tracing::warn!(%error, "the listener did not close well"),
     }
-    outcome.and(stopped.map_err(Into::into))
+    if outcome.is_none() && !stop.is_cancelled() {
+        return Err(crate::restart::for_new_epoch());
+    }
+    outcome.unwrap_or(Ok(())).and(stopped.map_err(Into::into))
 }
 
 /// Opens the store, whose caches then follow the bound of memory.
@@ -385,18 +404,33 @@ async fn live(
     readiness.needs_clock(&node.clock);
     metrics::register_clock(metrics, node.clock.clone())?;
     let gauges = metrics::RangeGauges::register(metrics)?;
+    let heartbeat_age = metrics::Age::of_heartbeat(metrics)?;
+    if let Some(millicores) = options.cpu_request {
+        crate::cpu::set_request(millicores);
+    }
 
     // Dropping the set ends its tasks.
     let mut tasks = JoinSet::new();
     let (member, own, readiness) = (node.clone(), cell.clone(), readiness.clone());
     tasks.spawn(runtime::watch::watched("heartbeat", async move {
-        Err(member.keep_registered(&own, crate::cpu::percent, &|| readiness.proved()).await)
+        let on_heartbeat = || {
+            readiness.proved();
+            heartbeat_age.reset();
+        };
+        Err(member.keep_registered(&own, &crate::cpu::percent, &on_heartbeat).await)
     }));
     let (member, own) = (node.clone(), cell.clone());
     tasks.spawn(runtime::watch::watched("idle ranges", async move {
         member.tend_idle_ranges(&own, control::removal::GRACE).await;
         Ok(())
     }));
+    if options.compare_every > 0 {
+        let (own, every) = (cell.clone(), Duration::from_secs(options.compare_every.into()));
+        tasks.spawn(runtime::watch::watched("replica comparison", async move {
+            own.compare_periodically(every).await;
+            Ok(())
+        }));
+    }
     let links = OwnLinks { traffic: node.peers.dialer().traffic().clone(), region: options.region.clone() };
     let load = load_history::record_cell(cell.clone(), Some(links));
     tasks.spawn(runtime::watch::watched("load history", async move {
@@ -443,7 +477,7 @@ async fn serve_sql(
     metrics: &Registry,
     stop: &CancellationToken,
 ) -> anyhow::Result<()> {
-    while node.cluster().is_none() {
+    while node.cluster().is_none() || node.epoch().is_pending {
         tokio::select! {
             biased;
             () = stop.cancelled() => return Ok(()),

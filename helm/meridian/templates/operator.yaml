@@ -69,5 +69,6 @@ metadata:
 spec:
   selector:
     matchLabels: {{- include "meridian.selector" . | nindent 6 }}
-  podMetricsEndpoints: [{ port: http, path: /metrics }]
+  # The label `namespace` of a Database's metrics is that of the Database, by which alerts are routed.
+  podMetricsEndpoints: [{ port: http, path: /metrics, honorLabels: true }]
 {{- end }}
